@@ -3,14 +3,17 @@
 
 #include <errno.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/kdf.h>
+#include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "base/chunkq.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -35,6 +38,23 @@ void crypto_random(void *out, size_t n)
 void crypto_sha256(struct slice data, uint8_t out[SHA256_BYTES])
 {
     (void)SHA256((const unsigned char *)data.p, data.n, out);
+}
+
+void crypto_sha1(struct slice data, uint8_t out[SHA1_BYTES])
+{
+    (void)SHA1((const unsigned char *)data.p, data.n, out);
+}
+
+void crypto_sha256_chunks(const struct chunkq *q, uint8_t out[SHA256_BYTES])
+{
+    EVP_MD_CTX *c = EVP_MD_CTX_new();
+    bool ok = c != NULL && EVP_DigestInit_ex(c, EVP_sha256(), NULL) > 0;
+
+    for (const struct chunk *k = q->first; ok && k != NULL; k = k->next) {
+        ok = EVP_DigestUpdate(c, k->p, k->n) > 0;
+    }
+    ASSERT(ok && EVP_DigestFinal_ex(c, out, NULL) > 0);
+    EVP_MD_CTX_free(c);
 }
 
 void crypto_hmac_sha256(const void *key, size_t key_n, struct slice data, uint8_t out[SHA256_BYTES])
@@ -192,4 +212,119 @@ int crypto_open_for(const uint8_t private_key[32], struct slice aad, struct slic
     }
     mem_wipe(key, sizeof key);
     return rv;
+}
+
+int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out)
+{
+    BIO *text = BIO_new_mem_buf(pem.p, (int)pem.n);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(text, NULL, NULL, NULL);
+    EVP_MD_CTX *c = EVP_MD_CTX_new();
+    size_t n = 0;
+    char *at;
+    bool ok = key != NULL && EVP_PKEY_base_id(key) == EVP_PKEY_RSA && c != NULL &&
+              EVP_DigestSignInit(c, NULL, EVP_sha256(), NULL, key) > 0 &&
+              EVP_DigestSign(c, NULL, &n, (const unsigned char *)data.p, data.n) > 0;
+
+    at = ok ? buf_reserve(out, n) : NULL;
+    ok = at != NULL &&
+         EVP_DigestSign(c, (unsigned char *)at, &n, (const unsigned char *)data.p, data.n) > 0;
+    out->n += ok ? n : 0;
+    EVP_MD_CTX_free(c);
+    EVP_PKEY_free(key);
+    BIO_free(text);
+    ERR_clear_error();
+    return ok ? 0 : Q_EINVAL;
+}
+
+/* --- SipHash-2-4 --- */
+
+struct sip {
+    uint64_t v[4];
+};
+
+static uint64_t sip_turn(uint64_t x, int n)
+{
+    return x << n | x >> (64 - n);
+}
+
+static void sip_rounds(struct sip *s, int n)
+{
+    uint64_t *v = s->v;
+
+    for (; n > 0; n--) {
+        v[0] += v[1];
+        v[2] += v[3];
+        v[1] = sip_turn(v[1], 13) ^ v[0];
+        v[3] = sip_turn(v[3], 16) ^ v[2];
+        v[0] = sip_turn(v[0], 32);
+        v[2] += v[1];
+        v[0] += v[3];
+        v[1] = sip_turn(v[1], 17) ^ v[2];
+        v[3] = sip_turn(v[3], 21) ^ v[0];
+        v[2] = sip_turn(v[2], 32);
+    }
+}
+
+static void sip_add(struct sip *s, uint64_t m)
+{
+    s->v[3] ^= m;
+    sip_rounds(s, 2);
+    s->v[0] ^= m;
+}
+
+static struct sip sip_begin(const uint8_t key[SIP_KEY_BYTES])
+{
+    uint64_t k[2];
+
+    memcpy(k, key, sizeof k);
+    return (struct sip){{k[0] ^ 0x736f6d6570736575, k[1] ^ 0x646f72616e646f6d,
+                         k[0] ^ 0x6c7967656e657261, k[1] ^ 0x7465646279746573}};
+}
+
+/* @n: of all that was added, with @s. */
+static void sip_text(struct sip *sip, struct slice s, size_t n)
+{
+    uint64_t m, rest = (uint64_t)n << 56;
+    size_t i;
+
+    for (i = 0; i + 8 <= s.n; i += 8) {
+        memcpy(&m, s.p + i, 8);
+        sip_add(sip, m);
+    }
+    for (size_t j = i; j < s.n; j++) {
+        rest |= (uint64_t)(unsigned char)s.p[j] << (8 * (j - i));
+    }
+    sip_add(sip, rest);
+}
+
+static uint64_t sip_end(struct sip *s)
+{
+    sip_rounds(s, 4);
+    return s->v[0] ^ s->v[1] ^ s->v[2] ^ s->v[3];
+}
+
+uint64_t crypto_sip(const uint8_t key[SIP_KEY_BYTES], struct slice s)
+{
+    struct sip sip = sip_begin(key);
+
+    sip_text(&sip, s, s.n);
+    sip.v[2] ^= 0xff;
+    return sip_end(&sip);
+}
+
+struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
+                            struct slice s)
+{
+    struct sip sip = sip_begin(key);
+    struct sip_id id;
+
+    sip.v[1] ^= 0xee;
+    sip_add(&sip, first[0]);
+    sip_add(&sip, first[1]);
+    sip_text(&sip, s, s.n + 2 * sizeof *first);
+    sip.v[2] ^= 0xee;
+    id.v[0] = sip_end(&sip);
+    sip.v[1] ^= 0xdd;
+    id.v[1] = sip_end(&sip);
+    return id;
 }

@@ -9,14 +9,19 @@
 #include "base/buf.h"
 #include "base/slice.h"
 
+struct arena;
 struct rng;
 
+#define SHA1_BYTES          20
 #define SHA256_BYTES        32
 #define MASTER_KEY_BYTES    32
 #define SEAL_OVERHEAD_BYTES 28 /* nonce 12 + tag 16 */
 
 void crypto_random(void *out, size_t n); /* From the kernel; aborts when it cannot. */
 void crypto_sha256(struct slice data, uint8_t out[SHA256_BYTES]);
+void crypto_sha1(struct slice data, uint8_t out[SHA1_BYTES]); /* Where a protocol wants it. */
+struct chunkq;
+void crypto_sha256_chunks(const struct chunkq *q, uint8_t out[SHA256_BYTES]);
 void crypto_hmac_sha256(const void *key, size_t key_n, struct slice data,
                         uint8_t out[SHA256_BYTES]);
 /* HKDF-SHA256 with @label as info: the pepper of key MACs, the sealing key, check values. */
@@ -37,10 +42,28 @@ int crypto_seal_for(const uint8_t public_key[PUBLIC_KEY_BYTES], struct slice aad
 int crypto_open_for(const uint8_t private_key[32], struct slice aad, struct slice sealed,
                     struct buf *out);
 
+/* RSASSA-PKCS1-v1_5 with SHA-256, which JWTs call RS256, appended to @out. Q_EINVAL: @pem is no
+ * private key of RSA. */
+int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out);
+
+/* SipHash-2-4: a MAC for short values and for tables that outsiders fill, a hundred times faster
+ * than HMAC. */
+#define SIP_KEY_BYTES 16
+uint64_t crypto_sip(const uint8_t key[SIP_KEY_BYTES], struct slice s);
+/* 128 bits: nobody without the key finds two texts with the same one. @first: what else it is
+ * of. */
+struct sip_id {
+    uint64_t v[2];
+};
+struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
+                            struct slice s);
+
 uint32_t crypto_crc32(struct slice data); /* IEEE, as zlib. */
 uint32_t crypto_crc32c(uint32_t crc, const void *p, size_t n);
 void hex_encode(const void *p, size_t n, char *out); /* 2n + 1 bytes. */
 int hex_decode(struct slice text, void *out, size_t n);
+/* "%2F" in a URL; what is no escape stays as it is. In the arena. */
+struct slice percent_decode(struct arena *a, struct slice text);
 /* Base62, big endian, fixed width, for key ids and secrets. */
 void base62_random(char *out, size_t n_chars); /* Adds the final 0. */
 /* The same from @r, without a system call: for names that need not be hard to guess. */
@@ -48,5 +71,7 @@ void base62_rng(struct rng *r, char *out, size_t n_chars);
 void base62_u32(uint32_t v, char out[7]); /* Six characters. */
 void base64_encode(struct slice data, struct buf *out);
 int base64_decode(struct slice text, struct buf *out);
+void base64url_encode(struct slice data, struct buf *out); /* "-_", without padding. */
+int base64url_decode(struct slice text, struct buf *out);  /* Without padding. */
 
 #endif /* BASE_CRYPTO_H_ */

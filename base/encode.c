@@ -1,6 +1,7 @@
 /* Checksums and text encodings. */
 #include <string.h>
 
+#include "base/arena.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/err.h"
@@ -174,6 +175,19 @@ void base64_encode(struct slice data, struct buf *out)
     }
 }
 
+void base64url_encode(struct slice data, struct buf *out)
+{
+    size_t from = out->n;
+
+    base64_encode(data, out);
+    while (out->n > from && out->p[out->n - 1] == '=') {
+        out->n--;
+    }
+    for (size_t i = from; i < out->n; i++) {
+        out->p[i] = out->p[i] == '+' ? '-' : out->p[i] == '/' ? '_' : out->p[i];
+    }
+}
+
 static int base64_digit(char c)
 {
     const char *at = c == 0 ? NULL : strchr(base64, c);
@@ -213,4 +227,42 @@ int base64_decode(struct slice text, struct buf *out)
         }
     }
     return 0;
+}
+
+int base64url_decode(struct slice text, struct buf *out)
+{
+    struct buf plain;
+    int rv;
+
+    buf_init(&plain, text.n + 4);
+    for (size_t i = 0; i < text.n; i++) {
+        char c = text.p[i];
+        buf_add_u8(&plain, (uint8_t)(c == '-'               ? '+'
+                                     : c == '_'             ? '/'
+                                     : c == '+' || c == '/' ? '!'
+                                                            : c));
+    }
+    while (plain.n % 4 != 0) {
+        buf_add_u8(&plain, '=');
+    }
+    rv = slice_find(text, '=') < text.n ? Q_EINVAL : base64_decode(buf_slice(&plain), out);
+    buf_deinit(&plain);
+    return rv;
+}
+
+struct slice percent_decode(struct arena *a, struct slice text)
+{
+    char *out = arena_alloc(a, text.n + 1);
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '%' && i + 2 < text.n &&
+            hex_decode(slice_of(text.p + i + 1, 2), out + n, 1) == 0) {
+            n++;
+            i += 2;
+        } else {
+            out[n++] = text.p[i];
+        }
+    }
+    return slice_of(out, n);
 }

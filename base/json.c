@@ -8,18 +8,34 @@
 
 /* --- depth, before yyjson recurses or we do --- */
 
+/* Behind the string that begins before @i; most bytes are in one. */
+static size_t json_string_end(struct slice text, size_t i)
+{
+    size_t from = i;
+
+    while (i < text.n) {
+        const char *quote = memchr(text.p + i, '"', text.n - i);
+        size_t at = quote != NULL ? (size_t)(quote - text.p) : text.n, escapes = 0;
+        while (at - escapes > from && text.p[at - escapes - 1] == '\\') {
+            escapes++;
+        }
+        if (escapes % 2 == 0) {
+            return at;
+        }
+        i = at + 1;
+        from = i;
+    }
+    return text.n;
+}
+
 static bool json_depth_ok(struct slice text)
 {
     unsigned depth = 0;
-    bool in_string = false;
 
     for (size_t i = 0; i < text.n; i++) {
         char c = text.p[i];
-        if (in_string) {
-            i += c == '\\';
-            in_string = c != '"';
-        } else if (c == '"') {
-            in_string = true;
+        if (c == '"') {
+            i = json_string_end(text, i + 1);
         } else if (c == '{' || c == '[') {
             if (++depth > JSON_DEPTH_MAX) {
                 return false;
@@ -162,17 +178,38 @@ int json_parse_raw_numbers(struct slice text, yyjson_doc **ret, struct errmsg *e
 
 /* --- what others accept --- */
 
-int json_parse_loose(struct slice text, yyjson_doc **ret)
+static int json_parse_any(struct slice text, yyjson_read_flag flags, yyjson_doc **ret)
 {
-    static const yyjson_read_flag flags =
+    static const yyjson_read_flag loose =
         YYJSON_READ_ALLOW_INVALID_UNICODE | YYJSON_READ_ALLOW_INF_AND_NAN;
-    yyjson_doc *doc = json_depth_ok(text) ? yyjson_read(text.p, text.n, flags) : NULL;
+    yyjson_doc *doc = json_depth_ok(text) ? yyjson_read(text.p, text.n, loose | flags) : NULL;
 
     if (doc == NULL) {
         return Q_EPROTO;
     }
     *ret = doc;
     return 0;
+}
+
+int json_parse_loose(struct slice text, yyjson_doc **ret)
+{
+    return json_parse_any(text, YYJSON_READ_NOFLAG, ret);
+}
+
+int json_parse_loose_raw(struct slice text, yyjson_doc **ret)
+{
+    return json_parse_any(text, YYJSON_READ_NUMBER_AS_RAW, ret);
+}
+
+int json_parse_in_place(char *text, size_t n, yyjson_doc **ret)
+{
+    static const yyjson_read_flag flags = YYJSON_READ_INSITU | YYJSON_READ_NUMBER_AS_RAW |
+                                          YYJSON_READ_ALLOW_INVALID_UNICODE |
+                                          YYJSON_READ_ALLOW_INF_AND_NAN;
+
+    memset(text + n, 0, JSON_ROOM);
+    *ret = json_depth_ok(slice_of(text, n)) ? yyjson_read_opts(text, n, flags, NULL, NULL) : NULL;
+    return *ret != NULL ? 0 : Q_EPROTO;
 }
 
 struct slice json_slice(const yyjson_val *str)

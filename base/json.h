@@ -15,6 +15,12 @@ int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
 /* For a part of what others wrote for others: also takes bytes that are no UTF-8, NaN, Infinity,
  * and keys given twice (yyjson_obj_get() finds the first). */
 int json_parse_loose(struct slice text, yyjson_doc **ret);
+/* The same with numbers as raw text. */
+int json_parse_loose_raw(struct slice text, yyjson_doc **ret);
+/* The same in place: @text, with JSON_ROOM bytes behind it, is changed, and what the document has
+ * of strings and numbers begins where it stood. */
+#define JSON_ROOM YYJSON_PADDING_SIZE
+int json_parse_in_place(char *text, size_t n, yyjson_doc **ret);
 struct slice json_slice(const yyjson_val *str); /* Of a string value; empty otherwise. */
 /* The exact text of a number as a slice needs the raw flag: parses with numbers kept as raw text,
  * so that

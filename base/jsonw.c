@@ -1,6 +1,4 @@
 /* The JSON writer. */
-#include <inttypes.h>
-
 #include "base/check.h"
 #include "base/json.h"
 
@@ -103,15 +101,39 @@ static void jsonw_escape(struct buf *out, unsigned char c)
     }
 }
 
+/* Eight bytes at a time: none of them a control, a quote, a backslash or beyond ASCII. */
+static size_t jsonw_plain(const unsigned char *p, size_t n)
+{
+    const uint64_t ones = 0x0101010101010101ull, high = 0x8080808080808080ull;
+    size_t i = 0;
+
+    for (; i + 8 <= n; i += 8) {
+        uint64_t v, quote, slash;
+        memcpy(&v, p + i, 8);
+        quote = v ^ (ones * '"');
+        slash = v ^ (ones * '\\');
+        if (((v | (v - ones * 0x20) | (quote - ones) | (slash - ones)) & high) != 0) {
+            break;
+        }
+    }
+    return i;
+}
+
 static void jsonw_text(struct buf *out, struct slice s)
 {
-    const unsigned char *p = (const unsigned char *)s.p;
+    const unsigned char *p = (const unsigned char *)(s.n > 0 ? s.p : "");
     size_t from = 0, i = 0;
 
     buf_add_u8(out, '"');
     while (i < s.n) {
-        size_t len = jsonw_utf8(p + i, s.n - i);
-        bool plain = len > 1 || (len == 1 && p[i] >= 0x20 && p[i] != '"' && p[i] != '\\');
+        size_t len;
+        bool plain;
+        i += jsonw_plain(p + i, s.n - i);
+        if (i == s.n) {
+            break;
+        }
+        len = jsonw_utf8(p + i, s.n - i);
+        plain = len > 1 || (len == 1 && p[i] >= 0x20 && p[i] != '"' && p[i] != '\\');
         if (plain) {
             i += len;
             continue;
@@ -152,16 +174,26 @@ void jsonw_str(struct jsonw *w, const char *v)
     jsonw_slice(w, slice_str(v));
 }
 
+static void jsonw_digits(struct jsonw *w, uint64_t v)
+{
+    char text[SLICE_U64_BYTES];
+
+    buf_add_slice(w->out, slice_u64(v, text));
+}
+
 void jsonw_i64(struct jsonw *w, int64_t v)
 {
     jsonw_item(w);
-    buf_printf(w->out, "%" PRId64, v);
+    if (v < 0) {
+        buf_add_u8(w->out, '-');
+    }
+    jsonw_digits(w, v < 0 ? 0 - (uint64_t)v : (uint64_t)v);
 }
 
 void jsonw_u64(struct jsonw *w, uint64_t v)
 {
     jsonw_item(w);
-    buf_printf(w->out, "%" PRIu64, v);
+    jsonw_digits(w, v);
 }
 
 void jsonw_bool(struct jsonw *w, bool v)

@@ -18,6 +18,7 @@
 #define HTTP_URL_BYTES_MAX  (8u << 10)   /* refuse: 414 */
 #define HTTP_HEAD_MS        10000        /* a head must arrive within; close */
 #define HTTP_IDLE_MS        75000        /* keep-alive without a request; close */
+#define WS_IDLE_MS          3600000      /* a WebSocket without a request; close */
 #define HTTP_BODY_STALL_MS  30000        /* no body byte for; 408 */
 #define HTTP_WRITE_STALL_MS 300000       /* no byte accepted by the client for; close */
 #define HTTP_PIPELINE_MAX   1     /* h1: the next request is read when the last is answered */
@@ -65,7 +66,10 @@
 #define PATH_BUDGETS_MAX \
     64 /* budgets that one request reserves on; refuse: only the operator can help */
 #define TAGS_MAX          32 /* of one request, budget or key; refuse */
-#define ROUTE_TARGETS_MAX 32
+#define ROUTE_TARGETS_MAX 64
+#define ROUTE_RETRIES_MAX 32
+#define ROUTE_PLAN_MAX    64   /* targets that a route leads to, over all routes in it; refuse */
+#define ROUTE_DEPTH_MAX   4    /* routes in each other; refuse */
 #define PARK_MS           1500 /* a request waits for credit at most */
 #define PARKED_MAX        4096 /* per worker; refuse: budget_reserved */
 

@@ -2,8 +2,10 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/slice.h"
 
-#define AMOUNT_MAX ((i128)1 << 100)
+#define AMOUNT_MAX          ((i128)1 << 100)
+#define AMOUNT_EXPONENT_MAX 64
 
 /* Adds a digit; false past the maximum. */
 static bool amount_digit(i128 *v, char c)
@@ -49,6 +51,29 @@ int amount_parse(struct slice text, int decimals, i128 *ret)
     v += round_up;
     *ret = minus ? -v : v;
     return 0;
+}
+
+int amount_parse_number(struct slice text, int decimals, i128 *ret)
+{
+    size_t e = slice_find(text, 'e');
+    int64_t exponent = 0;
+    struct slice power;
+    int rv;
+
+    e = e < text.n ? e : slice_find(text, 'E');
+    if (e < text.n) {
+        power = slice_of(text.p + e + 1, text.n - e - 1);
+        power = slice_starts(power, SLICE("+")) ? slice_of(power.p + 1, power.n - 1) : power;
+        if (scan_i64(power, -AMOUNT_EXPONENT_MAX, AMOUNT_EXPONENT_MAX, &exponent) != 0) {
+            return Q_EINVAL;
+        }
+    }
+    decimals += (int)exponent;
+    rv = amount_parse(slice_of(text.p, e), decimals > 0 ? decimals : 0, ret);
+    for (; rv == 0 && decimals < 0; decimals++) { /* Away from zero. */
+        *ret = (*ret + (*ret > 0 ? 9 : *ret < 0 ? -9 : 0)) / 10;
+    }
+    return rv;
 }
 
 char *amount_text(i128 v, int decimals, char out[AMOUNT_TEXT_BYTES])

@@ -257,3 +257,13 @@ bool slice_glob(struct slice pattern, struct slice s)
     }
     return p == pattern.n;
 }
+
+struct slice scan_word(struct slice *rest)
+{
+    size_t n = slice_find(*rest, ' ');
+    struct slice word = slice_of(rest->p, n);
+
+    n = n < rest->n ? n + 1 : n;
+    *rest = slice_of(rest->p + n, rest->n - n);
+    return word;
+}

@@ -50,6 +50,8 @@ uint64_t slice_hash(struct slice s, uint64_t seed);
  * @max+1
  * bytes. */
 int scan_token(struct slice *s, char delim, size_t max, struct slice *ret_token);
+/* Cuts the next of words that are separated by spaces; empty: none are left. */
+struct slice scan_word(struct slice *rest);
 /* @v in decimal digits: the end of @out, not terminated. */
 #define SLICE_U64_BYTES 20
 struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES]);

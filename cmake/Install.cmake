@@ -67,7 +67,7 @@ endforeach()
 install(PROGRAMS packaging/certify DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
 install(FILES packaging/quorated.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
 install(FILES README.md CHANGELOG.md LICENSE NOTICE DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md")
+install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md" PATTERN "*.png")
 install(FILES packaging/sysusers.conf DESTINATION lib/sysusers.d RENAME quorate.conf)
 # Its path is known when it is installed, not before: --prefix may say another one.
 install(CODE "

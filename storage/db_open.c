@@ -40,7 +40,7 @@ static void db_options_files(rocksdb_options_t *o)
     rocksdb_options_set_create_missing_column_families(o, 1);
     rocksdb_options_set_paranoid_checks(o, 1);
     rocksdb_options_set_wal_recovery_mode(o, rocksdb_tolerate_corrupted_tail_records_recovery);
-    rocksdb_options_set_max_total_wal_size(o, 128 * MIB);
+    rocksdb_options_set_max_total_wal_size(o, 32 * MIB);
     rocksdb_options_set_manifest_preallocation_size(o, 64 << 10);
     rocksdb_options_set_max_manifest_file_size(o, 16 * MIB);
     rocksdb_options_set_max_open_files(o, 256);
@@ -58,16 +58,16 @@ static void db_options_files(rocksdb_options_t *o)
 static void db_options_family(struct db *db, enum db_cf cf, rocksdb_options_t *o)
 {
     static const size_t buffers[DB_CF_N_] = {[DB_CF_META] = 4 * MIB,
-                                             [DB_CF_LOG] = 32 * MIB,
+                                             [DB_CF_LOG] = 8 * MIB,
                                              [DB_CF_SNAPSHOT] = 16 * MIB,
-                                             [DB_CF_JOURNAL] = 16 * MIB};
+                                             [DB_CF_JOURNAL] = 8 * MIB};
     bool raw = cf == DB_CF_LOG || cf == DB_CF_META;
 
     rocksdb_options_set_write_buffer_size(
         o, db->cfg.write_buffer_bytes > 0 ? db->cfg.write_buffer_bytes : buffers[cf]);
     rocksdb_options_set_compression(o, raw ? rocksdb_no_compression : rocksdb_lz4_compression);
     rocksdb_options_set_target_file_size_base(o, cf == DB_CF_SNAPSHOT ? 16 * MIB : 64 * MIB);
-    rocksdb_options_set_level0_file_num_compaction_trigger(o, cf == DB_CF_LOG ? 8 : 4);
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, cf == DB_CF_SNAPSHOT ? 4 : 2);
     rocksdb_options_set_block_based_table_factory(o, db->table);
     if (cf == DB_CF_JOURNAL) {
         /* Written four times a request and read once, at the start: what is appended here is

@@ -70,7 +70,7 @@ const char *h1_error(const struct h1 *p);
 enum h1_framing { H1_NO_BODY, H1_LENGTH, H1_CHUNKED };
 void h1_write_request(struct chunkq *out, struct slice method, struct slice target,
                       const struct headers *h, enum h1_framing f, uint64_t length);
-/* @connection: what that header says; NULL: nothing. */
+/* @connection: what that header says; NULL: nothing. 101 switches to WebSocket. */
 void h1_write_response(struct chunkq *out, int status, const struct headers *h, enum h1_framing f,
                        uint64_t length, const char *connection);
 /* One chunk around @body (moved); nothing when empty. */

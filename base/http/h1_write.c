@@ -12,6 +12,8 @@ const char *http_reason(int status)
     switch (status) {
     case 100:
         return "Continue";
+    case 101:
+        return "Switching Protocols";
     case 200:
         return "OK";
     case 201:
@@ -172,6 +174,9 @@ void h1_write_response(struct chunkq *out, int status, const struct headers *h, 
     buf_add(&b, "\r\n", 2);
     h1_write_headers(&b, h);
     h1_write_framing(&b, f, length);
+    if (status == 101) {
+        buf_add_str(&b, "upgrade: websocket\r\n");
+    }
     if (connection != NULL) {
         buf_add_str(&b, "connection: ");
         buf_add_str(&b, connection);

@@ -102,20 +102,35 @@ bool header_name_ok(struct slice name)
     return ok;
 }
 
-/* No control character, not even a tab. Eight bytes at a time. */
+#define HEADER_ONES 0x0101010101010101u
+
+/* The top bit of a byte is set if this or one before it is a control character. */
+static inline uint64_t header_word_bad(const char *p)
+{
+    uint64_t w, del;
+
+    memcpy(&w, p, sizeof w);
+    del = w ^ HEADER_ONES * 0x7f;
+    return ((w - HEADER_ONES * ' ') & ~w) | ((del - HEADER_ONES) & ~del);
+}
+
+/* No control character, not even a tab. Eight bytes at a time; the last eight may be seen twice. */
 static bool header_is_printable(struct slice s)
 {
-    const uint64_t ones = 0x0101010101010101u;
+    char few[8] = "        ";
     uint64_t bad = 0;
 
-    for (size_t i = 0; i < s.n; i += sizeof bad) {
-        size_t n = s.n - i < sizeof bad ? s.n - i : sizeof bad;
-        uint64_t w = ones * ' ', del;
-        memcpy(&w, s.p + i, n);
-        del = w ^ ones * 0x7f;
-        bad |= ((w - ones * ' ') & ~w) | ((del - ones) & ~del);
+    if (s.n < sizeof few) {
+        for (size_t i = 0; i < s.n; i++) {
+            few[i] = s.p[i];
+        }
+        s = slice_of(few, sizeof few);
     }
-    return (bad & ones * 0x80) == 0;
+    for (size_t i = 0; i + sizeof few < s.n; i += sizeof few) {
+        bad |= header_word_bad(s.p + i);
+    }
+    bad |= header_word_bad(s.p + s.n - sizeof few);
+    return (bad & HEADER_ONES * 0x80) == 0;
 }
 
 bool header_value_ok(struct slice value)

@@ -9,6 +9,16 @@
 #include "base/http/jsonscan_i.h"
 #include "base/mem.h"
 
+static void scan_words_init(struct jsonscan_words *w, const char *const *words, size_t n)
+{
+    w->v = words;
+    w->n = n;
+    for (size_t i = 0; i < n; i++) {
+        w->length[i] = (uint8_t)strlen(words[i]);
+        w->lengths |= 1ull << (w->length[i] & 63);
+    }
+}
+
 struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
                               const char *const *deep_keys, size_t n_deep,
                               const char *const *deep_types, size_t n_types)
@@ -18,12 +28,9 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     memset(s, 0, offsetof(struct jsonscan, values));
     ASSERT(n_fields <= JSONSCAN_FIELDS_MAX);
     ASSERT(n_deep <= JSONSCAN_WORDS_MAX && n_types <= JSONSCAN_WORDS_MAX);
-    s->fields = fields;
-    s->n_fields = n_fields;
-    s->deep_keys = deep_keys;
-    s->n_deep = n_deep;
-    s->deep_types = deep_types;
-    s->n_types = n_types;
+    scan_words_init(&s->fields, fields, n_fields);
+    scan_words_init(&s->deep_keys, deep_keys, n_deep);
+    scan_words_init(&s->deep_types, deep_types, n_types);
     jsonscan_reset(s);
     return s;
 }
@@ -35,7 +42,7 @@ void jsonscan_free(struct jsonscan *s)
 
 void jsonscan_reset(struct jsonscan *s)
 {
-    for (size_t i = 0; i < s->n_fields; i++) { /* Not the captured text: it is large. */
+    for (size_t i = 0; i < s->fields.n; i++) { /* Not the captured text: it is large. */
         s->values[i].kind = JSONSCAN_ABSENT;
         s->values[i].captured = false;
         s->values[i].n_items = 0;
@@ -268,7 +275,9 @@ static int scan_byte(struct jsonscan *s, char c, bool *ret_again)
     switch (s->expect) {
     case SCAN_START:
         if (c != '{') {
-            return jsonscan_fail(s, "an object");
+            return jsonscan_fail(s, (unsigned char)c == 0xef || (unsigned char)c >= 0xfe
+                                        ? "an object in UTF-8, without a byte-order mark"
+                                        : "an object");
         }
         s->object_at = s->at;
         return scan_open(s, false);
@@ -365,19 +374,19 @@ const char *jsonscan_error(const struct jsonscan *s)
 
 const struct jsonscan_value *jsonscan_get(const struct jsonscan *s, size_t field_no)
 {
-    ASSERT(field_no < s->n_fields);
+    ASSERT(field_no < s->fields.n);
     return &s->values[field_no];
 }
 
 unsigned jsonscan_deep(const struct jsonscan *s, size_t key_no)
 {
-    ASSERT(key_no < s->n_deep);
+    ASSERT(key_no < s->deep_keys.n);
     return s->deep[key_no];
 }
 
 unsigned jsonscan_deep_type(const struct jsonscan *s, size_t type_no)
 {
-    ASSERT(type_no < s->n_types);
+    ASSERT(type_no < s->deep_types.n);
     return s->types[type_no];
 }
 

@@ -28,11 +28,16 @@ enum scan_state {
 
 enum number_state { NUM_MINUS, NUM_ZERO, NUM_INT, NUM_DOT, NUM_FRACTION, NUM_E, NUM_SIGN, NUM_EXP };
 
+/* Words that are looked for. Most keys have a length that none of them has. */
+struct jsonscan_words {
+    const char *const *v;
+    size_t n;
+    uint64_t lengths; /* A bit for each, modulo 64. */
+    uint8_t length[JSONSCAN_FIELDS_MAX];
+};
+
 struct jsonscan {
-    const char *const *fields;
-    size_t n_fields;
-    const char *const *deep_keys, *const *deep_types;
-    size_t n_deep, n_types;
+    struct jsonscan_words fields, deep_keys, deep_types;
     unsigned deep[JSONSCAN_WORDS_MAX], types[JSONSCAN_WORDS_MAX];
     enum scan_state expect;
     enum number_state number;

@@ -39,7 +39,8 @@ void jsonscan_string_begin(struct jsonscan *s, bool is_key)
 {
     s->is_key = is_key;
     /* Keys of the top level always; others only while somebody asks. */
-    s->keep_text = is_key ? s->depth == 1 || s->n_deep > 0 || s->n_types > 0 : s->type_value;
+    s->keep_text =
+        is_key ? s->depth == 1 || s->deep_keys.n > 0 || s->deep_types.n > 0 : s->type_value;
     s->text_n = 0;
     s->text_long = false;
     s->string_at = s->at;
@@ -47,24 +48,34 @@ void jsonscan_string_begin(struct jsonscan *s, bool is_key)
     s->expect = SCAN_STRING;
 }
 
-static bool scan_text_is(const struct jsonscan *s, const char *word)
+static bool scan_may_be(const struct jsonscan *s, const struct jsonscan_words *w)
 {
-    size_t n = strlen(word);
+    return !s->text_long && (w->lengths >> (s->text_n & 63) & 1) != 0;
+}
 
-    return !s->text_long && s->text_n == n && memcmp(s->text, word, n) == 0;
+static bool scan_is(const struct jsonscan *s, const struct jsonscan_words *w, size_t i)
+{
+    return s->text_n == w->length[i] && memcmp(s->text, w->v[i], s->text_n) == 0;
+}
+
+static void scan_count(const struct jsonscan *s, const struct jsonscan_words *w, unsigned *counts)
+{
+    for (size_t i = 0; scan_may_be(s, w) && i < w->n; i++) {
+        counts[i] += scan_is(s, w, i);
+    }
 }
 
 static int scan_top_key(struct jsonscan *s)
 {
-    for (size_t i = 0; i < s->n_fields; i++) {
+    for (size_t i = 0; scan_may_be(s, &s->fields) && i < s->fields.n; i++) {
         struct jsonscan_value *v = &s->values[i];
-        if (!scan_text_is(s, s->fields[i])) {
+        if (!scan_is(s, &s->fields, i)) {
             continue;
         }
         if (v->kind != JSONSCAN_ABSENT) {
             s->expect = SCAN_BAD;
             (void)snprintf(s->error, sizeof s->error, "the field `%s` is given twice",
-                           s->fields[i]);
+                           s->fields.v[i]);
             return Q_EPROTO;
         }
         v->key_at = s->string_at;
@@ -76,18 +87,17 @@ static int scan_top_key(struct jsonscan *s)
 static int scan_string_end(struct jsonscan *s)
 {
     if (!s->is_key) {
-        for (size_t i = 0; s->type_value && i < s->n_types; i++) {
-            s->types[i] += scan_text_is(s, s->deep_types[i]);
+        if (s->type_value) {
+            scan_count(s, &s->deep_types, s->types);
         }
         s->type_value = false;
         jsonscan_value_done(s, s->at + 1);
         return 0;
     }
     s->expect = SCAN_COLON;
-    for (size_t i = 0; i < s->n_deep; i++) {
-        s->deep[i] += scan_text_is(s, s->deep_keys[i]);
-    }
-    s->type_value = s->n_types > 0 && scan_text_is(s, "type");
+    scan_count(s, &s->deep_keys, s->deep);
+    s->type_value =
+        s->deep_types.n > 0 && !s->text_long && s->text_n == 4 && memcmp(s->text, "type", 4) == 0;
     return s->depth == 1 ? scan_top_key(s) : 0;
 }
 

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/arena.h"
+
 static bool url_host_ok(struct slice host)
 {
     for (size_t i = 0; i < host.n; i++) {
@@ -90,4 +92,18 @@ int url_parse(struct slice text, struct url *ret, struct errmsg *err)
     }
     *ret = u;
     return 0;
+}
+
+struct slice url_host_text(bool https, const char *host, uint16_t port, struct arena *arena)
+{
+    struct slice text = slice_str(host);
+
+    if (slice_find(text, ':') < text.n) { /* An address of IPv6. */
+        text = slice_str(arena_printf(arena, "[%s]", host));
+    }
+    if (port == (https ? 443 : 80)) {
+        return text;
+    }
+    return slice_str(arena_join(
+        arena, text, slice_str(arena_join(arena, SLICE(":"), slice_str(arena_u64(arena, port))))));
 }

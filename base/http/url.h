@@ -19,4 +19,8 @@ struct url {
 /* Q_EINVAL says what was expected: http or https, no user info, no query, no fragment. */
 int url_parse(struct slice text, struct url *ret, struct errmsg *err);
 
+struct arena;
+/* As a Host header has it: "[::1]:8080", "api.example.com". */
+struct slice url_host_text(bool https, const char *host, uint16_t port, struct arena *arena);
+
 #endif /* BASE_HTTP_URL_H_ */

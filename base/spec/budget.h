@@ -17,6 +17,8 @@ const char *spec_mode_name(enum spec_mode m);
 #define SPEC_ALERT_PERCENT_MAX 200
 struct spec_budget {
     struct spec_match match;
+    struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
+    struct slice of;   /* That is one of them: whose; "" none. */
     enum spec_mode mode;
     bool clamp;              /* Lowers the output bound of a request that does not fit. */
     int64_t share_millionth; /* Of the limit, that one request may hold; 0: all. */
@@ -24,7 +26,11 @@ struct spec_budget {
     i128 limit;
     struct spec_window window;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
-    int64_t status; /* HTTP, of "budget_exceeded"; 0: SPEC_BUDGET_STATUS. */
+    struct spec_near {
+        int64_t at;
+        struct slice route; /* "" none. */
+    } near_end;             /* From that percentage on requests go there. */
+    int64_t status;         /* HTTP, of "budget_exceeded"; 0: SPEC_BUDGET_STATUS. */
 };
 
 #ifdef SPEC_TABLES
@@ -101,14 +107,29 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     const struct spec_budget *b = to;
 
     (void)obj;
+    match_check_each(r, at, b->each, b->of, &b->match);
     if (r->is_new && b->share_millionth > 0 && b->unit == UNIT_REQUESTS) {
         field_fail(r, &share, "not for requests: each is one");
     }
 }
 
+static const struct field budget_near_rows[] = {
+    {"at", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_near, at), 99, .unit = "percent",
+     .otherwise = "90", .doc = "The part of the limit that is spent by then."},
+    {"route", FIELD_NAME, FIELD_REQUIRED, FIELD_AT(spec_near, route), .of = KIND_ROUTE,
+     .doc = "Who answers from then on, under the same budgets."},
+};
+static const struct field_table budget_near_table = {
+    .doc = "Near its end requests are answered by another route, a cheaper one.",
+    FIELD_ROWS(budget_near_rows)};
+
 static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
      .doc = "Which requests it is for."},
+    {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
+     .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
+     .doc = "Not one budget for all of them, but one for each value."},
+    {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_budget, of), .of = KIND_BUDGET},
     {"unit", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_budget, unit),
      .values = "usd tokens input_tokens output_tokens requests", .doc = "What it counts."},
     {"limit", FIELD_DECIMAL, FIELD_REQUIRED, .read = budget_read_limit,
@@ -130,6 +151,8 @@ static const struct field budget_rows[] = {
     {"status", FIELD_COUNT, .read = budget_read_status, .max = 429, .otherwise = "429", .level = 3,
      BUDGET_HARD, .values = "402, 403 or 429",
      .doc = "The HTTP status when it is used up: some clients send a 429 again, whatever it says."},
+    {"near_end", FIELD_OBJECT, FIELD_AT(spec_budget, near_end), .table = &budget_near_table,
+     .level = 6, .doc = "Near its end requests are answered by another route."},
     FIELD_NOT_YET("overrun_margin"),
     FIELD_INSTEAD("stale", "limits.stale in the configuration of each node"),
 };

@@ -94,16 +94,6 @@ void field_refuse(struct field_reader *r, const struct field_at *at, const struc
 
 /* --- names --- */
 
-struct slice field_next_word(struct slice *rest)
-{
-    size_t n = slice_find(*rest, ' ');
-    struct slice word = slice_of(rest->p, n);
-
-    n = n < rest->n ? n + 1 : n;
-    *rest = slice_of(rest->p + n, rest->n - n);
-    return word;
-}
-
 const struct field *field_find(const struct field_table *t, struct slice name)
 {
     for (size_t i = 0; i < t->n; i++) {
@@ -178,7 +168,7 @@ static void field_check_names(struct field_reader *r, const struct field_at *at,
 static bool field_one_of(struct slice words, struct slice value)
 {
     while (words.n > 0) {
-        if (slice_starts(value, field_next_word(&words))) {
+        if (slice_starts(value, scan_word(&words))) {
             return true;
         }
     }
@@ -257,7 +247,8 @@ static void field_read_row(struct field_reader *r, const struct field_at *at, co
     void *member = (char *)to + f->at;
     struct field_at here = {at, f->name, 0};
 
-    if (v == NULL && (f->flags & FIELD_REQUIRED) != 0) {
+    if (v == NULL && (f->flags & FIELD_REQUIRED) != 0 &&
+        (f->unless == NULL || yyjson_obj_get(obj, f->unless) == NULL)) {
         field_refuse(r, &here, f, NULL);
     } else if (f->read != NULL) {
         if (v != NULL) {
@@ -296,6 +287,18 @@ void field_read(struct field_reader *r, const struct field_at *at, const struct 
     field_check_idle(r, at, t, obj);
 }
 
+static bool field_is_word(const char *words, struct slice word)
+{
+    struct slice rest = slice_str(words);
+
+    while (rest.n > 0) {
+        if (slice_eq(scan_word(&rest), word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void field_check_level(struct field_reader *r, const struct field_at *at,
                        const struct field_table *t, yyjson_val *obj, int level)
 {
@@ -307,7 +310,8 @@ void field_check_level(struct field_reader *r, const struct field_at *at,
         struct field_at here = {at, f->name, 0};
         yyjson_val *v = yyjson_obj_get(obj, f->name), *item;
         size_t k, n;
-        if (v != NULL && f->level > level) {
+        if (v != NULL && (f->level > level ||
+                          (f->newer_level > level && field_is_word(f->newer, json_slice(v))))) {
             field_fail(r, &here, "not before all nodes have said that they run this version");
         }
         if (f->table != NULL && yyjson_is_obj(v)) {

@@ -82,9 +82,12 @@ struct field {
     int level;          /* Members below this feature level (raft/state/cmd.h) would refuse it. */
     const char *values; /* FIELD_WORD: all words. Others: what is expected, where the type does
                              * not say it well enough. */
-    const char *later;  /* FIELD_WORD: words that this version does not enforce. */
-    const char *unit;   /* "usd": may follow the number. Others: only told. */
+    const char *newer;  /* FIELD_WORD: words that members below @newer_level would refuse. */
+    int newer_level;
+    const char *later;     /* FIELD_WORD: words that this version does not enforce. */
+    const char *unit;      /* "usd": may follow the number. Others: only told. */
     const char *otherwise; /* The default as one would write it. */
+    const char *unless;    /* FIELD_REQUIRED, but not beside that field. */
     const char *when;      /* "mode=hard", "dialect=!sim": has an effect only where another field
                              * begins with one of these words, or with none of them, */
     const char *effect;    /* "only for mode hard: others refuse nothing". */
@@ -151,7 +154,5 @@ void field_add_names(const struct field_table *t, struct buf *out);
 const struct field *field_find(const struct field_table *t, struct slice name);
 /* The text of a number or of a text. */
 struct slice field_text(yyjson_val *v);
-/* Cuts the next of words that are separated by spaces; empty: none are left. */
-struct slice field_next_word(struct slice *rest);
 
 #endif /* BASE_SPEC_FIELD_H_ */

@@ -1,6 +1,7 @@
 #ifndef BASE_SPEC_KEY_H_
 #define BASE_SPEC_KEY_H_
 
+#include "base/spec/labels.h"
 #include "base/spec/pairs.h"
 
 /* Name is the public id. Its JSON has the MACs as "mac" and "old_mac", 64 hex digits each, which
@@ -8,10 +9,12 @@
  * ("2026-12-31T00:00:00Z"). */
 struct spec_key {
     struct slice team, user;
-    struct slice *models; /* Globs; none: all. */
+    struct slice oidc_group; /* JWTs that name it stand for this key; "" none. */
+    struct slice *models;    /* Globs; none: all. */
     size_t n_models;
     int64_t expires_ms; /* Unix; 0 never. */
     bool disabled, see_amounts, revoked;
+    bool can_read, can_prompts;         /* Of its team: records and prompts, changing prompts. */
     int64_t max_output_tokens;          /* 0: none */
     struct slice pin_user, pin_session; /* Instead of what the headers say; "" none. */
     struct spec_kv *pin_tags;
@@ -19,6 +22,8 @@ struct spec_key {
     bool require_user, require_session; /* A request without is refused. */
     struct slice *require_tags;
     size_t n_require_tags;
+    struct spec_labels require; /* Of all who answer it, beside what its team requires. */
+    enum { SPEC_BYOK_REFUSE, SPEC_BYOK_ALLOW } byok;
     uint8_t mac[32];      /* HMAC-SHA256(pepper, secret part). Never shown by the API. */
     uint8_t old_mac[32];  /* After a rotation, */
     int64_t old_until_ms; /* valid until then; 0 none. */
@@ -85,6 +90,29 @@ static void key_read_require(struct field_reader *r, const struct field_at *at,
     }
 }
 
+static void key_read_can(struct field_reader *r, const struct field_at *at, const struct field *f,
+                         yyjson_val *v, void *to)
+{
+    struct spec_key *k = to;
+    yyjson_val *word;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v)) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    yyjson_arr_foreach(v, i, n, word)
+    {
+        bool read = slice_eq(json_slice(word), SLICE("read"));
+        if (!read && !slice_eq(json_slice(word), SLICE("prompts"))) {
+            field_fail(r, at, "expected some of read, prompts");
+            return;
+        }
+        k->can_read = true;
+        k->can_prompts = k->can_prompts || !read;
+    }
+}
+
 /* node/api/declare.c has taken it out of what is stored. */
 static void key_read_hash(struct field_reader *r, const struct field_at *at, const struct field *f,
                           yyjson_val *v, void *to)
@@ -105,6 +133,9 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
     if (k->user.n > 0 && k->pin_user.n > 0) {
         field_fail(r, &user, "the key has a user already");
     }
+    if (k->oidc_group.n > 0 && k->user.n + k->pin_user.n > 0) {
+        field_fail(r, at, "with oidc_group the user is who the token says: leave user out");
+    }
     if (memcmp(k->mac, none, sizeof none) == 0) {
         field_fail(r, at,
                    "a new key is made by `quoratectl key create`, which gives it its secret");
@@ -113,6 +144,7 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
 
 static const struct field key_glob = {
     "", FIELD_TEXT, FIELD_FILLED, 0, 2 * NAME_BYTES_MAX, .values = "patterns such as \"openai/*\""};
+static const struct field key_right = {"", FIELD_TEXT, .values = "read or prompts"};
 static const struct field key_word = {"", FIELD_TEXT, .values = "user, session or tag.<k>"};
 
 static const struct field key_pin_rows[] = {
@@ -133,6 +165,8 @@ static const struct field key_rows[] = {
      .doc =
          "The SHA-256 of the key that clients have already, from another gateway: they go on with "
          "it. Not shown again."},
+    {"oidc_group", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_key, oidc_group), 256, .level = 6,
+     .doc = "Members of this group may send a JWT of the nodes' oidc.issuer in place of the key."},
     {"models", FIELD_LIST, .read = key_read_models, .item = &key_glob,
      .values = "a list of at most 256 patterns",
      .doc = "What it may ask for, such as openai/* or a route's name; without it all."},
@@ -142,6 +176,10 @@ static const struct field key_rows[] = {
      .doc = "Refused until it is false again."},
     {"see_amounts", FIELD_BOOL, FIELD_AT(spec_key, see_amounts), .otherwise = "false",
      .doc = "Refusals by a budget tell it the sums."},
+    {"can", FIELD_LIST, .read = key_read_can, .item = &key_right, .level = 6,
+     .values = "a list of read, prompts",
+     .doc = "Beside asking models: read what its team has recorded; change prompts and datasets, "
+            "too."},
     {"revoked", FIELD_BOOL, FIELD_AT(spec_key, revoked), .otherwise = "false",
      .doc = "Refused for good."},
     {"max_output_tokens", FIELD_COUNT, FIELD_AT(spec_key, max_output_tokens), INT32_MAX,
@@ -151,6 +189,10 @@ static const struct field key_rows[] = {
     {"require", FIELD_LIST, .read = key_read_require, .item = &key_word,
      .values = "a list of at most 32 of user, session, tag.<k>",
      .doc = "What its requests must say, by a header or by pin."},
+    LABELS_WANTED_ROW(spec_key),
+    {"byok", FIELD_WORD, FIELD_AT(spec_key, byok), .values = "refuse allow", .otherwise = "refuse",
+     .level = LABELS_LEVEL,
+     .doc = "allow: a client may bring its own key of the vendor that it asks, and pays there."},
     {"mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, mac)},
     {"old_mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, old_mac)},
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old_until_ms)},

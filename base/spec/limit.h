@@ -8,6 +8,7 @@
 enum spec_quorum_loss { SPEC_LOSS_STATIC, SPEC_LOSS_CLOSED, SPEC_LOSS_OPEN };
 struct spec_limit {
     struct spec_match match;
+    struct slice each, of; /* As a budget's. */
     struct spec_rates rates;
     enum spec_quorum_loss on_loss;
 };
@@ -20,6 +21,7 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
 
     (void)obj;
     rates_count(&l->rates);
+    match_check_each(r, at, l->each, l->of, &l->match);
     if (l->rates.n == 0) {
         field_fail(r, at,
                    "expected a rate such as requests_per_minute or tokens_per_minute, or "
@@ -30,6 +32,10 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
 static const struct field limit_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_limit, match), .table = &match_table,
      .doc = "Which requests it is for."},
+    {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_limit, each), NAME_BYTES_MAX + 4,
+     .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
+     .doc = "Not one limit for all of them, but one for each value."},
+    {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_limit, of), .of = KIND_LIMIT},
 #define X(id, name, doc) RATES_ROW(spec_limit, id, name, doc)
     METERS(X)
 #undef X

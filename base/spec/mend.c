@@ -34,7 +34,7 @@ static bool mend_bool(struct slice text, struct buf *out)
 static bool mend_same_word(struct slice values, struct slice text, struct buf *out)
 {
     while (values.n > 0) {
-        struct slice word = field_next_word(&values);
+        struct slice word = scan_word(&values);
         size_t same = 0;
         while (same < word.n && word.n == text.n &&
                (tolower((unsigned char)text.p[same]) == word.p[same] ||

@@ -9,31 +9,41 @@ struct spec_price { /* Per token. */
     /* 0: as cache_write, input or output. The first is for an hour or more. */
     int64_t cache_write_long_pusd, input_audio_pusd, input_image_pusd;
     int64_t reasoning_pusd, output_audio_pusd, output_image_pusd;
+    int64_t cache_read_audio_pusd; /* In realtime sessions; 0: as cache_read. */
 };
 #define SPEC_TIMES_ONE 1000000000 /* Of a multiplier. */
 struct spec_model {               /* name is "provider/model" */
     struct slice provider, model;
+    struct slice same_as; /* "vendor/model" of the built-in list: instead of prices. */
     struct spec_price price;
     /* Of a request with more prompt tokens than long_above, for all of its tokens; 0: no such tier.
      */
     int64_t long_above;
     struct spec_price long_price;
     int64_t request_pusd;
-    int64_t search_pusd; /* One web search by the provider; 0: as its vendor's. */
+    int64_t video_pusd, video_hd_pusd; /* A second up to 720p, and up to 1792x1024; 0: unknown. */
+    int64_t search_pusd;               /* One web search by the provider; 0: as its vendor's. */
     /* By what prices are multiplied in a service tier, in fast mode, and for inference in the US
      * only; 0: as its vendor's (catalogue.c). */
-    int64_t priority_times, flex_times, fast_times, us_times;
+    int64_t priority_times, flex_times, fast_times, us_times, batch_times;
+    int64_t region_times; /* Of the built-in list, at the address of a region. */
     int64_t max_input_tokens, max_output_tokens; /* 0: unknown. */
     bool reasoning_bounded;
+    struct slice source, date; /* The list that says it; "": a resource. */
+    /* Of lists alone; NULL: there are none. */
+    const struct spec_model *longer; /* Its long_price, of prompts that are longer still. */
+    const struct spec_model *later;  /* What it costs from later_ms on. */
+    int64_t later_ms;
 };
 
 #ifdef SPEC_TABLES
 #define MODEL_PUSD_MAX ((int64_t)1 << 53)
 /* Dollars for a million tokens -> pico-dollars for one, rounded up. */
-#define MODEL_PRICE(name, needed, member, text)                                           \
-    {                                                                                     \
-        name, FIELD_DECIMAL, needed, FIELD_AT(spec_model, member), MODEL_PUSD_MAX, -1, 6, \
-            .unit = "usd", .doc = text                                                    \
+#define MODEL_PRICE(name, needed, member, text)                                        \
+    {                                                                                  \
+        name, FIELD_DECIMAL, .max = MODEL_PUSD_MAX, .unset = -1, .decimals = 6,        \
+                             FIELD_AT(spec_model, member), .unit = "usd", .doc = text, \
+                             .flags = needed                                           \
     }
 /* Prices of what is cheaper or dearer than the rest of its kind. */
 #define MODEL_SPECIAL(name, member, text)                                           \
@@ -79,26 +89,44 @@ static const struct field_table model_long_table = {.doc = "Prices of long promp
 static void model_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                         void *to)
 {
+    struct field_at same = {at, "same_as", 0};
     size_t slash = slice_find(r->name, '/');
     struct spec_model *m = to;
 
-    (void)at;
     (void)obj;
+    if (m->same_as.n > 0 && (m->price.input_pusd >= 0 || m->price.output_pusd >= 0)) {
+        field_fail(r, &same, "not beside prices, in whose place it stands");
+    } else if (m->same_as.n > 0 && slice_find(m->same_as, '/') == m->same_as.n) {
+        field_fail(r, &same, "expected vendor/model, such as azure/gpt-4o");
+    }
     m->provider = arena_slice(r->arena, slice_of(r->name.p, slash));
     m->model = arena_slice(r->arena, slice_of(r->name.p + slash + 1, r->name.n - slash - 1));
 }
 
+#define MODEL_NEEDED FIELD_REQUIRED | FIELD_GIVEN, .unless = "same_as"
+
 static const struct field model_rows[] = {
-    MODEL_PRICE("input_usd_per_mtok", FIELD_REQUIRED, price.input_pusd,
+    MODEL_PRICE("input_usd_per_mtok", MODEL_NEEDED, price.input_pusd,
                 "The price of a million prompt tokens; 0 when it is free."),
-    MODEL_PRICE("output_usd_per_mtok", FIELD_REQUIRED, price.output_pusd,
+    MODEL_PRICE("output_usd_per_mtok", MODEL_NEEDED, price.output_pusd,
                 "The price of a million output tokens; 0 when it is free."),
+    {"same_as", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_model, same_as), 2 * NAME_BYTES_MAX,
+     .level = 6, .values = "vendor/model, such as azure/gpt-4o",
+     .doc = "In place of prices, for a model under another name: it costs and takes what that one "
+            "does."},
     MODEL_PRICE("cache_read_usd_per_mtok", 0, price.cache_read_pusd,
                 "A million prompt tokens that the provider had cached; without it as others."),
     MODEL_PRICE("cache_write_usd_per_mtok", 0, price.cache_write_pusd,
                 "A million prompt tokens that the provider caches; without it as others."),
     {"request_usd", FIELD_DECIMAL, FIELD_AT(spec_model, request_pusd), MODEL_PUSD_MAX, 0, 12,
      .unit = "usd", .doc = "The price of a request beside its tokens."},
+    {"cache_read_audio_usd_per_mtok", FIELD_DECIMAL,
+     FIELD_AT(spec_model, price.cache_read_audio_pusd), MODEL_PUSD_MAX, 0, 6, .level = 6,
+     .unit = "usd", .doc = "A million cached tokens of sound in a realtime session."},
+    {"video_second_usd", FIELD_DECIMAL, FIELD_AT(spec_model, video_pusd), MODEL_PUSD_MAX, 0, 12,
+     .level = 6, .unit = "usd", .doc = "A second of video, up to 1280x720."},
+    {"video_hd_second_usd", FIELD_DECIMAL, FIELD_AT(spec_model, video_hd_pusd), MODEL_PUSD_MAX, 0,
+     12, .level = 6, .unit = "usd", .doc = "A second of larger video, up to 1792x1024."},
     MODEL_SPECIALS(price),
     {"web_search_usd", FIELD_DECIMAL, FIELD_AT(spec_model, search_pusd), MODEL_PUSD_MAX, 0, 12,
      .level = 3, .unit = "usd", .doc = "One web search by the provider."},
@@ -107,6 +135,8 @@ static const struct field model_rows[] = {
     MODEL_TIMES("flex_multiplier", flex_times, "The same in the service tier `flex`."),
     MODEL_TIMES("fast_multiplier", fast_times, "The same in fast mode (`speed: fast`)."),
     MODEL_TIMES("us_multiplier", us_times, "The same where inference stays in the US."),
+    {"batch_multiplier", FIELD_DECIMAL, 0, FIELD_AT(spec_model, batch_times),
+     1000ll * SPEC_TIMES_ONE, 0, 9, .level = 6, .doc = "The same in batches."},
     {"max_input_tokens", FIELD_COUNT, FIELD_AT(spec_model, max_input_tokens), INT32_MAX,
      .doc = "The longest prompt that it takes."},
     {"max_output_tokens", FIELD_COUNT, FIELD_AT(spec_model, max_output_tokens), INT32_MAX,
@@ -115,7 +145,7 @@ static const struct field model_rows[] = {
      .doc = "Its limit of output tokens bounds hidden reasoning too, or it has none."},
     {"long_context", FIELD_OBJECT, .table = &model_long_table,
      .doc = "Other prices for long prompts."},
-    FIELD_NOT_YET("batch_discount"),
+    FIELD_INSTEAD("batch_discount", "write batch_multiplier"),
     FIELD_NOT_YET("allowances"),
     FIELD_INSTEAD("aliases", "a route gives a model another name"),
     FIELD_NOT_YET("tokenizer"),

@@ -110,6 +110,28 @@ static const struct field node_cors_rows[] = {
      .doc = "Whose pages may call the gateway from a browser; without it none."},
 };
 NODE_TABLE(cors);
+static const struct field node_oidc_rows[] = {
+    NODE_TEXT("issuer", TEXT, FIELD_REQUIRED | FIELD_FILLED, oidc_issuer,
+              "Its address, as it is in its tokens; they are taken by the admin API."),
+    NODE_TEXT(
+        "client_id", TEXT, FIELD_REQUIRED | FIELD_FILLED, oidc_client_id,
+        "What the issuer calls this cluster; https://NODE/ui/ is where it sends people back."),
+    NODE_TEXT("client_secret_file", FILE, 0, oidc_client_secret_file,
+              "Holds the secret that belongs to it, if the issuer wants one."),
+    {"scope", FIELD_TEXT, FIELD_CSTR | FIELD_FILLED, FIELD_AT(config, oidc_scope),
+     .otherwise = "openid email profile", .doc = "What the issuer is asked to tell of people."},
+    {"groups", FIELD_TEXT, FIELD_CSTR | FIELD_FILLED, FIELD_AT(config, oidc_groups),
+     .otherwise = "groups", .doc = "The claim that has the groups, or roles, of a person."},
+    NODE_TEXT("admin_group", TEXT, FIELD_FILLED, oidc_admin_group,
+              "Who is in it may read and change; *: everybody who can log in."),
+    NODE_TEXT("operator_group", TEXT, FIELD_FILLED, oidc_operator_group,
+              "Who is in it may read, move members, correct budgets and revoke keys."),
+    NODE_TEXT("team_admin_prefix", TEXT, FIELD_FILLED, oidc_team_admin_prefix,
+              "Who is in a group of this prefix and a team's name manages that team."),
+    NODE_TEXT("read_group", TEXT, FIELD_FILLED, oidc_read_group,
+              "Who is in it may read; *: everybody who can log in."),
+};
+NODE_TABLE(oidc);
 static const struct field node_secrets_rows[] = {
     NODE_TEXT("env_prefix", TEXT, FIELD_FILLED, secrets_env_prefix,
               "Only variables that begin so may be named as {env: ...} by a resource."),
@@ -135,6 +157,13 @@ static const struct field node_limits_rows[] = {
     {"bodies", FIELD_SIZE, FIELD_FILLED, FIELD_AT(config, bodies_bytes_max), INT64_MAX,
      .otherwise = "1GiB", .values = "a size, like 1GiB",
      .doc = "All request bodies over 64KiB that are in memory; beyond it 503."},
+    {"cache", FIELD_SIZE, FIELD_AT(config, cache_bytes_max), INT64_MAX, .otherwise = "256MiB",
+     .values = "a size, like 256MiB",
+     .doc = "Answers that routes with a cache give again; the oldest make room. 0: none."},
+    {"cache_disk", FIELD_SIZE, FIELD_AT(config, cache_disk_bytes_max), INT64_MAX,
+     .otherwise = "1GiB", .values = "a size, like 1GiB",
+     .doc = "The same answers on the disk, sealed, for after a restart; the oldest make room. "
+            "0: none."},
     {"disk_low", FIELD_SIZE, FIELD_FILLED, FIELD_AT(config, disk_low), INT64_MAX,
      .values = "a size, like 64MiB",
      .doc = "With less room on the disk it serves nothing new; 64MiB, or a tenth of a smaller "
@@ -155,6 +184,49 @@ NODE_TABLE(limits);
 _Static_assert(CONFIG_ORIGINS_MAX == 256 && CONFIG_JOIN_MAX == 15, "as told above");
 _Static_assert(ORIGIN_CONNS_MAX == 8192, "as told above");
 _Static_assert(HTTP_BODY_BYTES_MAX >> 20 == 32, "as told above");
+static const struct field node_records_rows[] = {
+    {"size", FIELD_SIZE, FIELD_AT(config, records_bytes_max), INT64_MAX, .otherwise = "4GiB",
+     .values = "a size, like 4GiB",
+     .doc = "What they take on this node's disk; the oldest make room. 0: none are kept."},
+    {"keep", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, records_keep_ms), .otherwise = "30d",
+     .doc = "Older ones go."},
+    NODE_TEXT("clickhouse", TEXT, FIELD_FILLED, clickhouse_url,
+              "The URL of ClickHouse's HTTP interface: records are written and queried there too."),
+    NODE_TEXT("clickhouse_database", TEXT, FIELD_FILLED, clickhouse_database,
+              "An existing database for the table; without it, the user's default."),
+    NODE_TEXT("clickhouse_user", TEXT, FIELD_FILLED, clickhouse_user,
+              "The user to log in as; without it, default."),
+    NODE_TEXT("clickhouse_password_file", FILE, 0, clickhouse_password_file,
+              "That user's password."),
+};
+NODE_TABLE(records);
+static const struct field node_traces_rows[] = {
+    NODE_TEXT(
+        "export", TEXT, FIELD_FILLED, traces_url,
+        "A backend that takes OpenTelemetry by HTTP, such as http://collector:4318/v1/traces: "
+        "each request of this node goes there as a span."),
+    NODE_TEXT("headers_file", FILE, 0, traces_headers_file,
+              "Headers for it, a line each, such as \"authorization: Bearer ...\"."),
+    {"percent", FIELD_COUNT, FIELD_AT(config, traces_percent), 100, .otherwise = "100",
+     .doc = "Of the traces in which all goes well; requests that fail go all."},
+    {"slow", FIELD_DURATION, FIELD_AT(config, traces_slow_ms), .otherwise = "0s",
+     .doc = "What takes so long goes as well; 0s: only by percent."},
+    {"cost", FIELD_DECIMAL, FIELD_AT(config, traces_cost_pusd), INT64_C(1000000000000000000),
+     .decimals = 12, .unit = "usd", .otherwise = "0",
+     .doc = "What costs so much goes as well; 0: only by percent."},
+    {"names", FIELD_WORD, FIELD_AT(config, traces_names), .values = "gen_ai openinference langfuse",
+     .otherwise = "gen_ai",
+     .doc = "openinference, langfuse: their attributes as well, with input and output where a team "
+            "has them recorded."},
+    {"encoding", FIELD_WORD, FIELD_AT(config, traces_json), .values = "protobuf json",
+     .otherwise = "protobuf", .doc = "Of what is sent; not every backend takes JSON."},
+    NODE_TEXT(
+        "metrics", TEXT, FIELD_FILLED, traces_metrics_url,
+        "Where metrics of the GenAI conventions go, such as http://collector:4318/v1/metrics."),
+    {"interval", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, traces_interval_ms),
+     .otherwise = "1m", .doc = "How often metrics are sent."},
+};
+NODE_TABLE(traces);
 static const struct field node_log_rows[] = {
     {"level", FIELD_WORD, FIELD_AT(config, log_level), .values = "debug info warn error",
      .otherwise = "info", .doc = "What is written to stderr, one JSON object a line."},
@@ -178,6 +250,7 @@ static const struct field node_rows[] = {
     NODE_TEXT("master_key_file", FILE, FIELD_REQUIRED, master_key_file,
               "32 bytes, the same on all nodes: seals the credentials of providers."),
     NODE_SECTION("cors", 0, cors, "Pages in browsers that call the gateway themselves."),
+    NODE_SECTION("oidc", 0, oidc, "People log in to the page at /ui/ by OpenID Connect."),
     NODE_SECTION("secrets", 0, secrets, "What resources may name on this node."),
     {"workers", FIELD_COUNT, FIELD_AT(config, workers), 64, .otherwise = "0",
      .doc = "Event loops; 0: one a core."},
@@ -187,6 +260,9 @@ static const struct field node_rows[] = {
             "of use, and a crash costs up to two steps a budget."},
     NODE_SECTION("raft", 0, raft, "Elections."),
     NODE_SECTION("limits", 0, limits, "Sizes and times."),
+    NODE_SECTION("records", 0, records,
+                 "What is kept of each request, and of spans that applications send."),
+    NODE_SECTION("traces", 0, traces, "Its requests for a tracing backend."),
     NODE_SECTION("log", 0, log, "What it says."),
 };
 const struct field_table node_table = {

@@ -20,6 +20,10 @@ struct config {
     const char **cors_origins; /* Of pages that may call the gateway from a browser. */
     size_t n_cors_origins;
     const char *admin_token_file, *master_key_file;
+    const char *oidc_issuer; /* NULL: people have admin tokens. */
+    const char *oidc_client_id, *oidc_client_secret_file, *oidc_scope, *oidc_groups;
+    const char *oidc_admin_group, *oidc_read_group; /* NULL: nobody; "*": everybody. */
+    const char *oidc_operator_group, *oidc_team_admin_prefix;
     const char *secrets_env_prefix, *secrets_dir; /* NULL: defaults. */
     int64_t workers;                              /* 0: one a core. */
     int preset;                                   /* enum consensus_preset */
@@ -31,8 +35,22 @@ struct config {
     uint64_t quiet_ms;      /* A stream that says nothing for so long gives a sign of life. */
     uint64_t lame_duck_ms;  /* Asked to stop, it serves on for so long: load balancers look away. */
     uint64_t bodies_bytes_max; /* Of all large request bodies together. */
-    uint64_t disk_low;         /* Bytes; 0: 64 MiB, or a tenth of a smaller disk. */
-    int log_level;             /* enum log_level */
+    uint64_t cache_bytes_max;  /* Of answers that are given again. */
+    uint64_t cache_disk_bytes_max;
+    uint64_t records_bytes_max, records_keep_ms; /* Of requests and spans; 0 bytes: none. */
+    const char *clickhouse_url; /* Where records are kept as well; NULL: nowhere. */
+    const char *clickhouse_database, *clickhouse_user, *clickhouse_password_file;
+    const char *traces_url; /* Where our own requests go as spans; NULL: nowhere. */
+    const char *traces_headers_file;
+    int64_t traces_percent;
+    uint64_t traces_slow_ms;
+    int64_t traces_cost_pusd;
+    const char *traces_metrics_url; /* NULL: no metrics are sent. */
+    uint64_t traces_interval_ms;
+    int traces_json;   /* Else protobuf. */
+    int traces_names;  /* enum export_names */
+    uint64_t disk_low; /* Bytes; 0: 64 MiB, or a tenth of a smaller disk. */
+    int log_level;     /* enum log_level */
 };
 
 extern const struct field_table node_table;

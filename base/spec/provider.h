@@ -1,17 +1,40 @@
 #ifndef BASE_SPEC_PROVIDER_H_
 #define BASE_SPEC_PROVIDER_H_
 
+#include "base/spec/drill.h"
+#include "base/spec/labels.h"
 #include "base/spec/pairs.h"
 #include "base/spec/rates.h"
 #include "base/spec/secret.h"
-#include "base/spec/vendor.h"
+#include "base/spec/vendor/vendor.h"
+
+#define PROVIDER_KEYS_MAX  32
+#define PROVIDER_PATHS_MAX 64
 
 enum spec_cancel { SPEC_CANCEL_NONE, SPEC_CANCEL_BOUNDED, SPEC_CANCEL_EXACT };
+
+/* Whose identity service vouches for this node; the order of enum cred_cloud. */
+enum spec_identity {
+    SPEC_IDENTITY_NONE,
+    SPEC_IDENTITY_AWS,
+    SPEC_IDENTITY_GOOGLE,
+    SPEC_IDENTITY_AZURE
+};
+
+struct spec_health_check {
+    struct slice path; /* "": there are no checks. */
+    uint64_t every_ms, timeout_ms;
+};
 
 struct spec_provider {
     enum spec_dialect dialect;
     struct slice base_url; /* "" for sim. */
     struct spec_secret api_key;
+    struct spec_secret *api_keys; /* In its place: several. */
+    size_t n_api_keys;
+    enum spec_identity identity; /* In place of both. */
+    struct slice aws_region;     /* Of signatures; "": as its address says. */
+    struct slice api_version;    /* Azure's, by date: it is asked by deployment. "" none. */
     enum spec_cancel cancel;
     bool allow_private, reasoning_bounded;
     struct slice ca;         /* PEM text or file name; "" none. */
@@ -21,9 +44,21 @@ struct spec_provider {
     bool learn_limits;             /* What its answers say that it takes holds too. */
     struct slice max_tokens_field; /* "" = by dialect; "max_tokens" | "max_completion_tokens". */
     bool stream_usage;             /* Understands stream_options.include_usage; default true. */
+    struct slice region;           /* "" not said. */
+    struct spec_labels labels;
+    struct slice prices; /* Of whom its models' built-in prices are; "": by its address. */
+    struct spec_drill drill;
+    struct spec_health_check health_check;
+    struct slice *paths; /* Of its own, which clients may ask as they are; patterns. */
+    size_t n_paths;
+    uint64_t queue_ms; /* For its turn a request waits so long; 0: not at all. */
+    bool track_responses;
+    bool responses, responses_said; /* Has OpenAI's Responses API; not said: as its vendor. */
 };
 
 #ifdef SPEC_TABLES
+#define PROVIDER_LEVEL_PATHS 5 /* gemini and bedrock, as dialects. */
+
 /* Its form depends on the dialect: provider_check(). */
 static void provider_read_url(struct field_reader *r, const struct field_at *at,
                               const struct field *f, yyjson_val *v, void *to)
@@ -40,7 +75,7 @@ static void provider_read_url(struct field_reader *r, const struct field_at *at,
 /* " openai anthropic ..." */
 static const char provider_vendors[] =
 #define X(name, ...) " " name
-#include "base/spec/vendor.def"
+#include "base/spec/vendor/vendor.def"
 #undef X
     ;
 
@@ -48,11 +83,12 @@ static const char provider_vendors[] =
 static void provider_read_vendor(struct field_reader *r, const struct field_at *at,
                                  const struct field *f, yyjson_val *v, void *to)
 {
-    int ignored;
-
+    (void)f;
     (void)to;
-    field_value(r, at, f, v, &ignored);
-    field_fail(r, at, "expected dialect and base_url in its place");
+    (void)v;
+    field_fail(r, at,
+               "expected one that `quoratectl provider vendors` lists; for any other say dialect "
+               "and base_url");
 }
 
 static void provider_read_headers(struct field_reader *r, const struct field_at *at,
@@ -77,14 +113,73 @@ static void provider_read_bound(struct field_reader *r, const struct field_at *a
     p->max_tokens_field = arena_slice(r->arena, json_slice(v));
 }
 
+static void provider_read_responses(struct field_reader *r, const struct field_at *at,
+                                    const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_provider *p = to;
+
+    field_value(r, at, f, v, &p->responses);
+    p->responses_said = true;
+}
+
+static void provider_read_keys(struct field_reader *r, const struct field_at *at,
+                               const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_provider *p = to;
+    yyjson_val *item;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) == 0 || yyjson_arr_size(v) > PROVIDER_KEYS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    p->api_keys = arena_zalloc(r->arena, yyjson_arr_size(v) * sizeof *p->api_keys);
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        struct field_at here = {at, NULL, i};
+        field_read(r, &here, f->item->table, item, &p->api_keys[i]);
+        p->n_api_keys = i + 1;
+    }
+}
+
+static void provider_read_paths(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_provider *p = to;
+    yyjson_val *item;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > PROVIDER_PATHS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    p->paths = arena_zalloc(r->arena, (yyjson_arr_size(v) + 1) * sizeof *p->paths);
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        struct field_at here = {at, NULL, i};
+        if (json_slice(item).n == 0 || json_slice(item).p[0] != '/') {
+            field_refuse(r, &here, f->item, item);
+            return;
+        }
+        field_value(r, &here, f->item, item, &p->paths[p->n_paths++]);
+    }
+}
+
 static void provider_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                            void *to)
 {
     struct spec_provider *p = to;
     struct field_at url = {at, "base_url", 0}, dialect = {at, "dialect", 0};
+    struct field_at keys = {at, "api_keys", 0}, identity = {at, "identity", 0};
 
     (void)obj;
     rates_count(&p->rates);
+    if (p->n_api_keys > 0 && p->api_key.from != SPEC_SECRET_NONE) {
+        field_fail(r, &keys, "give api_key or api_keys, not both");
+    } else if (p->identity != SPEC_IDENTITY_NONE &&
+               (p->n_api_keys > 0 || p->api_key.from != SPEC_SECRET_NONE)) {
+        field_fail(r, &identity, "it stands in place of api_key: give one of them");
+    }
     if (p->dialect == SPEC_DIALECT_SIM && p->base_url.n > 0) {
         field_fail(r, &url, "the sim dialect is answered inside the gateway");
     } else if (p->dialect != SPEC_DIALECT_SIM && field_url_fault(p->base_url) != NULL) {
@@ -95,21 +190,74 @@ static void provider_check(struct field_reader *r, const struct field_at *at, yy
     }
 }
 
+static void provider_check_health(struct field_reader *r, const struct field_at *at,
+                                  yyjson_val *obj, void *to)
+{
+    const struct spec_health_check *c = to;
+    struct field_at path = {at, "path", 0}, every = {at, "every", 0};
+    bool is_path = slice_starts(c->path, SLICE("/"));
+
+    (void)obj;
+    for (size_t i = 0; i < c->path.n; i++) {
+        is_path = is_path && c->path.p[i] > ' ' && c->path.p[i] < 0x7f && c->path.p[i] != '#';
+    }
+    if (!is_path) {
+        field_fail(r, &path, "expected a path such as \"/v1/models\"");
+    } else if (c->every_ms < 1000) {
+        field_fail(r, &every, "expected at least 1s");
+    }
+}
+
+static const struct field provider_health_rows[] = {
+    {"path", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_health_check, path), 256,
+     .values = "a path such as \"/v1/models\"",
+     .doc = "Fetched with GET from the host of base_url, with the provider's credential."},
+    {"every", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_health_check, every_ms), 3600000,
+     .otherwise = "10s", .doc = "The interval between checks; at least 1s."},
+    {"timeout", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_health_check, timeout_ms), 60000,
+     .otherwise = "5s", .doc = "A check that takes longer has failed."},
+};
+static const struct field_table provider_health_table = {.doc = "An active health check.",
+                                                         FIELD_ROWS(provider_health_rows),
+                                                         .check = provider_check_health};
+
 #define PROVIDER_OUTSIDE \
     .when = "dialect=!sim", .effect = "the sim dialect is answered inside the gateway"
 #define PROVIDER_OPENAI .when = "dialect=openai", .effect = "only for the openai dialect"
+
+static const struct field provider_key = {.type = FIELD_OBJECT, .table = &secret_table};
+
+static const struct field provider_path = {
+    "", FIELD_TEXT, FIELD_FILLED, 0, 256, .values = "a path such as \"/v1/vector_stores*\""};
 
 static const struct field provider_rows[] = {
     {"vendor", FIELD_WORD, .read = provider_read_vendor, .values = &provider_vendors[1],
      .doc = "Who runs it: gives dialect and base_url, unless they are said."},
     {"dialect", FIELD_WORD, FIELD_REQUIRED | FIELD_GIVEN, FIELD_AT(spec_provider, dialect),
-     .values = "openai anthropic sim",
+     .values = "openai anthropic sim gemini bedrock", .newer = "gemini bedrock",
+     .newer_level = PROVIDER_LEVEL_PATHS,
      .doc = "The form of its API; sim answers inside the gateway, for trials."},
     {"base_url", FIELD_URL, .read = provider_read_url,
-     .doc = "Where it is, with the path before /chat/completions or /messages; required but for "
-            "sim."},
+     .doc = "Where it is, with the path before /chat/completions or /messages; the host for "
+            "gemini and bedrock; required but for sim."},
     {"api_key", FIELD_OBJECT, FIELD_AT(spec_provider, api_key), .table = &secret_table,
-     PROVIDER_OUTSIDE, .doc = "The credential that requests to it carry."},
+     PROVIDER_OUTSIDE,
+     .doc = "The credential that requests to it carry: a key; ID:SECRET of AWS; or what the tools "
+            "of Google, Azure and AWS write into a file, for which tokens are fetched."},
+    {"api_keys", FIELD_LIST, .read = provider_read_keys, .item = &provider_key, .level = 6,
+     PROVIDER_OUTSIDE, .values = "1 to 32 credentials",
+     .doc = "Several, in place of api_key: requests take turns, and one that is refused rests."},
+    {"identity", FIELD_WORD, FIELD_AT(spec_provider, identity), .level = 6, PROVIDER_OUTSIDE,
+     .values = "none aws google azure", .otherwise = "none",
+     .doc =
+         "In place of api_key: what each node has at that cloud, found as its SDKs find it; only "
+         "for addresses of that cloud, or private ones."},
+    {"aws_region", FIELD_TEXT, FIELD_AT(spec_provider, aws_region), .level = 6, .max = 64,
+     PROVIDER_OUTSIDE,
+     .doc = "The region of AWS that requests are signed for, where base_url does not say it."},
+    {"api_version", FIELD_TEXT, FIELD_AT(spec_provider, api_version), .level = 6, .max = 64,
+     PROVIDER_OPENAI,
+     .doc = "Azure's version by date: models are deployments then, and base_url ends in /openai."},
     {"cancel", FIELD_WORD, FIELD_AT(spec_provider, cancel), .values = "none bounded exact",
      .otherwise = "none",
      .doc = "Whether it stops billing when the connection closes: then a stream whose client has "
@@ -130,12 +278,39 @@ static const struct field provider_rows[] = {
      .doc = "The field in which it wants the limit of output tokens."},
     {"stream_usage", FIELD_BOOL, FIELD_AT(spec_provider, stream_usage), .otherwise = "true",
      PROVIDER_OPENAI, .doc = "It understands stream_options.include_usage."},
+    {"responses", FIELD_BOOL, .read = provider_read_responses, .level = 5, PROVIDER_OPENAI,
+     .doc = "It has OpenAI's Responses API beside chat completions; unsaid: as its vendor has it."},
+    {"track_responses", FIELD_BOOL, FIELD_AT(spec_provider, track_responses), .level = 6,
+     .otherwise = "false",
+     .doc = "Each response that it stores becomes its team's object, at a log entry each."},
     {"learn_limits", FIELD_BOOL, FIELD_AT(spec_provider, learn_limits), .otherwise = "false",
      PROVIDER_OUTSIDE, .doc = "Holds to the rates that its answers state."},
 #define X(id, name, doc) RATES_ROW(spec_provider, id, name, doc ", of this cluster")
     METERS(X)
 #undef X
-        FIELD_NOT_YET("region"),
+        {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, region), 64,
+         .level = LABELS_LEVEL,
+         .doc =
+             "Where it is: routes prefer those of a node's own region, and teams may require it."},
+    LABELS_ROW(spec_provider,
+               "What is true of it, such as zdr or no_training: teams may require it."),
+    {"prices", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, prices), NAME_BYTES_MAX,
+     .level = 6, .values = "a vendor, such as openai",
+     .doc = "Whose built-in prices hold for its models, where its address does not tell: that of a "
+            "proxy."},
+    {"paths", FIELD_LIST, .read = provider_read_paths, .item = &provider_path, .level = 6,
+     PROVIDER_OUTSIDE, .values = "a list of at most 64 patterns",
+     .doc = "What clients may ask of it as it is, at /NAME/... of the gateway, such as "
+            "/v1/vector_stores*; without it nothing."},
+    {"queue", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_provider, queue_ms), 600000,
+     .level = LABELS_LEVEL,
+     .doc = "So long a request waits for its turn when the rates above are reached and no other "
+            "target is left; without it it is refused at once."},
+    {"health_check", FIELD_OBJECT, FIELD_AT(spec_provider, health_check),
+     .table = &provider_health_table, .level = 6, PROVIDER_OUTSIDE,
+     .doc = "One node in each region checks it, so that routes avoid it before a request fails."},
+    {"drill", FIELD_OBJECT, FIELD_AT(spec_provider, drill), .table = &drill_table,
+     .level = LABELS_LEVEL, .doc = "A fault that is rehearsed for a while."},
     FIELD_INSTEAD("timeouts", "a route has them"),
 };
 static const struct field_table provider_table = {

@@ -10,21 +10,28 @@
 #define BASE_SPEC_SPEC_H_
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "base/limits.h"
 #include "base/spec/field.h"
 
 /* In the order in which they refer to each other. The state holds their numbers: add at the end. */
-#define KINDS(X)          \
-    X(PROVIDER, provider) \
-    X(MODEL, model)       \
-    X(ROUTE, route)       \
-    X(ORG, org)           \
-    X(TEAM, team)         \
-    X(USER, user)         \
-    X(KEY, key)           \
-    X(BUDGET, budget)     \
-    X(LIMIT, limit)       \
-    X(WEBHOOK, webhook)
+#define KINDS(X)            \
+    X(PROVIDER, provider)   \
+    X(MODEL, model)         \
+    X(ROUTE, route)         \
+    X(ORG, org)             \
+    X(TEAM, team)           \
+    X(USER, user)           \
+    X(KEY, key)             \
+    X(BUDGET, budget)       \
+    X(LIMIT, limit)         \
+    X(WEBHOOK, webhook)     \
+    X(GUARDRAIL, guardrail) \
+    X(PRICELIST, pricelist) \
+    X(PROMPT, prompt)       \
+    X(OBJECT, object)       \
+    X(DATASET, dataset)     \
+    X(EVALUATOR, evaluator)
 
 enum kind {
 #define X(id, name) KIND_##id,
@@ -39,15 +46,21 @@ const char *kind_plural(enum kind k); /* "providers" */
 const char *kind_names(void);         /* "provider model route ..." */
 const struct field_table *kind_table(enum kind k);
 
-/* 1 to NAME_BYTES_MAX letters, digits, '.', '_' and '-'; a model's has more, and a user's may be an
- * e-mail address. */
+/* 1 to NAME_BYTES_MAX letters, digits, '.', '_' and '-'; a model's has more, as has that of a
+ * route, which stands for one, and a user's may be an e-mail address. */
 int spec_check_name(enum kind kind, struct slice name, struct errmsg *err);
 
 #include "base/spec/budget.h"
+#include "base/spec/dataset.h"
+#include "base/spec/evaluator.h"
+#include "base/spec/guardrail.h"
 #include "base/spec/key.h"
 #include "base/spec/limit.h"
 #include "base/spec/model.h"
+#include "base/spec/object.h"
 #include "base/spec/org.h"
+#include "base/spec/pricelist.h"
+#include "base/spec/prompt.h"
 #include "base/spec/provider.h"
 #include "base/spec/route.h"
 #include "base/spec/team.h"
@@ -76,5 +89,21 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
 /* Whether only a request of one key, of one team's or of one org's keys can come under it, whatever
  * else it says of itself; else the match is open to all. */
 bool spec_match_is_bound(const struct spec_match *m);
+
+/* --- writing: as they are stored, compact, keys in order, numbers as they were written --- */
+
+/* Not deeper than specs may be: spec_shallow(). */
+void spec_write(struct jsonw *w, yyjson_val *v);
+
+#define SPEC_WRITE_DEPTH_MAX 16
+
+struct spec_pair {
+    struct slice key;
+    yyjson_val *value;
+};
+/* Into @n pairs that are in order; there is room for one more. */
+void spec_pair_insert(struct spec_pair *pairs, size_t n, struct spec_pair p);
+/* Not deeper, nor wider, than spec_write() may be given. */
+bool spec_shallow(yyjson_val *v, unsigned depth);
 
 #endif /* BASE_SPEC_SPEC_H_ */

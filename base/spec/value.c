@@ -71,7 +71,7 @@ static bool value_word(const struct field *f, struct slice text, void *to)
     struct slice rest = slice_str(f->values);
 
     for (int at = 0; rest.n > 0; at++) {
-        if (slice_eq(field_next_word(&rest), text)) {
+        if (slice_eq(scan_word(&rest), text)) {
             memcpy(to, &at, sizeof at);
             return true;
         }
@@ -240,7 +240,7 @@ static bool value_is_later(const struct field *f, struct slice text)
     struct slice rest = f->later != NULL ? slice_str(f->later) : SLICE("");
 
     while (rest.n > 0) {
-        if (slice_eq(field_next_word(&rest), text)) {
+        if (slice_eq(scan_word(&rest), text)) {
             return true;
         }
     }

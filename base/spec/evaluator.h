@@ -1,0 +1,36 @@
+/* A model that judges answers: of live requests, and of experiments (node/eval). */
+#ifndef BASE_SPEC_EVALUATOR_H_
+#define BASE_SPEC_EVALUATOR_H_
+
+#include "base/spec/field.h"
+
+#define EVALUATOR_ALL 100000 /* 100 percent, in thousandths. */
+
+struct spec_evaluator {
+    struct slice team, key, prompt, model, asked;
+    int64_t share; /* Of EVALUATOR_ALL. */
+};
+
+#ifdef SPEC_TABLES
+static const struct field evaluator_rows[] = {
+    {"team", FIELD_NAME, FIELD_AT(spec_evaluator, team), .of = KIND_TEAM,
+     .doc = "Whose requests it scores; needs `record_content`. Without one: only experiments."},
+    {"percent", FIELD_DECIMAL, FIELD_AT(spec_evaluator, share), EVALUATOR_ALL, .decimals = 3,
+     .otherwise = "10", .values = "a number from 0 to 100",
+     .doc = "How many of the team's successful requests it scores."},
+    {"asked", FIELD_TEXT, FIELD_AT(spec_evaluator, asked), 256,
+     .doc = "Only requests for this route or model; `*` matches anything."},
+    {"prompt", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_evaluator, prompt), 256,
+     .doc = "The judge's prompt, NAME or NAME@LABEL, with {{input}}, {{output}} and {{expected}}."},
+    {"model", FIELD_TEXT, FIELD_AT(spec_evaluator, model), 256,
+     .doc = "The route or provider/model that judges, instead of the prompt's own."},
+    {"key", FIELD_NAME, FIELD_REQUIRED, FIELD_AT(spec_evaluator, key), .of = KIND_KEY,
+     .doc = "The key that the judge is asked with: its budgets and limits apply."},
+};
+static const struct field_table evaluator_table = {
+    .doc = "A model that scores a share of a team's requests, or the runs of experiments.",
+    .level = 6,
+    FIELD_ROWS(evaluator_rows)};
+#endif
+
+#endif /* BASE_SPEC_EVALUATOR_H_ */

@@ -1,0 +1,339 @@
+/* What may not pass in requests and answers. */
+#ifndef BASE_SPEC_GUARDRAIL_H_
+#define BASE_SPEC_GUARDRAIL_H_
+
+#include <stdlib.h>
+
+#include "base/spec/match.h"
+
+#define GUARD_CHECKS_MAX 32
+#define GUARD_TEXTS_MAX  1000 /* Of one check: patterns, words, hosts. */
+
+/* What is found by its form and proven by a checksum or by what stands around it. */
+#define GUARD_PII(X)  \
+    X(EMAIL, email)   \
+    X(CARD, card)     \
+    X(IBAN, iban)     \
+    X(US_SSN, us_ssn) \
+    X(PHONE, phone)   \
+    X(IPV4, ipv4)
+enum guard_pii {
+#define X(id, name) GUARD_##id,
+    GUARD_PII(X)
+#undef X
+        GUARD_PII_N_
+};
+
+enum spec_check_type {
+    SPEC_CHECK_PII,
+    SPEC_CHECK_SECRETS,
+    SPEC_CHECK_REGEX,
+    SPEC_CHECK_LIST,
+    SPEC_CHECK_CHARS,
+    SPEC_CHECK_INVISIBLE,
+    SPEC_CHECK_URLS,
+    SPEC_CHECK_JSON_SCHEMA,
+    SPEC_CHECK_WEBHOOK,
+    SPEC_CHECK_JUDGE
+};
+enum spec_guard_action { SPEC_GUARD_BLOCK, SPEC_GUARD_REDACT, SPEC_GUARD_LOG };
+enum { SPEC_ON_INPUT = 1, SPEC_ON_OUTPUT = 2 };
+enum spec_guard_format { SPEC_FORMAT_LITELLM, SPEC_FORMAT_PORTKEY, SPEC_FORMAT_OPENAI };
+
+struct spec_check {
+    enum spec_check_type type;
+    enum spec_guard_action action;
+    bool restore;
+    unsigned entities; /* 1 << GUARD_EMAIL ...; 0: all, of which ipv4 is only logged. */
+    struct slice *texts;
+    size_t n_texts;
+    int64_t max; /* Characters. */
+    struct slice schema;
+    /* Somebody else looks at it: another service, or a model. */
+    enum spec_guard_format format;
+    struct slice url, provider, model, question;
+    int64_t score; /* In ten thousandths; -1: as the service flags it. */
+    uint64_t timeout_ms;
+    bool open; /* When that fails it passes. */
+};
+static inline bool spec_check_is_outside(const struct spec_check *c)
+{
+    return c->type == SPEC_CHECK_WEBHOOK || c->type == SPEC_CHECK_JUDGE;
+}
+struct spec_guardrail {
+    struct spec_match match; /* All empty: every request. */
+    unsigned on;             /* SPEC_ON_... */
+    struct spec_check *checks;
+    size_t n_checks;
+    struct slice answer; /* In place of a refusal of the input; "" none. */
+    bool asked;          /* Only for requests that name it. */
+};
+
+#ifdef SPEC_TABLES
+/* Texts that are not empty; the member is `texts`. */
+static void guard_read_texts(struct field_reader *r, const struct field_at *at,
+                             const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_check *c = to;
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) == 0 || yyjson_arr_size(v) > GUARD_TEXTS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    c->texts = arena_zalloc(r->arena, yyjson_arr_size(v) * sizeof *c->texts);
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        struct field_at here = {at, NULL, i};
+        field_value(r, &here, f->item, one, &c->texts[c->n_texts++]);
+        if (r->is_new && c->type == SPEC_CHECK_URLS && r->rv == 0 &&
+            (slice_find(c->texts[i], '/') < c->texts[i].n ||
+             slice_find(c->texts[i], ':') < c->texts[i].n)) {
+            field_fail(r, &here, "expected a host without scheme, port or path");
+        }
+    }
+}
+
+/* Words of @f->item as bits of the member. */
+static void guard_read_bits(struct field_reader *r, const struct field_at *at,
+                            const struct field *f, yyjson_val *v, void *to)
+{
+    unsigned *bits = (void *)((char *)to + f->at);
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) == 0) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    *bits = 0;
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        int bit = 0;
+        if (!yyjson_is_str(one) || !field_scalar(f->item, json_slice(one), r->arena, &bit)) {
+            field_refuse(r, at, f, v);
+            return;
+        }
+        *bits |= 1u << bit;
+    }
+}
+
+#define GUARD_ENTITIES "email card iban us_ssn phone ipv4"
+static const struct field guard_entity = {"", FIELD_WORD, .values = GUARD_ENTITIES};
+static const struct field guard_text = {"", FIELD_TEXT, FIELD_FILLED, .max = 1000,
+                                        .values = "a text of 1 to 1000 bytes"};
+static const struct field guard_side = {"", FIELD_WORD, .values = "input output"};
+
+static void guard_read_schema(struct field_reader *r, const struct field_at *at,
+                              const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_check *c = to;
+    size_t n = 0;
+    char *text;
+
+    if (!yyjson_is_obj(v)) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    text = yyjson_val_write(v, 0, &n);
+    c->schema = arena_slice(r->arena, slice_of(text, n));
+    free(text);
+}
+
+static void guard_read_on_error(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_check *c = to;
+    int word = 0;
+
+    field_value(r, at, f, v, &word);
+    c->open = word == 1;
+}
+
+static bool guard_has(yyjson_val *obj, const char *name)
+{
+    return yyjson_obj_get(obj, name) != NULL;
+}
+
+static void guard_check_outside(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                                struct spec_check *c)
+{
+    struct field_at action = {at, "action", 0};
+
+    if (c->timeout_ms == 0) {
+        c->timeout_ms = c->type == SPEC_CHECK_JUDGE ? 10000 : 300;
+    }
+    if (!guard_has(obj, "on_error")) {
+        c->open = c->action == SPEC_GUARD_LOG;
+    }
+    if (c->type == SPEC_CHECK_WEBHOOK && guard_has(obj, "url") == guard_has(obj, "provider")) {
+        field_fail(r, at, "needs url or provider, and not both");
+    }
+    if (c->type == SPEC_CHECK_JUDGE && c->question.n == 0) {
+        field_fail(r, at, "needs question");
+    }
+    if (c->type == SPEC_CHECK_JUDGE && c->model.n == 0) {
+        field_fail(r, at, "needs model");
+    }
+    if (c->action == SPEC_GUARD_REDACT &&
+        (c->type == SPEC_CHECK_JUDGE || c->format == SPEC_FORMAT_OPENAI)) {
+        field_fail(r, &action, "expected block or log: it changes nothing");
+    }
+}
+
+static void guard_check_fits(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                             void *to)
+{
+    struct spec_check *c = to;
+    struct field_at action = {at, "action", 0};
+    static const char *const needs[] = {
+        [SPEC_CHECK_REGEX] = "deny",         [SPEC_CHECK_LIST] = "words",
+        [SPEC_CHECK_CHARS] = "max",          [SPEC_CHECK_URLS] = "allow_hosts",
+        [SPEC_CHECK_JSON_SCHEMA] = "schema", [SPEC_CHECK_JUDGE] = NULL};
+
+    if (needs[c->type] != NULL && yyjson_obj_get(obj, needs[c->type]) == NULL) {
+        field_fail(r, at, "needs %s", needs[c->type]);
+    }
+    if ((c->type == SPEC_CHECK_CHARS || c->type == SPEC_CHECK_JSON_SCHEMA) &&
+        c->action == SPEC_GUARD_REDACT) {
+        field_fail(r, &action, "expected block or log for %s",
+                   c->type == SPEC_CHECK_CHARS ? "chars" : "json_schema");
+    }
+    if (spec_check_is_outside(c)) {
+        guard_check_outside(r, at, obj, c);
+    }
+}
+
+#define GUARD_WEBHOOK .when = "type=webhook", .effect = "only for type webhook"
+#define GUARD_OUTSIDE .when = "type=webhook judge", .effect = "only for types webhook and judge"
+
+static const struct field guard_check_rows[] = {
+    {"type", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_check, type),
+     .values = "pii secrets regex list chars invisible urls json_schema webhook judge",
+     .later = "language", .doc = "What is looked for, or who is asked."},
+    {"action", FIELD_WORD, FIELD_AT(spec_check, action), .values = "block redact log",
+     .otherwise = "block",
+     .doc = "block: refused; redact: a placeholder takes its place; log: only counted."},
+    {"restore", FIELD_BOOL, FIELD_AT(spec_check, restore), .otherwise = "false",
+     .when = "action=redact", .effect = "only for action redact",
+     .doc = "In the answer placeholders become again what they stand for."},
+    {"entities", FIELD_LIST, FIELD_AT(spec_check, entities), .read = guard_read_bits,
+     .item = &guard_entity, .values = "a list of: " GUARD_ENTITIES, .when = "type=pii",
+     .effect = "only for type pii", .doc = "Only these; without it all, and ipv4 is only logged."},
+    {"deny", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
+     .values = "a list of 1 to 1000 patterns", .when = "type=regex",
+     .effect = "only for type regex",
+     .doc = "Patterns. Those with look-around or back-references are slower, and see whole texts: "
+            "a stream waits for its end."},
+    {"words", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
+     .values = "a list of 1 to 1000 words", .when = "type=list", .effect = "only for type list",
+     .doc = "Whole words or phrases, in capitals or not."},
+    {"allow_hosts", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
+     .values = "a list of 1 to 1000 hosts", .when = "type=urls", .effect = "only for type urls",
+     .doc = "Addresses of other hosts are found; *.example.com: all below it."},
+    {"max", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_check, max), 1000000000, .when = "type=chars",
+     .effect = "only for type chars",
+     .doc = "Characters of all texts of the request, or of the answer."},
+    {"schema", FIELD_MAP, .read = guard_read_schema, .values = "a JSON Schema",
+     .when = "type=json_schema", .effect = "only for type json_schema",
+     .doc = "What the text of an answer must be, as JSON Schema; a stream waits for its end."},
+    {"format", FIELD_WORD, FIELD_AT(spec_check, format), .values = "litellm portkey openai",
+     .otherwise = "litellm", GUARD_WEBHOOK,
+     .doc =
+         "How it is asked: as guardrails of LiteLLM or Portkey are, or as OpenAI's moderations."},
+    {"url", FIELD_URL, FIELD_AT(spec_check, url), GUARD_WEBHOOK,
+     .doc = "Who is asked, without a credential."},
+    {"provider", FIELD_NAME, FIELD_AT(spec_check, provider), .of = KIND_PROVIDER, GUARD_WEBHOOK,
+     .doc = "Who is asked, at its base_url and with its credential."},
+    {"score", FIELD_DECIMAL, FIELD_AT(spec_check, score), 10000, -1, 4, GUARD_WEBHOOK,
+     .doc = "Format openai: from this score of a category on, up to 1, it is found; without it "
+            "what the service flags."},
+    {"model", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_check, model), 256, GUARD_OUTSIDE,
+     .doc = "Who judges: a route, or provider/model, paid as the request is. Webhooks of format "
+            "openai: the model to name."},
+    {"question", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_check, question), 8192,
+     .when = "type=judge", .effect = "only for type judge",
+     .doc = "What the model is asked about the text; yes: it is found."},
+    {"timeout", FIELD_DURATION, FIELD_FILLED | FIELD_ELSEWHERE, FIELD_AT(spec_check, timeout_ms),
+     60000, .otherwise = "300ms", GUARD_OUTSIDE,
+     .doc = "Who has not answered by then has failed; a judge has 10s unless it is said."},
+    {"on_error", FIELD_WORD, FIELD_AT(spec_check, open), .read = guard_read_on_error,
+     .values = "closed open", GUARD_OUTSIDE,
+     .doc = "When it fails: closed refuses, open lets pass. Without it closed, and open for action "
+            "log."},
+};
+static const struct field_table guard_check_table = {
+    .doc = "One check.", FIELD_ROWS(guard_check_rows), .check = guard_check_fits};
+static const struct field guard_check = {"", FIELD_OBJECT, .table = &guard_check_table};
+
+static void guardrail_read_checks(struct field_reader *r, const struct field_at *at,
+                                  const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_guardrail *g = to;
+    size_t n = yyjson_arr_size(v);
+
+    if (!yyjson_is_arr(v) || n == 0 || n > GUARD_CHECKS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    g->checks = arena_zalloc(r->arena, n * sizeof *g->checks);
+    for (; g->n_checks < n && r->rv == 0; g->n_checks++) {
+        struct field_at here = {at, NULL, g->n_checks};
+        field_read(r, &here, f->item->table, yyjson_arr_get(v, g->n_checks),
+                   &g->checks[g->n_checks]);
+    }
+}
+
+static void guardrail_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                            void *to)
+{
+    struct field_at match = {at, "match", 0}, provider = {&match, "provider", 0};
+    struct spec_guardrail *g = to;
+
+    if (yyjson_obj_get(obj, "on") == NULL) {
+        g->on = SPEC_ON_INPUT;
+    }
+    if (g->match.provider.n > 0) {
+        field_fail(r, &provider, "is not known when a request is checked; expected model");
+    }
+    for (size_t i = 0; i < g->n_checks; i++) {
+        struct field_at checks = {at, "checks", 0}, one = {&checks, NULL, i};
+        if (g->checks[i].type == SPEC_CHECK_JSON_SCHEMA && g->on != SPEC_ON_OUTPUT) {
+            field_fail(r, &one, "json_schema is for answers: on: [output]");
+        }
+    }
+}
+
+/* A match that is not there is every request. */
+static void guardrail_read_match(struct field_reader *r, const struct field_at *at,
+                                 const struct field *f, yyjson_val *v, void *to)
+{
+    field_read(r, at, f->table, v, (char *)to + f->at);
+}
+
+static const struct field guardrail_rows[] = {
+    {"match", FIELD_OBJECT, FIELD_AT(spec_guardrail, match), .read = guardrail_read_match,
+     .table = &match_table,
+     .doc = "Which requests it is for; without it all. model: the name that the client asks for."},
+    {"on", FIELD_LIST, FIELD_AT(spec_guardrail, on), .read = guard_read_bits, .item = &guard_side,
+     .values = "a list of: input output",
+     .doc = "What is checked: what clients send, tool results too; what models answer, calls of "
+            "tools too. Without it the input."},
+    {"checks", FIELD_LIST, FIELD_REQUIRED, .read = guardrail_read_checks, .item = &guard_check,
+     .values = "a list of 1 to 32 checks",
+     .doc = "In this order; each sees what the one before has left."},
+    {"answer", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_guardrail, answer), 4096,
+     .doc = "A request that is refused gets this as an ordinary answer: agents end at an error."},
+    {"asked", FIELD_BOOL, FIELD_AT(spec_guardrail, asked), .otherwise = "false",
+     .doc = "Only for requests that name it, in x-quorate-guardrails or as clients of LiteLLM and "
+            "Portkey do."},
+};
+static const struct field_table guardrail_table = {
+    .doc = "What may not pass in requests and answers, for all that it matches.",
+    .level = 6,
+    FIELD_ROWS(guardrail_rows),
+    .check = guardrail_check};
+#endif
+
+#endif /* BASE_SPEC_GUARDRAIL_H_ */

@@ -1,0 +1,118 @@
+#ifndef BASE_SPEC_OBJECT_H_
+#define BASE_SPEC_OBJECT_H_
+
+#include "base/spec/field.h"
+
+#define OBJECT_LEVEL     6
+#define OBJECT_COUNT_MAX ((int64_t)1 << 61)
+
+struct spec_work { /* What a batch's input file, or a video, asks for. */
+    int64_t requests;
+    int64_t input_tokens, output_tokens; /* At most, of all that have a bound of their own. */
+    int64_t open_inputs, open_outputs;   /* How many only the model's limits bound. */
+    int64_t longest;                     /* Prompt. */
+    bool media;
+    struct slice unbounded; /* Why its cost has no bound. */
+    int64_t seconds, pixels;
+};
+enum bill_basis { BASIS_NONE, BASIS_RESULT, BASIS_BOUND, BASIS_UNPRICED };
+struct spec_bill {
+    enum bill_basis basis;
+    int64_t pusd, requests, input_tokens, cached_tokens, output_tokens;
+};
+enum job_kind { JOB_NONE, JOB_BATCH, JOB_RESPONSE, JOB_VIDEO };
+struct spec_job { /* The provider is at work; node/job/README.md. */
+    enum job_kind kind;
+    int64_t at_ms;
+    struct spec_bill bound;
+    struct slice holds; /* A line for each budget: "UNIT ACCOUNT WINDOW AMOUNT NAME". */
+    struct slice org, team, key, user, tags; /* For usage. */
+};
+
+struct spec_object { /* name is the provider's own id: "file-abc". */
+    struct slice team, provider;
+    struct slice account; /* Which of the provider's credentials made it. */
+    struct slice model;
+    struct slice asked; /* The client's name for it, such as a route: rules may match that. */
+    struct spec_work work;
+    struct spec_job job;
+    struct spec_bill bill;
+};
+
+/* Whether a provider's id can be a name, and stand in a path as it is. */
+bool spec_object_is_id(struct slice id);
+struct slice spec_object_text(const struct spec_object *o, struct arena *a); /* As JSON. */
+
+#ifdef SPEC_TABLES
+#define OBJECT_COUNT(type, member)                                                   \
+    {                                                                                \
+#member, FIELD_COUNT, FIELD_HIDDEN, FIELD_AT(type, member), OBJECT_COUNT_MAX \
+    }
+#define OBJECT_TEXT(type, member, most)                                 \
+    {                                                                   \
+#member, FIELD_TEXT, FIELD_HIDDEN, FIELD_AT(type, member), most \
+    }
+#define OBJECT_PART(type, member, rows)                                               \
+    {                                                                                 \
+#member, FIELD_OBJECT, FIELD_HIDDEN, FIELD_AT(type, member), .table = &(rows) \
+    }
+
+static const struct field work_rows[] = {
+    OBJECT_COUNT(spec_work, requests),
+    OBJECT_COUNT(spec_work, input_tokens),
+    OBJECT_COUNT(spec_work, output_tokens),
+    OBJECT_COUNT(spec_work, open_inputs),
+    OBJECT_COUNT(spec_work, open_outputs),
+    OBJECT_COUNT(spec_work, longest),
+    OBJECT_COUNT(spec_work, seconds),
+    OBJECT_COUNT(spec_work, pixels),
+    OBJECT_TEXT(spec_work, unbounded, 1024),
+    {"media", FIELD_BOOL, FIELD_HIDDEN, FIELD_AT(spec_work, media)},
+};
+static const struct field_table work_table = {.doc = "What it asks for.", FIELD_ROWS(work_rows)};
+
+static const struct field bill_rows[] = {
+    {"basis", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_bill, basis),
+     .values = "none result bound unpriced"},
+    {"usd", FIELD_DECIMAL, FIELD_HIDDEN, FIELD_AT(spec_bill, pusd), OBJECT_COUNT_MAX, 0, 12},
+    OBJECT_COUNT(spec_bill, requests),
+    OBJECT_COUNT(spec_bill, input_tokens),
+    OBJECT_COUNT(spec_bill, cached_tokens),
+    OBJECT_COUNT(spec_bill, output_tokens),
+};
+static const struct field_table bill_table = {.doc = "What it costs.", FIELD_ROWS(bill_rows)};
+
+static const struct field job_rows[] = {
+    {"kind", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_job, kind),
+     .values = "none batch response video"},
+    OBJECT_COUNT(spec_job, at_ms),
+    OBJECT_PART(spec_job, bound, bill_table),
+    OBJECT_TEXT(spec_job, holds, FIELD_TEXT_MAX),
+    OBJECT_TEXT(spec_job, org, 1024),
+    OBJECT_TEXT(spec_job, team, 1024),
+    OBJECT_TEXT(spec_job, key, 1024),
+    OBJECT_TEXT(spec_job, user, 1024),
+    OBJECT_TEXT(spec_job, tags, 1024),
+};
+static const struct field_table job_table = {.doc = "It is not settled yet.", FIELD_ROWS(job_rows)};
+
+/* No references: a team or provider that has gone does not have to wait for what it left. */
+static const struct field object_rows[] = {
+    {"team", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, team), NAME_BYTES_MAX,
+     .doc = "Whose it is: that of the key that made it."},
+    {"provider", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, provider),
+     NAME_BYTES_MAX, .doc = "Who keeps it."},
+    OBJECT_TEXT(spec_object, account, NAME_BYTES_MAX),
+    OBJECT_TEXT(spec_object, model, 1024),
+    OBJECT_TEXT(spec_object, asked, 1024),
+    OBJECT_PART(spec_object, work, work_table),
+    OBJECT_PART(spec_object, job, job_table),
+    OBJECT_PART(spec_object, bill, bill_table),
+};
+static const struct field_table object_table = {
+    .doc = "A file, batch, response or video that a provider keeps; nodes make and delete them.",
+    .level = OBJECT_LEVEL,
+    FIELD_ROWS(object_rows)};
+#endif
+
+#endif /* BASE_SPEC_OBJECT_H_ */

@@ -1,0 +1,55 @@
+/* Prices of a vendor's models, as `quoratectl prices import` writes them: newer than the built-in
+ * ones, which have the same form. A row a model, sorted by name:
+ *
+ *   gpt-4o ctx=128000 in=2.5 out=10 >272000 in=5 out=20 @2027-01-01 in=2 out=8
+ *
+ * Its words are explained in node/gov/view/catalogue.def. Pure; fuzzed. */
+#ifndef BASE_SPEC_PRICELIST_H_
+#define BASE_SPEC_PRICELIST_H_
+
+#include "base/err.h"
+#include "base/spec/field.h"
+
+struct spec_pricelist { /* name is the vendor's. */
+    struct slice source, date, prices;
+};
+struct spec_model;
+
+/* What the words after a name say. @in_region: the provider is asked at the address of a region.
+ * Further lengths and later prices are in @arena. Q_EINVAL when it makes no sense. */
+int pricelist_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret);
+/* Cuts the next row; gives the model's name. */
+struct slice pricelist_next(struct slice *rows, struct slice *ret_words);
+int pricelist_check(struct slice rows, struct errmsg *err);
+
+#ifdef SPEC_TABLES
+static void pricelist_check_rows(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                                 void *to)
+{
+    struct field_at here = {at, "prices", 0};
+    const struct spec_pricelist *p = to;
+    struct errmsg err = {{0}};
+
+    (void)obj;
+    if (pricelist_check(p->prices, &err) != 0) {
+        field_fail(r, &here, "%s", err.text);
+    }
+}
+
+static const struct field pricelist_rows[] = {
+    {"source", FIELD_TEXT, FIELD_AT(spec_pricelist, source), NAME_BYTES_MAX,
+     .doc = "Whose list it is."},
+    {"date", FIELD_DATE, FIELD_REQUIRED, FIELD_AT(spec_pricelist, date),
+     .doc = "When it was fetched: the newer of it and the built-in list counts."},
+    {"prices", FIELD_TEXT, FIELD_REQUIRED, FIELD_AT(spec_pricelist, prices), SPEC_BYTES_MAX,
+     .values = "rows that `quoratectl prices import` writes",
+     .doc = "A row for each model, in the order of their names."},
+};
+static const struct field_table pricelist_table = {
+    .doc = "Prices of a vendor's models, made by `quoratectl prices import`.",
+    .level = 6,
+    FIELD_ROWS(pricelist_rows),
+    .check = pricelist_check_rows};
+#endif
+
+#endif /* BASE_SPEC_PRICELIST_H_ */

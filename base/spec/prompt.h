@@ -1,0 +1,276 @@
+/* Prompts that the cluster keeps. A change of the text makes the next version; versions never
+ * change. Labels name versions. */
+#ifndef BASE_SPEC_PROMPT_H_
+#define BASE_SPEC_PROMPT_H_
+
+#include <stdlib.h>
+
+#include "base/spec/field.h"
+
+#define PROMPT_NAMES_MAX 64 /* Labels, and other names, of one. */
+#define PROMPT_KEEP_MAX  1000
+
+struct spec_prompt_text { /* A version. */
+    int64_t no;
+    struct slice model, params, messages; /* An object and a list as JSON; "" none. */
+    struct slice config, note;            /* Of clients: an object as JSON; a sentence. */
+    bool chat;                            /* Also with one message of the user alone. */
+};
+struct spec_prompt_label {
+    struct slice name;
+    int64_t no;
+};
+struct spec_prompt {
+    struct spec_prompt_text newest, *older;
+    size_t n_older;
+    struct spec_prompt_label *labels;
+    size_t n_labels;
+    struct slice *aliases, *tags;
+    size_t n_aliases, n_tags;
+    int64_t keep;
+};
+
+/* "3", "production", "latest"; "": production, else the newest. NULL: there is none. */
+const struct spec_prompt_text *prompt_version(const struct spec_prompt *p, struct slice which);
+
+/* {{name}}, perhaps with spaces inside. */
+struct prompt_slot {
+    size_t from, to;
+    struct slice name;
+};
+/* The next one from @at on. */
+bool prompt_slot(struct slice text, size_t at, struct prompt_slot *ret);
+/* {{#each}} and the like: other programs run it, and here it would be sent as it stands. */
+bool prompt_has_code(struct slice text);
+/* A name, and no number. */
+bool prompt_label_ok(struct slice name);
+
+#ifdef SPEC_TABLES
+static bool prompt_is_plain(yyjson_val *v)
+{
+    yyjson_val *key, *item;
+    bool plain = !yyjson_is_str(v) || !prompt_has_code(json_slice(v));
+    size_t i, n;
+
+    if (yyjson_is_obj(v)) {
+        yyjson_obj_foreach(v, i, n, key, item)
+        {
+            plain = plain && prompt_is_plain(item);
+        }
+    }
+    if (yyjson_is_arr(v)) {
+        yyjson_arr_foreach(v, i, n, item)
+        {
+            plain = plain && prompt_is_plain(item);
+        }
+    }
+    return plain;
+}
+
+static void prompt_check_messages(struct field_reader *r, const struct field_at *at, yyjson_val *v)
+{
+    yyjson_val *message;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, message)
+    {
+        struct field_at here = {at, NULL, i};
+        if (json_slice(yyjson_obj_get(message, "role")).n == 0) {
+            field_fail(r, &here, "expected an object with role and content");
+        } else if (!prompt_is_plain(message)) {
+            field_fail(r, &here,
+                       "only {{name}} is replaced: no conditions, no loops, no {{{name}}}");
+        }
+    }
+}
+
+static void prompt_read_json(struct field_reader *r, const struct field_at *at,
+                             const struct field *f, yyjson_val *v, void *to)
+{
+    struct slice *text = (void *)((char *)to + f->at);
+    bool list = f->type == FIELD_LIST;
+    size_t n = 0;
+    char *json;
+
+    if (list ? yyjson_arr_size(v) == 0 : !yyjson_is_obj(v)) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    if (list) {
+        prompt_check_messages(r, at, v);
+    }
+    json = yyjson_val_write(v, 0, &n);
+    *text = json != NULL ? arena_slice(r->arena, slice_of(json, n)) : *text;
+    free(json);
+}
+
+static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"};
+
+#define PROMPT_ROWS(type, member)                                                                  \
+    {"model",      FIELD_TEXT,                                                                     \
+     FIELD_FILLED, FIELD_AT(type, member model),                                                   \
+     256,          .doc = "Who answers: a route, or provider/model; a request may name another."}, \
+        {"params",                                                                                 \
+         FIELD_MAP,                                                                                \
+         .read = prompt_read_json,                                                                 \
+         FIELD_AT(type, member params),                                                            \
+         .values = "an object of fields of a request",                                             \
+         .doc = "More fields of the request, such as temperature, as chat completions have "       \
+                "them; a request may say otherwise."},                                             \
+        {"messages",                                                                               \
+         FIELD_LIST,                                                                               \
+         .read = prompt_read_json,                                                                 \
+         FIELD_AT(type, member messages),                                                          \
+         .item = &prompt_message,                                                                  \
+         .values = "a list of messages, with role and content",                                    \
+         .doc = "What the request begins with, as chat completions have it; {{name}} "             \
+                "becomes what the request says of it."},                                           \
+        {"config",                                                                                 \
+         FIELD_MAP,                                                                                \
+         .read = prompt_read_json,                                                                 \
+         FIELD_AT(type, member config),                                                            \
+         .values = "an object",                                                                    \
+         .doc = "What clients keep beside the text; no provider sees it."},                        \
+        {"note",       FIELD_TEXT,                                                                 \
+         FIELD_FILLED, FIELD_AT(type, member note),                                                \
+         512,          .doc = "What this version brought."},                                       \
+    {                                                                                              \
+        "chat", FIELD_BOOL, FIELD_AT(type, member chat),                                           \
+            .otherwise = "false",                                                                  \
+            .doc = "Clients that know texts and chats get a chat, also of one message."            \
+    }
+
+static const struct field prompt_text_rows[] = {PROMPT_ROWS(spec_prompt_text, )};
+static const struct field_table prompt_text_table = {.doc = "A version.",
+                                                     FIELD_ROWS(prompt_text_rows)};
+
+static void prompt_read_versions(struct field_reader *r, const struct field_at *at,
+                                 const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_prompt *p = to;
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    if (!yyjson_is_obj(v)) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    p->older = arena_zalloc(r->arena, (yyjson_obj_size(v) + 1) * sizeof *p->older);
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        struct field_at here = {at, yyjson_get_str(key), 0};
+        uint64_t no;
+        if (scan_u64(json_slice(key), INT64_MAX, &no) != 0 || no == 0) {
+            field_fail(r, at, "expected numbers of versions");
+            return;
+        }
+        field_read(r, &here, &prompt_text_table, value, &p->older[p->n_older]);
+        p->older[p->n_older++].no = (int64_t)no;
+    }
+}
+
+static void prompt_read_labels(struct field_reader *r, const struct field_at *at,
+                               const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_prompt *p = to;
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    if (!yyjson_is_obj(v) || yyjson_obj_size(v) > PROMPT_NAMES_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    p->labels = arena_zalloc(r->arena, (yyjson_obj_size(v) + 1) * sizeof *p->labels);
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        struct field_at here = {at, yyjson_get_str(key), 0};
+        uint64_t no;
+        if (!prompt_label_ok(json_slice(key))) {
+            field_fail(r, at,
+                       "expected names of letters, digits, '.', '_' and '-', not all digits");
+            return;
+        }
+        if (scan_u64(field_text(value), INT64_MAX, &no) != 0) {
+            field_fail(r, &here, "expected the number of a version");
+            return;
+        }
+        p->labels[p->n_labels].name = arena_slice(r->arena, json_slice(key));
+        p->labels[p->n_labels++].no = (int64_t)no;
+    }
+}
+
+static void prompt_read_names(struct field_reader *r, const struct field_at *at,
+                              const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_prompt *p = to;
+    bool tags = f->item->max != NAME_BYTES_MAX;
+    struct slice **names = tags ? &p->tags : &p->aliases;
+    size_t *n_names = tags ? &p->n_tags : &p->n_aliases;
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > PROMPT_NAMES_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    *names = arena_zalloc(r->arena, (yyjson_arr_size(v) + 1) * sizeof **names);
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        struct field_at here = {at, NULL, i};
+        field_value(r, &here, f->item, one, &(*names)[(*n_names)++]);
+    }
+}
+
+/* No label without its version. */
+static void prompt_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                         void *to)
+{
+    const struct spec_prompt *p = to;
+    struct field_at labels = {at, "labels", 0};
+
+    for (size_t i = 0; i < p->n_labels && r->rv == 0; i++) {
+        const struct spec_prompt_label *l = &p->labels[i];
+        bool found = l->no == p->newest.no;
+        for (size_t k = 0; k < p->n_older; k++) {
+            found = found || p->older[k].no == l->no;
+        }
+        if (!found) {
+            field_fail(r, &labels, "%.*s: there is no version %lld; the newest is %lld",
+                       SLICE_FMT(l->name), (long long)l->no, (long long)p->newest.no);
+        }
+    }
+    if (p->newest.model.n + p->newest.params.n + p->newest.messages.n == 0) {
+        field_fail(r, at, "expected messages, params or a model");
+    }
+    (void)obj;
+}
+
+static const struct field prompt_alias = {"", FIELD_TEXT,     FIELD_FILLED,
+                                          0,  NAME_BYTES_MAX, .values = "a name"};
+static const struct field prompt_tag = {"", FIELD_TEXT, FIELD_FILLED, 0, 100, .values = "a word"};
+static const struct field prompt_rows[] = {
+    PROMPT_ROWS(spec_prompt, newest.),
+    {"labels", FIELD_MAP, .read = prompt_read_labels,
+     .values = "an object of at most 64 names and the versions that they mean",
+     .doc = "Names of versions, such as production: 3; who names no version gets production, "
+            "else the newest."},
+    {"aliases", FIELD_LIST, .read = prompt_read_names, .item = &prompt_alias,
+     .values = "a list of at most 64 names",
+     .doc = "What else clients may call it, such as pp-hello-123 or pmpt_abc."},
+    {"tags", FIELD_LIST, .read = prompt_read_names, .item = &prompt_tag,
+     .values = "a list of at most 64 words", .doc = "Words that clients sort prompts by."},
+    {"keep", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_prompt, keep), PROMPT_KEEP_MAX,
+     .otherwise = "100", .doc = "So many older versions stay, and those that have a label."},
+    {"version", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_prompt, newest.no), INT64_MAX,
+     .otherwise = "1", .doc = "The number of what stands here; the cluster counts."},
+    {"versions", FIELD_MAP, .read = prompt_read_versions, .values = "older versions",
+     .doc = "Older versions by their numbers; the cluster keeps them."},
+};
+static const struct field_table prompt_table = {
+    .doc = "A prompt that applications ask for by its name.",
+    .level = 6,
+    FIELD_ROWS(prompt_rows),
+    .check = prompt_check};
+#endif
+
+#endif /* BASE_SPEC_PROMPT_H_ */

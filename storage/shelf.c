@@ -1,0 +1,386 @@
+#include "storage/shelf.h"
+
+#include <rocksdb/c.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <zstd.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/mem.h"
+
+#define MIB        (1ull << 20)
+#define KEY_BYTES  8
+#define PACK_LEVEL 1          /* Higher levels gain little on rows. */
+#define ROOM_BYTES (16 * MIB) /* For RocksDB's own files, and for deleting. */
+
+enum shelf_cf { SHELF_TAIL, SHELF_HEADS, SHELF_BLOCKS, SHELF_CF_N_ };
+
+struct shelf {
+    rocksdb_t *rocks;
+    rocksdb_options_t *options[SHELF_CF_N_];
+    rocksdb_column_family_handle_t *cf[SHELF_CF_N_];
+    rocksdb_writeoptions_t *write, *sync;
+    rocksdb_readoptions_t *read;
+    uint8_t key[32];
+    struct buf last; /* The block that was read last: lookups come in runs. Empty: none. */
+    uint64_t last_at;
+    bool failed; /* A write has: Debian's RocksDB would abort at a sync. */
+};
+
+static void shelf_key(uint64_t v, char key[KEY_BYTES])
+{
+    for (unsigned i = 0; i < KEY_BYTES; i++) {
+        key[i] = (char)(v >> (56 - 8 * i));
+    }
+}
+
+static uint64_t shelf_key_read(const char *p, size_t n)
+{
+    uint64_t v = 0;
+
+    for (size_t i = 0; i < n && i < KEY_BYTES; i++) {
+        v = v << 8 | (uint8_t)p[i];
+    }
+    return v;
+}
+
+/* A value belongs to its place: the family and the key. */
+static struct slice shelf_place(enum shelf_cf cf, uint64_t at, char place[KEY_BYTES + 1])
+{
+    place[0] = (char)cf;
+    shelf_key(at, place + 1);
+    return slice_of(place, KEY_BYTES + 1);
+}
+
+static void shelf_hide(const struct shelf *s, enum shelf_cf cf, uint64_t at, struct slice plain,
+                       struct buf *out)
+{
+    char place[KEY_BYTES + 1];
+
+    buf_init(out, plain.n + SEAL_OVERHEAD_BYTES);
+    crypto_seal(s->key, shelf_place(cf, at, place), plain, out);
+}
+
+static int shelf_show(const struct shelf *s, enum shelf_cf cf, uint64_t at, struct slice sealed,
+                      struct buf *out)
+{
+    char place[KEY_BYTES + 1];
+
+    buf_init(out, sealed.n + 1);
+    return crypto_open(s->key, shelf_place(cf, at, place), sealed, out);
+}
+
+/* RocksDB's sentence becomes ours. */
+static int shelf_said(char *why, struct errmsg *err)
+{
+    int rv = why == NULL ? 0 : strstr(why, "orruption") != NULL ? Q_ECORRUPT : Q_EIO;
+
+    if (why != NULL) {
+        errmsg_set(err, "%s", why);
+        rocksdb_free(why);
+    }
+    return rv;
+}
+
+static int shelf_wrote(struct shelf *s, char *why, struct errmsg *err)
+{
+    s->failed = s->failed || why != NULL;
+    return shelf_said(why, err);
+}
+
+bool shelf_has_room(const char *dir, uint64_t bytes)
+{
+    struct statvfs v;
+
+    return statvfs(dir, &v) != 0 || v.f_blocks == 0 ||
+           (uint64_t)v.f_bavail * v.f_frsize >= bytes + ROOM_BYTES;
+}
+
+static rocksdb_options_t *shelf_options(enum shelf_cf cf)
+{
+    rocksdb_options_t *o = rocksdb_options_create();
+
+    rocksdb_options_set_create_if_missing(o, 1);
+    rocksdb_options_set_create_missing_column_families(o, 1);
+    rocksdb_options_set_wal_recovery_mode(o, rocksdb_point_in_time_recovery);
+    rocksdb_options_set_max_total_wal_size(o, 64 * MIB);
+    rocksdb_options_set_max_open_files(o, 256);
+    rocksdb_options_set_max_background_jobs(o, 2);
+    rocksdb_options_set_info_log_level(
+        o, 5); /* Errors are the caller's to log: this disk may be full. */
+    rocksdb_options_set_keep_log_file_num(o, 2);
+    rocksdb_options_set_max_log_file_size(o, 4 * MIB);
+    rocksdb_options_set_stats_dump_period_sec(o, 0);
+    rocksdb_options_set_stats_persist_period_sec(o, 0);
+    rocksdb_options_set_write_buffer_size(o, (cf == SHELF_HEADS ? 4 : 16) * MIB);
+    rocksdb_options_set_compression(o, rocksdb_no_compression); /* All is sealed. */
+    return o;
+}
+
+static int shelf_open_once(const char *dir, struct shelf *s, struct errmsg *err)
+{
+    static const char *const names[SHELF_CF_N_] = {"default", "heads", "blocks"};
+    char *why = NULL;
+
+    if (!shelf_has_room(dir, 0)) {
+        errmsg_set(err, "the disk is full");
+        return Q_ENOSPC;
+    }
+    s->rocks =
+        rocksdb_open_column_families(s->options[0], dir, SHELF_CF_N_, names,
+                                     (const rocksdb_options_t *const *)s->options, s->cf, &why);
+    return shelf_said(why, err);
+}
+
+static void shelf_free(struct shelf *s)
+{
+    for (unsigned i = 0; i < SHELF_CF_N_; i++) {
+        rocksdb_options_destroy(s->options[i]);
+    }
+    rocksdb_writeoptions_destroy(s->write);
+    rocksdb_writeoptions_destroy(s->sync);
+    rocksdb_readoptions_destroy(s->read);
+    mem_wipe(s->key, sizeof s->key);
+    buf_deinit(&s->last);
+    mem_free(s);
+}
+
+int shelf_open(const char *dir, const uint8_t key[32], struct shelf **ret, bool *ret_lost,
+               struct errmsg *err)
+{
+    struct shelf *s = mem_zalloc(sizeof *s);
+    char aside[4096];
+    int rv;
+
+    for (unsigned i = 0; i < SHELF_CF_N_; i++) {
+        s->options[i] = shelf_options((enum shelf_cf)i);
+    }
+    s->write = rocksdb_writeoptions_create();
+    s->sync = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_set_sync(s->sync, 1);
+    buf_init(&s->last, 2 * MIB);
+    s->read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(s->read, 0);
+    memcpy(s->key, key, sizeof s->key);
+    *ret_lost = false;
+    (void)mkdir(dir, 0700);
+    rv = shelf_open_once(dir, s, err);
+    (void)snprintf(aside, sizeof aside, "%s.damaged", dir);
+    if (rv == Q_ECORRUPT && rename(dir, aside) == 0) {
+        *ret_lost = true;
+        (void)mkdir(dir, 0700);
+        rv = shelf_open_once(dir, s, err);
+    }
+    if (rv != 0) {
+        shelf_free(s);
+        errmsg_wrap(err, "%s", dir);
+        return rv;
+    }
+    *ret = s;
+    return 0;
+}
+
+void shelf_close(struct shelf *s)
+{
+    for (unsigned i = 0; i < SHELF_CF_N_; i++) {
+        rocksdb_column_family_handle_destroy(s->cf[i]);
+    }
+    rocksdb_close(s->rocks);
+    shelf_free(s);
+}
+
+int shelf_add(struct shelf *s, uint64_t no, struct slice bytes, bool sync, struct errmsg *err)
+{
+    char key[KEY_BYTES], *why = NULL;
+    struct buf sealed;
+
+    shelf_key(no, key);
+    shelf_hide(s, SHELF_TAIL, no, bytes, &sealed);
+    rocksdb_put_cf(s->rocks, sync ? s->sync : s->write, s->cf[SHELF_TAIL], key, KEY_BYTES, sealed.p,
+                   sealed.n, &why);
+    buf_deinit(&sealed);
+    return shelf_wrote(s, why, err);
+}
+
+int shelf_sync(struct shelf *s, struct errmsg *err)
+{
+    char *why = NULL;
+
+    if (s->failed) {
+        errmsg_set(err, "an earlier write has failed");
+        return Q_EIO;
+    }
+    rocksdb_flush_wal(s->rocks, 1, &why);
+    return shelf_wrote(s, why, err);
+}
+
+void shelf_pack(struct slice plain, struct buf *out)
+{
+    size_t room = ZSTD_compressBound(plain.n), n;
+    char *to = buf_reserve(out, room);
+
+    if (to != NULL) {
+        n = ZSTD_compress(to, room, plain.p, plain.n, PACK_LEVEL);
+        ASSERT(ZSTD_isError(n) == 0);
+        out->n += n;
+    }
+}
+
+static int shelf_unpack(struct slice packed, struct buf *out)
+{
+    unsigned long long n = ZSTD_getFrameContentSize(packed.p, packed.n);
+    char *to = n <= out->cap ? buf_reserve(out, (size_t)n) : NULL;
+
+    if (to == NULL || ZSTD_decompress(to, (size_t)n, packed.p, packed.n) != n) {
+        return Q_ECORRUPT;
+    }
+    out->n += (size_t)n;
+    return 0;
+}
+
+/* Together with what @b has, which is freed. */
+static int shelf_write(struct shelf *s, rocksdb_writebatch_t *b, uint64_t at, struct slice head,
+                       struct slice block, struct errmsg *err)
+{
+    char key[KEY_BYTES], *why = NULL;
+    struct buf sealed;
+
+    buf_clear(&s->last);
+    shelf_key(at, key);
+    for (enum shelf_cf cf = SHELF_HEADS; cf <= SHELF_BLOCKS; cf++) {
+        if (head.n == 0) {
+            rocksdb_writebatch_delete_cf(b, s->cf[cf], key, KEY_BYTES);
+            continue;
+        }
+        shelf_hide(s, cf, at, cf == SHELF_HEADS ? head : block, &sealed);
+        rocksdb_writebatch_put_cf(b, s->cf[cf], key, KEY_BYTES, sealed.p, sealed.n);
+        buf_deinit(&sealed);
+    }
+    rocksdb_write(s->rocks, s->write, b, &why);
+    rocksdb_writebatch_destroy(b);
+    return shelf_wrote(s, why, err);
+}
+
+int shelf_seal(struct shelf *s, uint64_t last_no, uint64_t at, struct slice head,
+               struct slice block, struct errmsg *err)
+{
+    rocksdb_writebatch_t *b = rocksdb_writebatch_create();
+    char none[KEY_BYTES] = {0}, end[KEY_BYTES];
+
+    shelf_key(last_no + 1, end);
+    rocksdb_writebatch_delete_range_cf(b, s->cf[SHELF_TAIL], none, KEY_BYTES, end, KEY_BYTES);
+    return shelf_write(s, b, at, head, block, err);
+}
+
+int shelf_put(struct shelf *s, uint64_t at, struct slice head, struct slice block,
+              struct errmsg *err)
+{
+    return shelf_write(s, rocksdb_writebatch_create(), at, head, block, err);
+}
+
+static int shelf_walk(struct shelf *s, enum shelf_cf cf, uint64_t from, bool back, shelf_each each,
+                      void *arg, struct errmsg *err)
+{
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(s->rocks, s->read, s->cf[cf]);
+    char key[KEY_BYTES], *why = NULL;
+
+    shelf_key(from, key);
+    if (back) {
+        rocksdb_iter_seek_for_prev(it, key, KEY_BYTES);
+    } else {
+        rocksdb_iter_seek(it, key, KEY_BYTES);
+    }
+    while (rocksdb_iter_valid(it) != 0) {
+        size_t n_key, n;
+        const char *at = rocksdb_iter_key(it, &n_key);
+        const char *p = rocksdb_iter_value(it, &n);
+        uint64_t no = shelf_key_read(at, n_key);
+        struct buf plain;
+        bool more = shelf_show(s, cf, no, slice_of(p, n), &plain) == 0
+                        ? each(arg, no, buf_slice(&plain))
+                        : each(arg, no, SLICE(""));
+        buf_deinit(&plain);
+        if (!more) {
+            break;
+        }
+        if (back) {
+            rocksdb_iter_prev(it);
+        } else {
+            rocksdb_iter_next(it);
+        }
+    }
+    rocksdb_iter_get_error(it, &why);
+    rocksdb_iter_destroy(it);
+    return shelf_said(why, err);
+}
+
+int shelf_tail(struct shelf *s, shelf_each each, void *arg, struct errmsg *err)
+{
+    return shelf_walk(s, SHELF_TAIL, 0, false, each, arg, err);
+}
+
+int shelf_heads(struct shelf *s, uint64_t below, shelf_each each, void *arg, struct errmsg *err)
+{
+    return below == 0 ? 0 : shelf_walk(s, SHELF_HEADS, below - 1, true, each, arg, err);
+}
+
+int shelf_heads_old(struct shelf *s, uint64_t from, shelf_each each, void *arg, struct errmsg *err)
+{
+    return shelf_walk(s, SHELF_HEADS, from, false, each, arg, err);
+}
+
+int shelf_block(struct shelf *s, uint64_t at, struct buf *out, struct errmsg *err)
+{
+    char key[KEY_BYTES], *why = NULL, *p;
+    struct buf packed;
+    size_t n = 0, from = out->n;
+    int rv;
+
+    if (s->last.n > 0 && s->last_at == at) {
+        buf_add_slice(out, buf_slice(&s->last));
+        return out->full ? Q_ETOOBIG : 0;
+    }
+    shelf_key(at, key);
+    p = rocksdb_get_cf(s->rocks, s->read, s->cf[SHELF_BLOCKS], key, KEY_BYTES, &n, &why);
+    rv = shelf_said(why, err);
+    if (rv == 0 && p == NULL) {
+        return Q_ENOTFOUND;
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    rv = shelf_show(s, SHELF_BLOCKS, at, slice_of(p, n), &packed);
+    rv = rv != 0 ? rv : shelf_unpack(buf_slice(&packed), out);
+    if (rv == 0 && out->n > from && out->n - from <= MIB) {
+        buf_clear(&s->last);
+        buf_add(&s->last, out->p + from, out->n - from);
+        s->last_at = at;
+    }
+    buf_deinit(&packed);
+    rocksdb_free(p);
+    return rv;
+}
+
+int shelf_drop(struct shelf *s, uint64_t at, struct errmsg *err)
+{
+    rocksdb_writebatch_t *b = rocksdb_writebatch_create();
+    char none[KEY_BYTES] = {0}, end[KEY_BYTES], last[KEY_BYTES], *why = NULL;
+
+    buf_clear(&s->last);
+    shelf_key(at, end);
+    shelf_key(at > 0 ? at - 1 : 0, last);
+    for (unsigned cf = SHELF_HEADS; cf <= SHELF_BLOCKS; cf++) {
+        rocksdb_writebatch_delete_range_cf(b, s->cf[cf], none, KEY_BYTES, end, KEY_BYTES);
+    }
+    rocksdb_write(s->rocks, s->write, b, &why);
+    rocksdb_writebatch_destroy(b);
+    if (why == NULL) { /* Whole files go at once; the rest by compaction. */
+        rocksdb_delete_file_in_range_cf(s->rocks, s->cf[SHELF_BLOCKS], none, KEY_BYTES, last,
+                                        KEY_BYTES, &why);
+    }
+    return shelf_wrote(s, why, err);
+}
