@@ -96,6 +96,7 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
     sm_init(&g->sm, "gov", gov_states, GOV_STATE_WAITING);
     g->builder = view_builder_new(&g->secrets, g->shared.seal_key, g->shared.pepper);
     view_builder_store(g->builder, cfg->permits);
+    view_builder_keeper(g->builder, cfg->keeper);
     lease_init(g);
     register_init(g);
     mcells_init(g);
@@ -119,6 +120,11 @@ void gov_attach(struct gov *g, struct consensus *c)
     g->permits.consensus = c;
     g->health.consensus = c;
     gov_on_applied(g);
+}
+
+const struct view *gov_newest(const struct gov *g)
+{
+    return g->view;
 }
 
 /* Brings the workers' view to the present. What is too much for one go is done in slices, between
@@ -160,7 +166,7 @@ void gov_on_leader(struct gov *g, bool known)
     atomic_store(&g->shared.health->led, known);
     atomic_store(&g->shared.leaderless_us, known ? 0 : clock_mono_us(g->shared.clock));
     if (known && g->sm.state == GOV_STATE_ACTIVE) {
-        lease_sync_soon(g, 1); /* A new leader knows nothing of our demand. */
+        lease_report_soon(g, 1); /* A new leader knows nothing of our demand. */
     }
     register_look(g);
 }
@@ -200,6 +206,7 @@ void gov_free(struct gov *g)
     timer_stop(&g->register_timer);
     lease_deinit(g);
     mcells_deinit(g);
+    parts_forget(g);
     permit_manager_deinit(&g->permits);
     health_manager_deinit(&g->health);
     view_unref(g->view);
@@ -219,6 +226,11 @@ struct health *gov_health_of(struct gov *g)
 const uint8_t *gov_pepper(const struct gov *g)
 {
     return g->shared.pepper;
+}
+
+const struct view *gov_view_here(const struct gov *g)
+{
+    return g->view;
 }
 
 struct slice gov_key_of_hash(const struct gov *g, const uint8_t hash[32], uint8_t ret_mac[32])

@@ -20,6 +20,7 @@
 #include "base/net/mailbox.h"
 #include "node/gov/lease/reserve.h"
 #include "node/gov/view/view.h"
+#include "node/gov/view/view_builder.h"
 #include "raft/cluster/consensus.h"
 
 /* --- raft loop --- */
@@ -29,6 +30,7 @@ struct gov_cfg {
     struct loop *loop;
     struct db *db;                /* Journal. */
     struct permit_store *permits; /* What is used of rate limits; borrowed. */
+    struct view_keeper keeper;    /* Renews what providers are asked with. */
     const char *name;
     const uint8_t *master_key; /* 32 bytes; borrowed for the call: derived keys are kept. */
     const char *env_prefix,
@@ -60,9 +62,13 @@ struct health *gov_health_of(struct gov *g);
 /* The pepper of key MACs and the sealing key, for the admin API. Thread: any (immutable). */
 const uint8_t *gov_pepper(const struct gov *g);
 const uint8_t *gov_seal_key(const struct gov *g);
+/* What workers know by now; NULL: nothing yet. Thread: raft; valid until the next view. */
+const struct view *gov_view_here(const struct gov *g);
 /* The MAC of a key from another gateway, of which @hash is the SHA-256, and who has it: "" nobody.
  * Thread: raft; valid until the next view. */
 struct slice gov_key_of_hash(const struct gov *g, const uint8_t hash[32], uint8_t ret_mac[32]);
+/* The newest view, until the loop turns; NULL: there is none yet. Thread: raft. */
+const struct view *gov_newest(const struct gov *g);
 /* Where resources may point for credentials on this node. */
 const struct view_secrets *gov_secrets(const struct gov *g);
 

@@ -1,5 +1,6 @@
 q_library(raft_cluster
   SOURCES announce.c
+          call.c
           consensus.c
           consensus_ops.c
           consensus_status.c

@@ -193,6 +193,7 @@ static void consensus_on_sweep(struct timer *t)
     timer_start(&c->sweep, CONSENSUS_SWEEP_MS);
     submit_sweep(c);
     read_sweep(c);
+    call_sweep(c);
     if (c->engine != NULL) {
         consensus_metrics(c);
         announce_sweep(c);
@@ -225,6 +226,7 @@ static void consensus_peer_down(void *ctx, struct peer *p)
     if (p->id == consensus_leader_id(c)) {
         submit_leader_changed(c);
     }
+    call_peer_lost(c, p->id);
 }
 
 static void consensus_inbound_lost(void *ctx, raft_id id)
@@ -436,6 +438,7 @@ static void consensus_init(struct consensus *c)
     c->fsm = fsm_new();
     c->peers.name = c->cfg.name;
     c->peers.addr = c->cfg.peer_advertise;
+    list_init(&c->calls);
     list_init(&c->writes);
     list_init(&c->held);
     list_init(&c->serves);
@@ -518,6 +521,7 @@ static void consensus_stop_now(struct consensus *c)
     submit_fail_all(c, Q_ECANCELED);
     read_fail_all(c, Q_ECANCELED);
     c->stopping = true;
+    call_fail_all(c);
     timer_stop(&c->raft_timer);
     timer_stop(&c->sweep);
     timer_stop(&c->lost_timer);

@@ -19,9 +19,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/net/loop.h"
+#include "raft/state/breaker.h"
 #include "raft/state/cmd.h"
 #include "raft/state/fsm.h"
-#include "raft/state/health.h"
 #include "raft/state/permit.h"
 #include "raft/state/sync.h"
 #include "storage/db.h"
@@ -40,6 +40,7 @@ int consensus_preset_parse(struct slice name, enum consensus_preset *ret);
 int consensus_times_check(enum consensus_preset preset, uint64_t election_ms,
                           uint64_t heartbeat_ms);
 
+struct consensus_called;
 struct consensus_hooks {
     /* Entries have been applied (once per loop turn, after all of them) or a snapshot was
      * installed. */
@@ -51,6 +52,8 @@ struct consensus_hooks {
     void (*recall)(void *arg, const struct sync_recall *r);
     void (*permit_answer)(void *arg, const struct permit_answer *a);
     void (*health)(void *arg, const struct health_report *r);
+    /* Another node asks: consensus_answer(), now or later. NULL: nobody is answered. */
+    void (*called)(void *arg, const struct consensus_called *q);
     /* The node is to leave the cluster, or has been removed from it: it gives back its credit and
      * stops. Once. */
     void (*removed)(void *arg, const char *why);
@@ -165,5 +168,29 @@ int consensus_transfer(struct consensus *c, struct slice to_name);
 uint64_t consensus_now_ledger_ms(
     struct consensus
         *c); /* Ledger time carried forward by our clock since its last entry; for display. */
+
+/* --- questions to other nodes that no log holds; what they mean is the caller's --- */
+#define CONSENSUS_CALL_ECHO INT32_MAX /* Answered at once, with nothing: it times the link. */
+struct consensus_call {
+    uint64_t to;       /* Its raft id. */
+    unsigned what;     /* Above 0. */
+    struct slice body; /* Copied; at most WIRE_CALL_BYTES_MAX. */
+    uint64_t wait_ms;  /* 0: 3 s */
+    /* Once, never before consensus_call() returns. @status: the other's, or Q_EREFUSED: no answer
+     * came. @answer is borrowed. */
+    void (*cb)(struct consensus_call *k, int status, struct slice answer);
+    struct list link; /* Internal. */
+    uint64_t seq, until_ms;
+};
+struct consensus_called { /* By another node. */
+    uint64_t from, seq;
+    unsigned what;
+    struct slice body; /* Borrowed during the call. */
+};
+void consensus_call(struct consensus *c, struct consensus_call *k);
+void consensus_answer(struct consensus *c, const struct consensus_called *q, int status,
+                      struct slice answer);
+/* The raft ids of other members that are linked and know such questions. */
+size_t consensus_others(struct consensus *c, uint64_t *ret, size_t max);
 
 #endif /* RAFT_CONSENSUS_H_ */

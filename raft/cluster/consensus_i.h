@@ -4,6 +4,7 @@
  *   consensus_ops.c     the engine's wishes: persist, send, apply
  *   consensus_status.c  questions
  *   inbox.c       frames from peers
+ *   call.c        questions to and from other nodes that are not ours
  *   submit.c      commands from here and from other nodes on their way to the log and back
  *   announce.c    what this node says of itself; feature levels; stepping aside
  *   failover.c    the leader is gone: a new one soon
@@ -162,6 +163,9 @@ struct consensus {
     raft_id seen_by;
     uint64_t seen_ms;
 
+    struct list calls; /* consensus_call.link: not answered yet. */
+    uint64_t call_seq;
+
     struct list mail; /* Between what is on this node; delivered at the end of the turn. */
     struct loop_task mail_task;
 
@@ -219,6 +223,12 @@ void submit_sweep(struct consensus *c);
 void submit_fail_all(struct consensus *c, int status);
 void submit_own(struct consensus *c, const struct cmd *cmd); /* Ours, fire and forget. */
 void submit_own_encoded(struct consensus *c, struct slice cmd);
+/* call.c */
+void call_on_frame(struct consensus *c, raft_id from, enum wire_type type,
+                   const struct wire_call *m);
+void call_sweep(struct consensus *c);
+void call_peer_lost(struct consensus *c, raft_id id);
+void call_fail_all(struct consensus *c);
 /* announce.c */
 void announce_sweep(struct consensus *c);
 /* This program does not know what the log or the state holds. Also from inside an apply. */

@@ -104,12 +104,31 @@ static void inbox_transfer(struct consensus *c, struct slice body)
     }
 }
 
+static void inbox_call(struct consensus *c, const struct inbound *from, const struct wire_frame *f,
+                       struct arena *a)
+{
+    struct wire_call call;
+
+    if (wire_read_call(f->body, a, &call) == 0) {
+        call_on_frame(c, from->id, f->type, &call);
+    }
+}
+
+static void inbox_ask(struct consensus *c, const struct inbound *from, const struct wire_frame *f,
+                      struct arena *a)
+{
+    struct wire_ask ask;
+
+    if (c->engine != NULL && wire_read_ask(f->body, a, &ask) == 0) {
+        read_on_frame(c, from->id, f->type, &ask);
+    }
+}
+
 void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame *f)
 {
     struct consensus *c = ctx;
     struct wire_snapshot_get get;
     struct wire_join join;
-    struct wire_ask ask;
     struct arena a;
 
     if (c->stopping || c->aside.text[0] != 0) {
@@ -155,9 +174,11 @@ void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame
     case WIRE_ASK_REPLY:
     case WIRE_PROBE:
     case WIRE_PROBE_ACK:
-        if (c->engine != NULL && wire_read_ask(f->body, &a, &ask) == 0) {
-            read_on_frame(c, from->id, f->type, &ask);
-        }
+        inbox_ask(c, from, f, &a);
+        break;
+    case WIRE_CALL:
+    case WIRE_CALL_ANSWER:
+        inbox_call(c, from, f, &a);
         break;
     case WIRE_TRANSFER:
         inbox_transfer(c, f->body);

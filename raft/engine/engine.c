@@ -261,6 +261,8 @@ static void engine_send_append_result(struct engine *e, const struct raft_messag
         r->last_log_index = engine_last(e);
     } else if (e->outdated && !PLANTED(hint_unset)) {
         r->last_log_index = 0;
+    } else if (e->ack_max > 0 && r->last_log_index > e->ack_max) {
+        r->last_log_index = e->ack_max;
     }
     e->ops->send(e->ctx, &whole, NULL);
 }

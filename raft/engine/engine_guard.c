@@ -84,6 +84,32 @@ static bool engine_append_is_before_log(const struct engine *e, const struct raf
     return a->prev_log_index == 0 && e->log.start > 1;
 }
 
+/* Guard 8: an append that begins before our log. Our answers were lost, and a snapshot has cut off
+ * what they acknowledged: the library would refuse it, the sender take that for a refusal of long
+ * ago and send the same for ever. What a snapshot holds is committed, so the sender has it too:
+ * only what follows it is read, and nothing beyond that is acknowledged. */
+static void engine_append_after_snapshot(struct engine *e, struct raft_append_entries *a)
+{
+    raft_index skip = e->snapshot.index - a->prev_log_index;
+
+    if (a->prev_log_index >= e->log.start || a->prev_log_index >= e->snapshot.index ||
+        e->installing || PLANTED(append_before_log)) {
+        return;
+    }
+    if (a->n_entries > 0 && skip >= a->n_entries) {
+        raft_free(a->entries[0].batch);
+        mem_free(a->entries);
+        a->entries = NULL;
+    } else if (a->n_entries > 0) {
+        memmove(a->entries, a->entries + skip, (a->n_entries - skip) * sizeof *a->entries);
+    }
+    a->n_entries = skip >= a->n_entries ? 0 : a->n_entries - (unsigned)skip;
+    a->prev_log_index = e->snapshot.index;
+    a->prev_log_term = e->snapshot.term;
+    e->ack_max = a->prev_log_index + a->n_entries;
+    a->leader_commit = a->leader_commit < e->ack_max ? a->leader_commit : e->ack_max;
+}
+
 static int engine_receive_append(struct engine *e, struct raft_message *m)
 {
     struct raft_append_entries *a = &m->append_entries;
@@ -91,6 +117,7 @@ static int engine_receive_append(struct engine *e, struct raft_message *m)
     int rv;
 
     e->outdated = a->term < raft_current_term(&e->raft);
+    engine_append_after_snapshot(e, a);
     if (a->n_entries == 0) {
         return engine_receive_one(e, m);
     }
@@ -182,5 +209,6 @@ int engine_receive(struct engine *e, struct raft_message *m)
     int rv = engine_receive_any(e, m);
 
     e->outdated = false;
+    e->ack_max = 0;
     return rv;
 }

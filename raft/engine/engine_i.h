@@ -29,7 +29,8 @@ struct engine {
     uint64_t seq;
     struct pending *first, **last;
     bool taking, installing, applying, held, halted;
-    bool outdated; /* What is being received comes from a leader of an older term. */
+    bool outdated;      /* What is being received comes from a leader of an older term. */
+    raft_index ack_max; /* Of what is being received; 0: as the library says. */
     unsigned snapshot_entries, trailing;
     size_t log_bytes_max;
     size_t held_bytes; /* What the log may take as long as it is held, and until it is trimmed. */

@@ -3,14 +3,54 @@
 #include "raft/link/wire_i.h"
 
 #define CELL_FIELDS 7
+#define MORE_FIELDS 5 /* Of each cell, in a second list that may be absent. */
 
 enum { CELL_GOOD = 1, CELL_OVER = 2, CELL_NEWS = 4 };
 
+static bool health_has_more(const struct health_report *m)
+{
+    for (size_t i = 0; i < m->n; i++) {
+        const struct health_cell *c = &m->cells[i];
+        if (c->first_us > 0 || c->token_us > 0 || c->trips > 0 || c->checks ||
+            c->verdict != HEALTH_UNCHECKED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void health_pack_more(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n * MORE_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        pack_u64(k, m->cells[i].first_us);
+        pack_u64(k, m->cells[i].token_us);
+        pack_u64(k, m->cells[i].trips);
+        pack_u64(k, m->cells[i].checks);
+        pack_u64(k, m->cells[i].verdict);
+    }
+}
+
+static void health_read_more(struct reader *r, struct health_report *m)
+{
+    struct reader list = read_array(r, (uint32_t)m->n * MORE_FIELDS);
+
+    for (size_t i = 0; i < m->n; i++) {
+        m->cells[i].first_us = (uint32_t)read_u64(&list, UINT32_MAX);
+        m->cells[i].token_us = (uint32_t)read_u64(&list, UINT32_MAX);
+        m->cells[i].trips = (uint32_t)read_u64(&list, UINT32_MAX);
+        m->cells[i].checks = read_u64(&list, 1) == 1;
+        m->cells[i].verdict = (enum health_verdict)read_u64(&list, HEALTH_DOWN);
+    }
+    read_end(r, &list);
+}
+
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
+    bool more = health_has_more(m);
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, 2);
+    pack_begin(&k, out, (uint8_t)type, more ? 3 : 2);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -24,6 +64,9 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
         pack_u64(&k, (c->token_good ? CELL_GOOD : 0) | (c->cool_over ? CELL_OVER : 0) |
                          (c->is_news ? CELL_NEWS : 0));
     }
+    if (more) {
+        health_pack_more(&k, m);
+    }
     pack_end(&k);
 }
 
@@ -36,7 +79,7 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     ret->node = arena_slice(a, read_bin(&f.r, NAME_BYTES_MAX));
     list = read_array(&f.r, HEALTH_CELLS_MAX * CELL_FIELDS);
     ret->n = list.n / CELL_FIELDS;
-    ret->cells = arena_alloc(a, (ret->n + 1) * sizeof *ret->cells);
+    ret->cells = arena_zalloc(a, (ret->n + 1) * sizeof *ret->cells);
     for (size_t i = 0; i < ret->n; i++) {
         struct health_cell *c = &ret->cells[i];
         uint64_t flags;
@@ -53,5 +96,8 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
         list.bad = list.bad || c->cell.n == 0 || slice_find(c->cell, 0) < c->cell.n;
     }
     read_end(&f.r, &list);
+    if (f.r.i < f.r.n) {
+        health_read_more(&f.r, ret);
+    }
     return frame_close(&f);
 }

@@ -247,6 +247,29 @@ int wire_read_join_reply(struct slice body, struct arena *a, struct wire_join_re
     return frame_close(&f);
 }
 
+void wire_call(struct buf *out, enum wire_type type, const struct wire_call *m)
+{
+    struct packer k;
+
+    pack_begin(&k, out, (uint8_t)type, 3);
+    pack_u64(&k, m->seq);
+    pack_i64(&k, m->what);
+    pack_bin(&k, m->body);
+    pack_end(&k);
+}
+
+int wire_read_call(struct slice body, struct arena *a, struct wire_call *ret)
+{
+    struct frame f;
+
+    (void)a;
+    frame_open(&f, body);
+    ret->seq = read_u64(&f.r, UINT64_MAX);
+    ret->what = read_i64(&f.r);
+    ret->body = read_bin(&f.r, WIRE_CALL_BYTES_MAX);
+    return frame_close(&f);
+}
+
 void wire_ask(struct buf *out, enum wire_type type, const struct wire_ask *m)
 {
     struct packer k;

@@ -17,12 +17,13 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "raft/engine/engine.h"
-#include "raft/state/health.h"
+#include "raft/state/breaker.h"
 #include "raft/state/permit.h"
 #include "raft/state/sync.h"
 
-#define WIRE_VERSION    1
-#define WIRE_HEAD_BYTES 8
+#define WIRE_VERSION        1
+#define WIRE_HEAD_BYTES     8
+#define WIRE_CALL_BYTES_MAX (4u << 20)
 
 enum wire_type {
     WIRE_HELLO = 1, /* Also the answer to one. */
@@ -44,9 +45,11 @@ enum wire_type {
     WIRE_TRANSFER = 17,  /* To the leader: hand over. */
     WIRE_PERMIT = 18,    /* To the leader: what I give back and want of rate limits. */
     WIRE_PERMIT_ANSWER = 19,
-    WIRE_SEEN = 20,         /* The leader to all, once a second: how far everybody is. */
-    WIRE_HEALTH = 21,       /* To the leader: how providers answered. */
-    WIRE_HEALTH_SHARED = 22 /* The leader to all: how they answered everybody. */
+    WIRE_SEEN = 20,          /* The leader to all, once a second: how far everybody is. */
+    WIRE_HEALTH = 21,        /* To the leader: how providers answered. */
+    WIRE_HEALTH_SHARED = 22, /* The leader to all: how they answered everybody. */
+    WIRE_CALL = 23,          /* Any node to any other: a question of the program above consensus. */
+    WIRE_CALL_ANSWER = 24
 };
 
 struct wire_hello {
@@ -103,6 +106,12 @@ struct wire_ask { /* Of the four kinds about reads; what a kind does not speak o
     uint64_t index;
 };
 
+struct wire_call { /* A question, or the answer to it. */
+    uint64_t seq;
+    int64_t what; /* Which question; of an answer its status: 0 or Q_E... */
+    struct slice body;
+};
+
 /* A frame is begun, its body packed, and ended, all into one buffer. */
 void wire_hello(struct buf *out, const struct wire_hello *m);
 /* @entries: of an AppendEntries, in the place of m->append_entries.entries. */
@@ -123,6 +132,7 @@ void wire_permit_answer(struct buf *out, const struct permit_answer *m);
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m);
 void wire_seen(struct buf *out, const struct wire_seen *m);
 void wire_ask(struct buf *out, enum wire_type type, const struct wire_ask *m);
+void wire_call(struct buf *out, enum wire_type type, const struct wire_call *m);
 
 struct wire_frame {
     enum wire_type type;
@@ -153,5 +163,6 @@ int wire_read_permit_answer(struct slice body, struct arena *a, struct permit_an
 int wire_read_health(struct slice body, struct arena *a, struct health_report *ret);
 int wire_read_seen(struct slice body, struct arena *a, struct wire_seen *ret);
 int wire_read_ask(struct slice body, struct arena *a, struct wire_ask *ret);
+int wire_read_call(struct slice body, struct arena *a, struct wire_call *ret);
 
 #endif /* RAFT_WIRE_H_ */

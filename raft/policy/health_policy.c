@@ -20,18 +20,26 @@ struct health_seen { /* One node's answers from one cell. */
     uint64_t raft_id;
     uint64_t second; /* The newest that is counted. */
     uint32_t good[HEALTH_WINDOW_S], bad[HEALTH_WINDOW_S];
-    uint64_t wanted_ms; /* When it last had to do without. */
+    uint64_t wanted_ms;          /* When it last had to do without. */
+    uint64_t missed;             /* Requests that did, since the breaker moved. */
+    uint64_t tripped_ms;         /* When it said that it has left the cell; 0: it has not. */
+    uint32_t first_us, token_us; /* Since the last tick; 0: nothing new. */
+    uint64_t offer_ms;           /* Until then it can run active checks. */
+    uint64_t verdict_ms;         /* When it told: */
+    enum health_verdict verdict;
 };
 struct health_known {
     struct health_seen nodes[MEMBERS_MAX];
     size_t n;
     uint64_t heard_ms, cool_until_ms;
-    uint64_t free_ms; /* A pause was over: until then, who still repeats it is not believed. */
-    unsigned unused;  /* Tokens in a row that ran out. */
-    bool told;        /* The nodes know of it: they must hear that it has become quiet. */
+    uint64_t offer_ms; /* The latest of its nodes'. */
+    uint64_t free_ms;  /* A pause was over: until then, who still repeats it is not believed. */
+    unsigned unused;   /* Tokens in a row that ran out. */
+    bool told;         /* The nodes know of it: they must hear that it has become quiet. */
 };
 struct health_sum {
-    uint64_t good, bad;
+    uint64_t good, bad, missed;
+    unsigned tripped;        /* Nodes that have just left it. */
     unsigned users, bad_for; /* Nodes with answers, and those with bad ones. */
 };
 struct health_policy {
@@ -76,6 +84,8 @@ static void health_forget_counts(struct health_seen *s)
 {
     memset(s->good, 0, sizeof s->good);
     memset(s->bad, 0, sizeof s->bad);
+    s->missed = 0;
+    s->tripped_ms = 0;
 }
 
 /* Seconds that have passed since are empty. */
@@ -142,6 +152,8 @@ static struct health_sum health_sum(const struct health_policy *p, struct health
         }
         sum.good += good;
         sum.bad += bad;
+        sum.missed += s->missed;
+        sum.tripped += s->tripped_ms != 0 && now_ms - s->tripped_ms < HEALTH_WANTED_MS;
         sum.users += good + bad > 0;
         sum.bad_for += bad > 0;
     }
@@ -219,9 +231,15 @@ static void health_look_open(struct health_policy *p, const struct breaker *b, u
     bool rare = b->stage == BREAKER_PROBING && late_ms >= 0 && k != NULL && sum.bad == 0 &&
                 k->unused >= HEALTH_UNUSED_MAX;
 
+    /* Where much traffic waits for it a probe is cheap, and a long back-off is not. */
+    bool urgent = b->stage == BREAKER_OPEN && late_ms < 0 && sum.missed >= HEALTH_URGENT &&
+                  fsm_level(p->f) >= BREAKER_URGENT_LEVEL &&
+                  fsm_now_ms(p->f) >= b->since_ms + BREAKER_URGENT_MS;
+
     if (b->stage == BREAKER_RAMP ? late_ms >= 0 : works || rare || late_ms >= HEALTH_UNWANTED_MS) {
         health_propose(p, op);
-    } else if (b->stage != BREAKER_RAMP && late_ms >= 0) {
+    } else if (b->stage != BREAKER_RAMP && (late_ms >= 0 || urgent)) {
+        op.good = urgent;
         op.what = BREAKER_PROBE;
         op.node = health_who_probes(p, k, b->region, now_ms);
         if (op.node.n > 0) {
@@ -258,6 +276,21 @@ static void health_look_used(struct health_policy *p, struct slice cell, struct 
     }
 }
 
+/* A busy provider that dies is left by each node after five failures, which never outweigh the good
+ * answers in the window. Without a breaker each node would go on probing by itself. */
+static void health_look_left(struct health_policy *p, const struct member *m,
+                             const struct health_cell *c, struct health_known *k, uint64_t now_ms)
+{
+    struct health_sum sum = health_sum(p, k, &m->region, now_ms);
+    char bytes[BREAKER_KEY_BYTES];
+    struct slice key = breaker_key(bytes, c->cell, m->region);
+
+    if (fsm_level(p->f) >= CMD_LEVEL_BREAKERS && breaker_get(p->f, key) == NULL &&
+        (sum.tripped > 1 || (sum.users == 1 && c->trips >= HEALTH_TRIP_ALONE))) {
+        health_propose(p, (struct breaker_op){.what = BREAKER_TRIP, .key = key});
+    }
+}
+
 /* --- what is told --- */
 
 static void health_tell(struct health_policy *p, const struct health_report *r, struct slice but)
@@ -274,6 +307,59 @@ static uint32_t health_capped(uint64_t n)
     return n < HEALTH_COUNTS_MAX ? (uint32_t)n : HEALTH_COUNTS_MAX;
 }
 
+/* What @to hears of its own region: the mean of the others' latencies, the newest verdict, and
+ * whether the checks are its job. That goes by a hash, so the next leader chooses the same node. */
+static void health_of_region(const struct health_policy *p, const struct member *to,
+                             struct health_cell *c, uint64_t now_ms)
+{
+    const struct health_known *k = strmap_get(&p->cells, c->cell);
+    uint64_t first_us = 0, token_us = 0, firsts = 0, tokens = 0, newest_ms = 0, best = 0;
+
+    c->checks = false;
+    c->verdict = HEALTH_UNCHECKED;
+    for (size_t i = 0; i < k->n; i++) {
+        const struct health_seen *s = &k->nodes[i];
+        const struct member *m =
+            s->first_us > 0 || s->offer_ms > 0 ? fsm_member_by_raft_id(p->f, s->raft_id) : NULL;
+        if (m == NULL || !slice_eq(m->region, to->region)) {
+            continue;
+        }
+        if (s->first_us > 0 && s->raft_id != to->raft_id) {
+            first_us += s->first_us;
+            firsts++;
+            token_us += s->token_us;
+            tokens += s->token_us > 0;
+        }
+        if (s->offer_ms > now_ms && slice_hash(c->cell, s->raft_id) >= best) {
+            best = slice_hash(c->cell, s->raft_id);
+            c->checks = s->raft_id == to->raft_id;
+        }
+        if (s->verdict_ms > newest_ms) {
+            newest_ms = s->verdict_ms;
+            c->verdict = s->verdict;
+        }
+    }
+    c->first_us = firsts > 0 ? (uint32_t)(first_us / firsts) : 0;
+    c->token_us = tokens > 0 ? (uint32_t)(token_us / tokens) : 0;
+}
+
+static void health_tell_each(struct health_policy *p, struct health_report *r, uint64_t now_ms)
+{
+    for (const struct member *m = NULL; r->n > 0 && (m = fsm_member_next(p->f, m)) != NULL;) {
+        for (size_t i = 0; i < r->n; i++) {
+            health_of_region(p, m, &r->cells[i], now_ms);
+        }
+        p->ops->tell(p->arg, m->name, r);
+    }
+    for (size_t i = 0; i < r->n; i++) {
+        struct health_known *k = strmap_get(&p->cells, r->cells[i].cell);
+        for (size_t n = 0; n < k->n; n++) {
+            k->nodes[n].first_us = 0; /* Passed on once. */
+            k->nodes[n].verdict_ms = k->offer_ms > now_ms ? k->nodes[n].verdict_ms : 0;
+        }
+    }
+}
+
 static void health_share(struct health_policy *p, uint64_t now_ms)
 {
     struct health_report r = {.node = SLICE("")};
@@ -283,7 +369,7 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
     for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
         struct health_known *k = e->value;
         struct health_sum sum = health_sum(p, k, NULL, now_ms);
-        bool says = sum.users > 0 || k->cool_until_ms > now_ms;
+        bool says = sum.users > 0 || k->cool_until_ms > now_ms || k->offer_ms > now_ms;
         if (says || k->told) {
             r.cells[r.n++] = (struct health_cell){
                 .cell = slice_of(e->key, e->key_n),
@@ -293,11 +379,35 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
         }
         k->told = says;
     }
-    health_tell(p, &r, SLICE(""));
+    health_tell_each(p, &r, now_ms);
     mem_free(r.cells);
 }
 
 /* --- from outside --- */
+
+static void health_note(struct health_known *k, struct health_seen *s, const struct health_cell *c,
+                        uint64_t now_ms)
+{
+    health_turn(s, now_ms);
+    s->good[s->second % HEALTH_WINDOW_S] += c->good;
+    s->bad[s->second % HEALTH_WINDOW_S] += c->bad;
+    s->wanted_ms = c->wanted > 0 ? now_ms : s->wanted_ms;
+    s->missed += c->wanted;
+    if (c->trips > 0 || c->good > 0) {
+        s->tripped_ms = c->trips > 0 ? now_ms : 0;
+    }
+    if (c->first_us > 0) {
+        s->first_us = c->first_us;
+        s->token_us = c->token_us;
+    }
+    if (c->checks) {
+        k->offer_ms = s->offer_ms = now_ms + HEALTH_OFFER_MS;
+    }
+    if (c->verdict != HEALTH_UNCHECKED) {
+        s->verdict = c->verdict;
+        s->verdict_ms = now_ms;
+    }
+}
 
 static void health_hear_cell(struct health_policy *p, const struct member *m,
                              const struct health_cell *c, struct health_report *cool,
@@ -305,7 +415,6 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
 {
     struct health_known *k = health_cell_of(p, c->cell);
     char key[BREAKER_KEY_BYTES];
-    struct health_seen *s;
     const struct breaker *b;
 
     if (k == NULL) {
@@ -313,11 +422,10 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
     k->heard_ms = now_ms;
     k->unused = c->bad > 0 || c->token != 0 ? 0 : k->unused;
-    s = health_node(k, m->raft_id);
-    health_turn(s, now_ms);
-    s->good[s->second % HEALTH_WINDOW_S] += c->good;
-    s->bad[s->second % HEALTH_WINDOW_S] += c->bad;
-    s->wanted_ms = c->wanted > 0 ? now_ms : s->wanted_ms;
+    health_note(k, health_node(k, m->raft_id), c, now_ms);
+    if (c->trips > 0) {
+        health_look_left(p, m, c, k, now_ms);
+    }
     k->free_ms = c->cool_over ? now_ms + HEALTH_FREE_MS : k->free_ms;
     if (c->cool_over || /* A repeated one says the same as the first. */
         (c->cool_ms > 0 && now_ms >= k->free_ms && now_ms + c->cool_ms > k->cool_until_ms + 1000)) {

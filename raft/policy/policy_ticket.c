@@ -172,6 +172,11 @@ static bool policy_part(struct policy *p, struct policy_ticket *t, size_t i, uin
     part->lacks = i128_max(0, part->w - policy_own(p, part->d));
     part->is_short = part->lacks > 0 && (v.pending || part->lacks > policy_avail(a, &v, now_ms) ||
                                          policy_is_others_turn(p, a, now_ms));
+    if (!part->is_short && part->lacks > 0 && part->lacks < part->w &&
+        t->served_ms > part->d->less_ms) {
+        /* Smaller requests took of its last grant while that travelled, and will again. */
+        part->lacks += i128_min(part->w, (policy_avail(a, &v, now_ms) - part->lacks) / 2);
+    }
     return !part->is_short;
 }
 

@@ -6,15 +6,16 @@ q_library(raft_state
           fsm.c
           fsm_audit.c
           fsm_changes.c
+          fsm_each.c
           fsm_hook.c
           fsm_member.c
           fsm_resource.c
           fsm_result.c
+          fsm_route.c
           fsm_snapshot.c
           fsm_token.c
           ledger.c
           ledger_adjust.c
-          ledger_burn.c
           ledger_calendar.c
           ledger_check.c
           ledger_close.c

@@ -145,11 +145,14 @@ static void breaker_tell(struct fsm *f, struct breaker *b, bool good)
 }
 
 /* False: it is not time for a probe, or not for that node. */
-static bool breaker_probe(struct fsm *f, struct breaker *b, struct slice node)
+static bool breaker_probe(struct fsm *f, struct breaker *b, const struct breaker_op *op)
 {
-    const struct fsm_member *m = fsm_member_find(f, node);
+    const struct fsm_member *m = fsm_member_find(f, op->node);
+    bool urgent = op->good && fsm_level(f) >= BREAKER_URGENT_LEVEL && b->stage == BREAKER_OPEN &&
+                  f->s.now_ms >= b->since_ms + BREAKER_URGENT_MS;
 
-    if (b->stage == BREAKER_RAMP || f->s.now_ms < b->until_ms || m == NULL || m->removed) {
+    if (b->stage == BREAKER_RAMP || (f->s.now_ms < b->until_ms && !urgent) || m == NULL ||
+        m->removed) {
         return false;
     }
     breaker_move(f, b, BREAKER_PROBING, BREAKER_PROBE_MS);
@@ -176,7 +179,7 @@ static void breaker_apply_op(struct fsm *f, const struct breaker_op *op)
         }
         break;
     case BREAKER_PROBE:
-        changed = old != NULL && breaker_probe(f, &b, op->node);
+        changed = old != NULL && breaker_probe(f, &b, op);
         break;
     case BREAKER_TOLD:
         changed = old != NULL && b.token != 0 && b.token == op->token;

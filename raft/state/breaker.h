@@ -23,6 +23,8 @@
 #define BREAKERS_MAX         4096 /* Open at once; more are not agreed on: nodes judge alone. */
 #define BREAKER_BACKOFF_MS   1000 /* Doubles with each trip in a row, up to: */
 #define BREAKER_BACKOFF_MAX  60000
+#define BREAKER_URGENT_MS    4000  /* The longest back-off before an urgent probe, */
+#define BREAKER_URGENT_LEVEL 6     /* from this feature level on. */
 #define BREAKER_PROBE_MS     30000 /* A token's life: a first byte may take long. */
 #define BREAKER_GOOD_PROBES  2
 #define BREAKER_RAMP_MS      6000 /* 5, 25 and 50 percent of the requests, 2 s each. */
@@ -46,7 +48,7 @@ struct breaker {
 /* --- operations: the body of CMD_BREAKERS --- */
 enum breaker_what {
     BREAKER_TRIP = 1,
-    BREAKER_PROBE = 2, /* @node gets a token, when it is time. */
+    BREAKER_PROBE = 2, /* @node gets a token, when it is time; with @good it is urgent. */
     BREAKER_TOLD = 3,  /* How the probe with @token went. */
     BREAKER_CLOSE = 4
 };
@@ -76,5 +78,40 @@ size_t breaker_count(const struct fsm *f);
 struct slice breaker_owner(const struct fsm *f, const struct breaker *b);
 /* Another number whenever one has changed. */
 uint64_t breaker_version(const struct fsm *f);
+
+/* --- what nodes and the leader tell each other of providers --- */
+
+/* Once a second, and at once when one says "too many requests". Not in the log: what is lost comes
+ * again with the next message, or is learned anew by the next request. Decoded form;
+ * raft/link/health_wire.c encodes it. */
+#define HEALTH_CELLS_MAX  4096  /* In one message, and known to anybody. */
+#define HEALTH_WINDOW_S   10    /* The leader judges by what was told within it. */
+#define HEALTH_COOL_MS    60000 /* At most: then one request tries, whatever the provider said. */
+#define HEALTH_FREE_MS    10000 /* After a pause that was over too soon the next is doubted. */
+#define HEALTH_COUNTS_MAX 1000000u
+
+enum health_verdict { HEALTH_UNCHECKED, HEALTH_UP, HEALTH_DOWN }; /* Of active checks. */
+
+struct health_cell {
+    struct slice cell; /* "openai/gpt-4o"; for active checks "openai" */
+    /* To the leader: answers since the last message. From it: within the window, of all nodes. */
+    uint32_t good, bad;
+    uint32_t wanted;  /* Requests that went elsewhere since it is open. */
+    uint32_t cool_ms; /* It takes nothing for so long, it says; 0: it has not said so. */
+    bool cool_over;   /* It takes requests again. */
+    bool is_news;     /* From the leader: only about cool_ms and cool_over. */
+    uint64_t token;   /* Of a probe that was sent; 0: none. */
+    bool token_good;  /* How it went. */
+    /* The rest travels only when some of it is set; older nodes skip it. */
+    uint32_t first_us, token_us; /* The sender's latency; from the leader, the region's. */
+    uint32_t trips; /* To the leader: the sender has left a busy cell, so many times in a row. */
+    bool checks;    /* To the leader: the sender can run the checks. From it: the receiver does. */
+    enum health_verdict verdict; /* The sender's; from the leader, the region's. */
+};
+struct health_report {
+    struct slice node; /* Who tells; "" from the leader. */
+    struct health_cell *cells;
+    size_t n;
+};
 
 #endif /* RAFT_BREAKER_H_ */

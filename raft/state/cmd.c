@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/plant.h"
+#include "raft/state/calendar.h"
 
 #define CMD_LEVEL_AT   1
 #define CMD_STAMP_AT   4
@@ -252,13 +253,16 @@ static void cmd_pack_breakers(msgpack_packer *k, const struct cmd *c)
 
 static void cmd_pack_token(msgpack_packer *k, const struct cmd *c)
 {
-    msgpack_pack_array(k, 5);
+    msgpack_pack_array(k, c->token.role == TOKEN_TEAM ? 6 : 5);
     cmd_pack_bool(k, c->token.is_delete);
     cmd_pack_slice(k, c->token.name);
     msgpack_pack_uint32(k, (uint32_t)c->token.role);
     msgpack_pack_bin(k, sizeof c->token.hash);
     msgpack_pack_bin_body(k, c->token.hash, sizeof c->token.hash);
     msgpack_pack_int64(k, c->token.expires_ms);
+    if (c->token.role == TOKEN_TEAM) {
+        cmd_pack_slice(k, c->token.team);
+    }
 }
 
 static void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
@@ -315,6 +319,12 @@ static void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
     case CMD_TOKEN:
         cmd_pack_token(k, c);
         break;
+    case CMD_EACH:
+        msgpack_pack_array(k, 3);
+        msgpack_pack_uint32(k, (uint32_t)c->each.kind);
+        cmd_pack_slice(k, c->each.name);
+        cmd_pack_slice(k, c->each.value);
+        break;
     case CMD_NOTE:
         msgpack_pack_array(k, 3);
         cmd_pack_slice(k, c->note.what);
@@ -330,6 +340,9 @@ static uint32_t cmd_level(const struct cmd *c)
         if (c->permits.ops[i].what == PERMIT_MOVE) {
             return CMD_LEVEL_MOVE;
         }
+    }
+    if (c->type == CMD_RELEASE && !c->reg.journal_ok) {
+        return CMD_LEVEL_PARTS;
     }
     return c->type == CMD_BREAKERS ? CMD_LEVEL_BREAKERS : 1;
 }
@@ -350,7 +363,10 @@ uint32_t cmd_level_of(struct slice encoded)
 static void cmd_head_who(char *head, const struct cmd *c)
 {
     if (c->who.n > 0 || c->type >= CMD_TOKEN) {
-        head[CMD_LEVEL_AT] = CMD_LEVEL_AUDIT;
+        head[CMD_LEVEL_AT] = c->type == CMD_EACH ? CMD_LEVEL_EACH : CMD_LEVEL_AUDIT;
+    }
+    if (c->type == CMD_TOKEN && c->token.role > TOKEN_READ) {
+        head[CMD_LEVEL_AT] = CMD_LEVEL_ROLES;
     }
     if (c->who.n > 0) {
         head[0] = (char)0x99;
@@ -360,7 +376,35 @@ static void cmd_head_who(char *head, const struct cmd *c)
 /* What no decoder takes may not get into a log: its sender would be refused for ever. */
 static bool cmd_has_room(const struct cmd *c)
 {
-    return (c->type != CMD_REGISTER && c->type != CMD_RELEASE) || c->reg.n_cells <= SYNC_CELLS_MAX;
+    size_t most = 0, room = SYNC_CELLS_MAX;
+
+    if (c->type == CMD_REGISTER || c->type == CMD_RELEASE) {
+        most = c->reg.n_cells;
+    } else if (c->type == CMD_PERMITS) {
+        most = c->permits.n;
+        room = PERMIT_OPS_MAX;
+    } else if (c->type == CMD_BREAKERS) {
+        most = c->breakers.n;
+        room = BREAKER_OPS_MAX;
+    } else if (c->type == CMD_CALENDAR) {
+        most = c->calendar.n;
+        room = CALENDAR_BOUNDS_MAX;
+    }
+    for (size_t i = 0; c->type == CMD_BATCH && i < c->batch.n_syncs; i++) {
+        const struct cmd_sync *s = &c->batch.syncs[i];
+        static_assert(SYNC_ITEMS_MAX == SYNC_CELLS_MAX, "one bound for both");
+        most = s->n_items > most ? s->n_items : most;
+        most = s->n_cells > most ? s->n_cells : most;
+    }
+    return most <= room;
+}
+
+/* A test of what does not fit need not have 30,000 accounts. */
+static size_t cmd_bytes_max(const struct cmd *c)
+{
+    bool is_life = c->type == CMD_REGISTER || c->type == CMD_RELEASE;
+
+    return is_life && PLANTED(cmd_small) ? 4096 : CMD_BYTES_MAX;
 }
 
 int cmd_encode(const struct cmd *c, struct buf *out)
@@ -373,7 +417,7 @@ int cmd_encode(const struct cmd *c, struct buf *out)
     if (!cmd_has_room(c)) {
         return Q_ETOOBIG;
     }
-    buf_init(&all, CMD_BYTES_MAX);
+    buf_init(&all, cmd_bytes_max(c));
     buf_add(&all, head, sizeof head);
     all.p[CMD_LEVEL_AT] = (char)cmd_level(c);
     all.p[2] = (char)c->type;

@@ -30,27 +30,39 @@
 #include "raft/state/spec.h"
 #include "raft/state/sync.h"
 
-#define CMD_LEVEL 4
+#define CMD_LEVEL 6
 /* What a level brought to commands that were there before, which replicas below it apply as ever:
  * 2: a budget's unit may change while nothing is spent in its window (ledger_budget_check); the
  * keys of a user are of the user's team (fsm_user_check); a soft budget may become a hard one while
  * something is spent of it (ledger_sync_report, ledger_event_mode); what was spent stays when a
  * budget gets another time zone or a longer window (ledger_every_change).
  * 3: how much of what was spent is a bound, and settling that (ledger_sync_report,
- * adjust_confirm). */
+ * adjust_confirm).
+ * 5: usage at rest keeps its keys, models and providers; the oldest users and tags go first
+ * (usage_rest, usage_fold). */
 #define CMD_LEVEL_UNIT      2
 #define CMD_LEVEL_USER_TEAM 2
 #define CMD_LEVEL_MODE      2
 #define CMD_LEVEL_CARRY     2
 #define CMD_LEVEL_UNSURE    3
-/* What the API takes of resources from a level on stands in their tables (`level`, base/spec). */
+#define CMD_LEVEL_DETAIL    5
+/* 5: providers of the dialects gemini and bedrock; 6: routes in routes, conditions, labels.
+ * What the API takes of resources from a level on stands in their tables (`level`, base/spec). */
 /* PERMIT_MOVE, and what REGISTER answers for it (LEDGER_BELIEVED); below it shares of former lives
  * end a window after them. */
 #define CMD_LEVEL_MOVE 4
+/* RELEASE without journal_ok is a part: it closes the leases that it names, and no others. */
+#define CMD_LEVEL_PARTS 5
 /* Circuit breakers; below it each node judges for itself. */
 #define CMD_LEVEL_BREAKERS 2
 /* A command says whose wish it is, and each change has a record in the audit log; tokens. */
 #define CMD_LEVEL_AUDIT 4
+/* Budgets and limits with one of their own for every value. */
+#define CMD_LEVEL_EACH 5
+/* Tokens of operators and team admins; logins that were ended. */
+#define CMD_LEVEL_ROLES 6
+/* Nodes answer each other's questions that are in no log (consensus_call). */
+#define CMD_LEVEL_CALL 6
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -69,7 +81,8 @@ enum cmd_type {
     CMD_NOTIFIED = 14, /* A webhook has taken the events up to a number. */
     CMD_BREAKERS = 15, /* Circuit breakers trip, are probed and close. */
     CMD_TOKEN = 16,    /* An admin token is made or deleted. */
-    CMD_NOTE = 17      /* Something was asked for that is no change of the state: a record of it. */
+    CMD_NOTE = 17,     /* Something was asked for that is no change of the state: a record of it. */
+    CMD_EACH = 18      /* A value is new to a budget or limit with `each`: it gets one. */
 };
 
 struct cmd_resource_op {
@@ -121,7 +134,14 @@ enum cmd_proof { CMD_PROOF_JOURNAL = 1, CMD_PROOF_DRAINED = 2, CMD_PROOF_OPERATO
 
 enum cmd_adjust { CMD_ADJUST_SPENT = 1, CMD_ADJUST_OVERRIDE = 2, CMD_ADJUST_RESOLVE = 3 };
 #define CMD_REASON_BYTES_MAX 512
-enum token_role { TOKEN_ADMIN, TOKEN_READ, TOKEN_ROLE_N_ };
+enum token_role {
+    TOKEN_ADMIN,
+    TOKEN_READ,
+    TOKEN_OPERATOR, /* This and the next ones from CMD_LEVEL_ROLES on. */
+    TOKEN_TEAM,
+    TOKEN_LOGOUT, /* No token: the logins of that person which would expire by then have ended. */
+    TOKEN_ROLE_N_
+};
 
 struct cmd {
     enum cmd_type type;
@@ -146,7 +166,7 @@ struct cmd {
         struct { /* REGISTER and RELEASE */
             struct slice node;
             uint32_t inc;
-            bool journal_ok;
+            bool journal_ok; /* Of RELEASE: nothing else follows. */
             uint64_t last_seq;
             struct cmd_final *finals;
             size_t n_finals;
@@ -218,18 +238,23 @@ struct cmd {
             bool is_delete;
             struct slice name;
             enum token_role role;
+            struct slice team;  /* Of TOKEN_TEAM. */
             uint8_t hash[32];   /* SHA-256 of the token. */
             int64_t expires_ms; /* 0: never. */
         } token;
         struct {
             struct slice what, kind, name; /* "transfer", of the "member" so-and-so. */
         } note;
+        struct {
+            enum kind kind;
+            struct slice name, value;
+        } each;
     };
 };
 #define CMD_JUMP_MS_MAX (10 * 60 * 1000)
 
 /* Encodes everything; t_ms and jump_ok are overwritten later by cmd_stamp(). Q_ETOOBIG over
- * CMD_BYTES_MAX or SYNC_CELLS_MAX; then @out is as it was. */
+ * CMD_BYTES_MAX, and with more parts than cmd_decode() takes; then @out is as it was. */
 int cmd_encode(const struct cmd *c, struct buf *out);
 /* @encoded is what cmd_encode() appended. */
 void cmd_stamp(char *encoded, size_t n, int64_t t_ms, bool jump_ok);

@@ -281,8 +281,9 @@ static void cmd_read_token(struct cmd_cursor *c, struct cmd *ret)
     ret->token.role = c->bad ? TOKEN_READ : (enum token_role)role;
     cmd_fixed(c, ret->token.hash, sizeof ret->token.hash);
     ret->token.expires_ms = cmd_i64(c);
-    c->bad = c->bad || ret->token.expires_ms < 0;
-    cmd_rest(c, fields, 5);
+    c->bad = c->bad || ret->token.expires_ms < 0 || (role == TOKEN_TEAM && fields < 6);
+    ret->token.team = role == TOKEN_TEAM ? cmd_text(c, NAME_BYTES_MAX) : SLICE("");
+    cmd_rest(c, fields, role == TOKEN_TEAM ? 6 : 5);
 }
 
 static void cmd_read_note(struct cmd_cursor *c, struct cmd *ret)
@@ -292,6 +293,18 @@ static void cmd_read_note(struct cmd_cursor *c, struct cmd *ret)
     ret->note.what = cmd_text(c, NAME_BYTES_MAX);
     ret->note.kind = cmd_text(c, NAME_BYTES_MAX);
     ret->note.name = cmd_text(c, NAME_BYTES_MAX);
+    cmd_rest(c, fields, 3);
+}
+
+static void cmd_read_each(struct cmd_cursor *c, struct cmd *ret)
+{
+    size_t fields = cmd_array(c, 3);
+    uint32_t kind = cmd_u32(c);
+
+    c->bad = c->bad || (kind != KIND_BUDGET && kind != KIND_LIMIT);
+    ret->each.kind = c->bad ? KIND_BUDGET : (enum kind)kind;
+    ret->each.name = cmd_text(c, NAME_BYTES_MAX);
+    ret->each.value = cmd_text(c, NAME_BYTES_MAX);
     cmd_rest(c, fields, 3);
 }
 
@@ -360,12 +373,15 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
     case CMD_NOTE:
         cmd_read_note(c, ret);
         break;
+    case CMD_EACH:
+        cmd_read_each(c, ret);
+        break;
     }
 }
 
 static bool cmd_is_known(uint32_t type)
 {
-    return type >= CMD_NOOP && type <= CMD_NOTE;
+    return type >= CMD_NOOP && type <= CMD_EACH;
 }
 
 int cmd_decode(struct slice bytes, struct arena *arena, struct cmd *ret, struct errmsg *err)

@@ -41,6 +41,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_X_AUDIT] = {"audit by key", 16, 0, NULL, 0},
     [FSM_X_REF] = {"ref", 10, 0, NULL, 0},
     [FSM_X_BUDGET] = {"budget", 11, 0, NULL, 0},
+    [FSM_X_EACH] = {"accounts of each", 28, 0, NULL, 0},
     [FSM_X_LEASE] = {"leases of nodes", 12, 0, NULL, 0},
 };
 
@@ -134,8 +135,16 @@ static void fsm_apply_batch(struct fsm *f, const struct cmd *c)
     for (size_t i = 0; i < c->batch.n_fence; i++) {
         ledger_fence(f, c->batch.fence[i].node, c->batch.fence[i].inc);
     }
-    ledger_sweep(f);
+    ledger_sweep(f, LEDGER_SWEEP_ACCOUNTS);
     usage_sweep(f);
+}
+
+/* Values that come and go have many accounts: each is looked at soon after its window is over. */
+static size_t fsm_sweep_accounts(const struct fsm *f)
+{
+    size_t n = f->tables[FSM_T_ACCOUNT].n / LEDGER_SWEEP_TICKS;
+
+    return f->s.level >= CMD_LEVEL_EACH && n > LEDGER_SWEEP_ACCOUNTS ? n : LEDGER_SWEEP_ACCOUNTS;
 }
 
 /* Two replicas that disagree must not both go on (I7): the one that differs from the leader stops.
@@ -147,7 +156,8 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
         fsm_result_fail(ret, Q_ECORRUPT, "the state after entry %llu is not the leader's",
                         (unsigned long long)c->tick.hash_index);
     }
-    ledger_sweep(f);
+    ledger_sweep(f, fsm_sweep_accounts(f));
+    fsm_each_sweep(f);
     usage_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);
@@ -228,6 +238,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_NOTE:
         fsm_apply_note(f, c);
+        break;
+    case CMD_EACH:
+        fsm_each_apply(f, c, ret);
         break;
     }
 }

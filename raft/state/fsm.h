@@ -114,6 +114,10 @@ struct account_view { /* A budget's ledger account. */
 /* The current window at ledger time @at_ms (>= fsm_now_ms; pass the leader-synchronised time for
  * display). */
 int fsm_account_by_budget(const struct fsm *f, struct slice budget, struct account_view *ret);
+/* @budget is that of a value (`each`) which is idle: not live, and its account still counts. */
+bool fsm_budget_rests(const struct fsm *f, struct slice budget);
+/* Nothing is out of the account of such a one, or it has gone: that number is never used again. */
+bool fsm_account_rests(const struct fsm *f, uint64_t acct);
 enum audit_what { AUDIT_SPENT = 1, AUDIT_OVERRIDE = 2, AUDIT_RESOLVE = 3 };
 struct audit_view { /* What an operator did to a budget; the last LEDGER_AUDIT_MAX are kept. */
     uint64_t no;
@@ -156,10 +160,12 @@ bool fsm_audit_next(const struct fsm *f, uint64_t after, struct audit_view *ret)
 bool fsm_note_next(const struct fsm *f, uint64_t after, struct chain_link *ret);
 uint64_t fsm_note_start(const struct fsm *f, uint8_t ret_hash[CHAIN_HASH_BYTES]);
 
-#define TOKENS_MAX 1000
+#define TOKENS_MAX  1000
+#define LOGOUTS_MAX 10000
 struct token_view { /* An admin token that has a name. */
     struct slice name;
     enum token_role role;
+    struct slice team;              /* Of TOKEN_TEAM. */
     uint8_t hash[32];               /* SHA-256 of its text. */
     int64_t created_ms, expires_ms; /* expires_ms 0: never. */
 };
@@ -168,6 +174,10 @@ const char *fsm_token_role_name(enum token_role r);
 bool fsm_token_next(const struct fsm *f, struct token_view *at);
 /* Also one that has expired. */
 bool fsm_token_find(const struct fsm *f, const uint8_t hash[32], struct token_view *ret);
+/* The logins of @person that would expire by this time have been ended; 0: none. */
+int64_t fsm_token_logout_ms(const struct fsm *f, struct slice person);
+bool fsm_token_logout_next(const struct fsm *f, struct token_view *at); /* As fsm_token_next(). */
+uint64_t fsm_token_stamp(const struct fsm *f); /* Changes with every token and logout. */
 struct calendar_view {
     uint32_t id;
     struct slice name; /* calendar.h */

@@ -46,6 +46,7 @@ void fsm_note_end(struct fsm *f, struct fsm_note *n)
 static bool note_is_secret(enum kind kind, struct slice key, yyjson_val *value)
 {
     return (kind == KIND_KEY && slice_eq(key, SLICE("mac"))) || spec_may_tell_secret(kind, key) ||
+           (kind == KIND_PROVIDER && slice_eq(key, SLICE("api_keys"))) ||
            yyjson_obj_get(value, "sealed") != NULL;
 }
 

@@ -40,6 +40,7 @@ enum fsm_table {
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
+    FSM_X_EACH,           /* name of a budget with `each` -> how many accounts its values have */
     FSM_X_LEASE,          /* node, inc, id, wid -> (a lease of that incarnation) */
     FSM_X_AUDIT,          /* budget 0 key -> no */
     FSM_X_OPEN,           /* budget name -> (any key's request may come under it) */
@@ -73,6 +74,8 @@ struct fsm {
     struct arena arena;    /* Of the command being applied. */
     struct buf key, value; /* Scratch of whoever builds a record. */
     struct fsm_restore *restore;
+    /* Rows of hours, and of days, before it name no users and tags. Not state: it follows. */
+    uint32_t usage_folded[2];
     uint64_t
         n_faulty; /* SYNC items that claimed more than was granted. Of this process: not state. */
 };
@@ -109,6 +112,12 @@ int fsm_resource_bind(void *head, struct slice key, struct slice value);
 void fsm_resource_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *err);
 bool fsm_resource_of(const struct table_rec *rec, struct resource *ret); /* False: @rec is NULL. */
+/* Reads it into the arena of this command; false: there is none. */
+bool fsm_spec_of(struct fsm *f, enum kind kind, struct slice name, struct spec *ret);
+
+/* fsm_route.c: @specs, of the operations of @c, are in the tables. */
+void fsm_route_check(struct fsm *f, const struct cmd *c, const struct spec *specs,
+                     struct fsm_result *ret);
 
 /* fsm_changes.c */
 void fsm_open_budget_set(struct fsm *f, struct slice name, const struct spec_match *m);
@@ -128,6 +137,20 @@ void fsm_note_end(struct fsm *f, struct fsm_note *n);
 /* @old: the spec that was there; "" none. */
 void fsm_note_resource(struct fsm *f, const struct cmd *c, const struct cmd_resource_op *op,
                        struct slice old);
+
+/* fsm_each.c */
+#define EACH_MAX      1000   /* Children of one budget or limit: a change of it goes over them. */
+#define EACH_KEPT_MAX 100000 /* Accounts of one budget: also of values that have no child now. */
+void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+void fsm_each_sweep(struct fsm *f); /* Ends children that are idle; a part of them a second. */
+/* An account of that budget has come, or goes. */
+void fsm_each_count(struct fsm *f, struct slice budget, bool more);
+/* What was spent of a child without an end (every: once) that is not there now still counts;
+ * or its parent has another window meanwhile, or is gone. */
+enum each_keep { EACH_KEPT, EACH_CHANGED, EACH_ORPHAN };
+enum each_keep fsm_each_keeps(const struct fsm *f, struct slice budget);
+/* @c with what its changes mean to children. In the arena of this command. */
+struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c);
 
 /* fsm_token.c */
 int fsm_token_bind(void *head, struct slice key, struct slice value);

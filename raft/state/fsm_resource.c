@@ -81,7 +81,7 @@ struct fsm_refs {
     struct {
         enum kind kind;
         struct slice name;
-    } of[ROUTE_TARGETS_MAX + 4];
+    } of[2 * ROUTE_TARGETS_MAX + 4];
     size_t n;
 };
 
@@ -113,6 +113,14 @@ static void fsm_refs_fields(struct fsm_refs *r, const struct field_table *t, con
     }
 }
 
+static void fsm_refs_targets(struct fsm_refs *r, const struct spec_targets *t)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        fsm_refs_add(r, KIND_PROVIDER, t->of[i].provider);
+        fsm_refs_add(r, KIND_ROUTE, t->of[i].route);
+    }
+}
+
 static void fsm_refs_of(const struct spec *s, struct fsm_refs *r)
 {
     r->n = 0;
@@ -121,8 +129,12 @@ static void fsm_refs_of(const struct spec *s, struct fsm_refs *r)
     if (s->kind == KIND_MODEL) {
         fsm_refs_add(r, KIND_PROVIDER, s->model.provider);
     }
-    for (size_t i = 0; s->kind == KIND_ROUTE && i < s->route.n_targets; i++) {
-        fsm_refs_add(r, KIND_PROVIDER, s->route.targets[i].provider);
+    if (s->kind == KIND_ROUTE) {
+        fsm_refs_targets(r, &s->route.targets);
+        fsm_refs_targets(r, &s->route.fallbacks);
+    }
+    for (size_t i = 0; s->kind == KIND_GUARDRAIL && i < s->guardrail.n_checks; i++) {
+        fsm_refs_add(r, KIND_PROVIDER, s->guardrail.checks[i].provider);
     }
 }
 
@@ -246,10 +258,10 @@ static void fsm_resource_delete(struct fsm *f, const struct cmd_resource_op *op)
 }
 
 /* @spec is filled for puts; *@ret_changed tells whether anything is different. */
-static int fsm_resource_op(struct fsm *f, const struct cmd_resource_op *op, struct spec *spec,
-                           bool *ret_changed, struct fsm_result *ret)
+static int fsm_resource_op(struct fsm *f, const struct cmd *c, const struct cmd_resource_op *op,
+                           struct spec *spec, bool *ret_changed, struct fsm_result *ret)
 {
-    struct resource found;
+    struct resource found = {.revision = 0};
     const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
     struct fsm_refs refs;
     struct errmsg err = {{0}};
@@ -271,6 +283,12 @@ static int fsm_resource_op(struct fsm *f, const struct cmd_resource_op *op, stru
         ret->status = Q_EINVAL;
         return Q_EINVAL;
     }
+    if (!op->is_delete && op->kind == KIND_OBJECT) {
+        ledger_job_check(f, c, &found, &spec->object, ret);
+    }
+    if (ret->status != 0) {
+        return ret->status;
+    }
     *ret_changed = true;
     if (old != NULL) {
         fsm_resource_unindex(f, old);
@@ -287,7 +305,7 @@ static int fsm_resource_op(struct fsm *f, const struct cmd_resource_op *op, stru
 
 /* --- users and their keys --- */
 
-static bool fsm_parse(struct fsm *f, enum kind kind, struct slice name, struct spec *ret)
+bool fsm_spec_of(struct fsm *f, enum kind kind, struct slice name, struct spec *ret)
 {
     struct errmsg err;
     struct resource r;
@@ -312,12 +330,13 @@ static void fsm_user_check(struct fsm *f, const struct cmd_resource_op *op, cons
     struct slice key = SLICE("");
     struct spec other;
 
-    if (op->kind == KIND_KEY && s->key.user.n > 0 && fsm_parse(f, KIND_USER, s->key.user, &other)) {
+    if (op->kind == KIND_KEY && s->key.user.n > 0 &&
+        fsm_spec_of(f, KIND_USER, s->key.user, &other)) {
         fsm_user_check_key(f, s->key.user, other.user.team, op->name, s->key.team, ret);
     }
     while (op->kind == KIND_USER && s->user.team.n > 0 && ret->status == 0 &&
            fsm_referrer_next(f, KIND_USER, op->name, KIND_KEY, &key)) {
-        if (fsm_parse(f, KIND_KEY, key, &other)) {
+        if (fsm_spec_of(f, KIND_KEY, key, &other)) {
             fsm_user_check_key(f, op->name, s->user.team, key, other.key.team, ret);
         }
     }
@@ -364,11 +383,15 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     if (op->kind == KIND_BUDGET && op->is_delete) {
         ledger_budget_drop(f, op->name);
         fsm_open_budget_set(f, op->name, NULL);
+    } else if (op->kind == KIND_BUDGET && s->budget.each.n > 0) {
+        ledger_budget_drop(f, op->name); /* Its children hold what it would. */
+        fsm_open_budget_set(f, op->name, &s->budget.match);
     } else if (op->kind == KIND_BUDGET) {
         ledger_budget_set(f, op->name, &s->budget);
         fsm_open_budget_set(f, op->name, &s->budget.match);
     } else if (op->kind == KIND_LIMIT) {
-        permit_set(f, KIND_LIMIT, op->name, op->is_delete ? NULL : &s->limit.rates);
+        permit_set(f, KIND_LIMIT, op->name,
+                   op->is_delete || s->limit.each.n > 0 ? NULL : &s->limit.rates);
     } else if (op->kind == KIND_PROVIDER) {
         permit_set(f, KIND_PROVIDER, op->name, op->is_delete ? NULL : &s->provider.rates);
         if (op->is_delete || !s->provider.learn_limits) {
@@ -379,6 +402,15 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     } else if (op->kind == KIND_WEBHOOK) {
         fsm_hook_set(f, op->name);
     }
+}
+
+/* What clients' requests make would push operators' changes out of the audit log. */
+static bool fsm_resource_is_noted(const struct cmd *c, const struct cmd_resource_op *op)
+{
+    if (op->kind == KIND_OBJECT) {
+        return c->who.n > 0;
+    }
+    return (op->kind != KIND_BUDGET && op->kind != KIND_LIMIT) || !spec_is_child(op->name);
 }
 
 /* @was: the resources before the command. */
@@ -396,25 +428,34 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         }
         any = true;
         (void)fsm_resource_of(table_get(was, fsm_resource_key(key, op->kind, op->name)), &old);
-        fsm_note_resource(f, c, op, old.spec);
+        if (op->kind == KIND_OBJECT && !op->is_delete) {
+            ledger_job_settle(f, c, &old, &specs[i].object);
+        }
+        if (fsm_resource_is_noted(c, op)) {
+            fsm_note_resource(f, c, op, old.spec);
+        }
         f->s.kind_revision[op->kind] = f->s.revision + 1;
         fsm_resource_effect(f, op, &specs[i]);
     }
     f->s.revision += any;
 }
 
-void fsm_resource_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_result *ret)
 {
+    const struct cmd all = fsm_each_expand(f, asked), *c = &all;
     struct table resources = table_clone(&f->tables[FSM_T_RESOURCE]);
     struct table refs = table_clone(&f->tables[FSM_X_REF]);
     struct spec *specs = arena_zalloc(&f->arena, (c->resources.n + 1) * sizeof *specs);
     bool *changed = arena_zalloc(&f->arena, (c->resources.n + 1) * sizeof *changed);
 
     for (size_t i = 0; i < c->resources.n && ret->status == 0; i++) {
-        (void)fsm_resource_op(f, &c->resources.ops[i], &specs[i], &changed[i], ret);
+        (void)fsm_resource_op(f, c, &c->resources.ops[i], &specs[i], &changed[i], ret);
     }
     for (size_t i = 0; i < c->resources.n && ret->status == 0; i++) {
         (void)fsm_resource_check_refs(f, &c->resources.ops[i], &specs[i], ret);
+    }
+    if (ret->status == 0) {
+        fsm_route_check(f, c, specs, ret);
     }
     if (ret->status == 0) {
         fsm_resource_commit(f, c, specs, changed, &resources);

@@ -338,6 +338,7 @@ static int fsm_rebuild_accounts(struct fsm *f)
         if (table_load(&f->tables[FSM_X_BUDGET], a.budget, value) != 0) {
             return Q_EPROTO;
         }
+        fsm_each_count(f, a.budget, true);
     }
     return 0;
 }

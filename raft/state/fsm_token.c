@@ -1,6 +1,9 @@
 /* Admin tokens with a name: who may use the admin API beside the token that each node's
  * configuration names, for what, and until when. The state holds the SHA-256 of a token, whose
- * text has 190 random bits. */
+ * text has 190 random bits.
+ *
+ * People whose logins were ended are in the same table until those would have expired. Their names
+ * have an @, which no token's has. */
 #include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/fsm_i.h"
@@ -14,6 +17,7 @@ static int token_read(struct slice key, struct slice value, struct token_view *t
     t->name = key;
     t->created_ms = record_i64(&v);
     t->expires_ms = record_i64(&v);
+    t->team = role == TOKEN_TEAM ? record_text(&v) : SLICE("");
     if (key.n == 0 || key.n > NAME_BYTES_MAX || role >= TOKEN_ROLE_N_ || record_end(&v) != 0) {
         return Q_EPROTO;
     }
@@ -30,7 +34,7 @@ int fsm_token_bind(void *head, struct slice key, struct slice value)
     return token_read(key, value, &t);
 }
 
-bool fsm_token_next(const struct fsm *f, struct token_view *at)
+static bool token_next(const struct fsm *f, struct token_view *at)
 {
     const struct table_rec *rec = table_next(&f->tables[FSM_T_TOKEN], at->name, false);
 
@@ -39,6 +43,39 @@ bool fsm_token_next(const struct fsm *f, struct token_view *at)
         ASSERT(rv == 0);
     }
     return rec != NULL;
+}
+
+static bool token_next_of(const struct fsm *f, bool logouts, struct token_view *at)
+{
+    while (token_next(f, at)) {
+        if ((at->role == TOKEN_LOGOUT) == logouts) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool fsm_token_next(const struct fsm *f, struct token_view *at)
+{
+    return token_next_of(f, false, at);
+}
+
+bool fsm_token_logout_next(const struct fsm *f, struct token_view *at)
+{
+    return token_next_of(f, true, at);
+}
+
+uint64_t fsm_token_stamp(const struct fsm *f)
+{
+    return f->tables[FSM_T_TOKEN].hash;
+}
+
+int64_t fsm_token_logout_ms(const struct fsm *f, struct slice person)
+{
+    const struct table_rec *rec = table_get(&f->tables[FSM_T_TOKEN], person);
+    struct token_view t;
+
+    return rec != NULL && token_read(person, table_value(rec), &t) == 0 ? t.expires_ms : 0;
 }
 
 bool fsm_token_find(const struct fsm *f, const uint8_t hash[SHA256_BYTES], struct token_view *ret)
@@ -54,7 +91,8 @@ bool fsm_token_find(const struct fsm *f, const uint8_t hash[SHA256_BYTES], struc
     return found;
 }
 
-static const char *token_role_names[TOKEN_ROLE_N_] = {"admin", "read"};
+static const char *token_role_names[TOKEN_ROLE_N_] = {"admin", "read", "operator", "team",
+                                                      "logout"};
 
 const char *fsm_token_role_name(enum token_role r)
 {
@@ -76,6 +114,9 @@ static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
         jsonw_key(&n.w, "after");
         jsonw_obj(&n.w);
         jsonw_kstr(&n.w, "role", fsm_token_role_name(c->token.role));
+        if (c->token.role == TOKEN_TEAM) {
+            jsonw_kslice(&n.w, "team", c->token.team);
+        }
         if (c->token.expires_ms > 0) {
             civil_text(c->token.expires_ms, until);
             jsonw_kstr(&n.w, "expires", until);
@@ -86,11 +127,74 @@ static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
     fsm_note_end(f, &n);
 }
 
-void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+static void token_put(struct fsm *f, const struct cmd *c)
 {
-    bool found = table_get(&f->tables[FSM_T_TOKEN], c->token.name) != NULL;
     struct buf *v;
 
+    buf_add_slice(fsm_key(f), c->token.name);
+    v = fsm_value(f);
+    buf_add_u8(v, (uint8_t)c->token.role);
+    buf_add(v, c->token.hash, sizeof c->token.hash);
+    buf_add_u64le(v, (uint64_t)f->s.now_ms);
+    buf_add_u64le(v, (uint64_t)c->token.expires_ms);
+    if (c->token.role == TOKEN_TEAM) {
+        record_add_text(v, c->token.team);
+    }
+    fsm_put(f, FSM_T_TOKEN);
+}
+
+/* Forgets the logouts whose logins have expired; gives how many are left. */
+static size_t token_sweep(struct fsm *f)
+{
+    char name[NAME_BYTES_MAX];
+    size_t left = 0;
+
+    for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
+        if (t.role == TOKEN_LOGOUT && t.expires_ms <= f->s.now_ms) {
+            memcpy(name, t.name.p, t.name.n); /* Its record goes. */
+            t.name.p = name;
+            (void)table_remove(&f->tables[FSM_T_TOKEN], t.name);
+        } else if (t.role == TOKEN_LOGOUT) {
+            left++;
+        }
+    }
+    return left;
+}
+
+static bool token_is_person(struct slice name)
+{
+    return slice_find(name, '@') < name.n;
+}
+
+static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
+                          struct fsm_result *ret)
+{
+    int64_t before_ms = fsm_token_logout_ms(f, c->token.name);
+    struct fsm_note n;
+
+    if (!token_is_person(c->token.name)) {
+        fsm_result_fail(ret, Q_EINVAL, "Expected a person as the audit log names one, with an @.");
+    } else if (before_ms == 0 && n_logouts >= LOGOUTS_MAX) {
+        fsm_result_fail(ret, Q_ETOOBIG, "%d people have logged out within a day.", LOGOUTS_MAX);
+    } else if (c->token.expires_ms > before_ms) {
+        token_put(f, c);
+        if (fsm_note_begin(f, &n, c, "logout", "person", c->token.name)) {
+            fsm_note_end(f, &n);
+        }
+    }
+}
+
+void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    size_t n_logouts = token_sweep(f);
+    bool found = !token_is_person(c->token.name) &&
+                 table_get(&f->tables[FSM_T_TOKEN], c->token.name) != NULL;
+    struct resource team;
+
+    if (c->token.role == TOKEN_LOGOUT) {
+        token_log_out(f, c, n_logouts, ret);
+        return;
+    }
     if (c->token.is_delete && found) {
         (void)table_remove(&f->tables[FSM_T_TOKEN], c->token.name);
     } else if (c->token.is_delete) {
@@ -99,16 +203,12 @@ void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         ret->status = Q_EINVAL;
     } else if (found) {
         fsm_result_fail(ret, Q_EEXIST, "There is a token %.*s already.", SLICE_FMT(c->token.name));
-    } else if (f->tables[FSM_T_TOKEN].n >= TOKENS_MAX) {
+    } else if (c->token.role == TOKEN_TEAM && !fsm_get(f, KIND_TEAM, c->token.team, &team)) {
+        fsm_result_fail(ret, Q_EINVAL, "There is no team %.*s.", SLICE_FMT(c->token.team));
+    } else if (f->tables[FSM_T_TOKEN].n - n_logouts >= TOKENS_MAX) {
         fsm_result_fail(ret, Q_ETOOBIG, "There are %d tokens already.", TOKENS_MAX);
     } else {
-        buf_add_slice(fsm_key(f), c->token.name);
-        v = fsm_value(f);
-        buf_add_u8(v, (uint8_t)c->token.role);
-        buf_add(v, c->token.hash, sizeof c->token.hash);
-        buf_add_u64le(v, (uint64_t)f->s.now_ms);
-        buf_add_u64le(v, (uint64_t)c->token.expires_ms);
-        fsm_put(f, FSM_T_TOKEN);
+        token_put(f, c);
     }
     if (ret->status == 0) {
         token_note(f, c, c->token.is_delete);

@@ -273,6 +273,9 @@ int ledger_budget_check(const struct fsm *f, struct slice name, const struct spe
 {
     struct ledger_account a;
 
+    if (b->each.n > 0 && ledger_each_check(f, name, b, err) != 0) {
+        return Q_EINVAL;
+    }
     if (ledger_account(f, ledger_budget_account(f, name), &a) && a.unit != b->unit &&
         ledger_unit_check(f, &a, err) != 0) {
         return Q_EINVAL;
@@ -343,11 +346,12 @@ static bool ledger_every_same(const struct fsm *f, const struct ledger_account *
     return plain || slice_eq(ledger_calendar(f, a->cal)->name, calendar_name(w, name));
 }
 
-static void ledger_name(struct fsm *f, struct slice name, uint64_t id)
+void ledger_name(struct fsm *f, struct slice name, uint64_t id)
 {
     buf_add_slice(fsm_key(f), name);
     record_add_var(fsm_value(f), id);
     fsm_put(f, FSM_X_BUDGET);
+    fsm_each_count(f, name, true);
 }
 
 /* Nodes may hold credit of it, and requests that are under way settle there: it lives on under a
@@ -363,6 +367,7 @@ static void ledger_account_leave(struct fsm *f, uint64_t id)
     (void)found;
     ASSERT(at.a.id == id);
     (void)table_remove(&f->tables[FSM_X_BUDGET], at.a.budget);
+    fsm_each_count(f, at.a.budget, false);
     (void)snprintf(name, sizeof name, "%c%llu", LEDGER_NAMELESS, (unsigned long long)id);
     at.a.budget = slice_str(name);
     at.a.live = false;
@@ -395,7 +400,7 @@ static void ledger_account_new(struct fsm *f, struct slice name, const struct sp
 void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budget *b)
 {
     struct ledger_at at;
-    uint64_t id = ledger_budget_account(f, name);
+    uint64_t id = ledger_child_renew(f, name);
     bool found;
 
     if (ledger_account(f, id, &at.a) && at.a.unit != b->unit) {
@@ -410,6 +415,9 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
     (void)found;
     ASSERT(at.a.id == id);
     at.a.live = true;
+    if (at.a.every == WINDOW_ONCE) {
+        at.a.cur.end_ms = INT64_MAX; /* ledger_child_ends() */
+    }
     ledger_event_mode(f, &at.a, b->mode);
     at.a.mode = b->mode;
     at.a.base = b->limit;
@@ -464,6 +472,7 @@ static void ledger_forget(struct fsm *f, const struct ledger_account *a)
 
     buf_add_slice(k, a->budget);
     (void)table_remove(&f->tables[FSM_X_BUDGET], buf_slice(k));
+    fsm_each_count(f, a->budget, false);
     for (uint32_t n = a->n_history; n > 0; n--) {
         k = fsm_key(f);
         record_key_u64(k, id);
@@ -508,16 +517,17 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
     if (a.n_old == 0 && a.cur.held == 0 && a.budget.p[0] == LEDGER_NAMELESS) {
         ledger_forget(f, &a);
     } else if (a.n_old == 0 && a.cur.held == 0 && a.cur.presumed == 0 &&
-               (a.cur.end_ms <= f->s.now_ms || (a.every == WINDOW_ROLLING && a.cur.posted == 0))) {
+               (a.cur.end_ms <= f->s.now_ms || (a.every == WINDOW_ROLLING && a.cur.posted == 0) ||
+                ledger_child_ends(f, &a))) {
         ledger_forget(f, &a);
     }
 }
 
-void ledger_sweep(struct fsm *f)
+void ledger_sweep(struct fsm *f, size_t n)
 {
     struct ledger_account a = {.id = f->s.sweep_acct};
 
-    for (int i = 0; i < LEDGER_SWEEP_ACCOUNTS; i++) {
+    for (size_t i = 0; i < n; i++) {
         if (!ledger_account_next(f, &a)) {
             f->s.sweep_acct = 0;
             return;

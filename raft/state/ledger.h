@@ -28,9 +28,10 @@
 #define LEDGER_CALENDARS_MAX  4096 /* Rules and zones in use; refuse. */
 #define LEDGER_BUCKETS        60   /* Of a rolling window. */
 #define LEDGER_HISTORY_MAX    32   /* Windows remembered of an account; the oldest goes. */
-#define LEDGER_SWEEP_ACCOUNTS 16   /* Looked at by each TICK and BATCH. */
+#define LEDGER_SWEEP_ACCOUNTS 16   /* Looked at by each TICK and BATCH, at least. */
+#define LEDGER_SWEEP_TICKS    256  /* In so many TICKs all are looked at. */
 #define LEDGER_EVENTS_MAX     4096 /* The oldest goes. */
-#define LEDGER_BURN_MS        (5ll * 60 * 1000) /* tau of ledger_burn.c */
+#define LEDGER_BURN_MS        (5ll * 60 * 1000) /* tau of ledger_sync.c */
 #define LEDGER_AMOUNT_MAX     ((i128)1 << 120)
 #define LEDGER_G_MAX          ((i128)1 << 110) /* Of one lease: sums stay far below 2^127. */
 
@@ -59,7 +60,7 @@ struct ledger_account {
     int64_t wid_base; /* wid = wid_base + window_id(every, t): grows also when `every` changes. */
     uint32_t n_history, n_old;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
-    int64_t burn, burn_ms;                     /* ledger_burn.c */
+    int64_t burn, burn_ms;                     /* ledger_sync.c */
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -145,8 +146,9 @@ int ledger_budget_check(const struct fsm *f, struct slice name, const struct spe
 void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budget *b);
 void ledger_budget_drop(struct fsm *f, struct slice name);
 uint64_t ledger_budget_account(const struct fsm *f, struct slice name); /* 0: none */
-/* Closes what time closes; a few accounts at a time. */
-void ledger_sweep(struct fsm *f);
+void ledger_name(struct fsm *f, struct slice name, uint64_t id);
+/* Closes what time closes; of @n accounts at a time. */
+void ledger_sweep(struct fsm *f, size_t n);
 
 /* The window of the ledger's time. False: it cannot be said (its calendar is not known). */
 bool ledger_window_now(const struct fsm *f, const struct ledger_account *a, uint32_t *ret_wid,
@@ -168,6 +170,12 @@ int ledger_audit_bind(void *head, struct slice key, struct slice value);
 void ledger_audit_add(struct fsm *f, const struct audit_view *a);
 void ledger_audit_index(struct fsm *f, const struct ledger_audit *a);
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* An object that was @old (revision 0: none) becomes @now. The first may refuse; the second
+ * puts the bill of a job in the place of its bound. */
+void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource *old,
+                      const struct spec_object *now, struct fsm_result *ret);
+void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
+                       const struct spec_object *now);
 
 /* ledger_event.c */
 struct ledger_event {
@@ -185,7 +193,7 @@ void ledger_event_rearm(const struct ledger_account *a, struct ledger_window *w)
 bool ledger_event_refused(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
 void ledger_event_look(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
 
-/* ledger_burn.c */
+/* ledger_sync.c */
 void ledger_burn_add(const struct fsm *f, struct ledger_account *a, i128 amount);
 i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms);
 
@@ -201,6 +209,9 @@ void ledger_bucket_add(struct fsm *f, const struct ledger_account *a, i128 amoun
                        i128 unsure);
 /* Takes that much out of the newest ones; @amount is at most what all of them hold. */
 void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Takes back up to @amount that was posted at or after @from_ms, oldest first, so that no later
+ * spending leaves the window early. Nothing if it may have left the window itself. */
+void ledger_bucket_refund(struct fsm *f, struct ledger_at *at, int64_t from_ms, i128 amount);
 /* Nothing is unconfirmed any more; takes @amount out where it was. */
 void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Drops what is older than the window; true when there was something. */
@@ -248,5 +259,15 @@ void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret
 /* ledger_check.c: recomputes INV-L of one account from its leases; Q_ECORRUPT with a sentence. */
 int ledger_check_account(const struct fsm *f, uint64_t acct, struct errmsg *err);
 int ledger_check(const struct fsm *f, struct errmsg *err);
+
+/* fsm_each.c */
+/* 0, or Q_EINVAL: a budget with `each` counts in the unit that its values have spent in. */
+int ledger_each_check(const struct fsm *f, struct slice name, const struct spec_budget *b,
+                      struct errmsg *err);
+/* The account of a budget that is made or changed; 0: none. That of a value which was idle goes on
+ * under a new number. */
+uint64_t ledger_child_renew(struct fsm *f, struct slice name);
+/* Of a frozen account of which nothing is out: whether it can go though its window has no end. */
+bool ledger_child_ends(struct fsm *f, const struct ledger_account *a);
 
 #endif /* RAFT_LEDGER_H_ */

@@ -8,10 +8,13 @@
  *             records, and the rest is free again; or all of it was. Without a node: the same of
  *             bounds that stand for costs which no answer told
  *
- * The key of a change makes it happen once: the same again answers as the first time. */
+ * The key of a change makes it happen once: the same again answers as the first time.
+ *
+ * The one correction that nodes make is here too: the bill of a job in place of its bound. */
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/state/ledger.h"
+#include "raft/state/usage.h"
 
 /* --- the record --- */
 
@@ -328,7 +331,8 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         return;
     }
     if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), &a) ||
-        (!a.live && c->adjust.what != CMD_ADJUST_RESOLVE)) {
+        (!a.live && c->adjust.what != CMD_ADJUST_RESOLVE &&
+         !fsm_budget_rests(f, c->adjust.budget))) {
         fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist",
                         SLICE_FMT(c->adjust.budget));
         return;
@@ -352,4 +356,137 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     ledger_audit_add(f, &audit);
     adjust_note(f, c, &audit, &was, &at.w);
     ret->revision = f->s.audit_next;
+}
+
+/* --- jobs --- */
+
+/* A node posts a job's bound with its next SYNC: about when the job gets into the log. */
+#define JOB_SYNC_MS 2000
+
+struct job_hold {
+    struct ledger_account account;
+    uint32_t wid;
+    i128 back; /* What was charged, less what was used. */
+};
+
+/* Cuts the next off spec_job.holds whose budget is still there. */
+static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const struct spec_bill *b,
+                             struct job_hold *ret)
+{
+    const i128 used[UNIT_N_] = {[UNIT_USD] = b->pusd,
+                                [UNIT_TOKENS] = (i128)b->input_tokens + b->output_tokens,
+                                [UNIT_INPUT_TOKENS] = b->input_tokens,
+                                [UNIT_OUTPUT_TOKENS] = b->output_tokens,
+                                [UNIT_REQUESTS] = b->requests};
+    uint64_t unit, acct, wid, amount;
+    struct slice line;
+
+    while (holds->n > 0 && scan_token(holds, '\n', holds->n, &line) == 0) {
+        if (scan_u64(scan_word(&line), UNIT_N_ - 1, &unit) == 0 &&
+            scan_u64(scan_word(&line), INT64_MAX, &acct) == 0 &&
+            scan_u64(scan_word(&line), UINT32_MAX, &wid) == 0 &&
+            scan_u64(scan_word(&line), INT64_MAX, &amount) == 0 &&
+            /* The account of a value that was idle has a new number. */
+            ledger_account(f, spec_is_child(line) ? ledger_budget_account(f, line) : acct,
+                           &ret->account) &&
+            ret->account.unit == unit) {
+            ret->wid = (uint32_t)wid;
+            ret->back = amount - used[unit];
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool adjust_job_ends(struct fsm *f, const struct resource *old,
+                            const struct spec_object *now, struct spec *ret)
+{
+    return old->revision != 0 && now->bill.basis != BASIS_NONE && now->job.kind == JOB_NONE &&
+           spec_parse(KIND_OBJECT, old->name, old->spec, &f->arena, ret, NULL) == 0 &&
+           ret->object.job.kind != JOB_NONE;
+}
+
+void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource *old,
+                      const struct spec_object *now, struct fsm_result *ret)
+{
+    struct job_hold h;
+    struct spec was;
+
+    if (now->job.kind != JOB_NONE && c->who.n > 0) { /* An old export would be refunded twice. */
+        fsm_result_fail(ret, Q_EINVAL, "object: spec.job: only nodes start jobs; leave it out");
+    }
+    if (!adjust_job_ends(f, old, now, &was)) {
+        return;
+    }
+    while (ret->status == 0 && adjust_hold_next(f, &was.object.job.holds, &now->bill, &h)) {
+        const struct ledger_window *w = &h.account.cur;
+        bool rolls = h.account.every == WINDOW_ROLLING;
+        int64_t age_ms = f->s.now_ms - old->changed_ms;
+        if (h.back <= 0 || w->wid != h.wid || (rolls && age_ms > h.account.rolling_ms)) {
+            continue;
+        }
+        /* The bound is still in a lease: there is nothing to take it back from yet. */
+        if ((rolls && age_ms < JOB_SYNC_MS) ||
+            (w->posted < h.back && w->posted + w->held + w->presumed >= h.back)) {
+            fsm_result_fail(ret, Q_ECONFLICT, "object %.*s: its bound is not posted yet",
+                            SLICE_FMT(old->name));
+        }
+    }
+}
+
+/* A window that is closed frees nothing, but its record should be true. */
+static void adjust_history(struct fsm *f, const struct job_hold *h)
+{
+    const struct ledger_window *found;
+    struct buf *k = fsm_key(f);
+
+    record_key_u64(k, h->account.id);
+    record_key_u32(k, h->wid);
+    found = table_head(table_get(&f->tables[FSM_T_HISTORY], buf_slice(k)));
+    if (found != NULL) {
+        struct ledger_window w = *found;
+        w.posted -= i128_min(h->back, w.posted);
+        w.overrun = i128_min(w.overrun, w.posted);
+        ledger_history_put(f, h->account.id, &w);
+    }
+}
+
+static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms)
+{
+    struct ledger_at at;
+    bool open = ledger_open(f, h->account.id, h->wid, &at);
+
+    if (h->back < 0) { /* Soft budgets hold nothing; and truth is truth. */
+        i128 within = at.a.mode == SPEC_MODE_HARD ? i128_min(-h->back, ledger_avail(&at.a.cur)) : 0;
+        at.is_cur = true;
+        at.w = at.a.cur;
+        ledger_post(f, &at, within, -h->back - within);
+    } else if (!open) {
+        adjust_history(f, h);
+        return;
+    } else if (at.is_cur && at.a.every == WINDOW_ROLLING) {
+        ledger_bucket_refund(f, &at, from_ms, h->back);
+    } else {
+        at.w.posted -= i128_min(h->back, at.w.posted);
+        at.w.overrun = i128_min(at.w.overrun, at.w.posted);
+    }
+    ledger_save(f, &at);
+}
+
+void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
+                       const struct spec_object *now)
+{
+    const struct fsm_member *by = fsm_member_find(f, c->origin);
+    struct job_hold h;
+    struct spec was;
+    int64_t from_ms;
+
+    if (!adjust_job_ends(f, old, now, &was)) {
+        return;
+    }
+    from_ms = (int64_t)i128_max(0, i128_min(was.object.job.at_ms, old->changed_ms) - JOB_SYNC_MS);
+    usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &now->bill);
+    while (adjust_hold_next(f, &was.object.job.holds, &now->bill, &h)) {
+        adjust_hold(f, &h, from_ms);
+    }
 }

@@ -335,6 +335,27 @@ void ledger_register(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 
 /* --- RELEASE, FENCE, RECONCILE --- */
 
+/* Some of the finals of a life whose REGISTER or RELEASE cannot hold them all. It ends with the
+ * first: what is not named yet is presumed until then. */
+static void ledger_release_part(struct fsm *f, const struct cmd *c, const struct fsm_member *m,
+                                struct fsm_result *ret)
+{
+    const uint32_t node = m->node, inc = m->pub.inc;
+    struct ledger_charge charge = {0};
+    struct ledger_finals finals;
+
+    if (c->reg.last_seq < m->pub.seq) {
+        fsm_result_fail(ret, Q_EPERM, "incarnation %u of %.*s is lived by another copy", inc,
+                        SLICE_FMT(c->reg.node));
+        return;
+    }
+    ledger_fence(f, c->reg.node, inc);
+    finals = ledger_finals_sort(f, c->reg.finals, c->reg.n_finals);
+    ledger_open_over(f, node, inc, &finals);
+    ledger_close_all(f, node, inc, &finals, LEDGER_BY_RELEASE, LEDGER_UNNAMED_KEPT, &charge);
+    (void)usage_merge(f, node, inc, c->reg.cells, c->reg.n_cells);
+}
+
 void ledger_release(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     const struct fsm_member *found = fsm_member_find(f, c->reg.node);
@@ -347,6 +368,10 @@ void ledger_release(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         fsm_result_fail(ret, Q_EPERM, "incarnation %u of %.*s is not the present one", c->reg.inc,
                         SLICE_FMT(c->reg.node));
         ret->revision = found != NULL ? found->pub.inc : 0;
+        return;
+    }
+    if (!c->reg.journal_ok && fsm_level(f) >= CMD_LEVEL_PARTS) {
+        ledger_release_part(f, c, found, ret);
         return;
     }
     m = *found;

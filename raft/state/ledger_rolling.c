@@ -118,6 +118,24 @@ void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount)
     bucket_set_sums(f, at);
 }
 
+void ledger_bucket_refund(struct fsm *f, struct ledger_at *at, int64_t from_ms, i128 amount)
+{
+    struct ledger_bucket b = {.no = from_ms / bucket_ms(&at->a)};
+    const struct ledger_bucket *found;
+
+    if (bucket_gone_ms(&at->a, &b) <= f->s.now_ms) {
+        return;
+    }
+    for (; amount > 0 && (found = bucket_next(f, at->a.id, b.no)) != NULL; b.no++) {
+        b = *found;
+        b.posted -= i128_min(amount, b.posted);
+        amount -= found->posted - b.posted;
+        b.over = i128_min(b.over, b.posted);
+        bucket_put(f, &b);
+    }
+    bucket_set_sums(f, at);
+}
+
 void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
 {
     const struct ledger_bucket *found = bucket_next(f, at->a.id, 0);

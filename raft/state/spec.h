@@ -22,8 +22,6 @@ void window_bounds(enum window_every every, int64_t now_ms, int64_t *ret_start_m
 /* Ordinal of that window since 1970; once: 0. Strictly increasing in time. */
 uint32_t window_id(enum window_every every, int64_t now_ms);
 
-/* Canonical: compact, keys in order, numbers as they were written. Not deeper than specs may be. */
-void spec_write(struct jsonw *w, yyjson_val *v);
 /* What the API shows of a stored spec: key MACs left out, sealed secrets as "sealed:<fingerprint>".
  * Appends JSON. */
 void spec_show(enum kind kind, struct slice json, struct buf *out);

@@ -3,6 +3,8 @@
  * Going in, a credential in clear becomes {"sealed": base64}; "sealed:<fingerprint>", which is what
  * the API shows, becomes again what is stored, as do the MACs of a key, which are never shown. So
  * applying what was read changes nothing. */
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/json.h"
@@ -13,98 +15,18 @@
 #define SEAL_FINGERPRINT_CHARS 8
 #define SEAL_PREFIX            "sealed:"
 
-/* --- canonical JSON: compact, keys in order, numbers as they were written --- */
-
-struct spec_pair {
-    struct slice key;
-    yyjson_val *value;
-};
-
-static void spec_pair_insert(struct spec_pair *pairs, size_t n, struct spec_pair p)
-{
-    size_t at = n;
-
-    for (; at > 0 && slice_cmp(pairs[at - 1].key, p.key) > 0; at--) {
-        pairs[at] = pairs[at - 1];
-    }
-    pairs[at] = p;
-}
-
-static void spec_write_obj(struct jsonw *w, yyjson_val *v)
-{
-    struct spec_pair *pairs = mem_alloc((yyjson_obj_size(v) + 1) * sizeof *pairs);
-    yyjson_val *key, *value;
-    size_t i, n;
-
-    yyjson_obj_foreach(v, i, n, key, value)
-    {
-        spec_pair_insert(pairs, i, (struct spec_pair){json_slice(key), value});
-    }
-    jsonw_obj(w);
-    for (i = 0; i < n; i++) {
-        jsonw_key_slice(w, pairs[i].key);
-        spec_write(w, pairs[i].value);
-    }
-    jsonw_obj_end(w);
-    mem_free(pairs);
-}
-
-/* Depth is at most SPEC_WRITE_DEPTH_MAX, see spec_shallow(). */
-void spec_write(struct jsonw *w, yyjson_val *v)
-{
-    yyjson_val *item;
-    size_t i, n;
-
-    if (yyjson_is_obj(v)) {
-        spec_write_obj(w, v);
-    } else if (yyjson_is_arr(v)) {
-        jsonw_arr(w);
-        yyjson_arr_foreach(v, i, n, item)
-        {
-            spec_write(w, item);
-        }
-        jsonw_arr_end(w);
-    } else if (yyjson_is_str(v)) {
-        jsonw_slice(w, json_slice(v));
-    } else if (yyjson_is_raw(v)) {
-        jsonw_raw(w, slice_of(yyjson_get_raw(v), yyjson_get_len(v)));
-    } else if (yyjson_is_bool(v)) {
-        jsonw_bool(w, yyjson_get_bool(v));
-    } else {
-        jsonw_null(w);
-    }
-}
-
-#define SPEC_WRITE_DEPTH_MAX 16
-#define SPEC_WRITE_KEYS_MAX  1024
-
-static bool spec_shallow(yyjson_val *v, unsigned depth)
-{
-    yyjson_val *key, *item;
-    size_t i, n;
-    bool ok = depth <= SPEC_WRITE_DEPTH_MAX;
-
-    if (ok && yyjson_is_obj(v)) {
-        ok = yyjson_obj_size(v) <= SPEC_WRITE_KEYS_MAX;
-        yyjson_obj_foreach(v, i, n, key, item)
-        {
-            ok = ok && spec_shallow(item, depth + 1);
-        }
-    } else if (ok && yyjson_is_arr(v)) {
-        yyjson_arr_foreach(v, i, n, item)
-        {
-            ok = ok && spec_shallow(item, depth + 1);
-        }
-    }
-    return ok;
-}
-
 /* --- credentials --- */
 
 /* The field of @kind that is a credential; NULL none. */
 static const char *spec_secret_field(enum kind kind)
 {
     return kind == KIND_PROVIDER ? "api_key" : kind == KIND_WEBHOOK ? "secret" : NULL;
+}
+
+/* A list of such credentials. Each is sealed for the same place as a single one. */
+static bool spec_is_secrets(enum kind kind, struct slice key)
+{
+    return kind == KIND_PROVIDER && slice_eq(key, SLICE("api_keys"));
 }
 
 static bool spec_is_secret(enum kind kind, struct slice key)
@@ -132,48 +54,82 @@ static void spec_fingerprint(struct slice sealed_base64, char out[2 * SHA256_BYT
     out[SEAL_FINGERPRINT_CHARS] = 0;
 }
 
-static void spec_write_sealed(struct jsonw *w, enum kind kind, struct slice name,
-                              struct slice plain, const uint8_t seal_key[32])
+/* One credential on its way in. */
+struct spec_sealer {
+    struct jsonw *w;
+    enum kind kind;
+    struct slice name;
+    const char *field; /* "api_key", "api_keys.1": for messages. */
+    yyjson_val *old;   /* The spec that is stored; NULL: none. */
+    const uint8_t *seal_key;
+    struct errmsg *err;
+};
+
+/* What is stored of all credentials of the resource, one after another; NULL: no more. */
+static yyjson_val *spec_old_sealed(const struct spec_sealer *s, size_t i)
+{
+    yyjson_val *one = yyjson_obj_get(s->old, spec_secret_field(s->kind));
+    yyjson_val *all = s->kind == KIND_PROVIDER ? yyjson_obj_get(s->old, "api_keys") : NULL;
+
+    return one != NULL ? i == 0 ? one : NULL : yyjson_arr_get(all, i);
+}
+
+static void spec_write_sealed(const struct spec_sealer *s, struct slice plain)
 {
     struct buf aad, sealed, text;
 
     buf_init(&sealed, SPEC_BYTES_MAX);
     buf_init(&text, 2 * SPEC_BYTES_MAX);
-    crypto_seal(seal_key, spec_aad(kind, name, &aad), plain, &sealed);
+    crypto_seal(s->seal_key, spec_aad(s->kind, s->name, &aad), plain, &sealed);
     base64_encode(buf_slice(&sealed), &text);
-    jsonw_obj(w);
-    jsonw_kslice(w, "sealed", buf_slice(&text));
-    jsonw_obj_end(w);
+    jsonw_obj(s->w);
+    jsonw_kslice(s->w, "sealed", buf_slice(&text));
+    jsonw_obj_end(s->w);
     buf_deinit(&aad);
     buf_deinit(&sealed);
     buf_deinit(&text);
 }
 
-/* "sealed:<fingerprint>" stands for what @old holds. */
-static int spec_keep_sealed(struct jsonw *w, const char *field, struct slice shown, yyjson_val *old,
-                            struct errmsg *err)
+/* "sealed:<fingerprint>" stands for what is stored. */
+static int spec_keep_sealed(const struct spec_sealer *s, struct slice shown)
 {
-    struct slice sealed = json_slice(yyjson_obj_get(yyjson_obj_get(old, field), "sealed"));
-    char print[2 * SHA256_BYTES + 1];
+    struct slice wanted =
+        slice_of(shown.p + sizeof SEAL_PREFIX - 1, shown.n - (sizeof SEAL_PREFIX - 1));
+    yyjson_val *old;
 
-    spec_fingerprint(sealed, print);
-    if (sealed.n == 0 ||
-        !slice_eq(slice_of(shown.p + sizeof SEAL_PREFIX - 1, shown.n - (sizeof SEAL_PREFIX - 1)),
-                  slice_str(print))) {
-        errmsg_set(err,
-                   "spec.%s: \"%.*s\" stands for a credential that is not stored here under this "
-                   "name: give the credential itself, or {env: ...}, or export it with "
-                   "--with-secrets",
-                   field, shown.n < 40 ? (int)shown.n : 40, shown.p);
-        return Q_EINVAL;
+    for (size_t i = 0; (old = spec_old_sealed(s, i)) != NULL; i++) {
+        struct slice sealed = json_slice(yyjson_obj_get(old, "sealed"));
+        char print[2 * SHA256_BYTES + 1];
+        spec_fingerprint(sealed, print);
+        if (sealed.n > 0 && slice_eq(wanted, slice_str(print))) {
+            jsonw_obj(s->w);
+            jsonw_kslice(s->w, "sealed", sealed);
+            jsonw_obj_end(s->w);
+            return 0;
+        }
     }
-    jsonw_obj(w);
-    jsonw_kslice(w, "sealed", sealed);
-    jsonw_obj_end(w);
-    return 0;
+    errmsg_set(s->err,
+               "spec.%s: \"%.*s\" stands for a credential that is not stored here under this "
+               "name: give the credential itself, or {env: ...}, or export it with "
+               "--with-secrets",
+               s->field, shown.n < 40 ? (int)shown.n : 40, shown.p);
+    return Q_EINVAL;
 }
 
-/* It becomes a header's value: a line break that came with it from a file would cut the head. */
+/* A text becomes a header's value: a line break that came with it from a file would cut the head.
+ * What clouds' tools write, an object or a file of access keys, is never sent and may have any. */
+static bool spec_secret_fits(struct slice value)
+{
+    bool lines = value.n > 0 && (value.p[0] == '{' || value.p[0] == '[');
+
+    for (size_t i = 0; i < value.n && !lines; i++) {
+        if ((unsigned char)value.p[i] < 0x20 || value.p[i] == 0x7f) {
+            return false;
+        }
+    }
+    return slice_trim(value).n == value.n;
+}
+
 static int spec_check_secret(const char *field, struct slice value, struct errmsg *err)
 {
     struct slice variable;
@@ -195,67 +151,66 @@ static int spec_check_secret(const char *field, struct slice value, struct errms
                    FIELD_TEXT_MAX / 2);
         return Q_EINVAL;
     }
-    for (size_t i = 0; i < value.n; i++) {
-        if ((unsigned char)value.p[i] < 0x20 || value.p[i] == 0x7f ||
-            slice_trim(value).n < value.n) {
-            errmsg_set(err,
-                       "spec.%s.value: expected a text without line breaks, control characters "
-                       "and spaces around it",
-                       field);
-            return Q_EINVAL;
-        }
+    if (!spec_secret_fits(value)) {
+        errmsg_set(err,
+                   "spec.%s.value: expected a text without line breaks, control characters "
+                   "and spaces around it",
+                   field);
+        return Q_EINVAL;
     }
     return 0;
 }
 
 /* The same credential once more: what is stored stays, so that the file it came from differs in
  * nothing. */
-static bool spec_is_stored(enum kind kind, struct slice name, struct slice value, yyjson_val *old,
-                           const uint8_t seal_key[32])
+static yyjson_val *spec_find_stored(const struct spec_sealer *s, struct slice value)
 {
-    yyjson_val *stored = yyjson_obj_get(yyjson_obj_get(old, spec_secret_field(kind)), "sealed");
-    struct spec_secret secret = {SPEC_SECRET_SEALED, json_slice(stored)};
-    struct buf plain;
-    bool same;
+    yyjson_val *old, *found = NULL;
 
-    buf_init(&plain, SPEC_BYTES_MAX);
-    same = stored != NULL && spec_unseal_of(kind, name, &secret, seal_key, &plain) == 0 &&
-           slice_eq(buf_slice(&plain), value);
-    mem_wipe(plain.p, plain.n);
-    buf_deinit(&plain);
-    return same;
+    for (size_t i = 0; found == NULL && (old = spec_old_sealed(s, i)) != NULL; i++) {
+        struct spec_secret secret = {SPEC_SECRET_SEALED, json_slice(yyjson_obj_get(old, "sealed"))};
+        struct buf plain;
+        buf_init(&plain, SPEC_BYTES_MAX);
+        if (secret.text.n > 0 &&
+            spec_unseal_of(s->kind, s->name, &secret, s->seal_key, &plain) == 0 &&
+            slice_eq(buf_slice(&plain), value)) {
+            found = old;
+        }
+        mem_wipe(plain.p, plain.n);
+        buf_deinit(&plain);
+    }
+    return found;
 }
 
-static int spec_take_value(struct jsonw *w, enum kind kind, struct slice name, struct slice value,
-                           yyjson_val *old, const uint8_t seal_key[32], struct errmsg *err)
+static int spec_take_value(const struct spec_sealer *s, struct slice value)
 {
-    const char *field = spec_secret_field(kind);
+    yyjson_val *stored;
 
-    if (spec_check_secret(field, value, err) != 0) {
+    if (spec_check_secret(s->field, value, s->err) != 0) {
         return Q_EINVAL;
     }
-    if (spec_is_stored(kind, name, value, old, seal_key)) {
-        spec_write(w, yyjson_obj_get(old, field));
+    stored = spec_find_stored(s, value);
+    if (stored != NULL) {
+        spec_write(s->w, stored);
     } else {
-        spec_write_sealed(w, kind, name, value, seal_key);
+        spec_write_sealed(s, value);
     }
     return 0;
 }
 
 /* Another cluster sealed it for this one. */
-static int spec_take_moved(struct jsonw *w, enum kind kind, struct slice name, struct slice moved,
-                           yyjson_val *old, const uint8_t seal_key[32], struct errmsg *err)
+static int spec_take_moved(const struct spec_sealer *s, struct slice moved)
 {
     struct buf aad, plain;
     int rv;
 
     buf_init(&plain, SPEC_BYTES_MAX);
-    rv = move_open(seal_key, spec_aad(kind, name, &aad), moved, &plain);
+    rv = move_open(s->seal_key, spec_aad(s->kind, s->name, &aad), moved, &plain);
     if (rv == 0) {
-        rv = spec_take_value(w, kind, name, buf_slice(&plain), old, seal_key, err);
+        rv = spec_take_value(s, buf_slice(&plain));
     } else {
-        errmsg_set(err, "spec.%s: it was exported for another cluster, or under another name",
-                   spec_secret_field(kind));
+        errmsg_set(s->err, "spec.%s: it was exported for another cluster, or under another name",
+                   s->field);
         rv = Q_EINVAL;
     }
     mem_wipe(plain.p, plain.n);
@@ -264,40 +219,65 @@ static int spec_take_moved(struct jsonw *w, enum kind kind, struct slice name, s
     return rv;
 }
 
-static int spec_seal_secret(struct jsonw *w, enum kind kind, struct slice name, yyjson_val *v,
-                            yyjson_val *old, const uint8_t seal_key[32], struct errmsg *err)
+static int spec_seal_secret(const struct spec_sealer *s, yyjson_val *v)
 {
-    const char *field = spec_secret_field(kind);
     struct slice value = yyjson_is_str(v) ? json_slice(v) : json_slice(yyjson_obj_get(v, "value"));
     bool has_value = yyjson_is_str(v) || yyjson_obj_get(v, "value") != NULL;
 
     if (!has_value) {
         if (yyjson_obj_get(v, "sealed") != NULL) {
-            errmsg_set(err, "spec.%s.sealed: give value, env or file", field);
+            errmsg_set(s->err, "spec.%s.sealed: give value, env or file", s->field);
             return Q_EINVAL;
         }
-        spec_write(w, v); /* env, file, or nonsense that spec_parse() will name. */
+        spec_write(s->w, v); /* env, file, or nonsense that spec_parse() will name. */
         return 0;
     }
     if (yyjson_is_obj(v) && yyjson_obj_size(v) != 1) {
-        errmsg_set(err, "spec.%s: expected exactly one of value, env and file", field);
+        errmsg_set(s->err, "spec.%s: expected exactly one of value, env and file", s->field);
         return Q_EINVAL;
     }
     if (slice_starts(value, SLICE(SEAL_PREFIX))) {
-        return spec_keep_sealed(w, field, value, old, err);
+        return spec_keep_sealed(s, value);
     }
-    if (slice_starts(value, SLICE(MOVE_PREFIX))) {
-        return spec_take_moved(w, kind, name, value, old, seal_key, err);
-    }
-    return spec_take_value(w, kind, name, value, old, seal_key, err);
+    return slice_starts(value, SLICE(MOVE_PREFIX)) ? spec_take_moved(s, value)
+                                                   : spec_take_value(s, value);
 }
 
-static int spec_seal_value(struct jsonw *w, enum kind kind, struct slice name, struct spec_pair p,
-                           yyjson_val *old, const uint8_t seal_key[32], struct errmsg *err)
+static int spec_seal_secrets(struct spec_sealer *s, yyjson_val *v)
 {
+    char field[32];
+    yyjson_val *item;
+    size_t i, n;
+    int rv = 0;
+
+    jsonw_arr(s->w);
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        (void)snprintf(field, sizeof field, "api_keys.%zu", i);
+        s->field = field;
+        rv = rv != 0 ? rv : spec_seal_secret(s, item);
+    }
+    jsonw_arr_end(s->w);
+    return rv;
+}
+
+static int spec_seal_value(enum kind kind, struct slice name, struct spec_pair p, yyjson_val *old,
+                           const uint8_t seal_key[32], struct jsonw *w, struct errmsg *err)
+{
+    struct spec_sealer s = {.w = w,
+                            .kind = kind,
+                            .name = name,
+                            .field = spec_secret_field(kind),
+                            .old = old,
+                            .seal_key = seal_key,
+                            .err = err};
+
     jsonw_key_slice(w, p.key);
     if (spec_is_secret(kind, p.key)) {
-        return spec_seal_secret(w, kind, name, p.value, old, seal_key, err);
+        return spec_seal_secret(&s, p.value);
+    }
+    if (spec_is_secrets(kind, p.key) && yyjson_is_arr(p.value)) {
+        return spec_seal_secrets(&s, p.value);
     }
     spec_write(w, p.value);
     return 0;
@@ -349,7 +329,7 @@ static int spec_seal_obj(enum kind kind, struct slice name, yyjson_val *v, yyjso
     }
     jsonw_obj(w);
     for (i = 0; i < n_pairs && rv == 0; i++) {
-        rv = spec_seal_value(w, kind, name, pairs[i], old, seal_key, err);
+        rv = spec_seal_value(kind, name, pairs[i], old, seal_key, w, err);
     }
     jsonw_obj_end(w);
     mem_free(pairs);
@@ -485,6 +465,20 @@ static void spec_show_secret(struct jsonw *w, enum kind kind, yyjson_val *v,
     buf_deinit(&b);
 }
 
+static void spec_show_secrets(struct jsonw *w, enum kind kind, yyjson_val *v,
+                              const struct spec_viewer *to)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    jsonw_arr(w);
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        spec_show_secret(w, kind, item, to);
+    }
+    jsonw_arr_end(w);
+}
+
 static bool spec_hidden(enum kind kind, struct slice key)
 {
     for (size_t i = 0; kind == KIND_KEY && i < ARRAY_LEN(spec_kept); i++) {
@@ -524,6 +518,8 @@ static void spec_show_to(const struct spec_viewer *to, enum kind kind, struct sl
                 jsonw_str(&w, "hidden");
             } else if (spec_is_secret(kind, k)) {
                 spec_show_secret(&w, kind, value, to);
+            } else if (spec_is_secrets(kind, k)) {
+                spec_show_secrets(&w, kind, value, to);
             } else {
                 spec_write(&w, value);
             }

@@ -31,7 +31,11 @@ struct sync_item { /* node -> leader, one account and window */
     i128 need;    /* Of that, what parked requests wait for; 0 none. */
 };
 
-/* Usage, cumulative per (node, incarnation, worker, hour, dimensions). */
+/* Usage, cumulative per (node, incarnation, worker, hour, dimensions). In a REGISTER that cannot
+ * hold all cells of the life before, one of hour SYNC_HOUR_REST has the cost of those that are left
+ * out: the ledger compares all that a life has cost with what was charged, and drops the cell for
+ * its hour. */
+#define SYNC_HOUR_REST 0
 struct sync_cell {
     uint32_t worker;
     uint32_t hour; /* Unix time / 3600, of admission. */

@@ -1,5 +1,7 @@
 #include "raft/state/usage.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
@@ -104,6 +106,34 @@ i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_c
     return grown;
 }
 
+size_t usage_n_open(const struct fsm *f)
+{
+    return f->tables[FSM_T_USAGE].n;
+}
+
+bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const struct sync_cell *c,
+                 struct usage_sums *ret)
+{
+    const struct fsm_member *m = fsm_member_find(f, node);
+    struct usage_cell key = {.hour = c->hour,
+                             .node = m != NULL ? m->node : USAGE_NODE_RECOVERED,
+                             .inc = inc,
+                             .worker = c->worker,
+                             .dims = c->dims};
+    const struct usage_cell *known;
+    struct buf k;
+
+    buf_init(&k, 4096);
+    usage_key(&k, &key);
+    known = table_head(table_get(&f->tables[FSM_T_USAGE], buf_slice(&k)));
+    buf_deinit(&k);
+    if (m == NULL || known == NULL) {
+        return false;
+    }
+    *ret = known->sums;
+    return true;
+}
+
 void usage_recovered(struct fsm *f, uint32_t node, uint32_t inc, i128 cost_pusd)
 {
     struct usage_cell c = {.hour = (uint32_t)(f->s.now_ms / 3600000),
@@ -123,6 +153,36 @@ void usage_recovered(struct fsm *f, uint32_t node, uint32_t inc, i128 cost_pusd)
     old = table_head(table_get(&f->tables[FSM_T_USAGE], buf_slice(&f->key)));
     if (old != NULL) { /* Another proof of the same incarnation in the same hour. */
         c.sums.cost_pusd += old->sums.cost_pusd;
+    }
+    usage_put(f, FSM_T_USAGE, &c);
+}
+
+void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const struct spec_bill *b)
+{
+    const struct spec_job *j = &o->job;
+    struct usage_cell c = {
+        .hour = (uint32_t)(f->s.now_ms / 3600000),
+        .node = node,
+        .worker = UINT32_MAX, /* No worker's, whose reports would be merged with it. */
+        .dims = {{j->org, j->team, j->key, j->user, o->model, o->provider, j->tags}},
+        .sums = {(uint64_t)b->requests, 0, (uint64_t)b->input_tokens, (uint64_t)b->cached_tokens,
+                 (uint64_t)b->output_tokens, b->pusd}};
+    char tags[USAGE_TEXT_BYTES_MAX];
+    const struct usage_cell *old;
+
+    for (int i = 0; i < USAGE_DIMS; i++) {
+        struct slice *d = &c.dims.at[i];
+        *d = d->n == 0 ? SLICE("") : d->n > USAGE_TEXT_BYTES_MAX ? SLICE(USAGE_OTHER) : *d;
+    }
+    if (b->basis != BASIS_RESULT) {
+        c.dims.at[USAGE_TAGS] = usage_dims_mark(
+            c.dims.at[USAGE_TAGS],
+            b->basis == BASIS_BOUND ? SLICE(USAGE_MARK_BOUND) : SLICE(USAGE_MARK_UNPRICED), tags);
+    }
+    usage_key(fsm_key(f), &c);
+    old = table_head(table_get(&f->tables[FSM_T_USAGE], buf_slice(&f->key)));
+    if (old != NULL) {
+        usage_sums_add(&c.sums, &old->sums);
     }
     usage_put(f, FSM_T_USAGE, &c);
 }
@@ -165,8 +225,44 @@ static void usage_count_add(struct fsm *f, enum fsm_table t, const struct usage_
     }
 }
 
-/* Adds @c to the row of its dimensions, or where that would be one too many, to "other". */
+/* At rest, of either kind. */
+static size_t usage_rows_max(void)
+{
+    return PLANTED(usage_few) ? 200 : USAGE_ROWS_MAX; /* A test need not make 400,000. */
+}
+
+static void usage_rest_at(struct fsm *f, enum fsm_table t, const struct usage_cell *c,
+                          const struct usage_dims *dims)
+{
+    struct usage_cell row = {.hour = c->hour, .node = c->node, .dims = *dims};
+    uint32_t *folded = &f->usage_folded[t == FSM_T_USAGE_DAY];
+    const struct usage_cell *old;
+
+    *folded = c->hour < *folded ? c->hour : *folded;
+    usage_key(fsm_key(f), &row);
+    old = table_head(table_get(&f->tables[t], buf_slice(&f->key)));
+    if (old != NULL) {
+        row.sums = old->sums;
+    } else {
+        usage_count_add(f, t, &row, 1);
+    }
+    usage_sums_add(&row.sums, &c->sums);
+    usage_put(f, t, &row);
+}
+
+/* Adds @c to the row of its dimensions; where the team has too many, of "other" users and tags. */
 static void usage_rest(struct fsm *f, enum fsm_table t, const struct usage_cell *c)
+{
+    uint32_t most =
+        f->tables[t].n < usage_rows_max() / 2 ? USAGE_ROWS_TEAM_MAX : USAGE_ROWS_TEAM_FAIR;
+    struct usage_dims dims = usage_dims_folded(
+        &c->dims, usage_count(f, t, c) < most ? USAGE_FOLD_NONE : USAGE_FOLD_BOTH);
+
+    usage_rest_at(f, t, c, &dims);
+}
+
+/* Below feature level 5. */
+static void usage_rest_old(struct fsm *f, enum fsm_table t, const struct usage_cell *c)
 {
     enum usage_blur most = usage_dims_blur(usage_count(f, t, c), f->tables[t].n, USAGE_ROWS_MAX),
                     blur = USAGE_CLEAR;
@@ -206,11 +302,41 @@ static bool usage_move(struct fsm *f, enum fsm_table t, int64_t before, enum fsm
     }
     if (to != FSM_T_N_) {
         row.hour -= day ? row.hour % 24 : 0;
-        usage_rest(f, to, &row);
+        (fsm_level(f) >= CMD_LEVEL_DETAIL ? usage_rest : usage_rest_old)(f, to, &row);
     }
     usage_key(fsm_key(f), c);
     (void)table_remove(&f->tables[t], buf_slice(&f->key));
     return true;
+}
+
+/* The oldest row of @t that names a user or tags gives them up; false: there are not too many. */
+static bool usage_fold(struct fsm *f, enum fsm_table t)
+{
+    uint32_t *since = &f->usage_folded[t == FSM_T_USAGE_DAY];
+    const struct table_rec *rec;
+    char from[4];
+
+    if (f->tables[t].n <= usage_rows_max() || fsm_level(f) < CMD_LEVEL_DETAIL) {
+        return false;
+    }
+    record_key_u32(fsm_key(f), *since);
+    memcpy(from, f->key.p, sizeof from);
+    rec = table_next(&f->tables[t], slice_of(from, sizeof from), true);
+    for (; rec != NULL; rec = table_next(&f->tables[t], table_key(rec), false)) {
+        struct usage_cell row = *(const struct usage_cell *)table_head(rec);
+        struct usage_dims dims = usage_dims_folded(&row.dims, USAGE_FOLD_BOTH);
+        *since = row.hour;
+        if (!usage_dims_equal(&dims, &row.dims)) {
+            usage_dims_keep(&row.dims, &f->arena); /* They are the record's, which goes. */
+            dims = usage_dims_folded(&row.dims, USAGE_FOLD_BOTH);
+            usage_count_add(f, t, &row, -1);
+            usage_key(fsm_key(f), &row);
+            (void)table_remove(&f->tables[t], buf_slice(&f->key));
+            usage_rest_at(f, t, &row, &dims);
+            return true;
+        }
+    }
+    return false;
 }
 
 void usage_sweep(struct fsm *f)
@@ -224,7 +350,8 @@ void usage_sweep(struct fsm *f)
     while (n < USAGE_MOVE_PER_COMMAND &&
            (usage_move(f, FSM_T_USAGE_DAY, hour - (int64_t)USAGE_DAYS_KEPT * 24, FSM_T_N_, true) ||
             usage_move(f, FSM_T_USAGE_HOUR, kept - kept % 24, FSM_T_USAGE_DAY, true) ||
-            usage_move(f, FSM_T_USAGE, hour - USAGE_HOURS_LATE, FSM_T_USAGE_HOUR, false))) {
+            usage_move(f, FSM_T_USAGE, hour - USAGE_HOURS_LATE, FSM_T_USAGE_HOUR, false) ||
+            usage_fold(f, FSM_T_USAGE_HOUR) || usage_fold(f, FSM_T_USAGE_DAY))) {
         n++;
     }
     if (n < USAGE_MOVE_PER_COMMAND) {
@@ -236,6 +363,7 @@ void usage_rebuild(struct fsm *f)
 {
     static const enum fsm_table rest[] = {FSM_T_USAGE_HOUR, FSM_T_USAGE_DAY};
 
+    memset(f->usage_folded, 0, sizeof f->usage_folded);
     for (size_t i = 0; i < ARRAY_LEN(rest); i++) {
         const struct table *t = &f->tables[rest[i]];
         const struct table_rec *rec = table_next(t, SLICE(""), true);

@@ -5,8 +5,9 @@
  *   hours   then its cells are at rest: summed per node, kept for USAGE_HOURS_KEPT
  *   days    then summed per day (UTC), kept for USAGE_DAYS_KEPT: 13 months
  *
- * A row moves as a whole, a few by each command, so that sums never change by it. Rows are bounded
- * per team (USAGE_CELLS_TEAM_MAX) and in all (USAGE_ROWS_MAX): what is beyond becomes "other". */
+ * A row moves as a whole, a few by each command, so that sums never change by it. Where there are
+ * more than USAGE_ROWS_MAX at rest, the oldest give up their users and tags: these become "other".
+ * A team that has many is the first, when it comes to rest. */
 #ifndef RAFT_USAGE_H_
 #define RAFT_USAGE_H_
 
@@ -17,6 +18,8 @@
 #define USAGE_HOURS_KEPT       (31 * 24)
 #define USAGE_DAYS_KEPT        (13 * 31)
 #define USAGE_ROWS_MAX         400000 /* Of hours, and of days; about 400 bytes each. */
+#define USAGE_ROWS_TEAM_MAX    4096   /* With users and tags, of one team and hour or day; */
+#define USAGE_ROWS_TEAM_FAIR   512    /* when half of all are used. */
 #define USAGE_MOVE_PER_COMMAND 64
 #define USAGE_NODE_RECOVERED   0
 
@@ -30,8 +33,15 @@ int usage_cell_bind(void *head, struct slice key, struct slice value);
 /* Merges the cells of a node's incarnation; gives by how much their cost has grown. */
 i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_cell *cells,
                  size_t n);
+size_t usage_n_open(const struct fsm *f); /* Cells that are not at rest. */
+/* What has been merged of that cell; false: nothing. */
+bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const struct sync_cell *c,
+                 struct usage_sums *ret);
 /* What a recovery charged and no cell explains: a row without dimensions. */
 void usage_recovered(struct fsm *f, uint32_t node, uint32_t inc, i128 cost_pusd);
+/* What the job of @o has cost, in the present hour, as @node has found. */
+void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o,
+               const struct spec_bill *b);
 /* Moves what has come to rest, forgets what is too old; a few rows at a time. */
 void usage_sweep(struct fsm *f);
 /* Counts the rows of teams: after a restore. */

@@ -46,17 +46,56 @@ void usage_sums_add(struct usage_sums *to, const struct usage_sums *s)
     to->cost_pusd += s->cost_pusd;
 }
 
+static uint64_t usage_beyond(uint64_t a, uint64_t known)
+{
+    return a > known ? a - known : 0;
+}
+
+bool usage_sums_beyond(const struct usage_sums *s, const struct usage_sums *known,
+                       struct usage_sums *ret)
+{
+    const struct usage_sums more = {
+        .requests = usage_beyond(s->requests, known->requests),
+        .errors = usage_beyond(s->errors, known->errors),
+        .input_tokens = usage_beyond(s->input_tokens, known->input_tokens),
+        .cached_tokens = usage_beyond(s->cached_tokens, known->cached_tokens),
+        .output_tokens = usage_beyond(s->output_tokens, known->output_tokens),
+        .cost_pusd = i128_max(0, s->cost_pusd - known->cost_pusd),
+    };
+
+    *ret = more;
+    return more.requests > 0 || more.cost_pusd > 0;
+}
+
 /* --- limits --- */
+
+bool usage_has_room(size_t n_team, size_t n_all, size_t n_open)
+{
+    if (n_all >= USAGE_CELLS_HOUR_MAX || n_open >= USAGE_CELLS_OPEN_MAX) {
+        return n_team < USAGE_CELLS_TEAM_FAIR && n_open < (size_t)2 * USAGE_CELLS_OPEN_MAX;
+    }
+    return n_team < USAGE_CELLS_TEAM_MAX;
+}
 
 enum usage_blur usage_dims_blur(size_t n_team, size_t n_all, size_t all_max)
 {
     if (n_all >= 2 * all_max) {
         return USAGE_BLUR_ALL;
     }
-    if (n_all >= all_max || n_team >= (size_t)2 * USAGE_CELLS_TEAM_MAX) {
+    if (n_all >= all_max || n_team >= (size_t)2 * USAGE_ROWS_TEAM_OLD) {
         return USAGE_BLUR_TEAM;
     }
-    return n_team >= USAGE_CELLS_TEAM_MAX ? USAGE_BLUR_USER : USAGE_CLEAR;
+    return n_team >= USAGE_ROWS_TEAM_OLD ? USAGE_BLUR_USER : USAGE_CLEAR;
+}
+
+/* Up to the next end; takes it from @rest. */
+static struct slice usage_dims_word(struct slice *rest)
+{
+    size_t n = slice_find(*rest, USAGE_TAG_END);
+    struct slice word = slice_of(rest->p, n < rest->n ? n : rest->n);
+
+    *rest = n < rest->n ? slice_of(rest->p + n + 1, rest->n - n - 1) : SLICE("");
+    return word;
 }
 
 static struct slice usage_dims_other_tags(struct slice tags)
@@ -83,6 +122,24 @@ struct usage_dims usage_dims_blurred(const struct usage_dims *d, enum usage_blur
             out.at[i] =
                 keep && i == USAGE_TAGS ? usage_dims_other_tags(d->at[i]) : SLICE(USAGE_OTHER);
         }
+    }
+    return out;
+}
+
+struct usage_dims usage_dims_folded(const struct usage_dims *d, enum usage_fold fold)
+{
+    struct slice tags = d->at[USAGE_TAGS], word = tags;
+    struct usage_dims out = *d;
+
+    if ((fold == USAGE_FOLD_USER || fold == USAGE_FOLD_BOTH) && d->at[USAGE_USER].n > 0) {
+        out.at[USAGE_USER] = SLICE(USAGE_OTHER);
+    }
+    if (slice_starts(tags, SLICE(USAGE_MARK))) { /* A mark is no tag. */
+        (void)usage_dims_word(&word);
+        (void)usage_dims_word(&word);
+    }
+    if ((fold == USAGE_FOLD_TAGS || fold == USAGE_FOLD_BOTH) && word.n > 0) {
+        out.at[USAGE_TAGS] = usage_dims_other_tags(tags);
     }
     return out;
 }
@@ -125,16 +182,6 @@ struct slice usage_dims_tags(const struct spec_kv *tags, size_t n, char out[USAG
         out[at++] = USAGE_TAG_END;
     }
     return slice_of(out, at);
-}
-
-/* Up to the next end; takes it from @rest. */
-static struct slice usage_dims_word(struct slice *rest)
-{
-    size_t n = slice_find(*rest, USAGE_TAG_END);
-    struct slice word = slice_of(rest->p, n < rest->n ? n : rest->n);
-
-    *rest = n < rest->n ? slice_of(rest->p + n + 1, rest->n - n - 1) : SLICE("");
-    return word;
 }
 
 struct slice usage_dims_mark(struct slice tags, struct slice mark, char out[USAGE_TEXT_BYTES_MAX])

@@ -14,14 +14,20 @@ struct spec_kv;
 
 #define USAGE_TEXT_BYTES_MAX 255
 #define USAGE_OTHER          "other"
-/* Who holds a key can think of as many users, tags and model names as they like. A node's worker
- * keeps that many cells of one team and hour; then users and tags become "other", at twice of it
- * everything but org and team. The same of a team's rows of one hour or day, once they are at rest
- * (usage.h). */
-#define USAGE_CELLS_TEAM_MAX 256
-/* Of all teams of one worker and hour; from then on a team has one cell, from twice of it on all
- * teams together. */
-#define USAGE_CELLS_HOUR_MAX 4096
+/* Who holds a key can think of as many users, tags and model names as they like. So the cells of
+ * one team, hour and worker are bounded; beyond it the team's new users or tags, whichever are the
+ * many, become "other". Sums by team, key, model and provider stay exact. */
+#define USAGE_CELLS_TEAM_MAX 4096
+/* Cells of all teams of a worker and hour. From then on only teams with few cells get more. */
+#define USAGE_CELLS_HOUR_MAX  65536
+#define USAGE_CELLS_TEAM_FAIR 512
+/* Cells of the last 72 hours in the state, of all nodes: likewise; at twice of it nobody does. */
+#define USAGE_CELLS_OPEN_MAX 1000000
+/* Cells of one team, hour and worker that have "other" users, or "other" tags. */
+#define USAGE_CELLS_OTHER_MAX 1024
+/* Names of models that one team asks for in an hour. Nobody has so many: who makes them up without
+ * end would fill the memory. Further ones are "other". */
+#define USAGE_MODELS_TEAM_MAX 4096
 
 enum usage_dim {
     USAGE_ORG,
@@ -45,9 +51,20 @@ void usage_dims_keep(struct usage_dims *d, struct arena *a); /* Its texts move i
 size_t usage_dims_bytes(const struct usage_dims *d);
 bool usage_dims_equal(const struct usage_dims *a, const struct usage_dims *b);
 void usage_sums_add(struct usage_sums *to, const struct usage_sums *s);
+/* By how much @s is beyond @known; false: by nothing. */
+bool usage_sums_beyond(const struct usage_sums *s, const struct usage_sums *known,
+                       struct usage_sums *ret);
 
-/* How much has to be given up when @n_team rows of a team, and @n_all of at most @all_max, are
- * there: nothing, users and tags, all but org and team, or all. */
+/* May a team with @n_team cells have one more of its own? @n_all of the worker, @n_open in the
+ * state. */
+bool usage_has_room(size_t n_team, size_t n_all, size_t n_open);
+/* What is given up of users and tags becomes "other"; who named none still names none. */
+enum usage_fold { USAGE_FOLD_NONE, USAGE_FOLD_TAGS, USAGE_FOLD_USER, USAGE_FOLD_BOTH };
+struct usage_dims usage_dims_folded(const struct usage_dims *d, enum usage_fold fold);
+
+/* Rows at rest below feature level 5. How much has to be given up when @n_team rows of a team, and
+ * @n_all of at most @all_max, are there: nothing, users and tags, all but org and team, or all. */
+#define USAGE_ROWS_TEAM_OLD 256
 enum usage_blur { USAGE_CLEAR, USAGE_BLUR_USER, USAGE_BLUR_TEAM, USAGE_BLUR_ALL };
 enum usage_blur usage_dims_blur(size_t n_team, size_t n_all, size_t all_max);
 /* @keep: marks (below) stay readable; rows at rest keep them from feature level 3 on. */
@@ -58,6 +75,8 @@ struct usage_dims usage_dims_blurred(const struct usage_dims *d, enum usage_blur
 #define USAGE_MARK          "\x01"
 #define USAGE_MARK_BOUND    "bound"    /* Nobody said what it was. */
 #define USAGE_MARK_UNPRICED "unpriced" /* The model has no price: it counts as 0. */
+/* The bound of a job. Such cells explain what a node's leases say, and are shown to nobody. */
+#define USAGE_TAGS_HELD USAGE_MARK "\x1fheld\x1f"
 /* Puts it before @tags; what does not fit behind it is left out. */
 struct slice usage_dims_mark(struct slice tags, struct slice mark, char out[USAGE_TEXT_BYTES_MAX]);
 

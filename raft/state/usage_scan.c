@@ -72,8 +72,11 @@ bool usage_scan_next(struct usage_scan *s, struct usage_row *ret)
     const struct usage_cell *c;
 
     for (; s->at < USAGE_SCAN_TABLES; s->at++, s->last = NULL) {
-        s->last = usage_scan_step(s);
-        c = table_head(s->last);
+        do {
+            s->last = usage_scan_step(s);
+            c = table_head(s->last);
+        } while (c != NULL && c->hour <= s->to &&
+                 slice_starts(c->dims.at[USAGE_TAGS], SLICE(USAGE_TAGS_HELD)));
         if (c != NULL && c->hour <= s->to) {
             *ret = (struct usage_row){.hour = c->hour,
                                       .is_day = usage_scan_tables[s->at] == FSM_T_USAGE_DAY,

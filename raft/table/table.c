@@ -200,7 +200,9 @@ static bool table_rewrite(struct table *t, const struct table_place *place, stru
     old = r->bytes + key.n;
     key_hash = table_key_hash(t->type, key);
     t->hash += slice_hash(value, key_hash) - slice_hash(slice_of(old, value.n), key_hash);
-    memcpy(old, value.p, value.n);
+    if (value.n > 0) {
+        memcpy(old, value.p, value.n);
+    }
     return true;
 }
 

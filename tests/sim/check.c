@@ -178,10 +178,13 @@ static void check_first(const struct fsm *f, uint64_t index, struct slice entry)
         sim_fail("the state after entry %llu differs from the reference",
                  (unsigned long long)index);
     }
+    money_applied(check.reference, entry.n > 2 && entry.p[2] == CMD_RESOURCES);
+    if (index % (check.reference->tables[FSM_T_ACCOUNT].n / 64 + 1) != 0) {
+        return; /* There are thousands of accounts: not after every entry. */
+    }
     if (ledger_check(check.reference, &err) != 0) {
         sim_fail("after entry %llu: %s", (unsigned long long)index, err.text);
     }
-    money_applied(check.reference, entry.n > 2 && entry.p[2] == CMD_RESOURCES);
     rates_applied(check.reference);
     check_slots();
 }

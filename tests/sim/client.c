@@ -9,12 +9,17 @@
 #include "base/mem.h"
 #include "node/gov/lease/worker.h"
 #include "tests/sim/check.h"
+#include "tests/sim/each.h"
 #include "tests/sim/node.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/rates.h"
 
 #define CLIENT_PARK_MS   700
 #define CLIENT_PERMIT_MS 300
+#define CLIENT_CROWD_KEY 2   /* Of a team without rate limits. */
+#define CLIENT_CROWD_ONE 500 /* Of a crowd in one go. */
+#define CLIENT_CROWDS    6
+#define CLIENT_LOOK_MS   2
 
 enum client_ending { CLIENT_TOLD, CLIENT_SILENT, CLIENT_FREE, CLIENT_GONE, CLIENT_ENDINGS };
 
@@ -23,6 +28,7 @@ struct node_client {
     unsigned worker;
     struct timer next;
     unsigned n_open;
+    unsigned crowd; /* Users who are still to come, each with one small request. */
     bool stopped;
 };
 
@@ -36,12 +42,18 @@ struct client_request {
     i128 bound_usd, cost_usd;
     struct check_charge charges[PATH_BUDGETS_MAX];
     size_t n_charges;
+    char key_id[16], value[EACH_VALUE_BYTES];
+    struct gov_each *each; /* Under way: its value has no budget or limit yet. */
+    uint64_t each_until_ms;
+    struct timer look;
     struct view *view;
     const struct view_key *key; /* Of the view. */
     struct view_path path;
+    bool is_held; /* To the budget of its value. */
     struct permit_hold hold;
     struct rates_use use;
     struct probes_use probe;
+    char user[16]; /* One of a crowd; "" else. */
 };
 
 /* --- the provider --- */
@@ -61,6 +73,9 @@ static void client_on_billed(struct sim_event *e)
     sim.n_bills++;
     for (size_t i = 0; i < q->n_charges; i++) {
         check_billed(&q->charges[i], client_cost_in(q, q->charges[i].unit));
+    }
+    if (q->is_held) {
+        each_billed(q->value, q->bound_usd, q->cost_usd);
     }
     if (q->ending != CLIENT_GONE && q->answer.node->life == q->life) {
         sim_at(&q->answer, sim.now_us + sim_between(&sim.rng_load, 1, 5 * SIM_MS));
@@ -151,8 +166,9 @@ static void client_admitted(struct client_request *q, struct reservation *r)
 {
     /* Who leaves waits for its requests. */
     unsigned long_ones = sim.shape.profile == SIM_PROFILE_members ? 2 : 50;
-    uint64_t us =
-        sim_around(&sim.rng_load, sim_chance(&sim.rng_load, long_ones) ? 5 * SIM_S : 300 * SIM_MS);
+    uint64_t us = sim_around(&sim.rng_load, q->user[0] != 0                        ? 10 * SIM_MS
+                                            : sim_chance(&sim.rng_load, long_ones) ? 5 * SIM_S
+                                                                                   : 300 * SIM_MS);
     struct node_client *c = q->client;
 
     if (!client_sends(q, r)) {
@@ -169,6 +185,12 @@ static void client_admitted(struct client_request *q, struct reservation *r)
             struct check_charge *charge = &q->charges[q->n_charges++];
             *charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i]};
             check_admitted(charge);
+        }
+    }
+    for (size_t i = 0; i < q->path.n; i++) { /* As the view had it that was looked at. */
+        if (q->path.budgets[i]->spec.of.n > 0) {
+            q->is_held = true;
+            each_admitted(q->value, q->path.budgets[i]->acct, q->bound_usd);
         }
     }
     sim_trace((uint64_t)q->cost_usd);
@@ -199,12 +221,15 @@ static void client_reserve(struct client_request *q)
 {
     struct node_client *c = q->client;
     struct reservation *r, *pending = NULL;
+    const struct spec_kv tag = {SLICE("job"), slice_str(q->user)};
     struct gov_reserve ask = {.view = q->view,
                               .key = q->key,
                               .path = q->path,
                               .provider = SLICE("p"),
                               .model = SLICE("m"),
-                              .user = SLICE(""),
+                              .user = slice_str(q->user),
+                              .tags = &tag,
+                              .n_tags = q->user[0] != 0,
                               .park_ms = CLIENT_PARK_MS,
                               .owner = q,
                               .cb = client_on_reserved};
@@ -253,31 +278,112 @@ static void client_take(struct client_request *q, const struct permit_path *limi
     }
 }
 
-static void client_ask(struct node_client *c)
+static bool client_find(struct client_request *q, struct view *view)
 {
-    struct view *view = gov_view(c->node->workers[c->worker]);
-    const struct view_facts facts = {0};
+    const struct view_facts facts = {.user = slice_str(q->value)};
     struct permit_path limits;
-    struct client_request *q;
-    char id[16];
 
-    (void)snprintf(id, sizeof id, "k%010u", (unsigned)sim_between(&sim.rng_load, 1, CHECK_KEYS));
-    if (view == NULL) {
-        return;
-    }
-    q = mem_zalloc(sizeof *q);
-    q->client = c;
-    q->key = view_key_find(view, slice_str(id));
+    q->key = view_key_find(view, slice_str(q->key_id));
     if (q->key == NULL || !view_path_find(view, q->key, &facts, SLICE("p"), SLICE("m"), &q->path) ||
         !view_permits_find(view, q->key, &facts, SLICE("p"), SLICE("m"), &limits)) {
-        mem_free(q);
-        return;
+        return false;
     }
     q->view = view_ref(view);
-    q->bound_usd = (i128)sim_between(&sim.rng_load, 1, 1000) * 1000000000;
-    c->n_open++;
+    q->bound_usd =
+        (i128)sim_between(&sim.rng_load, 1, 1000) * (q->user[0] != 0 ? 1000000 : 1000000000);
     sim.n_requests++;
     client_take(q, &limits);
+    return true;
+}
+
+/* --- values --- */
+
+static void client_drop(struct client_request *q)
+{
+    q->client->n_open--;
+    mem_free(q);
+}
+
+static void client_on_each(void *owner, int status, const char *why)
+{
+    struct client_request *q = owner;
+
+    (void)why;
+    sim_trace((uint64_t)status);
+    q->each = NULL;
+    if (status != 0) {
+        timer_stop(&q->look);
+        client_drop(q);
+    } else {
+        timer_start(&q->look, CLIENT_LOOK_MS);
+    }
+}
+
+/* As node/req/req_each.c does: the budget or limit of a new value comes first. */
+static void client_look(struct client_request *q)
+{
+    struct gov_worker *w = q->client->node->workers[q->client->worker];
+    const struct view_facts facts = {.user = slice_str(q->value)};
+    uint64_t now_ms = loop_now_ms(q->client->node->worker_loops[q->client->worker]);
+    const struct view_key *key = view_key_find(gov_view(w), slice_str(q->key_id));
+    struct view_each lacking[VIEW_EACH_MAX];
+
+    if (key != NULL && view_each_lacking(gov_view(w), key, &facts, lacking) > 0) {
+        q->each_until_ms = q->each_until_ms > 0 ? q->each_until_ms : now_ms + PARK_MS;
+        if (now_ms >= q->each_until_ms) {
+            client_drop(q);
+            return;
+        }
+        q->each = gov_each(w, &lacking[0], client_on_each, q);
+        timer_start(&q->look, q->each_until_ms - now_ms);
+    } else if (!client_find(q, gov_view(w))) {
+        client_drop(q);
+    }
+}
+
+static void client_on_look(struct timer *t)
+{
+    struct client_request *q = CONTAINER_OF(t, struct client_request, look);
+
+    if (q->each != NULL) {
+        gov_each_cancel(q->each);
+        client_drop(q);
+    } else {
+        client_look(q);
+    }
+}
+
+/* @user: of a crowd, or 0. */
+static void client_ask(struct node_client *c, unsigned user)
+{
+    struct client_request *q = mem_zalloc(sizeof *q);
+
+    q->client = c;
+    (void)snprintf(q->key_id, sizeof q->key_id, "k%010u",
+                   user > 0 ? CLIENT_CROWD_KEY
+                            : (unsigned)sim_between(&sim.rng_load, 1, CHECK_KEYS));
+    if (user > 0) {
+        (void)snprintf(q->user, sizeof q->user, "u%u", user);
+    } else {
+        each_pick(q->value);
+    }
+    timer_init(&q->look, c->node->worker_loops[c->worker], client_on_look);
+    c->n_open++;
+    if (gov_view(c->node->workers[c->worker]) == NULL) {
+        client_drop(q);
+    } else {
+        client_look(q);
+    }
+}
+
+/* Its key is known here: before that nobody of it would be counted. */
+static bool client_crowd_may(const struct node_client *c)
+{
+    struct view *view = gov_view(c->node->workers[c->worker]);
+    char id[16];
+
+    (void)snprintf(id, sizeof id, "k%010u", CLIENT_CROWD_KEY);
+    return view != NULL && view_key_find(view, slice_str(id)) != NULL;
 }
 
 static void client_on_next(struct timer *t)
@@ -286,7 +392,12 @@ static void client_on_next(struct timer *t)
     unsigned burst = sim_chance(&sim.rng_load, 50) ? 8 : 1;
 
     for (unsigned i = 0; i < burst && !c->stopped && !check_is_quiet(); i++) {
-        client_ask(c);
+        client_ask(c, 0);
+    }
+    for (unsigned i = 0; i < CLIENT_CROWD_ONE && c->crowd > 0 && !c->stopped && !check_is_quiet() &&
+                         client_crowd_may(c);
+         i++) {
+        client_ask(c, c->crowd--);
     }
     if (!c->stopped) {
         timer_start(t, 1 + sim_around(&sim.rng_load, sim.shape.think_us) / 1000);
@@ -299,6 +410,10 @@ struct node_client *client_start(struct sim_node *n, unsigned worker)
 
     c->node = n;
     c->worker = worker;
+    if (sim.n_crowds < CLIENT_CROWDS) {
+        sim.n_crowds++;
+        c->crowd = sim.shape.crowd;
+    }
     timer_init(&c->next, n->worker_loops[worker], client_on_next);
     timer_start(&c->next, 1 + rng_below(&sim.rng_load, 50));
     return c;

@@ -17,6 +17,7 @@ static struct {
     bool votes[SIM_NODES_MAX]; /* Whom it reaches. */
     struct sim_event elected;
     struct sim_event installs[SIM_NODES_MAX], lives[SIM_NODES_MAX], ends[SIM_NODES_MAX];
+    struct sim_event probes[SIM_NODES_MAX];
     bool installing[SIM_NODES_MAX];
     uint32_t registered[SIM_NODES_MAX]; /* The life, + 1. */
 } hot;
@@ -147,6 +148,20 @@ enum net_fate hot_request_fate(void)
 
 /* --- installs --- */
 
+enum net_fate hot_frame_fate(struct slice bytes)
+{
+    struct wire_frame f;
+    size_t took;
+
+    if (sim.shape.datagrams && wire_next(bytes, &f, &took) == 1 && f.type == WIRE_RAFT &&
+        f.body.n >= 2 && f.body.p[1] == RAFT_INSTALL_SNAPSHOT &&
+        hot_chance(SIM_PROFILE_leaders, 700)) {
+        sim_count(SIM_frame_twice);
+        return NET_TWICE;
+    }
+    return net_fate();
+}
+
 /* The leader whose snapshot it is dies, the disk is slow, and the next leader has one too. */
 static void hot_on_install(struct sim_event *e)
 {
@@ -163,7 +178,9 @@ static void hot_look_at_install(struct sim_node *n)
 {
     bool was = hot.installing[n->no];
 
-    hot.installing[n->no] = engine_is_installing(n->consensus->engine);
+    /* Only a write that is under way can stall. */
+    hot.installing[n->no] =
+        engine_is_installing(n->consensus->engine) && (was || db_is_writing(n->db));
     if (hot.installing[n->no] && !was && hot_chance(SIM_PROFILE_leaders, 500)) {
         hot.installs[n->no] = (struct sim_event){.run = hot_on_install};
         sim_at(&hot.installs[n->no], sim.now_us);
@@ -213,6 +230,22 @@ static void hot_look_at_life(struct sim_node *n)
         hot.lives[n->no] = (struct sim_event){.run = hot_on_life};
         sim_at(&hot.lives[n->no],
                sim.now_us + sim_between(&sim.rng_fault, 10 * SIM_MS, 600 * SIM_MS));
+    }
+}
+
+/* --- probes --- */
+
+static void hot_on_probe(struct sim_event *e)
+{
+    hot_power(sim.nodes[e - hot.probes]);
+}
+
+/* Seeds about members are long and calm enough for breakers to get so far. */
+void hot_probe_sent(const struct sim_node *n)
+{
+    if (hot.probes[n->no].place == 0 && hot_chance(SIM_PROFILE_members, 500)) {
+        hot.probes[n->no] = (struct sim_event){.run = hot_on_probe};
+        sim_at(&hot.probes[n->no], sim.now_us);
     }
 }
 

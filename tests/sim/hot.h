@@ -4,6 +4,7 @@
  *              the new leader is cut off, so that the voters come back to other candidates
  *   installs   a snapshot is being written: the disk stalls, and another leader comes with its own
  *   lives      what a life said last arrives when the next one has begun
+ *   probes     the power fails while a probe is under way: the next life finds its token
  *
  * How often is a matter of the profile. Nothing here knows of the planted faults. */
 #ifndef TESTS_SIM_HOT_H_
@@ -21,6 +22,9 @@ void hot_node(struct sim_node *n);
 void hot_stepped(struct raft *r, int state, raft_term term);
 /* A vote is being asked for, in a world of datagrams. */
 enum net_fate hot_request_fate(void);
+/* Any other frame: the offer of a snapshot may come again while it is being written. */
+enum net_fate hot_frame_fate(struct slice bytes);
 void hot_late_life(struct sim_node *n);
+void hot_probe_sent(const struct sim_node *n);
 
 #endif /* TESTS_SIM_HOT_H_ */

@@ -21,35 +21,46 @@ struct money_book {
     i128 billed, open; /* Open: bounds of admitted requests that are not billed yet. */
     i128 carried;      /* From the window before, when the budget got another one. */
     i128 cover;        /* As the ledger last said. */
+    size_t next;       /* Of the same head. */
 };
 
-#define MONEY_BOOKS    4096
-#define MONEY_ACCOUNTS 4096
+#define MONEY_HEADS    1024
+#define MONEY_ACCOUNTS 65536
+#define MONEY_FEW      128
 
 static struct {
-    struct money_book books[MONEY_BOOKS];
-    size_t n;
-    uint32_t wids[MONEY_ACCOUNTS]; /* The present window of each account, as last seen. */
+    struct money_book *books;
+    size_t n, alloc;
+    size_t heads[MONEY_HEADS]; /* Of the books of some accounts, + 1; 0: none. */
+    uint64_t turn;
+    uint32_t wids[MONEY_ACCOUNTS]; /* The present window of each account, as last seen, + 1. */
     bool presumed; /* Some life was closed without its journal, or while it was alive. */
 } money;
 
 void money_init(void)
 {
     money.n = 0;
+    memset(money.heads, 0, sizeof money.heads);
     memset(money.wids, 0, sizeof money.wids);
     money.presumed = false;
 }
 
 static struct money_book *money_book(uint64_t acct, uint32_t wid)
 {
-    for (size_t i = money.n; i > 0; i--) {
+    size_t *head = &money.heads[acct % MONEY_HEADS];
+
+    for (size_t i = *head; i > 0; i = money.books[i - 1].next) {
         if (money.books[i - 1].acct == acct && money.books[i - 1].wid == wid) {
             return &money.books[i - 1];
         }
     }
-    ASSERT(money.n < MONEY_BOOKS);
-    money.books[money.n] = (struct money_book){.acct = acct, .wid = wid};
-    return &money.books[money.n++];
+    if (money.n == money.alloc) {
+        money.alloc = 2 * money.alloc + 256;
+        money.books = mem_realloc(money.books, money.alloc * sizeof *money.books);
+    }
+    money.books[money.n] = (struct money_book){.acct = acct, .wid = wid, .next = *head};
+    *head = ++money.n;
+    return &money.books[money.n - 1];
 }
 
 static const struct ledger_window *money_history(const struct fsm *f, uint64_t acct, uint32_t wid)
@@ -110,22 +121,27 @@ static void money_check(const struct fsm *f, struct money_book *b)
     }
 }
 
-/* A budget has got another window in which what was spent still counts. */
+/* A budget has got another window, or a value's another account (fsm_each.c), in which what was
+ * spent still counts. */
 static void money_carry(const struct fsm *f, bool may)
 {
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         ASSERT(a.id < MONEY_ACCOUNTS);
-        if (may && money.wids[a.id] != 0 && a.cur.wid != money.wids[a.id] && a.cur.posted > 0) {
+        if (a.cur.posted > 0 &&
+            (money.wids[a.id] == 0 ? spec_is_child(a.budget)
+                                   : may && a.cur.wid + 1 != money.wids[a.id])) {
             money_book(a.id, a.cur.wid)->carried = a.cur.posted;
         }
-        money.wids[a.id] = a.cur.wid;
+        money.wids[a.id] = a.cur.wid + 1;
     }
 }
 
 void money_applied(const struct fsm *f, bool resources)
 {
+    size_t step = money.n / MONEY_FEW + 1; /* Of many books some at a time. */
+
     money_carry(f, resources);
-    for (size_t i = 0; i < money.n; i++) {
+    for (size_t i = money.turn++ % step; i < money.n; i += step) {
         money_check(f, &money.books[i]);
     }
 }

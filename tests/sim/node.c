@@ -38,7 +38,7 @@ static uint64_t node_mono_us(struct clock *c)
 static int64_t node_wall_ms(struct clock *c)
 {
     return CHECK_T0_MS + (int64_t)(sim.now_us / 1000) +
-           CONTAINER_OF(c, struct sim_clock, clock)->node->wall_offset_ms;
+           CONTAINER_OF(c, struct sim_clock, clock)->node->wall_offset_ms + sim.ahead_ms;
 }
 
 void node_set_drift(struct sim_node *n, int64_t ppm)
@@ -197,6 +197,11 @@ static void node_on_start(struct sim_event *e)
     sim.n_lives++;
     n->fate = NODE_UP;
     n->leaves = false;
+    /* Who starts again after the cluster has come together has the new program. */
+    if (n->level == CMD_LEVEL_EACH - 1 && operator_is_set_up()) {
+        sim_count(SIM_upgrade);
+    }
+    n->level = sim.shape.each && !operator_is_set_up() ? CMD_LEVEL_EACH - 1 : CMD_LEVEL;
     check_starting(n);
     sim_say("starts");
     rv = node_start_parts(n, &err);

@@ -45,6 +45,7 @@ struct sim_node {
     struct node_client *clients[SIM_WORKERS];
     unsigned workers_left;
     bool bootstrap;
+    uint32_t level;               /* Of features, that this life's program knows. */
     struct permit_store *permits; /* Outlives the process, not the machine. */
     const void *state;            /* Its state machine, to notice when a snapshot replaces it. */
 };

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
 #include "tests/sim/check.h"
+#include "tests/sim/each.h"
 #include "tests/sim/node.h"
 
 #define OPERATOR_MODELS 40
@@ -25,7 +26,7 @@ struct operator_op { /* In a turn of the raft loop of a node. */
     struct barrier barrier;
     struct buf cmd;
     char name[16];
-    bool is_set_up, is_model;
+    bool is_set_up, is_model, is_each;
     struct sim_node *member; /* Is asked to leave, or invited back. */
     bool invites;
     uint32_t member_life;
@@ -53,6 +54,9 @@ static void operator_on_written(struct submit *s)
     } else {
         operators.written = true;
         operators.set_up = operators.set_up || op->is_set_up;
+        if (op->is_each) {
+            each_made();
+        }
         if (revision <= op->seen && op->is_model) {
             sim_fail("a write got revision %llu after %llu was acknowledged",
                      (unsigned long long)revision, (unsigned long long)op->seen);
@@ -267,6 +271,7 @@ static void operator_on_read(struct barrier *b, int status)
 static void operator_on_turn(struct sim_event *e)
 {
     struct operator_op *op = CONTAINER_OF(e, struct operator_op, event);
+    struct cmd_resource_op eaches[2];
 
     if (op->node->fate != NODE_UP || op->node->consensus->engine == NULL) {
         mem_free(op);
@@ -275,6 +280,9 @@ static void operator_on_turn(struct sim_event *e)
     op->seen = operators.acknowledged;
     if (!operators.set_up) {
         operator_set_up(op);
+    } else if (each_resources(eaches) > 0) {
+        op->is_each = true;
+        operator_submit(op, eaches, ARRAY_LEN(eaches));
     } else if (check_is_quiet() || sim_chance(&sim.rng_load, 300)) {
         op->barrier.cb = operator_on_read;
         consensus_barrier(op->node->consensus, &op->barrier);

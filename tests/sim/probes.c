@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "node/gov/gov.h"
 #include "tests/sim/check.h"
+#include "tests/sim/hot.h"
 #include "tests/sim/node.h"
 
 #define PROBES_PROVIDERS 3
@@ -73,6 +74,7 @@ void probes_sent(struct probes_use *u, const struct sim_node *n, unsigned worker
     }
     if (u->token != 0) {
         probes_check_token(n, u);
+        hot_probe_sent(n);
     }
 }
 

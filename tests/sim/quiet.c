@@ -32,6 +32,11 @@ void hot_node(struct sim_node *n)
     (void)n;
 }
 
+void hot_probe_sent(const struct sim_node *n)
+{
+    (void)n;
+}
+
 void hot_stepped(struct raft *r, int state, raft_term term)
 {
     (void)r;
@@ -39,9 +44,20 @@ void hot_stepped(struct raft *r, int state, raft_term term)
     (void)term;
 }
 
+enum net_fate hot_frame_fate(struct slice bytes)
+{
+    (void)bytes;
+    return net_fate();
+}
+
 enum net_fate hot_request_fate(void)
 {
     return NET_OK;
+}
+
+bool operator_is_set_up(void)
+{
+    return true;
 }
 
 bool operator_has_asked(const struct sim_node *n)

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/strmap.h"
 #include "node/gov/lease/manager.h"
 #include "tests/sim/node.h"
 
@@ -11,7 +12,6 @@
  * window that a node waits for may be so much shorter. Until the first does, the whole window must
  * hold. */
 #define RATES_SHORT_PERCENT 95
-#define RATES_POOLS_MAX     8
 /* A bucket of the ring is free when it has ended a window ago. */
 #define RATES_SLOP(window_us) ((window_us) + 3 * (window_us) / PERMIT_BUCKETS)
 
@@ -25,8 +25,6 @@ struct rates_window { /* The stamps of the last @us. */
     size_t from;
 };
 struct rates_pool {
-    char key[PERMIT_KEY_BYTES];
-    size_t key_n;
     struct rates_stamp *stamps;
     size_t n, alloc;
     struct rates_window whole, brief;
@@ -36,32 +34,27 @@ struct rates_pool {
 };
 
 static struct {
-    struct rates_pool pools[RATES_POOLS_MAX];
-    size_t n;
-    struct list open; /* struct rates_use */
+    struct strmap pools; /* permit key -> struct rates_pool */
+    struct list open;    /* struct rates_use */
 } rates;
 
 void rates_init(void)
 {
     memset(&rates, 0, sizeof rates);
+    strmap_init(&rates.pools);
     list_init(&rates.open);
 }
 
 static struct rates_pool *rates_pool(const struct permit *p)
 {
     struct slice key = permit_key_of(p);
-    struct rates_pool *rp;
+    struct rates_pool *rp = strmap_get(&rates.pools, key);
 
-    for (size_t i = 0; i < rates.n; i++) {
-        rp = &rates.pools[i];
-        if (slice_eq(slice_of(rp->key, rp->key_n), key)) {
-            return rp;
-        }
+    if (rp != NULL) {
+        return rp;
     }
-    ASSERT(rates.n < RATES_POOLS_MAX);
-    rp = &rates.pools[rates.n++];
-    memcpy(rp->key, key.p, key.n);
-    rp->key_n = key.n;
+    rp = mem_zalloc(sizeof *rp);
+    (void)strmap_put(&rates.pools, key, rp);
     rp->whole.us = (uint64_t)permit_window_ms(p->meter) * 1000;
     rp->brief.us = rp->whole.us * RATES_SHORT_PERCENT / 100;
     return rp;

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "raft/cluster/consensus.h"
 #include "tests/sim/check.h"
+#include "tests/sim/each.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/heap.h"
 #include "tests/sim/hot.h"
@@ -84,6 +85,9 @@ static void run_shape_profile(struct sim_shape *s, struct rng *r)
     case SIM_PROFILE_N_:
         break;
     }
+    if (s->profile == SIM_PROFILE_mixed || s->profile == SIM_PROFILE_lives) {
+        s->crowd = sim_chance(r, 100) ? (unsigned)sim_between(r, 1000, 5000) : 0;
+    }
     if (s->calm) {
         s->members = false;
         s->datagrams = false;
@@ -116,7 +120,12 @@ static void run_shape(void)
     s->frames = 10;
     s->late_us = 100 * SIM_MS;
     run_shape_profile(s, &r);
+    s->each = sim.seed / 10 % 4 == 3; /* Of each profile. */
     s->view_steps = sim_chance(&r, 600) ? sim_between(&r, 1, 100) : 0;
+    if (s->each) {
+        s->each_first = sim_chance(&r, 600);
+        s->passing_us = sim_chance(&r, 200) ? 50 * SIM_MS : sim_between(&r, 100, 900) * SIM_MS;
+    }
 }
 
 /* Looks again and again until @is_done; false after @within_us or a failure. */
@@ -136,7 +145,8 @@ static char run_why[SIM_TEXT];
 
 static bool run_is_at_rest(void)
 {
-    return check_converged(run_why, sizeof run_why);
+    return check_converged(run_why, sizeof run_why) &&
+           (!sim.shape.each || each_is_forgotten(run_why, sizeof run_why));
 }
 
 static void run_end(void)
@@ -182,20 +192,25 @@ void run_seed(uint64_t seed, bool verbose)
     net_init();
     check_init();
     hot_init();
-    sim_say("seed %llu (%s): %u nodes, preset %u, latency %llu us, %s, %s journal%s",
+    sim_say("seed %llu (%s): %u nodes, preset %u, latency %llu us, %s, %s journal%s%s",
             (unsigned long long)seed, run_profiles[sim.shape.profile], sim.shape.n_nodes,
             sim.shape.preset, (unsigned long long)sim.shape.latency_us,
             sim.shape.datagrams ? "datagrams" : "streams",
             sim.shape.watermark == 0      ? "strict"
             : sim.shape.watermark == 1000 ? "watermark"
                                           : "either",
-            sim.shape.calm ? ", calm" : "");
+            sim.shape.calm ? ", calm" : "", sim.shape.crowd > 0 ? ", crowds" : "");
     for (unsigned i = 0; i < sim.shape.n_nodes; i++) {
         node_start_in(node_new(i == 0), i * 10 * SIM_MS);
     }
     operator_start();
+    each_start();
     if (!run_until(operator_is_set_up, RUN_SET_UP_US)) {
         sim_fail("no cluster comes together");
+        return;
+    }
+    if (sim.shape.each_first && !run_until(each_are_there, RUN_SET_UP_US)) {
+        sim_fail("no node by node upgrade comes to its end");
         return;
     }
     sim.shape.until_us = sim.now_us + sim.shape.faults_us;

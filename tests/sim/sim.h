@@ -58,6 +58,8 @@
     X(member_remove, "member removed")                         \
     X(install, "snapshot installed")                           \
     X(limit_change, "budget limit changed under load")         \
+    X(upgrade, "node replaced by a newer program")             \
+    X(value_back, "value comes back to a budget of its own")   \
     X(bill_silent, "provider bills and does not say how much") \
     X(bill_free, "provider fails without billing")             \
     X(client_gone, "client leaves; the provider bills in full")
@@ -113,6 +115,9 @@ struct sim_shape {
     unsigned watermark;  /* Of 1000 lives, so many have a journal of this mode, others strict. */
     bool members;        /* Membership changes. */
     bool counts;         /* Lease operations in the log: sim.n_lease_ops. */
+    bool each;           /* Budgets and limits for every value (each.h). */
+    bool each_first;     /* They are there before the first fault. */
+    uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* No faults at all: exact accounting is checked. */
     uint64_t latency_us; /* One way, typical. */
     uint64_t fault_us;   /* Mean time between two faults. */
@@ -122,6 +127,7 @@ struct sim_shape {
     uint64_t late_us; /* A doubled or overtaken frame is so late, typically. */
     unsigned snapshot_entries, trailing;
     uint64_t think_us; /* Mean time between two requests on a worker. */
+    unsigned crowd;    /* So many users ask once of each worker of the first lives. */
     size_t view_steps; /* Of a view in one go: so few that most take many; 0: the default. */
 };
 
@@ -142,6 +148,8 @@ struct sim {
     uint64_t counts[SIM_FAULT_N_];
     uint64_t n_requests, n_refused, n_bills, n_writes, n_reads, n_applied, n_lives, n_fenced;
     uint64_t n_lease_ops;
+    unsigned n_crowds;
+    int64_t ahead_ms; /* Of all wall clocks: each.c. */
 };
 extern struct sim sim;
 

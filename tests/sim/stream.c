@@ -54,7 +54,7 @@ struct stream {
     uint64_t silent_us; /* What is held back for so long ends it; 0: nothing does. */
     size_t inflight;
     struct list incoming; /* struct stream_chunk */
-    struct sim_event read, control, dial, drain;
+    struct sim_event read, control, dial, drain, silence;
     struct list link; /* In its node's. */
 };
 
@@ -96,6 +96,7 @@ static void stream_on_control(struct sim_event *e)
     sim_cancel(&s->read);
     sim_cancel(&s->dial);
     sim_cancel(&s->drain);
+    sim_cancel(&s->silence);
     s->ops->on_close(s, s->status);
 }
 
@@ -219,6 +220,12 @@ static void stream_give_up(struct stream *s)
     }
 }
 
+/* The other host has lost its power, and TCP's keep-alive probes found nobody. */
+static void stream_on_silence(struct sim_event *e)
+{
+    stream_give_up(CONTAINER_OF(e, struct stream, silence));
+}
+
 static void stream_on_read(struct sim_event *e)
 {
     struct stream *s = CONTAINER_OF(e, struct stream, read);
@@ -299,7 +306,8 @@ void stream_write_copy(struct stream *s, const void *p, size_t n)
     sim_trace(n);
     sim_trace(slice_hash(slice_of(p, n), 1));
     due = sim.now_us + net_travel_us(s->node, s->far);
-    fate = contract_sent(s->node, s->far, slice_of(p, n)) ? hot_request_fate() : net_fate();
+    fate = contract_sent(s->node, s->far, slice_of(p, n)) ? hot_request_fate()
+                                                          : hot_frame_fate(slice_of(p, n));
     switch (first ? NET_OK : fate) {
     case NET_LOST:
         return;
@@ -330,6 +338,9 @@ void stream_write(struct stream *s, struct chunkq *q)
 void stream_watch(struct stream *s, unsigned silent_ms)
 {
     s->silent_us = silent_ms * SIM_MS;
+    if (s->open && s->peer == NULL && s->silent_us != 0) {
+        sim_at(&s->silence, sim.now_us + s->silent_us);
+    }
 }
 
 size_t stream_unsent(const struct stream *s)
@@ -353,11 +364,12 @@ static struct stream *stream_new(struct loop *l, struct sim_node *far, const str
     s->far = far;
     s->ops = ops;
     s->owner = owner;
-    s->read = s->control = s->dial = s->drain = on_loop;
+    s->read = s->control = s->dial = s->drain = s->silence = on_loop;
     s->read.run = stream_on_read;
     s->control.run = stream_on_control;
     s->dial.run = stream_on_dial;
     s->drain.run = stream_on_drain;
+    s->silence.run = stream_on_silence;
     list_init(&s->incoming);
     list_init(&s->link);
     list_push_back(&n->streams, &s->link);
@@ -460,6 +472,9 @@ void stream_node_died(struct sim_node *n, bool power)
         s->dead = true;
         if (power && s->peer != NULL) { /* What is under way may arrive; nobody says the end. */
             s->peer->peer = NULL;
+            if (s->peer->silent_us != 0 && stream_is_alive(s->peer)) {
+                sim_at(&s->peer->silence, sim.now_us + s->peer->silent_us);
+            }
             if (net_is_cut(n, s->far) || sim_chance(&sim.rng_net, 500)) {
                 stream_drop_incoming(s->peer);
             }

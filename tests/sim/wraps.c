@@ -17,6 +17,7 @@ void __real_engine_tune(struct engine *e, unsigned election_ms, unsigned heartbe
 void __wrap_engine_tune(struct engine *e, unsigned election_ms, unsigned heartbeat_ms,
                         unsigned snapshot_entries, unsigned trailing, unsigned seed);
 void __wrap_crypto_random(void *out, size_t n);
+uint32_t __wrap_cmd_level_known(void);
 void __wrap_log_write(enum log_level level, const char *msg, const struct log_field *fields);
 
 void wraps_fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_result *ret)
@@ -47,6 +48,11 @@ void __wrap_crypto_random(void *out, size_t n)
     for (size_t i = 0; i < n; i++) {
         p[i] = (unsigned char)rng_u64(r);
     }
+}
+
+uint32_t __wrap_cmd_level_known(void)
+{
+    return sim.cur != NULL ? sim.cur->level : CMD_LEVEL;
 }
 
 void __wrap_log_write(enum log_level level, const char *msg, const struct log_field *fields)

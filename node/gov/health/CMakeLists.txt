@@ -1,4 +1,5 @@
 q_library(node_gov_health
-  SOURCES health.c
+  SOURCES distance.c
+          health.c
           health_manager.c
   LINKS base base_net raft_core)

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/mem.h"
 
+#define HEALTH_OWN_US 2000000 /* An older latency of our own gives way to that of others. */
+
 struct health *health_new(void)
 {
     struct health *h = mem_zalloc(sizeof *h);
@@ -109,6 +111,9 @@ enum health_way health_way(const struct health *h, const struct health_record *r
     gate = atomic_load(&r->gate);
     if (atomic_load(&r->cool_until_us) > now_us) {
         return HEALTH_COOLING;
+    }
+    if (atomic_load(&r->down)) {
+        return HEALTH_ILL; /* The checks find out when it is back. */
     }
     if (gate == HEALTH_OPEN && atomic_load(&h->led)) {
         return atomic_load(&r->token) != 0 ? HEALTH_PROBE : HEALTH_ILL;
@@ -215,9 +220,17 @@ void health_bad(struct health_record *r, uint64_t token, uint64_t now_us)
         return; /* Of those that had no other way it is enough to count them. */
     }
     us = (uint64_t)breaker_backoff_ms(trips) * 1000;
+    /* All nodes leave a busy provider at the same moment, and would all try it a second later if
+     * the cluster's breaker took longer than that to be committed. */
+    if (trips == 0 && health_is_busy(r, now_us)) {
+        us = (uint64_t)BREAKER_URGENT_MS * 1000;
+    }
     if (atomic_compare_exchange_strong(&r->ill_until_us, &until_us, now_us + us)) {
         atomic_store(&r->trips, trips + 1);
         atomic_store(&r->trial_us, 0);
+        if (health_is_busy(r, now_us)) {
+            atomic_store(&r->news, true);
+        }
     }
 }
 
@@ -243,6 +256,46 @@ void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t 
         atomic_store(&r->news, true);
     }
     atomic_store(&r->cool_until_us, until_us);
+}
+
+/* Each new one counts a quarter. Two at once: one of them is forgotten. */
+static void health_blend(_Atomic uint32_t *at, uint64_t now)
+{
+    uint32_t was = atomic_load_explicit(at, memory_order_relaxed);
+    uint32_t is = now < UINT32_MAX ? (uint32_t)now : UINT32_MAX;
+
+    is = was == 0 ? is : (uint32_t)(((uint64_t)was * 3 + is) / 4);
+    atomic_store_explicit(at, is > 0 ? is : 1, memory_order_relaxed);
+}
+
+void health_quick(struct health_record *r, uint64_t first_us, uint64_t us, uint64_t tokens,
+                  uint64_t now_us)
+{
+    if (first_us > 0) {
+        health_blend(&r->first_us, first_us);
+        atomic_store_explicit(&r->heard_us, now_us, memory_order_relaxed);
+    }
+    if (tokens > 0) {
+        health_blend(&r->token_us, us / tokens);
+    }
+}
+
+void health_quick_elsewhere(struct health_record *r, uint32_t first_us, uint32_t token_us,
+                            uint64_t now_us)
+{
+    if (atomic_load(&r->heard_us) + HEALTH_OWN_US < now_us) {
+        atomic_store(&r->first_us, first_us);
+    } else {
+        health_blend(&r->first_us, first_us);
+    }
+    if (token_us > 0) {
+        health_blend(&r->token_us, token_us);
+    }
+}
+
+bool health_is_busy(const struct health_record *r, uint64_t now_us)
+{
+    return health_sums(r, now_us).good >= HEALTH_BUSY;
 }
 
 struct health_sums health_sums(const struct health_record *r, uint64_t now_us)

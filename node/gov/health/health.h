@@ -1,5 +1,5 @@
 /* How providers answer: what this node's requests see, and what the cluster has agreed on
- * (raft/state/breaker.h, raft/state/health.h). A record is one model at one provider. It only says
+ * (raft/state/breaker.h). A record is one model at one provider. It only says
  * which way is better: a request that has no other way is sent all the same, but for a provider
  * that has said "too many requests"; there one request a second tries.
  *
@@ -17,11 +17,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raft/state/health.h"
+#include "node/gov/health/distance.h"
+#include "raft/state/breaker.h"
 
 #define HEALTH_TRIP_ROW 5
 #define HEALTH_TRIAL_US 5000000 /* A trial that nobody hears of is followed by another. */
 #define HEALTH_FEEL_US  1000000 /* Between two requests to one that is cooling. */
+#define HEALTH_BUSY     500     /* Answers in the leader's window: then a local trip is news. */
+#define HEALTH_CHECK_US 5000000 /* So long holds what was last said of active checks. */
 #define HEALTH_SLOTS    8192
 
 /* Half of the records are for what the configuration names: clients can make up models. */
@@ -38,6 +41,11 @@ struct health_record {
     _Atomic bool cool_over;                  /* To be told: it takes requests again. */
     _Atomic bool news;                       /* The leader should hear of it at once. */
     _Atomic bool unpriced;                   /* The log knows that the model has no price. */
+    _Atomic int32_t open;                    /* Requests that wait for it, or read its answer. */
+    _Atomic uint32_t first_us, token_us;     /* Until its first words, and for each; of late. */
+    _Atomic uint64_t heard_us;               /* When that was. */
+    _Atomic bool ranked;                     /* A route goes by them: they are shared. */
+    _Atomic bool down;                       /* Its provider fails active checks. */
     _Atomic int gate;                        /* enum health_gate */
     _Atomic uint64_t ramp_us;                /* RAMP: since when. */
     _Atomic uint64_t token;                  /* A probe that this node may send. */
@@ -45,6 +53,15 @@ struct health_record {
     _Atomic uint32_t all_good, all_bad;      /* Of all nodes, in ten seconds, */
     _Atomic uint64_t all_us;                 /* as the leader said then. */
     _Atomic uint64_t token_seen;             /* The last one; 0 when it is not ours any more. */
+    uint64_t shared_us;                      /* heard_us when the leader was told. Thread: raft. */
+    bool was_busy;                           /* When it tripped here. Thread: raft. */
+    /* Active checks, in a provider's own record, whose name has no model. */
+    struct {
+        _Atomic uint64_t offer_us; /* Until then this node can run them, */
+        _Atomic uint64_t ours_us;  /* it is the one that does, */
+        _Atomic uint64_t down_us;  /* and the region says that they fail. */
+        _Atomic int verdict;       /* Our own: enum health_verdict. */
+    } check;
     size_t name_n;
     char name[NAME_BYTES_MAX];
 };
@@ -52,6 +69,7 @@ struct health {
     _Atomic(struct health_record *) slots[HEALTH_SLOTS];
     _Atomic uint32_t n;
     _Atomic bool led; /* A leader is known: it gives probes. */
+    struct distances distances;
 };
 struct health *health_new(void);
 void health_free(struct health *h);
@@ -65,6 +83,12 @@ bool health_has_room(const struct health *h);
 struct health_record *health_next(struct health *h, size_t *cursor);
 
 enum health_way { HEALTH_FINE, HEALTH_PROBE, HEALTH_ILL, HEALTH_COOLING };
+/* The usual case, in few instructions; false: health_way() knows. */
+static inline bool health_is_fine(const struct health_record *r, uint64_t now_us)
+{
+    return atomic_load(&r->gate) == HEALTH_CLOSED && atomic_load(&r->ill_until_us) == 0 &&
+           atomic_load(&r->cool_until_us) <= now_us && !atomic_load(&r->down);
+}
 /* @r may be NULL: fine. @dice: 0 to 99. Changes nothing. */
 enum health_way health_way(const struct health *h, const struct health_record *r, uint64_t now_us,
                            unsigned dice);
@@ -87,6 +111,14 @@ void health_bad(struct health_record *r, uint64_t token, uint64_t now_us);
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us);
 /* It takes requests again: somebody has found out. */
 void health_cool_over(struct health_record *r, uint64_t now_us);
+/* How quick it was: until its first words, 0 unknown; then @us for @tokens more. */
+void health_quick(struct health_record *r, uint64_t first_us, uint64_t us, uint64_t tokens,
+                  uint64_t now_us);
+/* The same by the other nodes of the region. */
+void health_quick_elsewhere(struct health_record *r, uint32_t first_us, uint32_t token_us,
+                            uint64_t now_us);
+/* So many requests went there lately that the cluster should judge it, not each node. */
+bool health_is_busy(const struct health_record *r, uint64_t now_us);
 /* What all nodes saw in the last ten seconds. Nobody says that a model has become quiet when the
  * leader who knew is gone. */
 struct health_sums {

@@ -47,6 +47,23 @@ static uint64_t health_probed(const struct health_manager *m, struct health_reco
     return told;
 }
 
+static void health_say_more(struct health_record *r, uint64_t now_us, struct health_cell *c)
+{
+    uint64_t heard_us = atomic_load(&r->heard_us);
+
+    if (atomic_load(&r->ranked) && heard_us != r->shared_us) {
+        r->shared_us = heard_us;
+        c->first_us = atomic_load(&r->first_us);
+        c->token_us = atomic_load(&r->token_us);
+    }
+    r->was_busy = atomic_load(&r->ill_until_us) != 0 && (r->was_busy || health_is_busy(r, now_us));
+    c->trips = r->was_busy && c->bad > 0 ? atomic_load(&r->trips) : 0;
+    c->checks = atomic_load(&r->check.offer_us) > now_us;
+    if (c->checks && atomic_load(&r->check.ours_us) > now_us) {
+        c->verdict = (enum health_verdict)atomic_load(&r->check.verdict);
+    }
+}
+
 /* False: there is nothing to say of it. */
 static bool health_say(const struct health_manager *m, struct health_record *r, uint64_t now_us,
                        struct health_cell *ret)
@@ -62,8 +79,9 @@ static bool health_say(const struct health_manager *m, struct health_record *r, 
                                 .cool_over = atomic_exchange(&r->cool_over, false),
                                 .token = told / 2,
                                 .token_good = told % 2 == 1};
+    health_say_more(r, now_us, ret);
     return ret->good > 0 || ret->bad > 0 || ret->wanted > 0 || ret->cool_ms > 0 || ret->cool_over ||
-           ret->token != 0;
+           ret->token != 0 || ret->first_us > 0 || ret->checks;
 }
 
 static void health_report(struct health_manager *m)
@@ -94,7 +112,7 @@ static void health_metrics(struct health_manager *m)
 
     static_assert(ARRAY_LEN(m->gauges) == ARRAY_LEN(names), "one each");
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
-        now[1] += atomic_load(&r->ill_until_us) != 0;
+        now[1] += atomic_load(&r->ill_until_us) != 0 || atomic_load(&r->down);
         now[2] += atomic_load(&r->cool_until_us) > now_us;
     }
     for (size_t i = 0; i < ARRAY_LEN(names); i++) { /* Cells only add. */
@@ -110,6 +128,7 @@ static void health_on_timer(struct timer *t)
     if (m->consensus != NULL) {
         health_report(m);
         health_metrics(m);
+        distance_measure(m->meter, m->consensus, slice_str(m->name));
     }
     timer_start(&m->timer, HEALTH_TICK_MS);
 }
@@ -122,6 +141,18 @@ void health_manager_soon(struct health_manager *m)
 }
 
 /* --- hearing --- */
+
+static void health_hear_region(struct health_record *r, const struct health_cell *c,
+                               uint64_t now_us)
+{
+    if (c->first_us > 0) {
+        health_quick_elsewhere(r, c->first_us, c->token_us, now_us);
+    }
+    atomic_store(&r->check.ours_us, c->checks ? now_us + HEALTH_CHECK_US : 0);
+    if (c->verdict != HEALTH_UNCHECKED) { /* A new leader has none at first. */
+        atomic_store(&r->check.down_us, c->verdict == HEALTH_DOWN ? now_us + HEALTH_CHECK_US : 0);
+    }
+}
 
 void health_manager_hear(struct health_manager *m, const struct health_report *report)
 {
@@ -144,6 +175,7 @@ void health_manager_hear(struct health_manager *m, const struct health_report *r
             atomic_store(&r->all_good, c->good);
             atomic_store(&r->all_bad, c->bad);
             atomic_store(&r->all_us, now_us);
+            health_hear_region(r, c, now_us);
         }
     }
 }
@@ -207,6 +239,7 @@ void health_manager_applied(struct health_manager *m)
 void health_manager_init(struct health_manager *m, struct loop *l, const char *name)
 {
     *m = (struct health_manager){.loop = l, .name = name, .health = health_new()};
+    m->meter = distance_meter_new(l, &m->health->distances);
     timer_init(&m->timer, l, health_on_timer);
     timer_start(&m->timer, HEALTH_TICK_MS);
 }
@@ -214,5 +247,6 @@ void health_manager_init(struct health_manager *m, struct loop *l, const char *n
 void health_manager_deinit(struct health_manager *m)
 {
     timer_stop(&m->timer);
+    distance_meter_free(m->meter);
     health_free(m->health);
 }

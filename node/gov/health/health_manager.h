@@ -12,6 +12,7 @@ struct health_manager {
     const char *name;            /* Of this node; borrowed. */
     struct consensus *consensus; /* NULL: not yet. */
     struct health *health;       /* The records. */
+    struct distance_meter *meter;
     struct timer timer;
     uint64_t version;  /* Of the breakers, when they were last looked at. */
     int64_t gauges[3]; /* As they were last told. */

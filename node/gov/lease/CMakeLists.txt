@@ -1,11 +1,16 @@
 q_library(node_gov_lease
-  SOURCES journal.c
+  SOURCES each.c
+          forget.c
+          heir.c
+          journal.c
+          kept.c
           lease.c
           lease_answer.c
           lost.c
           mail.c
           mark.c
           mcells.c
+          parts.c
           quota.c
           raise.c
           register.c

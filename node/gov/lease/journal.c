@@ -159,6 +159,18 @@ void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c)
     journal_put(b, &r);
 }
 
+void journal_drop_hours(struct batch *b, uint32_t inc, unsigned worker, uint32_t from, uint32_t to)
+{
+    struct record first, last;
+
+    journal_begin(&first, 'U', inc, worker);
+    journal_be(&first, from, 4);
+    journal_begin(&last, 'U', inc, worker);
+    journal_be(&last, to, 4);
+    batch_delete_range(b, DB_CF_JOURNAL, slice_of(first.key, first.key_n),
+                       slice_of(last.key, last.key_n));
+}
+
 void journal_drop_before(struct batch *b, uint32_t inc)
 {
     static const char types[] = {'O', 'R', 'S', 'U', 'W'};

@@ -49,8 +49,11 @@ void journal_put_sum(struct batch *b, uint32_t inc, unsigned worker, uint64_t ac
 void journal_put_over(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
                       i128 over);
 #define JOURNAL_NO_WORKER 0xffff
+#define JOURNAL_HEIR      0xfffe /* Of cells: from lives before (heir.c). */
 void journal_put_mark(struct batch *b, uint32_t inc, uint64_t acct, uint32_t wid, i128 mark);
 void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c);
+/* Deletes that worker's cells of hours @from to, not with, @to. */
+void journal_drop_hours(struct batch *b, uint32_t inc, unsigned worker, uint32_t from, uint32_t to);
 /* Deletes everything of incarnations below @inc. */
 void journal_drop_before(struct batch *b, uint32_t inc);
 

@@ -2,9 +2,9 @@
  *
  * When it goes well: a worker is short -> gov_deliver_need -> SYNC in a few milliseconds (its
  * number durable first, LEDGER.md 4.2) -> the reply's cumulative G is added to avail
- * (lease_answer.c) -> parked requests are retried. Every second all accounts in use report S and R
- * whether they need something or not. When it does not: a reply that is lost is made up for by the
- * next one; a reply that says "fenced" ends the incarnation (register.c). */
+ * (lease_answer.c) -> parked requests are retried. Such a SYNC names the accounts that need
+ * something; every second all in use report S and R. When it does not: a reply that is lost is made
+ * up for by the next one; a reply that says "fenced" ends the incarnation (register.c). */
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -13,9 +13,11 @@
 #include "node/gov/lease/manager.h"
 
 #define LEASE_TICK_MS      1000
-#define LEASE_URGENT_MS    3   /* Gathers the needs of one burst. */
-#define LEASE_ASK_AGAIN_MS 250 /* The same wish is not repeated sooner when nobody waits. */
-#define LEASE_AHEAD_S      5   /* H: seconds of net burn to hold. */
+#define LEASE_URGENT_MS    3    /* Gathers the needs of one burst. */
+#define LEASE_ASK_AGAIN_MS 250  /* The same wish is not repeated sooner when nobody waits. */
+#define LEASE_CELLS        2048 /* Of usage in one SYNC; */
+#define LEASE_MORE_MS      100  /* when there may be more, the next one leaves so soon. */
+#define LEASE_AHEAD_S      5    /* H: seconds of net burn to hold. */
 
 static void lease_sync(struct gov *g);
 
@@ -28,7 +30,9 @@ void lease_activate(struct gov *g, struct gacct *a)
         list_push_back(&g->active, &gacct_ref(a)->active);
         g->n_active++;
     }
-    a->want_sync = true;
+    if (list_empty(&a->wanted)) {
+        list_push_back(&g->wanted, &a->wanted);
+    }
 }
 
 struct slot *lease_cur(const struct gacct *a)
@@ -199,7 +203,7 @@ static bool lease_rolled(struct gov *g, const struct slot *s)
     return deadline_us != 0 && loop_now_us(g->loop) >= deadline_us;
 }
 
-static size_t lease_acct_items(struct gov *g, struct gacct *a, uint64_t seq,
+static size_t lease_acct_items(struct gov *g, struct gacct *a, uint64_t seq, bool wanted,
                                struct sync_item *items, size_t max)
 {
     size_t n = 0;
@@ -209,7 +213,7 @@ static size_t lease_acct_items(struct gov *g, struct gacct *a, uint64_t seq,
     }
     LIST_EACH (it, &a->slots) {
         struct slot *s = LIST_ENTRY(it, struct slot, link);
-        if (n == max || retire_is_said(g, s) || (!a->want_sync && standing_is_quiet(g, a, s))) {
+        if (n == max || retire_is_said(g, s) || (!wanted && standing_is_quiet(g, a, s))) {
             continue;
         }
         /* Looked at before the harvest: what is in flight may end meanwhile. */
@@ -224,28 +228,41 @@ static size_t lease_acct_items(struct gov *g, struct gacct *a, uint64_t seq,
     return n;
 }
 
-/* Accounts take turns: who is looked at goes to the end of the list, so that none starves when
- * there are more than fit. */
+/* Who is looked at goes to the end: accounts take turns when there are more than fit. */
+static size_t lease_take_turn(struct gov *g, struct gacct *a, uint64_t seq, bool wanted,
+                              struct sync_item *items, size_t max)
+{
+    size_t n = lease_acct_items(g, a, seq, wanted, items, max);
+
+    list_remove(&a->active);
+    list_push_back(&g->active, &a->active);
+    /* Who waits is named until he is served: the leader forgets him when he falls silent. */
+    if (n == max || atomic_load_explicit(&a->waiters, memory_order_relaxed) > 0) {
+        lease_activate(g, a);
+    }
+    return n;
+}
+
 static size_t lease_items(struct gov *g, uint64_t seq, struct sync_item *items, size_t max)
 {
-    struct list all;
-    size_t n = 0;
+    size_t n = 0, others = g->report_all ? g->n_active : 0;
+    struct list todo;
 
-    list_init(&all);
-    list_splice_back(&all, &g->active);
-    for (size_t pass = 0; pass < 2; pass++) { /* First who wants something. */
-        LIST_EACH_SAFE (it, &all) {
-            struct gacct *a = LIST_ENTRY(it, struct gacct, active);
-            if (n < max && (pass > 0 || a->want_sync)) {
-                n += lease_acct_items(g, a, seq, items + n, max - n);
-                a->want_sync = n == max;
-                list_remove(it);
-                list_push_back(&g->active, it);
-            }
-        }
+    list_init(&todo);
+    list_splice_back(&todo, &g->wanted);
+    while (n < max && !list_empty(&todo)) {
+        struct gacct *a = LIST_FIRST(&todo, struct gacct, wanted);
+        list_remove(&a->wanted);
+        n += lease_take_turn(g, a, seq, true, items + n, max - n);
+        others -= others > 0;
     }
-    list_splice_back(&all, &g->active); /* The ones left out are first next time. */
-    list_splice_back(&g->active, &all);
+    for (; n < max && others > 0; others--) { /* The first of the list: the rest had its turn. */
+        n += lease_take_turn(g, LIST_FIRST(&g->active, struct gacct, active), seq, false, items + n,
+                             max - n);
+    }
+    list_splice_back(&todo, &g->wanted); /* The ones left out are first next time. */
+    list_splice_back(&g->wanted, &todo);
+    g->report_all = false;
     return n;
 }
 
@@ -266,12 +283,15 @@ static void lease_seq_durable(struct db_write *w)
     r.n_tickets = ticket_rows(g, r.tickets, SYNC_TICKETS_MAX);
     r.items = arena_alloc(&arena, SYNC_ITEMS_MAX * sizeof *r.items);
     r.n_items = lease_items(g, r.seq, r.items, SYNC_ITEMS_MAX);
-    r.cells = arena_alloc(&arena, SYNC_CELLS_MAX * sizeof *r.cells);
-    r.n_cells = mcells_take(g, r.seq, r.cells, 512);
+    r.cells = arena_alloc(&arena, LEASE_CELLS * sizeof *r.cells);
+    r.n_cells = mcells_take(g, r.seq, r.cells, LEASE_CELLS);
     g->sent_seq[r.seq % GOV_SENT_RING] = r.seq;
     g->sent_us[r.seq % GOV_SENT_RING] = loop_now_us(g->loop);
     if (consensus_sync(g->consensus, &r) == 0) {
         metric_inc(METRIC_sync_sent_total);
+        if (r.n_cells == LEASE_CELLS) {
+            lease_sync_soon(g, LEASE_MORE_MS);
+        }
     }
     arena_deinit(&arena);
     if (g->sync_again) {
@@ -307,6 +327,12 @@ void lease_sync_soon(struct gov *g, uint64_t ms)
     }
 }
 
+void lease_report_soon(struct gov *g, uint64_t ms)
+{
+    g->report_all = true;
+    lease_sync_soon(g, ms);
+}
+
 static void lease_on_soon(struct timer *t)
 {
     lease_sync(CONTAINER_OF(t, struct gov, soon));
@@ -324,8 +350,10 @@ static void lease_on_tick(struct timer *t)
         }
     }
     lost_look(g);
+    forget_look(g);
     standing_look(g);
     sizes_look(g);
+    g->report_all = true;
     lease_sync(g);
     timer_start(&g->tick, LEASE_TICK_MS);
 }
@@ -373,6 +401,7 @@ void gov_deliver_need(struct letter *l)
 void lease_init(struct gov *g)
 {
     list_init(&g->active);
+    list_init(&g->wanted);
     list_init(&g->retired);
     list_init(&g->tickets);
     standing_init(g);
@@ -383,7 +412,7 @@ void lease_init(struct gov *g)
 void lease_start(struct gov *g)
 {
     timer_start(&g->tick, LEASE_TICK_MS);
-    lease_sync_soon(g, 1);
+    lease_report_soon(g, 1);
     gov_ping_workers(g, gov_deliver_retry);
 }
 
@@ -466,6 +495,7 @@ void lease_deinit(struct gov *g)
             slot_free(LIST_ENTRY(s, struct slot, link));
         }
         atomic_store(&a->cur, NULL);
+        list_remove(&a->wanted);
         list_remove(it);
         gacct_unref(a);
     }

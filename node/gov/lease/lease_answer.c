@@ -30,7 +30,7 @@ static void lease_yield(struct gov *g, struct gacct *a, struct slot *s, const st
 
     if (free > r->left && r->G >= s->G) { /* Else it is an old answer, overtaken. */
         lease_return(g, a, s, free);
-        a->want_sync = true;
+        lease_activate(g, a);
         lease_sync_soon(g, LEASE_LOW_MS);
     }
 }
@@ -50,6 +50,9 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
         struct slot *cur = lease_cur(a);
         if (cur != NULL && cur->wid > r->wid) {
             return; /* An old reply, overtaken. */
+        }
+        if (cur == NULL && fsm_account_rests(consensus_fsm(g->consensus), r->acct)) {
+            return; /* It is forgotten here: forget.c. */
         }
         lease_activate(g, a);
         s = lease_open(g, a, r->wid);
@@ -109,8 +112,8 @@ void lease_hear(struct gov *g, const struct sync_reply *r)
         retire_told(g, r->seq);
         mcells_acked(g, r->seq);
     }
-    LIST_EACH (it, &g->active) {
-        waiters = waiters || atomic_load(&LIST_ENTRY(it, struct gacct, active)->waiters) > 0;
+    LIST_EACH (it, &g->wanted) {
+        waiters = waiters || atomic_load(&LIST_ENTRY(it, struct gacct, wanted)->waiters) > 0;
     }
     if (waiters) {
         gov_ping_workers(g, gov_deliver_retry);
@@ -139,6 +142,7 @@ void lease_recall(struct gov *g, const struct sync_recall *r)
     if (!lease_serves(a, free)) {
         s->recalled_ms = loop_now_ms(g->loop);
         lease_return(g, a, s, free);
+        lease_activate(g, a);
         atomic_store(&s->low, 0); /* Others need it more: no refill before somebody asks here. */
         lease_sync_soon(g, 1);
     }

@@ -21,6 +21,18 @@ enum gov_state {
     GOV_STATE_STOPPED
 };
 
+struct gov;
+enum parts_state { PARTS_NONE, PARTS_UNDER_WAY, PARTS_TAKEN, PARTS_REFUSED };
+struct parts { /* parts.c */
+    enum parts_state state;
+    uint32_t inc;
+    struct cmd_final *finals; /* By account. */
+    size_t n, at;
+    bool has_open;
+    i128 open;
+    void (*done)(struct gov *g);
+};
+
 struct gov {
     struct gov_shared shared;
     const char *name;  /* Of this node. */
@@ -36,6 +48,7 @@ struct gov {
     bool building;       /* It is on its way. */
     bool caught_up;      /* Our REGISTER has been applied here: the state is as new as this life. */
     struct list workers;
+    struct kept_group *kept_groups; /* Responses on their way into the log, newest first. */
     size_t n_workers;
     struct sm sm;
 
@@ -45,9 +58,12 @@ struct gov {
     struct journal_meta meta;
     bool past_used;      /* The past has been told to the ledger (or was this life's own). */
     bool past_refused;   /* ... and it was refused: nothing of it may be told again. */
+    bool past_told;      /* The REGISTER under way speaks for the life before. */
+    bool past_kept;      /* One that did may have been applied: its cells stay as they were. */
     uint32_t ledger_inc; /* As a refusal told; 0: look at the state machine. */
     struct submit submit;
     struct buf submit_cmd;
+    struct parts parts;
     struct db_write meta_write;
     bool submit_busy, meta_busy;
     struct timer register_timer;
@@ -59,6 +75,8 @@ struct gov {
     /* lease.c */
     struct list active; /* gaccts. */
     size_t n_active;
+    struct list wanted;  /* Of them: who needs something, or has something to say at once. */
+    bool report_all;     /* The next SYNC names the others, too. */
     struct list tickets; /* In order of arrival. */
     struct timer tick, soon;
     struct db_write seq_write;
@@ -96,12 +114,14 @@ void lease_deinit(struct gov *g);
 void lease_start(struct gov *g); /* The incarnation is registered. */
 void lease_stop(struct gov *g);  /* Admission ends; slots are retired. */
 void lease_sync_soon(struct gov *g, uint64_t ms);
-#define LEASE_LOW_MS 30 /* Running low, nobody waits yet. */
+void lease_report_soon(struct gov *g, uint64_t ms); /* ... of all accounts in use. */
+#define LEASE_LOW_MS 30                             /* Running low, nobody waits yet. */
 struct slot *lease_find(struct gacct *a, uint32_t wid);
 struct slot *lease_cur(const struct gacct *a); /* Of the present window; NULL: none. */
 struct slot *lease_open(struct gov *g, struct gacct *a, uint32_t wid); /* That is it now. */
 void lease_return(struct gov *g, struct gacct *a, struct slot *s, i128 most);
-void lease_activate(struct gov *g, struct gacct *a); /* SYNC looks at it from now on. */
+/* SYNC looks at it from now on, and the next one names it. */
+void lease_activate(struct gov *g, struct gacct *a);
 /* At least one of the parked fits into what is @free: it is kept for him. A fragment serves nobody
  * here. Who has a ticket is given what is returned for it, with all else that it lacks. */
 bool lease_serves(const struct gacct *a, i128 free);
@@ -146,6 +166,9 @@ void stray_gather(struct gov *g, struct gacct *a, struct slot *s);
 /* lost.c */
 void lost_look(struct gov *g); /* Every second. */
 
+/* forget.c */
+void forget_look(struct gov *g); /* Every second. */
+
 /* sizes.c */
 void sizes_look(struct gov *g); /* Every second. */
 void sizes_deinit(struct gov *g);
@@ -173,6 +196,22 @@ void mcells_deinit(struct gov *g);
 size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t max);
 void mcells_acked(struct gov *g, uint64_t seq);
 void mcells_forget(struct gov *g);
+/* Copies of all in @a. */
+struct sync_cell *mcells_all(const struct gov *g, struct arena *a, size_t *ret_n);
+void mcells_add(struct gov *g, const struct sync_cell *c); /* To what is there of it. */
+void mcells_write(const struct gov *g, struct batch *b, uint32_t inc);
+
+/* parts.c: the finals of @c, which are too many for it. @done when the ledger has them all, or
+ * refused one (parts.state). */
+void parts_begin(struct gov *g, uint32_t inc, const struct cmd *c, void (*done)(struct gov *g));
+i128 parts_open(const struct gov *g); /* What they charge and no usage tells, in dollars. */
+void parts_forget(struct gov *g);
+
+/* heir.c: usage of the life before, which is g->past. */
+void heir_remember(struct gov *g); /* It was lived here: what is not confirmed is the past now. */
+/* Puts at most @max cells into a REGISTER. */
+void heir_tell(const struct gov *g, struct arena *a, struct cmd *c, size_t max);
+void heir_take(struct gov *g); /* That was applied: what the ledger lacks is ours to tell. */
 
 /* lease_answer.c */
 void lease_hear(struct gov *g, const struct sync_reply *r);

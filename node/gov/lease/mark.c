@@ -64,6 +64,7 @@ static void mark_durable(struct db_write *w)
     if (more > 0) {
         atomic_fetch_add_explicit(&s->avail, (int64_t)more, memory_order_acq_rel);
     } else {
+        lease_activate(g, m->acct);
         lease_sync_soon(g, 1); /* What was lowered can go back now. */
     }
     mark_give_rest(g, m->acct, s);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/usage.h"
 
 struct mcell {
     struct sync_cell cell;
@@ -47,7 +48,8 @@ static struct slice mcell_text(char **at, struct slice s)
     return copy;
 }
 
-static void mcells_put(struct gov *g, const struct sync_cell *c)
+/* The cell of the same key; a new one has no sums yet. */
+static struct mcell *mcells_at(struct gov *g, const struct sync_cell *c)
 {
     const struct usage_dims *d = &c->dims;
     struct buf key;
@@ -73,9 +75,37 @@ static void mcells_put(struct gov *g, const struct sync_cell *c)
         m->cell.hour = c->hour;
         strmap_put(&g->cells, buf_slice(&key), m);
     }
-    m->cell.sums = c->sums;
     m->sent_seq = 0;
     buf_deinit(&key);
+    return m;
+}
+
+void mcells_add(struct gov *g, const struct sync_cell *c)
+{
+    usage_sums_add(&mcells_at(g, c)->cell.sums, &c->sums);
+}
+
+struct sync_cell *mcells_all(const struct gov *g, struct arena *a, size_t *ret_n)
+{
+    struct sync_cell *all = arena_alloc(a, (g->cells.n_live + 1) * sizeof *all);
+    struct strmap_entry *e;
+    size_t n = 0;
+
+    for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
+        all[n] = ((const struct mcell *)e->value)->cell;
+        usage_dims_keep(&all[n++].dims, a);
+    }
+    *ret_n = n;
+    return all;
+}
+
+void mcells_write(const struct gov *g, struct batch *b, uint32_t inc)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
+        journal_put_cell(b, inc, &((const struct mcell *)e->value)->cell);
+    }
 }
 
 void gov_deliver_cells(struct letter *l)
@@ -87,7 +117,7 @@ void gov_deliver_cells(struct letter *l)
      * known. */
     if (c->inc == g->meta.registered || c->inc == 0) {
         for (size_t i = 0; i < c->n; i++) {
-            mcells_put(g, &c->cells[i]);
+            mcells_at(g, &c->cells[i])->cell.sums = c->cells[i].sums;
         }
     }
     arena_deinit(&c->arena);
@@ -96,17 +126,21 @@ void gov_deliver_cells(struct letter *l)
 
 size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t max)
 {
+    uint32_t untold = UINT32_MAX;
     struct strmap_entry *e;
     size_t n = 0;
 
-    for (size_t i = 0; n < max && (e = strmap_next(&g->cells, &i)) != NULL;) {
+    for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
         struct mcell *m = e->value;
+        untold = m->cell.hour < untold ? m->cell.hour : untold;
         /* Sent but not answered yet: again only when the answer is overdue. */
-        if (m->sent_seq == 0 || m->sent_seq + 8 < seq) {
+        if (n < max && (m->sent_seq == 0 || m->sent_seq + 8 < seq)) {
             out[n++] = m->cell;
             m->sent_seq = seq;
         }
     }
+    atomic_store(&g->shared.usage_untold, untold);
+    atomic_store(&g->shared.usage_open, (uint32_t)usage_n_open(consensus_fsm(g->consensus)));
     return n;
 }
 

@@ -18,6 +18,7 @@
 #define REGISTER_RETRY_MS 200
 #define REGISTER_DRAIN_MS 5000
 #define REGISTER_LOOK_MS  100
+#define REGISTER_CELLS    512 /* In one command: it holds as many with the longest texts. */
 
 static void register_submit(struct gov *g);
 
@@ -46,7 +47,7 @@ static uint32_t register_choose(struct gov *g, bool *ret_journal_ok)
         return ledger + 1;
     }
     /* Equal: an earlier REGISTER was applied but its answer never reached this disk. */
-    if (!g->past_refused && (ours == ledger + 1 || (ours == ledger && m->inc == ours))) {
+    if (!g->past_refused && (ours == ledger + 1 || (ours == ledger && g->meta.inc == ours))) {
         *ret_journal_ok = true;
         return ours;
     }
@@ -84,10 +85,22 @@ static void register_write_meta(struct gov *g, bool drop)
     journal_put_meta(g->meta_write.batch, &g->meta);
     if (drop) {
         journal_drop_before(g->meta_write.batch, g->meta.registered);
+        mcells_write(g, g->meta_write.batch, g->meta.registered);
     }
     g->meta_write.reply = g->mailbox;
     g->meta_write.cb = register_meta_durable;
     db_write(g->shared.db, &g->meta_write);
+}
+
+/* The life before is closed: what it leaves to tell is ours. */
+static void register_inherit(struct gov *g, bool believed)
+{
+    mcells_forget(g);
+    if (g->past_told && (believed || fsm_level(consensus_fsm(g->consensus)) < CMD_LEVEL_MOVE)) {
+        heir_take(g);
+    }
+    g->past.n_finals = 0;
+    g->past.n_cells = 0;
 }
 
 static void register_done(struct submit *s)
@@ -95,6 +108,7 @@ static void register_done(struct submit *s)
     struct gov *g = CONTAINER_OF(s, struct gov, submit);
 
     g->submit_busy = false;
+    g->past_kept = s->result.status == Q_EUNKNOWN && g->past_told;
     if (g->sm.state != GOV_STATE_REGISTERING) {
         return;
     }
@@ -102,15 +116,15 @@ static void register_done(struct submit *s)
         if ((s->result.revision & LEDGER_BELIEVED) == 0) {
             permit_store_doubt(g->permits.store);
         }
+        register_inherit(g, (s->result.revision & LEDGER_BELIEVED) != 0);
+        parts_forget(g);
         g->meta.registered = g->meta.inc;
         g->health.since = s->index;
+        g->health.version = 0; /* A token may have come before this answer: look again. */
         g->ledger_inc = g->meta.inc;
         g->past.found = true; /* From now on the journal is this life's. */
         g->past_refused = false;
-        g->past.n_finals = 0;
-        g->past.n_cells = 0;
         g->past.meta = g->meta;
-        mcells_forget(g);
         retire_forget(g);
         register_write_meta(g, true);
         return;
@@ -130,70 +144,93 @@ static void register_done(struct submit *s)
     timer_start(&g->register_timer, REGISTER_RETRY_MS);
 }
 
-/* Encodes REGISTER or RELEASE into g->submit_cmd. Cells that make it too large are left out, all of
- * them, since the ledger compares their sum with the finals': what of them it has not heard of is
- * posted all the same, without its detail. Finals cannot be cut: a lease without its
- * final is taken for unused. A REGISTER then goes without a journal, and all is presumed spent. */
+/* Into g->submit_cmd. */
 static int register_encode(struct gov *g, struct cmd *c)
 {
-    int rv;
-
     consensus_origin(g->consensus, &c->origin, &c->origin_inc);
     c->reqno = consensus_reqno(g->consensus);
-    for (;;) {
-        buf_clear(&g->submit_cmd);
-        rv = cmd_encode(c, &g->submit_cmd);
-        if (rv == Q_ETOOBIG && c->reg.n_cells == 0 && c->type == CMD_REGISTER &&
-            c->reg.n_finals > 0) {
-            LOG_WARN("too many accounts for one REGISTER: all that was held is presumed spent",
-                     LOG_U64("accounts", c->reg.n_finals));
-            c->reg.journal_ok = false;
-            c->reg.n_finals = 0;
-            continue;
+    buf_clear(&g->submit_cmd);
+    return cmd_encode(c, &g->submit_cmd);
+}
+
+/* Cells that make it too large are told afterwards (heir.c). */
+static int register_encode_some(struct gov *g, struct arena *arena, struct cmd *c)
+{
+    int rv = Q_ETOOBIG;
+
+    for (size_t cells = SYNC_CELLS_MAX; rv == Q_ETOOBIG && cells > 0; cells /= 2) {
+        if (g->past_told) {
+            heir_tell(g, arena, c, cells);
         }
-        if (rv != Q_ETOOBIG || c->reg.n_cells == 0) {
-            return rv;
+        rv = register_encode(g, c);
+    }
+    return rv;
+}
+
+/* What the life before has used, which a REGISTER tells. */
+static void register_past(struct gov *g, struct arena *arena, struct cmd *c)
+{
+    /* Else a REGISTER of ours has closed that life, and its answer never reached this disk: the
+     * life that is closed now was never lived. */
+    g->past_told = c->reg.journal_ok && c->reg.inc == g->past.meta.registered + 1;
+    if (c->reg.journal_ok && g->past_used) { /* Fenced while alive: memory knows better. */
+        lease_finals(g, arena, c);
+        if (!g->past_kept) {
+            heir_remember(g);
         }
-        LOG_WARN("usage detail of the life before is too large and is left out",
-                 LOG_U64("cells", c->reg.n_cells));
-        c->reg.n_cells = 0;
-        c->reg.has_open = false;
+    } else if (g->past_told) {
+        c->reg.finals = g->past.finals;
+        c->reg.n_finals = g->past.n_finals;
+    }
+    if (g->past_told && g->parts.state == PARTS_TAKEN) {
+        c->reg.n_finals = 0;
+        c->reg.has_open = true;
+        c->reg.open = parts_open(g);
     }
 }
 
-/* What a life has used that this process has lived itself. */
-static void register_remember(struct gov *g, struct arena *arena, struct cmd *c)
+static void register_parts_done(struct gov *g)
 {
-    lease_finals(g, arena, c);
-    c->reg.cells = arena_alloc(arena, SYNC_CELLS_MAX * sizeof *c->reg.cells);
-    c->reg.n_cells = mcells_take(g, UINT64_MAX, c->reg.cells, SYNC_CELLS_MAX);
+    int status = g->submit.result.status;
+
+    if (g->sm.state != GOV_STATE_REGISTERING) {
+        return;
+    }
+    if (status == Q_ENOQUORUM || status == Q_EUNKNOWN || status == Q_EBUSY) {
+        parts_forget(g);
+        sm_move(&g->sm, GOV_STATE_WAITING);
+        timer_start(&g->register_timer, REGISTER_RETRY_MS);
+        return;
+    }
+    register_submit(g);
 }
 
 static void register_submit(struct gov *g)
 {
     struct cmd c = {.type = CMD_REGISTER};
     struct arena arena;
-    bool journal_ok;
     int rv;
 
     arena_init(&arena, NULL);
     permit_store_live(g->permits.store, g->meta.inc);
-    (void)register_choose(g, &journal_ok);
+    (void)register_choose(g, &c.reg.journal_ok);
     c.reg.node = slice_str(g->name);
     c.reg.inc = g->meta.inc;
-    c.reg.journal_ok = journal_ok;
     c.reg.last_seq = g->meta.seq;
-    if (journal_ok && g->past_used) { /* Fenced while alive: memory knows better than the disk. */
-        register_remember(g, &arena, &c);
-    } else if (journal_ok && c.reg.inc == g->past.meta.registered + 1) {
-        /* Else a REGISTER of ours has closed that life, and its answer never reached this disk: the
-         * life that is closed now was never lived. */
-        c.reg.finals = g->past.finals;
-        c.reg.n_finals = g->past.n_finals;
-        c.reg.cells = g->past.cells;
-        c.reg.n_cells = g->past.n_cells;
+    register_past(g, &arena, &c);
+    rv = register_encode_some(g, &arena, &c);
+    if (rv == Q_ETOOBIG && g->past_told && g->parts.state == PARTS_NONE) {
+        parts_begin(g, g->past.meta.registered, &c, register_parts_done);
+        arena_deinit(&arena);
+        return;
     }
-    rv = register_encode(g, &c);
+    if (rv == Q_ETOOBIG) { /* A lease without its final is taken for unused: all or none. */
+        LOG_WARN("too many accounts for one REGISTER: all that was held is presumed spent",
+                 LOG_U64("accounts", c.reg.n_finals));
+        c.reg.journal_ok = g->past_told = false;
+        c.reg.n_finals = c.reg.n_cells = 0;
+        rv = register_encode(g, &c);
+    }
     if (rv != 0) {
         LOG_ERROR("cannot register with the ledger", LOG_STR("why", err_str(rv)));
         sm_move(&g->sm, GOV_STATE_WAITING);
@@ -249,6 +286,7 @@ void register_fenced(struct gov *g, uint32_t ledger_inc)
     g->past_used = true;
     g->past.found = true;
     g->past.meta = g->meta;
+    parts_forget(g);
     lease_stop(g);
     register_look(g);
 }
@@ -298,11 +336,72 @@ static void register_release_late(struct timer *t)
     register_released(CONTAINER_OF(t, struct gov, release_timer));
 }
 
-void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), void *arg)
+static void register_told(struct submit *s)
+{
+    mem_free(s); /* What is lost is in the journal: the next life tells it. */
+}
+
+/* Usage that goes before a RELEASE, since nothing of a closed life is heard. */
+static void register_tell(struct gov *g, struct sync_cell *cells, size_t n, uint64_t deadline_ms)
+{
+    struct cmd_sync sync = {
+        .node = slice_str(g->name), .inc = g->meta.registered, .cells = cells, .n_cells = n};
+    struct submit *s = mem_zalloc(sizeof *s);
+    struct cmd c = {.type = CMD_BATCH};
+    int rv;
+
+    c.batch.syncs = &sync;
+    c.batch.n_syncs = 1;
+    buf_clear(&g->submit_cmd);
+    rv = cmd_encode(&c, &g->submit_cmd);
+    ASSERT(rv == 0);
+    s->cmd = buf_slice(&g->submit_cmd);
+    s->deadline_ms = deadline_ms;
+    s->cb = register_told;
+    consensus_submit(g->consensus, s);
+}
+
+static void register_release_submit(struct gov *g)
+{
+    g->submit = (struct submit){.cmd = buf_slice(&g->submit_cmd),
+                                .deadline_ms = g->release_timer.at_ms,
+                                .cb = register_release_done};
+    g->submit_busy = true;
+    consensus_submit(g->consensus, &g->submit);
+}
+
+static struct cmd register_release_cmd(const struct gov *g)
 {
     struct cmd c = {.type = CMD_RELEASE};
-    struct arena arena;
+
+    c.reg.node = slice_str(g->name);
+    c.reg.inc = g->meta.registered;
+    c.reg.journal_ok = true;
+    c.reg.last_seq = g->meta.seq;
+    return c;
+}
+
+/* All that was used is told: the rest goes back. */
+static void register_release_parts(struct gov *g)
+{
+    struct cmd c = register_release_cmd(g);
+
+    c.reg.has_open = true;
+    c.reg.open = parts_open(g);
+    if (g->sm.state == GOV_STATE_RELEASING && g->parts.state == PARTS_TAKEN &&
+        register_encode(g, &c) == 0) {
+        register_release_submit(g);
+    }
+}
+
+void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), void *arg)
+{
     bool active = g->sm.state == GOV_STATE_ACTIVE;
+    struct sync_cell *cells;
+    struct arena arena;
+    struct cmd c;
+    size_t n;
+    int rv;
 
     g->release_cb = done;
     g->release_arg = arg;
@@ -314,19 +413,26 @@ void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), v
         return;
     }
     lease_stop(g);
-    arena_init(&arena, NULL);
-    c.reg.node = slice_str(g->name);
-    c.reg.inc = g->meta.registered;
-    c.reg.journal_ok = true;
-    c.reg.last_seq = g->meta.seq;
-    register_remember(g, &arena, &c);
     timer_start(&g->release_timer, max_ms);
-    if (register_encode(g, &c) == 0) {
-        g->submit = (struct submit){.cmd = buf_slice(&g->submit_cmd),
-                                    .deadline_ms = loop_now_ms(g->loop) + max_ms,
-                                    .cb = register_release_done};
-        g->submit_busy = true;
-        consensus_submit(g->consensus, &g->submit);
+    arena_init(&arena, NULL);
+    c = register_release_cmd(g);
+    lease_finals(g, &arena, &c);
+    cells = mcells_all(g, &arena, &n);
+    for (; n > REGISTER_CELLS; n -= REGISTER_CELLS, cells += REGISTER_CELLS) {
+        register_tell(g, cells, REGISTER_CELLS, g->release_timer.at_ms);
+    }
+    c.reg.cells = cells;
+    c.reg.n_cells = n;
+    rv = register_encode(g, &c);
+    if (rv == Q_ETOOBIG && n > 0) {
+        register_tell(g, cells, n, g->release_timer.at_ms);
+        c.reg.n_cells = 0;
+        rv = register_encode(g, &c);
+    }
+    if (rv == Q_ETOOBIG) {
+        parts_begin(g, g->meta.registered, &c, register_release_parts);
+    } else {
+        register_release_submit(g);
     }
     arena_deinit(&arena);
 }

@@ -100,6 +100,10 @@ struct gov_actual {
 };
 /* Exactly once. @r is gone afterwards. */
 void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_actual *a);
+/* In its place, when a job has begun: hard budgets are charged all that was reserved, and @ret
+ * says what, with texts in @a. The ledger corrects that when the job's object gets a bill. */
+void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a,
+                    struct spec_job *ret);
 /* Output tokens that answers of that key and model usually have, on any worker, and on other nodes
  * while none was seen here; 0: nobody knows. A guess. */
 uint64_t gov_output_usual(struct gov_worker *w, struct slice key, struct slice model);
@@ -122,6 +126,33 @@ typedef void (*gov_quota_cb)(void *owner, const struct gov_quota_line *lines, si
 struct gov_quota *gov_quota(struct gov_worker *w, struct view *v, const struct view_path *p,
                             gov_quota_cb cb, void *owner);
 void gov_quota_cancel(struct gov_quota *q);
+/* Asks for what view_each_lacking() has found. @cb follows exactly once, never before returning,
+ * unless gov_each_cancel(): with 0 it is there, and in a view of this node a moment later; else
+ * @why says why not. */
+struct gov_each;
+typedef void (*gov_each_cb)(void *owner, int status, const char *why);
+struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, gov_each_cb cb,
+                          void *owner);
+void gov_each_cancel(struct gov_each *e);
+/* The first budget of the path that is as near its end as it says, and then has another route;
+ * NULL: none, as far as this node knows. */
+const struct view_budget *gov_near_end(struct gov_worker *w, const struct view_path *p);
+/* Whose files and batches are that providers keep. GOV_KEPT_WHOSE: 0 with the object's spec when
+ * @id is @team's, as this node knows it; Q_EPERM: another one's; else Q_ENOTFOUND. GOV_KEPT_LIST:
+ * the ids of all that the provider keeps for it, each with a line feed. Q_EVERSION: not all nodes
+ * know of them yet. */
+enum gov_kept_what { GOV_KEPT_WHOSE, GOV_KEPT_LIST, GOV_KEPT_NEW, GOV_KEPT_GONE };
+struct gov_kept_ask {
+    enum gov_kept_what what;
+    struct slice id, team, provider;  /* At most NAME_BYTES_MAX each. */
+    const struct spec_object *object; /* GOV_KEPT_NEW; copied. */
+};
+struct gov_kept;
+typedef void (*gov_kept_cb)(void *owner, int status, struct slice text);
+/* @cb, which may be NULL, follows exactly once, never before returning, unless it is cancelled. */
+struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, gov_kept_cb cb,
+                          void *owner);
+void gov_kept_cancel(struct gov_kept *k);
 /* The least that is left over the hard usd budgets of the path, as far as this node knows; false
  * when it has none, or has not heard of one of them yet. */
 bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret);

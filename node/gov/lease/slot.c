@@ -119,29 +119,43 @@ void slot_add_unsure(struct slot *s, int64_t cost)
     gacct_add_sat(&s->unsure, cost);
 }
 
-int64_t slot_settle(struct slot *s, int64_t w, int64_t cost)
+int64_t slot_pay(struct slot *s, int64_t w, int64_t cost)
 {
-    int64_t over = 0;
+    int64_t have, take;
 
     ASSERT(cost >= 0);
     slot_use(s, cost);
-    if (cost > w) { /* The bound was wrong: pay from what is here, the rest is overrun. */
-        int64_t have = atomic_load_explicit(&s->avail, memory_order_relaxed);
-        int64_t take;
-        do {
-            take = cost - w < have ? cost - w : have;
-        } while (!atomic_compare_exchange_weak_explicit(
-            &s->avail, &have, have - take, memory_order_acq_rel, memory_order_relaxed));
-        over = cost - w - take;
-        gacct_add_sat(&slot_own(s)->over_d, over);
-        atomic_fetch_add_explicit(&slot_own(s)->spent_d, w + take, memory_order_release);
-    } else {
-        /* spent first: S may be seen too early, never too late, when avail is seen. */
-        atomic_fetch_add_explicit(&slot_own(s)->spent_d, cost, memory_order_release);
+    if (cost <= w) {
         atomic_fetch_add_explicit(&slot_own(s)->refund_d, w - cost, memory_order_relaxed);
         atomic_fetch_add_explicit(&s->avail, w - cost, memory_order_acq_rel);
+        return 0;
     }
-    atomic_fetch_sub_explicit(&slot_own(s)->inflight, 1, memory_order_release);
+    /* The bound was wrong: pay from what is here, the rest is overrun. */
+    have = atomic_load_explicit(&s->avail, memory_order_relaxed);
+    do {
+        take = cost - w < have ? cost - w : have;
+    } while (!atomic_compare_exchange_weak_explicit(&s->avail, &have, have - take,
+                                                    memory_order_acq_rel, memory_order_relaxed));
+    return cost - w - take;
+}
+
+void slot_report(struct slot *s, int64_t spent, int64_t over, uint32_t n)
+{
+    struct slot_stripe *own = slot_own(s);
+
+    if (over > 0) {
+        gacct_add_sat(&own->over_d, over);
+    }
+    atomic_fetch_add_explicit(&own->spent_d, spent, memory_order_release);
+    /* Last: who sees nothing open has all that was spent. */
+    atomic_fetch_sub_explicit(&own->inflight, n, memory_order_release);
+}
+
+int64_t slot_settle(struct slot *s, int64_t w, int64_t cost)
+{
+    int64_t over = slot_pay(s, w, cost);
+
+    slot_report(s, cost - over, over, 1);
     return over;
 }
 

@@ -102,6 +102,10 @@ void slot_untake(struct slot *s, int64_t w);
 /* Ends a reservation of @w that cost @cost (>= 0). Returns what went beyond all credit (0
  * normally). */
 int64_t slot_settle(struct slot *s, int64_t w, int64_t cost);
+/* The same in two steps: what was not used can be reserved again at once, and the manager hears of
+ * what @n reservations cost later. Until then they count as open, so that the slot stays. */
+int64_t slot_pay(struct slot *s, int64_t w, int64_t cost);
+void slot_report(struct slot *s, int64_t spent, int64_t over, uint32_t n);
 /* A reservation of nothing, of a budget that refuses nothing: the slot stays until then. */
 void slot_enter(struct slot *s);
 void slot_add_over(struct slot *s, int64_t over);

@@ -23,6 +23,7 @@
 #define STANDING_ACCTS     4096  /* A node with so many accounts asks for no more by itself. */
 #define STANDING_PAUSE_MS  60000 /* After a recall. */
 #define STANDING_IDLE_MS   15000 /* Credit unused for so long goes back, but for this. */
+#define STANDING_EBB_MS    4000  /* The averages have forgotten most of it. */
 #define STANDING_REPORT_MS 20000 /* An account of which there is nothing new is told so rarely. */
 
 void standing_init(struct gov *g)
@@ -135,16 +136,25 @@ bool standing_is_idle(const struct gov *g, const struct slot *s)
     return loop_now_ms(g->loop) - s->used_ms > STANDING_IDLE_MS && slot_inflight(s) == 0;
 }
 
-/* Its last item was made after it had fallen idle, was answered, and nothing has happened since. */
+/* How long after its last use it is told of next although nothing has happened: when its demand has
+ * ebbed away, when it is idle, and then now and again. */
+static uint64_t standing_next_ms(const struct slot *s)
+{
+    uint64_t told_ms = s->item_ms > s->used_ms ? s->item_ms - s->used_ms : 0;
+
+    if (told_ms <= STANDING_IDLE_MS) {
+        return told_ms < STANDING_EBB_MS ? STANDING_EBB_MS : STANDING_IDLE_MS + 1;
+    }
+    return told_ms + STANDING_REPORT_MS + s->acct % 16 * (STANDING_REPORT_MS / 32);
+}
+
+/* Its last item was answered, nothing has happened since, and the next is not due. */
 bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s)
 {
-    uint64_t now_ms = loop_now_ms(g->loop);
-    uint64_t again_ms = STANDING_REPORT_MS + s->acct % 16 * (STANDING_REPORT_MS / 32);
-
-    return !s->retired && !s->wm_busy && standing_is_idle(g, s) && s->answered &&
-           s->item_ms > s->used_ms + STANDING_IDLE_MS && now_ms - s->item_ms < again_ms &&
-           s->S + s->O == s->said && s->R == s->said_R && slot_is_harvested(s) &&
-           atomic_load(&a->stray) == 0 && atomic_load(&a->waiters) == 0;
+    return !s->retired && !s->wm_busy && slot_inflight(s) == 0 && s->answered &&
+           loop_now_ms(g->loop) - s->used_ms < standing_next_ms(s) && s->S + s->O == s->said &&
+           s->R == s->said_R && slot_is_harvested(s) && atomic_load(&a->stray) == 0 &&
+           atomic_load(&a->waiters) == 0;
 }
 
 static bool standing_wanted(struct gov *g, struct slice budget)

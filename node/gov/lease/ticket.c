@@ -68,10 +68,12 @@ static void ticket_remove(struct gov_ticket *t)
 
 void ticket_gather(struct gov *g)
 {
-    LIST_EACH (it, &g->active) {
-        struct gacct *a = LIST_ENTRY(it, struct gacct, active);
-        a->ticket_sum = 0;
-        a->ticket_max = 0;
+    LIST_EACH (it, &g->tickets) { /* Those that are over, too. */
+        const struct gov_ticket *t = LIST_ENTRY(it, struct gov_ticket, link);
+        for (size_t i = 0; i < t->n; i++) {
+            t->parts[i].acct->ticket_sum = 0;
+            t->parts[i].acct->ticket_max = 0;
+        }
     }
     LIST_EACH_SAFE (it, &g->tickets) {
         struct gov_ticket *t = LIST_ENTRY(it, struct gov_ticket, link);
@@ -83,7 +85,7 @@ void ticket_gather(struct gov *g)
             struct gacct *a = t->parts[i].acct;
             a->ticket_sum += t->parts[i].w;
             a->ticket_max = i128_max(a->ticket_max, t->parts[i].w);
-            a->want_sync = true;
+            lease_activate(g, a);
         }
     }
 }

@@ -89,6 +89,7 @@ static void worker_written(struct db_write *write)
             r->cb(r->owner, r, NULL);
         }
     }
+    worker_report(w, &gw->spends);
     worker_cells_written(w, &gw->cells);
     w->last_write = w->last_write == gw ? NULL : w->last_write;
     mem_free(gw);
@@ -105,6 +106,7 @@ struct gov_write *worker_write(struct gov_worker *w)
         gw->write.reply = w->mailbox;
         gw->write.cb = worker_written;
         list_init(&gw->waiting);
+        list_init(&gw->spends);
         list_init(&gw->cells);
         w->open_write = gw;
         w->last_write = gw;
@@ -120,6 +122,8 @@ static void worker_flush(struct loop_task *t)
     struct gov_write *gw = w->open_write;
 
     if (gw != NULL) {
+        worker_cells_journal(w, gw->write.batch);
+        list_splice_back(&gw->spends, &w->spends);
         w->open_write = NULL;
         db_write(w->shared->db, &gw->write);
     }
@@ -445,6 +449,9 @@ static void worker_park(struct reservation *r, uint64_t ms)
         ticket_open(w, r);
     }
     worker_count_parked(r);
+    if (!list_empty(&w->spends)) { /* The ledger should hear of them: perhaps they were the last. */
+        (void)worker_write(w);
+    }
     timer_start(&r->park, ms < 1 ? 1 : ms);
     metric_inc(METRIC_budget_parked_total);
 }

@@ -27,6 +27,8 @@ struct gov_shared {
     struct health *health;
     bool watermark; /* The journal's mode; fixed. */
     uint8_t pepper[32], seal_key[32];
+    _Atomic uint32_t usage_open;   /* Cells in the state, all nodes'. */
+    _Atomic uint32_t usage_untold; /* The first hour of which the ledger has yet to hear here. */
     _Atomic uint32_t sizes_x8[GOV_SIZES]; /* Output tokens, by key and model; 0: not known. */
 };
 
@@ -108,10 +110,20 @@ struct reservation {
     uint64_t parked_us;
 };
 
+/* What was settled on a slot since the last write: reported when the journal has its usage. */
+struct gov_spend {
+    struct list link;
+    struct slot *slot;
+    struct gacct *acct; /* Of the slot, which stays while it has something to report. */
+    int64_t spent, over;
+    uint32_t n;
+};
+
 struct gov_write { /* One journal write of a turn. */
     struct db_write write;
     struct gov_worker *worker;
     struct list waiting; /* Reservations whose RES is in it. */
+    struct list spends;  /* struct gov_spend: their usage is in it. */
     struct list cells;   /* struct gov_cells: told to the manager when it is durable. */
     size_t n_ops;
 };
@@ -130,16 +142,22 @@ struct gov_worker {
     size_t n_parked;
     struct permit_desk permits;
     struct list free;             /* Reservations for reuse. */
+    struct list spends;           /* struct gov_spend: their usage is in no write yet. */
+    struct list free_spends;      /* For reuse. */
     struct gov_write *open_write; /* Filled in this turn. */
     struct gov_write *last_write; /* The newest that is not durable yet; they end in order. */
     struct loop_task flush;
     size_t n_writes; /* Under way. */
+    size_t n_eaches; /* Questions of each.c without an answer. */
     uint64_t rid_next;
     struct strmap cells;   /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies; /* inc|hour|team -> how many of them */
-    uint32_t cells_hour;   /* The last one in which old cells were dropped. */
-    struct list dirty_cells;
-    struct timer cells_timer;
+    uint32_t cells_hour;   /* The newest one; when it began, old cells were dropped. */
+    uint32_t told_inc;     /* What these have cost in that life. */
+    i128 told_pusd;
+    struct list dirty_cells;     /* The manager has not been told. */
+    struct list unwritten_cells; /* In no write of the journal yet. */
+    struct timer cells_timer, cells_due;
     bool closing, close_sent;
     void (*close_cb)(void *arg);
     void *close_arg;
@@ -149,11 +167,13 @@ struct gov_worker {
 struct gov_write *worker_write(struct gov_worker *w);
 void worker_retry_parked(struct gov_worker *w);
 void worker_maybe_closed(struct gov_worker *w);
-/* Usage of one settled attempt: counts it, journals it, marks it for the manager. */
 void worker_cells_init(struct gov_worker *w);
 void worker_cells_deinit(struct gov_worker *w);
+/* Puts all that have changed into the write that is about to leave. */
+void worker_cells_journal(struct gov_worker *w, struct batch *b);
 void worker_cells_written(struct gov_worker *w, struct list *cells);
 void worker_cells_dims(const struct reservation *r, struct usage_dims *ret);
+/* Usage of one settled attempt: counts it, marks it for the journal and the manager. */
 void worker_cells_count(struct gov_worker *w, const struct reservation *r,
                         const struct gov_actual *a);
 
@@ -163,6 +183,9 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
 /* "team research, model gpt-4o" */
 void worker_scope(const struct spec_match *m, char *out, size_t cap);
 void worker_count_refusal(enum gov_refusal_code code);
+/* worker_settle.c: the journal has the usage of all @spends, so the ledger may hear of them. */
+void worker_report(struct gov_worker *w, struct list *spends);
+
 /* The most that one request may hold of that budget. */
 i128 worker_share(const struct view_budget *b);
 

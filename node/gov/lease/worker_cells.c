@@ -1,27 +1,37 @@
 /* Usage of settled attempts: a worker's cumulative cells per (incarnation, hour, dimensions); how
- * many is bounded per team, so that who holds a key cannot fill memory or log with names. The
- * cell is in the journal as soon as the settlement is; the manager gets what the journal has, twice
- * a second. */
+ * many is bounded per team, so that who holds a key cannot fill memory or log with names.
+ *
+ * A cell is in the next write of the journal, once however many settlements it counts. Where a
+ * settlement writes nothing else (watermark mode), that write comes CELLS_WRITE_MS later: nobody
+ * waits for it, and waking the storage thread for each request costs more than settling it. The
+ * manager gets what the journal has, twice a second.
+ *
+ * Cells of an hour that is over and told are dropped, here and from the journal, which keeps the
+ * sum of their costs: so a life may last for months, and the next one still begins at once. A
+ * request that ends later than that is in a cell of another worker's number: it begins from 0. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/mail.h"
 #include "node/gov/lease/worker.h"
 
-#define CELLS_SEND_MS 500
-/* A request may end long after the hour that admitted it; later ones would restart a cell from 0
- * and be ignored. */
-#define CELLS_KEEP_HOURS 48
+#define CELLS_SEND_MS    500
+#define CELLS_WRITE_MS   20
+#define CELLS_KEEP_HOURS 1
+/* Late ones; a request that ends even later would restart a cell from 0 and be ignored. */
+#define CELLS_KEEP_LATE_HOURS 48
+#define CELLS_LATE            0x8000 /* In the worker's number. */
 
 struct worker_cell {
-    struct list dirty;
+    struct list dirty, unwritten;
     uint32_t inc;
     struct sync_cell cell; /* Texts are owned. */
     char *texts;
 };
 
-struct worker_tally {
+struct worker_tally { /* Of a team and hour. */
     uint32_t hour;
-    unsigned n;
+    unsigned n, n_models;
+    unsigned n_other[USAGE_FOLD_BOTH]; /* Of cells, by what they have given up. */
 };
 
 static void worker_cells_timer(struct timer *t)
@@ -31,17 +41,27 @@ static void worker_cells_timer(struct timer *t)
     worker_cells_send(w);
 }
 
+static void worker_cells_due(struct timer *t)
+{
+    struct gov_worker *w = CONTAINER_OF(t, struct gov_worker, cells_due);
+
+    (void)worker_write(w);
+}
+
 void worker_cells_init(struct gov_worker *w)
 {
     strmap_init(&w->cells);
     strmap_init(&w->tallies);
     list_init(&w->dirty_cells);
+    list_init(&w->unwritten_cells);
     timer_init(&w->cells_timer, w->loop, worker_cells_timer);
+    timer_init(&w->cells_due, w->loop, worker_cells_due);
 }
 
 static void worker_cell_free(struct worker_cell *c)
 {
     list_remove(&c->dirty);
+    list_remove(&c->unwritten);
     mem_free(c->texts);
     mem_free(c);
 }
@@ -51,6 +71,7 @@ void worker_cells_deinit(struct gov_worker *w)
     struct strmap_entry *e;
 
     timer_stop(&w->cells_timer);
+    timer_stop(&w->cells_due);
     for (size_t i = 0; (e = strmap_next(&w->cells, &i)) != NULL;) {
         worker_cell_free(e->value);
     }
@@ -70,7 +91,7 @@ static struct slice worker_cell_text(char **at, struct slice s)
     return copy;
 }
 
-static struct worker_cell *worker_cell_new(struct gov_worker *w, const struct reservation *r,
+static struct worker_cell *worker_cell_new(unsigned worker, const struct reservation *r,
                                            const struct usage_dims *d)
 {
     struct worker_cell *c = mem_zalloc(sizeof *c);
@@ -79,70 +100,105 @@ static struct worker_cell *worker_cell_new(struct gov_worker *w, const struct re
     c->texts = mem_alloc(usage_dims_bytes(d) + 1);
     at = c->texts;
     c->inc = r->inc;
-    c->cell.worker = w->no;
+    c->cell.worker = worker;
     c->cell.hour = r->hour;
     for (int i = 0; i < USAGE_DIMS; i++) {
         c->cell.dims.at[i] = worker_cell_text(&at, d->at[i]);
     }
     list_init(&c->dirty);
+    list_init(&c->unwritten);
     return c;
 }
 
-static void worker_cell_key(struct buf *out, const struct reservation *r,
-                            const struct usage_dims *d)
+/* --- what is over --- */
+
+/* Hours before @before are told: the journal keeps what they have cost. */
+static void worker_cells_sum_up(struct gov_worker *w, uint32_t inc, uint32_t before, i128 cost_pusd)
 {
-    buf_clear(out);
-    buf_add_u32le(out, r->inc);
-    buf_add_u32le(out, r->hour);
+    struct sync_cell rest = {.worker = w->no, .hour = SYNC_HOUR_REST};
+    struct batch *b = worker_write(w)->write.batch;
+
     for (int i = 0; i < USAGE_DIMS; i++) {
-        buf_add_u16le(out, (uint16_t)d->at[i].n);
-        buf_add_slice(out, d->at[i]);
+        rest.dims.at[i] = SLICE("");
     }
+    w->told_pusd = cost_pusd + (w->told_inc == inc ? w->told_pusd : 0);
+    w->told_inc = inc;
+    rest.sums.cost_pusd = w->told_pusd;
+    journal_drop_hours(b, inc, w->no, SYNC_HOUR_REST + 1, before);
+    journal_put_cell(b, inc, &rest);
 }
 
-/* Old hours are dropped when a new one begins, so the tables hold two days of what this worker saw.
- */
+static bool worker_cell_is_over(const struct worker_cell *c, uint32_t hour, uint32_t before)
+{
+    return (c->cell.worker & CELLS_LATE) != 0 ? c->cell.hour + CELLS_KEEP_LATE_HOURS < hour
+                                              : c->cell.hour < before;
+}
+
+/* When an hour begins: drops what is over, but not what the ledger has yet to hear of. */
 static void worker_cells_expire(struct gov_worker *w, uint32_t hour)
 {
+    uint32_t inc = atomic_load(&w->shared->inc), untold = atomic_load(&w->shared->usage_untold);
+    uint32_t before = hour - CELLS_KEEP_HOURS < untold ? hour - CELLS_KEEP_HOURS : untold;
     struct strmap_entry *e;
+    i128 cost_pusd = 0;
+    bool any = false;
 
-    if (w->cells_hour == hour) {
-        return;
+    if (hour <= w->cells_hour && w->cells_hour - hour < CELLS_KEEP_LATE_HOURS) {
+        return; /* Else the clock was wrong. */
     }
     w->cells_hour = hour;
+    LIST_EACH (it, &w->dirty_cells) {
+        uint32_t dirty = LIST_ENTRY(it, struct worker_cell, dirty)->cell.hour;
+        before = dirty < before ? dirty : before;
+    }
+    LIST_EACH (it, &w->unwritten_cells) {
+        uint32_t hour_of = LIST_ENTRY(it, struct worker_cell, unwritten)->cell.hour;
+        before = hour_of < before ? hour_of : before;
+    }
     for (size_t i = 0; (e = strmap_next(&w->cells, &i)) != NULL;) {
         struct worker_cell *c = e->value;
-        if (c->cell.hour + CELLS_KEEP_HOURS < hour && list_empty(&c->dirty)) {
+        if (worker_cell_is_over(c, hour, before) && list_empty(&c->dirty) &&
+            list_empty(&c->unwritten)) {
+            if (c->inc == inc && (c->cell.worker & CELLS_LATE) == 0) {
+                cost_pusd += c->cell.sums.cost_pusd;
+                any = true;
+            }
             strmap_remove(&w->cells, slice_of(e->key, e->key_n));
             worker_cell_free(c);
         }
     }
+    if (any && inc != GOV_NO_INC) {
+        worker_cells_sum_up(w, inc, before, cost_pusd);
+    }
     for (size_t i = 0; (e = strmap_next(&w->tallies, &i)) != NULL;) {
         struct worker_tally *t = e->value;
-        if (t->hour + CELLS_KEEP_HOURS < hour) {
+        if (t->hour + CELLS_KEEP_LATE_HOURS < hour) {
             strmap_remove(&w->tallies, slice_of(e->key, e->key_n));
             mem_free(t);
         }
     }
 }
 
-/* How many cells an hour has: of one team, or of all (@team NULL). */
+/* --- how many --- */
+
+/* Of one team, or of all (@team NULL); of a team's model, if it has been asked for. */
 static struct worker_tally *worker_tally(struct gov_worker *w, const struct reservation *r,
-                                         const struct slice *team)
+                                         const struct slice *team, const struct slice *model,
+                                         bool make)
 {
     struct worker_tally *t;
     struct buf key;
 
-    buf_init(&key, 4 + 2 + NAME_BYTES_MAX);
+    buf_init(&key, 4 + 4 + NAME_BYTES_MAX + 1 + USAGE_TEXT_BYTES_MAX);
     buf_add_u32le(&key, r->inc);
     buf_add_u32le(&key, r->hour);
-    if (team != NULL) {
-        buf_add_slice(&key, *team);
-    } else {
-        buf_add_u8(&key, 0); /* No team is called so. */
+    buf_add_slice(&key, team != NULL ? *team : SLICE("\1")); /* No team is called so. */
+    if (model != NULL) {
+        buf_add_u8(&key, 0);
+        buf_add_slice(&key, *model);
     }
     t = strmap_get(&w->tallies, buf_slice(&key));
-    if (t == NULL) {
+    if (t == NULL && make) {
         t = mem_zalloc(sizeof *t);
         t->hour = r->hour;
         strmap_put(&w->tallies, buf_slice(&key), t);
@@ -151,35 +207,90 @@ static struct worker_tally *worker_tally(struct gov_worker *w, const struct rese
     return t;
 }
 
+/* Its name, or "other" when the team has asked for too many others. */
+static struct slice worker_cell_model(struct gov_worker *w, const struct reservation *r,
+                                      struct worker_tally *team, const struct usage_dims *dims)
+{
+    const struct slice *name = &dims->at[USAGE_TEAM], *model = &dims->at[USAGE_MODEL];
+
+    if (worker_tally(w, r, name, model, false) == NULL) {
+        if (team->n_models >= USAGE_MODELS_TEAM_MAX) {
+            return SLICE(USAGE_OTHER);
+        }
+        (void)worker_tally(w, r, name, model, true);
+        team->n_models++;
+    }
+    return *model;
+}
+
+/* --- cells --- */
+
+static struct worker_cell *worker_cell_find(struct gov_worker *w, const struct reservation *r,
+                                            unsigned worker, const struct usage_dims *d,
+                                            struct buf *key)
+{
+    buf_clear(key);
+    buf_add_u32le(key, r->inc);
+    buf_add_u32le(key, r->hour);
+    buf_add_u32le(key, worker);
+    for (int i = 0; i < USAGE_DIMS; i++) {
+        buf_add_u16le(key, (uint16_t)d->at[i].n);
+        buf_add_slice(key, d->at[i]);
+    }
+    return strmap_get(&w->cells, buf_slice(key));
+}
+
+/* A cell of "other" tags, or "other" users, or both: whichever are few are kept. In @d what is made
+ * when there is none. */
+static struct worker_cell *worker_cell_other(struct gov_worker *w, const struct reservation *r,
+                                             unsigned worker, struct worker_tally *team,
+                                             struct usage_dims *d, struct buf *key)
+{
+    const struct usage_dims clear = *d;
+    struct worker_cell *c = NULL;
+
+    for (enum usage_fold fold = USAGE_FOLD_TAGS; fold < USAGE_FOLD_BOTH; fold++) {
+        *d = usage_dims_folded(&clear, fold);
+        if (usage_dims_equal(d, &clear)) {
+            continue;
+        }
+        c = worker_cell_find(w, r, worker, d, key);
+        if (c != NULL || team->n_other[fold] < USAGE_CELLS_OTHER_MAX) {
+            team->n_other[fold] += c == NULL;
+            return c;
+        }
+    }
+    *d = usage_dims_folded(&clear, USAGE_FOLD_BOTH);
+    return worker_cell_find(w, r, worker, d, key);
+}
+
 /* The cell of @dims, or where that would be one too many, one of "other". */
 static struct worker_cell *worker_cell(struct gov_worker *w, const struct reservation *r,
                                        const struct usage_dims *dims)
 {
-    struct worker_tally *all, *team;
-    enum usage_blur blur = USAGE_CLEAR, most = USAGE_CLEAR;
-    struct worker_cell *c;
     struct usage_dims d = *dims;
+    struct worker_tally *all, *team;
+    struct worker_cell *c;
     struct buf key;
+    unsigned worker;
 
     worker_cells_expire(w, r->hour);
+    worker = w->no | (r->hour + CELLS_KEEP_HOURS < w->cells_hour ? CELLS_LATE : 0);
     buf_init(&key, 4096);
-    worker_cell_key(&key, r, &d);
-    c = strmap_get(&w->cells, buf_slice(&key));
+    c = worker_cell_find(w, r, worker, &d, &key);
     if (c == NULL) {
-        all = worker_tally(w, r, NULL);
-        team = worker_tally(w, r, &dims->at[USAGE_TEAM]);
-        most = usage_dims_blur(team->n, all->n, USAGE_CELLS_HOUR_MAX);
-        while (c == NULL && blur < most) {
-            d = usage_dims_blurred(dims, ++blur, true);
-            worker_cell_key(&key, r, &d);
-            c = strmap_get(&w->cells, buf_slice(&key));
+        all = worker_tally(w, r, NULL, NULL, true);
+        team = worker_tally(w, r, &dims->at[USAGE_TEAM], NULL, true);
+        d.at[USAGE_MODEL] = worker_cell_model(w, r, team, dims);
+        c = usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open))
+                ? worker_cell_find(w, r, worker, &d, &key)
+                : worker_cell_other(w, r, worker, team, &d, &key);
+        if (c == NULL) {
+            all->n++;
+            team->n++;
+            c = worker_cell_new(worker, r, &d);
+            strmap_put(&w->cells, buf_slice(&key), c);
         }
-    }
-    if (c == NULL) {
-        all->n++;
-        team->n++;
-        c = worker_cell_new(w, r, &d);
-        strmap_put(&w->cells, buf_slice(&key), c);
     }
     buf_deinit(&key);
     return c;
@@ -220,13 +331,28 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     c->cell.sums.cached_tokens += a->cached_tokens;
     c->cell.sums.output_tokens += a->output_tokens;
     c->cell.sums.cost_pusd += a->cost.amount[UNIT_USD];
-    journal_put_cell(worker_write(w)->write.batch, r->inc, &c->cell);
+    if (list_empty(&c->unwritten)) {
+        list_push_back(&w->unwritten_cells, &c->unwritten);
+    }
     if (list_empty(&c->dirty)) {
         list_push_back(&w->dirty_cells, &c->dirty);
+    }
+    if (w->open_write == NULL && !timer_is_running(&w->cells_due)) {
+        timer_start(&w->cells_due, CELLS_WRITE_MS);
     }
     if (!timer_is_running(&w->cells_timer)) {
         timer_start(&w->cells_timer, CELLS_SEND_MS);
     }
+}
+
+void worker_cells_journal(struct gov_worker *w, struct batch *b)
+{
+    while (!list_empty(&w->unwritten_cells)) {
+        struct worker_cell *c = LIST_FIRST(&w->unwritten_cells, struct worker_cell, unwritten);
+        list_remove(&c->unwritten);
+        journal_put_cell(b, c->inc, &c->cell);
+    }
+    timer_stop(&w->cells_due);
 }
 
 void worker_cells_written(struct gov_worker *w, struct list *cells)
@@ -246,6 +372,9 @@ void worker_cells_send(struct gov_worker *w)
     struct list written;
 
     list_init(&written);
+    if (!list_empty(&w->unwritten_cells)) {
+        (void)worker_write(w);
+    }
     while (!list_empty(&w->dirty_cells)) {
         struct gov_cells *l = mem_zalloc(sizeof *l);
         size_t n = 0;

@@ -1,12 +1,78 @@
-/* Settling: what was not used goes back, what was is posted, the journal and the usage are told. */
+/* Settling: what was not used goes back, what was is posted, the journal and the usage are told.
+ *
+ * The ledger hears of a cost no sooner than the journal has its usage. Else a crash in between
+ * leaves money that was posted and that no usage explains: the next life tells what its journal
+ * has, and what was posted before counts as explained. In strict mode the journal has the open
+ * reservation until then, and that is its usage. */
 #include "base/check.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/worker.h"
 
+#define SPENDS_LOOKED_AT 8 /* For one of the same slot: most requests are under fewer budgets. */
+
+static struct gov_spend *worker_spend(struct gov_worker *w, struct gacct *a, struct slot *s,
+                                      int64_t cost)
+{
+    struct gov_spend *p;
+    size_t n = 0;
+
+    for (struct list *l = w->spends.prev; l != &w->spends && n < SPENDS_LOOKED_AT; l = l->prev) {
+        p = LIST_ENTRY(l, struct gov_spend, link);
+        if (p->slot == s && p->spent <= INT64_MAX - cost && p->over <= INT64_MAX - cost) {
+            return p;
+        }
+        n++;
+    }
+    if (list_empty(&w->free_spends)) {
+        p = mem_alloc(sizeof *p);
+        list_init(&p->link);
+    } else {
+        p = LIST_FIRST(&w->free_spends, struct gov_spend, link);
+        list_remove(&p->link);
+    }
+    p->slot = s;
+    p->acct = a;
+    p->spent = p->over = 0;
+    p->n = 0;
+    list_push_back(&w->spends, &p->link);
+    return p;
+}
+
+void worker_report(struct gov_worker *w, struct list *spends)
+{
+    LIST_EACH (it, spends) {
+        const struct gov_spend *p = LIST_ENTRY(it, struct gov_spend, link);
+        slot_report(p->slot, p->spent, p->over, p->n);
+        if (atomic_load_explicit(&p->acct->waiters, memory_order_acquire) > 0) {
+            worker_wake_manager(w, p->acct); /* Now the leader can say whether any is left. */
+        }
+    }
+    list_splice_back(&w->free_spends, spends);
+}
+
+/* Gives what went beyond all credit. */
+static int64_t worker_pay(struct gov_worker *w, struct gacct *a, struct slot *s, int64_t amount,
+                          int64_t cost)
+{
+    struct gov_spend *p;
+    int64_t over;
+
+    if (!w->shared->watermark || cost == 0) {
+        return slot_settle(s, amount, cost);
+    }
+    over = slot_pay(s, amount, cost);
+    p = worker_spend(w, a, s, cost);
+    p->spent += cost - over;
+    p->over += over;
+    p->n++;
+    return over;
+}
+
 /* Settles one budget; gives whether the cost went beyond the bound. */
-static bool worker_settle_one(struct gov_worker *w, struct gov_write *gw, struct reservation *r,
-                              size_t i, const struct gov_actual *a)
+static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_t i,
+                              const struct gov_actual *a)
 {
     const struct view_budget *b = r->path.budgets[i];
     bool hard = b->spec.mode == SPEC_MODE_HARD;
@@ -22,14 +88,16 @@ static bool worker_settle_one(struct gov_worker *w, struct gov_write *gw, struct
     if (a->is_bound) { /* First: the SYNC that says the cost says that too. */
         slot_add_unsure(s, cost);
     }
-    over = slot_settle(s, r->amounts[i], cost);
+    over = worker_pay(w, view_budget_acct(b), s, r->amounts[i], cost);
     s->sums[w->no] += cost - over;
     s->overs[w->no] += over;
     if (!w->shared->watermark && cost > over) {
-        journal_put_sum(gw->write.batch, r->inc, w->no, s->acct, s->wid, s->sums[w->no]);
+        journal_put_sum(worker_write(w)->write.batch, r->inc, w->no, s->acct, s->wid,
+                        s->sums[w->no]);
     }
     if (over > 0) {
-        journal_put_over(gw->write.batch, r->inc, w->no, s->acct, s->wid, s->overs[w->no]);
+        journal_put_over(worker_write(w)->write.batch, r->inc, w->no, s->acct, s->wid,
+                         s->overs[w->no]);
     }
     return hard && cost > r->amounts[i];
 }
@@ -50,19 +118,17 @@ static void worker_count_soft(const struct reservation *r)
 
 void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_actual *a)
 {
-    struct gov_write *gw;
     bool overrun = false;
 
     ASSERT(r->step == RESERVATION_OPEN || r->step == RESERVATION_RAISING);
     ASSERT(r->worker == w);
     list_remove(&r->link); /* Of a write that is under way: what comes after it counts. */
-    gw = worker_write(w);
     for (size_t i = 0; i < r->n_slots; i++) {
-        overrun = worker_settle_one(w, gw, r, i, a) || overrun;
+        overrun = worker_settle_one(w, r, i, a) || overrun;
     }
     worker_count_soft(r);
     if (r->path.n_hard > 0 && !w->shared->watermark) {
-        journal_del_res(gw->write.batch, r->inc, w->no, r->rid);
+        journal_del_res(worker_write(w)->write.batch, r->inc, w->no, r->rid);
         metric_add(METRIC_journal_open, -1);
     }
     if (r->n_slots > 0) {
@@ -83,4 +149,56 @@ void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_ac
         }
     }
     worker_free_reservation(r);
+}
+
+static void worker_describe_job(const struct reservation *r, struct arena *a, struct spec_job *ret)
+{
+    const i128 *of = r->bound.amount;
+    struct usage_dims d;
+
+    worker_cells_dims(r, &d);
+    usage_dims_keep(&d, a);
+    ret->org = d.at[USAGE_ORG];
+    ret->team = d.at[USAGE_TEAM];
+    ret->key = d.at[USAGE_KEY];
+    ret->user = d.at[USAGE_USER];
+    ret->tags = d.at[USAGE_TAGS];
+    ret->at_ms = loop_wall_ms(r->worker->loop);
+    ret->bound = (struct spec_bill){.pusd = (int64_t)i128_min(of[UNIT_USD], OBJECT_COUNT_MAX),
+                                    .requests = (int64_t)of[UNIT_REQUESTS],
+                                    .input_tokens = (int64_t)of[UNIT_INPUT_TOKENS],
+                                    .output_tokens = (int64_t)of[UNIT_OUTPUT_TOKENS]};
+}
+
+void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a,
+                    struct spec_job *ret)
+{
+    struct gov_actual all = {.cost = r->bound};
+    const struct slice held = SLICE(USAGE_TAGS_HELD);
+    size_t n_hard = 0;
+
+    worker_describe_job(r, a, ret);
+    ret->holds = SLICE("");
+    for (size_t i = 0; i < r->n_slots; i++) {
+        const struct view_budget *b = r->path.budgets[i];
+        struct slot *s = r->slots[i];
+        ret->holds = slice_str(arena_printf(a, "%.*s%d %llu %u %lld %.*s\n", SLICE_FMT(ret->holds),
+                                            (int)b->spec.unit, (unsigned long long)b->acct,
+                                            s != NULL ? s->wid : 0, (long long)r->amounts[i],
+                                            SLICE_FMT(b->name)));
+        if (b->spec.mode == SPEC_MODE_HARD) {
+            r->path.budgets[n_hard] = b;
+            r->slots[n_hard] = s;
+            r->amounts[n_hard++] = r->amounts[i];
+        } else if (s != NULL) { /* It hears of the bill alone. */
+            slot_untake(s, 0);
+        }
+    }
+    r->n_slots = r->path.n = n_hard;
+    if (!r->path.hard_usd) {
+        all.cost.amount[UNIT_USD] = 0;
+    }
+    memcpy(r->tags, held.p, held.n);
+    r->tags_n = held.n;
+    gov_settle(w, r, &all);
 }

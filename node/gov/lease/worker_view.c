@@ -73,6 +73,24 @@ bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret)
     return found;
 }
 
+const struct view_budget *gov_near_end(struct gov_worker *w, const struct view_path *p)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        const struct view_budget *b = p->budgets[i];
+        struct slot *s;
+        i128 left;
+        if (b->spec.near_end.route.n == 0) {
+            continue;
+        }
+        s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
+        if (s != NULL && worker_slot_usable(w, s) && slot_left(s, &left) &&
+            left * 100 <= b->spec.limit * (100 - b->spec.near_end.at)) {
+            return b;
+        }
+    }
+    return NULL;
+}
+
 void worker_skip_gone(struct reservation *r)
 {
     struct view_path *p = &r->path;
@@ -139,6 +157,8 @@ struct gov_worker *gov_worker_new(struct gov *g, struct loop *l, unsigned no,
     list_init(&w->parked);
     permit_desk_init(&w->permits, l, gov_permits_of(g));
     list_init(&w->free);
+    list_init(&w->spends);
+    list_init(&w->free_spends);
     list_init(&w->link);
     worker_write_init(w);
     worker_cells_init(w);
@@ -162,6 +182,11 @@ void gov_deliver_bye(struct letter *l)
         list_remove(n);
         mem_free(LIST_ENTRY(n, struct reservation, link));
     }
+    while (!list_empty(&w->free_spends)) {
+        struct list *n = w->free_spends.next;
+        list_remove(n);
+        mem_free(LIST_ENTRY(n, struct gov_spend, link));
+    }
     worker_cells_deinit(w);
     view_unref(w->view);
     mailbox_close(w->mailbox);
@@ -173,7 +198,7 @@ void worker_maybe_closed(struct gov_worker *w)
 {
     struct gov_ping *bye;
 
-    if (!w->closing || w->n_writes > 0 || w->close_sent) {
+    if (!w->closing || w->n_writes > 0 || w->n_eaches > 0 || w->close_sent) {
         return;
     }
     w->close_sent = true;

@@ -1,8 +1,10 @@
 q_library(node_gov_permit
   SOURCES permit.c
+          permit_line.c
           permit_manager.c
           permit_store.c
           permit_takeover.c
           permit_told.c
+          permit_turn.c
           permit_worker.c
   LINKS base base_net raft_core)

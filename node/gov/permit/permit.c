@@ -71,6 +71,8 @@ static struct permit *permit_make(struct slice key, enum meter meter, int64_t li
     atomic_store(&p->loss, (int)loss);
     atomic_store(&p->refs, 1);
     list_init(&p->active);
+    list_init(&p->turns.all);
+    (void)pthread_mutex_init(&p->turns.lock, NULL);
     return p;
 }
 
@@ -116,6 +118,7 @@ struct permit *permit_ref(struct permit *p)
 void permit_unref(struct permit *p)
 {
     if (p != NULL && atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) == 1) {
+        (void)pthread_mutex_destroy(&p->turns.lock);
         free(p);
     }
 }
@@ -133,6 +136,18 @@ enum kind permit_owner(const struct permit *p, struct slice *ret_name)
 
     ASSERT(rv == 0);
     return owner;
+}
+
+int64_t permit_used_ppm(const struct permit *p)
+{
+    int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
+    int64_t here = atomic_load_explicit(&p->free, memory_order_relaxed);
+    int64_t left =
+        atomic_load_explicit(&p->elsewhere, memory_order_relaxed) + (here > 0 ? here : 0);
+
+    return left >= limit ? 0
+           : left <= 0   ? 1000000
+                         : 1000000 - (int64_t)((i128)left * 1000000 / limit);
 }
 
 /* --- taking --- */

@@ -13,6 +13,7 @@
 #ifndef NODE_GOV_PERMIT_H_
 #define NODE_GOV_PERMIT_H_
 
+#include <pthread.h>
 #include <stdalign.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -45,12 +46,20 @@ struct permit {
     _Atomic uint32_t refs;
     char key_bytes[PERMIT_KEY_BYTES];
     size_t key_n;
+    _Atomic bool owed; /* The leader wants some back for another node: lines leave what is free. */
+    struct {           /* The lines of all workers that wait for it (permit_turn.h). */
+        pthread_mutex_t lock;
+        struct list all; /* The next one first. */
+        uint64_t clock;  /* Virtual time: the tag that was served last. */
+        _Atomic uint32_t n;
+    } turns;
     /* Raft loop only. */
     struct list active; /* In the manager's list; alone when it is not looked at. */
     uint64_t epoch, ver;
     int64_t G, R, floor, cap, want, said_want, said_R;
     int64_t per_s; /* Offered per second, EWMA, in thousandths. */
     uint64_t harvested_us, offered_us;
+    bool news; /* The leader should hear of it. */
 };
 
 struct permit *permit_new(struct slice key, enum meter meter, int64_t limit,
@@ -68,6 +77,9 @@ void permit_unref(struct permit *p);
 struct slice permit_key_of(const struct permit *p);
 /* Whose it is: a limit's, a provider's, or what answers say of a model. */
 enum kind permit_owner(const struct permit *p, struct slice *ret_name);
+
+/* The part that is used of what the cluster may use, as far as this node knows: 0 to 1,000,000. */
+int64_t permit_used_ppm(const struct permit *p);
 
 bool permit_take(struct permit *p, int64_t n, uint64_t now_us, bool connected);
 void permit_untake(struct permit *p, int64_t n);

@@ -4,6 +4,9 @@
  *   none -> taken -> sent -> none          unsent ones go back as if they had not been taken
  *     \-> parked -> taken                  the leader may lend more, or one may end or cool
  *
+ * Where a provider has a queue, those who are short of its limits wait in lines, one for each team,
+ * and the lines of all workers take turns.
+ *
  * Thread: worker. */
 #ifndef NODE_GOV_PERMIT_HOLD_H_
 #define NODE_GOV_PERMIT_HOLD_H_
@@ -32,7 +35,11 @@ struct permit_desk {
     const struct permit_contact *contact;
     struct permit_manager *manager; /* Gets letters, */
     struct mailbox *mailbox;        /* there. */
-    struct list holds;              /* Parked. */
+    struct list holds;              /* Parked, but for those in line. */
+    struct list lines;              /* permit_line.c */
+    size_t n_lined;                 /* Who is in them. */
+    uint64_t turn;                  /* Counts looks at the lines. */
+    struct timer line_timer;
 };
 
 #define PERMIT_PATH_MAX 32   /* Rates that one attempt is under; refuse. */
@@ -53,6 +60,10 @@ struct permit_refusal {
 };
 struct permit_hold {
     struct list link; /* Parked. */
+    /* Set by the caller: so long it waits in line for a provider's limit; 0: not at all. */
+    uint64_t queue_ms;
+    uint64_t team;            /* Whose line that is. */
+    struct permit_line *line; /* NULL: in none. */
     struct permit_desk *desk;
     enum { HOLD_NONE, HOLD_PARKED, HOLD_TAKEN, HOLD_SENT } step;
     struct permit_path path;

@@ -90,6 +90,12 @@ void permit_manager_watch(struct permit_manager *m, struct permit *p)
     }
 }
 
+/* Only what is free can be given back, and a queue would leave nothing free. */
+static void permits_note_owed(struct permit *p)
+{
+    atomic_store(&p->owed, p->cap >= 0 && p->cap < atomic_load(&p->total));
+}
+
 static void permits_trim(struct permit *p, uint64_t now_us)
 {
     bool idle = p->want == 0 && now_us - p->offered_us > PERMIT_FORGET_US;
@@ -99,6 +105,7 @@ static void permits_trim(struct permit *p, uint64_t now_us)
     } else if (idle) {
         (void)permit_give(p, 0);
     }
+    permits_note_owed(p);
 }
 
 /* True when the leader should hear of it. */
@@ -125,12 +132,16 @@ static bool permits_is_over(const struct permit *p, uint64_t now_us)
 
 /* --- asking --- */
 
-static void permits_ask(struct permit_manager *m)
+/* @all: or else only of what has changed, since thousands may be in use when one is wanted soon.
+ * The leader remembers the others; one that is new, or that missed something, hears all once a
+ * second. */
+static void permits_ask(struct permit_manager *m, bool all)
 {
     bool ends;
     struct permit_ask ask = {.node = slice_str(m->name), .inc = m->ops->life(m->arg, &ends)};
     uint64_t now_us = loop_now_us(m->loop);
     struct arena arena;
+    struct list said;
 
     if (ask.inc == 0 || m->takeover.due) {
         return;
@@ -138,16 +149,23 @@ static void permits_ask(struct permit_manager *m)
     arena_init(&arena, loop_arena_pool(m->loop));
     ask.seq = ++m->seq;
     ask.wishes = arena_alloc(&arena, PERMIT_WISHES_MAX * sizeof *ask.wishes);
-    LIST_EACH (it, &m->permits) {
+    list_init(&said);
+    LIST_EACH_SAFE (it, &m->permits) {
         struct permit *p = LIST_ENTRY(it, struct permit, active);
-        bool news = p->R != p->said_R || p->want != p->said_want || p->want > 0;
-        if (news && ask.n < PERMIT_WISHES_MAX) {
+        bool due =
+            p->news || (all && (p->R != p->said_R || p->want != p->said_want || p->want > 0));
+        if (due && ask.n < PERMIT_WISHES_MAX) {
             ask.wishes[ask.n++] = (struct permit_wish){permit_key_of(p), p->epoch, p->R, p->want};
             p->said_want = p->want;
             p->said_R = p->R;
+            p->news = false;
+            list_remove(&p->active);
+            list_push_back(&said, &p->active);
         }
     }
+    list_splice_back(&m->permits, &said); /* What did not fit is first next time. */
     m->said_us = now_us;
+    m->said_all_us = all ? now_us : m->said_all_us;
     m->sent_us[ask.seq % PERMIT_SENT_RING] = now_us;
     m->sent_seq[ask.seq % PERMIT_SENT_RING] = ask.seq;
     if (consensus_permit(m->consensus, &ask) == 0) {
@@ -156,15 +174,27 @@ static void permits_ask(struct permit_manager *m)
     arena_deinit(&arena);
 }
 
+/* Woken between two ticks: only by whom somebody waits for, here or elsewhere. */
+static bool permits_is_urgent(const struct permit *p)
+{
+    return p->news || p->cap >= 0 || atomic_load(&p->waiters) > 0;
+}
+
 static void permits_on_timer(struct timer *t)
 {
     struct permit_manager *m = CONTAINER_OF(t, struct permit_manager, timer);
     uint64_t now_us = loop_now_us(m->loop);
-    bool ask = now_us - m->said_us >= PERMIT_SAY_US;
+    bool all = now_us - m->said_all_us >= PERMIT_SAY_US, ask = all;
+    bool tick = all || now_us - m->looked_us >= PERMIT_TICK_MS * 1000;
 
+    m->looked_us = tick ? now_us : m->looked_us;
     LIST_EACH_SAFE (it, &m->permits) {
         struct permit *p = LIST_ENTRY(it, struct permit, active);
-        ask = permits_look(p, now_us) || ask;
+        if (!tick && !permits_is_urgent(p)) {
+            continue;
+        }
+        p->news = permits_look(p, now_us);
+        ask = ask || p->news;
         if (permits_is_over(p, now_us)) {
             list_remove(&p->active);
             atomic_store(&p->is_active, false);
@@ -181,7 +211,7 @@ static void permits_on_timer(struct timer *t)
         return; /* The next that is used starts it again. */
     }
     if (ask) {
-        permits_ask(m);
+        permits_ask(m, all);
     }
     timer_start(&m->timer, PERMIT_TICK_MS);
 }
@@ -226,6 +256,7 @@ static bool permits_grant(struct permit_manager *m, const struct permit_grant *r
     permit_learn(p, r->epoch, r->ver, r->G, r->floor);
     total = atomic_load(&p->total);
     p->cap = r->cap;
+    permits_note_owed(p);
     atomic_store(&p->elsewhere, r->pool_free);
     if (r->due >= 0) {
         bool dry = total >= r->due && total < p->want;
@@ -271,7 +302,7 @@ void permit_manager_stop(struct permit_manager *m)
         p->want = 0;
         (void)permit_give(p, 0);
     }
-    permits_ask(m); /* What is free is lent to others at once. */
+    permits_ask(m, true); /* What is free is lent to others at once. */
     LIST_EACH (it, &m->permits) {
         struct permit *p = LIST_ENTRY(it, struct permit, active);
         permit_drop(p);

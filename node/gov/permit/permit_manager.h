@@ -31,7 +31,7 @@ struct permit_manager {
     struct permit_store *store; /* Borrowed. */
     struct list permits;        /* Looked at. */
     struct timer timer;
-    uint64_t seq, said_us, heard_us, saved_us;
+    uint64_t seq, said_us, said_all_us, looked_us, heard_us, saved_us;
     uint64_t sent_us[PERMIT_SENT_RING], sent_seq[PERMIT_SENT_RING];
     /* permit_told.c */
     struct strmap told; /* permit key -> when the ledger was told last */

@@ -227,6 +227,19 @@ struct permit *permit_store_permit(struct permit_store *s, struct slice key, enu
                      : permit_new(key, meter, limit, loss);
 }
 
+void permit_store_forget(struct permit_store *s, struct slice key)
+{
+    const struct store_slot *t = strmap_remove(&s->slots, key);
+
+    for (size_t i = 0; t != NULL && i < s->n_chunks; i++) {
+        if (t >= s->chunks[i] && t < s->chunks[i] + CHUNK_SLOTS) {
+            size_t at = i * CHUNK_SLOTS + (size_t)(t - s->chunks[i]);
+            memset(&s->chunks[i][t - s->chunks[i]], 0, sizeof *t);
+            s->n_used = at < s->n_used ? at : s->n_used;
+        }
+    }
+}
+
 /* --- lives --- */
 
 void permit_store_live(struct permit_store *s, uint32_t inc)

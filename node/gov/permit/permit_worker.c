@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "node/gov/permit/permit_hold.h"
+#include "node/gov/permit/permit_hold_i.h"
 #include "node/gov/permit/permit_manager.h"
 
 #define HOLD_LATE_US     5000000 /* What was taken longer ago is taken anew before it is sent. */
@@ -11,7 +11,7 @@
 #define HOLD_RECHECK_MS  20      /* One that waits for cooling looks again so often at least. */
 #define HOLDS_PARKED_MAX PARKED_MAX
 
-static uint64_t hold_now_us(const struct permit_desk *d)
+uint64_t permit_hold_now_us(const struct permit_desk *d)
 {
     return clock_mono_us(d->clock);
 }
@@ -23,7 +23,7 @@ static bool hold_connected(const struct permit_desk *d, uint64_t now_us)
 
 /* --- telling the manager --- */
 
-static void hold_wake(struct permit_desk *d, struct permit *p)
+void permit_hold_wake(struct permit_desk *d, struct permit *p)
 {
     struct permit_need *n;
 
@@ -45,6 +45,8 @@ void permit_desk_init(struct permit_desk *d, struct loop *l, struct permit_manag
                               .manager = m,
                               .mailbox = m->mailbox};
     list_init(&d->holds);
+    list_init(&d->lines);
+    timer_init(&d->line_timer, l, permit_line_on_timer);
 }
 
 /* --- taking --- */
@@ -57,9 +59,9 @@ static void hold_undo(struct permit_hold *h, size_t n)
     }
 }
 
-static bool hold_try(struct permit_hold *h)
+bool permit_hold_try(struct permit_hold *h)
 {
-    uint64_t now_us = hold_now_us(h->desk);
+    uint64_t now_us = permit_hold_now_us(h->desk);
     bool connected = hold_connected(h->desk, now_us);
 
     for (size_t i = 0; i < h->path.n; i++) {
@@ -88,7 +90,7 @@ static void hold_offer(struct permit *p, int64_t n)
 static bool hold_may_wait(const struct permit_hold *h)
 {
     struct permit *p = h->path.permits[h->short_of];
-    uint64_t now_us = hold_now_us(h->desk);
+    uint64_t now_us = permit_hold_now_us(h->desk);
     uint64_t dry_us = atomic_load_explicit(&p->dry_us, memory_order_relaxed);
 
     if (atomic_load_explicit(&h->desk->contact->lost, memory_order_relaxed) ||
@@ -101,7 +103,7 @@ static bool hold_may_wait(const struct permit_hold *h)
 
 /* When @n may be free: what is here cools, or others have used it all and it comes back to them one
  * by one. 0: nothing tells. */
-static uint64_t hold_next_us(const struct permit *p, uint64_t now_us, int64_t n)
+uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n)
 {
     int64_t free = atomic_load_explicit(&p->free, memory_order_relaxed);
     uint64_t next_us = permit_next_us(p, n - free, now_us);
@@ -114,11 +116,11 @@ static uint64_t hold_next_us(const struct permit *p, uint64_t now_us, int64_t n)
     return (uint64_t)((i128)p->window_us * n / limit);
 }
 
-static void hold_refusal(const struct permit_hold *h, struct permit_refusal *ret)
+void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret)
 {
     struct permit *p = h->path.permits[h->short_of];
-    uint64_t now_us = hold_now_us(h->desk);
-    uint64_t next_us = hold_next_us(p, now_us, h->amounts[h->short_of]);
+    uint64_t now_us = permit_hold_now_us(h->desk);
+    uint64_t next_us = permit_hold_next_us(p, now_us, h->amounts[h->short_of]);
     struct slice name;
     enum kind owner = permit_owner(p, &name);
 
@@ -136,16 +138,16 @@ static void hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
 
 /* --- parking --- */
 
-static void hold_count(struct permit_hold *h)
+void permit_hold_count(struct permit_hold *h)
 {
     struct permit *p = h->path.permits[h->short_of];
 
     atomic_fetch_add_explicit(&p->need, h->amounts[h->short_of], memory_order_relaxed);
     atomic_fetch_add_explicit(&p->waiters, 1, memory_order_acq_rel);
-    hold_wake(h->desk, p);
+    permit_hold_wake(h->desk, p);
 }
 
-static void hold_uncount(struct permit_hold *h, size_t short_of)
+void permit_hold_uncount(struct permit_hold *h, size_t short_of)
 {
     struct permit *p = h->path.permits[short_of];
 
@@ -155,7 +157,7 @@ static void hold_uncount(struct permit_hold *h, size_t short_of)
 
 static void hold_arm(struct permit_hold *h)
 {
-    uint64_t now_us = hold_now_us(h->desk);
+    uint64_t now_us = permit_hold_now_us(h->desk);
     uint64_t next_us = permit_next_us(h->path.permits[h->short_of], 1, now_us);
     uint64_t ms = h->until_us > now_us ? (h->until_us - now_us) / 1000 + 1 : 1;
 
@@ -177,26 +179,33 @@ static void hold_tell(struct permit_hold *h, const struct permit_refusal *why)
     h->cb(h->owner, why);
 }
 
+/* --- trying again --- */
+
 /* Looks at one that is parked; true when it is decided, and @cb must be told. */
 static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
 {
     size_t was = h->short_of;
+    bool behind = permit_line_is_ahead(h);
 
-    if (hold_try(h)) {
+    if (!behind && permit_hold_try(h)) {
         hold_unpark(h);
-        hold_uncount(h, was);
+        permit_hold_uncount(h, was);
         return true;
     }
-    if (hold_now_us(h->desk) >= h->until_us || !hold_may_wait(h)) {
+    if (behind || permit_hold_now_us(h->desk) >= h->until_us || !hold_may_wait(h)) {
         hold_unpark(h);
-        hold_uncount(h, was);
-        hold_refusal(h, why);
+        permit_hold_uncount(h, was);
+        if (permit_line_admits(h)) {
+            permit_line_enter(h);
+            return false;
+        }
+        permit_hold_refusal(h, why);
         h->step = HOLD_NONE;
         return true;
     }
     if (h->short_of != was) {
-        hold_count(h);
-        hold_uncount(h, was);
+        permit_hold_count(h);
+        permit_hold_uncount(h, was);
     }
     hold_arm(h);
     return false;
@@ -227,6 +236,9 @@ void permit_desk_retry(struct permit_desk *d)
             hold_tell(h, h->step == HOLD_TAKEN ? NULL : &why);
         }
     }
+    if (d->n_lined > 0) {
+        permit_line_serve(d);
+    }
 }
 
 static bool hold_is_queued(const struct permit_hold *h)
@@ -245,6 +257,8 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
                                    const struct permit_path *path, const struct bound *bound,
                                    uint64_t park_ms, struct permit_refusal *why)
 {
+    bool behind;
+
     h->desk = d;
     h->path = *path;
     h->step = HOLD_NONE;
@@ -254,32 +268,37 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
         h->amounts[i] = i128_to_i64_sat(bound->amount[permit_unit(p->meter)]);
         hold_offer(p, h->amounts[i]);
         if (!atomic_load_explicit(&p->is_active, memory_order_relaxed)) {
-            hold_wake(d, p);
+            permit_hold_wake(d, p);
         }
     }
     for (size_t i = 0; i < path->n; i++) {
         if (h->amounts[i] > atomic_load_explicit(&path->permits[i]->limit, memory_order_relaxed)) {
             h->short_of = i;
-            hold_refusal(h, why);
+            permit_hold_refusal(h, why);
             return PERMIT_REFUSED;
         }
     }
     /* Who waits already comes first, unless nothing is to be waited for. */
-    if (!hold_is_queued(h) && hold_try(h)) {
+    if (!hold_is_queued(h) && permit_hold_try(h)) {
         return PERMIT_TAKEN;
     }
-    if (park_ms == 0 || !hold_may_wait(h)) {
-        if (hold_try(h)) {
+    behind = permit_line_is_ahead(h);
+    if (behind || park_ms == 0 || !hold_may_wait(h)) {
+        if (!behind && permit_hold_try(h)) {
             return PERMIT_TAKEN;
         }
-        hold_refusal(h, why);
+        if (permit_line_admits(h)) {
+            permit_line_enter(h);
+            return PERMIT_PARKED;
+        }
+        permit_hold_refusal(h, why);
         return PERMIT_REFUSED;
     }
     h->step = HOLD_PARKED;
-    h->until_us = hold_now_us(d) + park_ms * 1000;
+    h->until_us = permit_hold_now_us(d) + park_ms * 1000;
     timer_init(&h->timer, d->loop, hold_on_timer);
     list_push_back(&d->holds, &h->link);
-    hold_count(h);
+    permit_hold_count(h);
     hold_arm(h);
     metric_inc(METRIC_limit_parked_total);
     return PERMIT_PARKED;
@@ -288,8 +307,12 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
 void permit_hold_cancel(struct permit_hold *h)
 {
     ASSERT(h->step == HOLD_PARKED);
-    hold_unpark(h);
-    hold_uncount(h, h->short_of);
+    if (h->line != NULL) {
+        permit_line_leave(h);
+    } else {
+        hold_unpark(h);
+    }
+    permit_hold_uncount(h, h->short_of);
     h->step = HOLD_NONE;
 }
 
@@ -300,14 +323,14 @@ bool permit_hold_renew(struct permit_hold *h, struct permit_refusal *why)
     if (h->step != HOLD_TAKEN) {
         return true;
     }
-    now_us = hold_now_us(h->desk);
+    now_us = permit_hold_now_us(h->desk);
     if (now_us - h->taken_us < HOLD_LATE_US && hold_connected(h->desk, now_us)) {
         return true;
     }
     hold_undo(h, h->path.n);
     h->step = HOLD_NONE;
-    if (!hold_try(h)) {
-        hold_refusal(h, why);
+    if (!permit_hold_try(h)) {
+        permit_hold_refusal(h, why);
     }
     return h->step == HOLD_TAKEN;
 }
@@ -319,7 +342,7 @@ void permit_hold_sent(struct permit_hold *h)
     if (h->step != HOLD_TAKEN && h->step != HOLD_SENT) {
         return;
     }
-    now_us = hold_now_us(h->desk);
+    now_us = permit_hold_now_us(h->desk);
     for (size_t i = 0; i < h->path.n; i++) {
         struct permit *p = h->path.permits[i];
         h->buckets[i] = h->step == HOLD_TAKEN
@@ -351,7 +374,7 @@ void permit_hold_end(struct permit_hold *h, const struct bound *cost)
     if (h->step != HOLD_TAKEN && h->step != HOLD_SENT) {
         return;
     }
-    now_us = hold_now_us(d);
+    now_us = permit_hold_now_us(d);
     for (size_t i = 0; i < h->path.n; i++) {
         struct permit *p = h->path.permits[i];
         if (h->step == HOLD_TAKEN || cost == NULL) {
@@ -362,7 +385,7 @@ void permit_hold_end(struct permit_hold *h, const struct bound *cost)
             permit_settle(p, h->amounts[i], hold_used(h, i, cost), h->buckets[i], now_us);
         }
         if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0) {
-            hold_wake(d, p); /* It mails every worker. */
+            permit_hold_wake(d, p); /* It mails every worker. */
         }
     }
     h->step = HOLD_NONE;
@@ -373,7 +396,7 @@ void permit_hold_end(struct permit_hold *h, const struct bound *cost)
 bool permit_path_tightest(struct permit_desk *d, const struct permit_path *path, enum unit unit,
                           struct permit_view *ret)
 {
-    uint64_t now_us = hold_now_us(d);
+    uint64_t now_us = permit_hold_now_us(d);
     bool connected = hold_connected(d, now_us), found = false;
     /* Else it is not connected because nothing was asked. */
     bool lost = atomic_load_explicit(&d->contact->lost, memory_order_relaxed);
@@ -392,7 +415,7 @@ bool permit_path_tightest(struct permit_desk *d, const struct permit_path *path,
                            ? atomic_load_explicit(&p->elsewhere, memory_order_relaxed)
                            : -atomic_load_explicit(&p->dyn, memory_order_relaxed);
         v.remaining = v.remaining < 0 ? 0 : v.remaining > v.limit ? v.limit : v.remaining;
-        v.reset_ms = v.remaining == v.limit ? 0 : (hold_next_us(p, now_us, 1) + 999) / 1000;
+        v.reset_ms = v.remaining == v.limit ? 0 : (permit_hold_next_us(p, now_us, 1) + 999) / 1000;
         v.open = !connected && atomic_load(&p->loss) == SPEC_LOSS_OPEN;
         /* The least part of its limit; compared crosswise. */
         if (!found || (i128)v.remaining * ret->limit < (i128)ret->remaining * v.limit) {

@@ -3,11 +3,19 @@ q_library(node_gov_view
           gacct.c
           keyring.c
           view.c
+          view_accts.c
           view_build.c
+          view_guards.c
           view_list.c
+          view_logouts.c
           view_pack.c
+          view_pass.c
           view_path.c
           view_permits.c
+          view_prices.c
+          view_route.c
           view_scope.c
           view_secret.c
-  LINKS base base_net base_http raft_core node_gov_permit)
+          view_show.c
+  LINKS base base_net base_http raft_core node_cred node_gov_permit node_guard)
+target_sources(node_gov_view PRIVATE view_members.c view_prompts.c)

@@ -1,48 +1,46 @@
 /* The built-in price list, so that budgets work before anybody has written a `model` resource; and
- * what vendors charge beside the prices of such a resource. */
+ * what vendors charge beside the prices of such a resource.
+ *
+ * The list is text, sorted by name, and stays so: a row is read when a view is built. */
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/money.h"
 #include "node/gov/view/view_i.h"
 
-/* A multiplier in tenths; the ratio of two prices, rounded up. */
-#define CATALOGUE_TIMES(tenths)     ((int64_t)(tenths) * (SPEC_TIMES_ONE / 10))
-#define CATALOGUE_RATIO(price, one) (((price) * (int64_t)SPEC_TIMES_ONE + (one)-1) / (one))
+#define CATALOGUE_TIMES(tenths) ((int64_t)(tenths) * (SPEC_TIMES_ONE / 10))
 
-struct catalogue_entry {
-    const char *vendor;
-    struct spec_model spec;
-};
-
-#define CATALOGUE_PRICE(input, read, write, lasting, output, audio_in, audio_out, tenths_in, \
-                        tenths_out)                                                          \
-    {                                                                                        \
-        .input_pusd = (int64_t)(input) * (tenths_in) / 10,                                   \
-        .output_pusd = (int64_t)(output) * (tenths_out) / 10,                                \
-        .cache_read_pusd = (read) < 0 ? -1 : (int64_t)(read) * (tenths_in) / 10,             \
-        .cache_write_pusd = (write) < 0 ? -1 : (int64_t)(write) * (tenths_in) / 10,          \
-        .cache_write_long_pusd = (int64_t)(lasting) * (tenths_in) / 10,                      \
-        .input_audio_pusd = (audio_in), .output_audio_pusd = (audio_out)                     \
-    }
-
-static const struct catalogue_entry catalogue[] = {
-#define X(vendor_, model_, input, read, write, lasting, output, context, limit, priority, flex,   \
-          fast, us, search, above, above_in, above_out, audio_in, audio_out)                      \
-    {vendor_,                                                                                     \
-     {.model = {model_, sizeof(model_) - 1},                                                      \
-      .price = CATALOGUE_PRICE(input, read, write, lasting, output, audio_in, audio_out, 10, 10), \
-      .long_above = (above),                                                                      \
-      .long_price = CATALOGUE_PRICE(input, read, write, lasting, output, audio_in, audio_out,     \
-                                    above_in, above_out),                                         \
-      .search_pusd = (search),                                                                    \
-      .priority_times = CATALOGUE_RATIO(priority, input),                                         \
-      .flex_times = CATALOGUE_RATIO(flex, input),                                                 \
-      .fast_times = CATALOGUE_TIMES(fast),                                                        \
-      .us_times = CATALOGUE_TIMES(us),                                                            \
-      .max_input_tokens = (context),                                                              \
-      .max_output_tokens = (limit),                                                               \
-      .reasoning_bounded = true}},
+static const struct catalogue_vendor {
+    const char *name;
+    struct slice rows; /* "gpt-4o ctx=128000 in=2.5 out=10\n" */
+} catalogue[] = {
+#define X(name_, rows_) {name_, {rows_, sizeof(rows_) - 1}},
 #include "node/gov/view/catalogue.def"
 #undef X
 };
+
+const char *catalogue_date(void)
+{
+    return CATALOGUE_DATE;
+}
+
+static struct slice catalogue_rows(struct slice vendor)
+{
+    for (size_t i = 0; i < ARRAY_LEN(catalogue); i++) {
+        if (slice_eq(slice_str(catalogue[i].name), vendor)) {
+            return catalogue[i].rows;
+        }
+    }
+    return slice_of("", 0);
+}
+
+void catalogue_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret)
+{
+    int rv = pricelist_read(text, in_region, arena, ret);
+
+    ASSERT(rv == 0); /* Built in, or checked before it was stored. */
+}
+
+/* --- finding one --- */
 
 struct slice catalogue_family(struct slice model)
 {
@@ -61,27 +59,105 @@ struct slice catalogue_family(struct slice model)
                                             : view_undated(model);
 }
 
-const struct spec_model *catalogue_find(struct slice vendor, struct slice model)
+/* The whole row of @rows that byte @at is in. */
+static struct slice catalogue_row(struct slice rows, size_t at)
 {
-    struct slice family = catalogue_family(model);
-
-    for (size_t i = 0; i < ARRAY_LEN(catalogue); i++) {
-        if (slice_eq(slice_str(catalogue[i].vendor), vendor) &&
-            slice_eq(catalogue[i].spec.model, model)) {
-            return &catalogue[i].spec;
-        }
+    while (at > 0 && rows.p[at - 1] != '\n') {
+        at--;
     }
-    return family.n < model.n ? catalogue_find(vendor, family) : NULL;
+    rows = slice_of(rows.p + at, rows.n - at);
+    return slice_of(rows.p, slice_find(rows, '\n'));
 }
 
-void catalogue_each(struct slice vendor, bool (*each)(void *arg, const struct spec_model *m),
-                    void *arg)
+/* Its words; "": there is no such row. */
+static struct slice catalogue_text(struct slice rows, struct slice model)
 {
-    for (size_t i = 0; i < ARRAY_LEN(catalogue); i++) {
-        if (slice_eq(slice_str(catalogue[i].vendor), vendor) && !each(arg, &catalogue[i].spec)) {
+    size_t from = 0, to = rows.n;
+
+    while (from < to) {
+        struct slice row = catalogue_row(rows, from + (to - from) / 2);
+        int order = slice_cmp(scan_word(&row), model);
+        if (order == 0) {
+            return row;
+        }
+        if (order < 0) {
+            from = (size_t)(row.p + row.n + 1 - rows.p);
+        } else {
+            to = (size_t)(catalogue_row(rows, (size_t)(row.p - rows.p) - 1).p - rows.p);
+        }
+    }
+    return slice_of("", 0);
+}
+
+static bool catalogue_find_in(struct slice rows, struct slice model, struct arena *arena,
+                              struct spec_model *ret)
+{
+    struct slice text = catalogue_text(rows, model), family = catalogue_family(model);
+
+    if (text.n == 0) {
+        return family.n < model.n && catalogue_find_in(rows, family, arena, ret);
+    }
+    catalogue_read(text, false, arena, ret);
+    return true;
+}
+
+bool catalogue_find(struct slice vendor, struct slice model, struct arena *arena,
+                    struct spec_model *ret)
+{
+    return catalogue_find_in(catalogue_rows(vendor), model, arena, ret);
+}
+
+size_t catalogue_lists(const struct fsm *f, struct slice vendor, struct arena *arena,
+                       struct spec_pricelist ret[2])
+{
+    const struct spec_pricelist own = {SLICE("built in"), SLICE(CATALOGUE_DATE),
+                                       catalogue_rows(vendor)};
+    struct resource r;
+    struct spec s;
+
+    ret[0] = own;
+    if (!fsm_get(f, KIND_PRICELIST, vendor, &r) ||
+        spec_parse(KIND_PRICELIST, r.name, r.spec, arena, &s, NULL) != 0) {
+        return 1;
+    }
+    ret[slice_cmp(s.pricelist.date, own.date) < 0] = s.pricelist;
+    ret[slice_cmp(s.pricelist.date, own.date) >= 0] = own;
+    return 2;
+}
+
+bool catalogue_price(const struct fsm *f, struct slice vendor, struct slice model,
+                     struct arena *arena, struct spec_model *ret)
+{
+    struct spec_pricelist lists[2];
+    size_t n = catalogue_lists(f, vendor, arena, lists);
+
+    for (size_t i = 0; i < n; i++) {
+        if (catalogue_find_in(lists[i].prices, model, arena, ret)) {
+            ret->source = lists[i].source;
+            ret->date = lists[i].date;
+            return true;
+        }
+    }
+    return false;
+}
+
+void catalogue_each_in(struct slice rows,
+                       bool (*each)(void *arg, struct slice model, struct slice text), void *arg)
+{
+    struct slice text;
+
+    while (rows.n > 0) {
+        struct slice model = pricelist_next(&rows, &text);
+        if (!each(arg, model, text)) {
             return;
         }
     }
+}
+
+void catalogue_each(struct slice vendor,
+                    bool (*each)(void *arg, struct slice model, struct slice text), void *arg)
+{
+    catalogue_each_in(catalogue_rows(vendor), each, arg);
 }
 
 /* --- what a resource leaves open --- */
@@ -113,29 +189,31 @@ static void catalogue_media(struct spec_price *to, const struct spec_price *from
 }
 
 void catalogue_complete(struct spec_model *m, const struct vendor *vendor,
-                        enum spec_dialect dialect)
+                        enum spec_dialect dialect, struct arena *arena)
 {
     const struct vendor *maker = vendor_of_dialect(dialect);
-    const struct spec_model *known, none = {.search_pusd = 0};
+    struct spec_model known;
 
     if (maker == NULL) {
         return; /* sim */
     }
     vendor = vendor != NULL ? vendor : maker;
-    known = catalogue_find(slice_str(vendor->name), m->model);
-    known = known != NULL ? known : catalogue_find(slice_str(maker->name), m->model);
-    known = known != NULL ? known : &none;
+    if (!catalogue_find(slice_str(vendor->name), m->model, arena, &known) &&
+        !catalogue_find(slice_str(maker->name), m->model, arena, &known)) {
+        known = (struct spec_model){.request_pusd = 0};
+    }
     catalogue_writes(&m->price);
     catalogue_writes(&m->long_price);
-    catalogue_media(&m->price, &known->price);
-    catalogue_media(&m->long_price, &known->long_price);
-    m->search_pusd = catalogue_or(m->search_pusd, known->search_pusd);
+    catalogue_media(&m->price, &known.price);
+    catalogue_media(&m->long_price, &known.long_price);
+    m->search_pusd = catalogue_or(m->search_pusd, known.search_pusd);
     m->search_pusd = catalogue_or(m->search_pusd, vendor->search_pusd);
     m->search_pusd = catalogue_or(m->search_pusd, maker->search_pusd);
-    m->priority_times = catalogue_or(m->priority_times, known->priority_times);
-    m->flex_times = catalogue_or(m->flex_times, known->flex_times);
-    m->fast_times = catalogue_or(m->fast_times, known->fast_times);
+    m->priority_times = catalogue_or(m->priority_times, known.priority_times);
+    m->flex_times = catalogue_or(m->flex_times, known.flex_times);
+    m->fast_times = catalogue_or(m->fast_times, known.fast_times);
     m->fast_times = catalogue_or(m->fast_times, CATALOGUE_TIMES(maker->fast_tenths));
-    m->us_times = catalogue_or(m->us_times, known->us_times);
+    m->batch_times = catalogue_or(m->batch_times, known.batch_times);
+    m->us_times = catalogue_or(m->us_times, known.us_times);
     m->us_times = catalogue_or(m->us_times, CATALOGUE_TIMES(maker->us_tenths));
 }

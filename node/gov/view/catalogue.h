@@ -1,18 +1,36 @@
-/* The built-in price list: models of vendors, by the names of base/spec/vendor.def. */
+/* The built-in price list: models of vendors, by the names of base/spec/vendor/vendor.def. */
 #ifndef NODE_GOV_CATALOGUE_H_
 #define NODE_GOV_CATALOGUE_H_
 
 #include "raft/state/spec.h"
 
-/* The built-in price of that name, or else of its family; NULL when unknown. */
-const struct spec_model *catalogue_find(struct slice vendor, struct slice model);
+struct arena;
+struct fsm;
+
+const char *catalogue_date(void); /* Of its prices: "2026-12-18". */
+/* The built-in price of that name, or else of its family; false when unknown. What @ret has beside
+ * itself (further lengths, later prices) is in @arena. */
+bool catalogue_find(struct slice vendor, struct slice model, struct arena *arena,
+                    struct spec_model *ret);
 /* The name without its last part, when that says which of several editions is meant: a date,
  * "-latest", whose fine-tune it is. As it is when there is none. */
 struct slice catalogue_family(struct slice model);
 /* What a `model` resource leaves open is as its vendor has it, or who made the dialect. */
 void catalogue_complete(struct spec_model *m, const struct vendor *vendor,
-                        enum spec_dialect dialect);
-void catalogue_each(struct slice vendor, bool (*each)(void *arg, const struct spec_model *m),
-                    void *arg);
+                        enum spec_dialect dialect, struct arena *arena);
+/* Every row of a vendor in the order of names; equal texts say the same. @each false stops. */
+void catalogue_each(struct slice vendor,
+                    bool (*each)(void *arg, struct slice model, struct slice text), void *arg);
+void catalogue_each_in(struct slice rows,
+                       bool (*each)(void *arg, struct slice model, struct slice text), void *arg);
+/* The lists of a vendor's models, the newest first: the built-in one, and one that was imported. In
+ * @arena. Gives how many. */
+size_t catalogue_lists(const struct fsm *f, struct slice vendor, struct arena *arena,
+                       struct spec_pricelist ret[2]);
+/* As catalogue_find(), by all lists. */
+bool catalogue_price(const struct fsm *f, struct slice vendor, struct slice model,
+                     struct arena *arena, struct spec_model *ret);
+/* What a text says. @in_region: the provider is asked at the address of a region. */
+void catalogue_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret);
 
 #endif /* NODE_GOV_CATALOGUE_H_ */

@@ -14,6 +14,7 @@ struct gacct *gacct_new(uint64_t id, enum unit unit)
     atomic_store(&a->refs, 1);
     list_init(&a->slots);
     list_init(&a->active);
+    list_init(&a->wanted);
     return a;
 }
 

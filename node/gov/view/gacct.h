@@ -36,8 +36,9 @@ struct gacct {
     _Atomic uint32_t refs;
     /* Raft loop only. */
     struct list slots;  /* Current first, then old windows with reservations open. */
-    struct list active; /* In gov's list of accounts that SYNC looks at. */
-    bool is_active, want_sync;
+    struct list active; /* In gov's list of accounts that SYNC looks at, */
+    struct list wanted; /* and of those that the very next one must name. */
+    bool is_active;
     i128 least; /* The smallest of those that wait, as of then. */
     uint64_t least_ms;
     i128 raise; /* As of the last of them, then. */

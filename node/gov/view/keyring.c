@@ -162,6 +162,18 @@ static enum key_verdict keyring_verdict(const struct view *v, const struct view_
     return KEY_OK;
 }
 
+enum key_verdict view_key_of_id(const struct view *v, struct slice id, int64_t now_ms,
+                                const struct view_key **ret)
+{
+    const struct view_key *k = view_key_find(v, id);
+    enum key_verdict verdict = k != NULL ? keyring_verdict(v, k, true, false, now_ms) : KEY_UNKNOWN;
+
+    if (verdict == KEY_OK) {
+        *ret = k;
+    }
+    return verdict;
+}
+
 static enum key_verdict keyring_check_own(const struct view *v, struct key_memo *memo,
                                           struct slice presented, int64_t now_ms,
                                           const struct view_key **ret)
@@ -224,6 +236,53 @@ enum key_verdict view_key_check(const struct view *v, struct key_memo *memo, str
         *ret = k;
     }
     return verdict;
+}
+
+struct keyring_search {
+    const struct view *view;
+    struct view_groups *asked;
+    int64_t now_ms;
+    const struct view_key *found;
+    enum key_verdict verdict; /* Of the last key that fitted. */
+};
+
+static bool keyring_try_group(void *arg, struct pmap_entry *e)
+{
+    const struct view_key *k = &((const struct view_key_entry *)(void *)e)->pub;
+    struct keyring_search *s = arg;
+    struct view_groups *g = s->asked;
+    bool is_in = false;
+
+    for (size_t i = 0; i < g->n && !is_in; i++) {
+        is_in = slice_eq(g->groups[i], k->spec.oidc_group);
+    }
+    if (!is_in || (g->team.n > 0 && !slice_eq(g->team, k->spec.team))) {
+        return true;
+    }
+    s->verdict = keyring_verdict(s->view, k, true, false, s->now_ms);
+    if (s->verdict == KEY_OK) {
+        g->several = s->found != NULL && !slice_eq(s->found->spec.team, k->spec.team);
+        s->found = s->found == NULL || slice_cmp(k->id, s->found->id) < 0 ? k : s->found;
+    }
+    return !g->several;
+}
+
+enum key_verdict view_key_of_groups(const struct view *v, struct view_groups *g, int64_t now_ms,
+                                    const struct view_key **ret)
+{
+    struct keyring_search s = {.view = v, .asked = g, .now_ms = now_ms, .verdict = KEY_UNKNOWN};
+
+    pmap_each(&v->scope.grouped, keyring_try_group, &s);
+    if (s.found == NULL || g->several) {
+        return g->several ? KEY_UNKNOWN : s.verdict;
+    }
+    *ret = s.found;
+    return KEY_OK;
+}
+
+bool view_has_groups(const struct view *v)
+{
+    return v->scope.grouped.n > 0;
 }
 
 bool view_key_allows_model(const struct view_key *k, struct slice model)

@@ -1,9 +1,11 @@
 /* Reading views. Building them is view_build.c; the key check is keyring.c. */
 #include "node/gov/view/view.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "node/gov/view/view_i.h"
 
@@ -52,10 +54,14 @@ void view_unref(struct view *v)
     if (v == NULL || atomic_fetch_sub_explicit(&v->refs, 1, memory_order_acq_rel) != 1) {
         return;
     }
-    view_table_unref(v->routes); /* Points at providers. */
+    view_table_unref(v->routes); /* Points at providers and models. */
     view_table_unref(v->providers);
     view_table_unref(v->models);
     view_table_unref(v->limits);
+    view_table_unref(v->guards);
+    view_table_unref(v->prompts);
+    view_table_unref(v->members);
+    view_table_unref(v->logouts);
     view_scope_deinit(&v->scope);
     mem_wipe(v->pepper, sizeof v->pepper);
     mem_free(v);
@@ -83,14 +89,53 @@ const struct view_team *view_team_find(const struct view *v, const struct view_k
     return e != NULL ? &e->pub : NULL;
 }
 
+bool view_requires(const struct view *v, const struct view_key *k, const struct spec_labels *ret[2])
+{
+    static const struct spec_labels none;
+    const struct view_team *team;
+
+    if (v->scope.n_requiring == 0 && k->spec.require.n == 0) {
+        return false;
+    }
+    team = view_team_find(v, k);
+    ret[0] = &k->spec.require;
+    ret[1] = team != NULL ? &team->require : &none;
+    return ret[0]->n + ret[1]->n > 0;
+}
+
 const struct view_provider *view_provider_find(const struct view *v, struct slice name)
 {
     return strmap_get(&v->providers->map, name);
 }
 
+const struct view_provider *view_provider_next(const struct view *v, size_t *at)
+{
+    const struct strmap_entry *e = strmap_next(&v->providers->map, at);
+
+    return e != NULL ? e->value : NULL;
+}
+
 const struct view_route *view_route_find(const struct view *v, struct slice name)
 {
     return strmap_get(&v->routes->map, name);
+}
+
+const struct spec_transform *view_transform_find(const struct view *v, struct slice name)
+{
+    const struct view_route *r = v->routes->n_changing > 0 ? view_route_find(v, name) : NULL;
+
+    return r != NULL && r->spec.transform.on ? &r->spec.transform : NULL;
+}
+
+void view_mark_key(const struct view *v, const struct view_key *k, uint8_t ret[32])
+{
+    const struct view_team *t = view_team_find(v, k);
+    char text[2 * NAME_BYTES_MAX + 16];
+    int n =
+        snprintf(text, sizeof text, "placeholders %s %.*s", t != NULL && t->org.n > 0 ? "org" : "",
+                 SLICE_FMT(t != NULL && t->org.n > 0 ? t->org : k->spec.team));
+
+    crypto_hmac_sha256(v->pepper, sizeof v->pepper, slice_of(text, (size_t)n), ret);
 }
 
 struct slice view_undated(struct slice model)
@@ -111,26 +156,45 @@ struct slice view_undated(struct slice model)
     return model;
 }
 
-static size_t view_model_name(char *out, struct slice provider, struct slice model)
+struct slice view_model_name(char out[VIEW_MODEL_NAME_BYTES], struct slice provider,
+                             struct slice model)
 {
+    if (provider.n + 1 + model.n > VIEW_MODEL_NAME_BYTES) {
+        return slice_of("", 0);
+    }
     memcpy(out, provider.p, provider.n);
     out[provider.n] = '/';
     memcpy(out + provider.n + 1, model.p, model.n);
-    return provider.n + 1 + model.n;
+    return slice_of(out, provider.n + 1 + model.n);
 }
 
-const struct view_model *view_model_find(const struct view *v, struct slice provider,
-                                         struct slice model)
+const struct spec_model *view_table_model(const struct view_table *models, struct slice provider,
+                                          struct slice model)
 {
-    char name[NAME_BYTES_MAX * 3];
-    struct slice family = catalogue_family(model);
-    const struct view_model *m;
+    char name[VIEW_MODEL_NAME_BYTES];
+    struct view_price *row = strmap_get(&models->map, view_model_name(name, provider, model));
+    const struct spec_model *m;
 
-    if (provider.n + model.n + 2 > sizeof name) {
-        return NULL;
+    if (row == NULL) {
+        struct slice family = catalogue_family(model);
+        return family.n == model.n ? NULL : view_table_model(models, provider, family);
     }
-    m = strmap_get(&v->models->map, slice_of(name, view_model_name(name, provider, model)));
-    return m != NULL || family.n == model.n ? m : view_model_find(v, provider, family);
+    m = atomic_load_explicit(&row->model, memory_order_acquire);
+    return m != NULL ? m : view_price_read(row);
+}
+
+const struct spec_model *view_model_now(const struct spec_model *m, int64_t now_ms)
+{
+    while (m != NULL && m->later != NULL && now_ms >= m->later_ms) {
+        m = m->later;
+    }
+    return m;
+}
+
+const struct spec_model *view_model_find(const struct view *v, struct slice provider,
+                                         struct slice model, int64_t now_ms)
+{
+    return view_model_now(view_table_model(v->models, provider, model), now_ms);
 }
 
 void view_models_each(const struct view *v,
@@ -144,8 +208,8 @@ void view_models_each(const struct view *v,
         }
     }
     for (size_t i = 0; (e = strmap_next(&v->models->map, &i)) != NULL;) {
-        const struct view_model *m = e->value;
-        if (!each(arg, slice_of(e->key, e->key_n), m->spec.provider)) {
+        struct slice name = slice_of(e->key, e->key_n);
+        if (!each(arg, name, slice_of(name.p, slice_find(name, '/')))) {
             return;
         }
     }

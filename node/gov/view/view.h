@@ -8,10 +8,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/chunkq.h"
 #include "base/http/url.h"
 #include "base/limits.h"
 #include "base/net/tls.h"
 #include "base/slice.h"
+#include "node/cred/pass.h"
 #include "raft/state/spec.h"
 
 struct view;
@@ -21,7 +23,8 @@ uint64_t view_epoch(const struct view *v);
 
 struct view_team {
     struct slice name, org;
-    bool blocked;
+    bool blocked, record_content;
+    struct spec_labels require;
 };
 struct view_budget {
     struct slice name;
@@ -39,6 +42,8 @@ struct view_facts {
     struct slice asked;         /* The model by the client's name: a route, or provider/model. */
     const struct spec_kv *tags;
     size_t n_tags;
+    const struct slice *guards; /* Guardrails that it names itself. */
+    size_t n_guards;
 };
 /* The budgets of one attempt in canonical order: root to leaf, then by account. */
 struct view_path {
@@ -55,31 +60,102 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
  * attempt may or may not be at. False: there are more, these are the first that were found. */
 bool view_budgets_of(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct view_path *ret);
+/* A value that a budget or limit with `each` has none of its own for yet. */
+struct view_each {
+    enum kind kind;
+    struct slice name, value; /* Of the view, of the key or of the facts. */
+};
+#define VIEW_EACH_MAX 8 /* A request under more budgets, or limits, with `each` is refused. */
+/* Those of a request, whatever provider and model it will ask; at most VIEW_EACH_MAX. */
+size_t view_each_lacking(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                         struct view_each ret[VIEW_EACH_MAX]);
 struct permit_path;
 /* The rate limits of an attempt. False: there are too many, it cannot be admitted. */
 bool view_permits_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                        struct slice provider, struct slice model, struct permit_path *ret);
+/* Where a dialect has other paths and members than at its maker's. */
+enum view_form {
+    VIEW_FORM_OWN,
+    VIEW_FORM_VERTEX,    /* Claude: .../publishers/anthropic */
+    VIEW_FORM_INVOKE,    /* Claude at Bedrock: .../model */
+    VIEW_FORM_COHERE,    /* Its own API: .../v2 */
+    VIEW_FORM_DEPLOYMENT /* Azure, by date. */
+};
 struct view_provider {
     struct slice name;
     struct spec_provider spec;
     struct url url;
+    enum view_form form;
     const struct vendor *vendor; /* NULL: not known. */
-    struct slice credential;     /* In clear, in memory that is wiped; "" none. Never logged. */
-    struct tls_ctx *tls;         /* NULL: the default. */
+    struct pass **passes;        /* Its credentials: requests take turns. */
+    size_t n_passes;
+    bool waits;          /* One of them may not be there yet. */
+    struct tls_ctx *tls; /* NULL: the default. */
     /* Why this node cannot ask it, and CONTRACT.md's code for that; NULL when it can. It is never
      * asked without the credential or the trust anchor that it was given. */
     const char *trouble, *trouble_code;
 };
-struct view_model { /* Price and limits: from a resource, else the built-in catalogue. */
-    struct spec_model spec;
-    bool from_catalogue;
+/* Whether the dialect says how a key, or the credential, is shown; else view_..._show() adds it to
+ * @h, after all other headers: it may sign the request. */
+bool view_key_is_plain(const struct view_provider *p);
+void view_key_show(const struct view_provider *p, struct slice key, struct headers *h);
+bool view_pass_is_plain(const struct view_provider *p, const struct pass *pass);
+void view_pass_show(const struct view_provider *p, const struct pass *pass,
+                    const struct cred_grant *g, int64_t now_ms, struct slice target,
+                    const struct chunkq *body, struct headers *h);
+
+struct view_member { /* Another node, or this one. */
+    struct slice name, region;
+    struct url url; /* Of its gateway. */
+};
+/* The one after @after, or the first; NULL: that was the last. */
+const struct view_member *view_member_next(const struct view *v, const struct view_member *after);
+const struct view_member *view_member_find(const struct view *v, struct slice name);
+/* Whether more than one node is in @region. */
+bool view_has_members(const struct view *v, struct slice region);
+/* By what a node shows that it may read answers here. */
+void view_flight_mac(const struct view *v, const uint8_t key[32], struct slice node,
+                     uint8_t ret[32]);
+struct health_record;
+struct permit;
+struct tz;
+struct view_target {
+    const struct spec_target *spec;
+    const struct view_provider *provider;   /* NULL: a route. */
+    const struct view_route *route;         /* NULL too: it is not understood here. */
+    const struct spec_model *price;         /* NULL: not priced; else view_model_now(). */
+    const struct tz *zone;                  /* Of `when`; NULL: UTC. */
+    _Atomic(struct health_record *) health; /* node/route: found once. */
+    uint64_t hash;                          /* Of its names. */
+    struct permit **permits;                /* Of the rates in its provider's spec. */
+    size_t n_permits;
 };
 struct view_route {
     struct slice name;
     struct spec_route spec;
-    const struct view_provider **providers; /* Per target; never NULL. */
-    int64_t weight_total;
+    struct view_target *targets; /* Then the fallbacks. */
+    size_t n;
+    size_t n_most; /* Whom it leads to, at most. */
+    bool picky;    /* Some target is not for every request, or is in a region. */
+    uint64_t revision;
 };
+
+/* The guardrails of a request, whatever it will ask. False: there are more than @max. */
+struct guard_rules;
+bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                      struct guard_rules **ret, size_t max, size_t *ret_n);
+bool view_guard_exists(const struct view *v, struct slice name);
+/* By its name, or by another that it has. NULL: there is none. */
+struct view_prompt {
+    struct slice name;
+    struct spec_prompt spec;
+    uint64_t changed_us;
+};
+const struct view_prompt *view_prompt_find(const struct view *v, struct slice name);
+/* for (size_t at = 0; (p = view_prompt_next(v, &at)) != NULL;): each once, by name. */
+const struct view_prompt *view_prompt_next(const struct view *v, size_t *at);
+/* Of an org, or of a team without one: placeholders for values are made with it. */
+void view_mark_key(const struct view *v, const struct view_key *k, uint8_t ret[32]);
 
 /* A provider's answer says that it takes @limit of that model. True: that is news, of the pool
  * @ret_pool, whose name is in @pool (PERMIT_KEY_BYTES). False: it is known, or the provider's own
@@ -90,10 +166,27 @@ const struct view_key *view_key_find(const struct view *v, struct slice id);
 /* NULL: the key has no team. */
 const struct view_team *view_team_find(const struct view *v, const struct view_key *k);
 const struct view_provider *view_provider_find(const struct view *v, struct slice name);
+/* for (size_t at = 0; (p = view_provider_next(v, &at)) != NULL;) */
+const struct view_provider *view_provider_next(const struct view *v, size_t *at);
 const struct view_route *view_route_find(const struct view *v, struct slice name);
-/* NULL: not priced. Dated model names fall back to the catalogue's undated entry. */
-const struct view_model *view_model_find(const struct view *v, struct slice provider,
-                                         struct slice model);
+/* What the route @name changes in requests; NULL: nothing. */
+const struct spec_transform *view_transform_find(const struct view *v, struct slice name);
+/* Price and limits as they are at @now_ms: from a resource, else the built-in catalogue. NULL: not
+ * priced. Dated model names fall back to the undated one. */
+const struct spec_model *view_model_find(const struct view *v, struct slice provider,
+                                         struct slice model, int64_t now_ms);
+/* The models that somebody has spoken of: those of `model` resources, then targets of routes, which
+ * may be told again. @price NULL: none; else view_model_now(). */
+void view_prices_each(const struct view *v,
+                      void (*each)(void *arg, struct slice provider, struct slice model,
+                                   const struct spec_model *price),
+                      void *arg);
+/* What comes after @m (or NULL) on some day may hold already. */
+const struct spec_model *view_model_now(const struct spec_model *m, int64_t now_ms);
+/* What is required of all who answer a request of that key: the key's, the team's. False: nothing,
+ * which is told at once. */
+bool view_requires(const struct view *v, const struct view_key *k,
+                   const struct spec_labels *ret[2]);
 /* For GET /v1/models: routes, then provider/model of resources and of the catalogue for configured
  * providers. @each false stops. */
 void view_models_each(const struct view *v,
@@ -118,6 +211,20 @@ struct key_memo *key_memo_new(void);
 void key_memo_free(struct key_memo *m);
 enum key_verdict view_key_check(const struct view *v, struct key_memo *memo, struct slice presented,
                                 int64_t now_ms, const struct view_key **ret);
+/* The same without a secret, for requests that the node makes itself. */
+enum key_verdict view_key_of_id(const struct view *v, struct slice id, int64_t now_ms,
+                                const struct view_key **ret);
+struct view_groups {
+    const struct slice *groups;
+    size_t n;
+    struct slice team; /* Only keys of it; "": any. */
+    bool several;      /* Out: keys of several teams fit, so none is taken. */
+};
+/* The valid key whose `oidc_group` is one of them; of several in a team the first by name. */
+enum key_verdict view_key_of_groups(const struct view *v, struct view_groups *g, int64_t now_ms,
+                                    const struct view_key **ret);
+/* Whether any key has an `oidc_group`. */
+bool view_has_groups(const struct view *v);
 /* key MAC = HMAC-SHA256(pepper, secret part). Makes a new key: text for the user and mac. @text
  * holds 96 bytes. */
 void gov_key_make(const uint8_t pepper[32], const char *id, char *text, uint8_t mac[32]);

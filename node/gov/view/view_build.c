@@ -19,9 +19,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
+#include "node/gov/view/view_accts.h"
 #include "node/gov/view/view_i.h"
 
-#define VIEW_ACCTS      512 /* A page of them. */
+#define VIEW_FORGETS    512 /* Permits looked at at a time. */
 #define VIEW_STEPS_PAGE 8   /* What it costs to free one. */
 
 struct view_builder {
@@ -36,10 +37,11 @@ struct view_builder {
     bool passed;      /* The last moment was passed without a view. */
     /* Accounts by id. Ids are given one after another: pages of pointers, which need not move all
      * at once as the entries of a hash table do. */
-    struct gacct ***accts;
-    size_t n_accts;        /* Pages. */
+    struct view_accts accts;
     struct strmap permits; /* permit key -> permit */
     struct permit_store *store;
+    struct view_keeper keeper;
+    size_t forget_at; /* The permit that view_builder_forget() goes on with. */
 };
 
 struct view_builder *view_builder_new(const struct view_secrets *secrets,
@@ -60,6 +62,11 @@ void view_builder_store(struct view_builder *b, struct permit_store *s)
     b->store = s;
 }
 
+void view_builder_keeper(struct view_builder *b, struct view_keeper k)
+{
+    b->keeper = k;
+}
+
 void view_builder_free(struct view_builder *b)
 {
     struct strmap_entry *e;
@@ -68,13 +75,7 @@ void view_builder_free(struct view_builder *b)
     view_follow_deinit(&b->scope);
     fsm_free(b->to);
     fsm_free(b->gone);
-    for (size_t i = 0; i < b->n_accts * VIEW_ACCTS; i++) {
-        gacct_unref(view_builder_acct(b, i));
-    }
-    for (size_t i = 0; i < b->n_accts; i++) {
-        mem_free(b->accts[i]);
-    }
-    mem_free(b->accts);
+    view_accts_deinit(&b->accts);
     for (size_t i = 0; (e = strmap_next(&b->permits, &i)) != NULL;) {
         permit_unref(e->value);
     }
@@ -84,24 +85,35 @@ void view_builder_free(struct view_builder *b)
 
 struct gacct *view_builder_acct(struct view_builder *b, uint64_t id)
 {
-    uint64_t page = id / VIEW_ACCTS;
-
-    return page < b->n_accts && b->accts[page] != NULL ? b->accts[page][id % VIEW_ACCTS] : NULL;
+    return view_accts_get(&b->accts, id);
 }
 
-static void view_builder_acct_add(struct view_builder *b, struct gacct *a)
+static void view_forget_permit(struct view_builder *b, const struct fsm *f, struct permit *p)
 {
-    size_t page = (size_t)(a->id / VIEW_ACCTS), n = page + page / 2 + 1;
+    struct slice key = permit_key_of(p);
 
-    if (page >= b->n_accts) {
-        b->accts = mem_realloc(b->accts, n * sizeof *b->accts);
-        memset(b->accts + b->n_accts, 0, (n - b->n_accts) * sizeof *b->accts);
-        b->n_accts = n;
+    if (atomic_load_explicit(&p->refs, memory_order_acquire) == 1 && atomic_load(&p->total) == 0 &&
+        atomic_load(&p->free) == 0 && permit_pool_get(f, key) == NULL) {
+        (void)strmap_remove(&b->permits, key);
+        if (b->store != NULL) {
+            permit_store_forget(b->store, key);
+        }
+        permit_unref(p);
     }
-    if (b->accts[page] == NULL) {
-        b->accts[page] = mem_zalloc(VIEW_ACCTS * sizeof *b->accts[page]);
+}
+
+void view_builder_forget(struct view_builder *b, const struct fsm *f)
+{
+    struct strmap_entry *e;
+
+    view_accts_forget(&b->accts);
+    for (size_t i = 0; i < VIEW_FORGETS; i++) {
+        if ((e = strmap_next(&b->permits, &b->forget_at)) == NULL) {
+            b->forget_at = 0;
+            return;
+        }
+        view_forget_permit(b, f, e->value);
     }
-    b->accts[page][a->id % VIEW_ACCTS] = a;
 }
 
 struct permit *view_builder_permit(struct view_builder *b, struct slice key)
@@ -116,63 +128,13 @@ struct permit *view_builder_permit_next(struct view_builder *b, size_t *cursor)
     return e != NULL ? e->value : NULL;
 }
 
-/* --- secrets --- */
-
-static void view_trouble(struct view_provider *p, const char *code, const char *what)
-{
-    if (p->trouble == NULL) {
-        p->trouble = what;
-        p->trouble_code = code;
-    }
-    LOG_WARN("a provider cannot be used on this node", LOG_SLICE("provider", p->name),
-             LOG_STR("why", what));
-}
-
-/* Why requests to @p cannot carry its credential from here; NULL: they can. */
-static const char *view_secret_open(struct view_builder *b, struct view_provider *p,
-                                    struct buf *out)
-{
-    switch (p->spec.api_key.from) {
-    case SPEC_SECRET_NONE:
-        return NULL;
-    case SPEC_SECRET_ENV:
-    case SPEC_SECRET_FILE:
-        return view_secret_read(&b->secrets, &p->spec.api_key, out);
-    case SPEC_SECRET_SEALED:
-        break;
-    }
-    return spec_unseal(p->name, &p->spec.api_key, b->seal_key, out) != 0
-               ? "its credential does not open with this node's master key"
-           : out->full || !view_secret_fits(buf_slice(out)) ? view_secret_odd
-                                                            : NULL;
-}
-
-static void view_secret(struct view_builder *b, struct view_provider *p)
-{
-    const char *trouble;
-    struct buf secret;
-    char *copy;
-
-    buf_init(&secret, VIEW_SECRET_BYTES_MAX);
-    trouble = view_secret_open(b, p, &secret);
-    if (trouble != NULL) {
-        view_trouble(p, "upstream_auth", trouble);
-    }
-    copy = mem_strndup(secret.p != NULL ? secret.p : "", secret.n);
-    p->credential = slice_of(copy, secret.n);
-    if (secret.p != NULL) {
-        mem_wipe(secret.p, secret.n);
-    }
-    buf_deinit(&secret);
-}
-
 /* --- tables --- */
 
 static void view_provider_entry_free(void *entry)
 {
     struct view_provider *p = entry;
 
-    mem_free_secret((void *)p->credential.p, p->credential.n);
+    view_passes_drop(p);
     tls_ctx_unref(p->tls);
 }
 
@@ -199,6 +161,23 @@ bool view_parse(struct arena *arena, const struct resource *r, struct spec *ret)
     return true;
 }
 
+static enum view_form view_form_of(const struct view_provider *p)
+{
+    struct slice path = slice_str(p->url.path);
+
+    if (p->spec.dialect == SPEC_DIALECT_ANTHROPIC) {
+        return slice_ends(path, SLICE("/publishers/anthropic")) ? VIEW_FORM_VERTEX
+               : slice_ends(path, SLICE("/model"))              ? VIEW_FORM_INVOKE
+                                                                : VIEW_FORM_OWN;
+    }
+    if (p->spec.dialect == SPEC_DIALECT_OPENAI && slice_ends(path, SLICE("/v2")) &&
+        slice_eq(p->vendor != NULL ? slice_str(p->vendor->name) : p->spec.prices,
+                 SLICE("cohere"))) {
+        return VIEW_FORM_COHERE;
+    }
+    return p->spec.api_version.n > 0 ? VIEW_FORM_DEPLOYMENT : VIEW_FORM_OWN;
+}
+
 /* What the spec leaves open is as its vendor has it. A server of one's own honours the bound of an
  * answer: there is nobody behind it who hides reasoning. */
 static void view_vendor(struct view_provider *p)
@@ -206,10 +185,15 @@ static void view_vendor(struct view_provider *p)
     const struct vendor *v = vendor_of_host(slice_str(p->url.host));
 
     p->vendor = v;
+    p->form = view_form_of(p);
     if (v != NULL && v->max_tokens_field != NULL && p->spec.max_tokens_field.n == 0) {
         p->spec.max_tokens_field = slice_str(v->max_tokens_field);
     }
     p->spec.stream_usage = p->spec.stream_usage && !vendor_refuses(v, SLICE("stream_options"));
+    if (!p->spec.responses_said) { /* Older ways into Azure end otherwise, and have it elsewhere. */
+        p->spec.responses =
+            v != NULL && v->responses && slice_ends(slice_str(p->url.path), SLICE("/v1"));
+    }
     p->spec.reasoning_bounded = p->spec.reasoning_bounded || addr_is_near(p->url.host) ||
                                 vendor_bounds_reasoning(v, p->spec.dialect);
 }
@@ -235,7 +219,12 @@ static void view_add_provider(struct view_builder *b, struct view_table *t, stru
             view_trouble(p, "upstream_tls", "its ca cannot be used on this node");
         }
     }
-    view_secret(b, p);
+    view_passes(&(struct view_passing){.secrets = &b->secrets,
+                                       .seal_key = b->seal_key,
+                                       .keeper = b->keeper,
+                                       .before = b->last != NULL ? b->last->providers : NULL,
+                                       .arena = &t->arena},
+                p);
     strmap_put(&t->map, name, p);
 }
 
@@ -261,30 +250,29 @@ static struct view_table *view_build_providers(struct view_builder *b, const str
     return t;
 }
 
-struct view_catalogue {
-    struct view_table *table;
-    const struct view_provider *provider;
-};
-
-static bool view_add_catalogue(void *arg, const struct spec_model *m)
+/* `same_as`: all is as the catalogue has it, but for limits of its own. False: it has no such. */
+static bool view_same_as(const struct fsm *f, struct spec_model *m, struct arena *arena)
 {
-    struct view_catalogue *c = arg;
-    const struct view_provider *p = c->provider;
-    char *name =
-        arena_printf(&c->table->arena, "%.*s/%.*s", SLICE_FMT(p->name), SLICE_FMT(m->model));
+    size_t slash = slice_find(m->same_as, '/');
+    struct spec_model known;
 
-    if (strmap_get(&c->table->map, slice_str(name)) == NULL) {
-        struct view_model *entry = arena_zalloc(&c->table->arena, sizeof *entry);
-        entry->spec = *m;
-        entry->spec.provider = arena_slice(&c->table->arena, p->name);
-        entry->from_catalogue = true;
-        strmap_put(&c->table->map, slice_str(name), entry);
+    if (!catalogue_price(f, slice_of(m->same_as.p, slash),
+                         slice_of(m->same_as.p + slash + 1, m->same_as.n - slash - 1), arena,
+                         &known)) {
+        return false;
     }
+    known.provider = m->provider;
+    known.model = m->model;
+    known.same_as = m->same_as;
+    known.max_input_tokens = m->max_input_tokens > 0 ? m->max_input_tokens : known.max_input_tokens;
+    known.max_output_tokens =
+        m->max_output_tokens > 0 ? m->max_output_tokens : known.max_output_tokens;
+    known.reasoning_bounded = known.reasoning_bounded || m->reasoning_bounded;
+    *m = known;
     return true;
 }
 
-/* Resources first; then the catalogue of each configured provider that is the vendor itself (by its
- * dialect and host). */
+/* Resources first; then the catalogue. */
 static struct view_table *view_build_models(const struct fsm *f, const struct view_table *providers,
                                             uint64_t stamp)
 {
@@ -294,55 +282,19 @@ static struct view_table *view_build_models(const struct fsm *f, const struct vi
     struct spec s;
 
     for (struct resource r = {0}; fsm_next(f, KIND_MODEL, &r);) {
-        if (view_parse(&t->arena, &r, &s)) {
-            struct view_model *m = view_entry(t, &r, sizeof *m, &name);
+        if (view_parse(&t->arena, &r, &s) &&
+            (s.model.same_as.n == 0 || view_same_as(f, &s.model, &t->arena))) {
+            struct view_price *row = view_entry(t, &r, sizeof *row, &name);
+            struct spec_model *m = arena_dup(&t->arena, &s.model, sizeof *m);
             const struct view_provider *p = strmap_get(&providers->map, s.model.provider);
-            m->spec = s.model;
+            atomic_store(&row->model, m);
             if (p != NULL) {
-                catalogue_complete(&m->spec, p->vendor, p->spec.dialect);
+                catalogue_complete(m, p->vendor, p->spec.dialect, &t->arena);
             }
         }
     }
     for (size_t i = 0; (e = strmap_next(&providers->map, &i)) != NULL;) {
-        struct view_catalogue c = {t, e->value};
-        const struct view_provider *p = e->value;
-        if (p->vendor != NULL || p->spec.dialect == SPEC_DIALECT_SIM) {
-            catalogue_each(slice_str(p->vendor != NULL ? p->vendor->name : "sim"),
-                           view_add_catalogue, &c);
-        }
-    }
-    return t;
-}
-
-static struct view_table *view_build_routes(const struct fsm *f, const struct view_table *providers,
-                                            uint64_t stamp)
-{
-    struct view_table *t = view_table_new(stamp);
-    struct slice name;
-    struct spec s;
-
-    for (struct resource r = {0}; fsm_next(f, KIND_ROUTE, &r);) {
-        struct view_route *route;
-        bool whole = view_parse(&t->arena, &r, &s);
-        const struct view_provider **found;
-        if (!whole) {
-            continue;
-        }
-        found = arena_alloc(&t->arena, (s.route.n_targets + 1) * sizeof *found);
-        for (size_t i = 0; i < s.route.n_targets; i++) {
-            found[i] = strmap_get(&providers->map, s.route.targets[i].provider);
-            whole = whole && found[i] != NULL;
-        }
-        if (!whole) {
-            continue; /* The state machine refuses such routes. */
-        }
-        route = view_entry(t, &r, sizeof *route, &name);
-        route->name = name;
-        route->spec = s.route;
-        route->providers = found;
-        for (size_t i = 0; i < s.route.n_targets; i++) {
-            route->weight_total += s.route.targets[i].weight;
-        }
+        view_add_prices(f, t, e->value);
     }
     return t;
 }
@@ -353,7 +305,7 @@ struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account
 
     if (acct == NULL) {
         acct = gacct_new(a->acct, a->unit);
-        view_builder_acct_add(b, acct);
+        view_accts_add(&b->accts, acct);
     }
     return gacct_ref(acct);
 }
@@ -395,8 +347,10 @@ static void view_add_limit(struct view_builder *b, struct view_table *t, enum ki
     l->owner = owner;
     l->pub.name = name;
     l->pub.spec.match = spec->match;
+    l->pub.spec.each = spec->each;
+    l->pub.spec.of = spec->of;
     for (int m = 0; m < METER_N_; m++) {
-        if (spec->rates.of[m] >= 0) {
+        if (spec->rates.of[m] >= 0 && spec->each.n == 0) {
             l->permits[l->n++] =
                 view_permit(b, owner, name, (enum meter)m, spec->rates.of[m], spec->on_loss);
         }
@@ -467,7 +421,7 @@ static uint64_t view_revision(const struct fsm *f)
     for (int k = 0; k < KIND_N_; k++) {
         sum += fsm_kind_revision(f, (enum kind)k);
     }
-    return sum;
+    return sum + view_members_stamp(f) + fsm_token_stamp(f);
 }
 
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
@@ -476,13 +430,20 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     const struct view *old = b->last;
     uint64_t providers = fsm_kind_revision(f, KIND_PROVIDER);
     uint64_t limits = fsm_kind_revision(f, KIND_LIMIT) + providers;
-    uint64_t models = fsm_kind_revision(f, KIND_MODEL) + providers;
-    uint64_t routes = fsm_kind_revision(f, KIND_ROUTE) + providers;
+    uint64_t models =
+        fsm_kind_revision(f, KIND_MODEL) + providers + fsm_kind_revision(f, KIND_PRICELIST);
+    uint64_t routes = fsm_kind_revision(f, KIND_ROUTE) + models;
+    uint64_t guards = fsm_kind_revision(f, KIND_GUARDRAIL);
+    uint64_t prompts = fsm_kind_revision(f, KIND_PROMPT);
+    uint64_t members = view_members_stamp(f);
+    uint64_t logouts = fsm_token_stamp(f);
     struct view *v;
 
     if (old != NULL && !b->scope.changed && old->providers->stamp == providers &&
         old->models->stamp == models && old->routes->stamp == routes &&
-        old->limits->stamp == limits) {
+        old->limits->stamp == limits && old->guards->stamp == guards &&
+        old->prompts->stamp == prompts && old->members->stamp == members &&
+        old->logouts->stamp == logouts) {
         return NULL;
     }
     b->scope.changed = false;
@@ -492,6 +453,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     memcpy(v->pepper, b->pepper, sizeof v->pepper);
     v->scope = b->scope.now; /* Its numbers; and a reference to each map: */
     v->scope.keys = pmap_clone(&b->scope.now.keys);
+    v->scope.grouped = pmap_clone(&b->scope.now.grouped);
     v->scope.macs = pmap_clone(&b->scope.now.macs);
     v->scope.teams = pmap_clone(&b->scope.now.teams);
     v->scope.budgets.map = pmap_clone(&b->scope.now.budgets.map);
@@ -502,8 +464,18 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
                                        : view_build_limits(b, f, v->providers, limits);
     v->models = SHARED(models, models) ? view_table_ref(old->models)
                                        : view_build_models(f, v->providers, models);
-    v->routes = SHARED(routes, routes) ? view_table_ref(old->routes)
-                                       : view_build_routes(f, v->providers, routes);
+    v->routes = SHARED(routes, routes)
+                    ? view_table_ref(old->routes)
+                    : view_build_routes(f, v->providers, v->models, v->limits, routes);
+    v->guards = SHARED(guards, guards)
+                    ? view_table_ref(old->guards)
+                    : view_build_guards(f, old != NULL ? old->guards : NULL, guards);
+    v->prompts =
+        SHARED(prompts, prompts) ? view_table_ref(old->prompts) : view_build_prompts(f, prompts);
+    v->members =
+        SHARED(members, members) ? view_table_ref(old->members) : view_build_members(f, members);
+    v->logouts =
+        SHARED(logouts, logouts) ? view_table_ref(old->logouts) : view_build_logouts(f, logouts);
 #undef SHARED
     view_unref(b->last);
     b->last = v;

@@ -11,6 +11,7 @@
 
 struct fsm;
 struct gacct;
+struct pass;
 struct permit;
 struct permit_store;
 struct view;
@@ -23,7 +24,7 @@ struct view_secrets {
 };
 /* view_secret.c: what {env: X} or {file: X} holds on this node, appended to @out (wipe it). NULL,
  * or why it cannot be used. */
-#define VIEW_SECRET_BYTES_MAX 8192
+#define VIEW_SECRET_BYTES_MAX 65536
 extern const char view_secret_odd[]; /* What no header can carry, or nothing. */
 struct spec_secret;
 const char *view_secret_read(const struct view_secrets *where, const struct spec_secret *s,
@@ -38,6 +39,12 @@ void view_builder_free(struct view_builder *b); /* Also on the way to a view. */
 void view_builder_store(struct view_builder *b, struct permit_store *s);
 /* What the raft loop does of a view before it looks at its peers again: some 500 keys. */
 #define GOV_VIEW_STEPS 16384
+/* Who renews what providers are asked with (node/cred/keeper.h); NULL: there are no tokens. */
+struct view_keeper {
+    void (*add)(void *arg, struct pass *p); /* Again in each view that has it. */
+    void *arg;
+};
+void view_builder_keeper(struct view_builder *b, struct view_keeper k);
 /* Goes on towards the view of @f's present, for about @steps: a resource that has changed takes 32,
  * one that has not takes 1. False: there is more to do, call again. *@ret is a new view or NULL,
  * whatever is given back: there is none yet, or nothing has changed. */
@@ -46,6 +53,8 @@ bool view_build_some(struct view_builder *b, const struct fsm *f, size_t steps, 
 struct view *view_build(struct view_builder *b, const struct fsm *f);
 /* The account objects of live budgets, for the manager. */
 struct gacct *view_builder_acct(struct view_builder *b, uint64_t id);
+/* Lets go of accounts and rate limits that nobody points at any more; of some at a time. */
+void view_builder_forget(struct view_builder *b, const struct fsm *f);
 struct permit *view_builder_permit(struct view_builder *b, struct slice key);
 struct permit *view_builder_permit_next(struct view_builder *b, size_t *cursor);
 

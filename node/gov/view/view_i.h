@@ -40,6 +40,7 @@ struct view_list {
 struct view_lists {
     struct pmap map; /* view_list_of() -> struct view_list */
     size_t n_of[VIEW_LIST_N_ - VIEW_LIST_FIRST];
+    size_t n_each; /* Of budgets, or limits, that have one of their own for every value. */
     void (*ref)(const struct view_budget *b); /* A list counts as a user; NULL: it does not. */
 };
 /* @free: view_list_free(), or one that gives back what @ref took before it. */
@@ -92,7 +93,8 @@ struct view_key_entry *view_key_pack(struct slice id, const struct spec_key *spe
 struct view_mac_entry *view_mac_pack(const uint8_t mac[32], struct slice id);
 struct view_team_entry *view_team_pack(struct slice name, const struct spec_team *spec);
 struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_budget *spec,
-                                           struct gacct *acct); /* The reference moves over. */
+                                           struct gacct *acct); /* The reference moves over.
+                                                                 * NULL: it holds nothing. */
 
 /* keyring.c: whether the MAC is that of a key from another gateway. */
 bool view_mac_is_brought(const uint8_t mac[32]);
@@ -100,9 +102,11 @@ bool view_mac_is_brought(const uint8_t mac[32]);
 /* --- view_scope.c --- */
 struct view_scope {
     struct pmap keys;          /* id -> struct view_key_entry */
+    struct pmap grouped;       /* The same, of those with an oidc_group */
     struct pmap macs;          /* MAC -> struct view_mac_entry: of keys from other gateways */
     struct pmap teams;         /* name -> struct view_team_entry: those that a key belongs to */
     struct view_lists budgets; /* Those that a key leads to, and those that are open to all. */
+    size_t n_requiring;        /* Teams that ask for labels of targets. */
 };
 void view_scope_deinit(struct view_scope *s);
 
@@ -138,8 +142,11 @@ struct view_table {
     _Atomic uint32_t refs;
     uint64_t stamp; /* Of what it was built from. */
     struct arena arena;
-    struct strmap map;               /* name -> struct view_provider / _route / ... */
-    struct view_lists lists;         /* Limits only. */
+    struct strmap map;           /* name -> struct view_provider / _route / ... */
+    struct view_lists lists;     /* Limits only. */
+    size_t n_changing;           /* Routes that change requests. */
+    struct view_member *members; /* One after the other. */
+    size_t n_members;
     void (*entry_free)(void *entry); /* For what does not live in the arena; may be NULL. */
 };
 struct view_table *view_table_new(uint64_t stamp);
@@ -149,14 +156,43 @@ void view_table_unref(struct view_table *t);
 struct view {
     _Atomic uint32_t refs;
     uint64_t epoch;
-    struct view_table *providers, *models, *routes, *limits;
+    struct view_table *providers, *models, *routes, *limits, *guards, *prompts, *members, *logouts;
     struct view_scope scope;
     uint8_t pepper[32];
 };
 
+/* --- view_pass.c: what opens a provider's account from here --- */
+struct view_passing {
+    const struct view_secrets *secrets;
+    const uint8_t *seal_key;
+    struct view_keeper keeper;
+    const struct view_table *before; /* Providers whose passes go on; or NULL. */
+    struct arena *arena;
+};
+void view_passes(const struct view_passing *v, struct view_provider *p);
+void view_passes_drop(struct view_provider *p);
+/* @p cannot be asked from here, which the log is told. */
+void view_trouble(struct view_provider *p, const char *code, const char *what);
+
 /* view_build.c: what the state machine holds has been validated; a failure means a version gap, is
  * told in the log, and the resource is left out. */
 bool view_parse(struct arena *arena, const struct resource *r, struct spec *ret);
+/* view_route.c */
+struct view_table *view_build_routes(const struct fsm *f, const struct view_table *providers,
+                                     const struct view_table *models,
+                                     const struct view_table *limits, uint64_t stamp);
+const struct spec_model *view_table_model(const struct view_table *models, struct slice provider,
+                                          struct slice model);
+/* view_guards.c; @old may be NULL. */
+struct view_table *view_build_guards(const struct fsm *f, const struct view_table *old,
+                                     uint64_t stamp);
+/* view_logouts.c */
+struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp);
+/* view_members.c */
+uint64_t view_members_stamp(const struct fsm *f);
+struct view_table *view_build_members(const struct fsm *f, uint64_t stamp);
+/* view_prompts.c */
+struct view_table *view_build_prompts(const struct fsm *f, uint64_t stamp);
 /* A reference to the node's object of that account, made if need be. */
 struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account_view *a);
 
@@ -170,6 +206,19 @@ struct view_limit {         /* A limit of a view, or what a provider takes. */
 bool view_path_limits(const struct view *v, const struct view_key *k, const struct view_facts *f,
                       struct slice provider, struct slice model, struct view_path *ret);
 
+/* view_prices.c */
+struct view_price {                           /* An entry of the table of models. */
+    _Atomic(const struct spec_model *) model; /* NULL: view_price_read() makes it */
+    struct slice text;                        /* of this row */
+    const struct view_prices *list;           /* of this list; NULL: it is a resource. */
+};
+const struct spec_model *view_price_read(struct view_price *row); /* Thread: any. */
+/* Adds what the catalogue has of the provider and no resource says. */
+void view_add_prices(const struct fsm *f, struct view_table *t, const struct view_provider *p);
+/* "provider/model"; "" when that is longer than any name. */
+#define VIEW_MODEL_NAME_BYTES (NAME_BYTES_MAX * 3)
+struct slice view_model_name(char out[VIEW_MODEL_NAME_BYTES], struct slice provider,
+                             struct slice model);
 /* "claude-haiku-4-5-20251001" -> "claude-haiku-4-5", "gpt-4o-mini-2024-07-18" -> "gpt-4o-mini". */
 struct slice view_undated(struct slice model);
 

@@ -59,12 +59,15 @@ static void pack_key(struct view_pack *p, struct view_key *k)
     s->models = pack_bytes(p, s->models, s->n_models * sizeof s->models[0]);
     s->pin_tags = pack_bytes(p, s->pin_tags, s->n_pin_tags * sizeof s->pin_tags[0]);
     s->require_tags = pack_bytes(p, s->require_tags, s->n_require_tags * sizeof s->require_tags[0]);
+    s->require.of = pack_bytes(p, s->require.of, s->require.n * sizeof s->require.of[0]);
     pack_texts(p, s->models, s->n_models);
     pack_kvs(p, s->pin_tags, s->n_pin_tags);
     pack_texts(p, s->require_tags, s->n_require_tags);
+    pack_texts(p, s->require.of, s->require.n);
     pack_text(p, &k->id);
     pack_text(p, &s->team);
     pack_text(p, &s->user);
+    pack_text(p, &s->oidc_group);
     pack_text(p, &s->pin_user);
     pack_text(p, &s->pin_session);
     k->user = s->user;
@@ -101,13 +104,19 @@ struct view_key_entry *view_key_pack(struct slice id, const struct spec_key *spe
 
 static void pack_team(struct view_pack *p, struct view_team *t)
 {
+    t->require.of = pack_bytes(p, t->require.of, t->require.n * sizeof t->require.of[0]);
+    pack_texts(p, t->require.of, t->require.n);
     pack_text(p, &t->name);
     pack_text(p, &t->org);
 }
 
 struct view_team_entry *view_team_pack(struct slice name, const struct spec_team *spec)
 {
-    struct view_team team = {.name = name, .org = spec->org, .blocked = spec->blocked};
+    struct view_team team = {.name = name,
+                             .org = spec->org,
+                             .blocked = spec->blocked,
+                             .record_content = spec->record_content,
+                             .require = spec->require};
     struct view_pack p = {NULL, 0};
     struct view_team_entry *e;
 
@@ -137,12 +146,15 @@ static void pack_budget(struct view_pack *p, struct view_budget *b)
     pack_text(p, &m->provider);
     pack_text(p, &m->model);
     pack_text(p, &b->spec.window.tz);
+    pack_text(p, &b->spec.each);
+    pack_text(p, &b->spec.of);
+    pack_text(p, &b->spec.near_end.route);
 }
 
 struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_budget *spec,
                                            struct gacct *acct)
 {
-    struct view_budget budget = {.name = name, .acct = acct->id, .spec = *spec};
+    struct view_budget budget = {.name = name, .acct = acct != NULL ? acct->id : 0, .spec = *spec};
     struct view_pack p = {NULL, 0};
     struct view_budget_entry *e;
 

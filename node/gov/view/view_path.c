@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "node/gov/view/view_i.h"
+#include "node/guard/rules.h"
 
 struct view_search {
     const struct view_lists *lists; /* Of budgets, or of limits. */
@@ -17,6 +18,9 @@ struct view_search {
     struct view_path *path;
     bool full;
     bool any_model; /* Whatever provider and model will be asked. */
+    const struct view_budget *eaches[VIEW_EACH_MAX]; /* Met: they hold nothing themselves. */
+    size_t n_eaches;
+    bool eaches_only; /* And of the others only what one of them has made. */
 };
 
 /* --- comparing --- */
@@ -121,6 +125,19 @@ static void view_found(struct view_search *s, const struct view_budget *b)
     }
 }
 
+static void view_met(struct view_search *s, const struct view_budget *b)
+{
+    if (b->spec.each.n == 0) {
+        if (!s->eaches_only || b->spec.of.n > 0) {
+            view_found(s, b);
+        }
+    } else if (s->n_eaches < VIEW_EACH_MAX) {
+        s->eaches[s->n_eaches++] = b;
+    } else {
+        s->full = true;
+    }
+}
+
 static void view_search_list(struct view_search *s, enum view_list_kind kind, struct slice a,
                              struct slice b)
 {
@@ -135,7 +152,7 @@ static void view_search_list(struct view_search *s, enum view_list_kind kind, st
         const struct spec_match *m = &l->budgets[i]->spec.match;
         if (view_matches_key(m, s) && view_matches_facts(m, s->facts) &&
             (s->any_model || view_matches_model(m, s->facts->asked, s->provider, s->model))) {
-            view_found(s, l->budgets[i]);
+            view_met(s, l->budgets[i]);
         }
     }
 }
@@ -218,21 +235,161 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
     return view_search_attempt(&s, v);
 }
 
+/* Whatever provider and model will be asked. */
+static void view_search_all(struct view_search *s, const struct view *v)
+{
+    const struct slice none = SLICE("");
+    struct strmap_entry *e;
+
+    if (view_search_of(s, v)) {
+        view_search_key(s);
+        view_search_facts(s);
+        for (size_t i = 0; (e = strmap_next(&v->providers->map, &i)) != NULL;) {
+            view_search_list(s, VIEW_LIST_PROVIDER, slice_of(e->key, e->key_n), none);
+        }
+        view_search_list(s, VIEW_LIST_MODEL, none, none);
+    }
+}
+
 bool view_budgets_of(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct view_path *ret)
 {
     struct view_search s = {
         .lists = &v->scope.budgets, .key = k, .facts = f, .path = ret, .any_model = true};
-    const struct slice none = SLICE("");
+
+    view_search_all(&s, v);
+    return !s.full;
+}
+
+/* --- one for every value --- */
+
+static struct slice view_each_value(struct slice each, const struct view_search *s)
+{
+    const struct view_facts *f = s->facts;
+
+    if (slice_eq(each, SLICE("user"))) {
+        return f->user;
+    }
+    if (slice_eq(each, SLICE("session"))) {
+        return f->session;
+    }
+    if (slice_eq(each, SLICE("key"))) {
+        return s->key->id;
+    }
+    for (size_t i = 0; i < f->n_tags; i++) {
+        if (slice_eq(f->tags[i].key, slice_of(each.p + 4, each.n - 4))) {
+            return f->tags[i].value;
+        }
+    }
+    return SLICE("");
+}
+
+static bool view_has_child(const struct view_path *p, struct slice of)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        if (slice_eq(p->budgets[i]->spec.of, of)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t view_each_lacking(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                         struct view_each ret[VIEW_EACH_MAX])
+{
+    const struct view_lists *lists[] = {&v->scope.budgets, &v->limits->lists};
+    const enum kind kinds[] = {KIND_BUDGET, KIND_LIMIT};
+    size_t n = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        struct view_path found;
+        struct view_search s = {.lists = lists[i],
+                                .key = k,
+                                .facts = f,
+                                .path = &found,
+                                .any_model = true,
+                                .eaches_only = true};
+        if (lists[i]->n_each == 0) {
+            continue;
+        }
+        view_search_all(&s, v);
+        for (size_t e = 0; e < s.n_eaches && n < VIEW_EACH_MAX; e++) {
+            struct slice value = view_each_value(s.eaches[e]->spec.each, &s);
+            if (value.n > 0 && !view_has_child(&found, s.eaches[e]->name)) {
+                ret[n++] = (struct view_each){kinds[i], s.eaches[e]->name, value};
+            }
+        }
+    }
+    return n;
+}
+
+/* --- guardrails --- */
+
+/* Routes in routes have no circles (raft/state/fsm_route.c). */
+static bool view_guards_route(const struct spec_match *m, const struct view_route *r,
+                              struct slice asked)
+{
+    for (size_t i = 0; r != NULL && i < r->n; i++) {
+        const struct spec_target *t = r->targets[i].spec;
+        if (t->route.n > 0 ? view_guards_route(m, r->targets[i].route, asked)
+                           : view_matches_model(m, asked, t->provider, t->model)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The name that the client asks for, or a model that it may lead to. */
+static bool view_guards_model(const struct view *v, const struct spec_match *m, struct slice asked)
+{
+    size_t slash = slice_find(asked, '/');
+
+    return m->model.n == 0 || slice_glob(m->model, asked) ||
+           view_guards_route(m, view_route_find(v, asked), asked) ||
+           (slash < asked.n &&
+            view_matches_model(m, asked, slice_of(asked.p, slash),
+                               slice_of(asked.p + slash + 1, asked.n - slash - 1)));
+}
+
+/* A request can only add to what is for it anyway. */
+static bool view_guards_named(const struct view_facts *f, struct slice name)
+{
+    for (size_t i = 0; i < f->n_guards; i++) {
+        if (slice_eq(f->guards[i], name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool view_guard_exists(const struct view *v, struct slice name)
+{
+    return strmap_get(&v->guards->map, name) != NULL;
+}
+
+bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                      struct guard_rules **ret, size_t max, size_t *ret_n)
+{
+    struct view_search s = {.key = k};
     struct strmap_entry *e;
 
-    if (view_search_of(&s, v)) {
-        view_search_key(&s);
-        view_search_facts(&s);
-        for (size_t i = 0; (e = strmap_next(&v->providers->map, &i)) != NULL;) {
-            view_search_list(&s, VIEW_LIST_PROVIDER, slice_of(e->key, e->key_n), none);
-        }
-        view_search_list(&s, VIEW_LIST_MODEL, none, none);
+    *ret_n = 0;
+    if (v->guards->map.n_live == 0) {
+        return true;
     }
-    return !s.full;
+    s.team = view_team_find(v, k);
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        struct guard_rules *g = e->value;
+        const struct spec_match *m = &guard_rules_spec(g)->match;
+        if (!view_guards_named(f, guard_rules_name(g)) &&
+            (guard_rules_spec(g)->asked || !view_matches_key(m, &s) || !view_matches_facts(m, f) ||
+             !view_guards_model(v, m, f->asked))) {
+            continue;
+        }
+        if (*ret_n == max) {
+            return false;
+        }
+        ret[(*ret_n)++] = g;
+    }
+    return true;
 }

@@ -67,6 +67,7 @@ static void scope_list_free(struct pmap_entry *e)
 void view_scope_deinit(struct view_scope *s)
 {
     pmap_deinit(&s->keys);
+    pmap_deinit(&s->grouped);
     pmap_deinit(&s->macs);
     pmap_deinit(&s->teams);
     pmap_deinit(&s->budgets.map);
@@ -89,6 +90,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
 {
     *s = (struct view_follow){.builder = b};
     pmap_init(&s->now.keys, scope_entry_free);
+    pmap_init(&s->now.grouped, scope_entry_free);
     pmap_init(&s->now.macs, scope_entry_free);
     pmap_init(&s->now.teams, scope_entry_free);
     view_lists_init(&s->now.budgets, scope_budget_ref, scope_list_free);
@@ -111,7 +113,8 @@ void view_follow_deinit(struct view_follow *s)
 
 /* --- budgets --- */
 
-/* Requests that have an older view must know before the next one is out: see worker_skip_gone(). */
+/* Requests that have an older view must know before the next one is out: see worker_skip_gone().
+ * One of a value that is idle holds them still: its account goes on counting. */
 static void scope_budget_gone(struct view_follow *s, struct slice name, bool gone)
 {
     struct account_view a;
@@ -119,6 +122,7 @@ static void scope_budget_gone(struct view_follow *s, struct slice name, bool gon
         fsm_account_by_budget(s->f, name, &a) == 0 ? view_builder_acct(s->builder, a.acct) : NULL;
 
     if (acct != NULL) {
+        gone = gone && !fsm_budget_rests(s->f, name);
         atomic_store_explicit(&acct->gone, gone, memory_order_release);
     }
 }
@@ -130,7 +134,13 @@ static struct view_budget_entry *scope_budget_new(struct view_follow *s, struct 
     struct account_view a;
     struct spec spec;
 
-    if (fsm_account_by_budget(s->f, r->name, &a) != 0 || !view_parse(arena, r, &spec)) {
+    if (!view_parse(arena, r, &spec)) {
+        return NULL;
+    }
+    if (spec.budget.each.n > 0) {
+        return view_budget_pack(r->name, &spec.budget, NULL);
+    }
+    if (fsm_account_by_budget(s->f, r->name, &a) != 0) {
         return NULL;
     }
     return view_budget_pack(r->name, &spec.budget, view_builder_acct_ref(s->builder, &a));
@@ -301,6 +311,10 @@ static void scope_key(struct view_follow *s, struct slice id, const struct resou
     if (was_here) {
         scope_touch(s, old->pub.spec.team);
         scope_macs(s, &old->pub, false);
+        (void)pmap_remove(&s->now.grouped, id);
+    }
+    if (is_here && spec.key.oidc_group.n > 0 && !spec.key.revoked) {
+        pmap_put(&s->now.grouped, &view_key_pack(id, &spec.key)->e);
     }
     if (is_here) {
         struct view_key_entry *e = view_key_pack(id, &spec.key);
@@ -363,9 +377,15 @@ static struct view_team_entry *scope_team_new(struct view_follow *s, const struc
 
 static bool scope_team_same(const struct view_team_entry *a, const struct view_team_entry *b)
 {
-    return a != NULL && b != NULL
-               ? slice_eq(a->pub.org, b->pub.org) && a->pub.blocked == b->pub.blocked
-               : a == b;
+    bool same = a != NULL && b != NULL && slice_eq(a->pub.org, b->pub.org) &&
+                a->pub.blocked == b->pub.blocked &&
+                a->pub.record_content == b->pub.record_content &&
+                a->pub.require.n == b->pub.require.n;
+
+    for (size_t i = 0; same && i < a->pub.require.n; i++) {
+        same = slice_eq(a->pub.require.of[i], b->pub.require.of[i]);
+    }
+    return same || a == b;
 }
 
 /* @is: the team as it is now, or NULL when no key leads to it. */
@@ -380,6 +400,8 @@ static void scope_team(struct view_follow *s, struct slice name, const struct re
         return;
     }
     s->changed = true;
+    s->now.n_requiring += is_here && e->pub.require.n > 0;
+    s->now.n_requiring -= was_here && old->pub.require.n > 0;
     if (is_here) { /* First: an org that stays is not left and entered again. */
         scope_org_count(s, e->pub.org, true);
     }

@@ -58,8 +58,12 @@ static const char *view_secret_file(const struct view_secrets *where, struct sli
     return NULL;
 }
 
+/* An object, and a file of access keys, is never sent itself: it may have lines. */
 bool view_secret_fits(struct slice s)
 {
+    if (s.n > 0 && (s.p[0] == '{' || s.p[0] == '[')) {
+        return true;
+    }
     for (size_t i = 0; i < s.n; i++) {
         if ((unsigned char)s.p[i] < 0x20 || s.p[i] == 0x7f) {
             return false;

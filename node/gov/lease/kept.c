@@ -1,0 +1,260 @@
+/* Whose is what a provider keeps? One letter to the raft loop and back, as in quota.c; what is new
+ * or gone is a change of the state, which all nodes have a moment later. When that
+ * fails, the object is nobody's, and the log says so.
+ *
+ * Stored responses are many. Those that nobody waits for share one log entry per KEPT_GROUP_MS. */
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/gov/lease/manager.h"
+#include "node/gov/lease/worker.h"
+
+#define KEPT_BYTES_MAX (16u << 20)
+#define KEPT_SUBMIT_MS 15000
+
+#define KEPT_GROUP_MS        100
+#define KEPT_GROUP_MAX       100  /* More would grow the state faster than the poller trims it. */
+#define KEPT_GROUP_SUBMIT_MS 5000 /* A node that stops waits for it. */
+
+struct gov_kept {
+    struct letter letter;
+    struct gov *gov;
+    struct gov_worker *worker;
+    struct submit submit;
+    struct buf text; /* The answer; or the command. */
+    enum gov_kept_what what;
+    struct arena arena;
+    struct slice spec; /* Of a new one. */
+    char id[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1], provider[NAME_BYTES_MAX + 1];
+    gov_kept_cb cb; /* NULL: nobody waits, or not any more. */
+    void *owner;
+    int status;
+    bool grouped;
+};
+
+struct kept_group {
+    struct kept_group *older;
+    struct gov *gov;
+    struct timer timer;
+    struct submit submit; /* Has a callback once the group is closed. */
+    struct gov_kept *of[KEPT_GROUP_MAX];
+    size_t n, n_lost;
+};
+
+/* In the state, or about to be put there by this node. */
+static bool kept_find(const struct gov_kept *k, const struct fsm *f, struct resource *ret)
+{
+    if (fsm_get(f, KIND_OBJECT, slice_str(k->id), ret)) {
+        return true;
+    }
+    for (const struct kept_group *g = k->gov->kept_groups; g != NULL; g = g->older) {
+        for (size_t i = 0; i < g->n; i++) {
+            if (strcmp(g->of[i]->id, k->id) == 0) {
+                *ret = (struct resource){.name = slice_str(k->id), .spec = g->of[i]->spec};
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void kept_deliver_answer(struct letter *l)
+{
+    struct gov_kept *k = CONTAINER_OF(l, struct gov_kept, letter);
+    struct gov_worker *w = k->worker;
+
+    if (k->cb != NULL) {
+        k->cb(k->owner, k->status, buf_slice(&k->text));
+    }
+    buf_deinit(&k->text);
+    arena_deinit(&k->arena);
+    mem_free(k);
+    w->n_eaches--;
+    worker_maybe_closed(w);
+}
+
+static void kept_answer(struct gov_kept *k, int status)
+{
+    k->status = status;
+    k->letter.deliver = kept_deliver_answer;
+    mailbox_send(k->worker->mailbox, &k->letter);
+}
+
+/* Appends its spec, or its id; false: it is not that team's. */
+static bool kept_look(struct gov_kept *k, const struct resource *r, struct arena *arena)
+{
+    bool list = k->what == GOV_KEPT_LIST;
+    struct spec s;
+
+    if (spec_parse(KIND_OBJECT, r->name, r->spec, arena, &s, NULL) != 0 ||
+        !slice_eq(s.object.team, slice_str(k->team)) ||
+        (list && !slice_eq(s.object.provider, slice_str(k->provider)))) {
+        return false;
+    }
+    buf_add_slice(&k->text, list ? r->name : r->spec);
+    if (list) {
+        buf_add_u8(&k->text, '\n');
+    }
+    return true;
+}
+
+static int kept_read(struct gov_kept *k, const struct fsm *f)
+{
+    struct resource r = {.revision = 0};
+    struct arena arena;
+    int rv = 0;
+
+    arena_init(&arena, NULL);
+    if (k->what == GOV_KEPT_WHOSE) {
+        rv = !kept_find(k, f, &r) ? Q_ENOTFOUND : kept_look(k, &r, &arena) ? 0 : Q_EPERM;
+    } else {
+        while (fsm_next(f, KIND_OBJECT, &r)) {
+            if (slice_starts(r.name, SLICE("resp"))) { /* They are many, and in no list. */
+                r.name = SLICE("resq");
+            } else {
+                (void)kept_look(k, &r, &arena);
+            }
+        }
+    }
+    arena_deinit(&arena);
+    return rv;
+}
+
+static void kept_submitted(struct submit *s)
+{
+    struct gov_kept *k = CONTAINER_OF(s, struct gov_kept, submit);
+
+    if (s->result.status != 0 && s->result.status != Q_ECONFLICT && k->what == GOV_KEPT_NEW) {
+        LOG_ERROR("nobody owns what a provider has made: its team cannot ask for it",
+                  LOG_STR("object", k->id), LOG_STR("team", k->team),
+                  LOG_STR("why", s->result.err.text));
+    }
+    kept_answer(k, s->result.status);
+}
+
+/* @k holds the command's bytes. @s is called back in any case. */
+static void kept_submit(struct gov_kept *k, struct cmd_resource_op *ops, size_t n, struct submit *s)
+{
+    struct cmd c = {.type = CMD_RESOURCES, .resources = {ops, n}};
+
+    consensus_origin(k->gov->consensus, &c.origin, &c.origin_inc);
+    c.reqno = consensus_reqno(k->gov->consensus);
+    if (cmd_encode(&c, &k->text) != 0) {
+        s->result.status = Q_ETOOBIG;
+        s->cb(s);
+    } else {
+        s->cmd = buf_slice(&k->text);
+        consensus_submit(k->gov->consensus, s);
+    }
+}
+
+static void kept_change(struct gov_kept *k)
+{
+    bool gone = k->what == GOV_KEPT_GONE;
+    struct cmd_resource_op op = {gone, KIND_OBJECT, slice_str(k->id), k->spec, gone ? -1 : 0};
+
+    k->submit = (struct submit){.deadline_ms = loop_now_ms(k->gov->loop) + KEPT_SUBMIT_MS,
+                                .cb = kept_submitted};
+    kept_submit(k, &op, 1, &k->submit);
+}
+
+static void kept_group_submitted(struct submit *s)
+{
+    struct kept_group *g = CONTAINER_OF(s, struct kept_group, submit), **at = &g->gov->kept_groups;
+
+    while (*at != g) {
+        at = &(*at)->older;
+    }
+    *at = g->older;
+    if (s->result.status != 0 || g->n_lost > 0) {
+        LOG_WARN("the owners of some stored responses were not recorded",
+                 LOG_U64("responses", g->n_lost + (s->result.status != 0 ? g->n : 0)),
+                 LOG_STR("why", s->result.status != 0 ? s->result.err.text : "too many at once"));
+    }
+    for (size_t i = 0; i < g->n; i++) {
+        kept_answer(g->of[i], s->result.status);
+    }
+    mem_free(g);
+}
+
+static void kept_group_close(struct timer *t)
+{
+    struct kept_group *g = CONTAINER_OF(t, struct kept_group, timer);
+    struct cmd_resource_op ops[KEPT_GROUP_MAX];
+
+    for (size_t i = 0; i < g->n; i++) { /* At any revision: one conflict would fail them all. */
+        ops[i] = (struct cmd_resource_op){false, KIND_OBJECT, slice_str(g->of[i]->id),
+                                          g->of[i]->spec, -1};
+    }
+    g->submit = (struct submit){.deadline_ms = loop_now_ms(g->gov->loop) + KEPT_GROUP_SUBMIT_MS,
+                                .cb = kept_group_submitted};
+    kept_submit(g->of[0], ops, g->n, &g->submit);
+}
+
+static void kept_group_add(struct gov_kept *k)
+{
+    struct kept_group *g = k->gov->kept_groups;
+
+    if (g == NULL || g->submit.cb != NULL) {
+        g = mem_zalloc(sizeof *g);
+        g->gov = k->gov;
+        g->older = k->gov->kept_groups;
+        k->gov->kept_groups = g;
+        timer_init(&g->timer, k->gov->loop, kept_group_close);
+        timer_start(&g->timer, KEPT_GROUP_MS);
+    }
+    if (g->n < KEPT_GROUP_MAX) {
+        g->of[g->n++] = k;
+    } else {
+        g->n_lost++;
+        kept_answer(k, Q_EBUSY);
+    }
+}
+
+static void kept_deliver_ask(struct letter *l)
+{
+    struct gov_kept *k = CONTAINER_OF(l, struct gov_kept, letter);
+    const struct fsm *f = consensus_fsm(k->gov->consensus);
+    struct resource ignored;
+
+    if (fsm_level(f) < OBJECT_LEVEL) {
+        kept_answer(k, Q_EVERSION);
+    } else if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
+        kept_answer(k, kept_read(k, f));
+    } else if (k->what == GOV_KEPT_NEW && kept_find(k, f, &ignored)) {
+        kept_answer(k, 0); /* Known: a batch tells its files again and again. */
+    } else if (k->grouped) {
+        kept_group_add(k);
+    } else {
+        kept_change(k);
+    }
+}
+
+struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, gov_kept_cb cb,
+                          void *owner)
+{
+    struct gov_kept *k = mem_zalloc(sizeof *k);
+
+    k->gov = w->gov;
+    k->worker = w;
+    k->what = q->what;
+    (void)slice_copy_str(q->id, k->id, sizeof k->id);
+    (void)slice_copy_str(q->team, k->team, sizeof k->team);
+    (void)slice_copy_str(q->provider, k->provider, sizeof k->provider);
+    buf_init(&k->text, KEPT_BYTES_MAX);
+    arena_init(&k->arena, NULL);
+    k->spec = q->what == GOV_KEPT_NEW ? spec_object_text(q->object, &k->arena) : SLICE("");
+    k->grouped = q->what == GOV_KEPT_NEW && cb == NULL && slice_starts(q->id, SLICE("resp"));
+    k->cb = cb;
+    k->owner = owner;
+    k->letter.deliver = kept_deliver_ask;
+    w->n_eaches++;
+    mailbox_send(w->shared->mailbox, &k->letter);
+    return k;
+}
+
+void gov_kept_cancel(struct gov_kept *k)
+{
+    k->cb = NULL;
+}

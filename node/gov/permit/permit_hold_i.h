@@ -1,0 +1,26 @@
+/* What permit_worker.c and permit_line.c share. */
+#ifndef NODE_GOV_PERMIT_HOLD_I_H_
+#define NODE_GOV_PERMIT_HOLD_I_H_
+
+#include "node/gov/permit/permit_hold.h"
+
+/* permit_worker.c */
+uint64_t permit_hold_now_us(const struct permit_desk *d);
+void permit_hold_wake(struct permit_desk *d,
+                      struct permit *p);     /* The manager, and by it all workers. */
+bool permit_hold_try(struct permit_hold *h); /* All or none; false sets short_of. */
+uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n);
+void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret);
+void permit_hold_count(struct permit_hold *h); /* Among the waiters of what it is short of. */
+void permit_hold_uncount(struct permit_hold *h, size_t short_of);
+
+/* permit_line.c */
+/* Others are in line for a limit of its provider: it comes after them. True sets short_of. */
+bool permit_line_is_ahead(struct permit_hold *h);
+bool permit_line_admits(const struct permit_hold *h);
+void permit_line_enter(struct permit_hold *h);
+void permit_line_leave(struct permit_hold *h);
+void permit_line_serve(struct permit_desk *d);
+void permit_line_on_timer(struct timer *t);
+
+#endif /* NODE_GOV_PERMIT_HOLD_I_H_ */

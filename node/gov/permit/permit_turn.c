@@ -1,0 +1,82 @@
+#include "node/gov/permit/permit_turn.h"
+
+#include "base/check.h"
+
+static uint64_t turn_cost(int64_t amount)
+{
+    return amount > 0 ? (uint64_t)amount : 1;
+}
+
+static void turn_insert(struct permit_turn *t)
+{
+    struct list *before = &t->permit->turns.all;
+
+    LIST_EACH (it, &t->permit->turns.all) {
+        const struct permit_turn *other = LIST_ENTRY(it, struct permit_turn, link);
+        if (other->tag != t->tag ? other->tag > t->tag : other->since_us > t->since_us) {
+            before = it;
+            break;
+        }
+    }
+    list_push_back(before, &t->link);
+}
+
+void permit_turn_join(struct permit_turn *t, struct permit *p, uint64_t team, int64_t amount,
+                      uint64_t since_us)
+{
+    *t = (struct permit_turn){.permit = permit_ref(p), .team = team, .since_us = since_us};
+    (void)pthread_mutex_lock(&p->turns.lock);
+    t->tag = p->turns.clock + turn_cost(amount);
+    LIST_EACH (it, &p->turns.all) {
+        const struct permit_turn *other = LIST_ENTRY(it, struct permit_turn, link);
+        t->tag = other->team == team ? other->tag : t->tag;
+    }
+    turn_insert(t);
+    atomic_fetch_add(&p->turns.n, 1);
+    (void)pthread_mutex_unlock(&p->turns.lock);
+}
+
+void permit_turn_leave(struct permit_turn *t)
+{
+    struct permit *p = t->permit;
+
+    (void)pthread_mutex_lock(&p->turns.lock);
+    list_remove(&t->link);
+    atomic_fetch_sub(&p->turns.n, 1);
+    (void)pthread_mutex_unlock(&p->turns.lock);
+    permit_unref(p);
+}
+
+bool permit_turn_is_next(const struct permit_turn *t)
+{
+    bool is;
+
+    (void)pthread_mutex_lock(&t->permit->turns.lock);
+    is = LIST_FIRST(&t->permit->turns.all, struct permit_turn, link) == t;
+    (void)pthread_mutex_unlock(&t->permit->turns.lock);
+    return is;
+}
+
+void permit_turn_taken(struct permit_turn *t, int64_t amount, uint64_t since_us)
+{
+    struct permit *p = t->permit;
+    struct list own;
+
+    list_init(&own);
+    (void)pthread_mutex_lock(&p->turns.lock);
+    p->turns.clock = t->tag > p->turns.clock ? t->tag : p->turns.clock;
+    t->since_us = since_us;
+    LIST_EACH_SAFE (it, &p->turns.all) {
+        if (LIST_ENTRY(it, struct permit_turn, link)->team == t->team) {
+            list_remove(it);
+            list_push_back(&own, it);
+        }
+    }
+    LIST_EACH_SAFE (it, &own) {
+        struct permit_turn *one = LIST_ENTRY(it, struct permit_turn, link);
+        list_remove(it);
+        one->tag += turn_cost(amount);
+        turn_insert(one);
+    }
+    (void)pthread_mutex_unlock(&p->turns.lock);
+}

@@ -1,0 +1,25 @@
+/* Whose turn it is at a limit, over all workers of a node: self-clocked fair queueing. A team has a
+ * tag in virtual time that grows by what it takes, and the smallest tag is next; within a team, who
+ * came first. So teams that wait get equal amounts, in the limit's own unit, however many requests
+ * and connections each has. Thread: any; a turn itself is of one worker. */
+#ifndef NODE_GOV_PERMIT_TURN_H_
+#define NODE_GOV_PERMIT_TURN_H_
+
+#include "node/gov/permit/permit.h"
+
+struct permit_turn {
+    struct list link;
+    struct permit *permit; /* A reference. */
+    uint64_t team, tag;
+    uint64_t since_us; /* When its first request came. */
+};
+
+/* @amount: what its first request will take. */
+void permit_turn_join(struct permit_turn *t, struct permit *p, uint64_t team, int64_t amount,
+                      uint64_t since_us);
+void permit_turn_leave(struct permit_turn *t);
+bool permit_turn_is_next(const struct permit_turn *t);
+/* It was next and has taken @amount; its following request came at @since_us. */
+void permit_turn_taken(struct permit_turn *t, int64_t amount, uint64_t since_us);
+
+#endif /* NODE_GOV_PERMIT_TURN_H_ */

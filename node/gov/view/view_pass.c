@@ -1,0 +1,156 @@
+/* What opens a provider's account from this node. A pass that the view before had is taken over:
+ * what was learnt of it, and what was renewed, goes on. One that cannot be used here is there with
+ * its reason; the others serve. */
+#include <stdio.h>
+
+#include "base/crypto.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/net/listener.h"
+#include "node/gov/view/view_i.h"
+
+#define VIEW_PRINT_CHARS 8 /* As the API shows of what is sealed. */
+
+void view_trouble(struct view_provider *p, const char *code, const char *what)
+{
+    if (p->trouble == NULL) {
+        p->trouble = what;
+        p->trouble_code = code;
+    }
+    LOG_WARN("a provider cannot be used on this node", LOG_SLICE("provider", p->name),
+             LOG_STR("why", what));
+}
+
+/* Why requests to @p cannot carry @s from here; NULL: they can. */
+static const char *view_secret_open(const struct view_passing *v, const struct view_provider *p,
+                                    const struct spec_secret *s, struct buf *out)
+{
+    if (s->from != SPEC_SECRET_SEALED) {
+        return view_secret_read(v->secrets, s, out);
+    }
+    return spec_unseal(p->name, s, v->seal_key, out) != 0
+               ? "its credential does not open with this node's master key"
+           : out->full || !view_secret_fits(buf_slice(out)) ? view_secret_odd
+                                                            : NULL;
+}
+
+/* "env OPENAI_API_KEY", "sealed:1f2e3d4c" */
+static const char *view_secret_from(const struct view_passing *v, const struct spec_secret *s)
+{
+    uint8_t hash[SHA256_BYTES];
+    char hex[2 * SHA256_BYTES + 1];
+
+    if (s->from != SPEC_SECRET_SEALED) {
+        return arena_printf(v->arena, "%s %.*s", s->from == SPEC_SECRET_ENV ? "env" : "file",
+                            SLICE_FMT(s->text));
+    }
+    crypto_sha256(s->text, hash);
+    hex_encode(hash, sizeof hash, hex);
+    return arena_printf(v->arena, "sealed:%.*s", VIEW_PRINT_CHARS, hex);
+}
+
+static struct pass *view_pass_before(const struct view_passing *v, const struct view_provider *p,
+                                     enum cred_cloud cloud, struct slice text)
+{
+    const struct view_provider *old =
+        v->before != NULL ? strmap_get(&v->before->map, p->name) : NULL;
+
+    for (size_t i = 0; old != NULL && i < old->n_passes; i++) {
+        if (pass_is(old->passes[i], cloud, text)) {
+            return pass_ref(old->passes[i]);
+        }
+    }
+    return NULL;
+}
+
+/* @why: what is known to be wrong with it. */
+static void view_pass_add(const struct view_passing *v, struct view_provider *p,
+                          enum cred_cloud cloud, struct slice text, const char *from,
+                          const char *why)
+{
+    struct errmsg err = {{0}};
+    struct pass *pass = why == NULL ? view_pass_before(v, p, cloud, text) : NULL;
+
+    if (pass == NULL && why == NULL) {
+        pass = pass_new(cloud, text, from, &err);
+        why = pass == NULL ? arena_printf(v->arena, "its api_key: %s", err.text) : NULL;
+    }
+    if (pass == NULL) {
+        pass = pass_new_broken(from, why);
+    } else if (pass_is_renewed(pass) && v->keeper.add != NULL) {
+        v->keeper.add(v->keeper.arg, pass);
+    }
+    p->waits = p->waits || pass_is_renewed(pass);
+    p->passes[p->n_passes++] = pass;
+}
+
+static void view_pass_secret(const struct view_passing *v, struct view_provider *p,
+                             const struct spec_secret *s)
+{
+    struct buf secret;
+    const char *why;
+
+    buf_init(&secret, CRED_TEXT_BYTES_MAX);
+    why = view_secret_open(v, p, s, &secret);
+    view_pass_add(v, p, CRED_CLOUD_NONE, buf_slice(&secret), view_secret_from(v, s), why);
+    mem_wipe(secret.p, secret.n);
+    buf_deinit(&secret);
+}
+
+/* A token of this machine's opens more than models: it is shown to its own cloud alone. */
+static void view_pass_identity(const struct view_passing *v, struct view_provider *p)
+{
+    static const struct {
+        const char *name, *hosts[3];
+    } clouds[] = {
+        [SPEC_IDENTITY_AWS] = {"aws", {".amazonaws.com", ".api.aws", ".amazonaws.com.cn"}},
+        [SPEC_IDENTITY_GOOGLE] = {"google", {".googleapis.com", ".googleapis.com", ".goog"}},
+        [SPEC_IDENTITY_AZURE] = {"azure", {".azure.com", ".azure.us", ".azure.cn"}},
+    };
+    enum spec_identity cloud = p->spec.identity;
+    bool known = addr_is_near(p->url.host);
+
+    for (size_t i = 0; i < 3; i++) {
+        known = known || slice_ends(slice_str(p->url.host), slice_str(clouds[cloud].hosts[i]));
+    }
+    view_pass_add(v, p, (enum cred_cloud)cloud, SLICE(""),
+                  arena_printf(v->arena, "identity %s", clouds[cloud].name),
+                  known ? NULL : "its identity is only for addresses of that cloud");
+}
+
+void view_passes(const struct view_passing *v, struct view_provider *p)
+{
+    const struct spec_provider *s = &p->spec;
+    const char *why = NULL;
+    bool any = false;
+
+    p->passes = arena_alloc(v->arena, (s->n_api_keys + 1) * sizeof(struct pass *));
+    if (s->identity != SPEC_IDENTITY_NONE) {
+        view_pass_identity(v, p);
+    } else if (s->api_key.from != SPEC_SECRET_NONE) {
+        view_pass_secret(v, p, &s->api_key);
+    }
+    for (size_t i = 0; i < s->n_api_keys; i++) {
+        view_pass_secret(v, p, &s->api_keys[i]);
+    }
+    for (size_t i = 0; i < p->n_passes; i++) {
+        if (p->passes[i]->broken != NULL) {
+            why = why != NULL ? why : p->passes[i]->broken;
+        } else {
+            any = true;
+        }
+    }
+    if (why != NULL && !any) {
+        view_trouble(p, "upstream_auth", why);
+    } else if (why != NULL) {
+        LOG_WARN("a provider has a credential that cannot be used on this node",
+                 LOG_SLICE("provider", p->name), LOG_STR("why", why));
+    }
+}
+
+void view_passes_drop(struct view_provider *p)
+{
+    for (size_t i = 0; i < p->n_passes; i++) {
+        pass_unref(p->passes[i]);
+    }
+}

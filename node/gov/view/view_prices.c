@@ -1,0 +1,125 @@
+/* What lists say of a provider's models, where it is the vendor itself that is asked. A row
+ * stays text until its model is first asked for: of thousands, a cluster uses a few. */
+#include <string.h>
+
+#include "node/gov/view/view_i.h"
+
+struct view_prices {
+    struct view_table *table;
+    const struct view_provider *provider; /* While the table is built. */
+    int64_t search_pusd;                  /* Of its vendor. */
+    bool imported;                        /* Its rows may not be part of the program. */
+    struct slice source, date;
+    bool in_region; /* The provider is asked at the address of a region. */
+    bool regions;   /* Of these rows only those for a region; else all others. */
+};
+
+/* "us-west-2/..." */
+static struct slice view_region_of(struct slice model)
+{
+    size_t n = slice_find(model, '/'), dashes = 0;
+    bool fits = n > 2 && n < model.n && model.p[n - 2] == '-' && model.p[n - 1] >= '1' &&
+                model.p[n - 1] <= '9';
+
+    for (size_t i = 0; fits && i + 1 < n; i++) {
+        fits = (model.p[i] >= 'a' && model.p[i] <= 'z') || model.p[i] == '-';
+        dashes += model.p[i] == '-';
+    }
+    return slice_of(model.p, fits && dashes > 1 ? n : 0);
+}
+
+static bool view_add_price(void *arg, struct slice model, struct slice text)
+{
+    struct view_prices *c = arg;
+    const struct view_provider *p = c->provider;
+    struct slice region = view_region_of(model), name;
+    char bytes[VIEW_MODEL_NAME_BYTES];
+
+    if ((region.n > 0) != c->regions ||
+        (region.n > 0 && slice_search(slice_str(p->url.host), region) == strlen(p->url.host))) {
+        return true;
+    }
+    model = region.n > 0 ? slice_of(model.p + region.n + 1, model.n - region.n - 1) : model;
+    name = view_model_name(bytes, p->name, model);
+    if (strmap_get(&c->table->map, name) == NULL) {
+        struct view_price *row = arena_zalloc(&c->table->arena, sizeof *row);
+        row->list = c;
+        row->text = c->imported ? arena_slice(&c->table->arena, text) : text;
+        strmap_put(&c->table->map, name, row);
+    }
+    return true;
+}
+
+const struct spec_model *view_price_read(struct view_price *row)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* Of the arenas of finished tables. */
+    const struct view_prices *list = row->list;
+
+    (void)pthread_mutex_lock(&lock);
+    if (atomic_load(&row->model) == NULL) {
+        struct spec_model *m = arena_zalloc(&list->table->arena, sizeof *m);
+        catalogue_read(row->text, list->in_region, &list->table->arena, m);
+        m->search_pusd = m->search_pusd != 0 ? m->search_pusd : list->search_pusd;
+        m->source = list->source;
+        m->date = list->date;
+        atomic_store(&row->model, m);
+    }
+    (void)pthread_mutex_unlock(&lock);
+    return atomic_load(&row->model);
+}
+
+void view_add_prices(const struct fsm *f, struct view_table *t, const struct view_provider *p)
+{
+    struct view_prices c = {.table = t, .provider = p};
+    const struct vendor *v = p->vendor;
+    struct slice vendor =
+        p->spec.prices.n > 0 ? p->spec.prices : slice_str(v != NULL ? v->name : "sim");
+    struct spec_pricelist lists[2];
+    struct arena arena; /* A list is long, and what it says is short. */
+    size_t n;
+
+    if (v == NULL && p->spec.prices.n == 0 && p->spec.dialect != SPEC_DIALECT_SIM) {
+        return;
+    }
+    arena_init(&arena, NULL);
+    n = catalogue_lists(f, vendor, &arena, lists);
+    c.in_region = v != NULL && vendor_is_regional(v, slice_str(p->url.host));
+    c.search_pusd = v != NULL ? v->search_pusd : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct view_prices *list = arena_dup(&t->arena, &c, sizeof c);
+        list->source = arena_slice(&t->arena, lists[i].source);
+        list->date = arena_slice(&t->arena, lists[i].date);
+        list->imported = n > 1;
+        list->regions = true;
+        catalogue_each_in(lists[i].prices, view_add_price, list);
+        list->regions = false;
+        catalogue_each_in(lists[i].prices, view_add_price, list);
+    }
+    arena_deinit(&arena);
+}
+
+void view_prices_each(const struct view *v,
+                      void (*each)(void *arg, struct slice provider, struct slice model,
+                                   const struct spec_model *price),
+                      void *arg)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&v->models->map, &i)) != NULL;) {
+        const struct view_price *row = e->value;
+        size_t slash = slice_find(slice_of(e->key, e->key_n), '/');
+        if (row->list == NULL) {
+            each(arg, slice_of(e->key, slash), slice_of(e->key + slash + 1, e->key_n - slash - 1),
+                 atomic_load(&row->model));
+        }
+    }
+    for (size_t i = 0; (e = strmap_next(&v->routes->map, &i)) != NULL;) {
+        const struct view_route *r = e->value;
+        for (size_t k = 0; k < r->n; k++) {
+            if (r->targets[k].provider != NULL) {
+                each(arg, r->targets[k].provider->name, r->targets[k].spec->model,
+                     r->targets[k].price);
+            }
+        }
+    }
+}

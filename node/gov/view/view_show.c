@@ -1,0 +1,88 @@
+/* How a request shows a provider what it comes with, where that is not as the dialect has it. */
+#include "node/gov/view/view.h"
+
+#define SHOW_REGION_OTHER   "us-east-1"
+#define SHOW_DEPLOYMENT_KEY "api-key"
+
+bool view_key_is_plain(const struct view_provider *p)
+{
+    return (p->vendor == NULL || p->vendor->key_header == NULL) && p->form == VIEW_FORM_OWN;
+}
+
+static void show_bearer(struct slice token, struct headers *h)
+{
+    headers_set(h, "authorization", slice_str(arena_join(h->arena, SLICE("Bearer "), token)));
+}
+
+void view_key_show(const struct view_provider *p, struct slice key, struct headers *h)
+{
+    const struct vendor *v = p->vendor;
+
+    if (v != NULL && v->key_header != NULL) {
+        headers_add_str(h, v->key_header, arena_join(h->arena, slice_str(v->key_prefix), key));
+    } else if (p->form == VIEW_FORM_DEPLOYMENT) {
+        headers_set(h, SHOW_DEPLOYMENT_KEY, key); /* Also behind a proxy of one's own. */
+    } else {
+        show_bearer(key, h);
+    }
+}
+
+bool view_pass_is_plain(const struct view_provider *p, const struct pass *pass)
+{
+    return pass->kind == PASS_KEY && view_key_is_plain(p);
+}
+
+/* "bedrock-runtime.us-east-1.amazonaws.com": the service's label, then the region's. */
+static void show_place(const struct view_provider *p, struct sigv4 *q)
+{
+    struct slice host = slice_str(p->url.host), from = cred_env("AWS_REGION");
+    size_t at = slice_search(host, SLICE("bedrock-"));
+    struct slice label = slice_of(host.p + at, host.n - at), rest;
+
+    label.n = slice_find(label, '.');
+    rest = slice_of(host.p + at + label.n, host.n - at - label.n);
+    q->service = slice_eq(label, SLICE("bedrock-mantle")) ? label : SLICE("bedrock");
+    q->region = p->spec.aws_region;
+    if (q->region.n == 0 && rest.n > 1) {
+        rest = slice_of(rest.p + 1, rest.n - 1);
+        q->region = slice_of(rest.p, slice_find(rest, '.'));
+    } else if (q->region.n == 0) {
+        q->region = from.n > 0 ? from : SLICE(SHOW_REGION_OTHER);
+    }
+}
+
+static void show_signed(const struct view_provider *p, const struct cred_grant *g, int64_t now_ms,
+                        struct slice target, const struct chunkq *body, struct headers *h)
+{
+    struct sigv4 q = {
+        .target = target, .content_type = headers_get(h, "content-type"), .now_ms = now_ms};
+    struct sigv4_said said;
+
+    show_place(p, &q);
+    q.host = url_host_text(p->url.https, p->url.host, p->url.port, h->arena);
+    crypto_sha256_chunks(body, q.body);
+    sigv4_sign(&q, &g->aws, h->arena, &said);
+    headers_set(h, "x-amz-date", slice_str(said.date));
+    headers_set(h, "x-amz-content-sha256", slice_str(said.body));
+    if (g->aws.session.n > 0) {
+        headers_set(h, "x-amz-security-token", g->aws.session);
+    }
+    headers_set(h, "authorization", slice_str(said.authorization));
+}
+
+void view_pass_show(const struct view_provider *p, const struct pass *pass,
+                    const struct cred_grant *g, int64_t now_ms, struct slice target,
+                    const struct chunkq *body, struct headers *h)
+{
+    switch (pass->kind) {
+    case PASS_AWS:
+        show_signed(p, g, now_ms + atomic_load(&pass->skew_ms), target, body, h);
+        break;
+    case PASS_KEY:
+        view_key_show(p, g->token, h);
+        break;
+    case PASS_TOKEN:
+        show_bearer(g->token, h);
+        break;
+    }
+}

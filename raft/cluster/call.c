@@ -1,0 +1,113 @@
+/* Questions of the program above consensus, from node to node: nothing of them is in the log, no
+ * leader is needed, and who gets no answer in time asks somebody else. */
+#include "raft/cluster/consensus_i.h"
+
+#define CALL_MS 3000
+
+static void call_end(struct consensus_call *k, int status, struct slice answer)
+{
+    list_remove(&k->link);
+    k->cb(k, status, answer);
+}
+
+void consensus_call(struct consensus *c, struct consensus_call *k)
+{
+    const struct wire_call m = {++c->call_seq, (int64_t)k->what, k->body};
+    struct buf b;
+
+    k->seq = m.seq;
+    k->until_ms = consensus_now(c) + (k->wait_ms > 0 ? k->wait_ms : CALL_MS);
+    list_push_back(&c->calls, &k->link);
+    buf_init(&b, WIRE_CALL_BYTES_MAX + 4096);
+    if (k->body.n <= WIRE_CALL_BYTES_MAX) {
+        wire_call(&b, WIRE_CALL, &m);
+    }
+    if (b.n == 0 || c->stopping || !consensus_send_frame(c, k->to, buf_slice(&b))) {
+        k->until_ms = 0; /* Told at the next sweep: never before this returns. */
+    }
+    buf_deinit(&b);
+}
+
+void consensus_answer(struct consensus *c, const struct consensus_called *q, int status,
+                      struct slice answer)
+{
+    const struct wire_call m = {q->seq, status, answer};
+    struct buf b;
+
+    if (c->stopping || answer.n > WIRE_CALL_BYTES_MAX) {
+        return; /* It is not heard any more, or finds that nothing came. */
+    }
+    buf_init(&b, WIRE_CALL_BYTES_MAX + 4096);
+    wire_call(&b, WIRE_CALL_ANSWER, &m);
+    (void)consensus_send_frame(c, q->from, buf_slice(&b));
+    buf_deinit(&b);
+}
+
+void call_on_frame(struct consensus *c, raft_id from, enum wire_type type,
+                   const struct wire_call *m)
+{
+    if (type == WIRE_CALL) {
+        const struct consensus_called q = {from, m->seq, (unsigned)m->what, m->body};
+        if (m->what == CONSENSUS_CALL_ECHO) {
+            consensus_answer(c, &q, 0, SLICE(""));
+        } else if (c->cfg.hooks->called != NULL && m->what > 0 && m->what <= INT32_MAX) {
+            c->cfg.hooks->called(c->cfg.hooks_arg, &q);
+        }
+        return;
+    }
+    LIST_EACH (at, &c->calls) {
+        struct consensus_call *k = CONTAINER_OF(at, struct consensus_call, link);
+        if (k->seq == m->seq && k->to == from) {
+            call_end(k, m->what <= 0 && m->what >= Q_ERR_BASE_ ? (int)m->what : Q_EPROTO, m->body);
+            return;
+        }
+    }
+}
+
+/* @lost: a peer that answers nothing any more; 0: who is late. */
+static void call_give_up(struct consensus *c, raft_id lost, bool all)
+{
+    uint64_t now = consensus_now(c);
+    bool found = true;
+
+    while (found) { /* A callback may ask again. */
+        found = false;
+        LIST_EACH (at, &c->calls) {
+            struct consensus_call *k = CONTAINER_OF(at, struct consensus_call, link);
+            if (all || k->to == lost || now >= k->until_ms) {
+                found = true;
+                call_end(k, all ? Q_ECANCELED : Q_EREFUSED, SLICE(""));
+                break;
+            }
+        }
+    }
+}
+
+void call_sweep(struct consensus *c)
+{
+    call_give_up(c, 0, false);
+}
+
+void call_peer_lost(struct consensus *c, raft_id id)
+{
+    call_give_up(c, id, false);
+}
+
+void call_fail_all(struct consensus *c)
+{
+    call_give_up(c, 0, true);
+}
+
+size_t consensus_others(struct consensus *c, uint64_t *ret, size_t max)
+{
+    size_t n = 0;
+
+    for (const struct member *m = fsm_member_next(c->fsm, NULL); m != NULL && n < max;
+         m = fsm_member_next(c->fsm, m)) {
+        const struct peer *p = m->raft_id != c->id ? peers_find(&c->peers, m->raft_id) : NULL;
+        if (p != NULL && p->open && m->level >= CMD_LEVEL_CALL) {
+            ret[n++] = m->raft_id;
+        }
+    }
+    return n;
+}

@@ -1,0 +1,539 @@
+/* Budgets and limits with `each`: one of its own for every value.
+ *
+ *   devs        {match: {team: dev}, each: user, limit: 20}     holds nothing itself
+ *   devs/alice  {match: {team: dev, user: alice}, limit: 20, of: devs}     an ordinary one
+ *
+ * A node that meets a new value asks for its child (CMD_EACH) and lets the request wait. Whoever
+ * asks second finds it. The child is made of the other as that stands when the command is applied,
+ * and follows it: a change, and its end, go over all children in the same command.
+ *
+ * A child that is idle ends. Its account is frozen like that of a budget which was deleted: credit
+ * comes back, the sum counts on until the window is over, and the nodes forget it. When the value
+ * comes again it goes on under another number, of which nobody has anything yet. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "raft/state/ledger.h"
+#include "raft/state/permit.h"
+
+#define EACH_DIGEST_BYTES 16
+#define EACH_LEASES_MS    (3600ll * 1000) /* So long after the last use nobody speaks of them. */
+#define EACH_IDLE_MS      (10ll * 60 * 1000)
+#define EACH_PRESSED_MS   (60ll * 1000) /* Instead, while another value has no room. */
+#define EACH_SWEEP_S      10 /* The children of one are looked at once in so many seconds. */
+
+/* `each` and `of` of a spec that is in the state. */
+static void each_read(struct slice json, yyjson_doc **ret, struct slice *ret_each)
+{
+    int rv = json_parse_raw_numbers(json, ret, NULL);
+
+    ASSERT(rv == 0); /* It was parsed when it came in. */
+    *ret_each = json_slice(yyjson_obj_get(yyjson_doc_get_root(*ret), "each"));
+}
+
+/* Values are any text: one that does not fit into a name is there by its hash. */
+static struct slice each_name(struct fsm *f, struct slice name, struct slice value)
+{
+    char hex[2 * SHA256_BYTES + 1];
+    uint8_t hash[SHA256_BYTES];
+    bool fits = value.n > 0 && name.n + 1 + value.n <= NAME_BYTES_MAX && value.p[0] != '~';
+    struct buf b;
+    struct slice ret;
+
+    for (size_t i = 0; i < value.n; i++) {
+        fits = fits && value.p[i] > ' ' && value.p[i] < 0x7f && value.p[i] != '/';
+    }
+    if (!fits) {
+        crypto_sha256(value, hash);
+        hex_encode(hash, EACH_DIGEST_BYTES, hex);
+    }
+    buf_init(&b, 2 * NAME_BYTES_MAX);
+    buf_printf(&b, "%.*s/%s%.*s", SLICE_FMT(name), fits ? "" : "~",
+               SLICE_FMT(fits ? value : slice_str(hex)));
+    ret = arena_slice(&f->arena, buf_slice(&b));
+    buf_deinit(&b);
+    return ret;
+}
+
+/* The spec of @name with @value in `match`: canonical, as all that is stored. */
+static struct slice each_spec(struct fsm *f, yyjson_doc *spec, struct slice name, struct slice each,
+                              struct slice value)
+{
+    yyjson_mut_doc *doc = yyjson_doc_mut_copy(spec, NULL);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_doc *plain = NULL;
+    struct slice ret;
+    struct jsonw w;
+    struct buf b;
+    size_t n = 0;
+    char *text;
+    int rv;
+
+    (void)yyjson_mut_obj_remove_key(root, "each");
+    (void)yyjson_mut_obj_add(yyjson_mut_obj_get(root, "match"),
+                             yyjson_mut_strncpy(doc, each.p, each.n),
+                             yyjson_mut_strncpy(doc, value.p, value.n));
+    (void)yyjson_mut_obj_add(root, yyjson_mut_str(doc, "of"),
+                             yyjson_mut_strncpy(doc, name.p, name.n));
+    text = yyjson_mut_write(doc, 0, &n);
+    rv = json_parse_raw_numbers(slice_of(text, n), &plain, NULL);
+    ASSERT(rv == 0);
+    buf_init(&b, SPEC_BYTES_MAX);
+    jsonw_init(&w, &b);
+    spec_write(&w, yyjson_doc_get_root(plain));
+    ret = arena_slice(&f->arena, buf_slice(&b));
+    buf_deinit(&b);
+    yyjson_doc_free(plain);
+    yyjson_mut_doc_free(doc);
+    free(text);
+    return ret;
+}
+
+/* --- CMD_EACH --- */
+
+static size_t each_kept(const struct fsm *f, struct slice name);
+
+static size_t each_count(const struct fsm *f, enum kind kind, struct slice name)
+{
+    struct slice child = SLICE("");
+    size_t n = 0;
+
+    if (kind == KIND_BUDGET && (n = each_kept(f, name)) < EACH_MAX) {
+        return n; /* Each has an account: there are no more. */
+    }
+    n = 0;
+    while (n < EACH_MAX && fsm_referrer_next(f, kind, name, kind, &child)) {
+        n++;
+    }
+    return n;
+}
+
+/* How many accounts a budget with `each` has: of its children, and of those that were. */
+static size_t each_kept(const struct fsm *f, struct slice name)
+{
+    const struct table_rec *rec = table_get(&f->tables[FSM_X_EACH], name);
+    struct record_reader r = {rec != NULL ? table_value(rec) : SLICE(""), false};
+
+    return rec != NULL ? (size_t)record_var(&r) : 0;
+}
+
+void fsm_each_count(struct fsm *f, struct slice budget, bool more)
+{
+    char bytes[NAME_BYTES_MAX];
+    struct slice name = slice_of(bytes, slice_find(budget, '/'));
+    size_t n;
+
+    if (!spec_is_child(budget)) {
+        return;
+    }
+    memcpy(bytes, budget.p, name.n);
+    n = each_kept(f, name);
+    ASSERT(more || n > 0);
+    n = more ? n + 1 : n - 1;
+    if (n == 0) {
+        (void)table_remove(&f->tables[FSM_X_EACH], name);
+        return;
+    }
+    buf_add_slice(fsm_key(f), name);
+    record_add_var(fsm_value(f), n);
+    fsm_put(f, FSM_X_EACH);
+}
+
+static void each_end_idle(struct fsm *f, enum kind kind, struct slice name, int64_t idle_ms);
+
+static bool each_has_room(struct fsm *f, const struct cmd *c, struct slice child, struct slice each,
+                          struct fsm_result *ret)
+{
+    const struct slice name = c->each.name;
+
+    if (each_count(f, c->each.kind, name) >= EACH_MAX) {
+        each_end_idle(f, c->each.kind, name, EACH_PRESSED_MS);
+    }
+    if (each_count(f, c->each.kind, name) >= EACH_MAX) {
+        fsm_result_fail(ret, Q_ETOOBIG,
+                        c->each.kind == KIND_BUDGET
+                            ? "Budget %.*s serves %d values of %.*s a minute, and no more"
+                            : "Limit %.*s holds %d values of %.*s, and no more: a shorter window "
+                              "lets go of them sooner",
+                        SLICE_FMT(name), EACH_MAX, SLICE_FMT(each));
+    } else if (c->each.kind == KIND_BUDGET && each_kept(f, name) >= EACH_KEPT_MAX &&
+               ledger_budget_account(f, child) == 0) {
+        fsm_result_fail(ret, Q_ETOOBIG,
+                        "Budget %.*s remembers what %d values of %.*s have spent, and no more: it "
+                        "needs a window that ends sooner, such as every: day",
+                        SLICE_FMT(name), EACH_KEPT_MAX, SLICE_FMT(each));
+    }
+    return ret->status == 0;
+}
+
+void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    struct cmd_resource_op op = {.kind = c->each.kind, .expect_revision = 0};
+    struct cmd one = {.type = CMD_RESOURCES, .resources = {&op, 1}};
+    struct slice each;
+    struct resource r;
+    yyjson_doc *doc;
+
+    if (!fsm_get(f, c->each.kind, c->each.name, &r)) {
+        return; /* It has gone: nothing holds the request any more. */
+    }
+    each_read(r.spec, &doc, &each);
+    op.name = each_name(f, c->each.name, c->each.value);
+    /* Else another has asked first. */
+    if (each.n > 0 && !fsm_get(f, op.kind, op.name, NULL) &&
+        each_has_room(f, c, op.name, each, ret)) {
+        op.spec = each_spec(f, doc, c->each.name, each, c->each.value);
+        fsm_resource_apply(f, &one, ret);
+    }
+    yyjson_doc_free(doc);
+}
+
+/* --- the end of idle ones --- */
+
+struct each_ops {
+    struct cmd_resource_op *ops;
+    size_t n, room;
+};
+
+static void each_add(struct fsm *f, struct each_ops *a, const struct cmd_resource_op *op)
+{
+    if (a->n == a->room) {
+        struct cmd_resource_op *more;
+        a->room = 2 * a->room + 16;
+        more = arena_alloc(&f->arena, a->room * sizeof *more);
+        if (a->n > 0) {
+            memcpy(more, a->ops, a->n * sizeof *more);
+        }
+        a->ops = more;
+    }
+    a->ops[a->n++] = *op;
+}
+
+static void each_add_end(struct fsm *f, struct each_ops *a, enum kind kind, struct slice name)
+{
+    const struct cmd_resource_op one = {.is_delete = true,
+                                        .kind = kind,
+                                        .name = arena_slice(&f->arena, name),
+                                        .expect_revision = -1};
+
+    each_add(f, a, &one);
+}
+
+/* No node holds any of it: what was used within its windows has cooled. */
+static bool each_limit_is_free(const struct fsm *f, struct slice name)
+{
+    char bytes[PERMIT_KEY_BYTES];
+
+    for (int m = 0; m < METER_N_; m++) {
+        if (permit_share_next(f, permit_key(bytes, KIND_LIMIT, (enum meter)m, name), NULL) !=
+            NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Of a budget credit may be out: its account stays, gets that back, and is there when the value
+ * comes again. What was used of a limit is known to its nodes only. */
+static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child, int64_t idle_ms)
+{
+    struct ledger_account a = {.burn_ms = 0};
+    struct resource r;
+
+    if (!fsm_get(f, kind, child, &r) || f->s.now_ms - r.changed_ms <= idle_ms) {
+        return false;
+    }
+    return kind == KIND_LIMIT ? each_limit_is_free(f, child)
+                              : !ledger_account(f, ledger_budget_account(f, child), &a) ||
+                                    f->s.now_ms - a.burn_ms > idle_ms;
+}
+
+static void each_end_idle(struct fsm *f, enum kind kind, struct slice name, int64_t idle_ms)
+{
+    struct each_ops all = {.n = 0};
+    struct fsm_result ignored = {.status = 0};
+    struct slice child = SLICE("");
+    struct cmd c = {.type = CMD_RESOURCES};
+
+    while (fsm_referrer_next(f, kind, name, kind, &child)) {
+        if (each_is_idle(f, kind, child, idle_ms)) {
+            each_add_end(f, &all, kind, child);
+        }
+    }
+    if (all.n > 0) {
+        c.resources.ops = all.ops;
+        c.resources.n = all.n;
+        fsm_resource_apply(f, &c, &ignored);
+    }
+}
+
+static void each_sweep(struct fsm *f, enum kind kind)
+{
+    uint64_t turn = (uint64_t)(f->s.now_ms / 1000) % EACH_SWEEP_S;
+    char bytes[NAME_BYTES_MAX + 2] = {(char)kind};
+    struct slice key = slice_of(bytes, 1), name;
+    const struct table_rec *rec;
+
+    /* Only children refer to budgets and limits. From one parent to the next: */
+    while ((rec = table_next(&f->tables[FSM_X_REF], key, false)) != NULL &&
+           table_key(rec).p[0] == (char)kind) {
+        name = table_key(rec);
+        name = slice_of(name.p + 1, slice_find(name, 0) - 1);
+        memcpy(bytes + 1, name.p, name.n);
+        name.p = bytes + 1;
+        bytes[1 + name.n] = 1; /* Above all that refer to it. */
+        key = slice_of(bytes, name.n + 2);
+        if (slice_hash(name, 0) % EACH_SWEEP_S == turn) {
+            each_end_idle(f, kind, name, EACH_IDLE_MS);
+        }
+    }
+}
+
+void fsm_each_sweep(struct fsm *f)
+{
+    each_sweep(f, KIND_BUDGET);
+    each_sweep(f, KIND_LIMIT);
+}
+
+bool fsm_budget_rests(const struct fsm *f, struct slice budget)
+{
+    return spec_is_child(budget) && !fsm_get(f, KIND_BUDGET, budget, NULL) &&
+           fsm_get(f, KIND_BUDGET, slice_of(budget.p, slice_find(budget, '/')), NULL);
+}
+
+enum each_keep fsm_each_keeps(const struct fsm *f, struct slice budget)
+{
+    struct resource r;
+    yyjson_doc *doc;
+    yyjson_val *every;
+    bool once;
+    int rv;
+
+    if (!fsm_get(f, KIND_BUDGET, slice_of(budget.p, slice_find(budget, '/')), &r)) {
+        return EACH_ORPHAN;
+    }
+    rv = json_parse_raw_numbers(r.spec, &doc, NULL);
+    ASSERT(rv == 0); /* It was parsed when it came in. */
+    every = yyjson_obj_get(yyjson_obj_get(yyjson_doc_get_root(doc), "window"), "every");
+    once = slice_eq(json_slice(every), SLICE("once"));
+    yyjson_doc_free(doc);
+    return once ? EACH_KEPT : EACH_CHANGED;
+}
+
+/* --- what becomes of children --- */
+
+/* The value that a child is for, as its spec says it; "" when it matches on something else. */
+static struct slice each_value(struct fsm *f, const struct resource *child, struct slice each)
+{
+    yyjson_doc *doc;
+    yyjson_val *match;
+    struct slice ignored, value;
+
+    each_read(child->spec, &doc, &ignored);
+    match = yyjson_obj_get(yyjson_doc_get_root(doc), "match");
+    value = arena_slice(&f->arena, json_slice(yyjson_obj_getn(match, each.p, each.n)));
+    yyjson_doc_free(doc);
+    return value;
+}
+
+static void each_follow(struct fsm *f, const struct cmd_resource_op *op, struct each_ops *all)
+{
+    struct slice child = SLICE(""), each = SLICE("");
+    yyjson_doc *doc = NULL;
+    struct resource r;
+
+    if (!op->is_delete && fsm_get(f, op->kind, op->name, &r) && slice_eq(r.spec, op->spec)) {
+        return; /* Nothing has changed. */
+    }
+    if (!op->is_delete && json_parse_raw_numbers(op->spec, &doc, NULL) == 0) {
+        each = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "each"));
+    }
+    while (fsm_referrer_next(f, op->kind, op->name, op->kind, &child)) {
+        struct cmd_resource_op one = {.kind = op->kind, .name = child, .expect_revision = -1};
+        struct slice value = SLICE("");
+        if (each.n > 0 && fsm_get(f, op->kind, child, &r)) {
+            value = each_value(f, &r, each);
+        }
+        one.is_delete = value.n == 0;
+        one.name = arena_slice(&f->arena, child);
+        one.spec = value.n > 0 ? each_spec(f, doc, op->name, each, value) : SLICE("");
+        each_add(f, all, &one);
+    }
+    yyjson_doc_free(doc);
+}
+
+/* A key goes, and with it what was for it alone. */
+static void each_leave(struct fsm *f, struct slice key, enum kind kind, struct each_ops *all)
+{
+    struct slice name = SLICE("");
+
+    while (fsm_referrer_next(f, KIND_KEY, key, kind, &name)) {
+        if (spec_is_child(name)) {
+            each_add_end(f, all, kind, name);
+        }
+    }
+}
+
+struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
+{
+    struct each_ops all = {.n = 0};
+    struct cmd ret = *c;
+
+    if (f->s.level < CMD_LEVEL_EACH) {
+        return ret;
+    }
+    for (size_t i = 0; i < c->resources.n; i++) {
+        const struct cmd_resource_op *op = &c->resources.ops[i];
+        each_add(f, &all, op);
+        if ((op->kind == KIND_BUDGET || op->kind == KIND_LIMIT) && !spec_is_child(op->name)) {
+            each_follow(f, op, &all);
+        } else if (op->kind == KIND_KEY && op->is_delete) {
+            each_leave(f, op->name, KIND_BUDGET, &all);
+            each_leave(f, op->name, KIND_LIMIT, &all);
+        }
+    }
+    ret.resources.ops = all.ops;
+    ret.resources.n = all.n;
+    return ret;
+}
+
+/* --- accounts --- */
+
+/* The values of a budget with `each` have accounts, also those that are idle. */
+int ledger_each_check(const struct fsm *f, struct slice name, const struct spec_budget *b,
+                      struct errmsg *err)
+{
+    char bytes[NAME_BYTES_MAX + 1];
+    struct slice first = slice_of(bytes, name.n + 1);
+    const struct table_rec *rec;
+    struct ledger_account a;
+
+    memcpy(bytes, name.p, name.n);
+    bytes[name.n] = '/';
+    rec = table_next(&f->tables[FSM_X_BUDGET], first, false);
+    if (rec != NULL && slice_starts(table_key(rec), first) &&
+        ledger_account(f, ledger_budget_account(f, table_key(rec)), &a) && a.unit != b->unit) {
+        errmsg_set(err,
+                   "budget %.*s: spec.unit: what its values have spent is counted in %s; "
+                   "choose another name",
+                   SLICE_FMT(name), unit_name(a.unit));
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+/* An overrun is told again by the REGISTER that ends its life: unless the account has gone (@all)
+ * its lease must be there to tell that it is posted. */
+static void each_drop_leases(struct fsm *f, const struct ledger_account *a, bool all)
+{
+    uint32_t wid = a->cur.wid;
+
+    for (const struct ledger_window *w = ledger_old_next(f, a->id, 0, true);;
+         w = ledger_old_next(f, a->id, wid, false)) {
+        wid = w != NULL ? w->wid : a->cur.wid;
+        for (struct ledger_lease l = {0}; ledger_lease_next(f, a->id, wid, &l);) {
+            if (all || l.O == 0) {
+                ledger_lease_remove(f, &l);
+            }
+        }
+        if (w == NULL) {
+            return;
+        }
+    }
+}
+
+/* Records whose keys begin with the number of an account. */
+static void each_move(struct fsm *f, enum fsm_table t, uint64_t from, uint64_t to)
+{
+    const struct table_rec *rec;
+    struct buf old;
+
+    buf_init(&old, TABLE_KEY_MAX);
+    for (;;) {
+        buf_clear(&old);
+        record_key_u64(&old, from);
+        rec = table_next(&f->tables[t], buf_slice(&old), true);
+        if (rec == NULL || !slice_starts(table_key(rec), buf_slice(&old))) {
+            break;
+        }
+        record_key_u64(fsm_key(f), to);
+        buf_add(&f->key, table_key(rec).p + old.n, table_key(rec).n - old.n);
+        buf_add_slice(fsm_value(f), table_value(rec));
+        buf_clear(&old);
+        buf_add_slice(&old, table_key(rec));
+        (void)table_remove(&f->tables[t], buf_slice(&old));
+        fsm_put(f, t);
+    }
+    buf_deinit(&old);
+}
+
+/* Once true it stays so: nothing is granted of a frozen account. */
+static bool each_rests(const struct fsm *f, const struct ledger_account *a)
+{
+    bool ret = spec_is_child(a->budget) && !a->live && a->cur.held == 0 && a->cur.presumed == 0;
+    const struct ledger_window *w = ledger_old_next(f, a->id, 0, true);
+
+    for (; ret && w != NULL; w = ledger_old_next(f, a->id, w->wid, false)) {
+        ret = w->held == 0 && w->presumed == 0;
+    }
+    return ret;
+}
+
+bool fsm_account_rests(const struct fsm *f, uint64_t acct)
+{
+    struct ledger_account a;
+
+    return !ledger_account(f, acct, &a) || each_rests(f, &a);
+}
+
+uint64_t ledger_child_renew(struct fsm *f, struct slice name)
+{
+    uint64_t was = ledger_budget_account(f, name);
+    struct ledger_account a;
+
+    if (!ledger_account(f, was, &a) || !each_rests(f, &a)) {
+        return was;
+    }
+    each_drop_leases(f, &a, true);
+    a.id = ++f->s.acct_next;
+    a.budget = name;
+    a.burn_ms = f->s.now_ms;
+    each_move(f, FSM_T_HISTORY, was, a.id);
+    each_move(f, FSM_T_BUCKET, was, a.id);
+    each_move(f, FSM_T_WINDOW, was, a.id);
+    record_key_u64(fsm_key(f), was);
+    (void)table_remove(&f->tables[FSM_T_ACCOUNT], buf_slice(&f->key));
+    ledger_account_put(f, &a);
+    fsm_each_count(f, name, false);
+    ledger_name(f, name, a.id);
+    return a.id;
+}
+
+/* Of a value that is idle, and whose window has no end: its sum is kept while it counts. After the
+ * end of the budget that had `each` it is there for a while, as others are until their windows end:
+ * it may be made again. */
+bool ledger_child_ends(struct fsm *f, const struct ledger_account *a)
+{
+    struct ledger_account ends = *a;
+
+    if (spec_is_child(a->budget) && f->s.now_ms - a->burn_ms > EACH_LEASES_MS) {
+        each_drop_leases(f, a, false);
+    }
+    if (a->every != WINDOW_ONCE || !spec_is_child(a->budget)) {
+        return false;
+    }
+    switch (a->cur.posted == 0 ? EACH_CHANGED : fsm_each_keeps(f, a->budget)) {
+    case EACH_KEPT:
+        return false;
+    case EACH_CHANGED:
+        return true;
+    case EACH_ORPHAN:
+        break;
+    }
+    if (a->cur.end_ms == INT64_MAX) {
+        ends.cur.end_ms = f->s.now_ms + LEDGER_CLOSE_MS;
+        ledger_account_put(f, &ends);
+    }
+    return false;
+}
