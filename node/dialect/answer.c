@@ -56,9 +56,11 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     a->choices = a->finished = 0;
     a->text_bytes = a->output_bytes = 0;
     a->observers = NULL;
+    a->cost_member = NULL;
     a->wanted = 0;
     a->keeping = false;
-    a->dropped = a->after_cr = a->begun = a->odd = false;
+    a->dropped = a->after_cr = a->begun = a->odd = a->document = false;
+    a->mark_n = 0;
     a->answered = a->start_only = false;
     chunkq_consume(&a->pending, a->pending.n_bytes);
     buf_clear(&a->error);
@@ -111,20 +113,26 @@ int chat_answer_show(struct chat_answer *a, struct chunkq *doc)
 
 /* --- words for the two dialects --- */
 
+static void (*const answer_readers[DIALECT_N_])(struct chat_usage *, yyjson_val *) = {
+    [DIALECT_OPENAI] = usage_read_openai,    [DIALECT_ANTHROPIC] = usage_read_anthropic,
+    [DIALECT_RESPONSES] = usage_read_openai, [DIALECT_GEMINI] = usage_read_gemini,
+    [DIALECT_BEDROCK] = usage_read_bedrock,
+};
+
 bool answer_read_usage(struct chat_answer *a)
 {
     const struct buf *text = &a->skim.usage.text;
     yyjson_doc *doc;
 
+    a->usage.searches = a->skim.searches > a->usage.searches ? a->skim.searches : a->usage.searches;
     if (text->n == 0 || text->full || json_parse_loose(buf_slice(text), &doc) != 0) {
         return false;
     }
-    if (a->dialect == DIALECT_OPENAI) {
-        usage_read_openai(&a->usage, yyjson_doc_get_root(doc));
-    } else {
-        usage_read_anthropic(&a->usage, yyjson_doc_get_root(doc));
-    }
+    answer_readers[a->dialect](&a->usage, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
+    if (a->cost_member != NULL) {
+        usage_read_cost(&a->usage, buf_slice(text), a->cost_member, a->cost_decimals);
+    }
     return true;
 }
 
@@ -188,6 +196,15 @@ static void answer_read_event(struct chat_answer *a, struct chat_event *e)
     case DIALECT_ANTHROPIC:
         answer_anthropic_event(a, e);
         return;
+    case DIALECT_RESPONSES:
+        answer_responses_event(a, e);
+        return;
+    case DIALECT_GEMINI:
+        answer_gemini_event(a, e);
+        return;
+    case DIALECT_BEDROCK:
+        answer_bedrock_event(a, e);
+        return;
     case DIALECT_N_:
         break;
     }
@@ -250,7 +267,7 @@ static int answer_event_end(struct chat_answer *a, struct answer_piece *w, size_
     a->dropped = false;
     if ((e.found & a->wanted) == 0 && !a->keeping) {
         a->text_bytes += a->event_n + (end - begin);
-        a->content_sent = a->content_sent || e.output_bytes > 0;
+        a->content_sent = a->content_sent || (e.found & CHAT_OUTPUT) != 0;
         chunkq_move(w->out, &a->pending);
     } else {
         answer_pass(w, begin);
@@ -300,7 +317,7 @@ static void answer_line(struct chat_answer *a, const char *p, size_t n, size_t a
 {
     size_t i;
 
-    if (!a->begun && a->line_n == 0 && (p[0] == '{' || p[0] == '[' || p[0] == '<')) {
+    if (!a->begun && a->line_n == 0 && (p[0] == '[' || p[0] == '<')) {
         a->odd = true; /* A document, whatever it was said to be. */
     }
     i = a->line == LINE_NAME ? answer_name(a, p, n) : 0;
@@ -350,12 +367,24 @@ static void answer_keep(struct chat_answer *a, struct answer_piece *w, size_t be
     }
 }
 
+/* An error, or the whole answer of a server that does not stream: it says what it cost. */
+static int answer_feed_document(struct chat_answer *a, const char *p, size_t n)
+{
+    a->document = true;
+    chunkq_consume(&a->pending, a->pending.n_bytes);
+    skim_feed(&a->skim, p, n, 0);
+    return 0;
+}
+
 static int answer_feed_stream(struct chat_answer *a, struct block *block, const char *p, size_t n,
                               struct chunkq *out)
 {
     struct answer_piece w = {.block = block, .p = p, .out = out};
     size_t i = 0, begin = 0;
 
+    if (a->document) {
+        return answer_feed_document(a, p, n);
+    }
     if (a->after_cr && n > 0 && p[0] == '\n') { /* The tail of a CRLF. */
         i = 1;
         begin = a->event_n == 0 ? 1 : 0;
@@ -366,6 +395,9 @@ static int answer_feed_stream(struct chat_answer *a, struct block *block, const 
         size_t end = answer_line_end(p, i, n);
         bool empty = a->line_n == 0 && end == i;
         int rv = 0;
+        if (end > i && !a->begun && a->line_n == 0 && p[i] == '{') {
+            return answer_feed_document(a, p + i, n - i);
+        }
         if (end > i) {
             answer_line(a, p + i, end - i, a->event_n + (i - begin));
         }
@@ -404,16 +436,32 @@ static bool answer_is_object(struct chat_answer *a, const char *p, size_t n)
     return !a->odd;
 }
 
+/* Clients read over a byte-order mark. Gives how many bytes of @p are of it. */
+static size_t answer_mark(struct chat_answer *a, const char *p, size_t n)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+    size_t i = 0;
+
+    while (i < n && a->mark_n < 3 && a->text_bytes + i == a->mark_n && p[i] == mark[a->mark_n]) {
+        a->mark_n++;
+        i++;
+    }
+    return i;
+}
+
 int chat_answer_feed(struct chat_answer *a, struct block *block, const char *p, size_t n,
                      struct chunkq *out)
 {
+    size_t mark;
+
     if (a->stream) {
         return answer_feed_stream(a, block, p, n, out);
     }
-    if (!answer_is_object(a, p, n)) {
+    mark = answer_mark(a, p, n);
+    if (!answer_is_object(a, p + mark, n - mark)) {
         return Q_EPROTO;
     }
-    skim_feed(&a->skim, p, n, a->text_bytes);
+    skim_feed(&a->skim, p + mark, n - mark, a->text_bytes + mark);
     a->text_bytes += n;
     chunkq_add(out, block, p, n);
     return 0;
@@ -428,7 +476,8 @@ static int answer_end_json(struct chat_answer *a)
     (void)answer_read_error(a);
     usage_read_tier(&a->usage, slice_str(a->skim.tier));
     a->answered = a->skim.has_choices || a->usage.known ||
-                  slice_eq(slice_str(a->skim.type), SLICE("message"));
+                  slice_eq(slice_str(a->skim.type), SLICE("message")) ||
+                  slice_eq(slice_str(a->skim.type), SLICE("response"));
     a->terminal_seen = true;
     return 0;
 }
@@ -447,10 +496,20 @@ static int answer_add_done(struct chat_answer *a, struct chunkq *out)
     return answer_show(a, &e, out);
 }
 
+/* The dialect has no event that ends a stream. */
+static bool answer_just_ends(const struct chat_answer *a)
+{
+    return a->dialect == DIALECT_GEMINI || a->dialect == DIALECT_BEDROCK;
+}
+
 int chat_answer_end(struct chat_answer *a, struct chunkq *out)
 {
     if (!a->stream) {
         return answer_end_json(a);
+    }
+    if (a->document) {
+        int rv = answer_end_json(a);
+        return rv != 0 ? rv : Q_EPROTO;
     }
     /* A last event without its empty line is forwarded when it ends the stream all the same. */
     if (a->event_n > 0 && !a->done_sent) {
@@ -470,7 +529,9 @@ int chat_answer_end(struct chat_answer *a, struct chunkq *out)
         a->finished == a->choices) {
         return answer_add_done(a, out);
     }
-    return a->terminal_seen ? 0 : Q_ERESET;
+    return a->terminal_seen || (answer_just_ends(a) && a->finish_seen && a->finished == a->choices)
+               ? 0
+               : Q_ERESET;
 }
 
 void chat_answer_want_cost(struct chat_answer *a, chat_cost_cb cb, void *arg)
@@ -513,7 +574,7 @@ bool chat_answer_terminal_seen(const struct chat_answer *a)
     int64_t n = a->n < 64 ? a->n : 64;
 
     return a->terminal_seen ||
-           (a->dialect == DIALECT_OPENAI && __builtin_popcountll(a->finished) >= n);
+           (a->dialect != DIALECT_ANTHROPIC && __builtin_popcountll(a->finished) >= n);
 }
 
 bool chat_answer_is_between(const struct chat_answer *a)

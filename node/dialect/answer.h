@@ -1,5 +1,5 @@
-/* The inside of a chat_answer: framing in answer.c, words in skim.c, meaning in answer_openai.c and
- * answer_anthropic.c. */
+/* The inside of a chat_answer: framing in answer.c, words in skim.c, meaning in answer_openai.c,
+ * answer_anthropic.c and answer_responses.c. */
 #ifndef NODE_DIALECT_ANSWER_H_
 #define NODE_DIALECT_ANSWER_H_
 
@@ -29,6 +29,8 @@ struct chat_answer {
     bool keeping;    /* One of them keeps something. */
     chat_cost_cb cost_cb;
     void *cost_arg;
+    const char *cost_member; /* Of the provider's own cost; NULL: it tells none. */
+    int cost_decimals;
 
     /* Streams: the event that is not complete yet, and its current line. */
     struct chunkq pending;
@@ -45,6 +47,8 @@ struct chat_answer {
     size_t data_n;   /* All of them. */
     struct buf type; /* The event's name. */
 
+    bool document;   /* It is JSON, though a stream was asked for: nothing of it goes on. */
+    unsigned mark_n; /* Bytes of a byte-order mark before a JSON answer. */
     bool odd;        /* It does not begin as what it should be. */
     bool answered;   /* A model has begun to: more came than an error or an end. */
     bool start_only; /* No message_delta yet: its output count is a beginning, not a result. */
@@ -53,6 +57,9 @@ struct chat_answer {
 /* What the event that was just skimmed means; the usage is read into a->usage. */
 void answer_openai_event(struct chat_answer *a, struct chat_event *e);
 void answer_anthropic_event(struct chat_answer *a, struct chat_event *e);
+void answer_responses_event(struct chat_answer *a, struct chat_event *e);
+void answer_gemini_event(struct chat_answer *a, struct chat_event *e);
+void answer_bedrock_event(struct chat_answer *a, struct chat_event *e);
 /* The text that was kept of `usage`, for the functions above; false: there is none to read. */
 bool answer_read_usage(struct chat_answer *a);
 /* answer_cost.c: the observer that puts the cost into a usage. */

@@ -72,3 +72,20 @@ void answer_cost_doc(const struct chat_answer *a, struct slice cost, struct chun
 
     cost_splice(&usage->text, usage->at, usage->end, cost, doc);
 }
+
+void answer_cost_told(struct chat_answer *a, const char *member, int decimals)
+{
+    a->cost_member = member;
+    a->cost_decimals = decimals;
+}
+
+void answer_usage_told(struct chat_answer *a, struct slice usage)
+{
+    yyjson_doc *doc = NULL;
+
+    if (json_parse_loose(usage, &doc) == 0) {
+        usage_read_openai(&a->usage, yyjson_doc_get_root(doc));
+        a->answered = a->answered || a->usage.known;
+    }
+    yyjson_doc_free(doc);
+}

@@ -20,7 +20,14 @@
 #include "node/dialect/observe.h"
 #include "node/dialect/usage.h"
 
-enum dialect { DIALECT_OPENAI, DIALECT_ANTHROPIC, DIALECT_N_ };
+enum dialect {
+    DIALECT_OPENAI, /* Chat completions. */
+    DIALECT_ANTHROPIC,
+    DIALECT_RESPONSES, /* OpenAI's newer API. */
+    DIALECT_GEMINI,
+    DIALECT_BEDROCK, /* Of providers alone. */
+    DIALECT_N_
+};
 const char *dialect_name(enum dialect d);
 
 /* --- requests --- */
@@ -43,6 +50,7 @@ struct chat_facts {
         /* Some part refers to content that is not in the bytes (URL, file id, image, document,
          * audio, previous response): the prompt bound is the model's limit. */
         refers;
+    bool files; /* It names some that lie with the provider. */
     bool state; /* What the provider keeps belongs to the prompt: an earlier answer, a container. */
     bool
         /* A top-level option that runs a tool at the provider (OpenAI's web_search_options); for
@@ -57,6 +65,12 @@ struct chat_facts {
     bool media;      /* Sound or pictures come or go. */
     bool long_cache; /* Something is to be kept in a cache for longer than usual. */
     bool compacts;   /* The provider may summarise the prompt first, which is a pass of its own. */
+    bool named;      /* The model by the path: the body may have another name, or none. */
+    bool prompts;    /* Responses API: it names a prompt that somebody keeps, perhaps no model. */
+    bool litellm;    /* It has fields by which LiteLLM's clients name guardrails and prompts. */
+    bool thread;     /* Goes on from an answer of Anthropic's that only its maker keeps. */
+    bool background; /* Responses API: the provider works on after it has answered. */
+    bool thoughts;   /* With signatures, which only one maker's models can read. */
     size_t n_fallbacks; /* Models that may be asked after the first: chat_fallback(). */
 };
 
@@ -64,6 +78,14 @@ struct chat_scan;
 struct chat_scan *chat_scan_new(enum dialect d);
 void chat_scan_free(struct chat_scan *s);
 void chat_scan_reset(struct chat_scan *s);
+/* Gemini, Bedrock: what the path says, before the body comes. False: that is no model's name. */
+bool chat_scan_path(struct chat_scan *s, struct slice model, bool stream);
+/* It asks for no answer of a model: texts are to be counted, or embedded. */
+void chat_scan_plain(struct chat_scan *s);
+/* OpenAI's older completions: one `prompt` or several, in place of messages. */
+void chat_scan_legacy(struct chat_scan *s);
+/* The model that the path names counts, whatever the body says. False: that is no model's name. */
+bool chat_scan_named(struct chat_scan *s, struct slice model);
 /* Q_EPROTO with chat_scan_error(): not JSON, or a field we read is given twice. */
 int chat_scan_feed(struct chat_scan *s, const char *p, size_t n);
 /* Q_EINVAL: JSON but a field we read has the wrong type ("`model` must be a non-empty string of at
@@ -83,6 +105,10 @@ bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body);
 bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
                    int64_t *ret_max_output);
 
+/* Turns `"role":"developer"` of messages into `"role":"system"` within the whole @body, which was
+ * scanned: nothing moves. False: there was none. */
+bool roles_plain(const struct chat_scan *s, char *body, size_t n);
+
 struct chat_change {
     struct slice model;           /* Replaces the model name; "" leaves it. */
     bool include_usage;           /* OpenAI streams: force stream_options.include_usage = true. */
@@ -91,6 +117,12 @@ struct chat_change {
                                      sent neither. */
     bool max_output_field_only;   /* The provider knows no other: the client's is renamed. */
     bool drop_store, drop_stream_options; /* The provider refuses them. */
+    const char *seed_field;               /* What it calls `seed`; NULL: that. */
+    /* Anthropic elsewhere: `anthropic_version`, in place of the model unless @keep_model. */
+    const char *version;
+    bool keep_model;
+    bool drop_stream;  /* The path says it. */
+    struct slice beta; /* The header's features, as a member; "" none. */
 };
 /* @body: the request as received (shared, stays). Appends the changed request to @out: slices of
  * the original blocks with small fresh pieces between. */
@@ -129,6 +161,8 @@ int chat_answer_feed(struct chat_answer *a, struct block *block, const char *p, 
  * (no terminal event; JSON not complete). */
 int chat_answer_end(struct chat_answer *a, struct chunkq *out);
 const struct chat_usage *chat_answer_usage(const struct chat_answer *a);
+/* A `usage` of OpenAI's form that was found elsewhere. */
+void answer_usage_told(struct chat_answer *a, struct slice usage);
 /* Content has been appended to what may be forwarded: the commit point. */
 bool chat_answer_content_sent(const struct chat_answer *a);
 /* After a clean end: no model has answered. There was nothing, or an error in place of content. */
@@ -139,6 +173,9 @@ bool chat_answer_terminal_seen(const struct chat_answer *a);
 bool chat_answer_is_between(const struct chat_answer *a);
 /* An error event or object in place of content: its JSON text (bounded), else "". */
 struct slice chat_answer_error(const struct chat_answer *a);
+/* The provider tells its cost itself, as this member of `usage`: usage_read_cost(). After
+ * chat_answer_begin(). */
+void answer_cost_told(struct chat_answer *a, const char *member, int decimals);
 /* The client wants to see the cost: in a stream, asked of @cb for every usage that may be the last
  * (after the end of the text), it becomes the member `cost` of that usage. @cb gives a JSON number,
  * in @space if it likes; "" when there is none. After chat_answer_begin(). */
@@ -166,6 +203,8 @@ struct dialect_error {
          * object; "" none. */
         extra;
     const char *request_id;
+    unsigned n_events; /* Of the stream so far, for the Responses API, which numbers them. */
+    bool numbered;     /* `code` is the status: OpenRouter's own client reads nothing else. */
 };
 /* A whole body. */
 void dialect_error_body(enum dialect d, const struct dialect_error *e, struct buf *out);

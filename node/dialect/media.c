@@ -11,6 +11,8 @@
 #define OPENAI_PATCHES_MAX 10000
 #define OPENAI_TILES_MAX   8
 #define ANTHROPIC_MAX      5000
+#define GEMINI_LEAST       2240 /* The finest that a newer one makes of any picture. */
+#define GEMINI_TILE        258
 
 #define AUDIO_TOKENS_A_SECOND 32   /* Google's; OpenAI counts 10. */
 #define MP3_BYTES_A_SECOND    1000 /* The fewest that its frames can have. */
@@ -166,6 +168,10 @@ int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base
 
     if (d == DIALECT_ANTHROPIC) {
         return known ? image_least(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
+    }
+    if (d == DIALECT_GEMINI) {
+        by_tile = known ? GEMINI_TILE * image_squares(w, h, 768) : -1;
+        return known && by_tile < GEMINI_LEAST ? GEMINI_LEAST : by_tile;
     }
     if (known) {
         patches = image_least(image_squares(w, h, 32), OPENAI_PATCHES_MAX);

@@ -82,8 +82,9 @@ static void prompt_walk(struct prompt *p, yyjson_val *v);
 
 static void prompt_object(struct prompt *p, yyjson_val *obj)
 {
-    static const char *const others[] = {"document", "container_upload", "url",       "file",
-                                         "video",    "video_url",        "input_file"};
+    static const char *const others[] = {
+        "document", "container_upload", "url",        "file",
+        "video",    "video_url",        "input_file", "item_reference"};
     static const char *const keys[] = {"image_url", "file_id", "input_audio", "file_data", "audio"};
     struct slice type = json_slice(yyjson_obj_get(obj, "type"));
     yyjson_val *key, *val;
@@ -126,8 +127,8 @@ static void prompt_walk(struct prompt *p, yyjson_val *v)
  * parts are: a tool may have a parameter `image_url`. */
 static void prompt_body(struct prompt *p, yyjson_val *body)
 {
-    static const char *const plain[] = {"tools",           "functions",     "audio",
-                                        "response_format", "output_config", "metadata"};
+    static const char *const plain[] = {"tools",         "functions", "audio", "response_format",
+                                        "output_config", "metadata",  "text"};
     yyjson_val *key, *val;
     size_t i, n;
 
@@ -143,11 +144,16 @@ int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *bo
                               struct slice model)
 {
     struct prompt p = {.dialect = s->dialect, .model = model};
-    char *text = mem_alloc(body->n_bytes + 1);
-    size_t n = chunkq_peek(body, 0, text, body->n_bytes);
     yyjson_doc *doc = NULL;
     int64_t bound = -1;
+    char *text;
+    size_t n;
 
+    if (s->path != NULL) {
+        return scan_path_prompt(s, body, model);
+    }
+    text = mem_alloc(body->n_bytes + 1);
+    n = chunkq_peek(body, 0, text, body->n_bytes);
     /* Strictly: of a key that is given twice nobody knows which one counts. */
     if (!s->facts.state && json_parse(slice_of(text, n), &doc, NULL) == 0) {
         prompt_body(&p, yyjson_doc_get_root(doc));

@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "node/dialect/scan.h"
 
-#define SPLICES_MAX 7
+#define SPLICES_MAX 9
 #define SPACE_MAX   256 /* Between two members; where there is more, they stay. */
 
 struct splice {
@@ -93,8 +93,11 @@ static void rewrite_stream_options(const struct chat_scan *s, struct buf *out)
 static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c,
                           struct splices *out, struct buf *fresh)
 {
+    bool responses = s->dialect == DIALECT_RESPONSES;
     bool is_old = slice_eq(slice_str(c->max_output_field), SLICE("max_tokens"));
-    enum chat_field field = is_old ? FIELD_MAX_TOKENS : FIELD_MAX_COMPLETION_TOKENS;
+    enum chat_field field = responses ? FIELD_MAX_OUTPUT_TOKENS
+                            : is_old  ? FIELD_MAX_TOKENS
+                                      : FIELD_MAX_COMPLETION_TOKENS;
     enum chat_field other = is_old ? FIELD_MAX_COMPLETION_TOKENS : FIELD_MAX_TOKENS;
     const struct jsonscan_value *v = jsonscan_get(s->json, field);
     const struct jsonscan_value *w = jsonscan_get(s->json, other);
@@ -173,15 +176,75 @@ static void rewrite_drop(const struct chat_scan *s, const struct chunkq *body, s
 static void rewrite_drops(const struct chat_scan *s, const struct chat_change *c,
                           const struct chunkq *body, struct splices *out)
 {
-    size_t first = 0;
-    bool swap = jsonscan_get(s->json, FIELD_STREAM_OPTIONS)->key_at <
-                jsonscan_get(s->json, FIELD_STORE)->key_at;
+    enum chat_field fields[3];
+    size_t first = 0, n = 0;
 
-    for (int i = 0; i < 2; i++) {
-        bool store = (i == 0) != swap;
-        if (store ? c->drop_store : c->drop_stream_options) {
-            rewrite_drop(s, body, out, store ? FIELD_STORE : FIELD_STREAM_OPTIONS, &first);
+    if (c->drop_store) {
+        fields[n++] = FIELD_STORE;
+    }
+    if (c->drop_stream_options) {
+        fields[n++] = FIELD_STREAM_OPTIONS;
+    }
+    if (c->drop_stream) {
+        fields[n++] = FIELD_STREAM;
+    }
+    for (; n > 0; n--) { /* As they stand in the body. */
+        size_t next = 0;
+        for (size_t i = 1; i < n; i++) {
+            next = jsonscan_get(s->json, fields[i])->key_at <
+                           jsonscan_get(s->json, fields[next])->key_at
+                       ? i
+                       : next;
         }
+        rewrite_drop(s, body, out, fields[next], &first);
+        fields[next] = fields[n - 1];
+    }
+}
+
+/* --- what is called otherwise elsewhere --- */
+
+static void rewrite_seed(const struct chat_scan *s, const struct chat_change *c,
+                         struct splices *out)
+{
+    const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_SEED);
+
+    if (c->seed_field != NULL && v->kind != JSONSCAN_ABSENT && v->captured) {
+        buf_printf(rewrite_splice(out, v->key_at, v->end), "\"%s\":%.*s", c->seed_field,
+                   (int)(v->end - v->at), v->raw);
+    }
+}
+
+/* "a,b" -> "anthropic_beta":["a","b"], */
+static void rewrite_beta(struct slice beta, struct buf *fresh)
+{
+    struct jsonw w;
+
+    buf_add_str(fresh, "\"anthropic_beta\":");
+    jsonw_init(&w, fresh);
+    jsonw_arr(&w);
+    while (beta.n > 0) {
+        size_t end = slice_find(beta, ',');
+        jsonw_slice(&w, slice_trim(slice_of(beta.p, end)));
+        end += end < beta.n;
+        beta = slice_of(beta.p + end, beta.n - end);
+    }
+    jsonw_arr_end(&w);
+    buf_add_str(fresh, ",");
+}
+
+static void rewrite_version(const struct chat_scan *s, const struct chat_change *c,
+                            struct splices *out, struct buf *fresh)
+{
+    const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_MODEL);
+
+    if (c->keep_model || v->kind == JSONSCAN_ABSENT) {
+        buf_printf(fresh, "\"anthropic_version\":\"%s\",", c->version);
+    } else {
+        buf_printf(rewrite_splice(out, v->key_at, v->end), "\"anthropic_version\":\"%s\"",
+                   c->version);
+    }
+    if (c->beta.n > 0) {
+        rewrite_beta(c->beta, fresh);
     }
 }
 
@@ -212,11 +275,21 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
     struct jsonw w;
     bool is_new;
 
+    if (s->path != NULL) {
+        chunkq_share(out, body);
+        scan_path_rewrite(s, c->max_output, out);
+        return;
+    }
     buf_init(&fresh, 8192);
-    if (c->model.n > 0) {
-        const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_MODEL);
-        jsonw_init(&w, rewrite_splice(&splices, v->at, v->end));
+    if (c->version != NULL) {
+        rewrite_version(s, c, &splices, &fresh);
+    }
+    if (c->model.n > 0 && (c->version == NULL || c->keep_model)) {
+        jsonw_init(&w, rewrite_value(s, &splices, FIELD_MODEL, &fresh, &is_new));
         jsonw_slice(&w, c->model);
+        if (is_new) {
+            buf_add_str(&fresh, ",");
+        }
     }
     if (c->include_usage && !s->facts.include_usage) {
         rewrite_stream_options(s,
@@ -228,7 +301,8 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
     if (c->max_output >= 0) {
         rewrite_bound(s, c, &splices, &fresh);
     }
-    if (fresh.n > 0) { /* The object has a model, so it is not empty: the comma is right. */
+    rewrite_seed(s, c, &splices);
+    if (fresh.n > 0) { /* The object is not empty: the comma is right. */
         size_t at = jsonscan_object_at(s->json) + 1;
         buf_add_slice(rewrite_splice(&splices, at, at), buf_slice(&fresh));
     }

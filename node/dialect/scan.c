@@ -16,13 +16,34 @@ const char *const chat_fields[FIELD_N_] = {
 };
 
 /* Keys and types of parts whose tokens are not bounded by their bytes. */
-static const char *const chat_deep_keys[] = {"image_url", "file_id", "input_audio",
-                                             "file_data", "audio",   "ttl"};
-#define CHAT_DEEP_TTL (ARRAY_LEN(chat_deep_keys) - 1) /* The last is no such part. */
+static const char *const chat_deep_keys[] = {
+    "image_url",       "file_id",       "file_ids",           "input_audio",       "file_data",
+    "audio",           "ttl",           "signature",          "reasoning_details", "summary",
+    "encrypted_index", "extra_content", "previous_message_id"};
+#define CHAT_DEEP_FILE 1 /* And the next. */
+/* The last are no such parts. */
+#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 7)
+#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 6)
+#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 5)
+#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 4)
+#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 3)
+#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 2)
+#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 1)
 static const char *const chat_deep_types_openai[] = {"image_url", "input_image", "input_audio",
                                                      "file",      "input_file",  "video_url"};
 static const char *const chat_deep_types_anthropic[] = {
     "image", "document", "container_upload", "search_result", "url", "file", "video"};
+static const char *const chat_deep_types_responses[] = {"input_image", "input_audio", "input_file",
+                                                        "item_reference"};
+
+static const struct chat_deep_types {
+    const char *const *names;
+    size_t n;
+} chat_deep_types[DIALECT_N_] = {
+    [DIALECT_OPENAI] = {chat_deep_types_openai, ARRAY_LEN(chat_deep_types_openai)},
+    [DIALECT_ANTHROPIC] = {chat_deep_types_anthropic, ARRAY_LEN(chat_deep_types_anthropic)},
+    [DIALECT_RESPONSES] = {chat_deep_types_responses, ARRAY_LEN(chat_deep_types_responses)},
+};
 
 const char *dialect_name(enum dialect d)
 {
@@ -31,6 +52,12 @@ const char *dialect_name(enum dialect d)
         return "OpenAI";
     case DIALECT_ANTHROPIC:
         return "Anthropic";
+    case DIALECT_RESPONSES:
+        return "OpenAI Responses";
+    case DIALECT_GEMINI:
+        return "Gemini";
+    case DIALECT_BEDROCK:
+        return "Bedrock";
     case DIALECT_N_:
         break;
     }
@@ -40,14 +67,16 @@ const char *dialect_name(enum dialect d)
 struct chat_scan *chat_scan_new(enum dialect d)
 {
     struct chat_scan *s = mem_zalloc(sizeof *s);
-    bool openai = d == DIALECT_OPENAI;
+    const struct chat_deep_types *types = &chat_deep_types[d];
 
     s->dialect = d;
-    s->n_deep_types =
-        openai ? ARRAY_LEN(chat_deep_types_openai) : ARRAY_LEN(chat_deep_types_anthropic);
-    s->json =
-        jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
-                     openai ? chat_deep_types_openai : chat_deep_types_anthropic, s->n_deep_types);
+    if (d == DIALECT_GEMINI || d == DIALECT_BEDROCK) {
+        scan_path_init(s);
+        return s;
+    }
+    s->n_deep_types = types->n;
+    s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
+                           types->names, types->n);
     return s;
 }
 
@@ -55,6 +84,7 @@ void chat_scan_free(struct chat_scan *s)
 {
     if (s != NULL) {
         jsonscan_free(s->json);
+        jsonscan_free(s->config);
         mem_free(s);
     }
 }
@@ -62,15 +92,19 @@ void chat_scan_free(struct chat_scan *s)
 void chat_scan_reset(struct chat_scan *s)
 {
     jsonscan_reset(s->json);
+    if (s->config != NULL) {
+        jsonscan_reset(s->config);
+    }
     s->facts = (struct chat_facts){0};
     s->error[0] = 0;
     s->param = NULL;
+    s->plain = s->legacy = false;
 }
 
 int chat_scan_feed(struct chat_scan *s, const char *p, size_t n)
 {
     s->facts.body_bytes += n;
-    return jsonscan_feed(s->json, p, n);
+    return s->path != NULL ? scan_path_feed(s, p, n) : jsonscan_feed(s->json, p, n);
 }
 
 const char *chat_scan_error(const struct chat_scan *s)
@@ -103,8 +137,7 @@ static bool chat_given(const struct chat_scan *s, enum chat_field f)
     return k != JSONSCAN_ABSENT && k != JSONSCAN_NULL;
 }
 
-/* It goes into headers and logs: a line's end in it would begin a header of the client's. */
-static bool chat_is_plain(const char *text, size_t n)
+bool chat_is_plain(const char *text, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f) {
@@ -114,10 +147,39 @@ static bool chat_is_plain(const char *text, size_t n)
     return true;
 }
 
+bool chat_scan_path(struct chat_scan *s, struct slice model, bool stream)
+{
+    s->facts.stream = stream;
+    return model.n > 0 && chat_is_plain(model.p, model.n) &&
+           slice_copy_str(model, s->facts.model, sizeof s->facts.model);
+}
+
+void chat_scan_plain(struct chat_scan *s)
+{
+    s->plain = true;
+}
+
+void chat_scan_legacy(struct chat_scan *s)
+{
+    s->legacy = true;
+}
+
+bool chat_scan_named(struct chat_scan *s, struct slice model)
+{
+    s->facts.named = chat_scan_path(s, model, false);
+    return s->facts.named;
+}
+
 static int chat_scan_model(struct chat_scan *s)
 {
     size_t n;
 
+    s->facts.prompts = s->dialect == DIALECT_RESPONSES && chat_given(s, FIELD_PROMPT);
+    s->facts.litellm = s->dialect == DIALECT_OPENAI &&
+                       (chat_given(s, FIELD_GUARDRAILS) || chat_given(s, FIELD_PROMPT_ID));
+    if (s->facts.named || (s->facts.prompts && !chat_given(s, FIELD_MODEL))) {
+        return 0;
+    }
     if (jsonscan_string(chat_get(s, FIELD_MODEL), s->facts.model, sizeof s->facts.model, &n) != 0 ||
         n == 0 || !chat_is_plain(s->facts.model, n)) {
         return chat_bad(s, FIELD_MODEL, "a string of 1 to 256 bytes without control characters");
@@ -144,10 +206,27 @@ static int chat_scan_count(struct chat_scan *s, enum chat_field f, uint64_t max,
     return 0;
 }
 
+/* Each prompt has answers of its own, and more are made than are told: `best_of`. Tokens in place
+ * of text look like so many prompts: nothing here tells them apart. */
+static int chat_scan_prompts(struct chat_scan *s)
+{
+    const struct jsonscan_value *v = chat_get(s, FIELD_PROMPT);
+    int64_t best = -1;
+    int rv = chat_scan_count(s, FIELD_BEST_OF, 1u << 20, &best);
+
+    s->facts.n = best > s->facts.n ? best : s->facts.n;
+    if (v->kind == JSONSCAN_ARRAY && v->n_items > 1) {
+        s->facts.n *= v->n_items < 1u << 20 ? (int64_t)v->n_items : 1 << 20;
+    }
+    return rv;
+}
+
 static int chat_scan_bounds(struct chat_scan *s)
 {
     struct chat_facts *f = &s->facts;
-    int rv = chat_scan_count(s, FIELD_MAX_TOKENS, 1ull << 40, &f->max_output);
+    bool responses = s->dialect == DIALECT_RESPONSES;
+    int rv = chat_scan_count(s, responses ? FIELD_MAX_OUTPUT_TOKENS : FIELD_MAX_TOKENS, 1ull << 40,
+                             &f->max_output);
 
     if (rv == 0 && s->dialect == DIALECT_OPENAI) {
         rv = chat_scan_count(s, FIELD_MAX_COMPLETION_TOKENS, 1ull << 40, &f->max_output);
@@ -157,7 +236,7 @@ static int chat_scan_bounds(struct chat_scan *s)
         rv = chat_scan_count(s, FIELD_N, 1u << 20, &f->n);
     }
     f->n = f->n < 0 ? 1 : f->n;
-    return rv;
+    return rv == 0 && s->legacy ? chat_scan_prompts(s) : rv;
 }
 
 /* A count in an object of which everything else is the provider's business; 0: there is none. */
@@ -196,7 +275,7 @@ static int chat_scan_stream_options(struct chat_scan *s)
     const struct jsonscan_value *v = chat_get(s, FIELD_STREAM_OPTIONS);
     yyjson_doc *doc;
 
-    if (s->dialect == DIALECT_ANTHROPIC) {
+    if (s->dialect != DIALECT_OPENAI) {
         s->facts.include_usage = true;
         return 0;
     }
@@ -236,7 +315,7 @@ static void chat_scan_tier(struct chat_scan *s)
     static const char *const priority[] = {"priority", "fast"}, *const fast[] = {"fast"};
     const struct jsonscan_value *tier = chat_get(s, FIELD_SERVICE_TIER);
     const struct jsonscan_value *speed = chat_get(s, FIELD_SPEED);
-    bool openai = s->dialect == DIALECT_OPENAI, given = chat_given(s, FIELD_SERVICE_TIER);
+    bool openai = s->dialect != DIALECT_ANTHROPIC, given = chat_given(s, FIELD_SERVICE_TIER);
     struct chat_facts *f = &s->facts;
 
     f->tier = openai ? USAGE_TIER_PRIORITY : USAGE_TIER_STANDARD;
@@ -261,7 +340,7 @@ static void chat_scan_passes(struct chat_scan *s)
     const struct jsonscan_value *edits = chat_get(s, FIELD_CONTEXT_MANAGEMENT);
     size_t n = edits->end - edits->at;
 
-    if (s->dialect != DIALECT_ANTHROPIC) {
+    if (s->dialect == DIALECT_OPENAI) {
         return;
     }
     s->facts.compacts =
@@ -297,6 +376,15 @@ static void chat_scan_references(struct chat_scan *s)
     bool refers = chat_given(s, FIELD_PREVIOUS_RESPONSE_ID) || chat_given(s, FIELD_CONTAINER) ||
                   chat_given(s, FIELD_MCP_SERVERS);
 
+    if (s->dialect == DIALECT_RESPONSES) {
+        refers = refers || chat_given(s, FIELD_CONVERSATION) || chat_given(s, FIELD_PROMPT);
+        s->facts.background = chat_given(s, FIELD_BACKGROUND) &&
+                              chat_get(s, FIELD_BACKGROUND)->kind != JSONSCAN_FALSE;
+    }
+    /* {"type": "continue", "previous_message_id": "..."}; one that begins refers to nothing. */
+    s->facts.thread = s->dialect == DIALECT_ANTHROPIC && chat_given(s, FIELD_THREAD) &&
+                      jsonscan_deep(s->json, CHAT_DEEP_THREAD) > 0;
+    refers = refers || s->facts.thread;
     s->facts.state = refers;
     for (size_t i = 0; i < CHAT_DEEP_TTL; i++) {
         refers = refers || jsonscan_deep(s->json, i) > 0;
@@ -305,22 +393,52 @@ static void chat_scan_references(struct chat_scan *s)
         refers = refers || jsonscan_deep_type(s->json, i) > 0;
     }
     s->facts.refers = refers;
+    s->facts.files =
+        jsonscan_deep(s->json, CHAT_DEEP_FILE) + jsonscan_deep(s->json, CHAT_DEEP_FILE + 1) > 0;
     s->facts.media = refers;
     s->facts.long_cache = jsonscan_deep(s->json, CHAT_DEEP_TTL) > 0;
+    s->facts.thoughts =
+        jsonscan_deep(s->json, s->dialect == DIALECT_ANTHROPIC   ? CHAT_DEEP_SIGN
+                               : s->dialect == DIALECT_RESPONSES ? CHAT_DEEP_SUMMARY
+                                                                 : CHAT_DEEP_DETAILS) > 0 ||
+        jsonscan_deep(s->json, CHAT_DEEP_INDEX) > 0 || jsonscan_deep(s->json, CHAT_DEEP_EXTRA) > 0;
     s->facts.hosted_tools =
         chat_given(s, FIELD_WEB_SEARCH_OPTIONS) || chat_given(s, FIELD_MCP_SERVERS);
+}
+
+/* The Responses API has `input`, which may be one text, or wait at the provider; embeddings have
+ * it, too, and completions a `prompt`. */
+static int chat_scan_messages(struct chat_scan *s)
+{
+    bool input = s->dialect == DIALECT_RESPONSES || s->plain;
+    enum chat_field f = input ? FIELD_INPUT : s->legacy ? FIELD_PROMPT : FIELD_MESSAGES;
+    const struct jsonscan_value *v = chat_get(s, f);
+    bool optional = f != FIELD_MESSAGES && !s->plain;
+
+    s->facts.n_messages = v->kind == JSONSCAN_ARRAY ? v->n_items : 1;
+    if ((optional && !chat_given(s, f)) || (f != FIELD_MESSAGES && v->kind == JSONSCAN_STRING)) {
+        return 0;
+    }
+    return v->kind == JSONSCAN_ARRAY
+               ? 0
+               : chat_bad(s, f, f == FIELD_MESSAGES ? "an array" : "a string or an array");
 }
 
 int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
 {
     struct chat_facts *f = &s->facts;
-    const struct jsonscan_value *stream = chat_get(s, FIELD_STREAM);
+    const struct jsonscan_value *stream;
     int rv = jsonscan_end(s->json);
 
     if (f->body_bytes == 0) {
         (void)snprintf(s->error, sizeof s->error, "it is empty; a JSON object is expected");
         return Q_EINVAL;
     }
+    if (s->path != NULL) {
+        *ret = f;
+        return rv == 0 ? scan_path_end(s) : rv;
+    }
+    stream = chat_get(s, FIELD_STREAM);
     f->max_output = -1;
     if (rv == 0) {
         rv = chat_scan_model(s);
@@ -329,8 +447,13 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
         stream->kind != JSONSCAN_FALSE) {
         rv = chat_bad(s, FIELD_STREAM, "true or false");
     }
-    if (rv == 0 && chat_get(s, FIELD_MESSAGES)->kind != JSONSCAN_ARRAY) {
-        rv = chat_bad(s, FIELD_MESSAGES, "an array");
+    if (rv == 0) {
+        rv = chat_scan_messages(s);
+    }
+    if (rv == 0 && s->plain) {
+        f->max_output = f->n = 1; /* For bounds, which need one. */
+        *ret = f;
+        return 0;
     }
     if (rv == 0) {
         rv = chat_scan_bounds(s);
@@ -342,7 +465,6 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
         return rv;
     }
     f->stream = stream->kind == JSONSCAN_TRUE;
-    f->n_messages = chat_get(s, FIELD_MESSAGES)->n_items;
     f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
     chat_scan_thinking(s);
     chat_scan_tier(s);
@@ -365,9 +487,16 @@ int64_t chat_prompt_bound(const struct chat_facts *f)
 static bool chat_tool_is_local(enum dialect d, struct slice type)
 {
     static const char *const openai[] = {"function", "custom"};
+    static const char *const responses[] = {"local_shell", "apply_patch", "computer",
+                                            "computer_use_preview"};
     static const char *const prefixes[] = {"bash_", "text_editor_", "memory_", "computer_"};
 
-    if (d == DIALECT_OPENAI) {
+    for (size_t i = 0; i < ARRAY_LEN(responses) && d == DIALECT_RESPONSES; i++) {
+        if (slice_eq(type, slice_str(responses[i]))) {
+            return true;
+        }
+    }
+    if (d != DIALECT_ANTHROPIC) {
         return slice_eq(type, slice_str(openai[0])) || slice_eq(type, slice_str(openai[1]));
     }
     if (slice_eq(type, SLICE("custom"))) {
@@ -383,13 +512,17 @@ static bool chat_tool_is_local(enum dialect d, struct slice type)
 
 bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body)
 {
-    const struct jsonscan_value *v = chat_get(s, FIELD_TOOLS);
+    const struct jsonscan_value *v;
     bool hosted = false;
     yyjson_doc *doc = NULL;
     yyjson_val *tool;
     size_t i, n;
     char *text;
 
+    if (s->path != NULL) {
+        return scan_path_hosted(s, body);
+    }
+    v = chat_get(s, FIELD_TOOLS);
     if (!chat_given(s, FIELD_TOOLS)) {
         return false;
     }

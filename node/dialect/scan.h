@@ -30,7 +30,17 @@
     X(WEB_SEARCH_OPTIONS, "web_search_options")       \
     X(PREVIOUS_RESPONSE_ID, "previous_response_id")   \
     X(CONTAINER, "container")                         \
-    X(MCP_SERVERS, "mcp_servers")
+    X(MCP_SERVERS, "mcp_servers")                     \
+    X(INPUT, "input")                                 \
+    X(MAX_OUTPUT_TOKENS, "max_output_tokens")         \
+    X(CONVERSATION, "conversation")                   \
+    X(PROMPT, "prompt")                               \
+    X(BEST_OF, "best_of")                             \
+    X(THREAD, "thread")                               \
+    X(BACKGROUND, "background")                       \
+    X(SEED, "seed")                                   \
+    X(GUARDRAILS, "guardrails")                       \
+    X(PROMPT_ID, "prompt_id")
 
 enum chat_field {
 #define X(id, name) FIELD_##id,
@@ -43,10 +53,28 @@ extern const char *const chat_fields[FIELD_N_];
 struct chat_scan {
     enum dialect dialect;
     struct jsonscan *json;
+    /* Dialects that have the model in the path (scan_path.c): their names, and the scanner of the
+     * object in which the output's bound stands; NULL for others. */
+    const struct path_names *path;
+    bool plain;  /* There are no turns, and no output to bound. */
+    bool legacy; /* OpenAI's completions of a `prompt`. */
+    struct jsonscan *config;
     size_t n_deep_types;
     struct chat_facts facts;
     char error[160]; /* When ours and not the scanner's. */
     const char *param;
 };
+
+/* Of a model's name, which goes into headers and logs: a line's end in it would begin a header of
+ * the client's. */
+bool chat_is_plain(const char *text, size_t n);
+
+/* scan_path.c */
+void scan_path_init(struct chat_scan *s);
+int scan_path_feed(struct chat_scan *s, const char *p, size_t n);
+int scan_path_end(struct chat_scan *s);
+void scan_path_rewrite(const struct chat_scan *s, int64_t max_output, struct chunkq *out);
+bool scan_path_hosted(const struct chat_scan *s, const struct chunkq *body);
+int64_t scan_path_prompt(const struct chat_scan *s, const struct chunkq *body, struct slice model);
 
 #endif /* NODE_DIALECT_SCAN_H_ */

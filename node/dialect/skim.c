@@ -24,11 +24,17 @@ enum skim_place {
     SKIM_ROOT,
     SKIM_TYPE,
     SKIM_TIER,
-    SKIM_USAGE,   /* Kept. */
-    SKIM_ERROR,   /* Kept. */
+    SKIM_USAGE,    /* Kept. */
+    SKIM_ERROR,    /* Kept. */
+    SKIM_OBJECT,   /* OpenAI's word for a document's type. */
+    SKIM_RESPONSE, /* Of the Responses API: what a whole document has at its top. */
+    SKIM_ITEMS,    /* Its `output`. */
+    SKIM_ITEM,
+    SKIM_ITEM_TYPE,
     SKIM_MESSAGE, /* Anthropic's message_start, Groq's x_groq: has a usage. */
     SKIM_CHOICES,
     SKIM_CHOICE,
+    SKIM_FEEDBACK, /* Gemini, of the prompt: has a reason why there is no answer. */
     SKIM_INDEX,
     SKIM_FINISH,
     SKIM_OUTPUT, /* Every string in it was made by the model ... */
@@ -57,6 +63,7 @@ void skim_begin(struct skim *s)
     buf_clear(&s->error.text);
     s->type[0] = s->tier[0] = 0;
     s->output_bytes = 0;
+    s->searches = 0;
     s->n_texts = 0;
     s->has_choices = false;
     s->n_choices = 0;
@@ -113,15 +120,26 @@ static enum skim_place skim_root_member(struct slice key)
                : slice_eq(key, SLICE("error")) ? SKIM_ERROR
                                                : SKIM_OTHER;
     case 6:
-        return slice_eq(key, SLICE("x_groq")) ? SKIM_MESSAGE : SKIM_OTHER;
+        return slice_eq(key, SLICE("x_groq"))   ? SKIM_MESSAGE
+               : slice_eq(key, SLICE("object")) ? SKIM_OBJECT
+               : slice_eq(key, SLICE("output")) ? SKIM_ITEMS
+                                                : SKIM_OTHER;
     case 7:
         return slice_eq(key, SLICE("choices"))   ? SKIM_CHOICES
                : slice_eq(key, SLICE("message")) ? SKIM_MESSAGE
                                                  : SKIM_OTHER;
+    case 8:
+        return slice_eq(key, SLICE("response")) ? SKIM_RESPONSE : SKIM_OTHER;
+    case 10:
+        return slice_eq(key, SLICE("candidates")) ? SKIM_CHOICES : SKIM_OTHER;
     case 12:
         return slice_eq(key, SLICE("service_tier")) ? SKIM_TIER : SKIM_OTHER;
     case 13:
-        return slice_eq(key, SLICE("content_block")) ? SKIM_OUTPUT : SKIM_OTHER;
+        return slice_eq(key, SLICE("content_block"))   ? SKIM_OUTPUT
+               : slice_eq(key, SLICE("usageMetadata")) ? SKIM_USAGE
+                                                       : SKIM_OTHER;
+    case 14:
+        return slice_eq(key, SLICE("promptFeedback")) ? SKIM_FEEDBACK : SKIM_OTHER;
     default:
         return SKIM_OTHER;
     }
@@ -137,6 +155,10 @@ static enum skim_place skim_choice_member(struct slice key)
                : slice_eq(key, SLICE("index")) ? SKIM_INDEX
                : slice_eq(key, SLICE("usage")) ? SKIM_USAGE /* Moonshot */
                                                : SKIM_OTHER;
+    case 7: /* Gemini. */
+        return slice_eq(key, SLICE("content")) ? SKIM_OUTPUT : SKIM_OTHER;
+    case 12:
+        return slice_eq(key, SLICE("finishReason")) ? SKIM_FINISH : SKIM_OTHER;
     case 13:
         return slice_eq(key, SLICE("finish_reason")) ? SKIM_FINISH : SKIM_OTHER;
     default:
@@ -147,7 +169,8 @@ static enum skim_place skim_choice_member(struct slice key)
 static enum skim_place skim_output_member(struct slice key)
 {
     bool label = slice_eq(key, SLICE("type")) || slice_eq(key, SLICE("role")) ||
-                 slice_eq(key, SLICE("id")) || slice_eq(key, SLICE("signature"));
+                 slice_eq(key, SLICE("id")) || slice_eq(key, SLICE("signature")) ||
+                 slice_eq(key, SLICE("thoughtSignature"));
 
     return label ? SKIM_LABEL : SKIM_OUTPUT;
 }
@@ -160,8 +183,18 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
         return skim_root_member(key);
     case SKIM_MESSAGE:
         return slice_eq(key, SLICE("usage")) ? SKIM_USAGE : SKIM_OTHER;
+    case SKIM_RESPONSE:
+        return slice_eq(key, SLICE("usage"))          ? SKIM_USAGE
+               : slice_eq(key, SLICE("error"))        ? SKIM_ERROR
+               : slice_eq(key, SLICE("output"))       ? SKIM_ITEMS
+               : slice_eq(key, SLICE("service_tier")) ? SKIM_TIER
+                                                      : SKIM_OTHER;
+    case SKIM_ITEM:
+        return slice_eq(key, SLICE("type")) ? SKIM_ITEM_TYPE : SKIM_OTHER;
     case SKIM_CHOICE:
         return skim_choice_member(key);
+    case SKIM_FEEDBACK:
+        return slice_eq(key, SLICE("blockReason")) ? SKIM_FINISH : SKIM_OTHER;
     case SKIM_OUTPUT:
         return skim_output_member(key);
     case SKIM_OTHER:
@@ -173,6 +206,9 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
     case SKIM_INDEX:
     case SKIM_FINISH:
     case SKIM_LABEL:
+    case SKIM_OBJECT:
+    case SKIM_ITEMS:
+    case SKIM_ITEM_TYPE:
         break;
     }
     return SKIM_OTHER;
@@ -181,7 +217,10 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
 /* What the elements of an array are that is @in. */
 static enum skim_place skim_element(enum skim_place in)
 {
-    return in == SKIM_CHOICES ? SKIM_CHOICE : in == SKIM_OUTPUT ? SKIM_OUTPUT : SKIM_OTHER;
+    return in == SKIM_CHOICES  ? SKIM_CHOICE
+           : in == SKIM_OUTPUT ? SKIM_OUTPUT
+           : in == SKIM_ITEMS  ? SKIM_ITEM
+                               : SKIM_OTHER;
 }
 
 /* --- values --- */
@@ -219,6 +258,8 @@ static void skim_open(struct skim *s, bool array, size_t i, size_t at)
     if (place == SKIM_CHOICE && !array) {
         s->index = s->n_choices++;
         s->finish = false;
+    } else if (place == SKIM_FEEDBACK) {
+        s->finish = false;
     } else if (place == SKIM_CHOICES) {
         s->has_choices = true;
     } else if (place == SKIM_USAGE && !array) {
@@ -238,6 +279,10 @@ static void skim_close(struct skim *s, const char *p, size_t end, size_t at)
     if (*skim_container(s) == SKIM_CHOICE) {
         s->choices |= 1ull << (s->index % 64);
         s->finished |= s->finish ? 1ull << (s->index % 64) : 0;
+    }
+    if (*skim_container(s) == SKIM_FEEDBACK && s->finish) {
+        s->choices |= 1;
+        s->finished |= 1;
     }
     if (s->kept != NULL && s->depth == s->kept_depth) {
         buf_add(&s->kept->text, p + s->kept_from, end - s->kept_from);
@@ -261,6 +306,9 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         s->index = s->next == SKIM_INDEX ? 0 : s->index;
         return;
     }
+    if (s->next == SKIM_OTHER) { /* Most of them. */
+        return;
+    }
     if (s->next == SKIM_OUTPUT) {
         s->output_bytes += n;
         if (n > 0 && s->n_texts++ == 0) {
@@ -271,6 +319,11 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         s->finish = n > 0; /* Some write "" for null. */
     } else if (s->next == SKIM_TYPE) {
         (void)slice_copy_str(text, s->type, sizeof s->type);
+    } else if (s->next == SKIM_OBJECT && s->type[0] == 0 && text.n > 0 && text.p[0] != 'c') {
+        /* "chat.completion..." says nothing that is asked for. */
+        (void)slice_copy_str(text, s->type, sizeof s->type);
+    } else if (s->next == SKIM_ITEM_TYPE) {
+        s->searches += slice_eq(text, SLICE("web_search_call"));
     } else if (s->next == SKIM_TIER) {
         (void)slice_copy_str(text, s->tier, sizeof s->tier);
     } else if (s->next == SKIM_ERROR) { /* A sentence in place of an object. */

@@ -31,6 +31,7 @@ struct skim {
     uint64_t output_bytes;    /* Of strings that the model has made: at least as many as tokens. */
     size_t text_at, text_end; /* Where the first of them that says something stands, */
     unsigned n_texts;         /* and how many do. */
+    unsigned searches;        /* Responses API: of the web, among the items of the output. */
     bool has_choices;         /* OpenAI: `choices` is there, if only an empty array. */
     unsigned n_choices;
     uint64_t choices, finished; /* A bit for each index (modulo 64). */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "base/money.h"
 
 /* More tokens than any model can make or take. */
 #define USAGE_TOKENS_MAX (1ull << 40)
@@ -193,6 +194,8 @@ void usage_read_tier(struct chat_usage *u, struct slice tier)
         u->tier = USAGE_TIER_PRIORITY;
     } else if (slice_eq(tier, SLICE("flex"))) {
         u->tier = USAGE_TIER_FLEX;
+    } else if (slice_eq(tier, SLICE("batch"))) {
+        u->tier = USAGE_TIER_BATCH;
     } else if (slice_eq(tier, SLICE("default")) || slice_eq(tier, SLICE("standard"))) {
         u->tier = USAGE_TIER_STANDARD;
     }
@@ -299,4 +302,128 @@ void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
     if (speed.n > 0) {
         u->tier = slice_eq(speed, SLICE("fast")) ? USAGE_TIER_FAST : USAGE_TIER_STANDARD;
     }
+    if (slice_eq(json_slice(yyjson_obj_get(usage, "service_tier")), SLICE("batch"))) {
+        u->tier = USAGE_TIER_BATCH;
+    }
+}
+
+/* --- Gemini --- */
+
+/* Of sound and pictures, which have own prices: [{"modality": "AUDIO", "tokenCount": 9}] */
+static void usage_gemini_media(struct chat_usage *u, yyjson_val *details, struct usage_told *t,
+                               enum usage_bucket audio, enum usage_bucket image, uint64_t *rest)
+{
+    yyjson_val *one;
+    uint64_t count;
+    size_t i, n;
+
+    yyjson_arr_foreach(details, i, n, one)
+    {
+        struct slice kind = json_slice(yyjson_obj_get(one, "modality"));
+        bool is_audio = slice_eq(kind, SLICE("AUDIO"));
+        if ((is_audio || slice_eq(kind, SLICE("IMAGE"))) &&
+            usage_count(u, one, "tokenCount", &count)) {
+            usage_split(t, is_audio ? audio : image, count, rest);
+        }
+    }
+}
+
+/* The prompt's tokens include cached ones; what tools of Google's read comes on top, and thoughts
+ * are beside the answer. Zeros are left out. */
+void usage_read_gemini(struct chat_usage *u, yyjson_val *usage)
+{
+    uint64_t prompt = 0, tools = 0, cached = 0, answer = 0, thoughts = 0, total = 0;
+    struct slice tier = json_slice(yyjson_obj_get(usage, "serviceTier"));
+    struct usage_told t = {{0}, {0}};
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->odd = false; /* The last one counts. */
+    u->known = usage_count(u, usage, "promptTokenCount", &prompt) || u->known;
+    (void)usage_count(u, usage, "toolUsePromptTokenCount", &tools);
+    (void)usage_count(u, usage, "cachedContentTokenCount", &cached);
+    (void)usage_count(u, usage, "candidatesTokenCount", &answer);
+    (void)usage_count(u, usage, "thoughtsTokenCount", &thoughts);
+    if (usage_count(u, usage, "totalTokenCount", &total) &&
+        total > prompt + tools + answer + thoughts) {
+        thoughts += total - prompt - tools - answer - thoughts; /* Some do not tell of them. */
+    }
+    prompt += tools;
+    usage_split(&t, BUCKET_CACHE_READ, cached, &prompt);
+    usage_gemini_media(u, yyjson_obj_get(usage, "promptTokensDetails"), &t, BUCKET_INPUT_AUDIO,
+                       BUCKET_INPUT_IMAGE, &prompt);
+    usage_gemini_media(u, yyjson_obj_get(usage, "candidatesTokensDetails"), &t, BUCKET_OUTPUT_AUDIO,
+                       BUCKET_OUTPUT_IMAGE, &answer);
+    t.tokens[BUCKET_INPUT] = prompt;
+    t.tokens[BUCKET_OUTPUT] = answer;
+    t.tokens[BUCKET_REASONING] = thoughts;
+    memset(t.told, 1, sizeof t.told);
+    usage_take(u, &t);
+    usage_read_tier(u, tier);
+    tier = json_slice(yyjson_obj_get(usage, "trafficType")); /* Vertex's word for it. */
+    usage_read_tier(u, slice_eq(tier, SLICE("ON_DEMAND_FLEX"))       ? SLICE("flex")
+                       : slice_eq(tier, SLICE("ON_DEMAND_PRIORITY")) ? SLICE("priority")
+                                                                     : SLICE(""));
+}
+
+/* --- Bedrock --- */
+
+/* None includes another. */
+void usage_read_bedrock(struct chat_usage *u, yyjson_val *usage)
+{
+    struct usage_told t = {{0}, {0}};
+    yyjson_val *detail;
+    uint64_t lasting = 0, n = 0;
+    size_t i, len;
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->known = usage_count(u, usage, "inputTokens", &t.tokens[BUCKET_INPUT]) || u->known;
+    (void)usage_count(u, usage, "outputTokens", &t.tokens[BUCKET_OUTPUT]);
+    (void)usage_count(u, usage, "cacheReadInputTokens", &t.tokens[BUCKET_CACHE_READ]);
+    (void)usage_count(u, usage, "cacheWriteInputTokens", &t.tokens[BUCKET_CACHE_WRITE]);
+    yyjson_arr_foreach(yyjson_obj_get(usage, "cacheDetails"), i, len, detail)
+    {
+        u->write_told = true;
+        if (slice_eq(json_slice(yyjson_obj_get(detail, "ttl")), SLICE("1h")) &&
+            usage_count(u, detail, "inputTokens", &n)) {
+            lasting += n;
+        }
+    }
+    usage_split(&t, BUCKET_CACHE_WRITE_LONG, lasting, &t.tokens[BUCKET_CACHE_WRITE]);
+    memset(t.told, 1, sizeof t.told);
+    usage_take(u, &t);
+}
+
+/* --- the provider's own cost --- */
+
+static bool usage_amount(yyjson_val *v, int decimals, i128 *ret)
+{
+    return yyjson_is_raw(v) &&
+           amount_parse_number(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), decimals, ret) == 0;
+}
+
+void usage_read_cost(struct chat_usage *u, struct slice usage, const char *member, int decimals)
+{
+    i128 cost, own = 0;
+    yyjson_doc *doc;
+    yyjson_val *root;
+
+    if (json_parse_loose_raw(usage, &doc) != 0) {
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    if (usage_amount(yyjson_obj_get(root, member), decimals, &cost) && cost >= 0) {
+        /* OpenRouter with a key of one's own: its maker's bill comes on top of its fee. */
+        if (yyjson_is_true(yyjson_obj_get(root, "is_byok"))) {
+            (void)usage_amount(
+                yyjson_obj_get(yyjson_obj_get(root, "cost_details"), "upstream_inference_cost"),
+                decimals, &own);
+        }
+        u->cost_told = true;
+        u->cost_pusd = i128_to_i64_sat(cost + i128_max(own, 0));
+    }
+    yyjson_doc_free(doc);
 }

@@ -36,7 +36,13 @@ struct usage_part {
     char model[USAGE_MODEL_BYTES]; /* "" the one that was asked. */
     uint64_t tokens[BUCKET_N_];
 };
-enum usage_tier { USAGE_TIER_STANDARD, USAGE_TIER_FLEX, USAGE_TIER_PRIORITY, USAGE_TIER_FAST };
+enum usage_tier {
+    USAGE_TIER_STANDARD,
+    USAGE_TIER_FLEX,
+    USAGE_TIER_PRIORITY,
+    USAGE_TIER_FAST,
+    USAGE_TIER_BATCH
+};
 
 struct chat_usage {
     bool known;      /* A usage object with numbers was seen (explicit zeros count). */
@@ -47,6 +53,8 @@ struct chat_usage {
     uint64_t searches; /* Of the web, by the provider. */
     enum usage_tier tier;
     bool in_us; /* Inference was kept in the US, which some charge for. */
+    bool cost_told;
+    int64_t cost_pusd; /* What the provider says that it charges, when it does. */
     /* Sums over all parts. */
     uint64_t input_tokens; /* All prompt tokens, cached and cache-writing ones included. */
     uint64_t cache_read_tokens, cache_write_tokens; /* Parts of input_tokens. */
@@ -56,6 +64,11 @@ struct chat_usage {
 /* Takes over a `usage` object. Anything else than an object changes nothing. */
 void usage_read_openai(struct chat_usage *u, struct yyjson_val *usage);
 void usage_read_anthropic(struct chat_usage *u, struct yyjson_val *usage);
+void usage_read_gemini(struct chat_usage *u, struct yyjson_val *usage);
+void usage_read_bedrock(struct chat_usage *u, struct yyjson_val *usage);
+/* The provider's own cost, out of the text of a `usage`: the number @member, in dollars when
+ * @decimals is 12. */
+void usage_read_cost(struct chat_usage *u, struct slice usage, const char *member, int decimals);
 /* OpenAI tells the tier beside the usage: "priority", "flex", ... */
 void usage_read_tier(struct chat_usage *u, struct slice service_tier);
 
