@@ -1,3 +1,3 @@
 q_library(node_provider
-  SOURCES anthropic.c openai.c provider.c provider_limits.c sim.c sim_anthropic.c sim_openai.c
+  SOURCES anthropic.c bedrock.c cohere.c gemini.c openai.c provider.c provider_limits.c sim.c sim_anthropic.c sim_openai.c sim_schema.c
   LINKS base base_http node_dialect)

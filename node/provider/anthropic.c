@@ -19,6 +19,7 @@ const struct provider provider_anthropic = {
     .name = "anthropic",
     .dialect = DIALECT_ANTHROPIC,
     .chat_path = "/v1/messages",
+    .count_path = "/v1/messages/count_tokens",
     .max_output_field = "max_tokens",
     .headers = provider_anthropic_headers,
 };

@@ -17,6 +17,17 @@ const struct provider provider_openai = {
     .name = "openai",
     .dialect = DIALECT_OPENAI,
     .chat_path = "/chat/completions",
+    .embed_path = "/embeddings",
     .max_output_field = "max_completion_tokens",
+    .headers = provider_openai_headers,
+};
+
+/* The same servers, where they have it. */
+const struct provider provider_responses = {
+    .name = "openai",
+    .dialect = DIALECT_RESPONSES,
+    .chat_path = "/responses",
+    .count_path = "/responses/input_tokens",
+    .max_output_field = "max_output_tokens",
     .headers = provider_openai_headers,
 };

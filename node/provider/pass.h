@@ -9,4 +9,7 @@
 /* Content headers, then those of the caller that may pass. */
 void provider_pass_headers(struct headers *out, const struct headers *client, bool stream);
 
+/* "a:b" -> "a%3Ab"; letters, digits, "-_.~" and those in @also stay. */
+struct slice provider_escape(struct arena *a, struct slice text, const char *also);
+
 #endif /* NODE_PROVIDER_PASS_H_ */

@@ -1,6 +1,7 @@
 /* What is the same for all vendors: headers that may pass, statuses, retry-after. */
 #include "node/provider/provider.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -16,6 +17,12 @@ const struct provider *provider_by_dialect(enum dialect d)
         return &provider_openai;
     case DIALECT_ANTHROPIC:
         return &provider_anthropic;
+    case DIALECT_RESPONSES:
+        return &provider_responses;
+    case DIALECT_GEMINI:
+        return &provider_gemini;
+    case DIALECT_BEDROCK:
+        return &provider_bedrock;
     case DIALECT_N_:
         break;
     }
@@ -23,6 +30,25 @@ const struct provider *provider_by_dialect(enum dialect d)
 }
 
 /* --- requests --- */
+
+struct slice provider_escape(struct arena *a, struct slice text, const char *also)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *out = arena_alloc(a, 3 * text.n + 1);
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.n; i++) {
+        unsigned char c = (unsigned char)text.p[i];
+        if (isalnum(c) || (c != 0 && (strchr("-_.~", c) != NULL || strchr(also, c) != NULL))) {
+            out[n++] = (char)c;
+        } else {
+            out[n++] = '%';
+            out[n++] = digits[c >> 4];
+            out[n++] = digits[c & 15];
+        }
+    }
+    return slice_of(out, n);
+}
 
 /* Never toward a provider: credentials and identity of the caller, what belongs to this hop, what
  * is ours. */
@@ -56,7 +82,10 @@ static bool provider_withholds(struct slice name)
     }
     return header_is_hop_by_hop(name) || slice_starts(name, SLICE("x-quorate-")) ||
            slice_starts(name, SLICE("x-forwarded-")) || slice_starts(name, SLICE("cf-")) ||
-           slice_starts(name, SLICE("sec-"));
+           slice_starts(name, SLICE("sec-")) ||
+           /* What clients say to a gateway: our own key, too. */
+           slice_starts(name, SLICE("x-portkey-")) || slice_starts(name, SLICE("helicone-")) ||
+           slice_starts(name, SLICE("x-litellm-"));
 }
 
 void provider_pass_headers(struct headers *out, const struct headers *client, bool stream)
@@ -154,10 +183,33 @@ static bool provider_says_quota(struct slice body)
     return provider_says(body, words, ARRAY_LEN(words));
 }
 
-/* And that they have no such model, where they do not answer 404. */
+/* And that they have no such model, where they do not answer 404; or that what the request goes on
+ * from lies with another account. */
 static bool provider_says_no_model(struct slice body)
 {
-    static const char *const words[] = {"model_not_found", "invalid_model", "Model Not Exist"};
+    static const char *const words[] = {"model_not_found", "invalid_model", "Model Not Exist",
+                                        "previous_response_not_found"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+static bool provider_says_too_long(struct slice body)
+{
+    static const char *const words[] = {
+        "context_length_exceeded",          /* OpenAI, and most who speak as it does. */
+        "prompt is too long",               /* Anthropic */
+        "maximum number of tokens allowed", /* Gemini */
+        "Input is too long for requested",  /* Bedrock */
+        "maximum context length",           /* vLLM, Mistral */
+        "exceeds the context window"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+static bool provider_says_filtered(struct slice body)
+{
+    static const char *const words[] = {"\"content_filter\"", "content_policy_violation",
+                                        "ResponsibleAIPolicyViolation", "moderation_blocked"};
 
     return provider_says(body, words, ARRAY_LEN(words));
 }
@@ -165,7 +217,6 @@ static bool provider_says_no_model(struct slice body)
 enum provider_verdict provider_classify(const struct provider *p, int status,
                                         const struct headers *h, struct slice body)
 {
-    (void)p;
     (void)h;
     if (status >= 200 && status < 300) {
         return PROVIDER_OK;
@@ -181,9 +232,12 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     case 402:
         return PROVIDER_QUOTA;
     case 429:
-        return provider_says_quota(body) ? PROVIDER_QUOTA : PROVIDER_RATE_LIMITED;
+        /* Google calls each of its rates a quota. */
+        return p->dialect != DIALECT_GEMINI && provider_says_quota(body) ? PROVIDER_QUOTA
+                                                                         : PROVIDER_RATE_LIMITED;
     case 408:
     case 409:
+    case 424: /* Bedrock, of a model that failed. */
     case 425:
         return PROVIDER_FAILED;
     case 503:
@@ -194,11 +248,21 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     default:
         break;
     }
+    if (status == 400 && p->dialect == DIALECT_GEMINI &&
+        slice_search(body, SLICE("API_KEY_INVALID")) < body.n) {
+        return PROVIDER_AUTH;
+    }
     if (status == 400 && provider_says_quota(body)) {
         return PROVIDER_QUOTA;
     }
     if (status == 400 && provider_says_no_model(body)) {
         return PROVIDER_NO_MODEL;
+    }
+    if (status < 500 && provider_says_too_long(body)) {
+        return PROVIDER_TOO_LONG;
+    }
+    if (status < 500 && provider_says_filtered(body)) {
+        return PROVIDER_FILTERED;
     }
     return status < 500 ? PROVIDER_CLIENT_ERROR : PROVIDER_FAILED;
 }

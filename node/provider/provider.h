@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/http/frames.h"
 #include "base/http/headers.h"
 #include "base/slice.h"
 #include "node/dialect/dialect.h"
@@ -17,6 +18,8 @@ enum provider_verdict {
     PROVIDER_AUTH,         /* 401: our credential; body never forwarded */
     PROVIDER_FORBIDDEN, /* 403: of this prompt, model or region: another target, else its reasons */
     PROVIDER_NO_MODEL,  /* 404, or a 400 that says so: as with 403 */
+    PROVIDER_TOO_LONG,  /* The prompt, for this model: one with a larger context, else as 400. */
+    PROVIDER_FILTERED,  /* By its content filter: another target if the route says so, else 400. */
     PROVIDER_RATE_LIMITED, /* 429: another target, else retry-after */
     PROVIDER_QUOTA, /* 402, 429 insufficient_quota and the like: the account is out of credit */
     PROVIDER_OVERLOADED, /* 503 529 */
@@ -31,6 +34,11 @@ struct provider {
         /* Appended to the base URL's path: "/chat/completions" for a base of ".../v1",
          * "/v1/messages" for anthropic. */
         chat_path;
+    const char *count_path; /* Counts a prompt's tokens; NULL: the vendor has no such call. */
+    const char *embed_path; /* Makes vectors of texts; likewise. */
+    /* In its place, where the model stands in the path. @method: "countTokens"; NULL: an answer. */
+    char *(*target)(struct arena *a, struct slice base, struct slice model, bool stream,
+                    const char *method);
     const char *max_output_field; /* Where an output bound is sent by default. */
     /* Adds authentication and what the vendor requires; @client are the caller's headers, of which
      * allowed ones pass (never credentials, cookies, OpenAI-Organization/-Project, x-quorate-*,
@@ -40,7 +48,12 @@ struct provider {
 };
 extern const struct provider provider_openai;
 extern const struct provider provider_anthropic;
+extern const struct provider provider_responses;
+extern const struct provider provider_gemini;
+extern const struct provider provider_bedrock;
 const struct provider *provider_by_dialect(enum dialect d);
+/* Bedrock's streams are binary: appends them as server-sent events. Q_EPROTO: they are none. */
+int provider_bedrock_events(struct frames *f, struct slice bytes, struct buf *out);
 
 /* @body: the first bytes of an error body (may be empty). */
 enum provider_verdict provider_classify(const struct provider *p, int status,

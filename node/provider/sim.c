@@ -44,7 +44,7 @@ static void sim_text_add(struct sim *s, struct buf *text, yyjson_val *content)
     }
 }
 
-/* Counts all text and keeps that of the last user message. */
+/* Counts all text and keeps that of the last user message; what comes behind it are results. */
 static void sim_read_messages(struct sim *s, yyjson_val *root)
 {
     yyjson_val *message;
@@ -58,6 +58,8 @@ static void sim_read_messages(struct sim *s, yyjson_val *root)
         bool user = yyjson_equals_str(yyjson_obj_get(message, "role"), "user");
         buf_clear(&text);
         sim_text_add(s, &text, yyjson_obj_get(message, "content"));
+        s->has_results =
+            yyjson_equals_str(yyjson_obj_get(message, "role"), "tool") || (user && text.n == 0);
         if (user && text.n > 0) {
             s->user_text = arena_slice(&s->arena, buf_slice(&text));
         }
@@ -65,46 +67,54 @@ static void sim_read_messages(struct sim *s, yyjson_val *root)
     buf_deinit(&text);
 }
 
-/* Arguments that satisfy the required string properties of the schema. */
-static struct slice sim_arguments(struct sim *s, yyjson_val *schema)
+/* "required", {"type": "function", "function": {"name"}}, {"type": "any"} and the like. */
+static bool sim_must_call(yyjson_val *choice, struct slice *ret_name)
 {
-    yyjson_val *properties = yyjson_obj_get(schema, "properties"), *name;
-    struct slice text;
-    struct jsonw w;
-    struct buf b;
-    size_t i, n;
+    static const char *const types[] = {"required", "function", "any", "tool"};
+    yyjson_val *function = yyjson_obj_get(choice, "function");
+    struct slice type = json_slice(yyjson_is_str(choice) ? choice : yyjson_obj_get(choice, "type"));
 
-    buf_init(&b, 65536);
-    jsonw_init(&w, &b);
-    jsonw_obj(&w);
-    yyjson_arr_foreach(yyjson_obj_get(schema, "required"), i, n, name)
-    {
-        yyjson_val *p = yyjson_obj_getn(properties, yyjson_get_str(name), yyjson_get_len(name));
-        if (yyjson_is_str(name) && yyjson_equals_str(yyjson_obj_get(p, "type"), "string")) {
-            jsonw_key_slice(&w, json_slice(name));
-            jsonw_str(&w, "sim");
+    *ret_name = json_slice(yyjson_obj_get(function != NULL ? function : choice, "name"));
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (slice_eq(type, slice_str(types[i]))) {
+            return true;
         }
     }
-    jsonw_obj_end(&w);
-    text = arena_slice(&s->arena, buf_slice(&b));
-    buf_deinit(&b);
-    return text;
+    return false;
+}
+
+/* The tool of that name, else the first. */
+static yyjson_val *sim_find_tool(yyjson_val *tools, bool openai, struct slice name)
+{
+    yyjson_val *tool;
+    size_t i, n;
+
+    yyjson_arr_foreach(tools, i, n, tool)
+    {
+        yyjson_val *body = openai ? yyjson_obj_get(tool, "function") : tool;
+        if (slice_eq(json_slice(yyjson_obj_get(body, "name")), name)) {
+            return tool;
+        }
+    }
+    return yyjson_arr_get_first(tools);
 }
 
 static void sim_read_tools(struct sim *s, yyjson_val *root)
 {
-    yyjson_val *tool = yyjson_arr_get_first(yyjson_obj_get(root, "tools"));
-    yyjson_val *function = yyjson_obj_get(tool, "function");
     bool openai = s->dialect == DIALECT_OPENAI;
+    struct slice wanted;
+    bool must = sim_must_call(yyjson_obj_get(root, "tool_choice"), &wanted);
+    yyjson_val *tool = sim_find_tool(yyjson_obj_get(root, "tools"), openai, wanted);
+    yyjson_val *function = yyjson_obj_get(tool, "function");
     yyjson_val *name = yyjson_obj_get(openai ? function : tool, "name");
 
-    if (!yyjson_is_str(name) ||
-        (slice_search(s->user_text, SLICE("use tool")) == s->user_text.n &&
+    if (!yyjson_is_str(name) || s->has_results ||
+        (!must && slice_search(s->user_text, SLICE("use tool")) == s->user_text.n &&
          slice_search(s->user_text, SLICE("call the tool")) == s->user_text.n)) {
         return;
     }
     s->tool = arena_slice(&s->arena, json_slice(name));
-    s->tool_arguments = sim_arguments(
+    s->tool_arguments = sim_schema(
         s, yyjson_obj_get(openai ? function : tool, openai ? "parameters" : "input_schema"));
 }
 
@@ -164,10 +174,16 @@ static void sim_compose(struct sim *s, yyjson_val *root)
 {
     int64_t limit = sim_number(root, "max_completion_tokens", 1 << 20,
                                sim_number(root, "max_tokens", 1 << 20, -1));
+    yyjson_val *format =
+        s->dialect == DIALECT_ANTHROPIC
+            ? yyjson_obj_get(yyjson_obj_get(root, "output_config"), "format")
+            : yyjson_obj_get(yyjson_obj_get(root, "response_format"), "json_schema");
     size_t bytes;
 
     if (s->tool.n > 0) {
         s->text = s->tool_arguments;
+    } else if (format != NULL) {
+        s->text = sim_schema(s, yyjson_obj_get(format, "schema"));
     } else if (slice_eq(s->model, SLICE("lorem"))) {
         int64_t words = s->output_tokens >= 0 ? s->output_tokens
                         : limit >= 0          ? limit

@@ -1,9 +1,10 @@
 /* The built-in deterministic provider: `sim/echo` answers with the last user message, `sim/lorem`
  * with lorem ipsum of max_tokens (default 64) words; both speak the dialect they are asked in,
  * streaming and not, with tool calls and usage.
- * A request that offers tools and whose last user message contains "use tool" or "call the tool" is
- * answered with a call of the first tool, arguments {} or made from its schema's required string
- * properties ("sim").
+ * A request that offers tools and must call one, or whose last user message contains "use tool"
+ * or "call the tool", is answered with a call of the first tool, arguments {} or made from its
+ * schema's required string properties ("sim"); with text once the tool's result is there, so that
+ * agents come to an end.
  *
  * x-quorate-metadata steers it (strings): sim_delay_ms (before the first byte), sim_chunk_ms
  * (between chunks), sim_chunks (number of content chunks), sim_error (an HTTP status: answers that

@@ -3,6 +3,7 @@
 #define NODE_PROVIDER_SIM_I_H_
 
 #include "base/arena.h"
+#include "base/json.h"
 #include "node/provider/sim.h"
 
 struct sim {
@@ -13,6 +14,7 @@ struct sim {
     int status;
     bool stream, include_usage, truncated;
     struct slice model, user_text, text, tool, tool_arguments;
+    bool has_results; /* The last message is what a tool gave. */
     size_t input_bytes;
     int64_t input_tokens, output_tokens, max_output;
     uint64_t delay_ms, chunk_ms;
@@ -20,6 +22,7 @@ struct sim {
     int64_t error_after, cut_after; /* -1: never. */
 };
 
+struct slice sim_schema(struct sim *s, yyjson_val *schema); /* An object that it takes. */
 void sim_openai_whole(const struct sim *s, struct buf *out);
 void sim_openai_begin(const struct sim *s, struct buf *out);
 void sim_openai_piece(const struct sim *s, struct slice text, struct buf *out);

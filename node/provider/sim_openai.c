@@ -60,6 +60,8 @@ void sim_openai_whole(const struct sim *s, struct buf *out)
     jsonw_init(&w, out);
     jsonw_obj(&w);
     sim_head(s, &w, "chat.completion");
+    jsonw_key(&w, "system_fingerprint"); /* Some clients refuse an answer without it. */
+    jsonw_null(&w);
     jsonw_key(&w, "choices");
     jsonw_arr(&w);
     jsonw_obj(&w);

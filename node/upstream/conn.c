@@ -182,18 +182,7 @@ void conn_drop_gently(struct conn *c)
 
 struct slice conn_authority(const struct conn *c, struct arena *arena)
 {
-    const struct pool *p = c->pool;
-    struct slice host = slice_str(p->host);
-
-    if (slice_find(host, ':') < host.n) { /* An address of IPv6. */
-        host = slice_str(arena_printf(arena, "[%s]", p->host));
-    }
-    if (p->port == (p->https ? 443 : 80)) {
-        return host;
-    }
-    return slice_str(
-        arena_join(arena, host,
-                   slice_str(arena_join(arena, SLICE(":"), slice_str(arena_u64(arena, p->port))))));
+    return url_host_text(c->pool->https, c->pool->host, c->pool->port, arena);
 }
 
 bool conn_take(struct conn *c, struct fetch *f)

@@ -156,5 +156,6 @@ void fetch_complete(struct fetch *f);
 void fetch_failed(struct fetch *f, int status, const char *why);
 /* The other side has not looked at it: sent again, a few times. */
 void fetch_refused(struct fetch *f, const char *why);
+void upstream_maybe_closed(struct upstream *u); /* One of n_conns has gone. */
 
 #endif /* NODE_UPSTREAM_FETCH_I_H_ */

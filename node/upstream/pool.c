@@ -45,7 +45,7 @@ static void pool_free(struct pool *p)
     mem_free(p);
 }
 
-static void upstream_maybe_closed(struct upstream *u)
+void upstream_maybe_closed(struct upstream *u)
 {
     void (*cb)(void *) = u->close_cb;
     void *arg = u->close_arg;

@@ -1,0 +1,1 @@
+q_library(client_prices SOURCES genai.c litellm_prices.c prices.c row.c LINKS base base_spec)

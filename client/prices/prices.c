@@ -1,0 +1,144 @@
+#include "client/prices/prices.h"
+
+#include <stdlib.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+#include "base/spec/pricelist.h"
+#include "client/prices/row.h"
+
+#define PRICES_ROW_BYTES_MAX 4096
+
+/* Names that a row cannot begin with. */
+static bool prices_is_name(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if ((unsigned char)s.p[i] <= ' ' || s.p[i] == 0x7f) {
+            return false;
+        }
+    }
+    return s.n > 0 && s.n <= NAME_BYTES_MAX;
+}
+
+void prices_add(struct prices *p, struct slice vendor, struct slice model, const struct row *r)
+{
+    struct strmap *models = strmap_get(&p->vendors, vendor);
+    struct buf text;
+
+    if (!prices_is_name(model) || !row_is_priced(r)) {
+        p->left_out++;
+        return;
+    }
+    if (models == NULL) {
+        models = arena_zalloc(&p->arena, sizeof *models);
+        strmap_init(models);
+        (void)strmap_put(&p->vendors, vendor, models);
+    }
+    if (strmap_get(models, model) != NULL) {
+        return;
+    }
+    buf_init(&text, PRICES_ROW_BYTES_MAX);
+    row_write(r, &text);
+    (void)strmap_put(models, model, arena_strdup(&p->arena, buf_slice(&text)));
+    buf_deinit(&text);
+}
+
+static int prices_by_name(const void *a, const void *b)
+{
+    const struct strmap_entry *x = *(struct strmap_entry *const *)a;
+    const struct strmap_entry *y = *(struct strmap_entry *const *)b;
+
+    return slice_cmp(slice_of(x->key, x->key_n), slice_of(y->key, y->key_n));
+}
+
+/* The rows of a vendor, as many as one resource holds. */
+static unsigned prices_rows(const struct strmap *models, struct buf *out)
+{
+    struct strmap_entry **sorted = mem_alloc((models->n_live + 1) * sizeof(struct strmap_entry *));
+    struct strmap_entry *e;
+    unsigned n = 0, told = 0;
+
+    for (size_t i = 0; (e = strmap_next(models, &i)) != NULL;) {
+        sorted[n++] = e;
+    }
+    qsort((void *)sorted, n, sizeof *sorted, prices_by_name);
+    for (unsigned i = 0; i < n; i++) {
+        const char *text = sorted[i]->value;
+        if (out->n + sorted[i]->key_n + strlen(text) + 2 > out->cap) {
+            continue;
+        }
+        buf_printf(out, "%.*s %s\n", (int)sorted[i]->key_n, sorted[i]->key, text);
+        told++;
+    }
+    mem_free((void *)sorted);
+    return told;
+}
+
+static void prices_write(struct prices *p, const char *source, const char *today, struct buf *out,
+                         struct prices_count *ret)
+{
+    struct strmap_entry *e;
+    struct buf rows;
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_arr(&w);
+    buf_init(&rows, SPEC_BYTES_MAX - 4096); /* Escaped newlines are counted below. */
+    for (size_t i = 0; (e = strmap_next(&p->vendors, &i)) != NULL;) {
+        buf_clear(&rows);
+        ret->models += prices_rows(e->value, &rows);
+        ret->vendors++;
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "kind", "pricelist");
+        jsonw_kslice(&w, "name", slice_of(e->key, e->key_n));
+        jsonw_key(&w, "spec");
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "source", source);
+        jsonw_kstr(&w, "date", today);
+        jsonw_kslice(&w, "prices", buf_slice(&rows));
+        jsonw_obj_end(&w);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    buf_deinit(&rows);
+}
+
+int prices_parse(struct slice json, const char *today, struct buf *out, struct prices_count *ret,
+                 struct errmsg *err)
+{
+    struct prices p = {.left_out = 0};
+    yyjson_doc *doc = NULL;
+    yyjson_val *root, *providers;
+    struct strmap_entry *e;
+    bool is_genai;
+
+    if (json_parse_loose_raw(json, &doc) != 0) {
+        errmsg_set(err, "expected JSON: LiteLLM's model_prices_and_context_window.json, or "
+                        "genai-prices' data.json");
+        return Q_EINVAL;
+    }
+    arena_init(&p.arena, NULL);
+    strmap_init(&p.vendors);
+    root = yyjson_doc_get_root(doc);
+    providers = yyjson_is_arr(root) ? root : yyjson_obj_get(root, "providers");
+    is_genai = yyjson_is_arr(providers);
+    if (is_genai) {
+        genai_read(&p, providers, today);
+    } else {
+        litellm_prices_read(&p, root);
+    }
+    *ret = (struct prices_count){.left_out = p.left_out};
+    prices_write(&p, is_genai ? "genai-prices" : "LiteLLM", today, out, ret);
+    for (size_t i = 0; (e = strmap_next(&p.vendors, &i)) != NULL;) {
+        strmap_deinit(e->value);
+    }
+    strmap_deinit(&p.vendors);
+    arena_deinit(&p.arena);
+    yyjson_doc_free(doc);
+    if (ret->models == 0) {
+        errmsg_set(err, "it has no prices of tokens: expected LiteLLM's "
+                        "model_prices_and_context_window.json, or genai-prices' data.json");
+        return Q_EINVAL;
+    }
+    return 0;
+}
