@@ -1,1 +1,2 @@
-q_library(node_route SOURCES route.c route_health.c LINKS base node_dialect node_gov node_upstream)
+q_library(node_route SOURCES checker.c route.c route_health.c route_order.c route_tell.c route_when.c
+  LINKS base node_dialect node_gov node_provider node_upstream m)

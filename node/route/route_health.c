@@ -33,20 +33,36 @@ static void route_sort(struct route_plan *p)
     }
 }
 
-/* One of those that are due, at most, is tried by this request. */
-static void route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
+/* Looked up once for a target of a view. */
+static struct health_record *route_record(struct health *h, const struct candidate *c)
 {
-    bool tries = false, ramps;
+    _Atomic(struct health_record *) *at = c->target != NULL ? &c->target->health : NULL;
+    struct health_record *r = at != NULL ? atomic_load_explicit(at, memory_order_acquire) : NULL;
+
+    if (r == NULL) {
+        r = health_find(h, c->provider->name, c->model, false);
+        if (r != NULL && at != NULL) {
+            atomic_store_explicit(at, r, memory_order_release);
+        }
+    }
+    return r;
+}
+
+/* One of those that are due, at most, is tried by this request. False: all are fine. */
+static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
+{
+    bool tries = false, troubled = false, ramps;
 
     for (size_t i = 0; i < p->n; i++) {
         struct candidate *c = &p->candidates[i];
         if (c->provider->spec.dialect == SPEC_DIALECT_SIM) {
             continue;
         }
-        c->health = health_find(h, c->provider->name, c->model, false);
-        if (c->health == NULL) {
+        c->health = route_record(h, c);
+        if (c->health == NULL || health_is_fine(c->health, now_us)) {
             continue;
         }
+        troubled = true;
         ramps = atomic_load(&c->health->gate) == HEALTH_RAMP;
         c->way = health_way(h, c->health, now_us, ramps ? (unsigned)rng_below(rng, 100) : 99);
         if (c->way == HEALTH_PROBE &&
@@ -55,6 +71,7 @@ static void route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
         }
         tries = tries || c->way == HEALTH_PROBE;
     }
+    return troubled;
 }
 
 /* Every one has said "too many requests": some request finds out whether that is over. */
@@ -66,6 +83,7 @@ static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_
         struct candidate c = p->candidates[i];
         uint64_t until_us = atomic_load(&c.health->cool_until_us);
         if (health_claim(h, c.health, c.way, now_us, &c.token)) {
+            p->candidates[i] = p->candidates[0];
             p->candidates[0] = c;
             p->n = 1;
             return;
@@ -78,7 +96,10 @@ static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_
 
 void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
 {
-    route_ask_ways(p, h, now_us, rng);
+    p->n_all = p->n;
+    if (!route_ask_ways(p, h, now_us, rng)) {
+        return;
+    }
     route_sort(p);
     if (p->n > 0 && p->candidates[0].way == HEALTH_COOLING) {
         route_all_cool(p, h, now_us);
@@ -95,4 +116,15 @@ void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, st
             atomic_fetch_add(&p->candidates[i].health->wanted, 1);
         }
     }
+}
+
+void route_look(struct route_plan *p, struct health *h, uint64_t now_us)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate *c = &p->candidates[i];
+        c->health = c->provider->spec.dialect != SPEC_DIALECT_SIM ? route_record(h, c) : NULL;
+        c->way = health_way(h, c->health, now_us, 99);
+    }
+    route_sort(p);
+    p->n_all = p->n;
 }

@@ -1,0 +1,304 @@
+#include "client/litellm/litellm.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/money.h"
+#include "client/litellm/dump.h"
+#include "client/litellm/litellm_i.h"
+
+#define LITELLM_NAME_BYTES_MAX 48 /* Of a key's name; room for "-month" behind it elsewhere. */
+#define LITELLM_TABLES_MAX     (512u << 20)
+
+/* --- reading --- */
+
+yyjson_val *litellm_at(yyjson_val *obj, const char *path)
+{
+    while (obj != NULL && *path != 0) {
+        size_t n = strcspn(path, ".");
+        obj = yyjson_obj_getn(obj, path, n);
+        path += n + (path[n] == '.');
+    }
+    return obj;
+}
+
+struct slice litellm_text(yyjson_val *obj, const char *path)
+{
+    return field_text(litellm_at(obj, path));
+}
+
+struct slice litellm_resolve(struct litellm *l, struct slice text, struct slice *ret_name)
+{
+    char name[256];
+    const char *value;
+    yyjson_val *given;
+
+    *ret_name = SLICE("");
+    if (!slice_starts(text, SLICE("os.environ/"))) {
+        return text;
+    }
+    text = slice_of(text.p + 11, text.n - 11);
+    given = yyjson_obj_getn(litellm_at(l->config, "environment_variables"), text.p, text.n);
+    if (given != NULL) {
+        return field_text(given);
+    }
+    *ret_name = text;
+    value = slice_copy_str(text, name, sizeof name) ? l->from->variable(name) : NULL;
+    return value != NULL ? arena_slice(&l->arena, slice_str(value)) : SLICE("");
+}
+
+/* --- notes --- */
+
+void litellm_note(struct litellm *l, const char *fmt, ...)
+{
+    char text[1024];
+    va_list args;
+
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    for (char *c = text; *c != 0; c++) { /* Names of others do not steer a terminal. */
+        *c = (unsigned char)*c < 0x20 || *c == 0x7f ? '?' : *c;
+    }
+    buf_add_str(l->notes, text);
+    buf_add_u8(l->notes, '\n');
+}
+
+bool litellm_note_first(struct litellm *l, struct slice what)
+{
+    return strmap_put(&l->noted, what, l) == NULL;
+}
+
+/* --- writing --- */
+
+static bool litellm_is_plain(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted)
+{
+    char text[LITELLM_NAME_BYTES_MAX + 1], key[LITELLM_NAME_BYTES_MAX + 24];
+    size_t max = kind == KIND_BUDGET || kind == KIND_LIMIT ? LITELLM_NAME_BYTES_MAX : 40, n = 0;
+
+    for (size_t i = 0; i < wanted.n && n < max; i++) {
+        char c = wanted.p[i];
+        bool inner = n > 0 && (c == '.' || c == '_' || c == '-');
+        if (litellm_is_plain(c) || inner) {
+            text[n++] = c;
+        } else if (n > 0 && text[n - 1] != '-') {
+            text[n++] = '-';
+        }
+    }
+    while (n > 0 && !litellm_is_plain(text[n - 1])) {
+        n--;
+    }
+    if (n == 0) {
+        text[n++] = 'x';
+    }
+    text[n] = 0;
+    for (unsigned no = 1;; no++) {
+        int len = no == 1 ? snprintf(key, sizeof key, "%c%s", 'a' + (int)kind, text)
+                          : snprintf(key, sizeof key, "%c%s-%u", 'a' + (int)kind, text, no);
+        struct slice whole = slice_of(key, (size_t)len);
+        if (strmap_get(&l->taken, whole) == NULL) {
+            (void)strmap_put(&l->taken, whole, l);
+            return arena_slice(&l->arena, slice_of(key + 1, whole.n - 1));
+        }
+    }
+}
+
+struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name)
+{
+    jsonw_obj(&l->out);
+    jsonw_kstr(&l->out, "kind", kind_name(kind));
+    jsonw_kslice(&l->out, "name", name);
+    jsonw_key(&l->out, "spec");
+    jsonw_obj(&l->out);
+    return &l->out;
+}
+
+void litellm_close(struct litellm *l)
+{
+    jsonw_obj_end(&l->out);
+    jsonw_obj_end(&l->out);
+}
+
+void litellm_put(struct jsonw *w, const char *key, struct slice value)
+{
+    if (value.n > 0) {
+        jsonw_kslice(w, key, value);
+    }
+}
+
+/* --- budgets and limits --- */
+
+/* "30d", "1mo", "24h": at the calendar's boundaries, as LiteLLM begins them anew; "": never. */
+static const char *litellm_window(struct litellm *l, struct slice duration)
+{
+    static const struct {
+        const char *theirs, *ours;
+    } usual[] = {{"", "once"},        {"1h", "hour"},     {"60m", "hour"},  {"1d", "day"},
+                 {"24h", "day"},      {"7d", "week"},     {"1w", "week"},   {"30d", "month"},
+                 {"1mo", "month"},    {"hourly", "hour"}, {"daily", "day"}, {"weekly", "week"},
+                 {"monthly", "month"}};
+    struct slice months = slice_of(duration.p, duration.n > 2 ? duration.n - 2 : 0);
+    uint64_t n = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(usual); i++) {
+        if (slice_eq(duration, slice_str(usual[i].theirs))) {
+            return usual[i].ours;
+        }
+    }
+    if (slice_ends(duration, SLICE("mo")) && scan_u64(months, 12, &n) == 0 && n > 0) {
+        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 30);
+    }
+    if (slice_ends(duration, SLICE("w")) &&
+        scan_u64(slice_of(duration.p, duration.n - 1), 52, &n) == 0 && n > 0) {
+        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 7);
+    }
+    if (scan_duration_ms(duration, &n) == 0 && n > 0 && n % 60000 == 0) {
+        return arena_printf(&l->arena, "rolling %.*s", SLICE_FMT(duration));
+    }
+    return NULL;
+}
+
+static void litellm_add_match(struct jsonw *w, const struct litellm_match *m)
+{
+    jsonw_key(w, "match");
+    jsonw_obj(w);
+    for (size_t i = 0; i < ARRAY_LEN(m->of); i++) {
+        if (m->of[i].value.n > 0) {
+            jsonw_kslice(w, m->of[i].key, m->of[i].value);
+        }
+    }
+    jsonw_obj_end(w);
+}
+
+static void litellm_budget(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                           const struct litellm_bounds *b)
+{
+    const char *every = litellm_window(l, b->duration);
+    char text[AMOUNT_TEXT_BYTES], spent[AMOUNT_TEXT_BYTES];
+    struct slice name;
+    struct jsonw *w;
+    i128 limit, used = 0;
+
+    if (amount_parse_number(b->max_budget, 6, &limit) != 0 || limit < 0 || every == NULL) {
+        litellm_note(l, "%.*s: a budget of \"%.*s\" for \"%.*s\" is not understood: left out",
+                     SLICE_FMT(owner), SLICE_FMT(b->max_budget), SLICE_FMT(b->duration));
+        return;
+    }
+    name = litellm_name(l, KIND_BUDGET,
+                        slice_str(arena_printf(&l->arena, "%.*s-%.7s", SLICE_FMT(owner), every)));
+    w = litellm_open(l, KIND_BUDGET, name);
+    litellm_add_match(w, m);
+    jsonw_kstr(w, "unit", "usd");
+    jsonw_key(w, "limit");
+    jsonw_raw(w, slice_str(amount_text(limit, 6, text)));
+    jsonw_key(w, "window");
+    jsonw_obj(w);
+    jsonw_kstr(w, "every", every);
+    jsonw_obj_end(w);
+    litellm_close(l);
+    if (amount_parse_number(b->spent, 6, &used) == 0 && used > 0) {
+        litellm_note(l,
+                     "budget %.*s begins at 0; to go on from what was spent: quoratectl budget "
+                     "adjust %.*s -%susd --reason import",
+                     SLICE_FMT(name), SLICE_FMT(name), amount_text(used, 6, spent));
+    }
+}
+
+void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                   const struct litellm_bounds *b)
+{
+    const struct {
+        const char *key;
+        struct slice value;
+    } rates[] = {{"requests_per_minute", b->rpm},
+                 {"tokens_per_minute", b->tpm},
+                 {"concurrency", b->parallel}};
+    struct jsonw *w = NULL;
+    uint64_t n;
+
+    if (b->max_budget.n > 0) {
+        litellm_budget(l, owner, m, b);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(rates); i++) {
+        if (scan_u64(rates[i].value, RATES_MAX, &n) != 0) {
+            continue;
+        }
+        if (w == NULL) {
+            const char *name = arena_printf(&l->arena, "%.*s-rate", SLICE_FMT(owner));
+            w = litellm_open(l, KIND_LIMIT, litellm_name(l, KIND_LIMIT, slice_str(name)));
+            litellm_add_match(w, m);
+        }
+        jsonw_ku64(w, rates[i].key, n);
+    }
+    if (w != NULL) {
+        litellm_close(l);
+    }
+}
+
+/* --- all of it --- */
+
+static int litellm_read_dump(struct litellm *l, yyjson_doc **ret, struct errmsg *err)
+{
+    struct buf json;
+    int rv;
+
+    buf_init(&json, LITELLM_TABLES_MAX);
+    rv = dump_parse(l->from->dump, SLICE("LiteLLM_"), &json, err);
+    if (rv == 0 && (json.full || json_parse_loose(buf_slice(&json), ret) != 0)) {
+        errmsg_set(err, "its tables cannot be read");
+        rv = Q_EINVAL;
+    }
+    buf_deinit(&json);
+    if (rv != 0) {
+        errmsg_wrap(err, "the dump");
+        return rv;
+    }
+    l->tables = yyjson_doc_get_root(*ret);
+    if (yyjson_obj_size(l->tables) == 0) {
+        errmsg_set(err, "the dump has no table of LiteLLM: make it with pg_dump --data-only, as "
+                        "plain text");
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
+                 struct errmsg *err)
+{
+    struct litellm l = {.from = from, .notes = notes};
+    yyjson_doc *config = NULL, *tables = NULL;
+    int rv = json_parse_raw_numbers(from->config, &config, err);
+
+    arena_init(&l.arena, NULL);
+    strmap_init(&l.taken);
+    strmap_init(&l.noted);
+    l.config = yyjson_doc_get_root(config);
+    if (rv == 0 && litellm_at(l.config, "model_list") == NULL &&
+        litellm_at(l.config, "general_settings") == NULL) {
+        errmsg_set(err, "this is no configuration of LiteLLM: it has no model_list");
+        rv = Q_EINVAL;
+    }
+    if (rv == 0 && from->dump.n > 0) {
+        rv = litellm_read_dump(&l, &tables, err);
+    }
+    if (rv == 0) {
+        jsonw_init(&l.out, resources);
+        jsonw_arr(&l.out);
+        litellm_models(&l);
+        litellm_people(&l);
+        litellm_settings(&l);
+        jsonw_arr_end(&l.out);
+    }
+    yyjson_doc_free(config);
+    yyjson_doc_free(tables);
+    strmap_deinit(&l.taken);
+    strmap_deinit(&l.noted);
+    arena_deinit(&l.arena);
+    return rv;
+}
