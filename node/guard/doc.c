@@ -1,0 +1,324 @@
+#include "node/guard/doc.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+
+#define DOC_DEPTH_MAX 256
+#define DOC_BYTES_MAX (256u << 20)
+
+/* What is known of a value from where it stands. */
+struct doc_place {
+    struct slice key;
+    struct doc_text text; /* As it will be told. */
+    bool data;            /* Of a call: every text is one. */
+    bool hidden, in_delta;
+    unsigned depth;
+};
+struct doc_walk {
+    struct doc_edit *edit;
+    struct slice json;
+    const char *copy;
+    size_t done; /* Of @json, in @out. */
+    struct buf *out, piece;
+    bool changed, refused;
+};
+
+static bool doc_in(struct slice s, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (slice_eq(s, slice_str(words[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Names, and what only machines read. */
+static bool doc_is_name(struct slice key)
+{
+    static const char *const names[] = {"id",
+                                        "type",
+                                        "role",
+                                        "name",
+                                        "model",
+                                        "object",
+                                        "status",
+                                        "detail",
+                                        "format",
+                                        "media_type",
+                                        "mimeType",
+                                        "mime_type",
+                                        "tool_use_id",
+                                        "tool_call_id",
+                                        "call_id",
+                                        "item_id",
+                                        "response_id",
+                                        "file_id",
+                                        "signature",
+                                        "thoughtSignature",
+                                        "finish_reason",
+                                        "finishReason",
+                                        "stop_reason",
+                                        "service_tier",
+                                        "system_fingerprint",
+                                        "encrypted_content",
+                                        "modelVersion",
+                                        "responseId",
+                                        "cache_control",
+                                        "previous_response_id",
+                                        "thought_signature",
+                                        "native_finish_reason"};
+
+    return doc_in(key, names, ARRAY_LEN(names));
+}
+
+/* Of the top level of a request: what tells the provider how to answer. */
+static bool doc_is_setting(struct slice key)
+{
+    static const char *const settings[] = {
+        "tools",           "functions",         "tool_choice",
+        "response_format", "metadata",          "user",
+        "stream_options",  "generationConfig",  "safetySettings",
+        "toolConfig",      "reasoning",         "include",
+        "modalities",      "safety_identifier", "prompt_cache_key",
+        "encoding_format"};
+
+    return doc_in(key, settings, ARRAY_LEN(settings));
+}
+
+/* [@from, @to) of the document has become @text. */
+static void doc_put(struct doc_walk *w, size_t from, size_t to, struct slice text)
+{
+    buf_add(w->out, w->json.p + w->done, from - w->done);
+    buf_add_slice(w->out, text);
+    w->done = to;
+    w->changed = true;
+}
+
+static size_t doc_string_end(struct slice s, size_t i)
+{
+    while (i < s.n && s.p[i] != '"') {
+        i += s.p[i] == '\\' ? 2 : 1;
+    }
+    return i;
+}
+
+static void doc_replace(struct doc_walk *w, size_t at, struct slice text)
+{
+    struct jsonw j;
+    struct buf b;
+
+    buf_init(&b, DOC_BYTES_MAX);
+    jsonw_init(&j, &b);
+    jsonw_slice(&j, text);
+    w->refused = w->refused || b.full;
+    doc_put(w, at, doc_string_end(w->json, at), slice_of(b.p + 1, b.n - 2)); /* No quotes. */
+    buf_deinit(&b);
+}
+
+static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct doc_text t = p->text;
+
+    t.text = json_slice(v);
+    t.at = (size_t)(t.text.p - w->copy);
+    if (p->hidden) {
+        doc_replace(w, t.at, SLICE(""));
+        return;
+    }
+    if (!p->data && (doc_is_name(p->key) || slice_starts(t.text, SLICE("data:")))) {
+        return;
+    }
+    buf_clear(&w->piece);
+    if (!w->edit->on_text(w->edit->arg, &t, &w->piece)) {
+        w->refused = true;
+    } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
+        doc_replace(w, t.at, buf_slice(&w->piece));
+    }
+}
+
+static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v));
+    size_t at = (size_t)(raw.p - w->copy);
+    char space[SLICE_U64_BYTES];
+    uint64_t n;
+
+    if (p->hidden) {
+        doc_put(w, at, at + raw.n, SLICE("0"));
+    } else if (w->edit->number != 0 && slice_eq(p->key, SLICE("sequence_number")) &&
+               scan_u64(raw, INT64_MAX, &n) == 0) {
+        doc_put(w, at, at + raw.n, slice_u64(n + (uint64_t)w->edit->number, space));
+    }
+}
+
+/* --- which text a part belongs to --- */
+
+static uint64_t doc_mix(uint64_t line, struct slice s)
+{
+    return slice_hash(s, line);
+}
+
+struct slice doc_raw(yyjson_val *v)
+{
+    return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
+}
+
+/* What an object says of all below it. */
+static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place *p)
+{
+    static const char *const places[] = {"index", "output_index", "content_index", "summary_index",
+                                         "item_id"};
+    struct doc_text *t = &p->text;
+    struct slice type = json_slice(yyjson_obj_get(o, "type"));
+    yyjson_val *index = yyjson_obj_get(o, "index");
+
+    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
+        t->line = doc_mix(t->line, doc_raw(yyjson_obj_get(o, places[i])));
+    }
+    if (type.n > 0) {
+        (void)slice_copy_str(type, t->type, sizeof t->type);
+    }
+    if (w->edit->kind != DOC_EVENT) {
+        t->thought = t->thought || yyjson_is_true(yyjson_obj_get(o, "thought"));
+        return;
+    }
+    if (slice_eq(p->key, SLICE("tool_calls"))) {
+        (void)slice_copy_str(doc_raw(index), t->tool, sizeof t->tool);
+    } else if (index != NULL) {
+        (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
+    }
+    if (yyjson_is_true(yyjson_obj_get(o, "thought"))) {
+        t->thought = true;
+        t->line++;
+    }
+    if (yyjson_is_str(yyjson_obj_get(o, "finish_reason")) ||
+        yyjson_is_str(yyjson_obj_get(o, "finishReason"))) {
+        t->ends = true;
+        if (w->edit->on_end != NULL) {
+            w->edit->on_end(w->edit->arg, t->index);
+        }
+    }
+}
+
+/* Texts that come in parts, by the names that they have in events. */
+static bool doc_is_part(const struct doc_place *p, struct slice key)
+{
+    static const char *const parts[] = {"content",   "text",        "reasoning_content",
+                                        "reasoning", "refusal",     "arguments",
+                                        "thinking",  "partial_json"};
+
+    return slice_eq(key, SLICE("delta")) || (p->in_delta && doc_in(key, parts, ARRAY_LEN(parts))) ||
+           (slice_eq(key, SLICE("text")) &&
+            (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
+}
+
+/* --- all of it --- */
+
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p);
+
+static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjson_val *value,
+                       const struct doc_place *p)
+{
+    struct doc_place below = *p;
+    struct slice type = json_slice(yyjson_obj_get(o, "type"));
+    bool call = slice_eq(key, SLICE("input")) && type.n > 0;
+
+    if (p->depth == 1 && w->edit->kind == DOC_REQUEST && doc_is_setting(key)) {
+        return;
+    }
+    /* Bytes of pictures and sound; a document may be a plain text. */
+    if (slice_eq(key, SLICE("data")) && !p->data && !slice_eq(type, SLICE("text"))) {
+        return;
+    }
+    if (slice_eq(key, SLICE("logprobs")) && w->edit->kind != DOC_REQUEST) {
+        if (!w->edit->hide_tokens) {
+            return;
+        }
+        below.hidden = true;
+    }
+    below.data = p->data || slice_eq(key, SLICE("args")) || (call && yyjson_is_obj(value)) ||
+                 (slice_eq(key, SLICE("response")) && slice_eq(p->key, SLICE("functionResponse")));
+    below.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
+    below.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
+    below.text.line = doc_mix(p->text.line, key);
+    (void)slice_copy_str(key, below.text.key, sizeof below.text.key);
+    below.key = key;
+    doc_value(w, value, &below);
+}
+
+static void doc_where(struct doc_walk *w, struct slice key, size_t index)
+{
+    if (!w->refused) {
+        (void)snprintf(w->edit->where, sizeof w->edit->where, "%.*s.%zu",
+                       (int)(key.n < 32 ? key.n : 32), key.p, index);
+    }
+}
+
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    if (++p->depth > DOC_DEPTH_MAX) {
+        w->refused = true;
+    }
+    if (w->refused) {
+        return;
+    }
+    if (p->depth == 2 && !yyjson_is_arr(v)) {
+        (void)slice_copy_str(p->key, w->edit->where, sizeof w->edit->where);
+    }
+    if (yyjson_is_str(v)) {
+        doc_text(w, v, p);
+    } else if (yyjson_is_raw(v)) {
+        doc_number(w, v, p);
+    } else if (yyjson_is_obj(v)) {
+        doc_object(w, v, p);
+        yyjson_obj_foreach(v, i, n, key, value)
+        {
+            doc_member(w, v, json_slice(key), value, p);
+        }
+    } else if (yyjson_is_arr(v)) {
+        yyjson_arr_foreach(v, i, n, value)
+        {
+            struct doc_place below = *p;
+            if (p->depth == 2) {
+                doc_where(w, p->key, i);
+            }
+            doc_value(w, value, &below);
+        }
+    }
+}
+
+enum doc_is doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
+{
+    struct doc_walk w = {.edit = e, .json = json, .out = out};
+    struct doc_place top = {.depth = 0};
+    char *copy = mem_alloc(json.n + JSON_ROOM);
+    size_t was = out->n;
+    yyjson_doc *doc;
+
+    memcpy(copy, json.p, json.n);
+    if (json_parse_in_place(copy, json.n, &doc) != 0) {
+        mem_free(copy);
+        return DOC_ODD;
+    }
+    w.copy = copy;
+    buf_init(&w.piece, DOC_BYTES_MAX);
+    doc_value(&w, yyjson_doc_get_root(doc), &top);
+    if (w.changed && !w.refused) {
+        buf_add(out, json.p + w.done, json.n - w.done);
+    }
+    yyjson_doc_free(doc);
+    mem_free(copy);
+    buf_deinit(&w.piece);
+    if (w.refused || out->full) {
+        out->n = was;
+        return DOC_REFUSED;
+    }
+    return w.changed ? DOC_CHANGED : DOC_SAME;
+}

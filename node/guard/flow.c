@@ -1,0 +1,494 @@
+#include "node/guard/flow.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/list.h"
+#include "base/mem.h"
+#include "node/guard/doc.h"
+
+#define FLOW_BYTES_MAX (64u << 20)
+#define FLOW_LINES_MAX 4096 /* Texts of an answer that are open at once. */
+
+/* A text that comes in parts. */
+struct flow_line {
+    struct flow_line *next;
+    struct doc_text is; /* Its last part, without the text. */
+    struct guard_text *text;
+    struct buf event; /* Responses API: the last event with a part of it. */
+    bool held, ends;
+};
+struct guard_flow {
+    struct guard_case *owner;
+    enum dialect dialect;
+    bool undo;
+    struct guard_text *whole; /* Of texts that come in one piece. */
+    struct flow_line *lines;
+    size_t n_lines;
+    struct buf in, out;
+    struct slice event; /* Its JSON, while it is looked at. */
+    int64_t added;      /* Events of our own, of a stream that numbers them. */
+    char head[512];     /* OpenAI: "id":..,"created":..,"model":.. */
+    bool opened;
+};
+
+static struct guard_text *flow_text(const struct guard_flow *f)
+{
+    return f->undo ? guard_text_undo(f->owner) : guard_text_new(f->owner, SPEC_ON_OUTPUT);
+}
+
+struct guard_flow *guard_flow_new(struct guard_case *c, enum dialect d, bool undo)
+{
+    struct guard_flow *f = mem_zalloc(sizeof *f);
+
+    f->owner = c;
+    f->dialect = d;
+    f->undo = undo;
+    f->whole = undo && c->marks == NULL ? NULL : flow_text(f);
+    if (f->whole == NULL) {
+        mem_free(f);
+        return NULL;
+    }
+    buf_init(&f->in, FLOW_BYTES_MAX);
+    buf_init(&f->out, FLOW_BYTES_MAX);
+    return f;
+}
+
+void guard_flow_free(struct guard_flow *f)
+{
+    struct flow_line *next;
+
+    if (f == NULL) {
+        return;
+    }
+    for (struct flow_line *l = f->lines; l != NULL; l = next) {
+        next = l->next;
+        guard_text_free(l->text);
+        buf_deinit(&l->event);
+        mem_free(l);
+    }
+    guard_text_free(f->whole);
+    buf_deinit(&f->in);
+    buf_deinit(&f->out);
+    mem_free(f);
+}
+
+/* --- texts --- */
+
+static bool flow_is_json(const struct doc_text *t)
+{
+    return strcmp(t->key, "arguments") == 0 || strcmp(t->key, "partial_json") == 0 ||
+           strstr(t->type, "arguments") != NULL;
+}
+
+/* Not thoughts, and not what is for tools. */
+static bool flow_is_said(const struct doc_text *t)
+{
+    return !t->thought && strcmp(t->type, "summary_text") != 0 &&
+           (strcmp(t->key, "content") == 0 || strcmp(t->key, "text") == 0 ||
+            (strcmp(t->key, "delta") == 0 && strstr(t->type, "output_text") != NULL));
+}
+
+static struct flow_line *flow_line(struct guard_flow *f, const struct doc_text *t)
+{
+    struct flow_line *l = f->lines;
+
+    while (l != NULL && l->is.line != t->line) {
+        l = l->next;
+    }
+    if (l == NULL && f->n_lines < FLOW_LINES_MAX) {
+        l = mem_zalloc(sizeof *l);
+        l->text = flow_text(f);
+        buf_init(&l->event, FLOW_BYTES_MAX);
+        guard_text_is_json(l->text, flow_is_json(t));
+        guard_text_is_said(l->text, flow_is_said(t));
+        l->next = f->lines;
+        f->lines = l;
+        f->n_lines++;
+    }
+    return l;
+}
+
+/* In one piece: it has been counted where it came in parts, or is counted now. */
+static bool flow_whole(struct guard_flow *f, const struct doc_text *t, struct buf *out)
+{
+    uint64_t chars = f->owner->chars[1];
+    bool good;
+
+    if (f->lines != NULL) {
+        f->owner->chars[1] = 0;
+    }
+    guard_text_is_json(f->whole, flow_is_json(t));
+    guard_text_is_said(f->whole, flow_is_said(t));
+    good = guard_text_feed(f->whole, t->text, true, out);
+    if (f->lines != NULL) {
+        f->owner->chars[1] = chars;
+    }
+    return good;
+}
+
+static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
+{
+    struct guard_flow *f = arg;
+    struct flow_line *l;
+    size_t was = out->n;
+
+    if (!t->part) {
+        return flow_whole(f, t, out);
+    }
+    l = flow_line(f, t);
+    if (l == NULL || !guard_text_feed(l->text, t->text, t->ends, out)) {
+        return false;
+    }
+    l->is = *t;
+    l->held = !t->ends && (l->held || out->n - was != t->text.n);
+    if (l->held && f->dialect == DIALECT_RESPONSES) {
+        buf_clear(&l->event);
+        buf_add_slice(&l->event, f->event);
+    }
+    return true;
+}
+
+static void flow_on_end(void *arg, const char *index)
+{
+    struct guard_flow *f = arg;
+
+    for (struct flow_line *l = f->lines; l != NULL; l = l->next) {
+        l->ends = l->ends || strcmp(l->is.index, index) == 0;
+    }
+}
+
+/* --- events of our own --- */
+
+/* The last event once more, with the rest of its text. */
+struct flow_again {
+    size_t at;
+    struct slice rest;
+};
+
+static bool flow_on_again(void *arg, const struct doc_text *t, struct buf *out)
+{
+    const struct flow_again *a = arg;
+
+    buf_add_slice(out, t->at == a->at ? a->rest : t->text);
+    return true;
+}
+
+static void flow_write_again(struct guard_flow *f, struct flow_line *l, struct slice rest)
+{
+    struct flow_again again = {l->is.at, rest};
+    struct doc_edit e = {
+        .kind = DOC_EVENT, .number = f->added + 1, .on_text = flow_on_again, .arg = &again};
+
+    buf_printf(&f->out, "event: %s\ndata: ", l->is.type);
+    if (doc_edit(&e, buf_slice(&l->event), &f->out) != DOC_CHANGED) {
+        buf_add_slice(&f->out, buf_slice(&l->event));
+    }
+    buf_add_str(&f->out, "\n\n");
+    f->added++;
+}
+
+static void flow_write_openai(struct guard_flow *f, const struct doc_text *t, struct jsonw *w,
+                              struct slice rest)
+{
+    bool legacy = strcmp(t->key, "text") == 0;
+
+    buf_printf(w->out, "data: {%s\"object\":\"%s\",\"choices\":[{\"index\":%s,", f->head,
+               legacy ? "text_completion" : "chat.completion.chunk",
+               t->index[0] != 0 ? t->index : "0");
+    if (legacy) {
+        buf_add_str(w->out, "\"text\":");
+        jsonw_slice(w, rest);
+    } else if (t->tool[0] != 0) {
+        buf_printf(w->out,
+                   "\"delta\":{\"tool_calls\":[{\"index\":%s,\"function\":{\"%s\":", t->tool,
+                   t->key);
+        jsonw_slice(w, rest);
+        buf_add_str(w->out, "}}]}");
+    } else {
+        buf_printf(w->out, "\"delta\":{\"%s\":", t->key);
+        jsonw_slice(w, rest);
+        buf_add_str(w->out, "}");
+    }
+    buf_add_str(w->out, ",\"finish_reason\":null}]}\n\n");
+}
+
+static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice rest)
+{
+    const struct doc_text *t = &l->is;
+    struct jsonw w;
+
+    jsonw_init(&w, &f->out);
+    switch (f->dialect) {
+    case DIALECT_OPENAI:
+        flow_write_openai(f, t, &w, rest);
+        return;
+    case DIALECT_ANTHROPIC:
+        buf_printf(&f->out,
+                   "event: content_block_delta\ndata: {\"type\":\"content_block_delta\","
+                   "\"index\":%s,\"delta\":{\"type\":\"%s\",\"%s\":",
+                   t->index[0] != 0 ? t->index : "0", t->type, t->key);
+        jsonw_slice(&w, rest);
+        buf_add_str(&f->out, "}}\n\n");
+        return;
+    case DIALECT_GEMINI:
+        buf_printf(&f->out,
+                   "data: {\"candidates\":[{\"index\":%s,\"content\":{\"role\":\"model\","
+                   "\"parts\":[{%s\"text\":",
+                   t->index[0] != 0 ? t->index : "0", t->thought ? "\"thought\":true," : "");
+        jsonw_slice(&w, rest);
+        buf_add_str(&f->out, "}]}}]}\r\n\r\n");
+        return;
+    case DIALECT_RESPONSES:
+        flow_write_again(f, l, rest);
+        return;
+    case DIALECT_BEDROCK:
+    case DIALECT_N_:
+        break;
+    }
+    UNREACHABLE();
+}
+
+/* What is held of texts that end. */
+static int flow_end_lines(struct guard_flow *f, bool all)
+{
+    struct buf rest;
+    bool good = true;
+
+    buf_init(&rest, FLOW_BYTES_MAX);
+    for (struct flow_line *l = f->lines; l != NULL && good; l = l->next) {
+        if (!l->held || (!all && !l->ends)) {
+            continue;
+        }
+        buf_clear(&rest);
+        good = guard_text_feed(l->text, SLICE(""), true, &rest);
+        l->held = false;
+        if (good && rest.n > 0) {
+            flow_write(f, l, buf_slice(&rest));
+        }
+    }
+    buf_deinit(&rest);
+    return good ? 0 : Q_EPERM;
+}
+
+/* --- events --- */
+
+/* Where the JSON of an event stands; "" it has none. @ret_lines: more than one become one. */
+static struct slice flow_data(char *event, size_t n, unsigned *ret_lines)
+{
+    char *at = NULL, *to = NULL;
+    size_t i = 0;
+
+    while (i < n) {
+        const char *lf = memchr(event + i, '\n', n - i);
+        size_t end = lf != NULL ? (size_t)(lf - event) : n, from = i + 5;
+        if (end - i >= 5 && memcmp(event + i, "data:", 5) == 0) {
+            from += from < end && event[from] == ' ';
+            if (at == NULL) {
+                at = to = event + from;
+            }
+            ++*ret_lines;
+            memmove(to, event + from, end - from);
+            to += end - from;
+        }
+        i = end + 1;
+    }
+    return at != NULL ? slice_trim(slice_of(at, (size_t)(to - at))) : SLICE("");
+}
+
+static bool flow_closes(const struct guard_flow *f, struct slice event)
+{
+    struct slice type = slice_of(event.p, event.n < 80 ? event.n : 80);
+
+    type.n = slice_find(type, '\n');
+    switch (f->dialect) {
+    case DIALECT_ANTHROPIC:
+        return slice_search(type, SLICE("content_block_stop")) < type.n ||
+               slice_search(type, SLICE("message_")) < type.n;
+    case DIALECT_RESPONSES:
+        return slice_search(type, SLICE(".done")) < type.n ||
+               slice_search(type, SLICE("response.completed")) < type.n ||
+               slice_search(type, SLICE("response.incomplete")) < type.n ||
+               slice_search(type, SLICE("response.failed")) < type.n;
+    case DIALECT_OPENAI:
+    case DIALECT_GEMINI:
+    case DIALECT_BEDROCK:
+    case DIALECT_N_:
+        break;
+    }
+    return false;
+}
+
+/* OpenAI: what all its events say of the answer. */
+static void flow_open(struct guard_flow *f, struct slice json)
+{
+    yyjson_doc *doc;
+    yyjson_val *root;
+    struct jsonw w;
+    struct buf b;
+
+    f->opened = true;
+    if (f->dialect != DIALECT_OPENAI || json_parse_loose_raw(json, &doc) != 0) {
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    buf_init(&b, sizeof f->head - 1);
+    jsonw_init(&w, &b);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "id", json_slice(yyjson_obj_get(root, "id")));
+    jsonw_kslice(&w, "model", json_slice(yyjson_obj_get(root, "model")));
+    if (yyjson_is_raw(yyjson_obj_get(root, "created"))) {
+        jsonw_key(&w, "created");
+        jsonw_raw(&w, doc_raw(yyjson_obj_get(root, "created")));
+    }
+    buf_add_str(&b, ",");
+    if (!b.full) {
+        (void)slice_copy_str(slice_of(b.p + 1, b.n - 1), f->head, sizeof f->head);
+    }
+    buf_deinit(&b);
+    yyjson_doc_free(doc);
+}
+
+/* [event, event + n) with its empty line. */
+static int flow_event(struct guard_flow *f, char *event, size_t n)
+{
+    struct doc_edit e = {.kind = DOC_EVENT,
+                         .hide_tokens = !f->undo,
+                         .number = f->added,
+                         .on_text = flow_on_text,
+                         .on_end = flow_on_end,
+                         .arg = f};
+    struct slice all = slice_of(event, n);
+    enum doc_is is;
+    unsigned lines = 0;
+    struct buf json;
+    int rv = 0;
+
+    if (flow_closes(f, all)) {
+        rv = flow_end_lines(f, true);
+        e.number = f->added;
+    }
+    f->event = flow_data(event, n, &lines);
+    if (rv != 0 || f->event.n == 0 || f->event.p[0] != '{') {
+        rv = rv != 0 || f->event.n == 0 ? rv : flow_end_lines(f, true); /* [DONE] */
+        buf_add_slice(&f->out, all);
+        return rv;
+    }
+    if (!f->opened) {
+        flow_open(f, f->event);
+    }
+    buf_init(&json, FLOW_BYTES_MAX);
+    is = doc_edit(&e, f->event, &json);
+    if (is == DOC_SAME && lines > 1) {
+        buf_add_slice(&json, f->event);
+        is = DOC_CHANGED;
+    }
+    switch (is) {
+    case DOC_SAME:
+        rv = flow_end_lines(f, false);
+        buf_add_slice(&f->out, all);
+        break;
+    case DOC_CHANGED:
+        rv = flow_end_lines(f, false);
+        buf_add(&f->out, event, (size_t)(f->event.p - event));
+        buf_add_slice(&f->out, buf_slice(&json));
+        buf_add_str(&f->out, "\n\n");
+        break;
+    case DOC_REFUSED:
+        rv = Q_EPERM;
+        break;
+    case DOC_ODD:
+        rv = Q_EPROTO;
+        break;
+    }
+    buf_deinit(&json);
+    return rv;
+}
+
+/* Behind the empty line that ends the first event; 0: it has not come. */
+static size_t flow_event_end(const char *p, size_t n)
+{
+    for (size_t i = 0; i + 1 < n; i++) {
+        const char *lf = memchr(p + i, '\n', n - i - 1);
+        if (lf == NULL) {
+            return 0;
+        }
+        i = (size_t)(lf - p);
+        if (p[i + 1] == '\n') {
+            return i + 2;
+        }
+        if (p[i + 1] == '\r' && i + 2 < n && p[i + 2] == '\n') {
+            return i + 3;
+        }
+    }
+    return 0;
+}
+
+int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
+{
+    size_t at = 0, n;
+    char *room = buf_reserve(&f->in, q->n_bytes);
+    int rv = room != NULL ? 0 : Q_EPROTO;
+
+    if (room != NULL) {
+        f->in.n += chunkq_peek(q, 0, room, q->n_bytes);
+    }
+    chunkq_consume(q, q->n_bytes);
+    buf_clear(&f->out);
+    while (rv == 0 && (n = flow_event_end(f->in.p + at, f->in.n - at)) > 0) {
+        rv = flow_event(f, f->in.p + at, n);
+        at += n;
+    }
+    buf_consume(&f->in, at);
+    if (rv == 0 && end) {
+        rv = flow_end_lines(f, true);
+        buf_add_slice(&f->out, buf_slice(&f->in));
+        buf_clear(&f->in);
+    }
+    if (rv == 0 && f->out.n > 0) {
+        chunkq_add_copy(q, f->out.p, f->out.n);
+    }
+    return rv;
+}
+
+int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
+{
+    struct doc_edit e = {
+        .kind = DOC_ANSWER, .hide_tokens = !f->undo, .on_text = flow_on_text, .arg = f};
+    size_t n = doc->n_bytes;
+    char *text = mem_alloc(n + 1);
+    enum doc_is is;
+
+    (void)chunkq_peek(doc, 0, text, n);
+    buf_clear(&f->out);
+    is = doc_edit(&e, slice_of(text, n), &f->out);
+    mem_free(text);
+    if (is == DOC_CHANGED) {
+        chunkq_consume(doc, n);
+        chunkq_add_copy(doc, f->out.p, f->out.n);
+    }
+    return is == DOC_REFUSED ? Q_EPERM : is == DOC_ODD ? Q_EPROTO : 0;
+}
+
+/* --- requests --- */
+
+static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out)
+{
+    return guard_text_once(arg, t->text, out);
+}
+
+int guard_request(struct guard_case *c, struct slice body, struct buf *out, char where[64])
+{
+    struct guard_text *text = guard_text_new(c, SPEC_ON_INPUT);
+    struct doc_edit e = {.kind = DOC_REQUEST, .on_text = request_on_text, .arg = text};
+    enum doc_is is;
+
+    if (text == NULL) {
+        return 0;
+    }
+    is = doc_edit(&e, body, out);
+    guard_text_free(text);
+    memcpy(where, e.where, sizeof e.where);
+    return is == DOC_REFUSED || is == DOC_ODD ? Q_EPERM : 0;
+}

@@ -1,0 +1,24 @@
+/* Whether a place of a JSON text that comes in pieces is within a string. */
+#ifndef NODE_GUARD_QUOTES_H_
+#define NODE_GUARD_QUOTES_H_
+
+#include "base/slice.h"
+
+enum quotes { QUOTES_START, QUOTES_NO_JSON, QUOTES_OUTSIDE, QUOTES_INSIDE, QUOTES_ESCAPED };
+
+static inline enum quotes quotes_after(enum quotes q, struct slice more)
+{
+    for (size_t i = 0; i < more.n && q != QUOTES_NO_JSON; i++) {
+        unsigned char c = (unsigned char)more.p[i];
+        if (q == QUOTES_START) {
+            q = c == '{' || c == '[' ? QUOTES_OUTSIDE : c > ' ' ? QUOTES_NO_JSON : q;
+        } else if (q == QUOTES_INSIDE) {
+            q = c == '"' ? QUOTES_OUTSIDE : c == '\\' ? QUOTES_ESCAPED : q;
+        } else if (q == QUOTES_ESCAPED || c == '"') {
+            q = QUOTES_INSIDE;
+        }
+    }
+    return q;
+}
+
+#endif /* NODE_GUARD_QUOTES_H_ */

@@ -1,0 +1,571 @@
+#include "node/guard/text.h"
+
+#include <hs.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/guard/find.h"
+#include "node/guard/mark.h"
+#include "node/guard/quotes.h"
+#include "node/guard/schema.h"
+#include "node/guard/seen.h"
+#include "node/guard/slow.h"
+
+#define TEXT_BYTES_MAX (256u << 20)
+#define TEXT_SPANS_MAX 100000 /* Of patterns, found in one text. */
+#define TEXT_SLOW_MAX  1000   /* Of those that PCRE2 looks for. */
+#define TEXT_SEEN_MIN  128    /* Bytes; a shorter one is looked at sooner than remembered. */
+
+/* One check of one guardrail; what it lets go on is the next one's text. */
+struct guard_stage {
+    const struct guard_rules *rules; /* NULL: placeholders become values. */
+    const struct spec_check *check;
+    const struct guard_patterns *patterns;
+    enum find_kind kind; /* 0: it is no work for find.h. */
+    struct buf text;     /* Before `at`: what was there before, for who looks back. */
+    size_t at, back;
+    enum quotes quotes; /* Of a text that is JSON, at: */
+    size_t quotes_at;
+};
+struct guard_text {
+    struct guard_case *owner;
+    unsigned side;
+    bool is_json, is_said;
+    uint64_t rules; /* All of them, in these versions. */
+    size_t n;
+    struct buf between[2];
+    struct guard_stage stages[];
+};
+
+static bool text_is_checked(const struct guard_rules *g, unsigned side)
+{
+    return (guard_rules_spec(g)->on & side) != 0;
+}
+
+static enum find_kind stage_kind(enum spec_check_type type)
+{
+    return type == SPEC_CHECK_PII         ? FIND_PII
+           : type == SPEC_CHECK_SECRETS   ? FIND_SECRET
+           : type == SPEC_CHECK_URLS      ? FIND_URL
+           : type == SPEC_CHECK_INVISIBLE ? FIND_INVISIBLE
+                                          : 0;
+}
+
+static void stage_init(struct guard_stage *s, const struct guard_rules *g, size_t i)
+{
+    buf_init(&s->text, TEXT_BYTES_MAX);
+    s->back = FIND_BACK;
+    s->kind = FIND_MARK;
+    if (g != NULL) {
+        s->rules = g;
+        s->check = &guard_rules_spec(g)->checks[i];
+        s->kind = stage_kind(s->check->type);
+        s->patterns = guard_rules_patterns(g, i);
+        if (s->patterns->db != NULL) {
+            size_t width = s->patterns->width;
+            s->back = width < GUARD_WIDTH_MAX ? width + FIND_BACK : GUARD_WIDTH_MAX;
+        }
+    }
+}
+
+static bool stage_matches(const struct guard_stage *s)
+{
+    return s->patterns != NULL && (s->patterns->db != NULL || s->patterns->n_slow > 0);
+}
+
+static struct guard_text *text_new(struct guard_case *c, unsigned side, size_t n)
+{
+    struct guard_text *t = mem_zalloc(sizeof *t + n * sizeof *t->stages);
+
+    t->owner = c;
+    t->side = side;
+    buf_init(&t->between[0], TEXT_BYTES_MAX);
+    buf_init(&t->between[1], TEXT_BYTES_MAX);
+    return t;
+}
+
+struct guard_text *guard_text_new(struct guard_case *c, unsigned side)
+{
+    struct guard_text *t;
+    size_t n = 0;
+
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        for (size_t k = 0; text_is_checked(c->rules[i], side) && k < g->n_checks; k++) {
+            n += !spec_check_is_outside(&g->checks[k]);
+        }
+    }
+    if (n == 0) {
+        return NULL;
+    }
+    t = text_new(c, side, n);
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct guard_rules *g = c->rules[i];
+        for (size_t k = 0; text_is_checked(g, side) && k < guard_rules_spec(g)->n_checks; k++) {
+            if (spec_check_is_outside(&guard_rules_spec(g)->checks[k])) {
+                continue;
+            }
+            stage_init(&t->stages[t->n], g, k);
+            t->rules = slice_hash(SLICE(""), t->rules ^ guard_rules_id(g));
+            if (t->stages[t->n].patterns->db != NULL) {
+                hs_error_t rv = hs_alloc_scratch(t->stages[t->n].patterns->db, c->scratch);
+                ASSERT(rv == HS_SUCCESS);
+            }
+            t->n++;
+        }
+    }
+    return t;
+}
+
+struct guard_text *guard_text_undo(struct guard_case *c)
+{
+    struct guard_text *t = text_new(c, SPEC_ON_OUTPUT, 1);
+
+    stage_init(&t->stages[0], NULL, 0);
+    t->n = 1;
+    return t;
+}
+
+void guard_text_is_json(struct guard_text *t, bool json)
+{
+    t->is_json = json;
+}
+
+void guard_text_is_said(struct guard_text *t, bool said)
+{
+    t->is_said = said;
+}
+
+void guard_text_free(struct guard_text *t)
+{
+    for (size_t i = 0; t != NULL && i < t->n; i++) {
+        buf_deinit(&t->stages[i].text);
+    }
+    if (t != NULL) {
+        buf_deinit(&t->between[0]);
+        buf_deinit(&t->between[1]);
+        mem_free(t);
+    }
+}
+
+/* --- one check --- */
+
+static enum quotes stage_quotes(struct guard_stage *s)
+{
+    if (s->at > s->quotes_at) {
+        s->quotes =
+            quotes_after(s->quotes, slice_of(s->text.p + s->quotes_at, s->at - s->quotes_at));
+        s->quotes_at = s->at;
+    }
+    return s->quotes;
+}
+
+/* False: it may not pass. */
+static bool text_found(struct guard_text *t, struct guard_stage *s, const struct find *f,
+                       struct buf *out)
+{
+    struct slice value = slice_of(f->text.p + f->from, f->to - f->from);
+    enum spec_guard_action action = s->check->action;
+    char space[MARK_BYTES_MAX];
+    struct slice name;
+
+    t->owner->n_found++;
+    if (s->check->type == SPEC_CHECK_PII && s->check->entities == 0 && f->what[0] == 'i' &&
+        f->what[1] == 'p') {
+        action = SPEC_GUARD_LOG; /* Most of them are no person's, and many are versions. */
+    }
+    switch (action) {
+    case SPEC_GUARD_BLOCK:
+        t->owner->by = s->rules;
+        t->owner->what = f->what;
+        return false;
+    case SPEC_GUARD_LOG:
+        buf_add_slice(out, value);
+        return true;
+    case SPEC_GUARD_REDACT:
+        break;
+    }
+    if (s->check->type != SPEC_CHECK_INVISIBLE) { /* Of those nothing is left. */
+        /* A number of JSON becomes a string. */
+        size_t quote = t->is_json && stage_quotes(s) == QUOTES_OUTSIDE;
+        name = mark_name(t->owner->key, f->what, value, space);
+        buf_add(out, "\"", quote);
+        buf_add_slice(out, name);
+        buf_add(out, "\"", quote);
+        if (s->check->restore && t->side == SPEC_ON_INPUT) {
+            mark_keep(t->owner, name, value);
+        }
+    }
+    return true;
+}
+
+static void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
+{
+    if (to > s->at) {
+        buf_add(out, s->text.p + s->at, to - s->at);
+        s->at = to;
+    }
+}
+
+static bool text_find(const struct guard_stage *s, struct find *f, size_t at)
+{
+    const struct spec_check *c = s->check;
+
+    switch (c->type) {
+    case SPEC_CHECK_PII:
+        return find_pii(f, at, c->entities != 0 ? c->entities : ~0u);
+    case SPEC_CHECK_SECRETS:
+        return find_secret(f, at);
+    case SPEC_CHECK_URLS:
+        return find_url(f, at, c->texts, c->n_texts);
+    case SPEC_CHECK_INVISIBLE:
+        return find_invisible(f, at);
+    case SPEC_CHECK_REGEX:
+    case SPEC_CHECK_LIST:
+    case SPEC_CHECK_CHARS:
+    case SPEC_CHECK_JSON_SCHEMA:
+    case SPEC_CHECK_WEBHOOK:
+    case SPEC_CHECK_JUDGE:
+        break;
+    }
+    UNREACHABLE();
+}
+
+static void text_put_back(const struct guard_text *t, struct slice value, struct buf *out)
+{
+    struct jsonw j;
+    struct buf b;
+
+    if (!t->is_json) {
+        buf_add_slice(out, value);
+        return;
+    }
+    buf_init(&b, TEXT_BYTES_MAX);
+    jsonw_init(&j, &b);
+    jsonw_slice(&j, value);
+    buf_add(out, b.p + 1, b.n - 2);
+    buf_deinit(&b);
+}
+
+static bool text_scan(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
+{
+    struct guard_mark *mark = NULL;
+    size_t i = s->at;
+    struct find f = {.text = buf_slice(&s->text)};
+
+    while ((i = find_start(&f, i, s->kind)) < f.text.n) {
+        bool hit;
+        f.more = false;
+        hit = s->rules == NULL ? find_mark(t->owner, &f, i, &mark) : text_find(s, &f, i);
+        if (f.more && !end && f.text.n - i < GUARD_HELD_MAX) {
+            break; /* What follows may change that. */
+        }
+        if (!hit) {
+            i++;
+            continue;
+        }
+        text_go_on(s, f.from, out);
+        if (mark != NULL) {
+            text_put_back(t, mark->value, out);
+        } else if (!text_found(t, s, &f, out)) {
+            return false;
+        }
+        s->at = i = f.to;
+    }
+    text_go_on(s, i, out);
+    return true;
+}
+
+/* --- patterns --- */
+
+struct text_spans {
+    struct text_span {
+        size_t from, to;
+    } * v;
+    size_t n, alloc, at;
+    struct slice words; /* The text, if only whole words count. */
+};
+
+/* Vectorscan's \b knows only ASCII. */
+static bool text_splits_word(struct slice text, size_t at)
+{
+    struct find f = {.text = text};
+
+    return (find_is(&f, at, FIND_ALNUM) || find_leads_letter(find_peek(&f, at))) &&
+           (find_follows(&f, at, FIND_ALNUM) ||
+            (at > 1 && find_leads_letter(find_peek(&f, at - 2))));
+}
+
+static int text_on_match(unsigned id, unsigned long long from, unsigned long long to,
+                         unsigned flags, void *arg)
+{
+    struct text_spans *s = arg;
+
+    (void)id;
+    (void)flags;
+    if (from < s->at || text_splits_word(s->words, from) || text_splits_word(s->words, to)) {
+        return 0;
+    }
+    if (s->n > 0 && s->v[s->n - 1].from == from) { /* The same, longer. */
+        s->v[s->n - 1].to = to > s->v[s->n - 1].to ? to : s->v[s->n - 1].to;
+        return 0;
+    }
+    if (s->n == s->alloc) {
+        s->alloc = s->alloc == 0 ? 16 : 2 * s->alloc;
+        s->v = mem_realloc(s->v, s->alloc * sizeof *s->v);
+    }
+    s->v[s->n++] = (struct text_span){from, to};
+    return s->n > TEXT_SPANS_MAX;
+}
+
+static int text_span_order(const void *a, const void *b)
+{
+    const struct text_span *x = a, *y = b;
+
+    return x->from != y->from ? (x->from > y->from) - (x->from < y->from)
+                              : (x->to < y->to) - (x->to > y->to);
+}
+
+/* The first ones, of those the longest. All that begin before @limit have been seen whole. */
+static bool text_replace(struct guard_text *t, struct guard_stage *s, const struct text_spans *all,
+                         size_t limit, struct buf *out)
+{
+    struct find f = {.text = buf_slice(&s->text)};
+    const char *what = s->check->type == SPEC_CHECK_LIST ? "word" : "text";
+
+    for (size_t i = 0; i < all->n && all->v[i].from < limit; i++) {
+        if (all->v[i].from < s->at) {
+            continue;
+        }
+        (void)find_hit(&f, all->v[i].from, all->v[i].to, what);
+        if (s->check->type == SPEC_CHECK_LIST && find_escape(&f, f.from + 1)) {
+            f.from += 2;
+        }
+        text_go_on(s, f.from, out);
+        if (!text_found(t, s, &f, out)) {
+            return false;
+        }
+        s->at = f.to;
+    }
+    text_go_on(s, limit, out);
+    return true;
+}
+
+/* One pattern after the other; false: it takes too long. */
+static bool text_match_slow(const struct guard_stage *s, struct text_spans *all)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < s->patterns->n_slow; i++) {
+        size_t at = s->at, from, to;
+        int rv;
+        while ((rv = slow_find(s->patterns->slow[i], buf_slice(&s->text), at, &from, &to)) == 0) {
+            if (to > from) {
+                (void)text_on_match(0, from, to, 0, all);
+            }
+            at = to > at ? to : at + 1;
+            if (++n > TEXT_SLOW_MAX) {
+                return false;
+            }
+            if (at > s->text.n) {
+                break;
+            }
+        }
+        if (rv == Q_ETOOBIG) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Vectorscan 5.4.9's code for AVX-512 misses matches near the end of a text. A library that chooses
+ * its code at run time has that for AVX2 as well. */
+extern __typeof__(hs_scan) avx2_hs_scan __attribute__((weak));
+
+static __typeof__(hs_scan) *text_scanner(void)
+{
+#ifdef __x86_64__
+    if (avx2_hs_scan != NULL && __builtin_cpu_supports("avx512f")) {
+        return avx2_hs_scan;
+    }
+#endif
+    return hs_scan;
+}
+
+static bool text_match(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
+{
+    struct text_spans all = {
+        .at = s->at, .words = s->check->type == SPEC_CHECK_LIST ? buf_slice(&s->text) : SLICE("")};
+    size_t held = s->patterns->width + 1;
+    size_t limit = end                       ? s->text.n
+                   : s->patterns->n_slow > 0 ? 0
+                   : s->text.n > held        ? s->text.n - held
+                                             : 0;
+    hs_error_t rv = HS_SUCCESS;
+    bool good;
+
+    if (limit <= s->at || s->text.n > UINT32_MAX) {
+        return s->text.n <= UINT32_MAX;
+    }
+    if (s->patterns->db != NULL) {
+        rv = text_scanner()(s->patterns->db, s->text.p, (unsigned)s->text.n, 0, *t->owner->scratch,
+                            text_on_match, &all);
+    }
+    if (rv != HS_SUCCESS || !text_match_slow(s, &all)) { /* Too much of it to be told apart. */
+        t->owner->by = s->rules;
+        t->owner->what = "text";
+        good = false;
+    } else {
+        if (all.n > 1) {
+            qsort(all.v, all.n, sizeof *all.v, text_span_order);
+        }
+        good = text_replace(t, s, &all, limit, out);
+    }
+    mem_free(all.v);
+    return good;
+}
+
+/* --- all of them --- */
+
+/* Characters are counted over all texts. */
+static bool text_count(struct guard_text *t, struct guard_stage *s, struct buf *out)
+{
+    uint64_t *chars = &t->owner->chars[t->side == SPEC_ON_OUTPUT];
+    bool was = *chars > (uint64_t)s->check->max;
+
+    for (size_t i = s->at; i < s->text.n; i++) {
+        *chars += ((unsigned char)s->text.p[i] & 0xc0) != 0x80;
+    }
+    text_go_on(s, s->text.n, out);
+    if (*chars > (uint64_t)s->check->max && !was) {
+        t->owner->n_found++;
+        if (s->check->action == SPEC_GUARD_BLOCK) {
+            t->owner->by = s->rules;
+            t->owner->what = "too many characters";
+            return false;
+        }
+    }
+    return true;
+}
+
+/* As its client will read it: with values in place of their placeholders. */
+static bool text_is_allowed(const struct guard_text *t, const struct schema *schema,
+                            struct slice text)
+{
+    struct guard_case c = {.arena = t->owner->arena, .marks = t->owner->known};
+    struct guard_text *undo;
+    struct buf read;
+    bool allowed;
+
+    if (c.marks == NULL) {
+        return schema_allows(schema, text);
+    }
+    undo = guard_text_undo(&c);
+    guard_text_is_json(undo, true);
+    buf_init(&read, TEXT_BYTES_MAX);
+    allowed = guard_text_feed(undo, text, true, &read) && schema_allows(schema, buf_slice(&read));
+    buf_deinit(&read);
+    guard_text_free(undo);
+    return allowed;
+}
+
+/* All of what a model says must be what the schema allows. */
+static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
+{
+    if (!end && t->is_said) {
+        return true;
+    }
+    if (t->is_said && s->text.n > 0 &&
+        !text_is_allowed(t, s->patterns->schema, buf_slice(&s->text))) {
+        t->owner->n_found++;
+        if (s->check->action == SPEC_GUARD_BLOCK) {
+            t->owner->by = s->rules;
+            t->owner->what = "not what its JSON Schema allows";
+            return false;
+        }
+    }
+    text_go_on(s, s->text.n, out);
+    return true;
+}
+
+static bool text_stage(struct guard_text *t, struct guard_stage *s, struct slice more, bool end,
+                       struct buf *out)
+{
+    bool good;
+
+    buf_add(&s->text, more.p, more.n);
+    good = s->text.full                               ? false
+           : s->kind != 0                             ? text_scan(t, s, end, out)
+           : stage_matches(s)                         ? text_match(t, s, end, out)
+           : s->check->type == SPEC_CHECK_JSON_SCHEMA ? text_fits(t, s, end, out)
+                                                      : text_count(t, s, out);
+    if (end) {
+        buf_clear(&s->text);
+        s->at = s->quotes_at = 0;
+        s->quotes = QUOTES_START;
+    } else if (s->at > s->back + (s->kind != 0 ? 512 : 4096) ||
+               (s->kind == 0 && s->at == s->text.n && s->at > s->back)) {
+        if (t->is_json) {
+            (void)stage_quotes(s);
+        }
+        buf_consume(&s->text, s->at - s->back);
+        s->at = s->quotes_at = s->back;
+    }
+    return good;
+}
+
+bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct buf *out)
+{
+    bool good = true;
+
+    metric_add(METRIC_guard_bytes_total, (int64_t)more.n);
+    for (size_t i = 0; i < t->n && good; i++) {
+        struct buf *to = i + 1 == t->n ? out : &t->between[i % 2];
+        if (to != out) {
+            buf_clear(to);
+        }
+        good = text_stage(t, &t->stages[i], more, end, to);
+        more = buf_slice(to);
+    }
+    return good;
+}
+
+/* It is clean, but counts. */
+static bool text_pass(struct guard_text *t, struct slice text, struct buf *out)
+{
+    bool good = true;
+
+    for (size_t i = 0; i < t->n && good; i++) {
+        if (t->stages[i].check->type == SPEC_CHECK_CHARS) {
+            buf_clear(&t->between[0]);
+            good = text_stage(t, &t->stages[i], text, true, &t->between[0]);
+        }
+    }
+    buf_add_slice(out, text);
+    return good;
+}
+
+bool guard_text_once(struct guard_text *t, struct slice text, struct buf *out)
+{
+    struct guard_seen *seen = text.n >= TEXT_SEEN_MIN ? t->owner->seen : NULL;
+    unsigned found = t->owner->n_found;
+    struct sip_id id;
+    bool good;
+
+    if (seen == NULL) {
+        return guard_text_feed(t, text, true, out);
+    }
+    id = guard_seen_id(seen, t->rules, t->side, text);
+    if (guard_seen_has(seen, id)) {
+        return text_pass(t, text, out);
+    }
+    good = guard_text_feed(t, text, true, out);
+    if (good && t->owner->n_found == found) {
+        guard_seen_add(seen, id);
+    }
+    return good;
+}

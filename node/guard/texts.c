@@ -1,0 +1,188 @@
+#include "node/guard/texts.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+
+#define TEXTS_BYTES_MAX (256u << 20)
+
+struct texts_line {
+    uint64_t line; /* 0: no part of a stream. */
+    struct buf text;
+    bool told; /* Writing: it has been put where its first part was. */
+};
+struct texts_walk {
+    struct texts_line *v;
+    size_t n, alloc;
+    bool events;                   /* Else texts come once each, in their order. */
+    const struct guard_texts *was; /* Writing; else NULL. */
+    const struct slice *now;
+    size_t at;
+};
+
+static struct texts_line *texts_line(struct texts_walk *w, uint64_t line)
+{
+    struct texts_line *l;
+
+    for (size_t i = w->n; line != 0 && i > 0; i--) { /* Mostly the newest. */
+        if (w->v[i - 1].line == line) {
+            return &w->v[i - 1];
+        }
+    }
+    if (w->n == TEXTS_MAX) {
+        return NULL;
+    }
+    if (w->n == w->alloc) {
+        w->alloc = 2 * w->alloc + 16;
+        w->v = mem_realloc(w->v, w->alloc * sizeof *w->v);
+    }
+    l = &w->v[w->n++];
+    *l = (struct texts_line){.line = line};
+    buf_init(&l->text, TEXTS_BYTES_MAX);
+    return l;
+}
+
+/* Events repeat at their end what came in parts. */
+static bool texts_has(const struct texts_walk *w, struct slice text)
+{
+    for (size_t i = 0; i < w->n; i++) {
+        if (w->v[i].line != 0 && slice_eq(buf_slice(&w->v[i].text), text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool texts_on_read(void *arg, const struct doc_text *t, struct buf *out)
+{
+    struct texts_walk *w = arg;
+    struct texts_line *l;
+
+    buf_add_slice(out, t->text);
+    if (t->text.n == 0 || (w->events && !t->part && texts_has(w, t->text))) {
+        return true;
+    }
+    l = texts_line(w, t->part ? t->line | 1 : 0);
+    if (l != NULL) {
+        buf_add_slice(&l->text, t->text);
+    }
+    return l != NULL;
+}
+
+static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
+{
+    struct texts_walk *w = arg;
+    const struct guard_texts *was = w->was;
+    uint64_t line = t->part ? t->line | 1 : 0;
+
+    if (!w->events && t->text.n > 0 && w->at < was->n) {
+        buf_add_slice(out, w->now[w->at++]);
+        return true;
+    }
+    for (size_t i = 0; w->events && i < was->n && t->text.n > 0; i++) {
+        if (line != 0 ? was->lines[i] == line : slice_eq(was->of[i], t->text)) {
+            if (line == 0 || !w->v[i].told) {
+                buf_add_slice(out, w->now[i]);
+            }
+            w->v[i].told = true;
+            return true;
+        }
+    }
+    buf_add_slice(out, t->text);
+    return true;
+}
+
+/* --- a stream --- */
+
+/* One event with its empty line; @out gets it. */
+static enum doc_is texts_event(struct doc_edit *e, struct slice event, struct buf *out)
+{
+    size_t at = slice_starts(event, SLICE("data:")) ? 0 : slice_search(event, SLICE("\ndata:")) + 1;
+    struct slice json;
+    enum doc_is is;
+    struct buf b;
+
+    if (at >= event.n) {
+        buf_add_slice(out, event);
+        return DOC_SAME;
+    }
+    at += 5;
+    json = slice_of(event.p + at, slice_find(slice_of(event.p + at, event.n - at), '\n'));
+    json = slice_trim(json);
+    if (json.n == 0 || json.p[0] != '{') {
+        buf_add_slice(out, event);
+        return DOC_SAME;
+    }
+    buf_init(&b, TEXTS_BYTES_MAX);
+    is = doc_edit(e, json, &b);
+    buf_add(out, event.p, (size_t)(json.p - event.p));
+    buf_add_slice(out, is == DOC_CHANGED ? buf_slice(&b) : json);
+    buf_add(out, json.p + json.n, (size_t)(event.p + event.n - json.p) - json.n);
+    buf_deinit(&b);
+    return is;
+}
+
+static enum doc_is texts_edit(struct doc_edit *e, struct slice doc, struct buf *out)
+{
+    enum doc_is is, all = DOC_SAME;
+
+    if (e->kind != DOC_EVENT) {
+        return doc_edit(e, doc, out);
+    }
+    while (doc.n > 0) {
+        size_t lf = slice_search(doc, SLICE("\n\n")), cr = slice_search(doc, SLICE("\n\r\n"));
+        size_t n = lf < cr ? lf + 2 : cr < doc.n ? cr + 3 : doc.n;
+        n = n > doc.n ? doc.n : n;
+        is = texts_event(e, slice_of(doc.p, n), out);
+        if (is == DOC_REFUSED || is == DOC_ODD) {
+            return is;
+        }
+        all = is == DOC_CHANGED ? is : all;
+        doc = slice_of(doc.p + n, doc.n - n);
+    }
+    return all;
+}
+
+/* --- both ways --- */
+
+static void texts_free(struct texts_walk *w)
+{
+    for (size_t i = 0; i < w->n; i++) {
+        buf_deinit(&w->v[i].text);
+    }
+    mem_free(w->v);
+}
+
+bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
+                      struct guard_texts *ret)
+{
+    struct texts_walk w = {.events = kind == DOC_EVENT};
+    struct doc_edit e = {.kind = kind, .on_text = texts_on_read, .arg = &w};
+    enum doc_is is;
+    struct buf same;
+
+    buf_init(&same, TEXTS_BYTES_MAX);
+    is = texts_edit(&e, doc, &same);
+    buf_deinit(&same);
+    ret->of = arena_zalloc(a, (w.n + 1) * sizeof *ret->of);
+    ret->lines = arena_zalloc(a, (w.n + 1) * sizeof *ret->lines);
+    ret->n = w.n;
+    for (size_t i = 0; i < w.n; i++) {
+        ret->of[i] = arena_slice(a, buf_slice(&w.v[i].text));
+        ret->lines[i] = w.v[i].line;
+    }
+    texts_free(&w);
+    return is != DOC_REFUSED && is != DOC_ODD;
+}
+
+bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,
+                       const struct slice *now, struct buf *out)
+{
+    struct texts_walk w = {.events = kind == DOC_EVENT, .was = was, .now = now};
+    struct doc_edit e = {.kind = kind, .on_text = texts_on_write, .arg = &w};
+    enum doc_is is;
+
+    w.v = mem_zalloc((was->n + 1) * sizeof *w.v);
+    is = texts_edit(&e, doc, out);
+    mem_free(w.v);
+    return is == DOC_CHANGED && !out->full;
+}
