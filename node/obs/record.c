@@ -41,6 +41,21 @@ const struct record *record_ring_find(const struct record_ring *r, struct slice 
     return NULL;
 }
 
+void record_retry(struct record *r, struct arena *a, const char *code, int64_t now_ms)
+{
+    struct record_attempt **end = &r->earlier;
+
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    *end = arena_alloc(a, sizeof **end);
+    **end = (struct record_attempt){
+        .provider = arena_strdup(a, slice_str(r->provider)),
+        .model = arena_strdup(a, slice_str(r->model)),
+        .code = arena_strdup(a, slice_str(code != NULL ? code : "")),
+        .end_us = now_ms > r->at_ms ? (uint64_t)(now_ms - r->at_ms) * 1000 : 0};
+}
+
 void record_why(struct record *r, const char *fmt, ...)
 {
     size_t n = strlen(r->why);
@@ -72,6 +87,7 @@ void record_json(const struct record *r, struct buf *out)
     jsonw_kstr(&w, "model", r->model);
     jsonw_ki64(&w, "status", r->status);
     jsonw_kstr(&w, "code", r->code);
+    jsonw_kstr(&w, "chosen", r->chosen != NULL ? r->chosen : "");
     jsonw_kstr(&w, "why", r->why);
     jsonw_ku64(&w, "attempts", r->attempts);
     jsonw_kbool(&w, "stream", r->stream);

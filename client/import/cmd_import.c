@@ -1,0 +1,97 @@
+/* import litellm: another gateway's configuration as a cluster file on stdout; what is different,
+ * or nowhere, on stderr. No node is asked: `diff` and `apply` do that. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/spec/spec.h"
+#include "base/yaml.h"
+#include "client/cli.h"
+#include "client/litellm/litellm.h"
+#include "client/output.h"
+
+#define IMPORT_DUMP_BYTES_MAX  (256u << 20)
+#define IMPORT_NOTES_BYTES_MAX (1u << 20)
+
+/* yaml_doc_cb: the first document. */
+static int import_on_doc(void *arg, struct slice json, unsigned line, struct errmsg *err)
+{
+    struct buf *config = arg;
+
+    (void)line;
+    (void)err;
+    if (config->n == 0) {
+        buf_add_slice(config, json);
+    }
+    return 0;
+}
+
+static int import_read_config(const char *name, struct buf *ret_json)
+{
+    struct errmsg err = {{0}};
+    struct buf text = {0};
+    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
+
+    if (rc == CLI_OK && yaml_to_json(buf_slice(&text), import_on_doc, ret_json, &err) != 0) {
+        rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
+    }
+    buf_deinit(&text);
+    return rc;
+}
+
+static void import_print(struct slice resources, const struct buf *notes)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    struct buf out;
+    size_t i, n;
+
+    buf_init(&out, OUTPUT_BYTES_MAX);
+    if (json_parse_loose_raw(resources, &doc) == 0) {
+        yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+        {
+            output_add_resource(&out, item);
+        }
+    }
+    yyjson_doc_free(doc);
+    output_flush(&out);
+    buf_deinit(&out);
+    if (notes->n > 0) {
+        (void)fprintf(stderr, "To know before you apply it:\n");
+        for (struct slice rest = buf_slice(notes); rest.n > 0;) {
+            size_t end = slice_find(rest, '\n');
+            (void)fprintf(stderr, "  %.*s\n", (int)end, rest.p);
+            rest = slice_of(rest.p + end + 1, rest.n - end - 1);
+        }
+    }
+}
+
+int cmd_import_litellm(struct cli *cli)
+{
+    struct errmsg err = {{0}};
+    struct buf config, resources, notes, dump = {0};
+    int rc;
+
+    buf_init(&config, CLI_FILE_BYTES_MAX);
+    buf_init(&resources, OUTPUT_BYTES_MAX);
+    buf_init(&notes, IMPORT_NOTES_BYTES_MAX);
+    rc = import_read_config(cli->args.words[0], &config);
+    if (rc == CLI_OK && cli_opt(cli, OPT_DB) != NULL) {
+        rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, &dump);
+    }
+    if (rc == CLI_OK) {
+        const struct litellm_source from = {.config = buf_slice(&config),
+                                            .dump = buf_slice(&dump),
+                                            .now_ms = clock_wall_ms(clock_system()),
+                                            .variable = getenv};
+        if (litellm_read(&from, &resources, &notes, &err) != 0) {
+            rc = cli_fail(CLI_REFUSED, "%s: %s", cli->args.words[0], err.text);
+        } else {
+            import_print(buf_slice(&resources), &notes);
+        }
+    }
+    buf_deinit(&config);
+    buf_deinit(&resources);
+    buf_deinit(&notes);
+    buf_deinit(&dump);
+    return rc;
+}

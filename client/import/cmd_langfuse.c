@@ -1,0 +1,229 @@
+/* import langfuse: prompts with their versions and labels, datasets and scores of a Langfuse server
+ * go to a gateway, which speaks the same API. What is there already stays as it is; an import that
+ * was cut goes on where it was. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "client/import/import.h"
+#include "client/output.h"
+
+#define LF_PAGE      100
+#define LF_PAGES_MAX 100000
+
+/* --- calls --- */
+
+static int lf_get(struct import *l, struct buf *path, yyjson_doc **ret)
+{
+    long status;
+    int rc = import_call(&l->from, "GET", import_path_end(path), NULL, &status, ret);
+
+    return rc != CLI_OK ? rc : (status / 100 != 2 ? import_refused(path->p, status, *ret) : CLI_OK);
+}
+
+/* Every member of a list, page by page: by number or by cursor. */
+static int lf_each(struct import *l, const char *list, const char *name,
+                   int (*each)(struct import *l, yyjson_val *one, const char *name))
+{
+    char cursor[512] = "";
+    struct buf path;
+    int rc = CLI_OK;
+    bool more = true;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    for (unsigned page = 1; page < LF_PAGES_MAX && rc == CLI_OK && more; page++) {
+        yyjson_doc *doc;
+        yyjson_val *data, *meta, *one;
+        uint64_t pages = 0;
+        size_t i, n;
+        import_path(&path, list);
+        buf_printf(&path, "%slimit=%d", strchr(list, '?') != NULL ? "&" : "?", LF_PAGE);
+        if (cursor[0] != 0) {
+            buf_add_str(&path, "&cursor=");
+            http_add_query(&path, cursor);
+        } else {
+            buf_printf(&path, "&page=%u", page);
+        }
+        rc = lf_get(l, &path, &doc);
+        if (rc != CLI_OK) {
+            break;
+        }
+        data = yyjson_obj_get(yyjson_doc_get_root(doc), "data");
+        meta = yyjson_obj_get(yyjson_doc_get_root(doc), "meta");
+        yyjson_arr_foreach(data, i, n, one)
+        {
+            rc = rc == CLI_OK ? each(l, one, name) : rc;
+        }
+        (void)scan_u64(slice_str(cli_text(meta, "totalPages", "0")), UINT32_MAX, &pages);
+        (void)snprintf(cursor, sizeof cursor, "%s", cli_text(meta, "cursor", ""));
+        more = cursor[0] != 0 || page < pages;
+        yyjson_doc_free(doc);
+    }
+    buf_deinit(&path);
+    return rc;
+}
+
+/* --- one object with some of the members of another --- */
+
+static int lf_post_copy(struct import *l, const char *where, yyjson_val *from,
+                        const char *const *keys, size_t n)
+{
+    struct jsonw w;
+    struct buf body;
+    int rc;
+
+    buf_init(&body, HTTP_REPLY_BYTES_MAX);
+    jsonw_init(&w, &body);
+    jsonw_obj(&w);
+    import_copy(&w, from, keys, n);
+    jsonw_obj_end(&w);
+    rc = import_post(l, where, &body);
+    buf_deinit(&body);
+    return rc;
+}
+
+/* --- prompts --- */
+
+static int lf_version(struct import *l, const char *name, uint64_t no)
+{
+    static const char *const keys[] = {"name",   "type", "prompt",       "config",
+                                       "labels", "tags", "commitMessage"};
+    struct buf path;
+    yyjson_doc *doc;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    import_path(&path, "v2/prompts");
+    http_add_segment(&path, name);
+    buf_printf(&path, "?version=%llu", (unsigned long long)no);
+    rc = lf_get(l, &path, &doc);
+    if (rc == CLI_OK) {
+        rc = lf_post_copy(l, "v2/prompts", yyjson_doc_get_root(doc), keys, 7);
+        l->versions += rc == CLI_OK;
+        yyjson_doc_free(doc);
+    }
+    buf_deinit(&path);
+    return rc;
+}
+
+static int lf_version_cmp(const void *a, const void *b)
+{
+    const uint64_t *x = a, *y = b;
+
+    return *x < *y ? -1 : *x > *y;
+}
+
+/* In order, so that they are counted alike. */
+static int lf_prompt(struct import *l, yyjson_val *one, const char *unused)
+{
+    yyjson_val *versions = yyjson_obj_get(one, "versions"), *v;
+    const char *name = cli_text(one, "name", "");
+    size_t i, n = yyjson_arr_size(versions), at = 0;
+    uint64_t *no = mem_alloc((n + 1) * sizeof *no), known;
+    int rc = import_known(l, name, &known);
+
+    (void)unused;
+    yyjson_arr_foreach(versions, i, n, v)
+    {
+        at += yyjson_is_raw(v) &&
+              scan_u64(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), UINT32_MAX, &no[at]) == 0;
+    }
+    if (at > 0) {
+        qsort(no, at, sizeof *no, lf_version_cmp);
+    }
+    if (rc == CLI_OK && known >= at && at > 0) {
+        l->left++;
+    }
+    for (i = (size_t)known; i < at && rc == CLI_OK; i++) {
+        if (no[i] != i + 1) {
+            (void)fprintf(stderr, "%s: version %llu is %zu here, since some before it are gone\n",
+                          name, (unsigned long long)no[i], i + 1);
+        }
+        rc = lf_version(l, name, no[i]);
+    }
+    l->prompts += rc == CLI_OK && known < at;
+    mem_free(no);
+    return rc;
+}
+
+/* --- datasets --- */
+
+static int lf_item(struct import *l, yyjson_val *one, const char *unused)
+{
+    static const char *const keys[] = {"id",       "datasetName",   "input",
+                                       "metadata", "sourceTraceId", "sourceObservationId",
+                                       "status",   "expectedOutput"};
+    int rc = lf_post_copy(l, "dataset-items", one, keys, 8);
+
+    (void)unused;
+    l->items += rc == CLI_OK;
+    return rc;
+}
+
+static int lf_dataset(struct import *l, yyjson_val *one, const char *unused)
+{
+    static const char *const keys[] = {"name", "description", "metadata", "inputSchema",
+                                       "expectedOutputSchema"};
+    struct buf list;
+    int rc = lf_post_copy(l, "v2/datasets", one, keys, 5);
+
+    (void)unused;
+    l->datasets += rc == CLI_OK;
+    buf_init(&list, CLI_PATH_BYTES_MAX);
+    buf_add_str(&list, "dataset-items?datasetName=");
+    http_add_query(&list, cli_text(one, "name", ""));
+    buf_add_u8(&list, 0);
+    rc = rc != CLI_OK ? rc : lf_each(l, list.p, NULL, lf_item);
+    buf_deinit(&list);
+    return rc;
+}
+
+/* --- scores: a word stands beside the number --- */
+
+static int lf_score(struct import *l, yyjson_val *one, const char *unused)
+{
+    static const char *const keys[] = {"id",       "name",         "traceId",     "observationId",
+                                       "comment",  "sessionId",    "environment", "timestamp",
+                                       "metadata", "datasetRunId", "dataType"};
+    static const char *const number[] = {"value"};
+    bool words = strcmp(cli_text(one, "dataType", ""), "CATEGORICAL") == 0;
+    struct jsonw w;
+    struct buf body;
+    int rc;
+
+    (void)unused;
+    buf_init(&body, HTTP_REPLY_BYTES_MAX);
+    jsonw_init(&w, &body);
+    jsonw_obj(&w);
+    import_copy(&w, one, keys, 11);
+    if (words && yyjson_is_str(yyjson_obj_get(one, "stringValue"))) {
+        jsonw_kstr(&w, "value", cli_text(one, "stringValue", ""));
+    } else {
+        import_copy(&w, one, number, 1);
+    }
+    jsonw_obj_end(&w);
+    rc = import_post(l, "scores", &body);
+    buf_deinit(&body);
+    l->scores += rc == CLI_OK;
+    return rc;
+}
+
+int cmd_import_langfuse(struct cli *cli)
+{
+    const char *public_key = getenv("LANGFUSE_PUBLIC_KEY"), *secret = getenv("LANGFUSE_SECRET_KEY");
+    const char *key = getenv("QUORATE_KEY");
+    struct import l = {.prompts = 0};
+    int rc;
+
+    if (public_key == NULL || secret == NULL || key == NULL) {
+        return cli_fail(CLI_USAGE, "set LANGFUSE_PUBLIC_KEY and LANGFUSE_SECRET_KEY of the server, "
+                                   "and QUORATE_KEY, made with --can read,prompts");
+    }
+    rc = import_begin(&l, cli, public_key, secret, key);
+    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/prompts", NULL, lf_prompt);
+    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/datasets", NULL, lf_dataset);
+    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/scores", NULL, lf_score);
+    import_end(&l);
+    return rc;
+}

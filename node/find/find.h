@@ -1,0 +1,58 @@
+/* Records of all nodes at once: this node's and every other one's are asked, and what they say
+ * becomes one list, the newest first.
+ *
+ *   asker's loop ─► raft loop: own records, each linked member, the archive ─► all, or 3 s
+ *                ◄─ one page
+ *
+ * Each row is on two nodes, so that one may be away and nothing is missing. */
+#ifndef NODE_FIND_FIND_H_
+#define NODE_FIND_FIND_H_
+
+#include "base/limits.h"
+#include "node/records/records.h"
+#include "node/records/store.h"
+#include "node/records/sums.h"
+#include "raft/cluster/consensus.h"
+
+struct finder { /* Who can ask; one a node. */
+    struct mailbox *raft_mailbox;
+    struct consensus *consensus; /* Used on the raft loop only. */
+    struct records *records;     /* NULL: none are kept, and nobody may ask. */
+    const char *node;
+};
+
+struct find;
+struct find_node {
+    struct find *find;
+    struct consensus_call call;
+    struct buf answer;
+    struct slice name;
+    bool answered;
+};
+/* The asker's from find_begin() to done(), and then until find_end(). */
+struct find {
+    const struct finder *by;
+    struct mailbox *reply;
+    void (*done)(struct find *f); /* On @reply's loop. */
+    struct search_page page;
+    struct slice missing[MEMBERS_MAX + 1]; /* Nodes, or the archive, that said nothing. */
+    size_t n_missing;
+    struct arena arena; /* Of what was found. */
+    /* internal */
+    struct letter letter;
+    size_t limit;
+    struct slice query;
+    struct sums *sums; /* In place of a page. */
+    struct records_ask own, archive;
+    struct find_node nodes[MEMBERS_MAX];
+    size_t n, left;
+};
+/* @query: as query_read() has understood it, with its limit. */
+void find_begin(struct find *f, const struct finder *by, struct slice query, size_t limit,
+                struct mailbox *reply, void (*done)(struct find *f));
+/* The same for sums, which are added to @sums. */
+void find_sums(struct find *f, const struct finder *by, struct slice query, struct sums *sums,
+               struct mailbox *reply, void (*done)(struct find *f));
+void find_end(struct find *f);
+
+#endif /* NODE_FIND_FIND_H_ */

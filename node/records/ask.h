@@ -1,0 +1,11 @@
+/* What nodes ask each other about records: consensus_call.what. The answer to ASK_FIND is that of
+ * search_answer(). The numbers are on the wire. */
+#ifndef NODE_RECORDS_ASK_H_
+#define NODE_RECORDS_ASK_H_
+
+#define ASK_KEEP 1 /* Rows, to be kept in copy. */
+#define ASK_FIND 2 /* A query. */
+#define ASK_SUM  3 /* A query whose answer is that of sums_write(). */
+/* 16 is ASK_RENEW of node/gov/renew.h. */
+
+#endif /* NODE_RECORDS_ASK_H_ */

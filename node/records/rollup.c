@@ -1,0 +1,105 @@
+/* After every STORE_ROLLUP_BLOCKS blocks comes one that holds their sums by hour, so that a day's
+ * sums read few rows. A search meets it before them. Where there is none, the rows are read.
+ * On disk: for each of rollup_by, a length and the sums; 0 where there were too many groups. */
+#include "base/check.h"
+#include "node/records/store_i.h"
+#include "node/records/sums.h"
+
+#define ROLLUP_BY (QUERY_BIT(node) | QUERY_BIT(team) | QUERY_BIT(status) | QUERY_BIT(code))
+
+/* Apart, since keys times models would be nearly as many groups as there are rows. */
+static const uint64_t rollup_by[] = {ROLLUP_BY | QUERY_BIT(provider) | QUERY_BIT(model),
+                                     ROLLUP_BY | QUERY_BIT(key)};
+
+struct rollup {
+    struct store *store;
+    struct head head;
+    struct sums sums[ARRAY_LEN(rollup_by)];
+    bool unreadable;
+    struct buf block;
+};
+
+static bool rollup_block(void *arg, uint64_t at, struct slice bytes)
+{
+    static const struct query requests = {.has_kind = true, .kind = ROW_REQUEST};
+    struct rollup *r = arg;
+    struct head h;
+
+    if (at < r->head.rollup_from) {
+        return false;
+    }
+    if (!head_read(bytes, &h)) {
+        return true;
+    }
+    r->head.n += h.n;
+    r->head.oldest_us = h.oldest_us < r->head.oldest_us ? h.oldest_us : r->head.oldest_us;
+    r->head.newest_us = h.newest_us > r->head.newest_us ? h.newest_us : r->head.newest_us;
+    if (head_may_match(&h, &requests)) {
+        buf_clear(&r->block);
+        r->unreadable = shelf_block(r->store->shelf, at, &r->block, NULL) != 0;
+        sums_add_rows(r->sums, ARRAY_LEN(r->sums), &requests, buf_slice(&r->block));
+    }
+    return !r->unreadable;
+}
+
+static void rollup_write(const struct sums *sums, struct buf *out)
+{
+    buf_add_u64le(out, sums->partial ? 0 : 1 + sums->bytes);
+    if (!sums->partial) {
+        sums_write(sums, out);
+    }
+}
+
+int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t was_bytes, struct errmsg *err)
+{
+    struct rollup r = {.store = s, .head = {.rollup_from = from, .oldest_us = UINT64_MAX}};
+    int rv;
+
+    for (size_t i = 0; i < ARRAY_LEN(r.sums); i++) {
+        sums_init(&r.sums[i], rollup_by[i], QUERY_HOUR_US);
+    }
+    buf_init(&r.block, STORE_PLAIN_BYTES);
+    rv = shelf_heads(s->shelf, at, rollup_block, &r, err);
+    buf_clear(&r.block);
+    for (size_t i = 0; i < ARRAY_LEN(r.sums); i++) {
+        if (!r.unreadable && r.head.n > 0) {
+            rollup_write(&r.sums[i], &r.block);
+        }
+        sums_deinit(&r.sums[i]);
+    }
+    rv = rv != 0 ? rv : store_put(s, at, buf_slice(&r.block), &r.head, was_bytes, err);
+    buf_deinit(&r.block);
+    return rv;
+}
+
+static bool rollup_covers(uint64_t by, const struct query *q)
+{
+    uint64_t needs = q->by;
+
+    for (size_t i = 0; i < q->n_terms; i++) {
+        needs |= 1ull << q->terms[i].tag;
+    }
+    return (needs & ~by) == 0;
+}
+
+struct slice rollup_sums(struct slice block, const struct query *q)
+{
+    uint64_t n;
+
+    for (size_t i = 0; i < ARRAY_LEN(rollup_by) && row_numbers(&block, &n, 1) && n <= block.n;
+         i++) {
+        if (n > 0 && rollup_covers(rollup_by[i], q)) {
+            return slice_of(block.p, n);
+        }
+        block = slice_of(block.p + n, block.n - n);
+    }
+    return SLICE("");
+}
+
+bool rollup_answers(const struct store *s, const struct head *h, const struct query *q)
+{
+    return (rollup_covers(rollup_by[0], q) || rollup_covers(rollup_by[1], q)) &&
+           h->rollup_from >= s->first_at && h->oldest_us >= q->since_us &&
+           (q->until_us == 0 || h->newest_us < q->until_us) && q->before_us == 0 &&
+           q->text.n == 0 && q->min_total_us == 0 && q->min_cost_pusd == 0;
+}

@@ -1,0 +1,60 @@
+/* What applications tell of themselves, in any of the dialects that their SDKs speak, as rows for
+ * the records. Pure functions; input is bounded by who calls.
+ *
+ *   OTLP protobuf ─► otlp.c ──────┐
+ *   OTLP JSON ─────► otlp_json.c ─┴► struct span ─► span.c (attrs.def) ─► rows */
+#ifndef NODE_SPANS_SPAN_H_
+#define NODE_SPANS_SPAN_H_
+
+#include "base/arena.h"
+#include "node/records/row.h"
+
+#define SPAN_ATTRS_MAX 256
+#define SPAN_DEPTH_MAX 16 /* Of lists and maps in attributes. */
+
+struct span_attr {
+    struct slice key;
+    struct slice value;
+    bool is_json; /* A number, a list, ... as JSON; else the text itself. */
+};
+struct span {
+    struct slice trace, id, parent; /* As hexadecimal digits. */
+    struct slice name, message;
+    uint64_t begin_ns, end_ns;
+    bool failed;
+    size_t n_attrs, n_dropped; /* What there was no room for. */
+    struct span_attr attrs[SPAN_ATTRS_MAX];
+};
+
+/* What all rows of a batch have, and how it went. */
+struct spans {
+    struct arena arena; /* Of what is read. */
+    struct buf *rows;
+    struct row like;   /* Node, team, key, seen_us. */
+    struct span *span; /* The one that is being read. */
+    struct span *all;  /* Attributes of the application itself. */
+    struct slice scope;
+    struct buf meta;
+    size_t n, n_refused;
+    const char *why; /* Of the first one refused, else of what was cut; NULL: all is whole. */
+};
+void spans_begin(struct spans *s, struct buf *rows, const struct row *like);
+void spans_end(struct spans *s);
+/* Adds a row, or refuses the span. */
+void spans_add(struct spans *s, const struct span *span);
+void spans_refuse(struct spans *s, const char *why); /* @why is static. */
+bool span_is_id(struct slice id);
+void span_init(struct span *span);
+void span_add_attr(struct span *span, struct slice key, struct slice value, bool is_json);
+
+/* The text of a number that was kept raw; "" of anything else. */
+struct slice span_number(yyjson_val *v);
+/* Langfuse's usageDetails and costDetails. */
+void span_usage(struct slice json, struct row *r);
+uint64_t span_cost(struct slice json); /* Picodollars. */
+
+/* The rest of the batch is taken when one span is refused. Q_EPROTO: it is no such document. */
+int otlp_read(struct spans *s, struct slice body);
+int otlp_read_json(struct spans *s, struct slice body, struct errmsg *err);
+
+#endif /* NODE_SPANS_SPAN_H_ */
