@@ -1,0 +1,98 @@
+// The admin API, as quoratectl and everybody else speaks it. The token is kept for this tab alone.
+import m from 'mithril';
+
+const TOKEN = 'quorate.token';
+const TEAM = 'quorate.team'; // Which of several a person acts for.
+
+export class Failure extends Error {
+  constructor(readonly status: number, readonly code: string, message: string) {
+    super(message);
+  }
+}
+
+export interface Self { name: string; role: 'admin' | 'operator' | 'read' | 'team'; team?: string; teams?: string[] }
+let self: Self | null = null;
+let token = sessionStorage.getItem(TOKEN) ?? '';
+let why = ''; // One has to log in again.
+
+export const whoami = (): Self | null => self;
+export const mayChange = (): boolean => self?.role === 'admin';
+export const mayOperate = (): boolean => mayChange() || self?.role === 'operator';
+export const mayManage = (team: string): boolean => mayChange() || self?.team === team;
+export const seesAll = (): boolean => self?.role !== 'team';
+export const farewell = (): string => why;
+export const hasToken = (): boolean => token !== '';
+
+export async function logIn(text: string): Promise<void> {
+  if (!/^[\x21-\x7e]+$/.test(text)) throw new Failure(0, 'form', 'A token has no spaces and no letters beyond ASCII.');
+  token = text;
+  await resume();
+  sessionStorage.setItem(TOKEN, text);
+}
+
+// Who it is that the token of this tab belongs to.
+export async function resume(): Promise<void> {
+  try {
+    self = await call<Self>('GET', 'whoami');
+    why = '';
+  } catch (e) {
+    token = '';
+    throw e;
+  }
+}
+
+export function logOut(reason = ''): void {
+  sessionStorage.removeItem(TOKEN);
+  sessionStorage.removeItem(TEAM);
+  token = '';
+  self = null;
+  why = reason;
+  m.redraw();
+}
+
+// A login at the issuer ends on all nodes; an admin token, whose name has no @, is only forgotten.
+export async function endLogin(): Promise<void> {
+  try {
+    if (self?.name.includes('@')) await call('POST', 'logout');
+    logOut();
+  } catch (e) {
+    logOut(`You are logged out in this tab only. ${(e as Error).message}`);
+  }
+}
+
+export function actFor(team: string): void {
+  sessionStorage.setItem(TEAM, team);
+  location.reload();
+}
+
+function failure(status: number, text: string): Failure {
+  try {
+    const { error } = JSON.parse(text) as { error: { code: string; message: string } };
+    return new Failure(status, error.code, error.message);
+  } catch {
+    return new Failure(status, 'unknown', `The node has answered ${status}.`);
+  }
+}
+
+export async function call<T>(method: string, path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
+  const team = sessionStorage.getItem(TEAM);
+  const request: RequestInit = {
+    method, cache: 'no-store', credentials: 'omit',
+    headers: { authorization: `Bearer ${token}`, ...(team === null ? {} : { 'x-quorate-team': team }), ...headers },
+  };
+  if (body !== undefined) request.body = JSON.stringify(body);
+  let answer: Response;
+  let text: string;
+  try {
+    answer = await fetch(`/admin/v1/${path}`, request);
+    text = await answer.text();
+  } catch {
+    throw new Failure(0, 'unreachable', 'This node does not answer. It may be stopping, or the network is gone.');
+  }
+  if (!answer.ok) {
+    const f = failure(answer.status, text);
+    if (answer.status === 401 && self !== null) logOut(f.message);
+    throw f;
+  }
+  return JSON.parse(text) as T;
+}

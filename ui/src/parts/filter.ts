@@ -1,0 +1,60 @@
+// The filter line: words that a row must have, or column=value, column!=value, column>number.
+// Values may have *; what has spaces goes between quotes.
+import m, { Children } from 'mithril';
+import { keep, param } from '../place';
+
+export interface Filtered<R> { name: string; value(row: R): string | number }
+type Test<R> = (row: R) => boolean;
+
+function pattern(text: string): RegExp {
+  return new RegExp(`^${text.split('*').map((s) => s.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('.*')}$`, 'i');
+}
+
+function test<R>(word: string, columns: Filtered<R>[]): Test<R> {
+  const parts = /^([\w.-]+)(!=|=|>|<)(.*)$/.exec(word);
+  const [, name, op, wanted = ''] = parts ?? [];
+  const column = columns.find((c) => c.name === name);
+  if (!column) {
+    const text = word.toLowerCase();
+    return (row) => columns.some((c) => String(c.value(row)).toLowerCase().includes(text));
+  }
+  const like = pattern(wanted);
+  if (op === '>') return (row) => Number(column.value(row)) > Number(wanted);
+  if (op === '<') return (row) => Number(column.value(row)) < Number(wanted);
+  return (row) => like.test(String(column.value(row))) === (op === '=');
+}
+
+export function filter<R>(rows: R[], columns: Filtered<R>[], line: string): R[] {
+  const words = [...line.matchAll(/(?:[^\s"]|"[^"]*")+/g)].map((found) => (found[0] ?? '').replace(/"/g, ''));
+  const tests = words.filter((w) => w !== '').map((w) => test(w, columns));
+  return rows.filter((row) => tests.every((t) => t(row)));
+}
+
+export function FilterLine<R>(id: string, what: string, columns: Filtered<R>[], left: string): Children {
+  return m('div.filter', [
+    m('label', { for: id }, `Filter ${what}`),
+    m('input', {
+      id, type: 'search', value: param('q'), spellcheck: false, autocomplete: 'off', 'aria-describedby': `${id}-hint`,
+      placeholder: `words, ${columns[0]?.name ?? 'name'}=value, column>number`,
+      oninput: (e: Event) => keep({ q: (e.target as HTMLInputElement).value }),
+    }),
+    m('span.quiet', { id: `${id}-hint`, role: 'status' }, left),
+  ]);
+}
+
+let draft: { at: string; text: string } | null = null; // A live list is redrawn while one types.
+
+// The same for what the node looks for: asked when Enter is pressed, not at every letter.
+export function SearchLine(id: string, what: string, hint: string): Children {
+  return [
+    m('div.filter', [
+      m('label', { for: id }, `Filter ${what}`),
+      m('input', {
+        id, type: 'search', value: draft?.at === location.hash ? draft.text : param('q'), spellcheck: false, autocomplete: 'off', 'aria-describedby': `${id}-hint`,
+        oninput: (e: Event) => { draft = { at: location.hash, text: (e.target as HTMLInputElement).value }; },
+        onchange: (e: Event) => { draft = null; keep({ q: (e.target as HTMLInputElement).value, after: '' }); },
+      }),
+    ]),
+    m('p.hint', { id: `${id}-hint` }, hint),
+  ];
+}

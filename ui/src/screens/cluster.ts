@@ -1,0 +1,54 @@
+// The members, who leads, and how to move them.
+import m, { Closure } from 'mithril';
+import { call, mayOperate } from '../api';
+import { Live } from '../live';
+import { ask } from '../parts/dialog';
+import { badge, button, facts, panel } from '../parts/small';
+import { Column, Table } from '../parts/table';
+import { Cluster as Status, Member } from '../types';
+import { count, duration } from '../words';
+
+function move(verb: string, n: Member, title: string, text: string, danger = false): void {
+  ask({
+    title, text, button: title, danger, ...(danger ? { typed: n.name } : {}),
+    run: async () => { await call('POST', `cluster/${verb}`, { name: n.name }); },
+  });
+}
+
+function actions(c: Status, n: Member): ReturnType<typeof button>[] {
+  const about = n.name;
+  return [
+    ...(n.role === 'voter' && n.name !== c.leader ? [button('Let it lead', () => move('transfer', n, `Let ${n.name} lead`, `${c.leader} hands over; requests go on.`), about)] : []),
+    ...(n.role === 'voter' ? [button('Standby', () => move('demote', n, `Make ${n.name} a standby`, 'It serves requests and has no vote.'), about)]
+      : [button('Voter', () => move('promote', n, `Make ${n.name} a voter`, 'It counts for the majority.'), about)]),
+    button('Drain and remove', () => move('remove', n, `Remove ${n.name}`, 'If it runs it finishes its requests, gives back its credit and stops. Its name joins again only after it was added anew.', true), about),
+  ];
+}
+
+const columns = (c: Status): Column<Member>[] => [
+  { name: 'name', label: 'Node', value: (n) => n.name, view: (n) => [n.name, n.name === c.leader ? [' ', badge('leads', 'good')] : null] },
+  { name: 'state', label: 'State', value: (n) => (n.connected ? 'answers' : 'away'), view: (n) => [badge(n.connected ? 'answers' : 'away', n.connected ? 'good' : 'bad'), n.fenced ? badge('shut out', 'bad') : null] },
+  { name: 'role', label: 'Role', value: (n) => n.role },
+  { name: 'region', label: 'Region', value: (n) => n.region ?? '–' },
+  { name: 'gateway', label: 'Gateway', value: (n) => n.gateway ?? '–' },
+  { name: 'version', label: 'Version', value: (n) => n.version ?? '–' },
+  { name: 'behind', label: 'Behind by', number: true, value: (n) => (n.match_index === null ? -1 : c.last_index - n.match_index), view: (n) => (n.name === c.leader ? '–' : n.match_index === null ? 'the leader knows' : `${count(Math.max(0, c.last_index - n.match_index))} entries`) },
+  { name: 'heard', label: 'Heard', number: true, value: (n) => n.heard_ms, view: (n) => (n.heard_ms < 0 ? 'never' : `${duration(n.heard_ms)} ago`) },
+];
+
+export const Cluster: Closure = () => {
+  const cluster = new Live<Status>(2000);
+  return {
+    view: () => cluster.want('cluster').show((c) => [
+      c.warnings.map((w) => m('p.note.warn', w)),
+      panel('Now', facts([
+        ['Leader', c.leader || 'none'], ['Term', count(c.term)], ['You ask', c.node],
+        ['Entries agreed on', count(c.commit_index)], ['Feature level', `${c.feature_level} of ${c.feature_level_known}`],
+      ])),
+      panel('Members', m(Table, {
+        id: 'members', what: 'members', columns: columns(c), rows: c.members, sort: 'name', empty: 'This node knows of no member yet.',
+        ...(mayOperate() && c.members.length > 1 ? { actions: (n: Member) => actions(c, n) } : {}),
+      })),
+    ]),
+  };
+};

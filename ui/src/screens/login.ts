@@ -1,0 +1,34 @@
+import m, { Children, Closure } from 'mithril';
+import { farewell, logIn } from '../api';
+import { findIssuer, Issuer, leave } from '../issuer';
+import { Form } from '../parts/form';
+import { command } from '../parts/small';
+
+export const LogIn: Closure = () => {
+  let issuer: Issuer | null = null;
+  let trouble = '';
+  void findIssuer().then((found) => { issuer = found; m.redraw(); }, () => null); // Without it there is the token.
+
+  function byIssuer(i: Issuer): Children {
+    if (i.issuer === null) return null;
+    const why = trouble || i.trouble;
+    return [
+      why === '' ? null : m('p.note.bad', { role: 'alert' }, `${i.issuer}: ${why}`),
+      m('p', m('button.main', { type: 'button', disabled: i.authorization_endpoint === '', onclick: () => leave(i).catch((e: Error) => { trouble = e.message; m.redraw(); }) }, `Log in at ${new URL(i.issuer).host}`)),
+      m('p.quiet', 'or with a token:'),
+    ];
+  }
+
+  return {
+    view: () => m('main.login', { id: 'main' }, [
+      m('h1', 'Quorate'),
+      farewell() === '' ? null : m('p.note.warn', { role: 'status' }, farewell()),
+      issuer === null ? null : byIssuer(issuer),
+      m(Form, {
+        id: 'login', button: 'Log in', fields: [{ name: 'token', label: 'Admin token', type: 'password' as const, hint: 'It stays in this tab, until you log out or close it.' }],
+        run: async (v) => { await logIn((v.token ?? '').trim()); },
+      }),
+      m('p.quiet', 'Each person should have one of their own: ', command('quoratectl token create NAME --role read'), ' (or ', command('admin'), '). The first one is in the file that the node’s ', command('admin_token_file'), ' names.'),
+    ]),
+  };
+};

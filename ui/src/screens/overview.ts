@@ -1,0 +1,162 @@
+// What goes on, and what needs somebody now.
+import m, { Children, Closure } from 'mithril';
+import { seesAll } from '../api';
+import { Live } from '../live';
+import { Chart } from '../parts/chart';
+import { badge, Mood, panel } from '../parts/small';
+import { chooseSpan, HOUR, Span, span } from '../parts/span';
+import { link } from '../place';
+import { Budget, Cluster, Happening, Health, Paged, Request, RequestPage, Usage, UsageRows } from '../types';
+import { amount, amountText, away, count, duration, percent, plural, when } from '../words';
+
+interface Need { mood: Mood; word: string; text: string; where: string }
+
+function needsOfBudgets(budgets: Budget[]): Need[] {
+  return budgets.flatMap((b): Need[] => {
+    const where = link(['budgets', b.name]);
+    const list: Need[] = [];
+    if (Number(b.left) <= 0 && Number(b.limit) > 0) {
+      list.push(b.mode === 'hard'
+        ? { mood: 'bad', word: 'Used up', text: `Budget ${b.name} refuses requests${b.resets_at ? ` until it begins anew ${away(b.resets_at)}` : ''}.`, where }
+        : { mood: 'warn', word: 'Passed', text: `Budget ${b.name} is at ${b.used_percent} % of its limit.`, where });
+    } else if (b.exhausted_at) {
+      list.push({ mood: 'warn', word: 'Runs out', text: `Budget ${b.name} is used up ${away(b.exhausted_at)} if it goes on like this.`, where });
+    }
+    if (Number(b.presumed) > 0) {
+      list.push({ mood: 'warn', word: 'Presumed', text: `${amountText(b.presumed, b.unit)} of ${b.name} count as spent by a node that is gone.`, where });
+    }
+    return list;
+  });
+}
+
+function needsOfCluster(c: Cluster): Need[] {
+  const where = link(['cluster']);
+  return [
+    ...(c.leader === '' ? [{ mood: 'bad' as Mood, word: 'No leader', text: 'Without one nothing can be changed, and credit runs out.', where }] : []),
+    ...c.warnings.map((text) => ({ mood: 'warn' as Mood, word: 'Cluster', text, where })),
+    ...c.members.filter((x) => !x.connected).map((x) => ({ mood: 'bad' as Mood, word: 'Away', text: `Node ${x.name} does not answer.`, where })),
+  ];
+}
+
+function needsOfHealth(all: Health[]): Need[] {
+  return all.filter((h) => h.state !== 'ok').map((h) => ({
+    mood: h.state === 'open' ? 'bad' : 'warn', word: h.state === 'open' ? 'Failing' : h.state,
+    text: `${h.name}: ${h.state === 'open' ? 'requests go elsewhere' : h.state}.`, where: link(['providers'], { q: h.name }),
+  }));
+}
+
+function needsList(needs: Need[]): Children {
+  if (needs.length === 0) return m('p', badge('All well', 'good'), ' Nothing needs you now.');
+  const rank: Record<Mood, number> = { bad: 0, warn: 1, plain: 2, good: 3 };
+  return m('ul.needs', [...needs].sort((a, b) => rank[a.mood] - rank[b.mood]).slice(0, 20)
+    .map((n) => m('li', badge(n.word, n.mood), ' ', m('a', { href: n.where }, n.text))));
+}
+
+interface Sums { requests: number; errors: number; cost: number; input: number; output: number; unpriced: number }
+function sum(rows: Usage[]): Sums {
+  const s: Sums = { requests: 0, errors: 0, cost: 0, input: 0, output: 0, unpriced: 0 };
+  for (const r of rows) {
+    s.requests += r.requests;
+    s.errors += r.errors;
+    s.cost += Number(r.cost_usd);
+    s.input += r.input_tokens;
+    s.output += r.output_tokens;
+    s.unpriced += r.unpriced_requests;
+  }
+  return s;
+}
+
+const tile = (name: string, value: Children, more: Children = null): Children => m('div.tile', m('dt', name), m('dd', m('strong', value), more === null ? null : m('span.quiet', more)));
+
+// Hours without requests are not in the answer: they are zero.
+export function points(rows: Usage[], by: string, from: number, to: number, value: (r: Usage) => number): { x: number; y: number }[] {
+  const step = by === 'day' ? 24 * HOUR : HOUR;
+  const known = new Map(rows.map((r) => [Date.parse(String(r[by])), value(r)]));
+  const list = [];
+  for (let x = Math.floor(from / step) * step; x < to; x += step) list.push({ x: x + step / 2, y: known.get(x) ?? 0 });
+  return list;
+}
+
+// Of the last requests that were answered: half were faster, one in twenty took longer.
+function speed(all: Request[], time: (r: Request) => number): [string, string] | null {
+  const list = all.filter((r) => r.code === '' && time(r) > 0).map(time).sort((a, b) => a - b);
+  const at = (share: number): string => duration((list[Math.min(list.length - 1, Math.floor(list.length * share))] ?? 0) / 1000);
+  return list.length === 0 ? null : [at(0.5), at(0.95)];
+}
+
+function speeds(page: RequestPage | undefined): Children {
+  const total = speed(page?.items ?? [], (r) => Math.max(r.total_us, r.first_byte_us));
+  const first = speed(page?.items ?? [], (r) => r.first_byte_us);
+  return total === null || first === null ? null : tile('Answers take', total[0], `first byte after ${first[0]}; 1 in 20 over ${total[1]}`);
+}
+
+export const Overview: Closure = () => {
+  const cluster = new Live<Cluster>();
+  const budgets = new Live<Paged<Budget>>();
+  const health = new Live<Paged<Health>>();
+  const usage = new Live<UsageRows>();
+  const events = new Live<Paged<Happening>>(15000);
+  const lately = new Live<RequestPage>(15000);
+
+  function traffic(rows: Usage[], s: Span): Children {
+    const all = sum(rows);
+    const to = Math.ceil(Date.now() / HOUR) * HOUR;
+    const from = to - s.ms;
+    return [
+      m('dl.tiles', [
+        tile('Requests', count(all.requests)),
+        tile('Spend', amountText(all.cost, 'usd'), all.unpriced > 0 ? `${plural(all.unpriced, 'request')} without a price` : null),
+        tile('Errors', percent(all.errors, all.requests), plural(all.errors, 'request')),
+        tile('Tokens', count(all.input + all.output), `${count(all.input)} in, ${count(all.output)} out`),
+        speeds(lately.value),
+      ]),
+      all.requests === 0
+        ? m('div.empty', 'No request yet in this time. Make a key under ', m('a', { href: link(['teams']) }, 'Teams and keys'), ' and send one.')
+        : m(Chart, {
+            label: `${plural(all.requests, 'request')} and ${amountText(all.cost, 'usd')} by ${s.by}, ${s.text.toLowerCase()}`, unit: `requests per ${s.by}`, secondUnit: 'USD', from, to, step: s.by === 'day' ? 24 * HOUR : HOUR,
+            series: [
+              { label: 'Requests', kind: 'bar', points: points(rows, s.by, from, to, (r) => r.requests) },
+              { label: 'Spend', second: true, points: points(rows, s.by, from, to, (r) => Number(r.cost_usd)) },
+            ],
+          }),
+    ];
+  }
+
+  return {
+    view: () => {
+      budgets.want('status/budgets');
+      lately.want('requests?kind=request&limit=1000&since=1h');
+      usage.want(`usage?by=${span().by}&since=${span().name}&limit=1000`);
+      const trafficPanel = panel('Traffic', m('div.line', chooseSpan()), usage.show(({ rows }) => traffic(rows, span())));
+      if (!seesAll()) return [panel('Needs you now', budgets.show(({ items }) => needsList(needsOfBudgets(items)))), trafficPanel];
+      cluster.want('cluster');
+      health.want('health');
+      const needs = [
+        ...needsOfCluster(cluster.value ?? { leader: 'unknown', warnings: [], members: [] } as unknown as Cluster),
+        ...needsOfBudgets(budgets.value?.items ?? []), ...needsOfHealth(health.value?.items ?? []),
+      ];
+      return [
+        panel('Needs you now', cluster.show(() => budgets.show(() => health.show(() => needsList(needs))))),
+        trafficPanel,
+        panel('Lately', events.want('events?follow=false').show(({ items }) => happened(items))),
+        panel('Cluster', cluster.show((c) => m('dl.tiles', [
+          tile('Leader', c.leader === '' ? 'none' : c.leader, `term ${count(c.term)}`),
+          tile('Nodes', m('a', { href: link(['cluster']) }, `${c.members.filter((x) => x.connected).length} of ${c.members.length} answer`), `you ask ${c.node}`),
+          budgets.value ? tile('Held by nodes', heldText(budgets.value.items), 'credit for requests under way and to come') : null,
+        ]))),
+      ];
+    },
+  };
+};
+
+// What the cluster has told webhooks of, too.
+function happened(all: Happening[]): Children {
+  if (all.length === 0) return m('p.quiet', 'Nothing of late: no alert, no budget that ran out.');
+  return m('ul.needs', all.slice(-8).reverse().map((e) => m('li', when(e.at), ' ', badge(e.type.replace(/^budget\./, '').replace(/_/g, ' '), e.type === 'budget.alert' ? 'warn' : 'bad'), ' ',
+    e.budget === undefined ? null : m('a', { href: link(['budgets', e.budget]) }, e.budget), e.spent === undefined ? null : `: ${amountText(e.spent, e.unit ?? '')} spent of ${amountText(e.limit ?? '0', e.unit ?? '')}`)));
+}
+
+function heldText(all: Budget[]): Children {
+  const held = all.filter((b) => b.unit === 'usd').reduce((n, b) => n + Number(b.held), 0);
+  return amount(String(held), 'usd');
+}

@@ -1,0 +1,112 @@
+// Prompts with their versions: side by side, and which of them a label names.
+import m, { Children, Closure } from 'mithril';
+import { call, mayChange, mayOperate, whoami } from '../api';
+import { Live } from '../live';
+import { ask } from '../parts/dialog';
+import { Field, Values } from '../parts/form';
+import { badge, button, choice, command, facts, panel } from '../parts/small';
+import { sides } from '../parts/sides';
+import { Column, Table } from '../parts/table';
+import { link, param, place } from '../place';
+import { Paged, Prompt, PromptText, Resource } from '../types';
+import { asText, count, duration } from '../words';
+
+type One = Resource<Prompt>;
+const path = (p: One): string => `prompts/${encodeURIComponent(p.name)}`;
+const newest = (p: One): number => Number(p.spec.version ?? 1);
+const numbers = (p: One): number[] => [...Object.keys(p.spec.versions ?? {}).map(Number), newest(p)].sort((a, b) => b - a);
+const labelsOf = (p: One, no: number): string[] => Object.entries(p.spec.labels ?? {}).filter(([, v]) => Number(v) === no).map(([name]) => name);
+const version = (p: One, no: number): PromptText => (no === newest(p) ? p.spec : p.spec.versions?.[String(no)] ?? {});
+
+function written(t: PromptText): string {
+  return [
+    t.model ? `model: ${t.model}` : '', t.params ? `params: ${JSON.stringify(t.params)}` : '',
+    ...(t.messages ?? []).map((x) => `\n[${x.role}]\n${asText(x.content)}`),
+  ].filter((line) => line !== '').join('\n');
+}
+
+const COLUMNS: Column<One>[] = [
+  { name: 'name', label: 'Prompt', value: (p) => p.name, view: (p) => m('a', { href: link(['prompts', p.name]) }, p.name) },
+  { name: 'version', label: 'Newest version', number: true, value: newest },
+  { name: 'labels', label: 'Labels', value: (p) => Object.entries(p.spec.labels ?? {}).map(([name, no]) => `${name}: ${no}`).join(', ') || '–' },
+  { name: 'model', label: 'Model', value: (p) => p.spec.model ?? 'as the request says' },
+  { name: 'aliases', label: 'Other names', long: true, value: (p) => (p.spec.aliases ?? []).join(', ') || '–' },
+];
+
+export const Prompts: Closure = () => {
+  const prompts = new Live<Paged<One>>();
+  return {
+    view: () => prompts.want('prompts').show(({ items }) => m(Table, {
+      id: 'prompts', what: 'prompts', columns: COLUMNS, rows: items, filtered: true, sort: 'name',
+      empty: ['No prompt yet. Write ', command('kind: prompt'), ' with its messages into a file, and ', command('quoratectl apply -f'), ' it; applications then ask for it by name.'],
+    })),
+  };
+};
+
+function moveLabel(p: One): void {
+  ask({
+    title: `A label of ${p.name}`, button: 'Set it', text: 'Who asks for the label gets this version from now on, on all nodes at once.',
+    fields: [
+      { name: 'label', label: 'Label', value: 'production', suggest: ['production', 'staging', ...Object.keys(p.spec.labels ?? {})] },
+      { name: 'version', label: 'Version', type: 'select', options: numbers(p).map((no) => [String(no), [`${no}`, ...labelsOf(p, no)].join(', ')]) },
+    ],
+    run: async (v) => { await call('PATCH', path(p), { labels: { [v.label ?? '']: Number(v.version) } }); },
+  });
+}
+
+function write(p: One): void {
+  const messages = p.spec.messages ?? [];
+  ask({
+    title: `Another version of ${p.name}`, button: `Make version ${newest(p) + 1}`, text: 'The versions there are stay as they are. Labels stay where they are, too.',
+    fields: messages.map((x, i) => ({ name: String(i), label: x.role, type: 'textarea' as const, value: typeof x.content === 'string' ? x.content : JSON.stringify(x.content) })),
+    run: async (v) => {
+      await call('PATCH', path(p), { messages: messages.map((x, i) => ({ ...x, content: typeof x.content === 'string' ? v[String(i)] : JSON.parse(v[String(i)] ?? 'null') as unknown })) });
+    },
+  });
+}
+
+const versions = (p: One): [string, string][] => numbers(p).map((n) => [String(n), [`version ${n}`, ...labelsOf(p, n)].join(', ')]);
+const choose = (p: One, name: string, label: string, no: number): Children => choice(name, label, String(no), versions(p));
+
+interface Completion { model: string; choices: { message: { content: string | null } }[]; usage?: { prompt_tokens: number; completion_tokens: number } }
+
+// `last` has what was typed the time before: the key is kept while the prompt is open, and stored nowhere.
+function tryOut(p: One, no: number, last: Values): void {
+  const t = version(p, no);
+  const names = [...new Set([...written(t).matchAll(/\{\{ *([\w.-]+) *\}\}/g)].map((found) => found[1] ?? ''))];
+  const fields: Field[] = [
+    ...names.map((name) => ({ name: `var-${name}`, label: `{{${name}}}` })),
+    { name: 'model', label: 'Model', hint: 'A route, or provider/model.', value: t.model ?? '' },
+    { name: 'key', label: 'Key', type: 'password', hint: 'It pays; its budgets and guardrails hold.' },
+  ];
+  ask({
+    title: `Try version ${no} of ${p.name}`, button: 'Send', fields: fields.map((f) => ({ ...f, value: last[f.name] ?? f.value ?? '' })),
+    run: async (v) => {
+      Object.assign(last, v);
+      const began = performance.now();
+      const variables = Object.fromEntries(names.map((name) => [name, v[`var-${name}`]]));
+      const a = await call<Completion>('POST', `${path(p)}@${no}/try`, { model: v.model, variables, stream: false }, { 'x-api-key': v.key ?? '' });
+      return [m('pre', { tabindex: 0 }, asText(a.choices[0]?.message.content ?? a.choices[0]?.message)), m('p.quiet',
+        `${a.model}, ${duration(performance.now() - began)}`, a.usage ? `, ${count(a.usage.prompt_tokens)} tokens in, ${count(a.usage.completion_tokens)} out` : '')];
+    },
+  });
+}
+
+export const PromptOne: Closure = () => {
+  const prompt = new Live<One>();
+  const tried: Values = {};
+  return {
+    view: () => prompt.want(`prompts/${encodeURIComponent(place().path[1] ?? '')}`).show((p) => {
+      const all = numbers(p);
+      const right = all.includes(Number(param('b'))) ? Number(param('b')) : newest(p);
+      const left = all.includes(Number(param('a'))) ? Number(param('a')) : all.find((no) => no < right) ?? right;
+      return [
+        panel('Labels', facts(Object.entries(p.spec.labels ?? {}).map(([name, no]) => [name, badge(`version ${no}`, name === 'production' ? 'good' : 'plain')])),
+          Object.keys(p.spec.labels ?? {}).length === 0 ? m('p.quiet', 'None: who asks gets the newest version.') : null,
+          m('div.buttons', mayChange() ? [button('Set a label', () => moveLabel(p)), button('Write another version', () => write(p))] : null,
+            mayOperate() || whoami()?.team ? button(`Try version ${right}`, () => tryOut(p, right, tried)) : null)),
+        sides({ title: choose(p, 'a', 'Before', left), text: written(version(p, left)) }, { title: choose(p, 'b', 'After', right), text: written(version(p, right)) }),
+      ];
+    }),
+  };
+};

@@ -1,0 +1,49 @@
+// One request: what became of it, and why; and what else belongs to its trace.
+import m, { Children, Closure } from 'mithril';
+import { Live } from '../live';
+import { badge, facts, panel } from '../parts/small';
+import { tree } from '../parts/tree';
+import { link, place } from '../place';
+import { Request, RequestPage } from '../types';
+import { amount, asText, count, duration, plural, when } from '../words';
+import { answeredBy, linkTo, moodOfStatus, nameOf } from './requests';
+import { ScoresOf } from './scores';
+import { steps } from './trace';
+
+// The record tells its story in sentences: one for each attempt and refusal.
+const story = (r: Request): Children => (r.why === '' ? m('p', 'It went well at once.')
+  : tree(r.why.split(/(?<=[.!?]) (?=[A-Z])| (?=Then )/).map((text) => ({ text })), 'What happened'));
+
+export const RequestOne: Closure = () => {
+  const request = new Live<Request>(60000);
+  const trace = new Live<RequestPage>(10000);
+  const stored = new Live<RequestPage>(10000);
+  const id = encodeURIComponent(place().path[1] ?? '');
+  // The node that has just served it answers from its memory, without user, trace and texts.
+  const show = (view: (r: Request) => Children): Children => request.want(`requests/${id}`)
+    .show((r) => view(r.kind ? r : { ...r, ...stored.want(`requests?limit=1&content=1&id=${id}`).value?.items[0] }));
+  return {
+    view: () => show((r) => [
+      panel('What became of it', facts([
+        ['Answer', [badge(String(r.status || r.kind), r.code === '' ? 'good' : moodOfStatus(r.status)), ' ', r.code]],
+        ['At', when(r.at)],
+        ['Team', linkTo('teams', r.team)],
+        ['Key', r.key || '–'],
+        ...(r.user ? [['User', linkTo('users', r.user)] as [string, Children]] : []),
+        ...(r.session ? [['Session', linkTo('sessions', r.session)] as [string, Children]] : []),
+        ['Asked for', nameOf(r)],
+        ['Answered by', answeredBy(r) || 'nobody'],
+        ['Cost', amount(r.cost_usd, 'usd')],
+        ['Tokens', `${count(r.input_tokens)} in${r.cached_tokens ? ` (${count(r.cached_tokens)} cached)` : ''}, ${count(r.output_tokens)} out`],
+        ['Took', duration(Math.max(r.total_us, r.first_byte_us) / 1000)],
+        ['First byte after', duration(r.first_byte_us / 1000)],
+        ['Of this in the gateway', duration(r.overhead_us / 1000)],
+        ['Stream', `${r.stream ? 'yes' : 'no'}${r.client_left ? '; the client left before its end' : ''}`],
+      ])),
+      r.attempts === 0 && r.why === '' ? null : panel(plural(r.attempts, 'attempt'), story(r)),
+      r.trace ? panel('Its trace', m('p', m('a', { href: link(['traces', r.trace]) }, r.trace)), trace.want(`requests?limit=1000&trace=${encodeURIComponent(r.trace)}`).show(({ items }) => steps(items.length > 0 ? items : [r], r.id))) : null,
+      m(ScoresOf, { field: 'parent', value: r.id }),
+      r.input === undefined && r.output === undefined ? null : m('div.sides', panel('Input', m('pre', { tabindex: 0 }, asText(r.input))), panel('Output', m('pre', { tabindex: 0 }, asText(r.output)))),
+    ]),
+  };
+};

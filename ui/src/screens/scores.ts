@@ -1,0 +1,46 @@
+// What people and evaluators think of answers. A score is a record: its value is the output, its comment the why.
+import m, { Children, Closure } from 'mithril';
+import { Live } from '../live';
+import { Feed } from '../parts/feed';
+import { SearchLine } from '../parts/filter';
+import { panel } from '../parts/small';
+import { Column, Table } from '../parts/table';
+import { link, param } from '../place';
+import { Request, RequestPage } from '../types';
+import { asText, here, second } from '../words';
+import { question } from './requests';
+
+const SCORES = 'kind=score&content=1';
+
+function subject(r: Request): Children {
+  const [screen, id = '', text] = r.parent ? ['requests', r.parent, 'a step'] : r.trace ? ['traces', r.trace, 'a trace'] : ['sessions', r.session, 'a session'];
+  return m('a', { href: link([screen, id]), title: id }, text);
+}
+
+const COLUMNS: Column<Request>[] = [
+  { name: 'name', label: 'Score', value: (r) => r.name ?? '' },
+  { name: 'value', label: 'Value', long: true, value: (r) => (typeof r.output === 'number' ? r.output : asText(r.output)) },
+  { name: 'comment', label: 'Comment', long: true, value: (r) => r.why || '–' },
+  { name: 'of', label: 'Of', value: (r) => r.parent ?? r.trace ?? '', view: subject },
+  { name: 'team', label: 'Team', value: (r) => r.team },
+  { name: 'at', label: `When (${here})`, value: (r) => r.at_us ?? 0, view: (r) => second((r.at_us ?? 0) / 1000) },
+];
+
+export const Scores: Closure = () => ({
+  view: () => [
+    SearchLine('scores-filter', 'scores', 'Press Enter. Such as: name=helpful, team=search, since=7d, or any text.'),
+    m(Feed, { what: 'scores', query: `${question(param('q'))}&${SCORES}`, columns: COLUMNS,
+      empty: param('q') === '' ? 'No score yet. Send scores or feedback to the gateway with the SDK of Langfuse, Phoenix, Traceloop or Helicone.' : 'No score like this.' }),
+  ],
+});
+
+// Of one step, trace or session; nothing where there are none.
+export const ScoresOf: Closure<{ field: string; value: string }> = () => {
+  const scores = new Live<RequestPage>(10000);
+  return {
+    view: ({ attrs: a }) => {
+      const rows = scores.want(`requests?${SCORES}&${a.field}=${encodeURIComponent(a.value)}`).value?.items ?? [];
+      return m('div', rows.length === 0 ? null : panel('Scores', m(Table, { id: 'scores', what: 'scores', columns: COLUMNS, rows, empty: null })));
+    },
+  };
+};

@@ -1,0 +1,136 @@
+// Traces: what applications told of their steps, with the gateway's own requests among them.
+import m, { Children, Closure } from 'mithril';
+import { Live } from '../live';
+import { SearchLine } from '../parts/filter';
+import { badge, button, facts, panel } from '../parts/small';
+import { Column, Table } from '../parts/table';
+import { Branch, tree } from '../parts/tree';
+import { keep, link, param, place } from '../place';
+import { Request, RequestPage } from '../types';
+import { amount, count, duration, here, plural, second } from '../words';
+import { linkTo, nameOf, question } from './requests';
+import { ScoresOf } from './scores';
+
+interface Trace { id: string; root: Request; steps: number; from: number; to: number; cost: number; tokens: number; errors: number }
+
+// A model's answer that the gateway gave is told of twice, by the application and by the gateway,
+// whose figures count.
+function counted(all: Request[]): Request[] {
+  const served = new Set(all.filter((r) => r.kind === 'request').map((r) => r.parent ?? ''));
+  return all.filter((r) => r.kind === 'request' || !served.has(r.id));
+}
+
+export function sumUp(id: string, all: Request[]): Trace {
+  const known = new Set(all.map((r) => r.id));
+  const first = [...all].sort((a, b) => (a.at_us ?? 0) - (b.at_us ?? 0));
+  const costs = counted(all);
+  return {
+    id, root: first.find((r) => r.parent === undefined || !known.has(r.parent)) ?? (first[0] as Request), steps: all.length,
+    from: Math.min(...all.map((r) => r.at_us ?? 0)), to: Math.max(...all.map((r) => (r.at_us ?? 0) + r.total_us)),
+    cost: costs.reduce((n, r) => n + Number(r.cost_usd), 0), tokens: costs.reduce((n, r) => n + r.input_tokens + r.output_tokens, 0),
+    errors: all.filter((r) => r.code !== '').length,
+  };
+}
+
+const isStep = (r: Request): boolean => r.kind !== 'score';
+
+function group(rows: Request[], field: 'trace' | 'session'): Trace[] {
+  const by = new Map<string, Request[]>();
+  for (const r of rows.filter(isStep)) {
+    const id = r[field];
+    if (id && !by.get(id)?.push(r)) by.set(id, [r]);
+  }
+  return [...by].map(([id, all]) => sumUp(id, all));
+}
+
+// When it was, among all of the trace.
+function timeline(r: Request, t: Trace): Children {
+  const all = Math.max(1, t.to - t.from);
+  return m('svg.bar', { 'viewBox': '0 0 100 6', 'preserveAspectRatio': 'none', 'aria-hidden': 'true' }, m('rect.back', { width: 100, height: 6 }),
+    m('rect.front', { x: (((r.at_us ?? t.from) - t.from) / all) * 100, width: Math.max(0.5, (r.total_us / all) * 100), height: 6 }));
+}
+
+export function steps(records: Request[], shown: string): Children {
+  const all = records.filter(isStep);
+  const t = sumUp('', all);
+  const known = new Set(all.map((r) => r.id));
+  const below = new Map<string, Request[]>();
+  for (const r of all) {
+    const above = r.parent !== undefined && known.has(r.parent) && r.parent !== r.id ? r.parent : '';
+    below.set(above, [...(below.get(above) ?? []), r]);
+  }
+  const seen = new Set<string>(); // What came from outside may say that it is above itself.
+  const branches = (of: string): Branch[] => (below.get(of) ?? []).sort((a, b) => (a.at_us ?? 0) - (b.at_us ?? 0)).filter((r) => !seen.has(r.id) && seen.add(r.id)).map((r) => ({
+    text: [
+      r.id === shown ? m('strong', nameOf(r)) : m('a', { href: link(['requests', r.id]) }, nameOf(r)),
+      m('span.quiet', ` ${r.kind ?? ''}, ${duration(r.total_us / 1000)}`, r.input_tokens + r.output_tokens > 0 ? `, ${count(r.input_tokens + r.output_tokens)} tokens` : '', Number(r.cost_usd) > 0 ? [', ', amount(r.cost_usd, 'usd')] : ''),
+      r.code === '' ? null : [' ', badge(r.code, 'bad')],
+    ],
+    more: timeline(r, t), name: nameOf(r), branches: branches(r.id),
+  }));
+  return tree(branches(''), 'Steps');
+}
+
+const COLUMNS: Column<Trace>[] = [
+  { name: 'team', label: 'Team', value: (t) => t.root.team },
+  { name: 'user', label: 'User', long: true, value: (t) => t.root.user ?? '–' },
+  { name: 'steps', label: 'Steps', number: true, value: (t) => t.steps, view: (t) => count(t.steps) },
+  { name: 'errors', label: 'Errors', number: true, value: (t) => t.errors, view: (t) => (t.errors > 0 ? badge(count(t.errors), 'bad') : '0') },
+  { name: 'tokens', label: 'Tokens', number: true, value: (t) => t.tokens, view: (t) => count(t.tokens) },
+  { name: 'cost', label: 'Cost', number: true, value: (t) => t.cost, view: (t) => amount(String(t.cost), 'usd') },
+  { name: 'took', label: 'Took', number: true, value: (t) => t.to - t.from, view: (t) => m('span.amount', duration((t.to - t.from) / 1000)) },
+];
+
+// Records summed up by their trace or their session, a thousand at a time.
+export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty: Children }> = ({ attrs: { field } }) => {
+  const rows = new Live<RequestPage>(5000);
+  const what = `${field}s`;
+  const columns: Column<Trace>[] = [
+    { name: 'at', label: `Began (${here})`, value: (t) => t.from, view: (t) => m('a.amount', { href: link([what, t.id]), title: t.id }, second(t.from / 1000)) },
+    { name: 'name', label: field === 'trace' ? 'What' : 'Session', long: true, value: (t) => (field === 'trace' ? nameOf(t.root) : t.id) },
+    ...COLUMNS,
+  ];
+  return {
+    view: ({ attrs: a }) => {
+      const after = param('after');
+      return rows.want(`requests?limit=1000&${a.query}${after === '' ? '' : `&after=${encodeURIComponent(after)}`}`).show(({ items, next }) => [
+        m(Table, { id: what, what, columns, rows: group(items, field), empty: a.query === '' && after === '' && next === undefined ? a.empty : 'Nothing like this here.' }),
+        after === '' && next === undefined ? null : m('p.hint', `Summed over ${plural(items.length, 'record')}; open a ${field} for its own sums.`),
+        m('div.buttons', after === '' ? null : button('Newest', () => keep({ after: '' })), next === undefined ? null : button('Older', () => keep({ after: next }))),
+      ]);
+    },
+  };
+};
+
+export const Traces: Closure = () => ({
+  view: () => [
+    SearchLine('traces-filter', 'traces', 'Press Enter. Shows traces with a step like this, such as: errors, kind=tool, user=alice, session=..., ms>2000, or any text.'),
+    m(Groups, { field: 'trace' as const, query: question(param('q')),
+      empty: 'No trace yet. Applications send theirs to the gateway by OpenTelemetry, with their key; requests with a traceparent header are filed under it.' }),
+  ],
+});
+
+// One trace or session: its sums, its steps as a tree, its scores.
+export const groupOne = (field: 'trace' | 'session'): Closure => () => {
+  const rows = new Live<RequestPage>(5000);
+  return {
+    view: () => {
+      const id = place().path[1] ?? '';
+      return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}`).show(({ items, next }) => {
+        if (!items.some(isStep)) return m('div.empty', `No node knows a step of this ${field}, or not any more.`);
+        const t = sumUp(id, items.filter(isStep));
+        return [
+          next === undefined ? null : m('p.note.warn', `Only the newest ${plural(items.length, 'record')} are shown and summed.`),
+          panel(field === 'trace' ? nameOf(t.root) : 'Session', facts([
+            ['Began', `${second(t.from / 1000)} ${here}`], ['Took', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
+            ['Team', linkTo('teams', t.root.team)], ['User', linkTo('users', t.root.user)],
+            field === 'trace' ? ['Session', linkTo('sessions', t.root.session)] : ['Traces', m('a', { href: link(['traces'], { q: `"session=${id}"` }) }, count(group(items, 'trace').length))],
+          ])),
+          panel(plural(t.steps, 'step'), steps(items, '')),
+        ];
+      }), m(ScoresOf, { field, value: id })];
+    },
+  };
+};
+
+export const TraceOne = groupOne('trace');

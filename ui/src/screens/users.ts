@@ -1,0 +1,47 @@
+// The people behind the requests: what each has used, and asked.
+import m, { Closure } from 'mithril';
+import { Live } from '../live';
+import { command } from '../parts/small';
+import { chooseSpan, span } from '../parts/span';
+import { Column, Table } from '../parts/table';
+import { link, place } from '../place';
+import { Usage, UsageRows } from '../types';
+import { amount, count } from '../words';
+import { linkTo, requestFeed } from './requests';
+
+const MOST = 10000;
+const sum = (name: string, label: string, value: (r: Usage) => number): Column<Usage> => ({ name, label, number: true, value, view: (r) => count(value(r)) });
+const COLUMNS: Column<Usage>[] = [
+  { name: 'user', label: 'User', value: (r) => String(r.user), view: (r) => linkTo('users', String(r.user)) },
+  { name: 'team', label: 'Team', value: (r) => String(r.team) },
+  sum('requests', 'Requests', (r) => r.requests),
+  sum('errors', 'Errors', (r) => r.errors),
+  sum('tokens', 'Tokens', (r) => r.input_tokens + r.output_tokens),
+  { name: 'cost', label: 'Cost', number: true, value: (r) => Number(r.cost_usd), view: (r) => amount(r.cost_usd, 'usd') },
+];
+
+export const Users: Closure = () => {
+  const usage = new Live<UsageRows>(15000);
+  return {
+    view: () => [
+      m('div.line', chooseSpan()),
+      usage.want(`usage?by=user,team&since=${span().name}&limit=${MOST}`).show(({ rows, next }) => [
+        next === undefined ? null : m('p.note.warn', `These are the first ${count(MOST)} by name. `, command('quoratectl usage --by user'), ' has all.'),
+        m(Table, { id: 'users', what: 'users', columns: COLUMNS, rows: rows.filter((r) => r.user !== ''), filtered: true, sort: '-cost',
+          empty: ['No request of this time names a user. Send ', command('x-quorate-user'), ', or make a key for one.'] }),
+      ]),
+    ],
+  };
+};
+
+export const UserOne: Closure = () => ({
+  view: () => {
+    const name = place().path[1] ?? '';
+    const q = `"user=${name}"`;
+    return [
+      m('p.line', m('a', { href: link(['sessions'], { q }) }, 'Their sessions'), m('a', { href: link(['traces'], { q }) }, 'Their traces'),
+        /[,=]/.test(name) ? null : m('a', { href: link(['usage'], { by: 'model', only: `user=${name}` }) }, 'Their usage by model')),
+      requestFeed(`kind=request&user=${encodeURIComponent(name)}`, 'No request of this user, as far back as records are kept.'),
+    ];
+  },
+});
