@@ -36,17 +36,36 @@ set(Q_FOLDERS
     node/serve
     node/upstream
     node/dialect
+    node/translate
     node/provider
+    node/cred
     node/cache
+    node/flight
+    node/guard
+    node/prompt
     node/obs
+    node/records
+    node/clickhouse
+    node/spans
     node/gov/health
     node/gov/permit
     node/gov/view
     node/gov/lease
     node/gov
+    node/find
+    node/change
+    node/fold
+    node/eval
+    node/habit
     node/notify
     node/route
     node/req
+    node/login
+    node/attempt
+    node/job
+    node/realtime
+    node/told
+    ui
     node/api
     node
     client)

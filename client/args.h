@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 
-#define ARGS_WORDS_MAX     4
+#define ARGS_WORDS_MAX     5
 #define ARGS_ENDPOINTS_MAX 16
 
 /* id, name on the command line, takes a value */
@@ -47,7 +47,19 @@
     X(ROLE, "--role", true)             \
     X(HASH, "--hash", true)             \
     X(SECRETS, "--with-secrets", true)  \
-    X(CONFIG, "--config", true)
+    X(MODEL, "--model", true)           \
+    X(TAG, "--tag", true)               \
+    X(PROMPT, "--prompt", true)         \
+    X(VENDOR, "--vendor", true)         \
+    X(URL, "--url", true)               \
+    X(DIALECT, "--dialect", true)       \
+    X(KEY_ENV, "--key-env", true)       \
+    X(KEY_FILE, "--key-file", true)     \
+    X(IDENTITY, "--identity", true)     \
+    X(CONFIG, "--config", true)         \
+    X(EVALUATOR, "--evaluator", true)   \
+    X(CAN, "--can", true)               \
+    X(DB, "--db", true)
 
 enum args_option {
 #define X(id, name, takes_value) OPT_##id,

@@ -181,6 +181,8 @@ int cli_call(struct cli *cli, const char *method, const char *path, const struct
         rc = CLI_UNREACHABLE;
     } else if (rc) {
         rc = cli_fail_err(rc, &err);
+    } else if (cli->splits && c.status == 413) {
+        rc = CLI_TOO_LARGE;
     } else if (c.status < 200 || c.status > 299) {
         rc = cli_fail_reply(cli, &c);
     } else if (c.is_gateway ||
@@ -196,7 +198,8 @@ int cli_get(struct cli *cli, const char *path, yyjson_doc **ret)
     return cli_call(cli, "GET", path, NULL, ret);
 }
 
-int cli_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+/* One page; its list in *ret_items. */
+static int cli_page(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
 {
     int rc = cli_get(cli, path, ret);
 
@@ -205,6 +208,93 @@ int cli_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **r
         const struct http_call c = {.method = "GET", .path = path, .status = 200};
         return cli_fail_stranger(cli, &c);
     }
+    return rc;
+}
+
+/* *ret, the first page of several, becomes all of them. */
+static int cli_other_pages(struct cli *cli, const char *path, yyjson_doc **ret,
+                           yyjson_val **ret_items)
+{
+    yyjson_mut_doc *all = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *root = yyjson_mut_obj(all), *list = yyjson_mut_arr(all);
+    const char *next = "";
+    struct buf more;
+    int rc = CLI_OK;
+
+    buf_init(&more, CLI_PATH_BYTES_MAX);
+    yyjson_mut_doc_set_root(all, root);
+    (void)yyjson_mut_obj_add_val(all, root, "items", list);
+    while (rc == CLI_OK && next != NULL) {
+        yyjson_val *item;
+        size_t i, n;
+        yyjson_arr_foreach(*ret_items, i, n, item)
+        {
+            (void)yyjson_mut_arr_append(list, yyjson_val_mut_copy(all, item));
+        }
+        next = cli_text(yyjson_doc_get_root(*ret), "next", NULL);
+        if (next != NULL) {
+            buf_clear(&more);
+            buf_printf(&more, "%s&after=%s", path, next);
+            buf_add_u8(&more, 0);
+            yyjson_doc_free(*ret);
+            rc = cli_page(cli, more.p, ret, ret_items);
+        }
+    }
+    if (rc == CLI_OK) {
+        yyjson_doc_free(*ret);
+        *ret = yyjson_mut_doc_imut_copy(all, NULL);
+        *ret_items = yyjson_obj_get(yyjson_doc_get_root(*ret), "items");
+    }
+    yyjson_mut_doc_free(all);
+    buf_deinit(&more);
+    return rc;
+}
+
+int cli_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+{
+    struct buf first;
+    int rc;
+
+    if (strchr(path, '?') != NULL) { /* Asked for something of its own: short, or in one piece. */
+        return cli_page(cli, path, ret, ret_items);
+    }
+    buf_init(&first, CLI_PATH_BYTES_MAX);
+    buf_printf(&first, "%s?limit=%d", path, CLI_PAGE);
+    buf_add_u8(&first, 0);
+    rc = cli_page(cli, first.p, ret, ret_items);
+    if (rc == CLI_OK && yyjson_obj_get(yyjson_doc_get_root(*ret), "next") != NULL) {
+        rc = cli_other_pages(cli, first.p, ret, ret_items);
+    }
+    buf_deinit(&first);
+    return rc;
+}
+
+int cli_refuse_existing(struct cli *cli, const char *kind, const char *name)
+{
+    struct http_call c = {.method = "GET"};
+    struct errmsg err = {0};
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_printf(&path, "/admin/v1/%ss", kind);
+    http_add_segment(&path, name);
+    buf_add_u8(&path, 0);
+    if (path.full) {
+        buf_deinit(&path);
+        return cli_fail(CLI_USAGE, "the name is too long");
+    }
+    c.path = path.p;
+    rc = http_call(&cli->http, &c, &err);
+    if (rc) {
+        rc = cli_fail_err(rc, &err);
+    } else if (c.status == 200) {
+        rc = cli_fail(CLI_REFUSED, "%s %s exists already; nothing was changed", kind, name);
+    } else if (c.status != 404) {
+        rc = cli_fail_reply(cli, &c);
+    }
+    http_call_deinit(&c);
+    buf_deinit(&path);
     return rc;
 }
 

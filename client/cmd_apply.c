@@ -1,5 +1,6 @@
-/* apply, export: a cluster as a file. The node takes all of it in one revision or nothing. What is
- * not in the file stays as it is. */
+/* apply, export: a cluster as a file. The node takes all of it in one revision or nothing; what one
+ * change does not hold goes in several, what others refer to first. What is not in the file stays
+ * as it is. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +8,9 @@
 #include "base/spec/spec.h"
 #include "client/file.h"
 #include "client/output.h"
+
+/* Sealed secrets and the hashes of new keys make a command larger than its JSON. */
+#define APPLY_PART_BYTES (512u << 10)
 
 /* The secrets of keys that the file declared and that are new. */
 static void apply_show_keys(yyjson_val *keys)
@@ -23,24 +27,68 @@ static void apply_show_keys(yyjson_val *keys)
     }
 }
 
-int cmd_apply(struct cli *cli)
+static void apply_show(struct cli *cli, yyjson_val *answer, unsigned n)
+{
+    if (cli->args.output != OUTPUT_TABLE) {
+        output_print(cli->args.output, answer);
+    } else {
+        (void)printf("applied: %u resource%s, revision %s\n", n, n == 1 ? "" : "s",
+                     cli_text(answer, "revision", "-"));
+        apply_show_keys(yyjson_obj_get(answer, "keys"));
+    }
+    cli_warn(answer);
+}
+
+/* The node has looked at all of them by now, each by itself. What one part did is told at once, or
+ * the secrets of its keys would be lost with a later one that is refused. */
+static int apply_parts(struct cli *cli, struct file *f)
+{
+    unsigned at = 0;
+    int rc = CLI_OK;
+
+    file_sort(f);
+    while (rc == CLI_OK && at < f->n) {
+        unsigned next = file_write_body(f, at, APPLY_PART_BYTES);
+        yyjson_doc *doc = NULL;
+        rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
+        if (rc == CLI_OK) {
+            apply_show(cli, yyjson_doc_get_root(doc), next - at);
+            at = next;
+        }
+        yyjson_doc_free(doc);
+    }
+    if (rc != CLI_OK && at > 0) {
+        (void)cli_fail(rc,
+                       "%u of %u resources are applied, since one change holds at most 1 MiB; "
+                       "apply the file again for the rest",
+                       at, f->n);
+    }
+    return rc;
+}
+
+int file_apply(struct cli *cli, struct file *f)
 {
     yyjson_doc *doc = NULL;
+    int rc;
+
+    cli->splits = true;
+    rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
+    cli->splits = false;
+    if (rc == CLI_OK) {
+        apply_show(cli, yyjson_doc_get_root(doc), f->n);
+    } else if (rc == CLI_TOO_LARGE) {
+        rc = apply_parts(cli, f);
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+int cmd_apply(struct cli *cli)
+{
     struct file f;
     int rc = file_load(cli, &f);
 
-    if (rc == CLI_OK) {
-        rc = cli_call(cli, "POST", "/admin/v1/apply", &f.body, &doc);
-    }
-    if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
-    } else if (rc == CLI_OK) {
-        (void)printf("applied: %u resource%s, revision %s\n", f.n, f.n == 1 ? "" : "s",
-                     cli_text(yyjson_doc_get_root(doc), "revision", "-"));
-        apply_show_keys(yyjson_obj_get(yyjson_doc_get_root(doc), "keys"));
-    }
-    cli_warn(yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
+    rc = rc ? rc : file_apply(cli, &f);
     file_deinit(cli, &f);
     return rc;
 }

@@ -24,7 +24,7 @@ static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_d
     char path[80];
     int rc;
 
-    (void)snprintf(path, sizeof path, "/admin/v1/%s?after=%s", what, next);
+    (void)snprintf(path, sizeof path, "/admin/v1/%s?limit=%d&after=%s", what, CLI_PAGE, next);
     rc = cli_get(cli, path, ret);
     (void)snprintf(next, 24, "%s",
                    rc == CLI_OK ? cli_text(yyjson_doc_get_root(*ret), "next", "") : "");

@@ -64,7 +64,7 @@ static int budget_add_status(struct cli *cli, const char *name, struct jsonw *w)
     return rc;
 }
 
-/* All of them, as of one moment. */
+/* All of them; a page of them as of one moment. */
 static int budget_add_all(struct cli *cli, struct jsonw *w)
 {
     yyjson_doc *doc = NULL;

@@ -16,7 +16,7 @@
 struct diff_facts {
     struct buf text;
     size_t *at; /* Offsets of lines, each ended by a 0. */
-    unsigned n;
+    unsigned n, alloc;
 };
 
 static int diff_compare(const void *a, const void *b, void *text)
@@ -47,6 +47,10 @@ static void diff_add_fact(struct diff_facts *d, struct slice path, const struct 
 {
     if (path.n == 0 || d->n == DIFF_FACTS_MAX) {
         return; /* An empty spec has no facts. */
+    }
+    if (d->n == d->alloc) {
+        d->alloc = d->alloc > 0 ? 2 * d->alloc : 16;
+        d->at = mem_realloc(d->at, d->alloc * sizeof *d->at);
     }
     d->at[d->n++] = d->text.n;
     buf_add_slice(&d->text, path);
@@ -92,11 +96,13 @@ static void diff_facts_init(struct diff_facts *d, const struct field_table *t, y
 {
     struct buf path;
 
-    *d = (struct diff_facts){.at = mem_alloc(DIFF_FACTS_MAX * sizeof(size_t))};
+    *d = (struct diff_facts){.n = 0};
     buf_init(&d->text, CLI_FILE_BYTES_MAX);
     buf_init(&path, CLI_PATH_BYTES_MAX);
     diff_add(d, &path, NULL, t, spec);
-    qsort_r(d->at, d->n, sizeof(d->at[0]), diff_compare, d->text.p);
+    if (d->n > 0) {
+        qsort_r(d->at, d->n, sizeof(d->at[0]), diff_compare, d->text.p);
+    }
     buf_deinit(&path);
 }
 
@@ -211,7 +217,7 @@ int cmd_diff(struct cli *cli)
     int rc = file_load(cli, &f);
 
     if (rc == CLI_OK) {
-        rc = cli_call(cli, "POST", "/admin/v1/apply?dry_run=true", &f.body, &doc);
+        rc = cli_call(cli, "POST", "/admin/v1/apply?dry_run=true&parts=true", &f.body, &doc);
     }
     if (rc == CLI_OK) {
         rc = diff_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "resources"));

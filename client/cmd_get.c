@@ -6,7 +6,8 @@
 #include "client/cli.h"
 #include "client/output.h"
 
-#define GET_COLUMNS_MAX 6
+#define GET_COLUMNS_MAX    6
+#define GET_USED_BYTES_MAX 6000 /* Of a URL. */
 
 /* What a table shows of each kind beside name and revision. */
 static const struct get_kind {
@@ -16,11 +17,13 @@ static const struct get_kind {
     {"team", {{"spec.org", "ORG", false}}},
     {"user", {{"spec.team", "TEAM", false}}},
     {"provider", {{"spec.dialect", "DIALECT", false}, {"spec.base_url", "BASE URL", false}}},
-    {"model",
-     {{"spec.input_usd_per_mtok", "INPUT USD/M", true},
-      {"spec.output_usd_per_mtok", "OUTPUT USD/M", true},
-      {"spec.max_input_tokens", "CONTEXT", true},
-      {"spec.max_output_tokens", "OUTPUT", true}}},
+    {"object", {{"spec.team", "TEAM", false}, {"spec.provider", "PROVIDER", false}}},
+    {"evaluator",
+     {{"spec.team", "TEAM", false},
+      {"spec.percent", "PERCENT", true},
+      {"spec.prompt", "PROMPT", false},
+      {"spec.key", "KEY", false}}},
+    {"pricelist", {{"spec.source", "SOURCE", false}, {"spec.date", "OF", false}}},
     {"budget",
      {{"spec.match", "MATCH", false},
       {"spec.limit", "LIMIT", true},
@@ -84,15 +87,61 @@ static int get_fetch(struct cli *cli, const char *kind, const char *name, yyjson
     return rc;
 }
 
-/* Models that were asked lately and have no price: what they cost is in no sum. */
-static void get_show_unpriced(struct cli *cli)
+/* What models cost, and who says so. */
+static int get_prices(struct cli *cli, yyjson_val *used)
 {
+    static const struct table_column columns[] = {{"name", "NAME", false},
+                                                  {"input_usd_per_mtok", "INPUT USD/M", true},
+                                                  {"output_usd_per_mtok", "OUTPUT USD/M", true},
+                                                  {"max_input_tokens", "CONTEXT", true},
+                                                  {"max_output_tokens", "OUTPUT", true},
+                                                  {"source", "SOURCE", false},
+                                                  {"date", "OF", false},
+                                                  {"age_days", "DAYS OLD", true}};
     yyjson_doc *doc = NULL;
     yyjson_val *row;
+    struct buf path;
     size_t i, n;
+    int rc;
 
-    if (cli_get(cli, "/admin/v1/usage?by=provider,model&since=7d", &doc) == CLI_OK) {
-        yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "rows"), i, n, row)
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/prices?used=");
+    yyjson_arr_foreach(used, i, n, row)
+    {
+        size_t before = path.n;
+        http_add_query(&path, cli_text(row, "provider", ""));
+        buf_add_str(&path, "/");
+        http_add_query(&path, cli_text(row, "model", ""));
+        buf_add_str(&path, ",");
+        if (path.n > GET_USED_BYTES_MAX) {
+            path.n = before;
+            break;
+        }
+    }
+    buf_add_u8(&path, 0);
+    rc = cli_get(cli, path.p, &doc);
+    if (rc == CLI_OK) {
+        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), columns,
+                 ARRAY_LEN(columns));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* All that somebody has spoken of, or asked lately. Those without a price are told apart: what they
+ * cost is in no sum. */
+static int get_models(struct cli *cli)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *row, *rows;
+    size_t i, n;
+    int rc = cli_get(cli, "/admin/v1/usage?by=provider,model&since=7d", &doc);
+
+    if (rc == CLI_OK) {
+        rows = yyjson_obj_get(yyjson_doc_get_root(doc), "rows");
+        rc = get_prices(cli, rows);
+        yyjson_arr_foreach(rows, i, n, row)
         {
             const char *requests = cli_text(row, "unpriced_requests", "0");
             if (strcmp(requests, "0") != 0) {
@@ -102,6 +151,7 @@ static void get_show_unpriced(struct cli *cli)
         }
     }
     yyjson_doc_free(doc);
+    return rc;
 }
 
 static int get_list(struct cli *cli, const char *kind)
@@ -111,8 +161,12 @@ static int get_list(struct cli *cli, const char *kind)
     struct buf out;
     size_t i, n;
     yyjson_val *item;
-    int rc = get_fetch(cli, kind, NULL, &doc, &items);
+    int rc;
 
+    if (strcmp(kind, "model") == 0 && cli->args.output == OUTPUT_TABLE) {
+        return get_models(cli);
+    }
+    rc = get_fetch(cli, kind, NULL, &doc, &items);
     if (rc) {
         yyjson_doc_free(doc);
         return rc;
@@ -127,9 +181,6 @@ static int get_list(struct cli *cli, const char *kind)
         buf_deinit(&out);
     } else {
         get_show(cli, kind, items);
-        if (strcmp(kind, "model") == 0 && cli->args.output == OUTPUT_TABLE) {
-            get_show_unpriced(cli);
-        }
     }
     yyjson_doc_free(doc);
     return CLI_OK;

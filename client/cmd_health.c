@@ -6,8 +6,22 @@ static const struct table_column health_columns[] = {
     {"name", "NAME", false},       {"state", "STATE", false},
     {"good", "GOOD", true}, /* In the last ten seconds. */
     {"bad", "BAD", true},          {"pause_ms", "PAUSE MS", true},
-    {"regions", "OPEN IN", false},
+    {"regions", "OPEN IN", false}, {"drill", "DRILL", false}, /* While there is one. */
 };
+
+static bool health_has_drill(yyjson_val *items)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        if (yyjson_get_len(yyjson_obj_get(item, "drill")) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 int cmd_health(struct cli *cli)
 {
@@ -16,7 +30,7 @@ int cmd_health(struct cli *cli)
     int rc = cli_list(cli, "/admin/v1/health", &doc, &items);
 
     if (rc == CLI_OK) {
-        cli_show(cli, items, health_columns, ARRAY_LEN(health_columns));
+        cli_show(cli, items, health_columns, ARRAY_LEN(health_columns) - !health_has_drill(items));
     }
     yyjson_doc_free(doc);
     return rc;

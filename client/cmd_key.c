@@ -28,9 +28,9 @@ static void key_show(struct cli *cli, yyjson_val *answer)
 }
 
 /* "a,b" as a list. */
-static void key_add_models(struct jsonw *w, const char *models)
+static void key_add_list(struct jsonw *w, const char *key, const char *models)
 {
-    jsonw_key(w, "models");
+    jsonw_key(w, key);
     jsonw_arr(w);
     while (*models) {
         size_t n = strcspn(models, ",");
@@ -70,7 +70,10 @@ int cmd_key_create(struct cli *cli)
         }
     }
     if (cli_opt(cli, OPT_MODELS)) {
-        key_add_models(&w, cli_opt(cli, OPT_MODELS));
+        key_add_list(&w, "models", cli_opt(cli, OPT_MODELS));
+    }
+    if (cli_opt(cli, OPT_CAN)) {
+        key_add_list(&w, "can", cli_opt(cli, OPT_CAN));
     }
     jsonw_obj_end(&w);
     rc = cli_call(cli, "POST", "/admin/v1/keys", &body, &doc);
@@ -79,6 +82,38 @@ int cmd_key_create(struct cli *cli)
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);
+    return rc;
+}
+
+int cmd_key_status(struct cli *cli)
+{
+    static const struct table_column facts[] = {{"key", "key", false},
+                                                {"last_batch_at", "last batch", false},
+                                                {"last_problem_at", "last problem", false},
+                                                {"last_problem", "what", false}};
+    yyjson_doc *doc = NULL;
+    struct buf text;
+    int rc;
+
+    buf_init(&text, OUTPUT_BYTES_MAX);
+    buf_add_str(&text, "/admin/v1/keys");
+    http_add_segment(&text, cli->args.words[0]);
+    buf_add_str(&text, "/status");
+    buf_add_u8(&text, 0);
+    rc = cli_get(cli, text.p, &doc);
+    buf_clear(&text);
+    if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
+        output_print(cli->args.output, yyjson_doc_get_root(doc));
+    } else if (rc == CLI_OK &&
+               yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at"))) {
+        (void)puts("No batch has come with this key: check the SDK's address and key, and that it "
+                   "flushes.");
+    } else if (rc == CLI_OK) {
+        table_add_facts(&text, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
+        output_flush(&text);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&text);
     return rc;
 }
 

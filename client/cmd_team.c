@@ -138,36 +138,6 @@ static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *n
     jsonw_obj_end(w);
 }
 
-/* apply would replace a resource of that name; create must not. */
-static int team_refuse_existing(struct cli *cli, const char *kind, const char *name)
-{
-    struct http_call c = {.method = "GET"};
-    struct errmsg err = {0};
-    struct buf path;
-    int rc;
-
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%ss", kind);
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
-    if (path.full) {
-        buf_deinit(&path);
-        return cli_fail(CLI_USAGE, "the name is too long");
-    }
-    c.path = path.p;
-    rc = http_call(&cli->http, &c, &err);
-    if (rc) {
-        rc = cli_fail_err(rc, &err);
-    } else if (c.status == 200) {
-        rc = cli_fail(CLI_REFUSED, "%s %s exists already; nothing was changed", kind, name);
-    } else if (c.status != 404) {
-        rc = cli_fail_reply(cli, &c);
-    }
-    http_call_deinit(&c);
-    buf_deinit(&path);
-    return rc;
-}
-
 static void team_write_body(struct cli *cli, const struct team_budget *budget,
                             const char *budget_name, const char *limit_name, struct buf *body)
 {
@@ -204,14 +174,14 @@ int cmd_team_create(struct cli *cli)
             return cli_fail(CLI_USAGE, "--budget is like 500usd/month, not '%s'", text);
         }
         (void)snprintf(name, sizeof(name), "%s-%.*s", team, SLICE_FMT(budget.every));
-        rc = team_refuse_existing(cli, "budget", name);
+        rc = cli_refuse_existing(cli, "budget", name);
     }
     if (rc == CLI_OK && team_has_limit(cli)) {
         (void)snprintf(limit, sizeof(limit), "%s-rate", team);
-        rc = team_refuse_existing(cli, "limit", limit);
+        rc = cli_refuse_existing(cli, "limit", limit);
     }
     if (rc == CLI_OK) {
-        rc = team_refuse_existing(cli, "team", team);
+        rc = cli_refuse_existing(cli, "team", team);
     }
     if (rc) {
         return rc;

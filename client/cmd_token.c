@@ -1,5 +1,6 @@
 /* token create, list, delete: admin tokens with a name. One is printed once and kept nowhere. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "client/cli.h"
@@ -24,6 +25,9 @@ int cmd_token_create(struct cli *cli)
     jsonw_kstr(&w, "name", cli->args.words[0]);
     if (cli_opt(cli, OPT_ROLE)) {
         jsonw_kstr(&w, "role", cli_opt(cli, OPT_ROLE));
+    }
+    if (cli_opt(cli, OPT_TEAM)) {
+        jsonw_kstr(&w, "team", cli_opt(cli, OPT_TEAM));
     }
     if (cli_opt(cli, OPT_EXPIRES)) {
         jsonw_kstr(&w, "expires", cli_opt(cli, OPT_EXPIRES));
@@ -50,7 +54,8 @@ int cmd_token_list(struct cli *cli)
     static const struct table_column columns[] = {{"name", "NAME", false},
                                                   {"role", "ROLE", false},
                                                   {"created", "CREATED", false},
-                                                  {"expires", "EXPIRES", false}};
+                                                  {"expires", "EXPIRES", false},
+                                                  {"team", "TEAM", false}};
     yyjson_doc *doc = NULL;
     int rc = cli_get(cli, "/admin/v1/tokens", &doc);
 
@@ -65,17 +70,18 @@ int cmd_token_list(struct cli *cli)
 int cmd_token_delete(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
+    bool is_person = strchr(cli->args.words[0], '@') != NULL;
     struct buf path;
     int rc;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/tokens");
+    buf_add_str(&path, is_person ? "/admin/v1/logins" : "/admin/v1/tokens");
     http_add_segment(&path, cli->args.words[0]);
     buf_add_u8(&path, 0);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, "DELETE", path.p, NULL, &doc);
     if (rc == CLI_OK) {
-        (void)printf("token %s: deleted\n", cli->args.words[0]);
+        (void)printf(is_person ? "%s: logged out\n" : "token %s: deleted\n", cli->args.words[0]);
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);

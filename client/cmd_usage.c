@@ -193,11 +193,16 @@ static const struct table_column explain_facts[] = {
     {"at", "at", false},
     {"team", "team", false},
     {"key", "key", false},
+    {"user", "user", false},
+    {"session", "session", false},
+    {"trace", "trace", false},
+    {"node", "node", false},
     {"model_asked", "model asked", false},
     {"provider", "provider", false},
     {"model", "model", false},
     {"status", "status", false},
     {"code", "code", false},
+    {"chosen", "chosen", false},
     {"why", "why", false},
     {"attempts", "attempts", false},
     {"stream", "stream", false},
@@ -208,6 +213,8 @@ static const struct table_column explain_facts[] = {
     {"total_us", "total us", false},
     {"first_byte_us", "first byte us", false},
     {"overhead_us", "overhead us", false},
+    {"input", "input", false},
+    {"output", "output", false},
 };
 
 static void explain_show(struct cli *cli, yyjson_val *record)

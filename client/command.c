@@ -7,9 +7,17 @@
 #define TEAM_OPTS  (OPT_BIT(ORG) | OPT_BIT(BUDGET) | OPT_BIT(RPM) | OPT_BIT(TPM) | OPT_BIT(TZ))
 #define KEY_OPTS                                                                          \
     (OPT_BIT(TEAM) | OPT_BIT(NAME) | OPT_BIT(USER) | OPT_BIT(MODELS) | OPT_BIT(EXPIRES) | \
-     OPT_BIT(HASH))
+     OPT_BIT(HASH) | OPT_BIT(CAN))
 #define RESOLVE_OPTS \
     (OPT_BIT(NODE) | OPT_BIT(ACTUAL) | OPT_BIT(REASON) | OPT_BIT(KEY) | OPT_BIT(I_KNOW))
+#define PROVIDER_OPTS                                                                           \
+    (OPT_BIT(VENDOR) | OPT_BIT(URL) | OPT_BIT(DIALECT) | OPT_BIT(KEY_ENV) | OPT_BIT(KEY_FILE) | \
+     OPT_BIT(IDENTITY))
+#define EXPERIMENT_OPTS (OPT_BIT(KEY) | OPT_BIT(PROMPT) | OPT_BIT(MODEL) | OPT_BIT(EVALUATOR))
+#define IMPORT_OPTS     (OPT_BIT(DB) | COMMAND_LOCAL)
+#define REQUESTS_OPTS   (OPT_BIT(FILTER) | OPT_BIT(SINCE) | OPT_BIT(UNTIL) | OPT_BIT(FOLLOW))
+#define ROUTE_OPTS \
+    (OPT_BIT(MODEL) | OPT_BIT(TEAM) | OPT_BIT(KEY) | OPT_BIT(USER) | OPT_BIT(TAG) | OPT_BIT(PROMPT))
 #define USAGE_OPTS (OPT_BIT(BY) | OPT_BIT(FILTER) | OPT_BIT(SINCE) | OPT_BIT(UNTIL))
 
 /* words, arguments at least, at most, options, function, usage, what it does */
@@ -20,6 +28,22 @@
       "show what apply would change, and whether it would be taken")                             \
     X("export", 0, 0, OPT_BIT(SECRETS), cmd_export, "[--with-secrets KEY]",                      \
       "print all resources as a cluster file; with secrets that the cluster of KEY can open")    \
+    X("import litellm", 1, 1, IMPORT_OPTS, cmd_import_litellm, "FILE [--db DUMP]",               \
+      "make a cluster file of LiteLLM's config.yaml, and of a dump of its database")             \
+    X("import langfuse", 2, 2, COMMAND_LOCAL, cmd_import_langfuse, "SERVER GATEWAY",             \
+      "copy prompts, datasets and scores of a Langfuse server to a gateway")                     \
+    X("import helicone", 2, 2, COMMAND_LOCAL, cmd_import_helicone, "SERVER GATEWAY",             \
+      "copy prompts, datasets and scores of a Helicone server to a gateway")                     \
+    X("dataset fill", 1, 1, OPT_BIT(FILTER) | OPT_BIT(SINCE), cmd_dataset_fill,                  \
+      "NAME [--filter session=s1,limit=100] [--since 7d]",                                       \
+      "make items of what was asked and answered; filters are those of requests")                \
+    X("dataset show", 1, 2, 0, cmd_dataset_show, "NAME [EXPERIMENT,EXPERIMENT]",                 \
+      "list its items, with the answers and scores of those experiments")                        \
+    X("experiment run", 1, 1, EXPERIMENT_OPTS, cmd_experiment_run,                               \
+      "DATASET --key K [--prompt a@1,a@2] [--model M,N] [--evaluator E,F]",                      \
+      "run prompt versions or models over a dataset, and compare them")                          \
+    X("experiment list", 1, 1, 0, cmd_experiment_list, "DATASET",                                \
+      "progress, cost and mean scores of its experiments")                                       \
     X("get", 1, 2, 0, cmd_get, "KIND [NAME]", "list resources")                                  \
     X("describe", 2, 2, 0, cmd_describe, "KIND NAME", "show one resource in full")               \
     X("delete", 2, 2, 0, cmd_delete, "KIND NAME", "delete a resource")                           \
@@ -27,15 +51,40 @@
       "NAME [--org O] [--budget 500usd/month [--tz Europe/Paris]] [--rpm N] [--tpm N]",          \
       "make a team, with a hard budget and a rate limit if you like")                            \
     X("key create", 0, 0, KEY_OPTS, cmd_key_create,                                              \
-      "--team T [--name N] [--user U] [--models a,b] [--expires 90d] [--hash SHA256]",           \
+      "--team T [--name N] [--user U] [--models a,b] [--expires 90d] [--can read,prompts] "      \
+      "[--hash SHA256]",                                                                         \
       "make a key; its secret is shown once. --hash: clients have it already")                   \
     X("key list", 0, 0, 0, cmd_key_list, "", "list keys, without secrets")                       \
+    X("key status", 1, 1, 0, cmd_key_status, "NAME",                                             \
+      "when its last batch of spans came, and what was wrong with one")                          \
     X("key rotate", 1, 1, OPT_BIT(OVERLAP), cmd_key_rotate, "NAME [--overlap 24h]",              \
       "make a new secret; the old one stays valid for the overlap")                              \
     X("key revoke", 1, 1, 0, cmd_key_revoke, "NAME", "end a key now")                            \
+    X("prices import", 1, 1, 0, cmd_prices_import, "FILE",                                       \
+      "take newer prices: LiteLLM's model_prices_and_context_window.json, or genai-prices'")     \
+    X("provider add", 1, 1, PROVIDER_OPTS, cmd_provider_add,                                     \
+      "NAME [--vendor V] [--url URL] [--dialect D] [--key-env A,B|--key-file F|--identity aws]", \
+      "ask a vendor, or any server, from now on; the name of a vendor says where it is")         \
+    X("provider test", 1, 2, 0, cmd_provider_test, "NAME [MODEL]",                               \
+      "does it answer, does it take each credential, has it the model? Costs nothing")           \
+    X("provider status", 0, 0, 0, cmd_provider_status, "",                                       \
+      "the credentials of providers: which are refused, when tokens end")                        \
+    X("provider vendors", 0, 0, COMMAND_LOCAL, cmd_provider_vendors, "",                         \
+      "vendors that are known by name")                                                          \
     X("budget status", 0, 1, OPT_BIT(WATCH), cmd_budget_status, "[NAME] [--watch]",              \
       "limit, spent, held and left; how fast, and until when")                                   \
     X("health", 0, 0, 0, cmd_health, "", "how every provider and model answers")                 \
+    X("top", 0, 0, 0, cmd_top, "", "nodes, teams and providers as they are now")                 \
+    X("cache purge", 0, 1, 0, cmd_cache_purge, "[ROUTE]",                                        \
+      "answers so far are not given again, on any node; of one route, or of all")                \
+    X("prompt label", 1, 3, 0, cmd_prompt_label, "NAME [LABEL=VERSION]...",                      \
+      "show which versions its labels mean, or move them; LABEL= takes one away")                \
+    X("route explain", 1, 1, ROUTE_OPTS, cmd_route_explain,                                      \
+      "NAME [--team T] [--key K] [--user U] [--tag a=b,c=d] [--prompt TOKENS] [--model M]",      \
+      "whom a route would ask, in which order, and why not the others")                          \
+    X("drill", 2, 4, 0, cmd_drill,                                                               \
+      "provider=NAME fault=500|slow|unreachable|none [percent=50] for=60s",                      \
+      "rehearse a fault of a provider; it ends by itself")                                       \
     X("limit status", 0, 1, 0, cmd_limit_status, "[NAME]",                                       \
       "what each node holds of rate limits, and what is free")                                   \
     X("budget resolve", 0, 1, RESOLVE_OPTS, cmd_budget_resolve,                                  \
@@ -50,11 +99,18 @@
     X("audit verify", 0, 1, 0, cmd_audit_verify, "[NO:HASH]",                                    \
       "is the audit log whole? And does it hold the record that an earlier run said?")           \
     X("audit", 0, 0, 0, cmd_audit, "", "who changed what, when; before and after")               \
-    X("token create", 1, 1, OPT_BIT(ROLE) | OPT_BIT(EXPIRES), cmd_token_create,                  \
-      "NAME [--role admin|read] [--expires 90d]",                                                \
+    X("token create", 1, 1, OPT_BIT(ROLE) | OPT_BIT(TEAM) | OPT_BIT(EXPIRES), cmd_token_create,  \
+      "NAME [--role admin|operator|read] [--team T] [--expires 90d]",                            \
       "make an admin token with a name; it is shown once")                                       \
     X("token list", 0, 0, 0, cmd_token_list, "", "list admin tokens, without secrets")           \
-    X("token delete", 1, 1, 0, cmd_token_delete, "NAME", "end an admin token now")               \
+    X("token delete", 1, 1, 0, cmd_token_delete, "NAME|EMAIL",                                   \
+      "end an admin token, or a person's logins, now")                                           \
+    X("requests export", 0, 0, REQUESTS_OPTS & ~OPT_BIT(FOLLOW), cmd_requests_export,            \
+      "[--filter team=T,content=1] [--since 7d] [--until T] [-o csv]",                           \
+      "print all records that match, as NDJSON or CSV")                                          \
+    X("requests", 0, 1, REQUESTS_OPTS, cmd_requests,                                             \
+      "[tail] [--filter team=T,errors=1] [--since 1h] [--until T] [--follow]",                   \
+      "what became of requests, the newest first; explain ID tells more of one")                 \
     X("events", 0, 0, OPT_BIT(FOLLOW) | OPT_BIT(SINCE), cmd_events, "[--since ID] [--follow]",   \
       "alerts, soft budgets passed, overruns; and what comes")                                   \
     X("usage", 0, 0, USAGE_OPTS, cmd_usage,                                                      \

@@ -42,13 +42,13 @@ static bool complete_match(const struct complete_line *l, const struct command *
     struct slice rest = slice_str(c->words);
 
     *ret_n = 0;
-    *ret_next = field_next_word(&rest);
+    *ret_next = scan_word(&rest);
     while (ret_next->n > 0 && *ret_n < l->n) {
         if (!slice_eq(*ret_next, slice_str(l->words[*ret_n]))) {
             return false;
         }
         (*ret_n)++;
-        *ret_next = field_next_word(&rest);
+        *ret_next = scan_word(&rest);
     }
     return true;
 }
@@ -103,11 +103,11 @@ static void complete_value(struct cli *cli, enum args_option o, struct buf *out)
 static void complete_argument(struct cli *cli, const struct command *c, unsigned at,
                               const char *before, struct slice begun, struct buf *out)
 {
-    struct slice rest = slice_str(c->usage), word = field_next_word(&rest);
+    struct slice rest = slice_str(c->usage), word = scan_word(&rest);
     enum kind kind;
 
     for (; at > 0; at--) {
-        word = field_next_word(&rest);
+        word = scan_word(&rest);
     }
     if (slice_starts(word, SLICE("["))) {
         word = slice_of(word.p + 1, word.n - 2);

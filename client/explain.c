@@ -3,6 +3,7 @@
 #include "base/spec/node.h"
 #include "base/spec/spec.h"
 
+#define EXPLAIN_BYTES_MAX      4096 /* Of what a field may be: a hundred names. */
 #define EXPLAIN_PATH_BYTES_MAX 256
 
 static const struct field_table *explain_below(const struct field *f)
@@ -196,6 +197,18 @@ static void explain_cell(struct buf *out, struct slice text)
     }
 }
 
+/* An earlier list has the same items. */
+static bool explain_is_known(const struct field_table *t, size_t at)
+{
+    for (size_t i = 0; i < at; i++) {
+        if (t->rows[i].item != NULL && t->rows[i].item == t->rows[at].item &&
+            t->rows[i].item->table != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* @before: "match."; the fields of a field follow it. */
 static void explain_lines(const struct field_table *t, const char *before, struct buf *out)
 {
@@ -206,7 +219,7 @@ static void explain_lines(const struct field_table *t, const char *before, struc
         if (!field_is_told(f)) {
             continue;
         }
-        buf_init(&value, ERRMSG_BYTES_MAX);
+        buf_init(&value, EXPLAIN_BYTES_MAX);
         explain_value(f, &value);
         buf_printf(out, "| `%s%s` | ", before, f->name);
         explain_cell(out, buf_slice(&value));
@@ -214,7 +227,7 @@ static void explain_lines(const struct field_table *t, const char *before, struc
         explain_cell(out, slice_str(f->doc));
         buf_add_str(out, " |\n");
         buf_deinit(&value);
-        if (explain_below(f) != NULL) {
+        if (explain_below(f) != NULL && !explain_is_known(t, i)) {
             (void)snprintf(below, sizeof below, "%s%s%s.", before, f->name,
                            f->item != NULL ? "[]" : "");
             explain_lines(explain_below(f), below, out);
@@ -241,6 +254,9 @@ static void explain_vendors(struct buf *out)
                    v->base_url != NULL ? v->base_url : "your own");
         if (v->anthropic_url != NULL) {
             buf_printf(out, "| `%s` | anthropic | %s |\n", v->name, v->anthropic_url);
+        }
+        if (v->gemini_url != NULL) {
+            buf_printf(out, "| `%s` | gemini | %s |\n", v->name, v->gemini_url);
         }
     }
 }

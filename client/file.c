@@ -1,13 +1,13 @@
 #include "client/file.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "base/mem.h"
 #include "base/spec/spec.h"
 #include "base/yaml.h"
-
-#define FILE_RESOURCES_MAX 16384
 
 struct file_reader {
     struct file *f;
@@ -116,20 +116,36 @@ static int file_check_name(struct file_reader *r, const char *path, yyjson_val *
                                            : "name is missing");
 }
 
+static enum kind file_kind(yyjson_val *val)
+{
+    enum kind kind = KIND_N_;
+
+    (void)kind_parse(field_text(yyjson_obj_get(val, "kind")), &kind);
+    return kind;
+}
+
 static int file_check_twice(struct file_reader *r, const char *path, yyjson_val *val)
 {
-    for (unsigned i = 0; i < r->f->n; i++) {
-        yyjson_val *other = r->f->resources[i].val;
-        if (yyjson_equals(yyjson_obj_get(other, "name"), yyjson_obj_get(val, "name")) &&
-            yyjson_equals(yyjson_obj_get(other, "kind"), yyjson_obj_get(val, "kind"))) {
-            char what[128];
-            (void)snprintf(what, sizeof what,
-                           "the file holds this resource twice, first in line %u",
-                           file_line(r->f, &r->f->resources[i], "kind"));
-            return file_mistake(r, path, "name", what);
-        }
+    struct slice name = json_slice(yyjson_obj_get(val, "name"));
+    const yyjson_val *first;
+    struct buf key;
+    char what[128];
+    unsigned i = 0;
+
+    buf_init(&key, name.n + 1);
+    buf_add_u8(&key, (uint8_t)file_kind(val));
+    buf_add_slice(&key, name);
+    first = strmap_put(&r->f->names, buf_slice(&key), val);
+    buf_deinit(&key);
+    if (first == NULL) {
+        return 0;
     }
-    return 0;
+    while (r->f->resources[i].val != first) {
+        i++;
+    }
+    (void)snprintf(what, sizeof what, "the file holds this resource twice, first in line %u",
+                   file_line(r->f, &r->f->resources[i], "kind"));
+    return file_mistake(r, path, "name", what);
 }
 
 static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
@@ -144,7 +160,6 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
     rv = file_check_members(r, path, val);
     rv = rv ? rv : file_check_kind(r, path, yyjson_obj_get(val, "kind"));
     rv = rv ? rv : file_check_name(r, path, yyjson_obj_get(val, "name"));
-    rv = rv ? rv : file_check_twice(r, path, val);
     if (rv) {
         return rv;
     }
@@ -152,8 +167,13 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
         return file_mistake(r, path, "spec",
                             "spec: expected an object, with a line for each field");
     }
-    if (f->n == FILE_RESOURCES_MAX) {
-        return file_mistake(r, path, "", "too many resources for one file");
+    rv = file_check_twice(r, path, val);
+    if (rv) {
+        return rv;
+    }
+    if (f->n == f->alloc) {
+        f->alloc = f->alloc > 0 ? 2 * f->alloc : 64;
+        f->resources = mem_realloc(f->resources, f->alloc * sizeof *f->resources);
     }
     f->resources[f->n++] = (struct file_resource){val, path, f->n_docs, r->line};
     return 0;
@@ -184,13 +204,13 @@ static int file_on_doc(void *arg, struct slice json, unsigned line, struct errms
     yyjson_doc *doc;
     int rv;
 
-    if (f->n_docs == FILE_RESOURCES_MAX) {
-        errmsg_set(err, "%s:%u: too many documents", f->name, line);
-        return Q_EINVAL;
-    }
     if (json_parse_raw_numbers(json, &doc, err) != 0) {
         errmsg_wrap(err, "%s:%u", f->name, line);
         return Q_EINVAL;
+    }
+    if (f->n_docs == f->docs_alloc) {
+        f->docs_alloc = f->docs_alloc > 0 ? 2 * f->docs_alloc : 64;
+        f->docs = mem_realloc(f->docs, f->docs_alloc * sizeof *f->docs);
     }
     f->docs[f->n_docs] = doc;
     r->line = line;
@@ -244,58 +264,110 @@ static void file_place(void *arg, const char *message, char *out, size_t cap)
     }
 }
 
-/* {"resources":[{"kind":...,"name":...,"spec":{...}}, ...]} */
-static void file_write_body(struct file *f)
+/* The kinds are in that order. */
+static int file_order(const void *a, const void *b)
 {
+    const struct file_resource *p = a, *q = b;
+    enum kind kp = file_kind(p->val), kq = file_kind(q->val);
+
+    if (kp != kq) {
+        return kp < kq ? -1 : 1;
+    }
+    /* As they stand in the file: a document's values lie in one piece. */
+    return p->doc != q->doc ? (p->doc < q->doc ? -1 : 1) : (p->val > q->val) - (p->val < q->val);
+}
+
+void file_sort(struct file *f)
+{
+    qsort(f->resources, f->n, sizeof *f->resources, file_order);
+}
+
+/* {"kind":...,"name":...,"spec":{...}} */
+static void file_write_one(struct jsonw *w, yyjson_val *val)
+{
+    yyjson_val *spec = yyjson_obj_get(val, "spec");
+
+    jsonw_obj(w);
+    jsonw_kstr(w, "kind", cli_text(val, "kind", ""));
+    jsonw_kslice(w, "name", json_slice(yyjson_obj_get(val, "name")));
+    jsonw_key(w, "spec");
+    if (yyjson_is_obj(spec)) {
+        cli_add_json(w->out, spec);
+    } else {
+        buf_add_str(w->out, "{}"); /* An organisation has nothing but its name. */
+    }
+    jsonw_obj_end(w);
+}
+
+unsigned file_write_body(struct file *f, unsigned at, size_t max)
+{
+    unsigned i = at;
     struct jsonw w;
 
+    buf_clear(&f->body);
     jsonw_init(&w, &f->body);
     jsonw_obj(&w);
     jsonw_key(&w, "resources");
     jsonw_arr(&w);
-    for (unsigned i = 0; i < f->n; i++) {
-        yyjson_val *spec = yyjson_obj_get(f->resources[i].val, "spec");
-        jsonw_obj(&w);
-        jsonw_kstr(&w, "kind", cli_text(f->resources[i].val, "kind", ""));
-        jsonw_kslice(&w, "name", json_slice(yyjson_obj_get(f->resources[i].val, "name")));
-        jsonw_key(&w, "spec");
-        if (yyjson_is_obj(spec)) {
-            cli_add_json(&f->body, spec);
-        } else {
-            buf_add_str(&f->body, "{}"); /* An organisation has nothing but its name. */
+    while (i < f->n) {
+        size_t before = f->body.n;
+        file_write_one(&w, f->resources[i].val);
+        if (i > at && f->body.n + 2 > max) {
+            f->body.n = before;
+            break;
         }
-        jsonw_obj_end(&w);
+        i++;
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
+    return i;
 }
 
-int file_load(struct cli *cli, struct file *f)
+static void file_init(struct file *f, const char *name)
+{
+    *f = (struct file){.name = name};
+    arena_init(&f->arena, NULL);
+    strmap_init(&f->names);
+    buf_init(&f->body, FILE_BODY_BYTES_MAX);
+}
+
+static int file_take_text(struct cli *cli, struct file *f)
 {
     struct file_reader r = {.f = f};
     struct errmsg err = {0};
-    int rc;
 
-    *f = (struct file){.name = cli_opt(cli, OPT_FILE)};
-    arena_init(&f->arena, NULL);
-    buf_init(&f->body, CLI_FILE_BYTES_MAX);
-    if (!f->name) {
-        return cli_fail(CLI_USAGE, "which file? Give -f FILE, or -f - for stdin");
-    }
-    rc = cli_read_file(f->name, CLI_FILE_BYTES_MAX, &f->text);
-    if (rc) {
-        return rc;
-    }
-    f->docs = mem_zalloc(FILE_RESOURCES_MAX * sizeof(f->docs[0]));
-    f->resources = mem_zalloc(FILE_RESOURCES_MAX * sizeof(f->resources[0]));
     if (yaml_to_json(buf_slice(&f->text), file_on_doc, &r, &err) != 0) {
         file_name_line(f->name, &err);
         return cli_fail(CLI_REFUSED, "%s", err.text);
     }
-    file_write_body(f);
+    (void)file_write_body(f, 0, FILE_BODY_BYTES_MAX);
     cli->place = file_place;
     cli->place_arg = f;
     return f->n ? CLI_OK : cli_fail(CLI_REFUSED, "%s: no resources", f->name);
+}
+
+int file_read(struct cli *cli, struct file *f, const char *name, struct slice text)
+{
+    file_init(f, name);
+    buf_init(&f->text, text.n);
+    buf_add_slice(&f->text, text);
+    return file_take_text(cli, f);
+}
+
+int file_load(struct cli *cli, struct file *f)
+{
+    int rc;
+
+    file_init(f, cli_opt(cli, OPT_FILE));
+    if (!f->name) {
+        return cli_fail(CLI_USAGE, "which file? Give -f FILE, or -f - for stdin");
+    }
+    rc = cli_read_file(f->name, CLI_FILE_BYTES_MAX, &f->text);
+    if (rc == CLI_OK && f->text.n > YAML_FILE_BYTES_MAX) {
+        rc = cli_fail(CLI_REFUSED, "%s: %zu bytes; one file holds at most %u MiB: split it",
+                      f->name, f->text.n, YAML_FILE_BYTES_MAX >> 20);
+    }
+    return rc ? rc : file_take_text(cli, f);
 }
 
 void file_deinit(struct cli *cli, struct file *f)
@@ -303,6 +375,7 @@ void file_deinit(struct cli *cli, struct file *f)
     for (unsigned i = 0; i < f->n_docs; i++) {
         yyjson_doc_free(f->docs[i]);
     }
+    strmap_deinit(&f->names);
     mem_free(f->docs);
     mem_free(f->resources);
     buf_deinit(&f->text);

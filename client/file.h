@@ -4,7 +4,10 @@
 #define CLIENT_FILE_H_
 
 #include "base/arena.h"
+#include "base/strmap.h"
 #include "client/cli.h"
+
+#define FILE_BODY_BYTES_MAX (4 * CLI_FILE_BYTES_MAX) /* JSON takes more than YAML. */
 
 struct file_resource {
     yyjson_val *val;  /* kind, name, spec */
@@ -18,13 +21,25 @@ struct file {
     struct buf text;
     yyjson_doc **docs;
     struct file_resource *resources;
-    unsigned n_docs, n;
-    struct buf body; /* {"resources":[...]} */
+    unsigned n_docs, n, docs_alloc, alloc;
+    struct strmap names; /* Kind and name -> the resource's value. */
+    struct buf body;     /* {"resources":[...]} */
 };
 
 /* Reads what -f names; from then on refusals of a node are told with their line. The exit code.
  * file_deinit() follows in any case. */
 int file_load(struct cli *cli, struct file *f);
+/* The same of text that is in memory; @name is what messages call it. */
+int file_read(struct cli *cli, struct file *f, const char *name, struct slice text);
 void file_deinit(struct cli *cli, struct file *f);
+
+/* Puts what others refer to before them. */
+void file_sort(struct file *f);
+/* Makes f->body of the resources from @at on, as many as fit into @max bytes, but at least one.
+ * Gives the first that is left out. */
+unsigned file_write_body(struct file *f, unsigned at, size_t max);
+
+/* cmd_apply.c: sends all of it, in several changes where one does not hold it, and says so. */
+int file_apply(struct cli *cli, struct file *f);
 
 #endif /* CLIENT_FILE_H_ */

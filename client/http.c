@@ -7,8 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "client/args.h"
+
+#define HTTP_LONG_US 1000000 /* From then on a terminal is told how far the work is. */
+#define HTTP_REST_US 200000  /* Between two drawings; and a pause that ends a piece of work. */
 
 /* "Authorization: Bearer <token>" from @file; Q_EINVAL when the token cannot be one. */
 static int http_read_token(struct http *h, const char *file, struct errmsg *err)
@@ -53,6 +57,30 @@ static int http_read_token(struct http *h, const char *file, struct errmsg *err)
     return rc;
 }
 
+static int http_open(struct http *h, const char *cacert, const char *proxy, struct errmsg *err)
+{
+    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
+    h->curl = curl_easy_init();
+    if (!h->curl) {
+        errmsg_set(err, "libcurl does not start");
+        return Q_EIO;
+    }
+    if (cacert) {
+        (void)curl_easy_setopt(h->curl, CURLOPT_CAINFO, cacert);
+    }
+    /* Not the environment's: the token would go to whoever http_proxy is meant for. */
+    (void)curl_easy_setopt(h->curl, CURLOPT_PROXY, proxy ? proxy : "");
+    (void)curl_easy_setopt(h->curl, CURLOPT_NOPROXY, "");
+    (void)curl_easy_setopt(h->curl, CURLOPT_CONNECTTIMEOUT_MS, (long)HTTP_CONNECT_MS);
+    (void)curl_easy_setopt(h->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    (void)curl_easy_setopt(h->curl, CURLOPT_LOW_SPEED_TIME, (long)HTTP_STALL_S);
+    (void)curl_easy_setopt(h->curl, CURLOPT_NOSIGNAL, 1L);
+    (void)curl_easy_setopt(h->curl, CURLOPT_USERAGENT, "quoratectl/" QUORATE_VERSION);
+    /* Redirects are not followed: the token goes to the endpoints named, to nobody else. */
+    (void)curl_easy_setopt(h->curl, CURLOPT_FOLLOWLOCATION, 0L);
+    return 0;
+}
+
 int http_init(struct http *h, const struct args *a, struct errmsg *err)
 {
     *h = (struct http){.endpoints = a->endpoints, .n_endpoints = a->n_endpoints};
@@ -71,25 +99,19 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
     if (http_read_token(h, a->value[OPT_TOKEN_FILE], err)) {
         return Q_EINVAL;
     }
-    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
-    h->curl = curl_easy_init();
-    if (!h->curl) {
-        errmsg_set(err, "libcurl does not start");
+    return http_open(h, a->value[OPT_CACERT], a->value[OPT_PROXY], err);
+}
+
+int http_init_at(struct http *h, const char *const *endpoint, const char *cacert,
+                 const char *authorization, struct errmsg *err)
+{
+    *h = (struct http){.endpoints = endpoint, .n_endpoints = 1};
+    h->headers = curl_slist_append(NULL, authorization);
+    h->headers = curl_slist_append(h->headers, "Expect:");
+    if (http_open(h, cacert, NULL, err) != 0) {
         return Q_EIO;
     }
-    if (a->value[OPT_CACERT]) {
-        (void)curl_easy_setopt(h->curl, CURLOPT_CAINFO, a->value[OPT_CACERT]);
-    }
-    /* Not the environment's: the token would go to whoever http_proxy is meant for. */
-    (void)curl_easy_setopt(h->curl, CURLOPT_PROXY, a->value[OPT_PROXY] ? a->value[OPT_PROXY] : "");
-    (void)curl_easy_setopt(h->curl, CURLOPT_NOPROXY, "");
-    (void)curl_easy_setopt(h->curl, CURLOPT_CONNECTTIMEOUT_MS, (long)HTTP_CONNECT_MS);
-    (void)curl_easy_setopt(h->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    (void)curl_easy_setopt(h->curl, CURLOPT_LOW_SPEED_TIME, (long)HTTP_STALL_S);
-    (void)curl_easy_setopt(h->curl, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(h->curl, CURLOPT_USERAGENT, "quoratectl/" QUORATE_VERSION);
-    /* Redirects are not followed: the token goes to the endpoints named, to nobody else. */
-    (void)curl_easy_setopt(h->curl, CURLOPT_FOLLOWLOCATION, 0L);
+    (void)curl_easy_setopt(h->curl, CURLOPT_ACCEPT_ENCODING, ""); /* Stored bodies come packed. */
     return 0;
 }
 
@@ -192,6 +214,49 @@ static int http_failure(CURLcode code, const char *detail, const char *endpoint,
     return Q_EREFUSED;
 }
 
+static int http_on_progress(void *arg, curl_off_t down_all, curl_off_t down, curl_off_t up_all,
+                            curl_off_t up)
+{
+    struct http_progress *p = arg;
+    uint64_t now_us = clock_mono_us(clock_system());
+
+    (void)down_all;
+    (void)up_all;
+    p->bytes_now = (uint64_t)(down + up);
+    if (now_us - p->began_us >= HTTP_LONG_US && now_us - p->drawn_us >= HTTP_REST_US) {
+        p->drawn_us = now_us;
+        (void)fprintf(stderr, "\rworking: %llu s, call %llu, %.1f MB",
+                      (unsigned long long)(now_us - p->began_us) / 1000000,
+                      (unsigned long long)p->calls, (double)(p->bytes + p->bytes_now) / 1e6);
+    }
+    return 0;
+}
+
+/* The line of progress is wiped after each call, since the command may print between two. */
+static CURLcode http_perform(struct http *h, const struct http_call *c)
+{
+    struct http_progress *p = &h->progress;
+    uint64_t now_us = clock_mono_us(clock_system());
+    bool quiet = c->on_bytes != NULL || !isatty(STDERR_FILENO);
+    CURLcode code;
+
+    if (now_us - p->ended_us >= HTTP_REST_US) {
+        *p = (struct http_progress){.began_us = now_us};
+    }
+    p->calls++;
+    (void)curl_easy_setopt(h->curl, CURLOPT_XFERINFOFUNCTION, http_on_progress);
+    (void)curl_easy_setopt(h->curl, CURLOPT_XFERINFODATA, p);
+    (void)curl_easy_setopt(h->curl, CURLOPT_NOPROGRESS, (long)quiet);
+    code = curl_easy_perform(h->curl);
+    if (p->drawn_us != 0) {
+        (void)fputs("\r\033[K", stderr);
+    }
+    p->bytes += p->bytes_now;
+    p->bytes_now = p->drawn_us = 0;
+    p->ended_us = clock_mono_us(clock_system());
+    return code;
+}
+
 int http_call_at(struct http *h, unsigned endpoint, struct http_call *c, struct errmsg *err)
 {
     const char *base = h->endpoints[endpoint];
@@ -225,7 +290,7 @@ int http_call_at(struct http *h, unsigned endpoint, struct http_call *c, struct 
     (void)curl_easy_setopt(h->curl, CURLOPT_WRITEDATA, &w);
     (void)curl_easy_setopt(h->curl, CURLOPT_HEADERFUNCTION, http_on_header);
     (void)curl_easy_setopt(h->curl, CURLOPT_HEADERDATA, c);
-    code = url.full ? CURLE_URL_MALFORMAT : curl_easy_perform(h->curl);
+    code = url.full ? CURLE_URL_MALFORMAT : http_perform(h, c);
     (void)curl_easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &c->status);
     (void)curl_easy_setopt(h->curl, CURLOPT_HTTPHEADER, NULL);
     (void)curl_easy_setopt(h->curl, CURLOPT_ERRORBUFFER, NULL);

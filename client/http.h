@@ -7,6 +7,7 @@
 #define CLIENT_HTTP_H_
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 
 #include "base/buf.h"
@@ -27,6 +28,10 @@ struct http {
     unsigned n_endpoints;
     unsigned at;  /* The endpoint to ask first. */
     bool patient; /* The caller asks again and again: that one does not answer is not said. */
+    struct http_progress {                     /* Of calls that follow each other without a rest. */
+        uint64_t began_us, ended_us, drawn_us; /* drawn_us 0: no line is on the terminal. */
+        uint64_t calls, bytes, bytes_now;
+    } progress;
 };
 
 struct http_call {
@@ -46,6 +51,9 @@ struct http_call {
 
 /* Q_EINVAL without endpoint or token; reads the token file. */
 int http_init(struct http *h, const struct args *a, struct errmsg *err);
+/* Of one server that is no admin API. @authorization: the whole header line; it is copied. */
+int http_init_at(struct http *h, const char *const *endpoint, const char *cacert,
+                 const char *authorization, struct errmsg *err);
 void http_deinit(struct http *h);
 /* 0: some node answered, c->status says what. Q_EREFUSED: none did. Q_EUNKNOWN: the request may
  * have been carried out. Sentence in @err. */

@@ -99,8 +99,9 @@ static int main_run(struct cli *cli, const struct command *c, unsigned n_matched
     if (args_refuse_others(&cli->args, OPT_ANYWHERE | c->options, &err)) {
         return cli_fail(CLI_USAGE, "%s\nusage: quoratectl %s %s", err.text, c->words, c->usage);
     }
-    if (cli->args.output == OUTPUT_CSV && !(c->options & OPT_BIT(BY))) {
-        return cli_fail(CLI_USAGE, "-o csv is for usage");
+    if (cli->args.output == OUTPUT_CSV && !(c->options & OPT_BIT(BY)) &&
+        c->run != cmd_requests_export) {
+        return cli_fail(CLI_USAGE, "-o csv is for usage and requests export");
     }
     if (!c->run) {
         (void)printf("quoratectl %s\n", QUORATE_VERSION);

@@ -166,7 +166,9 @@ bool output_is_closed(void)
 
 void output_flush(struct buf *out)
 {
-    (void)fwrite(out->p, 1, out->n, stdout);
+    if (out->n > 0) {
+        (void)fwrite(out->p, 1, out->n, stdout);
+    }
     (void)fflush(stdout);
     buf_clear(out);
 }

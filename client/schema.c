@@ -11,7 +11,7 @@ static void schema_words(struct jsonw *w, struct slice words)
     jsonw_key(w, "enum");
     jsonw_arr(w);
     while (words.n > 0) {
-        jsonw_slice(w, field_next_word(&words));
+        jsonw_slice(w, scan_word(&words));
     }
     jsonw_arr_end(w);
 }

@@ -56,6 +56,7 @@ static void dev_done(struct dev *d)
     (void)printf("quorated " NODE_VERSION ": one node for development\n\n"
                  "gateway      %s\n"
                  "admin        %s\n"
+                 "page         %s/ui/\n"
                  "state        %s\n"
                  "admin token  %s/admin.token\n"
                  "key          %s\n"
@@ -64,8 +65,8 @@ static void dev_done(struct dev *d)
                  "  -d '{\"model\":\"sim/echo\",\"messages\":[{\"role\":\"user\","
                  "\"content\":\"Hello\"}]}'\n\n"
                  "Ctrl-C stops it; the next start goes on with this state.\n",
-                 c->advertise_gateway, admin, d->dir, d->dir, d->key, d->dir, c->advertise_gateway,
-                 d->key);
+                 c->advertise_gateway, admin, admin, d->dir, d->dir, d->key, d->dir,
+                 c->advertise_gateway, d->key);
     (void)fflush(stdout);
 }
 

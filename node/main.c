@@ -6,7 +6,6 @@
  *   limits.lame_duck, so that load balancers look away -> workers drain -> credit is given back to
  *   the ledger -> consensus stops -> the disk is closed. SIGINT comes from a person who waits: the
  *   drain begins at once. A second signal ends the process. */
-#include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,17 +20,25 @@
 #include "base/mem.h"
 #include "base/net/signals.h"
 #include "base/prompt.h"
+#include "node/args.h"
+#include "node/cache/kept.h"
+#include "node/cache/nearby.h"
+#include "node/clickhouse/clickhouse.h"
 #include "node/dev.h"
 #include "node/disk.h"
+#include "node/export.h"
 #include "node/gov/permit/permit_store.h"
+#include "node/guard/seen.h"
+#include "node/job/poller.h"
 #include "node/node.h"
+#include "node/records/tally.h"
 #include "node/recover.h"
+#include "node/share.h"
 
-#define RELEASE_MS         3000
-#define LEAVE_RELEASE_MS   30000 /* Who leaves for good does not come back to settle. */
-#define NODE_BALLAST_BYTES (8u << 20)
-#define NODE_TEST_BUFFER_BYTES \
-    (128u << 10) /* Preset test: tables and compactions within seconds. */
+#define RELEASE_MS             3000
+#define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
+#define NODE_BALLAST_BYTES     (8u << 20)
+#define NODE_TEST_BUFFER_BYTES (128u << 10) /* Tables and compactions within seconds. */
 
 static struct node the_node;
 
@@ -46,6 +53,10 @@ static void node_on_applied(void *arg)
     disk_rejoin_done(n);
     gov_on_applied(n->gov);
     events_on_applied(&n->events);
+    share_look(n);
+    if (n->eval != NULL) {
+        eval_look(n->eval, consensus_fsm(n->consensus));
+    }
     if (n->hooks != NULL) {
         hooks_look(n->hooks);
     }
@@ -75,6 +86,15 @@ static void node_on_permit_answer(void *arg, const struct permit_answer *a)
 static void node_on_health(void *arg, const struct health_report *r)
 {
     gov_on_health(((struct node *)arg)->gov, r);
+}
+
+static void node_on_called(void *arg, const struct consensus_called *q)
+{
+    if (q->what == ASK_RENEW) {
+        renew_called(&((struct node *)arg)->renew, q);
+    } else {
+        share_called(arg, q);
+    }
 }
 
 static void node_on_removed(void *arg, const char *why)
@@ -107,6 +127,7 @@ static const struct consensus_hooks node_hooks = {.applied = node_on_applied,
                                                   .recall = node_on_recall,
                                                   .permit_answer = node_on_permit_answer,
                                                   .health = node_on_health,
+                                                  .called = node_on_called,
                                                   .removed = node_on_removed,
                                                   .fatal = node_on_fatal};
 
@@ -120,11 +141,24 @@ static void node_on_consensus_stopped(void *arg)
     loop_stop(n->loop);
 }
 
+static void node_on_records_closed(struct letter *l)
+{
+    struct node *n = CONTAINER_OF(l, struct node, records_closed);
+
+    consensus_stop(n->consensus, node_on_consensus_stopped, n);
+}
+
 static void node_on_released(void *arg)
 {
     struct node *n = arg;
 
-    consensus_stop(n->consensus, node_on_consensus_stopped, n);
+    n->records_closing = true;
+    if (n->records == NULL) {
+        node_on_records_closed(&n->records_closed);
+        return;
+    }
+    n->records_closed.deliver = node_on_records_closed;
+    records_close(n->records, &n->records_closed, n->mailbox);
 }
 
 void node_worker_done(struct node *n)
@@ -139,7 +173,11 @@ static void node_drain(struct timer *t)
     struct node *n = CONTAINER_OF(t, struct node, leave_timer);
 
     LOG_INFO("draining");
-    hooks_stop(n->hooks); /* Before the worker that posts for it. */
+    hooks_stop(n->hooks); /* Both before the worker that posts for them. */
+    keeper_stop(n->keeper);
+    poller_stop(n->poller);
+    export_stop(n->export);
+    eval_stop(n->eval);
     n->workers_left = n->n_workers;
     for (unsigned i = 0; i < n->n_workers; i++) {
         worker_stop(&n->workers[i]);
@@ -281,6 +319,61 @@ static void node_start_hooks(struct node *n)
                                   .version = NODE_VERSION};
 
     n->hooks = hooks_new(&cfg);
+    n->poller =
+        poller_new(&(struct poller_cfg){n->loop, n->consensus, n->gov, cfg.poster, cfg.worker});
+}
+
+/* Thread: records. */
+static void node_on_rows(void *arg, struct slice rows)
+{
+    struct node *n = arg;
+
+    tally_add(n->tally, rows);
+    eval_rows(n->eval, rows);
+    if (n->export != NULL) {
+        export_rows(n->export, rows);
+    }
+}
+
+static void node_start_records(struct node *n)
+{
+    const char *dir = arena_printf(&n->cfg.arena, "%s/records", n->cfg.data_dir);
+    struct records_cfg cfg = {.dir = dir,
+                              .keep_ms = n->cfg.records_keep_ms,
+                              .bytes_max = n->cfg.records_bytes_max,
+                              .disk_low = &n->disk_low,
+                              .copy = share_copy,
+                              .tick = share_tick,
+                              .archive = n->archive,
+                              .arg = n,
+                              .told = node_on_rows,
+                              .told_arg = n};
+
+    n->eval = eval_new();
+    eval_look(n->eval, consensus_fsm(n->consensus));
+    n->tally = cfg.bytes_max > 0 ? tally_new() : NULL;
+    crypto_derive(gov_seal_key(n->gov), "quorate records seal v1", cfg.key);
+    n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
+    n->finder = (struct finder){n->mailbox, n->consensus, n->records, n->cfg.name};
+}
+
+static void node_start_cache(struct node *n)
+{
+    struct kept_cfg cfg = {.dir = arena_printf(&n->cfg.arena, "%s/answers", n->cfg.data_dir),
+                           .bytes_max = n->cfg.cache_disk_bytes_max,
+                           .disk_low = &n->disk_low};
+
+    if (n->cfg.cache_bytes_max == 0) {
+        return;
+    }
+    n->cache = cache_new(n->cfg.cache_bytes_max);
+    n->claims = claims_new();
+    n->nearby = nearby_new(n->cfg.cache_bytes_max / 8);
+    if (cfg.bytes_max > 0) {
+        crypto_derive(gov_seal_key(n->gov), "quorate answers seal v1", cfg.key);
+        cache_keep_on(n->cache, kept_start(&cfg));
+        mem_wipe(cfg.key, sizeof cfg.key);
+    }
 }
 
 static int node_start(struct node *n, bool rejoin, struct errmsg *err)
@@ -294,7 +387,6 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
                           .env_prefix = n->cfg.secrets_env_prefix,
                           .secrets_dir = n->cfg.secrets_dir,
                           .stale_ms = n->cfg.stale_ms,
-
                           .watermark = n->cfg.journal == CONFIG_JOURNAL_WATERMARK};
     uint8_t master[32];
     int rv = config_read_key(n->cfg.master_key_file, master, err);
@@ -315,16 +407,24 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     gov.loop = n->loop;
     gov.db = n->db;
     gov.permits = n->permits = permit_store_new(n->cfg.data_dir, clock_system());
+    gov.keeper =
+        (struct view_keeper){keeper_add, n->keeper = keeper_new(n->loop, renew_turn, &n->renew)};
     gov.master_key = master;
     rv = gov_new(&gov, &n->gov, err);
+    rv = rv != 0 ? rv : export_new(&n->cfg, n->loop, n->mailbox, &n->export, err);
+    rv = rv != 0 ? rv : clickhouse_new(&n->cfg, &n->archive, err);
     rv = rv != 0 ? rv : node_start_consensus(n, master, err);
     mem_wipe(master, sizeof master);
     if (rv != 0) {
         return node_explain(rv, err);
     }
     gov_attach(n->gov, n->consensus);
+    n->renew = (struct renew){.loop = n->loop, .consensus = n->consensus};
     disk_watch_start(n);
     n->bodies.bytes_max = n->cfg.bodies_bytes_max;
+    node_start_cache(n);
+    n->seen = guard_seen_new();
+    node_start_records(n);
     n->n_workers =
         n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     n->workers = mem_zalloc(n->n_workers * sizeof *n->workers);
@@ -333,6 +433,10 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     }
     if (rv == 0) {
         node_start_hooks(n);
+        keeper_start(n->keeper, &n->workers[0].poster, n->workers[0].mailbox);
+        if (n->export != NULL) {
+            export_start(n->export, &n->workers[0].poster, n->workers[0].mailbox);
+        }
     }
     return rv;
 }
@@ -346,47 +450,19 @@ static int node_check(const struct config *c, struct errmsg *err)
                                      .key_file = c->peer_key,
                                      .own_name = c->name};
     struct tls_ctx *tls = NULL, *peer_tls = NULL;
+    struct records_archive *archive = NULL;
     uint8_t secret[32];
     int rv = config_read_key(c->master_key_file, secret, err);
 
     rv = rv != 0 ? rv : api_read_token(c->admin_token_file, secret, err);
     rv = rv != 0 ? rv : node_tls(c, &tls, err);
     rv = rv != 0 ? rv : tls_ctx_new(&peer, &peer_tls, err);
+    rv = rv != 0 ? rv : clickhouse_new(c, &archive, err);
+    clickhouse_free(archive);
     mem_wipe(secret, sizeof secret);
     tls_ctx_unref(tls);
     tls_ctx_unref(peer_tls);
     return rv;
-}
-
-static int node_usage(FILE *out, int code)
-{
-    (void)fprintf(out,
-                  "quorated " NODE_VERSION "\n"
-                  "usage: quorated --config FILE [--check | --rejoin | --restore FILE |\n"
-                  "                               --recover [--i-know]]\n"
-                  "       quorated --dev [--dir DIR] [--base-port P]\n"
-                  "  --config FILE   the node's configuration (YAML)\n"
-                  "  --check         check the configuration and end\n"
-                  "  --rejoin        for a node whose data folder is damaged, once: puts aside\n"
-                  "                  everything in data_dir and joins the cluster at\n"
-                  "                  cluster.join again, under its name, as a new member that\n"
-                  "                  learns everything from the others. What was put aside\n"
-                  "                  (data_dir/rejoin-old) is deleted once the cluster has taken\n"
-                  "                  the node in. Credit that it held stays charged. Asks\n"
-                  "                  nothing, but refuses and touches nothing when cluster.join\n"
-                  "                  names nobody, when this node was the only voter, or when\n"
-                  "                  another process uses the folder\n"
-                  "  --restore FILE  begin a new cluster from a saved snapshot; the data folder\n"
-                  "                  must be empty\n"
-                  "  --recover       say what a new cluster from this node's disk would lose;\n"
-                  "  --i-know        with it, begin it: the majority is lost for good\n"
-                  "  --dev           one node for development: makes certificates and a key,\n"
-                  "                  serves the models of sim, says where everything is\n"
-                  "  --dir DIR       where its state is kept (~/.local/state/quorate/dev); a\n"
-                  "                  second start goes on with it\n"
-                  "  --base-port P   gateway at P, admin API at P+1, peers at P+2 (8080)\n"
-                  "  --version       print the version and end\n");
-    return code;
 }
 
 /* @dev may be NULL. */
@@ -424,90 +500,21 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
         worker_join(&n->workers[i]);
     }
     hooks_free(n->hooks);
+    cache_free(n->cache);
+    guard_seen_free(n->seen);
+    records_free(n->records);
+    clickhouse_free(n->archive);
+    export_free(n->export);
+    eval_free(n->eval);
+    tally_free(n->tally);
+    claims_free(n->claims);
+    nearby_free(n->nearby);
+    poller_free(n->poller);
+    keeper_free(n->keeper);
     permit_store_free(n->permits);
     db_close(n->db);
     LOG_INFO("stopped");
     return 0;
-}
-
-struct node_args {
-    const char *file, *restore, *dir;
-    unsigned port; /* 0: none given. */
-    bool check, rejoin, recover, i_know, dev;
-};
-
-/* Whether the words go together: what else somebody may have meant is not guessed. */
-static bool node_args_fit(const struct node_args *a)
-{
-    int n = a->check + a->rejoin + (a->restore != NULL) + a->recover;
-
-    if (a->dev) {
-        return n == 0 && a->file == NULL && !a->i_know;
-    }
-    return a->file != NULL && n <= 1 && (!a->i_know || a->recover) && a->dir == NULL &&
-           a->port == 0;
-}
-
-/* -1: go on; else the exit code. */
-static int node_args(int argc, char **argv, struct node_args *ret)
-{
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"check", no_argument, NULL, 'k'},
-                                            {"rejoin", no_argument, NULL, 'j'},
-                                            {"restore", required_argument, NULL, 'r'},
-                                            {"recover", no_argument, NULL, 'q'},
-                                            {"i-know", no_argument, NULL, 'i'},
-                                            {"dev", no_argument, NULL, 'd'},
-                                            {"dir", required_argument, NULL, 'f'},
-                                            {"base-port", required_argument, NULL, 'p'},
-                                            {"version", no_argument, NULL, 'v'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    uint64_t port;
-    int o;
-
-    while ((o = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
-        switch (o) {
-        case 'c':
-            ret->file = optarg;
-            break;
-        case 'k':
-            ret->check = true;
-            break;
-        case 'r':
-            ret->restore = optarg;
-            break;
-        case 'q':
-            ret->recover = true;
-            break;
-        case 'i':
-            ret->i_know = true;
-            break;
-        case 'j':
-            ret->rejoin = true;
-            break;
-        case 'd':
-            ret->dev = true;
-            break;
-        case 'f':
-            ret->dir = optarg;
-            break;
-        case 'p':
-            if (scan_u64(slice_str(optarg), DEV_PORT_MAX, &port) != 0 || port == 0) {
-                return node_usage(stderr, 2);
-            }
-            ret->port = (unsigned)port;
-            break;
-        case 'v':
-            (void)printf("quorated %s\n", NODE_VERSION);
-            return 0;
-        case 'h':
-            return node_usage(stdout, 0);
-        default:
-            return node_usage(stderr, 2);
-        }
-    }
-    return optind < argc || !node_args_fit(ret) ? node_usage(stderr, 2) : -1;
 }
 
 static int node_run_dev(struct node *n, const struct node_args *args)
@@ -533,7 +540,7 @@ int main(int argc, char **argv)
 {
     struct node_args args = {.file = NULL};
     struct errmsg err = {{0}};
-    int rv = node_args(argc, argv, &args);
+    int rv = args_read(argc, argv, &args);
 
     if (rv >= 0) {
         return rv;

@@ -13,11 +13,17 @@
 #include "node/api/api.h"
 #include "node/api/events.h"
 #include "node/config.h"
+#include "node/cred/keeper.h"
+#include "node/eval/eval.h"
+#include "node/find/find.h"
+#include "node/gov/renew.h"
 #include "node/notify/hooks.h"
+#include "node/records/records.h"
 #include "node/req/req.h"
 
 #define NODE_VERSION "0.1.0"
 
+struct oidc;
 struct permit_store;
 struct worker {
     struct node *node;
@@ -29,6 +35,7 @@ struct worker {
     struct upstream *upstream;
     struct req_worker req;
     struct poster poster; /* Worker 0: of webhooks. */
+    struct oidc *oidc;    /* Worker 0: people who log in; NULL: none do. */
     struct serve *gateway;
     struct serve *admin; /* Worker 0. */
     struct api *api;     /* Worker 0. */
@@ -46,13 +53,30 @@ struct node {
     struct gov *gov;
     struct permit_store *permits;
     struct events events;
-    struct hooks *hooks; /* NULL before the workers are there. */
+    struct poller *poller; /* Of jobs at providers. */
+    struct renew renew;
+    struct keeper *keeper; /* Of providers' credentials. */
+    struct hooks *hooks;   /* NULL before the workers are there. */
     struct worker *workers;
     unsigned n_workers;
     struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
     _Atomic bool draining; /* Asked to stop: not ready any more. */
     struct timer leave_timer;
     struct req_bodies bodies;
+    struct claims *claims; /* Which node fills what. */
+    struct nearby *nearby; /* Questions that were answered. */
+    struct cache *cache;
+    struct guard_seen *seen;    /* Texts that guardrails need not look at again. */
+    struct records *records;    /* NULL: none are kept. */
+    uint64_t datasets_revision; /* That the records have heard of. */
+    struct tally *tally;        /* Of requests, for Prometheus; NULL: no records are kept. */
+    struct export *export;      /* NULL: requests go to no tracing backend. */
+    struct eval *eval;
+    struct finder finder;
+    struct records_archive *archive; /* NULL: the records have none. */
+    uint64_t rules_revision;         /* Of teams: the first that the records have not heard of. */
+    bool records_closing;
+    struct letter records_closed;
     _Atomic bool disk_low;
     struct timer disk_timer;
     int64_t disk_told; /* Free bytes, as /metrics has them. */

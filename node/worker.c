@@ -1,5 +1,6 @@
 /* A worker thread: its loop and everything on it, from start to drained. */
 #include "node/node.h"
+#include "node/people.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -9,6 +10,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/route/checker.h"
+
+static _Thread_local struct checker *worker_checker; /* Worker 0: of providers' health. */
 
 struct worker_letter {
     struct letter letter;
@@ -117,19 +121,26 @@ static bool worker_is_ready(void *arg)
 static int worker_start_admin(struct worker *w, struct errmsg *err)
 {
     struct node *n = w->node;
-    const struct api_cfg api = {.loop = w->loop,
-                                .raft_mailbox = n->mailbox,
-                                .consensus = n->consensus,
-                                .events = &n->events,
-                                .gov = n->gov,
-                                .token_file = n->cfg.admin_token_file,
-                                .node_name = n->cfg.name,
-                                .version = NODE_VERSION,
-                                .is_draining = worker_is_draining,
-                                .is_disk_low = worker_is_disk_low,
-                                .is_ready = worker_is_ready,
-                                .find_record = worker_find_record,
-                                .arg = n};
+    struct api_cfg api = {.loop = w->loop,
+                          .raft_mailbox = n->mailbox,
+                          .consensus = n->consensus,
+                          .events = &n->events,
+                          .gov = n->gov,
+                          .oidc = w->oidc,
+                          .gateway = w->gateway,
+                          .poster = &w->poster,
+                          .worker = w->mailbox,
+                          .token_file = n->cfg.admin_token_file,
+                          .node_name = n->cfg.name,
+                          .version = NODE_VERSION,
+                          .is_draining = worker_is_draining,
+                          .is_disk_low = worker_is_disk_low,
+                          .is_ready = worker_is_ready,
+                          .finder = &n->finder,
+                          .tally = n->tally,
+                          .eval = n->eval,
+                          .find_record = worker_find_record,
+                          .arg = n};
     struct serve_cfg serve = {.loop = w->loop,
                               .addr = n->cfg.listen_admin,
                               .tls = n->tls,
@@ -140,6 +151,8 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
     if (rv != 0) {
         return rv;
     }
+    eval_start(n->eval, &(struct eval_cfg){w->loop, w->mailbox, w->gateway, n->records,
+                                           slice_str(n->cfg.name)});
     serve.arg = w->api;
     rv = serve_start(&serve, &w->admin, err);
     if (rv != 0) {
@@ -155,7 +168,9 @@ static void *worker_thread(void *arg)
 
     (void)snprintf(name, sizeof name, "worker-%u", w->no);
     (void)pthread_setname_np(pthread_self(), name);
+    worker_checker = w->no == 0 ? checker_new(w->loop, w->gov, w->upstream) : NULL;
     loop_run(w->loop);
+    oidc_free(w->oidc);
     req_worker_deinit(&w->req);
     loop_free(w->loop);
     block_pool_release();
@@ -190,9 +205,27 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     upstream_limit(w->upstream, (size_t)n->cfg.provider_conns);
     req_worker_init(&w->req, w->loop, w->gov, w->upstream, n->cfg.body_bytes_max);
     w->req.quiet_ms = n->cfg.quiet_ms;
+    w->req.region = slice_str(n->cfg.region);
     w->req.disk_low = &n->disk_low;
     w->req.bodies = &n->bodies;
+    w->req.cache = n->cache;
+    w->req.seen = n->seen;
+    w->req.mailbox = w->mailbox;
+    w->req.nearby = n->nearby;
+    w->req.rows.to = n->records;
+    w->req.node = slice_str(n->cfg.name);
+    w->req.flights.cache = n->cache;
+    w->req.flights.mailbox = w->mailbox;
+    w->req.flights.claims = n->claims;
+    w->req.flights.name = slice_str(n->cfg.name);
+    w->req.flights.region = slice_str(n->cfg.region);
+    w->req.finder = &n->finder;
     poster_init(&w->poster, w->upstream, n->mailbox);
+    rv = people_new(&n->cfg, w->loop, w->upstream, &w->oidc, err);
+    if (rv != 0) {
+        return rv;
+    }
+    w->req.oidc = w->oidc;
     serve.loop = w->loop;
     serve.cors = (struct cors){n->cfg.cors_origins, n->cfg.n_cors_origins};
     rv = serve_start(&serve, &w->gateway, err);
@@ -244,6 +277,10 @@ static void worker_close_parts(struct worker *w)
 {
     w->closing = w->no == 0 ? 5 : 3;
     poster_cancel(&w->poster);
+    checker_free(worker_checker);
+    if (w->oidc != NULL) {
+        oidc_cancel(w->oidc);
+    }
     upstream_close(w->upstream, worker_part_closed, w);
     gov_worker_close(w->gov, worker_part_closed, w);
     serve_close(w->gateway, worker_part_closed, w);

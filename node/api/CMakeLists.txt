@@ -1,3 +1,37 @@
 q_library(node_api
-  SOURCES api.c adjust.c advice.c audit.c auth.c budgets.c cluster.c declare.c events.c health.c keys.c limits.c members.c preview.c resources.c tokens.c usage.c
-  LINKS base base_net base_http storage raft_core node_serve node_gov node_notify node_obs)
+  SOURCES
+    adjust.c
+    advice.c
+    api.c
+    audit.c
+    auth.c
+    batches.c
+    budgets.c
+    cluster.c
+    datasets.c
+    declare.c
+    dispatch.c
+    drill.c
+    events.c
+    experiments.c
+    guards.c
+    health.c
+    keys.c
+    level.c
+    limits.c
+    login.c
+    members.c
+    page.c
+    playground.c
+    prices.c
+    preview.c
+    providers.c
+    requests.c
+    resources.c
+    routes.c
+    subtree.c
+    tokens.c
+    ui.c
+    usage.c
+    usage_found.c
+  LINKS ui base base_net base_http storage raft_core node_serve node_gov node_provider node_notify node_login node_obs node_guard node_records node_spans node_find node_fold node_eval node_change node_route)

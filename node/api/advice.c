@@ -77,26 +77,27 @@ struct advice_nearest {
     unsigned distance;
 };
 
-static bool advice_compare(void *arg, const struct spec_model *m)
+static bool advice_compare(void *arg, struct slice model, struct slice text)
 {
     struct advice_nearest *n = arg;
-    unsigned distance = advice_distance(n->wanted, m->model);
+    bool far =
+        n->wanted.n > model.n + ADVICE_TYPING_MAX || model.n > n->wanted.n + ADVICE_TYPING_MAX;
+    unsigned distance = far ? UINT32_MAX : advice_distance(n->wanted, model);
 
+    (void)text;
     if (distance < n->distance) {
         n->distance = distance;
-        n->found = m->model;
+        n->found = model;
     }
     return true;
 }
 
 /* What the provider's vendor calls its models: one that we do not know may be misspelt. */
-static struct slice advice_meant(const struct vendor *v, struct slice model)
+static struct slice advice_meant(struct slice vendor, struct slice model)
 {
     struct advice_nearest n = {model, SLICE(""), ADVICE_TYPING_MAX + 1};
 
-    if (v != NULL) {
-        catalogue_each(slice_str(v->name), advice_compare, &n);
-    }
+    catalogue_each(vendor, advice_compare, &n);
     return n.found;
 }
 
@@ -120,18 +121,28 @@ static void advice_gaps(const struct advice *a, const struct spec_model *m, bool
     }
 }
 
-/* @name: provider/model */
-static void advice_model(struct advice *a, const char *who, struct slice name,
-                         const struct vendor *v, bool bounded)
+/* @name: provider/model; @vendor: of whose models its prices are, "" nobody's. */
+static void advice_model(struct advice *a, const char *who, struct slice name, struct slice vendor,
+                         bool bounded)
 {
     size_t slash = slice_find(name, '/');
     struct slice model = slice_of(name.p + slash + 1, name.n - slash - 1), meant = SLICE("");
-    const struct spec_model *m = v != NULL ? catalogue_find(slice_str(v->name), model) : NULL;
+    const struct spec_model *m = NULL;
+    struct spec_model known;
     struct buf lacks, text;
     struct spec own;
 
     if (advice_read(a, KIND_MODEL, name, &own)) {
+        size_t cut = slice_find(own.model.same_as, '/');
         m = &own.model;
+        vendor = slice_of(own.model.same_as.p, cut);
+        model = slice_of(own.model.same_as.p + cut, own.model.same_as.n - cut);
+        model = model.n > 0 ? slice_of(model.p + 1, model.n - 1) : model;
+    }
+    if ((m == NULL || model.n > 0) && !catalogue_price(a->f, vendor, model, &a->arena, &known)) {
+        m = NULL;
+    } else if (m == NULL || model.n > 0) {
+        m = &known;
     }
     buf_init(&lacks, ERRMSG_BYTES_MAX);
     buf_init(&text, 2 * ERRMSG_BYTES_MAX);
@@ -145,7 +156,7 @@ static void advice_model(struct advice *a, const char *who, struct slice name,
         }
         buf_printf(&text, ": give %.*s in a resource of kind model, name %.*s",
                    SLICE_FMT(buf_slice(&lacks)), SLICE_FMT(name));
-        meant = m == NULL ? advice_meant(v, model) : meant;
+        meant = m == NULL ? advice_meant(vendor, model) : meant;
         if (meant.n > 0) {
             buf_printf(&text, ". Or is %.*s meant?", SLICE_FMT(meant));
         }
@@ -166,24 +177,35 @@ static bool advice_has_key(const struct spec_provider *p)
             return true;
         }
     }
-    return p->api_key.from != SPEC_SECRET_NONE;
+    return p->api_key.from != SPEC_SECRET_NONE || p->n_api_keys > 0 ||
+           p->identity != SPEC_IDENTITY_NONE;
+}
+
+static const char *advice_secret(struct advice *a, const struct spec_secret *s)
+{
+    const char *why = NULL;
+    struct buf secret;
+
+    if (s->from == SPEC_SECRET_ENV || s->from == SPEC_SECRET_FILE) {
+        buf_init(&secret, VIEW_SECRET_BYTES_MAX);
+        why = view_secret_read(a->secrets, s, &secret);
+        mem_wipe(secret.p, secret.n);
+        buf_deinit(&secret);
+    }
+    return why;
 }
 
 /* Why the provider cannot be asked, as far as this node knows. */
 static const char *advice_credential(struct advice *a, const struct spec_provider *p,
                                      const struct vendor *v)
 {
-    const char *why = NULL;
-    struct buf secret;
+    const char *why = advice_secret(a, &p->api_key);
 
     if (v != NULL && !advice_has_key(p)) {
         return "it has no api_key";
     }
-    if (p->api_key.from == SPEC_SECRET_ENV || p->api_key.from == SPEC_SECRET_FILE) {
-        buf_init(&secret, VIEW_SECRET_BYTES_MAX);
-        why = view_secret_read(a->secrets, &p->api_key, &secret);
-        mem_wipe(secret.p, secret.n);
-        buf_deinit(&secret);
+    for (size_t i = 0; i < p->n_api_keys && why == NULL; i++) {
+        why = advice_secret(a, &p->api_keys[i]);
     }
     return why;
 }
@@ -226,9 +248,99 @@ static void advice_target(struct advice *a, const char *who, struct slice name)
     }
     v = vendor_of_host(slice_str(url.host));
     if (advice_can_ask(a, who, provider, &s.provider, v)) {
-        advice_model(a, who, name, v,
+        struct slice vendor = slice_str(v != NULL ? v->name : "");
+        advice_model(a, who, name, s.provider.prices.n > 0 ? s.provider.prices : vendor,
                      s.provider.reasoning_bounded || addr_is_near(url.host) ||
                          vendor_bounds_reasoning(v, s.provider.dialect));
+    }
+}
+
+/* --- names that lead nowhere --- */
+
+/* As node/route finds it; "": none is named. */
+static void advice_asks(struct advice *a, const char *who, struct slice model)
+{
+    struct slice provider = slice_of(model.p, slice_find(model, '/'));
+
+    if (model.n > 0 && !fsm_get(a->f, KIND_ROUTE, model, NULL) &&
+        (provider.n == model.n ||
+         (!slice_eq(provider, SLICE("sim")) && !fsm_get(a->f, KIND_PROVIDER, provider, NULL)))) {
+        advice_say(a, slice_str(arena_printf(&a->arena,
+                                             "%sthere is no model %.*s; use a route's name or "
+                                             "provider/model",
+                                             who, SLICE_FMT(model))));
+    }
+}
+
+/* Another prompt that is called so, too; "": none. */
+static struct slice advice_namesake(struct advice *a, struct slice prompt, struct slice alias)
+{
+    struct slice text = slice_str(arena_printf(&a->arena, "\"%.*s\"", SLICE_FMT(alias)));
+    struct spec s;
+
+    if (!slice_eq(alias, prompt) && fsm_get(a->f, KIND_PROMPT, alias, NULL)) {
+        return alias;
+    }
+    for (struct resource r = {0}; fsm_next(a->f, KIND_PROMPT, &r) && advice_may_look(a);) {
+        if (slice_eq(r.name, prompt) || slice_search(r.spec, text) == r.spec.n ||
+            !advice_read(a, KIND_PROMPT, r.name, &s)) {
+            continue;
+        }
+        for (size_t i = 0; i < s.prompt.n_aliases; i++) {
+            if (slice_eq(s.prompt.aliases[i], alias)) {
+                return arena_slice(&a->arena, r.name);
+            }
+        }
+    }
+    return SLICE("");
+}
+
+static void advice_prompt(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "prompt %.*s: ", SLICE_FMT(name));
+    struct spec s;
+
+    if (!advice_is_new(a, who) || !advice_read(a, KIND_PROMPT, name, &s)) {
+        return;
+    }
+    advice_asks(a, who, s.prompt.newest.model);
+    for (size_t i = 0; i < s.prompt.n_aliases; i++) {
+        struct slice other = advice_namesake(a, name, s.prompt.aliases[i]);
+        if (other.n > 0) {
+            advice_say(
+                a, slice_str(arena_printf(&a->arena,
+                                          "%sthe prompt %.*s is called %.*s, too: clients "
+                                          "get one of them",
+                                          who, SLICE_FMT(other), SLICE_FMT(s.prompt.aliases[i]))));
+        }
+    }
+}
+
+static void advice_evaluator(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "evaluator %.*s: ", SLICE_FMT(name));
+    struct spec s, team;
+
+    if (advice_is_new(a, who) && advice_read(a, KIND_EVALUATOR, name, &s) &&
+        s.evaluator.team.n > 0 && advice_read(a, KIND_TEAM, s.evaluator.team, &team) &&
+        !team.team.record_content) {
+        advice_say(
+            a, slice_str(arena_printf(
+                   &a->arena, "%sscores no requests until the team %.*s has record_content: true",
+                   who, SLICE_FMT(s.evaluator.team))));
+    }
+}
+
+static void advice_guardrail(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "guardrail %.*s: ", SLICE_FMT(name));
+    struct spec s;
+
+    if (!advice_is_new(a, who) || !advice_read(a, KIND_GUARDRAIL, name, &s)) {
+        return;
+    }
+    for (size_t i = 0; i < s.guardrail.n_checks; i++) {
+        advice_asks(a, who, s.guardrail.checks[i].model);
     }
 }
 
@@ -242,11 +354,17 @@ static void advice_route(struct advice *a, struct slice route)
     if (!advice_is_new(a, who) || !advice_read(a, KIND_ROUTE, route, &s)) {
         return;
     }
-    for (size_t i = 0; i < s.route.n_targets; i++) {
-        const struct spec_target *t = &s.route.targets[i];
-        advice_target(a, who,
-                      slice_str(arena_printf(&a->arena, "%.*s/%.*s", SLICE_FMT(t->provider),
-                                             SLICE_FMT(t->model))));
+    advice_asks(a, who, s.route.cache.embeddings);
+    advice_asks(a, who, s.route.cache.verify);
+    for (size_t i = 0; i < s.route.targets.n + s.route.fallbacks.n; i++) {
+        const struct spec_target *t = i < s.route.targets.n
+                                          ? &s.route.targets.of[i]
+                                          : &s.route.fallbacks.of[i - s.route.targets.n];
+        if (t->route.n == 0) { /* A route in it has its own advice. */
+            advice_target(a, who,
+                          slice_str(arena_printf(&a->arena, "%.*s/%.*s", SLICE_FMT(t->provider),
+                                                 SLICE_FMT(t->model))));
+        }
     }
 }
 
@@ -317,6 +435,12 @@ static void advice_op(struct advice *a, const struct cmd_resource_op *op)
         advice_provider(a, slice_of(op->name.p, slice_find(op->name, '/')));
     } else if (op->kind == KIND_BUDGET && !op->is_delete) {
         advice_all(a);
+    } else if (op->kind == KIND_PROMPT) {
+        advice_prompt(a, op->name);
+    } else if (op->kind == KIND_GUARDRAIL) {
+        advice_guardrail(a, op->name);
+    } else if (op->kind == KIND_EVALUATOR) {
+        advice_evaluator(a, op->name);
     }
 }
 
@@ -328,7 +452,8 @@ void advice_write(const struct fsm *after, const struct cmd_resource_op *ops, si
 
     for (size_t i = 0; i < n && !matters; i++) {
         enum kind k = ops[i].kind;
-        matters = k == KIND_ROUTE || k == KIND_PROVIDER || k == KIND_MODEL || k == KIND_BUDGET;
+        matters = k == KIND_ROUTE || k == KIND_PROVIDER || k == KIND_MODEL || k == KIND_BUDGET ||
+                  k == KIND_PROMPT || k == KIND_GUARDRAIL || k == KIND_EVALUATOR;
     }
     jsonw_key(w, "warnings");
     jsonw_arr(w);

@@ -1,5 +1,6 @@
 /* The admin API: who asks, what for, and the answer. */
 #include "node/api/api_i.h"
+#include "node/records/tally.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,6 +11,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/api/ui.h"
+#include "node/serve/inner.h"
 
 /* --- answers --- */
 
@@ -20,6 +23,7 @@ void api_call_ended(struct api *a)
         void (*cb)(void *) = a->close_cb;
         void *arg = a->close_arg;
         mailbox_close(a->mailbox);
+        usage_kept_deinit(&a->usage);
         mem_free(a);
         cb(arg);
     }
@@ -251,6 +255,9 @@ void call_change(struct call *c, void (*then)(struct call *c))
 {
     struct cmd cmd = {.type = CMD_RESOURCES};
 
+    if (!subtree_may_change(c)) {
+        return;
+    }
     cmd.resources.ops = c->ops;
     cmd.resources.n = c->n_ops;
     c->run = then;
@@ -261,30 +268,9 @@ void call_change(struct call *c, void (*then)(struct call *c))
 
 /* --- requests --- */
 
-static int api_hex(char ch)
-{
-    return ch >= '0' && ch <= '9'   ? ch - '0'
-           : ch >= 'a' && ch <= 'f' ? ch - 'a' + 10
-           : ch >= 'A' && ch <= 'F' ? ch - 'A' + 10
-                                    : -1;
-}
-
 struct slice call_decode(struct call *c, struct slice s)
 {
-    char *out = arena_alloc(&c->arena, s.n + 1);
-    size_t n = 0;
-
-    for (size_t i = 0; i < s.n; i++) {
-        int hi = i + 2 < s.n && s.p[i] == '%' ? api_hex(s.p[i + 1]) : -1;
-        int lo = hi >= 0 ? api_hex(s.p[i + 2]) : -1;
-        if (lo >= 0) {
-            out[n++] = (char)(hi * 16 + lo);
-            i += 2;
-        } else {
-            out[n++] = s.p[i];
-        }
-    }
-    return slice_of(out, n);
+    return percent_decode(&c->arena, s);
 }
 
 struct slice call_param(struct call *c, const char *name)
@@ -302,101 +288,15 @@ struct slice call_param(struct call *c, const char *name)
     return SLICE("");
 }
 
-static void api_route_resource(struct call *c, enum kind k, struct slice rest)
+/* All of /metrics, and what has names in it. */
+void api_metrics(struct call *c)
 {
-    struct slice name = call_decode(c, rest);
-
-    if (rest.n == 0 && slice_eq(c->method, SLICE("GET"))) {
-        resources_list(c, k);
-    } else if (rest.n == 0) {
-        call_refuse(c, 405, "invalid_request", "Use GET here.");
-    } else if (slice_eq(c->method, SLICE("GET"))) {
-        resources_get(c, k, name);
-    } else if (slice_eq(c->method, SLICE("PUT"))) {
-        resources_put(c, k, name);
-    } else if (slice_eq(c->method, SLICE("PATCH"))) {
-        resources_patch(c, k, name);
-    } else if (slice_eq(c->method, SLICE("DELETE"))) {
-        resources_delete(c, k, name);
-    } else {
-        call_refuse(c, 405, "invalid_request", "Use GET, PUT, PATCH or DELETE here.");
+    metrics_print(&c->out);
+    if (c->api->cfg.tally != NULL) {
+        tally_print(c->api->cfg.tally, &c->out);
     }
-}
-
-/* "budgets/x/status" */
-static bool api_cut_suffix(struct slice *s, const char *suffix)
-{
-    if (!slice_ends(*s, slice_str(suffix)) || s->n == strlen(suffix)) {
-        return false;
-    }
-    s->n -= strlen(suffix);
-    return true;
-}
-
-static void api_route_named(struct call *c, struct slice first, struct slice rest)
-{
-    bool post = slice_eq(c->method, SLICE("POST"));
-    enum kind k;
-
-    if (slice_eq(first, SLICE("apply")) && post) {
-        resources_apply(c);
-    } else if (slice_eq(first, SLICE("cluster")) && post) {
-        members_post(c, rest);
-    } else if (slice_eq(first, SLICE("cluster"))) {
-        cluster_get(c);
-    } else if (slice_eq(first, SLICE("health")) && !post) {
-        health_status(c);
-    } else if (slice_eq(first, SLICE("usage"))) {
-        usage_get(c);
-    } else if (slice_eq(first, SLICE("snapshot"))) {
-        cluster_snapshot(c);
-    } else if (slice_eq(first, SLICE("requests")) && rest.n > 0) {
-        records_get(c, rest);
-    } else if (slice_eq(first, SLICE("status")) && slice_eq(rest, SLICE("budgets"))) {
-        budgets_status(c, SLICE(""));
-    } else if (slice_eq(first, SLICE("status")) && slice_eq(rest, SLICE("limits"))) {
-        limits_status(c);
-    } else if (slice_eq(first, SLICE("budgets")) && api_cut_suffix(&rest, "/status")) {
-        budgets_status(c, call_decode(c, rest));
-    } else if (slice_eq(first, SLICE("webhooks")) && api_cut_suffix(&rest, "/status")) {
-        events_webhook(c, call_decode(c, rest));
-    } else if (slice_eq(first, SLICE("budgets")) && post && api_cut_suffix(&rest, "/resolve")) {
-        adjust_resolve(c, call_decode(c, rest));
-    } else if (slice_eq(first, SLICE("budgets")) && post && api_cut_suffix(&rest, "/adjust")) {
-        adjust_post(c, call_decode(c, rest));
-    } else if (slice_eq(first, SLICE("budgets")) && post && api_cut_suffix(&rest, "/override")) {
-        adjust_override(c, call_decode(c, rest));
-    } else if (slice_eq(first, SLICE("events"))) {
-        events_get(c);
-    } else if (slice_eq(first, SLICE("audit"))) {
-        audit_get(c, rest);
-    } else if (slice_eq(first, SLICE("tokens"))) {
-        tokens_route(c, rest);
-    } else if (slice_eq(first, SLICE("keys")) && post) {
-        keys_post(c, rest);
-    } else if (kind_parse(first, &k) == 0) {
-        api_route_resource(c, k, rest);
-    } else {
-        call_refuse(c, 404, "not_found", "There is nothing at /admin/v1/%.*s.", SLICE_FMT(c->path));
-    }
-}
-
-static void api_route(struct call *c)
-{
-    size_t slash = slice_find(c->path, '/');
-    struct slice rest =
-        slash < c->path.n ? slice_of(c->path.p + slash + 1, c->path.n - slash - 1) : SLICE("");
-
-    if (auth_is_refused(c)) {
-        return;
-    }
-    /* Members may still be moved: that is one way out. */
-    if (!slice_eq(c->method, SLICE("GET")) && !slice_starts(c->path, SLICE("cluster")) &&
-        c->api->cfg.is_disk_low(c->api->cfg.arg)) {
-        call_refuse(c, 503, "disk_low", "The disk of this node is nearly full.");
-        return;
-    }
-    api_route_named(c, slice_of(c->path.p, slash), rest);
+    c->content_type = "text/plain; version=0.0.4";
+    call_reply(c, 200);
 }
 
 static void api_on_body(struct exchange *e, struct block *block, const char *p, size_t n)
@@ -416,7 +316,11 @@ void api_go_on(struct call *c)
         call_refuse(c, 413, "request_too_large", "The request body is over 4 MiB.");
         return;
     }
-    api_route(c);
+    if (c->is_login) {
+        login_route(c);
+    } else {
+        dispatch_call(c);
+    }
 }
 
 static void api_on_request_end(struct exchange *e)
@@ -433,6 +337,10 @@ static void api_on_close(struct exchange *e, int status)
 
     (void)status;
     c->exchange = NULL;
+    if (c->inner != NULL) {
+        inner_cancel(c->inner);
+        c->done = true;
+    }
     if (c->follows && events_on_close(c)) {
         return;
     }
@@ -503,7 +411,7 @@ void api_on_request(struct exchange *e, void *arg)
     struct arena arena;
     struct call *c;
 
-    if (api_open_path(a, e, q->path)) {
+    if (api_open_path(a, e, q->path) || ui_answer(e)) {
         return;
     }
     if (!slice_starts(q->path, SLICE(prefix))) {
@@ -514,7 +422,7 @@ void api_on_request(struct exchange *e, void *arg)
         return;
     }
     who = auth_bearer(a, q, hash);
-    if (who == AUTH_NOBODY) {
+    if (who == AUTH_NOBODY && !login_is_path(q->path)) {
         exchange_reply(e, 401, "application/json",
                        SLICE("{\"error\":{\"code\":\"unauthorized\",\"message\":\"Send the admin "
                              "token as a bearer token.\"}}\n"),
@@ -527,6 +435,7 @@ void api_on_request(struct exchange *e, void *arg)
     c->api = a;
     c->exchange = e;
     c->who = who == AUTH_ADMIN ? SLICE("admin") : SLICE("");
+    c->team = SLICE("");
     memcpy(c->token_hash, hash, sizeof c->token_hash);
     a->n_calls++;
     buf_init(&c->body, API_BODY_BYTES_MAX);
@@ -537,10 +446,13 @@ void api_on_request(struct exchange *e, void *arg)
                           slice_of(q->path.p + sizeof prefix - 1, q->path.n - (sizeof prefix - 1)));
     c->query = arena_slice(&c->arena, q->query);
     c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
-    c->is_asking = who == AUTH_NAMED;
+    c->is_login = login_is_path(q->path);
+    c->is_asking = !c->is_login && (who == AUTH_NAMED || who == AUTH_PERSON);
     exchange_accept(e, &api_exchange_ops, c);
-    if (who == AUTH_NAMED) {
+    if (c->is_asking && who == AUTH_NAMED) {
         auth_ask(c);
+    } else if (c->is_asking) {
+        login_ask(c, auth_token(q));
     }
 }
 
@@ -557,6 +469,7 @@ int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
     }
     a->cfg = *cfg;
     a->mailbox = mailbox_new(cfg->loop);
+    usage_kept_init(&a->usage, cfg->loop);
     *ret = a;
     return 0;
 }
@@ -565,6 +478,7 @@ void api_close(struct api *a, void (*done)(void *arg), void *arg)
 {
     if (a->n_calls == 0) {
         mailbox_close(a->mailbox);
+        usage_kept_deinit(&a->usage);
         mem_free(a);
         done(arg);
         return;

@@ -12,13 +12,17 @@
 #include <stdbool.h>
 
 #include "base/net/mailbox.h"
+#include "node/find/find.h"
 #include "node/gov/gov.h"
 #include "node/obs/record.h"
 #include "node/serve/exchange.h"
+#include "node/upstream/post.h"
 #include "raft/cluster/consensus.h"
 
 struct api;
 struct events;
+struct oidc;
+struct serve;
 
 /* Finds a request record on any worker of this node: @cb on the api's loop with JSON, or "" when
  * nobody has it. Implemented by node/ (it knows the workers). */
@@ -29,12 +33,19 @@ struct api_cfg {
     struct consensus *consensus;  /* Used on the raft loop only. */
     struct events *events;        /* Used on the raft loop only. */
     struct gov *gov;              /* gov_pepper(), gov_seal_key(): immutable. */
+    struct oidc *oidc;            /* NULL: nobody logs in but by an admin token. */
+    struct serve *gateway;        /* The listener of the same worker: prompts are tried there. */
+    struct poster *poster;        /* Asks providers whether they answer. */
+    struct mailbox *worker;       /* Of the poster. */
     const char *token_file;       /* Read at start; the token is at least 16 bytes. */
     const char *node_name;
     const char *version;
     bool (*is_draining)(void *arg);
     bool (*is_disk_low)(void *arg);
     bool (*is_ready)(void *arg);
+    const struct finder *finder;
+    struct eval *eval;
+    struct tally *tally; /* NULL: nothing is counted by model. */
     void (*find_record)(void *arg, struct slice id, api_find_record_cb cb, void *owner);
     void *arg;
 };

@@ -57,7 +57,8 @@ static void audit_link_row(struct jsonw *w, const struct chain_link *l)
     buf_printf(w->out, ",\"hash\":\"%s\"}", hex);
 }
 
-static void audit_changes(const struct fsm *f, uint64_t after, struct jsonw *w)
+/* Gives the number of the last. */
+static uint64_t audit_changes(const struct fsm *f, uint64_t after, size_t limit, struct jsonw *w)
 {
     struct audit_view a = {.no = after};
     struct chain_link l = {.no = after};
@@ -66,7 +67,7 @@ static void audit_changes(const struct fsm *f, uint64_t after, struct jsonw *w)
 
     jsonw_key(w, "changes");
     jsonw_arr(w);
-    for (size_t n = 0; (old || link) && n < AUDIT_PAGE; n++) {
+    for (size_t n = 0; (old || link) && n < limit; n++) {
         if (link && (!old || l.no <= a.no)) { /* What is in both is one change. */
             old = old && l.no == a.no ? fsm_audit_next(f, a.no, &a) : old;
             last = l.no;
@@ -82,6 +83,7 @@ static void audit_changes(const struct fsm *f, uint64_t after, struct jsonw *w)
     if (old || link) {
         jsonw_ku64(w, "next", last);
     }
+    return last;
 }
 
 static uint64_t audit_after(struct call *c)
@@ -92,21 +94,50 @@ static uint64_t audit_after(struct call *c)
     return after;
 }
 
+/* Where the last @n begin: numbers have no gaps, so that it is found by halves. */
+static uint64_t audit_before_newest(const struct fsm *f, uint64_t n)
+{
+    uint64_t last = 0, none = INT64_MAX;
+
+    while (last < none) {
+        uint64_t half = last + (none - last) / 2;
+        struct audit_view a = {.no = half};
+        struct chain_link l = {.no = half};
+        if (fsm_note_next(f, half, &l) || fsm_audit_next(f, half, &a)) {
+            last = half + 1;
+        } else {
+            none = half;
+        }
+    }
+    return last > n ? last - n : 0;
+}
+
+/* `items` is for programs that know of no pages: whole, unless a page is asked for. */
 static void audit_run(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct audit_view a = {.no = audit_after(c)};
+    uint64_t newest;
+    bool whole = call_param(c, "limit").n == 0;
+    uint64_t last;
     struct jsonw w;
+    size_t limit;
 
+    if (!page_limit(c, AUDIT_PAGE, &limit)) {
+        return;
+    }
+    if (scan_u64(call_param(c, "newest"), INT64_MAX, &newest) == 0) {
+        a.no = audit_before_newest(f, newest);
+    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
+    last = audit_changes(f, a.no, limit, &w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    while (fsm_audit_next(f, a.no, &a)) {
+    while (fsm_audit_next(f, a.no, &a) && (whole || a.no <= last)) {
         audit_row(&w, &a);
     }
     jsonw_arr_end(&w);
-    audit_changes(f, audit_after(c), &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
@@ -128,8 +159,12 @@ static void audit_run_chain(struct call *c)
     uint64_t after = audit_after(c), start = fsm_note_start(f, hash);
     struct chain_link l = {.no = after};
     struct jsonw w;
+    size_t limit;
     bool more;
 
+    if (!page_limit(c, AUDIT_PAGE, &limit)) {
+        return;
+    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     if (after == 0) {
@@ -140,7 +175,7 @@ static void audit_run_chain(struct call *c)
     jsonw_key(&w, "links");
     jsonw_arr(&w);
     more = fsm_note_next(f, l.no, &l);
-    for (size_t n = 0; more && n < AUDIT_PAGE; n++) {
+    for (size_t n = 0; more && n < limit; n++) {
         after = l.no;
         audit_link(&w, l.no, l.hash);
         jsonw_kslice(&w, "text", l.text);
@@ -159,11 +194,5 @@ void audit_get(struct call *c, struct slice rest)
 {
     bool stale = slice_eq(call_param(c, "stale"), SLICE("true"));
 
-    if (!slice_eq(c->method, SLICE("GET"))) {
-        call_refuse(c, 405, "invalid_request", "Use GET here.");
-    } else if (rest.n > 0 && !slice_eq(rest, SLICE("chain"))) {
-        call_refuse(c, 404, "not_found", "Expected audit or audit/chain.");
-    } else {
-        call_to_raft(c, rest.n > 0 ? audit_run_chain : audit_run, !stale);
-    }
+    call_to_raft(c, rest.n > 0 ? audit_run_chain : audit_run, !stale);
 }

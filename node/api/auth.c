@@ -8,6 +8,8 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/api/api_i.h"
+#include "node/login/jwt.h"
+#include "node/login/oidc.h"
 
 #define AUTH_FILE_BYTES_MIN 16
 #define AUTH_PREFIX         "qt-"
@@ -40,20 +42,31 @@ static bool auth_has_form(struct slice token)
     return memcmp(crc, token.p + token.n - AUTH_CRC_CHARS, AUTH_CRC_CHARS) == 0;
 }
 
+struct slice auth_token(const struct exchange_request *q)
+{
+    struct slice v = headers_get(&q->headers, "authorization");
+
+    return v.n < 8 || !slice_ieq(slice_of(v.p, 7), SLICE("bearer "))
+               ? SLICE("")
+               : slice_trim(slice_of(v.p + 7, v.n - 7));
+}
+
 enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
                           uint8_t ret_hash[SHA256_BYTES])
 {
-    struct slice v = headers_get(&q->headers, "authorization"), token;
+    struct slice token = auth_token(q);
 
-    if (v.n < 8 || !slice_ieq(slice_of(v.p, 7), SLICE("bearer "))) {
+    if (token.n == 0) {
         return AUTH_NOBODY;
     }
-    token = slice_trim(slice_of(v.p + 7, v.n - 7));
     crypto_sha256(token, ret_hash);
     if (crypto_equal(ret_hash, a->token_hash, SHA256_BYTES)) {
         return AUTH_ADMIN;
     }
-    return auth_has_form(token) ? AUTH_NAMED : AUTH_NOBODY;
+    if (auth_has_form(token)) {
+        return AUTH_NAMED;
+    }
+    return a->cfg.oidc != NULL && jwt_has_form(token) ? AUTH_PERSON : AUTH_NOBODY;
 }
 
 /* --- named tokens --- */
@@ -68,6 +81,12 @@ static void auth_known(struct letter *l)
     } else {
         api_go_on(c);
     }
+}
+
+static void auth_accept(struct call *c)
+{
+    c->letter.deliver = auth_known;
+    mailbox_send(c->api->mailbox, &c->letter);
 }
 
 /* False: there is no such token. */
@@ -85,8 +104,10 @@ static bool auth_look_up(struct call *c)
     }
     c->who = arena_slice(&c->arena, t.name);
     c->role = t.role;
-    c->letter.deliver = auth_known;
-    mailbox_send(c->api->mailbox, &c->letter);
+    c->team = arena_slice(&c->arena, t.team);
+    c->teams = &c->team;
+    c->n_teams = t.team.n > 0;
+    auth_accept(c);
     return true;
 }
 
@@ -111,24 +132,40 @@ static void auth_run(struct call *c)
     }
 }
 
-void auth_ask(struct call *c)
+static void auth_run_person(struct call *c)
 {
-    call_to_raft(c, auth_run, false);
+    if (c->login_ms + LOGIN_MS_MAX <=
+        fsm_token_logout_ms(consensus_fsm(c->api->cfg.consensus), c->who)) {
+        call_error(c, 401, "token_expired", "This login has been ended. Log in again.");
+    } else {
+        auth_accept(c);
+    }
 }
 
-/* Who may only read: all that a GET shows, but for the snapshot, which holds what no GET shows; and
- * a file may be checked. */
-bool auth_is_refused(struct call *c)
+void auth_ask(struct call *c)
 {
-    bool reads = slice_eq(c->method, SLICE("GET")) && !slice_starts(c->path, SLICE("snapshot"));
-    bool checks =
-        slice_eq(c->path, SLICE("apply")) && slice_eq(call_param(c, "dry_run"), SLICE("true"));
+    call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
+}
 
-    if (c->role == TOKEN_ADMIN || reads || checks) {
-        return false;
+void auth_tell(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->who);
+    jsonw_kstr(&w, "role", fsm_token_role_name(c->role));
+    if (c->n_teams > 0) {
+        jsonw_kslice(&w, "team", c->team);
+        jsonw_key(&w, "teams");
+        jsonw_arr(&w);
+        for (size_t i = 0; i < c->n_teams; i++) {
+            jsonw_slice(&w, c->teams[i]);
+        }
+        jsonw_arr_end(&w);
     }
-    call_refuse(c, 403, "forbidden", "The admin token %.*s may only read.", SLICE_FMT(c->who));
-    return true;
+    jsonw_obj_end(&w);
+    call_reply(c, 200);
 }
 
 /* --- the token of the configuration --- */

@@ -48,7 +48,7 @@ static uint64_t budget_percent(const struct account_view *a)
 }
 
 /* How fast it goes, and where to. Computed from the replicated state
- * (raft/state/ledger_burn.c): every node says the same. */
+ * (raft/state/ledger_sync.c): every node says the same. */
 static void budget_burn(struct jsonw *w, const struct account_view *a)
 {
     char at[CIVIL_TEXT_BYTES];
@@ -102,12 +102,14 @@ static void budget_json(struct call *c, struct jsonw *w, struct slice name,
 
 static void budget_run_status(struct call *c)
 {
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct slice name = c->if_match; /* The budget's name is kept here. */
     struct account_view a;
     struct jsonw w;
 
     /* The account of one that was deleted lives on for a while. */
-    if (fsm_account_by_budget(consensus_fsm(c->api->cfg.consensus), name, &a) != 0 || !a.live) {
+    if (fsm_account_by_budget(f, name, &a) != 0 || !(a.live || fsm_budget_rests(f, name)) ||
+        !subtree_shows(c, KIND_BUDGET, name)) {
         call_error(c, 404, "not_found", "There is no budget %.*s.", SLICE_FMT(name));
         return;
     }
@@ -120,18 +122,29 @@ static void budget_run_statuses(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct account_view a;
+    struct page page;
     struct jsonw w;
 
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    for (struct resource r = {0}; fsm_next(f, KIND_BUDGET, &r);) {
+    for (struct resource r = {.name = page.after}; fsm_next(f, KIND_BUDGET, &r);) {
+        if (!subtree_shows(c, KIND_BUDGET, r.name)) {
+            continue;
+        }
+        if (!page_take(&page, r.name)) {
+            break;
+        }
         if (fsm_account_by_budget(f, r.name, &a) == 0) {
             budget_json(c, &w, r.name, &a);
         }
     }
     jsonw_arr_end(&w);
+    page_end(&page, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }

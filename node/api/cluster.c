@@ -1,4 +1,4 @@
-/* The cluster as this node sees it, a backup of its state, and one request's record. */
+/* The cluster as this node sees it, and a backup of its state. */
 #include <stdio.h>
 #include <string.h>
 
@@ -157,24 +157,4 @@ static void snapshot_run(struct call *c)
 void cluster_snapshot(struct call *c)
 {
     call_to_raft(c, snapshot_run, true);
-}
-
-/* --- explain --- */
-
-static void records_found(void *owner, struct slice json)
-{
-    struct call *c = owner;
-
-    if (json.n == 0) {
-        call_error(c, 404, "not_found",
-                   "This node does not know that request; ask the node that served it.");
-        return;
-    }
-    buf_add_slice(&c->out, json);
-    call_answer(c, 200);
-}
-
-void records_get(struct call *c, struct slice id)
-{
-    c->api->cfg.find_record(c->api->cfg.arg, call_decode(c, id), records_found, c);
 }

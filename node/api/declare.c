@@ -78,6 +78,10 @@ static int declare_brought(struct call *c, const struct cmd_resource_op *op,
         errmsg_wrap(err, "spec.hash");
         return Q_EINVAL;
     }
+    if (old == NULL && c->within.n > 0) {
+        errmsg_set(err, "spec.hash: " KEY_HASH_BY_ADMIN);
+        return Q_EINVAL;
+    }
     other = gov_key_of_hash(c->api->cfg.gov, hash, mac);
     if (old != NULL && !declare_is_its(old, mac)) {
         errmsg_set(err, "spec.hash: the key has another secret by now; leave hash out, or delete "

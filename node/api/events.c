@@ -219,16 +219,23 @@ static void events_list(struct call *c)
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct event_view e;
     struct jsonw w;
+    size_t limit;
 
+    if (!page_limit(c, EVENTS_LIST_MAX, &limit)) {
+        return;
+    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    for (int i = 0; i < EVENTS_LIST_MAX && fsm_event_next(f, c->after, &e); i++) {
+    for (size_t i = 0; i < limit && fsm_event_next(f, c->after, &e); i++) {
         event_json(&e, &w);
         c->after = e.no;
     }
     jsonw_arr_end(&w);
+    if (fsm_event_next(f, c->after, &e)) {
+        jsonw_ku64(&w, "next", c->after);
+    }
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }

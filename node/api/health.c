@@ -1,4 +1,5 @@
 /* How every provider and model answers, by what all nodes told of the last ten seconds. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -26,6 +27,9 @@ static const char *health_word(const struct fsm *f, struct slice region,
 
     if (atomic_load(&r->cool_until_us) > now_us) {
         return "paused";
+    }
+    if (atomic_load(&r->down)) {
+        return "down";
     }
     if (b != NULL) {
         return health_state(b);
@@ -66,6 +70,42 @@ static void health_regions(struct jsonw *w, const struct fsm *f, struct slice ce
     jsonw_arr_end(w);
 }
 
+/* "50% 500, 42 s": what is rehearsed; "" nothing. Read again when the provider is another one. */
+struct health_drill {
+    char provider[NAME_BYTES_MAX + 1], text[64];
+};
+
+static const char *health_drill(struct call *c, struct slice cell, struct health_drill *d)
+{
+    static const char words[] = SPEC_FAULT_WORDS;
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct slice provider = slice_of(cell.p, slice_find(cell, '/')), rest = SLICE(words), word;
+    struct errmsg err;
+    struct resource r;
+    struct spec s;
+    int64_t left_ms;
+
+    if (slice_eq(provider, slice_str(d->provider))) {
+        return d->text;
+    }
+    d->text[0] = 0;
+    if (!slice_copy_str(provider, d->provider, sizeof d->provider) ||
+        !fsm_get(f, KIND_PROVIDER, provider, &r) ||
+        spec_parse(KIND_PROVIDER, provider, r.spec, &c->arena, &s, &err) != 0) {
+        return d->text;
+    }
+    left_ms = s.provider.drill.until_ms - fsm_now_ms(f);
+    if (left_ms > 0) {
+        for (int i = 0; i <= s.provider.drill.fault; i++) {
+            word = scan_word(&rest);
+        }
+        (void)snprintf(d->text, sizeof d->text, "%lld%% %.*s, %lld s",
+                       (long long)s.provider.drill.percent, SLICE_FMT(word),
+                       (long long)((left_ms + 999) / 1000));
+    }
+    return d->text;
+}
+
 static int health_by_name(const void *a, const void *b)
 {
     const struct health_record *x = *(struct health_record *const *)a;
@@ -95,30 +135,47 @@ static void health_run(struct call *c)
     struct slice here = me != NULL ? me->region : SLICE("");
     struct health *h = gov_health_of(c->api->cfg.gov);
     uint64_t now_us = clock_mono_us(loop_clock(c->api->cfg.loop));
+    struct health_drill drill = {"", ""};
     struct health_record **list;
-    size_t n = health_sorted(h, &list);
+    struct page page;
     struct jsonw w;
+    size_t n;
 
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
+    n = health_sorted(h, &list);
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
     for (size_t i = 0; i < n; i++) {
         const struct health_record *r = list[i];
+        struct slice name = slice_of(r->name, r->name_n);
+        if (slice_cmp(name, page.after) <= 0) {
+            continue;
+        }
+        if (!page_take(&page, name)) {
+            break;
+        }
         uint64_t cool_us = atomic_load(&r->cool_until_us);
         struct health_sums sums = health_sums(r, now_us);
         jsonw_obj(&w);
-        jsonw_kslice(&w, "name", slice_of(r->name, r->name_n));
+        jsonw_kslice(&w, "name", name);
         jsonw_kstr(&w, "state", health_word(f, here, r, now_us));
         jsonw_ku64(&w, "good", sums.good);
         jsonw_ku64(&w, "bad", sums.bad);
         jsonw_ku64(&w, "pause_ms", cool_us > now_us ? (cool_us - now_us) / 1000 : 0);
         jsonw_kbool(&w, "failing_here", atomic_load(&r->ill_until_us) != 0);
-        health_where(&w, f, slice_of(r->name, r->name_n));
-        health_regions(&w, f, slice_of(r->name, r->name_n));
+        jsonw_kbool(&w, "checked_here", atomic_load(&r->check.ours_us) > now_us);
+        jsonw_ku64(&w, "first_ms", atomic_load(&r->first_us) / 1000);
+        jsonw_kstr(&w, "drill", health_drill(c, name, &drill));
+        health_where(&w, f, name);
+        health_regions(&w, f, name);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
+    page_end(&page, &w);
     jsonw_obj_end(&w);
     mem_free(list);
     call_answer(c, 200);

@@ -8,6 +8,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/api/api_i.h"
+#include "node/api/level.h"
 
 #define KEY_OVERLAP_MS 86400000 /* A rotated secret works on for a day. */
 
@@ -129,12 +130,16 @@ static bool key_spec(struct call *c, const struct key_edit *e, struct buf *out)
 static void key_run(struct call *c)
 {
     struct key_edit e = *key_edit_of(c);
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct resource r = {.revision = 0};
     struct errmsg err = {{0}};
     struct slice other;
     struct spec spec;
     struct buf text;
 
+    if (!subtree_may_touch(c, KIND_KEY, e.id)) {
+        return;
+    }
     if (e.is_brought) {
         other = gov_key_of_hash(c->api->cfg.gov, e.hash, e.mac);
         if (other.n > 0) {
@@ -153,9 +158,10 @@ static void key_run(struct call *c)
     c->ops[0].name = e.id;
     c->ops[0].spec = resources_mend(c, KIND_KEY, buf_slice(&text));
     buf_deinit(&text);
-    (void)fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_KEY, e.id, &r);
+    (void)fsm_get(f, KIND_KEY, e.id, &r);
     c->ops[0].expect_revision = e.what == KEY_CREATE ? 0 : (int64_t)r.revision;
-    if (spec_parse(KIND_KEY, e.id, c->ops[0].spec, &c->arena, &spec, &err) != 0) {
+    if (spec_parse(KIND_KEY, e.id, c->ops[0].spec, &c->arena, &spec, &err) != 0 ||
+        (e.what == KEY_CREATE && level_check_key(f, e.id, c->ops[0].spec, &err) != 0)) {
         call_error(c, 400, "invalid_request", "key: %s", err.text);
         return;
     }
@@ -206,6 +212,10 @@ static bool key_read_hash(struct call *c, struct key_edit *e, yyjson_val *hash)
     struct errmsg err = {{0}};
 
     e->is_brought = hash != NULL;
+    if (hash != NULL && c->within.n > 0) {
+        call_refuse(c, 400, "invalid_request", "hash: " KEY_HASH_BY_ADMIN ".");
+        return false;
+    }
     if (hash != NULL && declare_hash(json_slice(hash), e->hash, &err) != 0) {
         call_refuse(c, 400, "invalid_request", "hash: %s.", err.text);
         return false;
@@ -255,12 +265,9 @@ void keys_post(struct call *c, struct slice rest)
             call_refuse(c, 400, "invalid_request", "overlap: expected a duration, like 24h.");
             good = false;
         }
-    } else if (slice_ends(rest, SLICE("/revoke"))) {
+    } else {
         e->what = KEY_REVOKE;
         e->id = call_decode(c, slice_of(rest.p, rest.n - 7));
-    } else {
-        call_refuse(c, 404, "not_found", "Expected keys, keys/ID/rotate or keys/ID/revoke.");
-        good = false;
     }
     yyjson_doc_free(doc);
     if (!good) {

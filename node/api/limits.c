@@ -4,7 +4,9 @@
  * without telling anybody, node/gov/permit/README.md), so it is not here; what is held covers it.
  */
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/check.h"
 #include "base/mem.h"
 #include "node/api/api_i.h"
 
@@ -54,44 +56,80 @@ static void limit_json(struct jsonw *w, const struct fsm *f, const struct permit
     jsonw_obj_end(w);
 }
 
-/* Limits before what is known of providers, by name; the state has them by rate. */
-static int limit_order(const void *a, const void *b)
+/* What orders them: limits before what is known of providers, by name. The state has them by rate.
+ */
+static struct slice limit_cursor(const struct permit_pool *p, char out[PAGE_CURSOR_BYTES_MAX])
 {
-    const struct permit_pool *p = *(const struct permit_pool *const *)a;
-    const struct permit_pool *q = *(const struct permit_pool *const *)b;
-    int order = (p->owner != KIND_LIMIT) - (q->owner != KIND_LIMIT);
-
-    order = order != 0 ? order : slice_cmp(p->name, q->name);
-    return order != 0 ? order : (int)p->meter - (int)q->meter;
+    ASSERT(p->name.n <= NAME_BYTES_MAX);
+    out[0] = (char)(p->owner != KIND_LIMIT);
+    memcpy(out + 1, p->name.p, p->name.n);
+    out[p->name.n + 1] = 0;
+    out[p->name.n + 2] = (char)p->meter;
+    return slice_of(out, p->name.n + 3);
 }
 
-static void limit_run_status(struct call *c)
+static int limit_order(const void *a, const void *b)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct slice name = call_param(c, "name");
+    char p[PAGE_CURSOR_BYTES_MAX], q[PAGE_CURSOR_BYTES_MAX];
+
+    return slice_cmp(limit_cursor(*(const struct permit_pool *const *)a, p),
+                     limit_cursor(*(const struct permit_pool *const *)b, q));
+}
+
+/* Those above @after that are called @name (""; all), in their order; the caller's to free. */
+static const struct permit_pool **limit_pools(const struct fsm *f, struct slice name,
+                                              struct slice after, size_t *ret_n)
+{
     const struct permit_pool *p = NULL, **pools;
-    size_t n = 0, found = 0;
-    struct jsonw w;
+    char space[PAGE_CURSOR_BYTES_MAX];
+    size_t n = 0;
 
     while ((p = permit_pool_next(f, p)) != NULL) {
         n++;
     }
     pools = mem_alloc((n + 1) * sizeof *pools);
+    n = 0;
     while ((p = permit_pool_next(f, p)) != NULL) {
-        if (p->live && (name.n == 0 || slice_eq(p->name, name))) {
-            pools[found++] = p;
+        if (p->live && (name.n == 0 || slice_eq(p->name, name)) &&
+            slice_cmp(limit_cursor(p, space), after) > 0) {
+            pools[n++] = p;
         }
     }
-    qsort(pools, found, sizeof *pools, limit_order);
+    qsort(pools, n, sizeof *pools, limit_order);
+    *ret_n = n;
+    return pools;
+}
+
+static void limit_run_status(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    char space[PAGE_CURSOR_BYTES_MAX];
+    const struct permit_pool **pools;
+    struct page page;
+    struct jsonw w;
+    size_t n;
+
+    if (!page_begin(c, sizeof space, &page)) {
+        return;
+    }
+    pools = limit_pools(f, call_param(c, "name"), page.after, &n);
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    for (size_t i = 0; i < found; i++) {
+    for (size_t i = 0; i < n; i++) {
+        if (!subtree_shows(c, pools[i]->owner, pools[i]->name)) {
+            continue;
+        }
+        if (!page_take(&page, page.after)) {
+            break;
+        }
         limit_json(&w, f, pools[i]);
+        page.after = limit_cursor(pools[i], space);
     }
     mem_free(pools);
     jsonw_arr_end(&w);
+    page_end(&page, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }

@@ -39,7 +39,7 @@ static void preview_write(struct call *c, const struct fsm *before, const struct
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    advice_write(after, c->ops, c->n_ops, gov_secrets(c->api->cfg.gov), &w);
+    advice_write(after, c->ops, c->within.n > 0 ? 0 : c->n_ops, gov_secrets(c->api->cfg.gov), &w);
     jsonw_obj_end(&w);
 }
 
@@ -50,9 +50,12 @@ void preview_run(struct call *c)
     struct fsm_result result;
     struct fsm *after;
 
+    if (!subtree_may_change(c)) {
+        return;
+    }
     cmd.resources.ops = c->ops;
     cmd.resources.n = c->n_ops;
-    if (cmd_encode(&cmd, &c->cmd) != 0) {
+    if (!c->parts && cmd_encode(&cmd, &c->cmd) != 0) {
         call_too_large(c);
         return;
     }

@@ -8,6 +8,7 @@
 #include "base/tz.h"
 #include "node/api/advice.h"
 #include "node/api/api_i.h"
+#include "node/change/prompts.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -65,7 +66,8 @@ static void resource_run_get(struct call *c)
     struct resource r;
     struct jsonw w;
 
-    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), want->kind, want->name, &r)) {
+    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), want->kind, want->name, &r) ||
+        !subtree_shows(c, want->kind, want->name)) {
         call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(want->kind),
                    SLICE_FMT(want->name));
         return;
@@ -86,16 +88,28 @@ static void resource_run_list(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     enum kind k = resource_wanted(c)->kind;
+    struct page page;
     struct jsonw w;
 
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    for (struct resource r = {0}; fsm_next(f, k, &r);) {
+    for (struct resource r = {.name = page.after}; fsm_next(f, k, &r);) {
+        if (((k == KIND_BUDGET || k == KIND_LIMIT) && spec_is_child(r.name)) ||
+            !subtree_shows(c, k, r.name)) {
+            continue;
+        }
+        if (!page_take(&page, r.name)) {
+            break;
+        }
         resource_json(c, &w, &r);
     }
     jsonw_arr_end(&w);
+    page_end(&page, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
@@ -149,11 +163,10 @@ void resources_list(struct call *c, enum kind k)
 
 /* --- writes --- */
 
-/* A zone that nobody knows would keep the budget closed for ever. Not a part of spec_parse(): what
- * is in the log is read alike on every machine, whatever zone files it has. */
-static int resource_check_zone(struct call *c, const struct spec *spec, struct errmsg *err)
+/* A zone that nobody knows would keep a budget closed, or shift a route's hours. Not a part of
+ * spec_parse(): what is in the log is read alike on every machine, whatever zone files it has. */
+static int resource_check_zone(struct call *c, struct slice name, struct errmsg *err)
 {
-    struct slice name = spec->kind == KIND_BUDGET ? spec->budget.window.tz : SLICE("");
     struct arena arena;
     struct tz zone;
     int rv;
@@ -165,10 +178,38 @@ static int resource_check_zone(struct call *c, const struct spec *spec, struct e
     rv = tz_load(name, &arena, &zone, err);
     if (rv == 0) {
         c->zone = name;
-    } else {
-        errmsg_wrap(err, "spec.window.tz");
     }
     arena_deinit(&arena);
+    return rv;
+}
+
+static int resource_check_hours(struct call *c, const char *field, const struct spec_targets *list,
+                                struct errmsg *err)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < list->n && rv == 0; i++) {
+        rv = resource_check_zone(c, list->of[i].when.tz, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.%s.%zu.when.tz", field, i);
+        }
+    }
+    return rv;
+}
+
+static int resource_check_zones(struct call *c, const struct spec *spec, struct errmsg *err)
+{
+    int rv = 0;
+
+    if (spec->kind == KIND_ROUTE) {
+        rv = resource_check_hours(c, "targets", &spec->route.targets, err);
+        rv = rv != 0 ? rv : resource_check_hours(c, "fallbacks", &spec->route.fallbacks, err);
+    } else if (spec->kind == KIND_BUDGET) {
+        rv = resource_check_zone(c, spec->budget.window.tz, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.window.tz");
+        }
+    }
     return rv;
 }
 
@@ -206,6 +247,8 @@ static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
     buf_init(&sealed, SPEC_BYTES_MAX);
     if (op->kind == KIND_KEY) {
         rv = declare_key(c, op, old, &stored, &err);
+    } else if (op->kind == KIND_PROMPT) {
+        rv = prompts_keep(&c->arena, op, old, &err);
     }
     rv = rv != 0 ? rv
                  : spec_seal(op->kind, op->name, op->spec, stored, gov_seal_key(c->api->cfg.gov),
@@ -213,9 +256,11 @@ static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&sealed));
         rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &err);
-        rv = rv != 0 ? rv : resource_check_zone(c, &spec, &err);
+        rv = rv != 0 ? rv : resource_check_zones(c, &spec, &err);
         /* While some members run an older version, they would refuse what the others take. */
-        rv = rv != 0 ? rv : spec_check_level(op->kind, op->name, op->spec, (int)fsm_level(f), &err);
+        if (rv == 0 && fsm_level(f) < CMD_LEVEL) {
+            rv = spec_check_level(op->kind, op->name, op->spec, (int)fsm_level(f), &err);
+        }
     }
     buf_deinit(&sealed);
     if (rv != 0) {
@@ -235,7 +280,8 @@ static void resource_written(struct call *c)
     jsonw_ku64(&w, "revision", c->revision);
     jsonw_ku64(&w, "applied", c->n_ops);
     declare_tell(c, &w);
-    advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops,
+    /* Advice names routes and providers, which a team admin does not see. */
+    advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->within.n > 0 ? 0 : c->n_ops,
                  gov_secrets(c->api->cfg.gov), &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
@@ -244,7 +290,9 @@ static void resource_written(struct call *c)
 static void resource_run_write(struct call *c)
 {
     for (size_t i = 0; i < c->n_ops; i++) {
-        if (!c->ops[i].is_delete && !resource_prepare(c, &c->ops[i])) {
+        struct cmd_resource_op *op = &c->ops[i];
+        if (!subtree_may_touch(c, op->kind, op->name) ||
+            (!op->is_delete && !resource_prepare(c, op))) {
             return;
         }
     }
@@ -316,11 +364,14 @@ static bool resource_merge(struct call *c, const struct resource *r, struct cmd_
     return text != NULL;
 }
 
-static void resource_run_patch(struct call *c)
+void resources_run_patch(struct call *c)
 {
     struct cmd_resource_op *op = &c->ops[0];
     struct resource r;
 
+    if (!subtree_may_touch(c, op->kind, op->name)) {
+        return;
+    }
     if (!fsm_get(consensus_fsm(c->api->cfg.consensus), op->kind, op->name, &r)) {
         call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(op->kind),
                    SLICE_FMT(op->name));
@@ -329,7 +380,7 @@ static void resource_run_patch(struct call *c)
                    kind_name(op->kind), SLICE_FMT(op->name), (unsigned long long)r.revision,
                    (long long)op->expect_revision);
     } else if (resource_merge(c, &r, op)) {
-        resource_run_write(c);
+        guards_try(c, resource_run_write);
     }
 }
 
@@ -356,7 +407,7 @@ void resources_put(struct call *c, enum kind k, struct slice name)
 {
     if (resource_body(c) && resource_one(c, k, name)) {
         c->ops[0].spec = buf_slice(&c->body);
-        call_to_raft(c, resource_run_write, false);
+        guards_try(c, resource_run_write);
     }
 }
 
@@ -364,7 +415,7 @@ void resources_patch(struct call *c, enum kind k, struct slice name)
 {
     if (resource_body(c) && resource_one(c, k, name)) {
         c->ops[0].spec = buf_slice(&c->body);
-        call_to_raft(c, resource_run_patch, true); /* What is merged into is not an old one. */
+        call_to_raft(c, resources_run_patch, true); /* What is merged into is not an old one. */
     }
 }
 
@@ -430,6 +481,7 @@ void resources_apply(struct call *c)
     yyjson_doc_free(doc);
     if (good) {
         c->dry_run = slice_eq(call_param(c, "dry_run"), SLICE("true"));
-        call_to_raft(c, resource_run_write, false);
+        c->parts = slice_eq(call_param(c, "parts"), SLICE("true"));
+        guards_try(c, resource_run_write);
     }
 }

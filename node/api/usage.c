@@ -3,8 +3,8 @@
  *   raft loop: a copy (copy-on-write) of the rows -> worker: USAGE_ROWS_A_TURN of them a turn,
  *   summed into groups in the order of their values -> one page, and where the next one begins
  *
- * A page holds the first @limit groups above the cursor, and no more than these are ever in memory:
- * what is pushed out by a smaller one can never come back. */
+ * A page holds the first @limit groups above the cursor. The others are kept for the pages that
+ * follow (usage_found.h); when they are gone, or another node is asked, all is read again. */
 #include <string.h>
 
 #include "base/check.h"
@@ -14,14 +14,15 @@
 #include "base/mem.h"
 #include "node/api/api_i.h"
 
-#define USAGE_BY_MAX       8 /* Dimensions of one question; refuse. */
-#define USAGE_FILTER_MAX   8
-#define USAGE_MS_MIN       100000000000 /* 1973. */
-#define USAGE_PAGE         1000
-#define USAGE_PAGE_MAX     10000
-#define USAGE_ROWS_A_TURN  4096
-#define USAGE_KEY_BYTES    (USAGE_BY_MAX * (USAGE_TEXT_BYTES_MAX + 2))
-#define USAGE_CURSOR_BYTES ((size_t)2 * USAGE_KEY_BYTES)
+#define USAGE_BY_MAX         8 /* Dimensions of one question; refuse. */
+#define USAGE_FILTER_MAX     8
+#define USAGE_MS_MIN         100000000000 /* 1973. */
+#define USAGE_PAGE           1000
+#define USAGE_PAGE_MAX       10000
+#define USAGE_ROWS_A_TURN    4096
+#define USAGE_KEY_BYTES      (USAGE_BY_MAX * (USAGE_TEXT_BYTES_MAX + 2))
+#define USAGE_CURSOR_BYTES   ((size_t)2 * USAGE_KEY_BYTES)
+#define USAGE_QUESTION_BYTES 16384 /* Longer than any request's line. */
 
 enum usage_field { FIELD_DIM, FIELD_TAG, FIELD_NODE, FIELD_HOUR, FIELD_DAY };
 struct usage_by {
@@ -31,21 +32,14 @@ struct usage_by {
     struct slice tag;    /* Of FIELD_TAG. */
     struct slice wanted; /* Of a filter. */
 };
-struct usage_group {
-    struct usage_sums sums;
-    i128 bound_pusd;   /* Of the cost: what stands for costs that no answer told. */
-    uint64_t unpriced; /* Requests whose cost nobody knows. */
-    size_t key_n;
-    char key[]; /* The values, a 0 after each. */
-};
 struct usage_query {
-    struct usage_by by[USAGE_BY_MAX], filter[USAGE_FILTER_MAX];
+    struct usage_by by[USAGE_BY_MAX], filter[USAGE_FILTER_MAX + 1]; /* And a team admin's team. */
     size_t n_by, n_filter;
     uint32_t from, to;
     struct slice after; /* The cursor; "" to begin. */
-    size_t limit, n;
-    bool more; /* Something was pushed out. */
-    struct usage_group **groups;
+    size_t limit;
+    struct slice question; /* What is the same for all pages of an answer. */
+    struct usage_found *found;
 };
 
 static struct usage_query *usage_query(struct call *c)
@@ -191,59 +185,6 @@ static bool usage_wanted(const struct usage_query *q, const struct usage_row *r)
     return true;
 }
 
-/* Where @key is, or would be. */
-static size_t usage_find(const struct usage_query *q, struct slice key, bool *ret_found)
-{
-    size_t low = 0, high = q->n;
-
-    *ret_found = false;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        int order = slice_cmp(slice_of(q->groups[mid]->key, q->groups[mid]->key_n), key);
-        if (order == 0) {
-            *ret_found = true;
-            return mid;
-        }
-        if (order < 0) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
-}
-
-static void usage_add(struct usage_query *q, struct slice key, const struct usage_row *r)
-{
-    struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
-    bool found;
-    size_t at = usage_find(q, key, &found);
-    struct usage_group *g;
-
-    if (!found && at == q->limit) {
-        q->more = true;
-        return;
-    }
-    if (!found) {
-        if (q->n == q->limit) {
-            mem_free(q->groups[--q->n]);
-            q->more = true;
-        }
-        g = mem_zalloc(sizeof *g + key.n);
-        g->key_n = key.n;
-        memcpy(g->key, key.p, key.n);
-        memmove(q->groups + at + 1, q->groups + at, (q->n - at) * sizeof(struct usage_group *));
-        q->groups[at] = g;
-        q->n++;
-    }
-    g = q->groups[at];
-    usage_sums_add(&g->sums, &r->sums);
-    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
-        g->bound_pusd += r->sums.cost_pusd;
-    }
-    g->unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
-}
-
 static void usage_row(struct usage_query *q, const struct usage_row *r)
 {
     char space[CIVIL_TEXT_BYTES];
@@ -257,19 +198,17 @@ static void usage_row(struct usage_query *q, const struct usage_row *r)
         buf_add_slice(&key, usage_value(r, &q->by[i], space));
         buf_add_u8(&key, 0);
     }
-    if (q->after.n == 0 || slice_cmp(buf_slice(&key), q->after) > 0) {
-        usage_add(q, buf_slice(&key), r);
-    }
+    usage_found_add(q->found, buf_slice(&key), r);
     buf_deinit(&key);
 }
 
 /* --- the answer --- */
 
-static void usage_write_group(struct jsonw *w, const struct usage_query *q,
+static void usage_write_group(struct jsonw *w, const struct usage_query *q, struct slice key,
                               const struct usage_group *g)
 {
     char cost[AMOUNT_TEXT_BYTES];
-    const char *at = g->key;
+    const char *at = key.p;
 
     jsonw_obj(w);
     for (size_t i = 0; i < q->n_by; i++) {
@@ -288,22 +227,27 @@ static void usage_write_group(struct jsonw *w, const struct usage_query *q,
     jsonw_obj_end(w);
 }
 
-static void usage_write(struct usage_query *q, struct buf *out)
+static void usage_write(const struct usage_query *q, const struct usage_found *found,
+                        struct buf *out)
 {
     char next[USAGE_CURSOR_BYTES + 1];
+    struct slice key = q->after, last;
+    struct usage_group g;
     struct jsonw w;
+    size_t n = 0;
+    bool end;
 
     jsonw_init(&w, out);
     jsonw_obj(&w);
     jsonw_key(&w, "rows");
     jsonw_arr(&w);
-    for (size_t i = 0; i < q->n; i++) {
-        usage_write_group(&w, q, q->groups[i]);
+    for (last = key; usage_found_next(found, last, &key, &g, &end) && n < q->limit; n++) {
+        usage_write_group(&w, q, key, &g);
+        last = key;
     }
     jsonw_arr_end(&w);
-    if (q->more && q->n > 0) {
-        const struct usage_group *last = q->groups[q->n - 1];
-        hex_encode(last->key, last->key_n, next);
+    if (n == q->limit && !end) {
+        hex_encode(last.p, last.n, next);
         jsonw_kstr(&w, "next", next);
     }
     jsonw_obj_end(&w);
@@ -326,9 +270,11 @@ static void usage_slice(struct letter *l)
         mailbox_send(c->api->mailbox, &c->letter);
         return;
     }
-    usage_write(q, &c->out);
-    while (q->n > 0) {
-        mem_free(q->groups[--q->n]);
+    if (c->exchange != NULL) {
+        usage_write(q, q->found, &c->out);
+        usage_kept_put(&c->api->usage, q->found);
+    } else { /* Nobody waits: not all has been read. */
+        usage_found_free(q->found);
     }
     call_reply(c, 200);
 }
@@ -337,6 +283,7 @@ static void usage_run(struct call *c)
 {
     struct usage_query *q = usage_query(c);
 
+    q->found = usage_found_new(q->question, q->after);
     c->usage = usage_scan_new(consensus_fsm(c->api->cfg.consensus), q->from, q->to);
     c->letter.deliver = usage_slice;
     mailbox_send(c->api->mailbox, &c->letter);
@@ -379,16 +326,51 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
                : "after: expected `next` of the page before.";
 }
 
+static void usage_question(struct usage_query *q, struct arena *a)
+{
+    struct buf b;
+
+    buf_init(&b, USAGE_QUESTION_BYTES);
+    buf_add_u32le(&b, q->from);
+    buf_add_u32le(&b, q->to);
+    for (size_t i = 0; i < q->n_by; i++) {
+        buf_add_slice(&b, q->by[i].name);
+        buf_add_u8(&b, ',');
+    }
+    for (size_t i = 0; i < q->n_filter; i++) {
+        buf_add_u8(&b, ';');
+        buf_add_slice(&b, q->filter[i].name);
+        buf_add_u8(&b, '=');
+        buf_add_u32le(&b, (uint32_t)q->filter[i].wanted.n); /* A value may look like a filter. */
+        buf_add_slice(&b, q->filter[i].wanted);
+    }
+    q->question = arena_slice(a, buf_slice(&b));
+    buf_deinit(&b);
+}
+
 void usage_get(struct call *c)
 {
     struct usage_query *q = arena_zalloc(&c->arena, sizeof *q);
     const char *wrong = usage_parse(c, q);
+    const struct usage_found *kept = NULL;
 
     if (wrong != NULL) {
         call_refuse(c, 400, "invalid_request", "%s", wrong);
         return;
     }
-    q->groups = arena_alloc(&c->arena, q->limit * sizeof *q->groups);
+    if (c->within.n > 0) {
+        (void)usage_parse_field(SLICE("team"), &q->filter[q->n_filter]);
+        q->filter[q->n_filter++].wanted = c->within;
+    }
+    usage_question(q, &c->arena);
+    if (q->after.n > 0) {
+        kept = usage_kept_find(&c->api->usage, q->question, q->after, q->limit);
+    }
+    if (kept != NULL) {
+        usage_write(q, kept, &c->out);
+        call_reply(c, 200);
+        return;
+    }
     c->ops = (struct cmd_resource_op *)(void *)q;
     call_to_raft(c, usage_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }

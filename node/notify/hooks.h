@@ -15,7 +15,7 @@
 #ifndef NODE_NOTIFY_HOOKS_H_
 #define NODE_NOTIFY_HOOKS_H_
 
-#include "node/notify/post.h"
+#include "node/upstream/post.h"
 #include "raft/cluster/consensus.h"
 
 struct hooks;

@@ -1,5 +1,32 @@
 q_library(node_req
-  SOURCES attempt.c attempt_answer.c attempt_bound.c attempt_cost.c attempt_health.c attempt_limit.c attempt_send.c req.c req_admit.c req_auth.c
-          req_close.c req_facts.c req_join.c req_life.c req_limits.c req_memory.c req_models.c req_quota.c req_route.c req_stream.c price.c attempt_meter.c attempt_refuse.c steps.c
-  LINKS base base_net base_http node_serve node_upstream node_dialect node_provider node_gov
-        node_route node_obs)
+  SOURCES
+    outside.c
+    price.c
+    req.c
+    req_admit.c
+    req_auth.c
+    req_close.c
+    req_each.c
+    req_facts.c
+    req_gemini.c
+    req_guard.c
+    req_habit.c
+    req_join.c
+    req_files.c
+    req_jwt.c
+    req_life.c
+    req_limits.c
+    req_memory.c
+    req_models.c
+    req_native.c
+    req_openai.c
+    req_prompt.c
+    req_quota.c
+    req_refers.c
+    req_route.c
+    req_say.c
+    req_stream.c
+    req_talk.c
+    steps.c
+  LINKS base base_net base_http node_serve node_upstream node_dialect node_translate node_habit node_provider node_gov
+        node_route node_obs node_records node_find node_told node_attempt node_cache node_guard node_flight node_prompt node_login)

@@ -2,6 +2,9 @@
 
 #include "base/check.h"
 
+#define PRICE_VIDEO_PIXELS    (1280 * 720)
+#define PRICE_VIDEO_HD_PIXELS (1792 * 1024)
+
 static int64_t price_or(int64_t own, int64_t otherwise)
 {
     return own > 0 ? own : otherwise;
@@ -67,26 +70,57 @@ int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us
     case USAGE_TIER_FAST:
         times = price_or(m->fast_times, times);
         break;
+    case USAGE_TIER_BATCH:
+        times = price_or(m->batch_times, times);
+        break;
     }
+    times = m->region_times > 0 ? (int64_t)price_multiply(times, m->region_times) : times;
     return in_us && m->us_times > 0 ? (int64_t)price_multiply(times, m->us_times) : times;
+}
+
+/* The next longer length's prices that a prompt of @input tokens has; NULL: there are none. */
+static const struct spec_price *price_longer(const struct spec_model **m, uint64_t input)
+{
+    const struct spec_model *at = *m;
+
+    if (at == NULL || at->long_above <= 0 || input <= (uint64_t)at->long_above) {
+        return NULL;
+    }
+    *m = at->longer;
+    return &at->long_price;
 }
 
 i128 price_of(const struct spec_model *m, const uint64_t tokens[BUCKET_N_], int64_t times)
 {
-    const struct spec_price *p = &m->price;
+    const struct spec_price *p = &m->price, *longer;
     uint64_t input = 0;
     i128 sum = 0;
 
     for (int b = 0; b < BUCKET_OUTPUT; b++) {
         input += tokens[b];
     }
-    if (m->long_above > 0 && input > (uint64_t)m->long_above) {
-        p = &m->long_price;
+    while ((longer = price_longer(&m, input)) != NULL) {
+        p = longer;
     }
     for (int b = 0; b < BUCKET_N_; b++) {
         sum += (i128)tokens[b] * price_bucket(p, (enum usage_bucket)b);
     }
     return price_multiply(sum, times);
+}
+
+i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
+                   const struct usage_part *part, bool lasting)
+{
+    uint64_t tokens[BUCKET_N_];
+
+    for (int b = 0; b < BUCKET_N_; b++) {
+        tokens[b] = part->tokens[b];
+    }
+    if (lasting && !u->write_told) {
+        tokens[BUCKET_CACHE_WRITE_LONG] += tokens[BUCKET_CACHE_WRITE];
+        tokens[BUCKET_CACHE_WRITE] = 0;
+    }
+    return price_of(m, tokens, price_times(m, u->tier, u->in_us));
 }
 
 /* The dearest of the buckets [from, to). */
@@ -110,21 +144,27 @@ static int64_t price_dearest(const struct spec_price *p, const struct price_term
 static void price_worst(const struct spec_model *m, const struct price_terms *t, int64_t input,
                         int64_t *ret_in, int64_t *ret_out)
 {
-    *ret_in = price_dearest(&m->price, t, 0, BUCKET_OUTPUT);
-    *ret_out = price_dearest(&m->price, t, BUCKET_OUTPUT, BUCKET_N_);
-    if (m->long_above > 0 && input > m->long_above) {
-        *ret_in = price_greater(*ret_in, price_dearest(&m->long_price, t, 0, BUCKET_OUTPUT));
-        *ret_out =
-            price_greater(*ret_out, price_dearest(&m->long_price, t, BUCKET_OUTPUT, BUCKET_N_));
+    const struct spec_price *p = &m->price;
+
+    *ret_in = *ret_out = 0;
+    for (; p != NULL; p = price_longer(&m, input > 0 ? (uint64_t)input : 0)) {
+        *ret_in = price_greater(*ret_in, price_dearest(p, t, 0, BUCKET_OUTPUT));
+        *ret_out = price_greater(*ret_out, price_dearest(p, t, BUCKET_OUTPUT, BUCKET_N_));
     }
 }
 
 i128 price_max(const struct spec_model *m, const struct price_terms *t, int64_t input,
                int64_t output)
 {
+    return price_max_many(m, t, input, input, output);
+}
+
+i128 price_max_many(const struct spec_model *m, const struct price_terms *t, int64_t longest,
+                    int64_t input, int64_t output)
+{
     int64_t in, out;
 
-    price_worst(m, t, input, &in, &out);
+    price_worst(m, t, longest, &in, &out);
     return price_multiply((i128)input * in + (i128)output * out, t->times);
 }
 
@@ -146,4 +186,20 @@ int64_t price_affordable(const struct spec_model *m, const struct price_terms *t
         return -1;
     }
     return out == 0 ? INT64_MAX : i128_to_i64_sat(left / out);
+}
+
+i128 price_of_video(const struct spec_model *m, int64_t seconds, int64_t pixels)
+{
+    int64_t second;
+
+    if (m == NULL || seconds <= 0) {
+        return -1;
+    }
+    if (m->video_pusd == 0 && m->request_pusd > 0) {
+        return m->request_pusd; /* By the piece. */
+    }
+    second = pixels <= PRICE_VIDEO_PIXELS      ? m->video_pusd
+             : pixels <= PRICE_VIDEO_HD_PIXELS ? m->video_hd_pusd
+                                               : 0;
+    return second > 0 ? (i128)seconds * second + m->request_pusd : -1;
 }

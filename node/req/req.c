@@ -10,9 +10,12 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/sm.h"
+#include "node/guard/rules.h"
 #include "node/req/attempt.h"
+#include "node/req/outside.h"
 
-#define REQ_ID_CHARS 20
+#define REQ_ID_CHARS   20
+#define COUNT_MESSAGES "/v1/messages/count_tokens"
 
 void req_resume(struct req *r, enum step_next next)
 {
@@ -20,7 +23,9 @@ void req_resume(struct req *r, enum step_next next)
     r->running = true;
     while (next < STEP_WAIT) {
         if (next == STEP_ON) {
-            r->step++;
+            do {
+                r->step++;
+            } while (r->usual && r->step->seldom);
         } else if (next != STEP_AGAIN) {
             r->step = &req_step_close;
         }
@@ -99,7 +104,7 @@ void req_fail_now(struct req *r, const struct req_error *e)
 /* Something of the body is new: only one step asks. */
 static void req_on_news(struct req *r)
 {
-    if (r->step->run == req_admit) {
+    if (r->step->run == req_admit || (r->tells && r->keeps == NULL && r->waits == NULL)) {
         req_resume(r, STEP_AGAIN);
     }
 }
@@ -118,7 +123,7 @@ static void req_on_body(struct exchange *e, struct block *block, const char *p, 
         req_fail_now(r, &full);
         return;
     }
-    if (r->scan != NULL && chat_scan_feed(r->scan, p, n) != 0) {
+    if (r->scan != NULL && r->pass == NULL && chat_scan_feed(r->scan, p, n) != 0) {
         r->body_bad = true;
         req_on_news(r); /* admit says what is wrong. */
     }
@@ -213,15 +218,25 @@ static void req_id_make(struct req *r)
 
 static bool req_dialect_of(struct slice path, enum dialect *ret)
 {
-    if (slice_eq(path, SLICE("/v1/chat/completions"))) {
-        *ret = DIALECT_OPENAI;
-        return true;
-    }
-    if (slice_eq(path, SLICE("/v1/messages"))) {
+    enum gemini_method method;
+    enum openai_call call;
+    struct slice model;
+
+    if (slice_eq(path, SLICE("/v1/messages")) || slice_eq(path, SLICE(COUNT_MESSAGES))) {
         *ret = DIALECT_ANTHROPIC;
         return true;
     }
-    return false;
+    if (req_openai_path(path, &call, &model)) {
+        *ret =
+            call == OPENAI_RESPONSES || call == OPENAI_COUNT ? DIALECT_RESPONSES : DIALECT_OPENAI;
+        return true;
+    }
+    if (req_gemini_path(path, &model, &method)) {
+        *ret = DIALECT_GEMINI;
+        return true;
+    }
+    *ret = DIALECT_OPENAI;
+    return req_prompt_path(path);
 }
 
 /* What a path or a server answers to; also how haproxy asks by default whether one lives. */
@@ -269,13 +284,65 @@ static void req_health(struct exchange *e, struct req_worker *w, struct slice pa
     }
 }
 
+/* @allowed: "GET, DELETE" */
+static enum step_next req_first_method(struct req *r, struct slice method, struct slice path,
+                                       const char *allowed)
+{
+    struct slice rest = slice_str(allowed);
+
+    while (rest.n > 0) {
+        size_t n = slice_find(rest, ',');
+        if (slice_eq(slice_trim(slice_of(rest.p, n)), method)) {
+            return STEP_AGAIN;
+        }
+        rest = n < rest.n ? slice_of(rest.p + n + 1, rest.n - n - 1) : SLICE("");
+    }
+    (void)req_fail(r, 405, "invalid_request", "Use %s for %.*s.", allowed, SLICE_FMT(path));
+    r->error.allow = allowed;
+    return STEP_REFUSED;
+}
+
+/* Nearly all requests: nothing else need be looked at to know what they are. */
+static bool req_is_usual(struct slice method, struct slice path, enum dialect *ret)
+{
+    bool openai = slice_eq(path, SLICE("/v1/chat/completions"));
+
+    if ((!openai && !slice_eq(path, SLICE("/v1/messages"))) || !slice_eq(method, SLICE("POST"))) {
+        return false;
+    }
+    *ret = openai ? DIALECT_OPENAI : DIALECT_ANTHROPIC;
+    return true;
+}
+
 /* Which path needs which method. */
 static enum step_next req_first_step(struct req *r, struct slice method, struct slice path)
 {
     bool reads = req_is_models(path) || req_is_quota(path);
+    const char *kept = r->dialect == DIALECT_OPENAI ? req_files_methods(path) : NULL;
+    enum dialect speaks = r->dialect;
 
-    if (!reads && !req_dialect_of(path, &r->dialect)) {
+    if (kept != NULL) {
+        return req_first_method(r, method, path, kept);
+    }
+    if (req_is_told(method, path)) {
+        r->tells = true;
+        return STEP_AGAIN;
+    }
+    r->tells = !reads && req_is_spans(path);
+    if (!reads && !r->tells && !req_dialect_of(path, &r->dialect)) {
+        if (req_native(r, method, path)) {
+            return STEP_AGAIN;
+        }
+        r->dialect = speaks;
         return req_fail(r, 404, "invalid_request", "There is nothing at %.*s.", SLICE_FMT(path));
+    }
+    r->counts = slice_eq(path, SLICE(COUNT_MESSAGES));
+    r->prompts = !reads && req_prompt_path(path);
+    if (((r->dialect == DIALECT_RESPONSES && slice_ends(path, SLICE("/responses"))) ||
+         slice_eq(path, SLICE("/v1/realtime"))) &&
+        exchange_may_talk(exchange_request(r->exchange))) {
+        r->talks = true;
+        return STEP_AGAIN;
     }
     if (reads ? !slice_eq(method, SLICE("GET")) && !slice_eq(method, SLICE("HEAD"))
               : !slice_eq(method, SLICE("POST"))) {
@@ -291,6 +358,7 @@ void req_on_request(struct exchange *e, void *arg)
 {
     struct req_worker *w = arg;
     const struct exchange_request *q = exchange_request(e);
+    struct slice path;
     struct req *r;
 
     if (slice_eq(q->method, SLICE("OPTIONS"))) {
@@ -301,11 +369,29 @@ void req_on_request(struct exchange *e, void *arg)
         req_health(e, w, q->path);
         return;
     }
+    if (q->path.n == 1 && slice_eq(q->method, SLICE("HEAD"))) {
+        exchange_reply(e, 200, NULL, SLICE(""), NULL); /* How coding agents ask who is there. */
+        return;
+    }
+    if (flight_serve(e, &w->flights)) {
+        return;
+    }
     r = arena_zalloc(exchange_arena(e), sizeof *r);
     r->worker = w;
     r->exchange = e;
     r->arena = exchange_arena(e);
-    r->dialect = headers_has(&q->headers, "anthropic-version") ? DIALECT_ANTHROPIC : DIALECT_OPENAI;
+    r->usual = req_is_usual(q->method, q->path, &r->dialect);
+    if (!r->usual && habit_door(q->path, r->arena, &path, &r->door_provider, &r->door_of)) {
+        exchange_set_path(e, path);
+        r->foreign = true;
+    } else if (!r->usual && req_azure_path(q->path, r->arena, &path)) {
+        exchange_set_path(e, path);
+    }
+    if (!r->usual) {
+        r->dialect = headers_has(&q->headers, "anthropic-version") ? DIALECT_ANTHROPIC
+                     : req_speaks_gemini(q)                        ? DIALECT_GEMINI
+                                                                   : DIALECT_OPENAI;
+    }
     r->retry_after_min_s = -1;
     chunkq_init(&r->body);
     req_id_make(r);
@@ -317,7 +403,7 @@ void req_on_request(struct exchange *e, void *arg)
     w->n_open++;
     exchange_accept(e, &req_exchange_ops, r);
     r->step = req_steps;
-    req_resume(r, req_first_step(r, q->method, q->path));
+    req_resume(r, r->usual ? STEP_AGAIN : req_first_step(r, q->method, q->path));
 }
 
 /* Its memory is the exchange's arena, which goes when on_close has returned: so this runs inside
@@ -347,6 +433,11 @@ void req_finish(struct req *r)
 
 /* --- the worker's side --- */
 
+static void req_on_flight_over(void *arg)
+{
+    req_maybe_idle(arg);
+}
+
 void req_worker_init(struct req_worker *w, struct loop *l, struct gov_worker *gov,
                      struct upstream *u, uint64_t body_bytes_max)
 {
@@ -356,9 +447,13 @@ void req_worker_init(struct req_worker *w, struct loop *l, struct gov_worker *go
     w->upstream = u;
     w->body_bytes_max = body_bytes_max;
     w->join_until_ms = loop_now_ms(l) + JOIN_WAIT_MS;
+    w->retries_saved = REQ_RETRIES_MAX * REQ_RETRY_COSTS;
     rng_init_system(&w->rng);
+    w->flights = (struct flights){
+        .loop = l, .upstream = u, .gov = gov, .over = req_on_flight_over, .arg = w};
     w->key_memo = key_memo_new();
     record_ring_init(&w->records);
+    records_out_init(&w->rows, l);
     list_init(&w->open);
     list_init(&w->drains);
     req_memory_init(w);
@@ -372,16 +467,22 @@ void req_worker_deinit(struct req_worker *w)
         chat_scan_free(w->scans[i]);
         chat_answer_free(w->answers[i]);
     }
+    guard_scratch_free(w->scratch);
     key_memo_free(w->key_memo);
     record_ring_deinit(&w->records);
+    records_out_deinit(&w->rows);
 }
 
 void req_maybe_idle(struct req_worker *w)
 {
     void (*cb)(void *arg) = w->idle_cb;
 
-    if (cb != NULL && w->n_open == 0 && w->n_drains == 0) {
+    if (w->flights.n > 0) {
+        return;
+    }
+    if (cb != NULL && w->n_open == 0 && w->n_drains == 0 && w->n_away == 0) {
         w->idle_cb = NULL;
+        records_out_flush(&w->rows);
         cb(w->idle_arg);
     }
 }

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "node/prompt/transform.h"
 #include "node/req/req.h"
+#include "node/serve/inner.h"
 
 #define TIMEOUT_MS_MAX   86400000
 #define DISK_LOW_RETRY_S 5
@@ -22,6 +24,53 @@ static enum step_next req_admit_bad(struct req *r)
     return next;
 }
 
+bool req_body_set(struct req *r, struct slice body)
+{
+    struct slice model = SLICE("");
+
+    if (r->facts != NULL && r->facts->named) {
+        model = arena_slice(r->arena, slice_str(r->facts->model));
+    }
+    chunkq_deinit(&r->body);
+    chunkq_init(&r->body);
+    chunkq_add_copy(&r->body, body.p, body.n);
+    if (r->pass != NULL) {
+        return req_pass_read(r) == STEP_ON;
+    }
+    chat_scan_reset(r->scan);
+    if (!req_gemini_admit(r) || !req_openai_admit(r)) {
+        return false;
+    }
+    if (model.n > 0) {
+        (void)chat_scan_named(r->scan, model);
+    }
+    if (chat_scan_feed(r->scan, body.p, body.n) != 0 || chat_scan_end(r->scan, &r->facts) != 0) {
+        (void)req_admit_bad(r);
+        return false;
+    }
+    return true;
+}
+
+/* What the route changes in requests. */
+static bool req_transform(struct req *r, const struct spec_transform *t)
+{
+    size_t n = r->body.n_bytes;
+    struct buf out;
+    char *body;
+    bool good;
+
+    if (t == NULL || r->plain != NULL) {
+        return true;
+    }
+    body = arena_alloc(r->arena, n + 1);
+    (void)chunkq_peek(&r->body, 0, body, n);
+    buf_init(&out, n + SPEC_BYTES_MAX);
+    transform_body(t, r->dialect, r->legacy, slice_of(body, n), &out);
+    good = req_body_set(r, buf_slice(&out));
+    buf_deinit(&out);
+    return good;
+}
+
 static enum step_next req_admit_facts(struct req *r)
 {
     struct slice model = slice_str(r->facts->model);
@@ -32,11 +81,12 @@ static enum step_next req_admit_facts(struct req *r)
     if (!req_facts(r)) {
         return STEP_REFUSED;
     }
-    if (!view_key_allows_model(r->key, model)) {
+    if (!exchange_is_inner(r->exchange) && !view_key_allows_model(r->key, model) &&
+        !req_files_is_result(r)) {
         return req_fail(r, 403, "model_not_allowed", "This key may not use the model %.*s.",
                         SLICE_FMT(model));
     }
-    return STEP_ON;
+    return req_transform(r, view_transform_find(r->view, model)) ? STEP_ON : STEP_REFUSED;
 }
 
 /* An object of strings; "" is none. */
@@ -67,15 +117,16 @@ static bool req_admit_headers(struct req *r)
 {
     const struct headers *h = &exchange_request(r->exchange)->headers;
     struct slice coding = headers_get(h, "content-encoding");
-    struct slice timeout = headers_get(h, "x-quorate-timeout-ms");
-    struct slice cost = headers_get(h, "x-quorate-include-cost");
+    struct slice timeout = req_own_header(r, "x-quorate-timeout-ms");
+    struct slice cost = req_own_header(r, "x-quorate-include-cost");
+    struct slice cache = req_own_header(r, "x-quorate-cache");
 
     if (coding.n > 0 && !slice_ieq(coding, SLICE("identity"))) {
         (void)req_fail(r, 415, "invalid_request",
                        "The request body must not be compressed (content-encoding: identity).");
         return false;
     }
-    if (!req_metadata_ok(headers_get(h, "x-quorate-metadata"))) {
+    if (!req_metadata_ok(req_own_header(r, "x-quorate-metadata"))) {
         (void)req_fail(r, 400, "invalid_request",
                        "x-quorate-metadata: expected a JSON object of strings.");
         return false;
@@ -91,6 +142,10 @@ static bool req_admit_headers(struct req *r)
         (void)req_fail(r, 400, "invalid_request", "x-quorate-include-cost: expected 1 or 0.");
         return false;
     }
+    if (cache.p != NULL && !slice_eq(cache, SLICE("refresh")) && !slice_eq(cache, SLICE("off"))) {
+        (void)req_fail(r, 400, "invalid_request", "x-quorate-cache: expected refresh or off.");
+        return false;
+    }
     r->include_cost = slice_eq(cost, SLICE("1"));
     if (r->timeout_ms > 0) {
         timer_start(&r->deadline, r->timeout_ms);
@@ -101,6 +156,8 @@ static bool req_admit_headers(struct req *r)
 enum step_next req_admit(struct req *r)
 {
     int64_t announced = exchange_request(r->exchange)->content_length;
+    enum step_next next;
+    int rv;
 
     if (r->scan == NULL) {
         if (atomic_load(r->worker->disk_low)) {
@@ -122,11 +179,31 @@ enum step_next req_admit(struct req *r)
         if (r->scan == NULL) {
             r->scan = chat_scan_new(r->dialect);
         }
+        if (!req_gemini_admit(r) || !req_openai_admit(r)) {
+            r->body_bad = true;
+            return STEP_REFUSED;
+        }
         return req_join_body(r);
     }
-    if (r->body_bad || chat_scan_end(r->scan, &r->facts) != 0) {
+    if (r->pass != NULL && !r->body_bad) {
+        return req_pass_read(r) == STEP_ON ? req_admit_facts(r) : STEP_REFUSED;
+    }
+    rv = r->body_bad ? Q_EPROTO : chat_scan_end(r->scan, &r->facts);
+    if (rv != 0 && !(r->prompts && rv == Q_EINVAL)) { /* Some of it is in the prompt. */
         r->body_bad = true;
         return req_admit_bad(r);
     }
+    if (r->habits == NULL && !r->prompts && r->facts->litellm) {
+        req_habit_guess(r);
+    }
+    if ((r->prompts || r->facts->prompts || strchr(r->facts->model, '@') != NULL ||
+         r->habits != NULL) &&
+        (next = req_prompt(r)) != STEP_ON) {
+        return next;
+    }
+    if (r->habits != NULL && !req_habit_body(r)) {
+        return r->error.http != 0 ? STEP_REFUSED : req_admit_bad(r);
+    }
+    r->usual = r->usual && !r->facts->files;
     return req_admit_facts(r);
 }

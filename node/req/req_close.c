@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/req/req.h"
+#include "node/req/req_guard.h"
 
 /* What the tightest hard dollar budget has left, rounded down to a millionth; also when the request
  * failed before its own facts were read: then over the budgets of its key. */
@@ -36,6 +37,15 @@ void req_common_headers(struct req *r, struct headers *h)
         headers_add_static(h, SLICE("x-quorate-model"),
                            arena_slice(r->arena, slice_str(r->record->model)));
     }
+    if (r->route_line != NULL) {
+        headers_add_static(h, SLICE("x-quorate-route-trace"), slice_str(r->route_line));
+    }
+    if (r->cache != NULL) {
+        req_cache_headers(r, h);
+    }
+    if (r->habits != NULL) {
+        req_habit_headers(r, h);
+    }
     req_left_header(r, h);
     req_limit_headers(r, h);
     if (r->exchange != NULL) {
@@ -51,6 +61,9 @@ void req_cost_header(struct req *r, struct headers *h)
     char text[AMOUNT_TEXT_BYTES];
 
     headers_add_str(h, "x-quorate-cost-usd", amount_text(r->cost_pusd, 12, text));
+    if (r->habits != NULL && r->habits->of == HABIT_LITELLM) {
+        headers_add_str(h, "x-litellm-response-cost", text);
+    }
 }
 
 void req_stream_headers(struct headers *h)
@@ -80,10 +93,18 @@ void req_break(struct req *r, const struct dialect_error *e, struct slice event)
         dialect_error_event(r->dialect, e, &b);
     }
     chunkq_add_copy(&q, b.p, b.n);
+    req_gemini_list(r, &q, true);
     (void)exchange_send(r->exchange, &q);
     chunkq_deinit(&q);
     buf_deinit(&b);
     exchange_abort(r->exchange);
+}
+
+static bool req_numbers_errors(const struct req *r)
+{
+    struct slice agent = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
+
+    return slice_ends(agent, SLICE("@openrouter/sdk"));
 }
 
 static void req_close_answer(struct req *r)
@@ -94,12 +115,17 @@ static void req_close_answer(struct req *r)
                                     .message = e->message,
                                     .param = e->param,
                                     .request_id = r->id,
-                                    .extra = slice_str(e->extra != NULL ? e->extra : "")};
+                                    .extra = slice_str(e->extra != NULL ? e->extra : ""),
+                                    .numbered = req_numbers_errors(r)};
     struct headers h;
     struct buf body;
 
     if (r->opened) {
         req_break(r, &d, SLICE(""));
+        return;
+    }
+    if (req_is_grpc(r)) {
+        req_grpc_answer(r, e->http, e->message, SLICE(""));
         return;
     }
     headers_init(&h, r->arena);
@@ -120,7 +146,9 @@ static void req_close_answer(struct req *r)
     if (e->should_retry >= 0) {
         headers_add_str(&h, "x-should-retry", e->should_retry ? "true" : "false");
     }
-    dialect_error_body(r->dialect, &d, &body);
+    if (!req_hooks(r, &body)) {
+        dialect_error_body(r->dialect, &d, &body);
+    }
     exchange_reply(r->exchange, e->http, "application/json", buf_slice(&body), &h);
     buf_deinit(&body);
 }
@@ -145,7 +173,13 @@ void req_record(struct req *r)
         LOG_WARN("request failed", LOG_STR("id", r->id), LOG_STR("code", r->error.code),
                  LOG_STR("why", rec->why), LOG_STR("provider", rec->provider));
     }
+    if (r->tells) {
+        return;
+    }
     *record_ring_next(&r->worker->records) = *rec;
+    if (r->worker->rows.to != NULL) {
+        req_row(r);
+    }
 }
 
 static enum step_next req_close(struct req *r)

@@ -15,9 +15,7 @@ static bool facts_refuse(struct req *r, const char *what, const char *why)
 /* A header's text, or what is pinned instead. */
 static bool facts_text(struct req *r, const char *header, struct slice pinned, struct slice *ret)
 {
-    const struct exchange_request *q = exchange_request(r->exchange);
-
-    *ret = pinned.n > 0 ? pinned : headers_get(&q->headers, header);
+    *ret = pinned.n > 0 ? pinned : req_own_header(r, header);
     return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is over 128 bytes");
 }
 
@@ -59,8 +57,7 @@ static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tag
 
 static bool facts_tags(struct req *r)
 {
-    const struct exchange_request *q = exchange_request(r->exchange);
-    struct slice text = headers_get(&q->headers, "x-quorate-metadata");
+    struct slice text = req_own_header(r, "x-quorate-metadata");
     const struct spec_key *k = &r->key->spec;
     struct spec_kv *tags;
     yyjson_doc *doc;
@@ -111,7 +108,7 @@ static bool facts_required(struct req *r)
 bool req_facts_read(struct req *r)
 {
     const struct spec_key *k = &r->key->spec;
-    struct slice user = r->key->user.n > 0 ? r->key->user : k->pin_user;
+    struct slice user = req_bound_user(r);
 
     if (!facts_text(r, "x-quorate-user", user, &r->facts_of.user) ||
         !facts_text(r, "x-quorate-session", k->pin_session, &r->facts_of.session) ||

@@ -30,7 +30,8 @@ void req_worker_joined(struct req_worker *w)
 
 enum step_next req_join_body(struct req *r)
 {
-    for (const struct chunk *c = r->body.first; c != NULL && !r->body_bad; c = c->next) {
+    for (const struct chunk *c = r->body.first; c != NULL && !r->body_bad && r->pass == NULL;
+         c = c->next) {
         r->body_bad = chat_scan_feed(r->scan, c->p, c->n) != 0;
     }
     return r->body_done || r->body_bad ? STEP_AGAIN : STEP_WAIT; /* on_body, on_request_end */

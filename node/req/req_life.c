@@ -7,6 +7,7 @@
 static struct slice life_sign(enum dialect d)
 {
     return d == DIALECT_ANTHROPIC ? SLICE("event: ping\ndata: {\"type\": \"ping\"}\n\n")
+           : d == DIALECT_GEMINI  ? SLICE("\r\n") /* Google's SDKs take a comment for an answer. */
                                   : SLICE(": waiting\n\n");
 }
 
@@ -15,7 +16,7 @@ static void life_open(struct req *r)
     struct headers h;
 
     headers_init(&h, r->arena);
-    headers_add_static(&h, SLICE("content-type"), SLICE("text/event-stream; charset=utf-8"));
+    headers_add_static(&h, SLICE("content-type"), req_stream_type(r));
     headers_add_static(&h, SLICE("cache-control"), SLICE("no-cache"));
     req_stream_headers(&h);
     req_common_headers(r, &h);

@@ -3,41 +3,19 @@
  *
  * A body over BODY_SMALL_BYTES counts from its first byte with the length that its head announces,
  * so that those which fit get through where all of them would break off half-way. */
-#include <malloc.h>
-#include <pthread.h>
-
 #include "base/limits.h"
 #include "node/req/req.h"
+#include "node/serve/trim.h"
 
-static _Atomic bool req_memory_trims; /* There is one allocator. */
-
-static void *req_memory_trim(void *arg)
-{
-    (void)arg;
-    (void)malloc_trim(0);
-    atomic_store(&req_memory_trims, false);
-    return NULL;
-}
-
-/* What was freed lies between other things, and the allocator keeps it. Giving it back takes some
- * milliseconds: not on a loop. */
 static void req_memory_on_timer(struct timer *t)
 {
     struct req_bodies *all = CONTAINER_OF(t, struct req_worker, trim_timer)->bodies;
-    pthread_attr_t attr;
-    pthread_t thread;
 
-    if (atomic_exchange(&req_memory_trims, true)) {
+    if (trim_memory()) {
+        atomic_store(&all->freed_bytes, 0);
+    } else {
         timer_start(t, BODY_TRIM_MS);
-        return;
     }
-    atomic_store(&all->freed_bytes, 0);
-    (void)pthread_attr_init(&attr);
-    (void)pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-    if (pthread_create(&thread, &attr, req_memory_trim, NULL) != 0) {
-        atomic_store(&req_memory_trims, false);
-    }
-    (void)pthread_attr_destroy(&attr);
 }
 
 void req_memory_init(struct req_worker *w)

@@ -6,11 +6,28 @@
 #include "node/req/req.h"
 
 #define MODELS_BYTES_MAX (4u << 20)
-#define MODELS_PATH      "/v1/models"
+
+/* "" of /v1/models, "/gpt-4" of /v1/models/gpt-4; false: it is neither. */
+static bool req_models_rest(struct slice path, struct slice *ret)
+{
+    static const char *const paths[] = {"/v1/models", "/v1beta/models"};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct slice at = slice_str(paths[i]);
+        *ret = slice_starts(path, at) ? slice_of(path.p + at.n, path.n - at.n) : SLICE("?");
+        if (ret->n == 0 || ret->p[0] == '/') {
+            return true;
+        }
+    }
+    return false;
+}
 
 bool req_is_models(struct slice path)
 {
-    return slice_eq(path, SLICE(MODELS_PATH)) || slice_starts(path, SLICE(MODELS_PATH "/"));
+    enum gemini_method method;
+    struct slice rest;
+
+    return req_models_rest(path, &rest) && !req_gemini_path(path, &rest, &method);
 }
 
 struct listing {
@@ -21,10 +38,68 @@ struct listing {
     size_t n;
 };
 
+/* OpenRouter tells prices of a token as texts; -1: it depends. */
+static void req_model_price(struct jsonw *w, const char *key, int64_t pusd, int64_t otherwise)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    pusd = pusd < 0 ? otherwise : pusd;
+    jsonw_kstr(w, key, pusd < 0 ? "-1" : amount_text(pusd, 12, text));
+}
+
+/* What its SDK insists on. */
+static void req_model_openrouter(struct listing *l, struct slice id)
+{
+    size_t slash = slice_find(id, '/');
+    const struct spec_model *m = slash == id.n || view_route_find(l->r->view, id) != NULL
+                                     ? NULL
+                                     : view_model_find(l->r->view, slice_of(id.p, slash),
+                                                       slice_of(id.p + slash + 1, id.n - slash - 1),
+                                                       loop_wall_ms(l->r->worker->loop));
+    int64_t input = m != NULL ? m->price.input_pusd : -1;
+    int64_t context = m != NULL ? m->max_input_tokens : 0;
+    struct jsonw *w = &l->w;
+
+    jsonw_kslice(w, "name", id);
+    jsonw_kslice(w, "canonical_slug", id);
+    jsonw_key(w, "context_length");
+    if (context > 0) {
+        jsonw_i64(w, context);
+    } else {
+        jsonw_null(w);
+    }
+    jsonw_key(w, "pricing");
+    jsonw_obj(w);
+    req_model_price(w, "prompt", input, -1);
+    req_model_price(w, "completion", m != NULL ? m->price.output_pusd : -1, -1);
+    req_model_price(w, "input_cache_read", m != NULL ? m->price.cache_read_pusd : -1, input);
+    jsonw_obj_end(w);
+    jsonw_key(w, "architecture");
+    jsonw_raw(w, SLICE("{\"modality\":null,\"input_modalities\":[\"text\"],"
+                       "\"output_modalities\":[\"text\"]}"));
+    jsonw_key(w, "top_provider");
+    jsonw_raw(w, SLICE("{\"is_moderated\":false}"));
+    jsonw_key(w, "links");
+    jsonw_raw(w, SLICE("{\"details\":\"\"}"));
+    jsonw_key(w, "supported_parameters");
+    jsonw_raw(w, SLICE("[]"));
+    jsonw_key(w, "default_parameters");
+    jsonw_null(w);
+    jsonw_key(w, "per_request_limits");
+    jsonw_null(w);
+    jsonw_key(w, "supported_voices");
+    jsonw_null(w);
+}
+
 static void req_model_json(struct listing *l, struct slice id, struct slice owner)
 {
     jsonw_obj(&l->w);
-    if (l->r->dialect == DIALECT_ANTHROPIC) {
+    if (l->r->dialect == DIALECT_GEMINI) {
+        jsonw_kslice(&l->w, "name", slice_str(arena_join(l->r->arena, SLICE("models/"), id)));
+        jsonw_kslice(&l->w, "displayName", id);
+        jsonw_key(&l->w, "supportedGenerationMethods");
+        jsonw_raw(&l->w, SLICE("[\"generateContent\",\"streamGenerateContent\"]"));
+    } else if (l->r->dialect == DIALECT_ANTHROPIC) {
         jsonw_kstr(&l->w, "type", "model");
         jsonw_kslice(&l->w, "id", id);
         jsonw_kslice(&l->w, "display_name", id);
@@ -34,6 +109,9 @@ static void req_model_json(struct listing *l, struct slice id, struct slice owne
         jsonw_kstr(&l->w, "object", "model");
         jsonw_ki64(&l->w, "created", 0);
         jsonw_kslice(&l->w, "owned_by", owner);
+        if (l->r->habits != NULL && l->r->habits->of == HABIT_OPENROUTER) {
+            req_model_openrouter(l, id);
+        }
     }
     jsonw_obj_end(&l->w);
 }
@@ -68,38 +146,22 @@ static bool req_model_each(void *arg, struct slice id, struct slice owner)
     return true;
 }
 
-/* %2F in an id stands for its slash. */
-static struct slice req_model_id(struct req *r, struct slice path)
-{
-    struct slice rest = slice_of(path.p + sizeof MODELS_PATH, path.n - sizeof MODELS_PATH);
-    char *out = arena_alloc(r->arena, rest.n + 1);
-    size_t n = 0;
-
-    for (size_t i = 0; i < rest.n; i++) {
-        if (i + 2 < rest.n && rest.p[i] == '%' && rest.p[i + 1] == '2' &&
-            (rest.p[i + 2] == 'F' || rest.p[i + 2] == 'f')) {
-            out[n++] = '/';
-            i += 2;
-        } else {
-            out[n++] = rest.p[i];
-        }
-    }
-    return slice_of(out, n);
-}
-
 enum step_next req_models(struct req *r)
 {
     struct slice path = exchange_request(r->exchange)->path;
     struct listing l = {.r = r};
     struct headers h;
     struct buf out;
-    bool one = path.n > sizeof MODELS_PATH;
+    struct slice rest;
+    bool one;
 
     if (!req_is_models(path)) {
         return STEP_ON;
     }
+    (void)req_models_rest(path, &rest);
+    one = rest.n > 1;
     if (one) {
-        l.only = req_model_id(r, path);
+        l.only = req_unescape(r->arena, slice_of(rest.p + 1, rest.n - 1));
     }
     buf_init(&out, MODELS_BYTES_MAX);
     jsonw_init(&l.w, &out);
@@ -108,12 +170,17 @@ enum step_next req_models(struct req *r)
         if (r->dialect == DIALECT_OPENAI) {
             jsonw_kstr(&l.w, "object", "list");
         }
-        jsonw_key(&l.w, "data");
+        jsonw_key(&l.w, r->dialect == DIALECT_GEMINI ? "models" : "data");
         jsonw_arr(&l.w);
     }
     view_models_each(r->view, req_model_each, &l);
     if (!one) {
         jsonw_arr_end(&l.w);
+        if (r->habits != NULL && r->habits->of == HABIT_OPENROUTER) {
+            jsonw_ku64(&l.w, "total_count", l.n);
+            jsonw_key(&l.w, "links");
+            jsonw_raw(&l.w, SLICE("{\"next\":null}"));
+        }
         if (r->dialect == DIALECT_ANTHROPIC) {
             req_models_page(&l);
         }

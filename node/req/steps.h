@@ -9,6 +9,8 @@
 #ifndef NODE_REQ_STEPS_H_
 #define NODE_REQ_STEPS_H_
 
+#include <stdbool.h>
+
 struct req;
 struct attempt;
 
@@ -24,6 +26,7 @@ enum step_next {
 
 struct req_step {
     const char *name; /* NULL: the end of the table. */
+    bool seldom;      /* Passed over by requests for chat (req.usual). */
     enum step_next (*run)(struct req *r);
     /* It waits, and the client has left or the time is over: it must not resume any more. */
     void (*leave)(struct req *r);

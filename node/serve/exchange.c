@@ -21,8 +21,10 @@ struct exchange *exchange_new(struct session *s)
     e->arena = arena;
     e->session = s;
     e->request.content_length = -1;
-    e->request.peer_addr = stream_peer_addr(s->stream);
-    e->request.tls = stream_is_tls(s->stream);
+    if (s->stream != NULL) { /* Else inner_own(). */
+        e->request.peer_addr = stream_peer_addr(s->stream);
+        e->request.tls = stream_is_tls(s->stream);
+    }
     headers_init(&e->request.headers, &e->arena);
     chunkq_init(&e->out);
     chunkq_init(&e->early);
@@ -34,6 +36,16 @@ struct exchange *exchange_new(struct session *s)
 const struct exchange_request *exchange_request(struct exchange *e)
 {
     return &e->request;
+}
+
+void exchange_set_path(struct exchange *e, struct slice path)
+{
+    e->request.path = path;
+}
+
+void exchange_set_header(struct exchange *e, const char *name, struct slice value)
+{
+    headers_set(&e->request.headers, name, value);
 }
 
 struct arena *exchange_arena(struct exchange *e)
@@ -218,6 +230,7 @@ bool exchange_send(struct exchange *e, struct chunkq *q)
     chunkq_move(&e->out, q);
     e->session->ops->send(e);
     e->wants_writable =
+        e->session->stream != NULL &&
         e->out.n_bytes + stream_unsent(e->session->stream) > EXCHANGE_SEND_BYTES_MAX;
     return !e->wants_writable;
 }
@@ -302,6 +315,9 @@ void exchange_finish(struct exchange *e, int status)
     if (e->ops != NULL && e->ops->on_close != NULL) {
         e->ops->on_close(e, status);
     }
+    if (e->talk_ops != NULL) { /* It left before the switch. */
+        e->talk_ops->on_close(e->talk);
+    }
     chunkq_deinit(&e->out);
     chunkq_deinit(&e->early);
     arena = e->arena; /* e lies in it. */
@@ -310,7 +326,7 @@ void exchange_finish(struct exchange *e, int status)
 
 void exchange_watch(struct exchange *e, unsigned silent_ms)
 {
-    if (!e->closed) {
+    if (!e->closed && e->session->stream != NULL) {
         stream_watch(e->session->stream, silent_ms);
     }
 }

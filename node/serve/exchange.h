@@ -55,6 +55,10 @@ struct exchange_request {
 };
 
 const struct exchange_request *exchange_request(struct exchange *e);
+/* What the client asked for by another name: from here on the request says it so. Borrowed for the
+ * life of the exchange. */
+void exchange_set_path(struct exchange *e, struct slice path);
+void exchange_set_header(struct exchange *e, const char *name, struct slice value);
 struct arena *exchange_arena(struct exchange *e);
 struct loop *exchange_loop(struct exchange *e);
 uint64_t exchange_started_us(struct exchange *e); /* loop_now_us() when the head was complete. */

@@ -157,6 +157,34 @@ static const struct h1_ops h1_session_parser_ops = {
     .on_end = h1_session_on_end,
 };
 
+static void h1_session_free(struct h1_session *h)
+{
+    loop_task_cancel(&h->next);
+    h1_free(h->parser);
+    chunkq_deinit(&h->held);
+    mem_free(h);
+}
+
+/* From here on the connection speaks WebSocket. */
+static void h1_session_switch(struct session *s)
+{
+    struct h1_session *h = h1_of(s);
+    struct chunkq held;
+
+    chunkq_init(&held);
+    chunkq_move(&held, &h->held);
+    session_ws_start(s, h->exchange);
+    exchange_finish(h->exchange, 0);
+    h1_session_free(h);
+    stream_resume(s->stream);
+    while (!chunkq_empty(&held) && !s->closing) {
+        const struct chunk *c = held.first;
+        s->ops->on_read(s, c->block, c->p, c->n);
+        chunkq_consume(&held, c->n);
+    }
+    chunkq_deinit(&held);
+}
+
 /* The exchange under way has been answered in full and its request read in full: the next one. */
 static void h1_session_maybe_next(struct session *s)
 {
@@ -168,6 +196,10 @@ static void h1_session_maybe_next(struct session *s)
     }
     if (!e->request_ended && !h->closing_after) {
         return; /* The rest of the body first: h1_session_respond() has looked at its size. */
+    }
+    if (e->talk_ops != NULL) {
+        h1_session_switch(s);
+        return;
     }
     if (!h->keep_alive || h->closing_after) {
         h->exchange = NULL;
@@ -206,6 +238,9 @@ static void h1_session_next(struct loop_task *t)
         return;
     }
     h1_session_maybe_next(s);
+    if (s->ops != &h1_session_ops) {
+        return; /* Another protocol has taken over. */
+    }
     chunkq_init(&held);
     chunkq_move(&held, &h->held);
     while (!chunkq_empty(&held) && !s->closing) {
@@ -293,7 +328,6 @@ static void h1_session_on_gone(struct session *s, int status)
     struct h1_session *h = h1_of(s);
     struct exchange *e = h->exchange;
 
-    loop_task_cancel(&h->next);
     if (e != NULL && h->begun) {
         exchange_finish(e, e->ended && chunkq_empty(&e->out) ? 0
                            : s->serve->draining              ? Q_EDRAINING
@@ -302,9 +336,7 @@ static void h1_session_on_gone(struct session *s, int status)
         struct arena arena = e->arena;
         arena_deinit(&arena);
     }
-    h1_free(h->parser);
-    chunkq_deinit(&h->held);
-    mem_free(h);
+    h1_session_free(h);
 }
 
 static void h1_session_leave(struct session *s)
@@ -400,14 +432,14 @@ static void h1_session_respond(struct exchange *e, int status, const struct head
         f = H1_NO_BODY; /* Delimited by the close. */
         h->keep_alive = false;
     }
-    if (status == 204 || status == 304) {
+    if (status == 101 || status == 204 || status == 304) {
         f = H1_NO_BODY;
         e->head_only = true;
     }
     h->chunked = f == H1_CHUNKED && !e->head_only;
-    keep = h->keep_alive && !s->serve->leaving && h1_session_reads_rest(e);
+    keep = status == 101 || (h->keep_alive && !s->serve->leaving && h1_session_reads_rest(e));
     h->closing_after = !keep;
-    connection = !keep ? "close" : h->version0 ? "keep-alive" : NULL;
+    connection = status == 101 ? "Upgrade" : !keep ? "close" : h->version0 ? "keep-alive" : NULL;
     chunkq_init(&q);
     h1_write_response(&q, status, &all, f, length >= 0 ? (uint64_t)length : 0, connection);
     stream_write(s->stream, &q);

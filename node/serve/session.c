@@ -10,8 +10,11 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/serve/trim.h"
 
-#define SERVE_FADE_MS 100 /* Connections that are being made are open by then. */
+#define SERVE_FADE_MS    100  /* Connections that are being made are open by then. */
+#define SERVE_TRIM_CONNS 1000 /* So many fewer than there were: their memory goes back ... */
+#define SERVE_TRIM_MS    1000 /* ... so much later. */
 
 static const char h2_preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -127,6 +130,7 @@ void session_accept(struct serve *serve, int fd)
     s->loop = serve->cfg.loop;
     list_push_back(&serve->sessions, &s->link);
     serve->n_sessions++;
+    serve->n_most = serve->n_sessions > serve->n_most ? serve->n_sessions : serve->n_most;
     timer_init(&s->timer, s->loop, session_on_first_timer);
     timer_start(&s->timer, HTTP_HEAD_MS);
     metric_inc(METRIC_sessions_total);
@@ -177,8 +181,30 @@ static void serve_on_drain_late(struct timer *t)
     }
 }
 
+static void serve_free(struct serve *s)
+{
+    timer_stop(&s->trim_timer);
+    tls_ctx_unref(s->tls);
+    mem_free(s);
+}
+
+static void serve_on_trim(struct timer *t)
+{
+    struct serve *s = CONTAINER_OF(t, struct serve, trim_timer);
+
+    arena_pool_deinit(loop_arena_pool(s->cfg.loop)); /* Blocks that wait for more of them. */
+    if (trim_memory()) {
+        s->n_most = s->n_sessions;
+    } else {
+        timer_start(t, SERVE_TRIM_MS);
+    }
+}
+
 void serve_session_gone(struct serve *s)
 {
+    if (s->n_most >= s->n_sessions + SERVE_TRIM_CONNS && !timer_is_running(&s->trim_timer)) {
+        timer_start(&s->trim_timer, SERVE_TRIM_MS);
+    }
     if (s->paused && s->n_sessions < WORKER_SESSIONS_MAX - WORKER_SESSIONS_MAX / 16 &&
         s->listener != NULL) {
         s->paused = false;
@@ -194,8 +220,7 @@ void serve_session_gone(struct serve *s)
     if (s->close_cb != NULL) {
         void (*cb)(void *) = s->close_cb;
         void *arg = s->close_arg;
-        tls_ctx_unref(s->tls);
-        mem_free(s);
+        serve_free(s);
         cb(arg);
     }
 }
@@ -209,11 +234,11 @@ int serve_start(const struct serve_cfg *cfg, struct serve **ret, struct errmsg *
     s->tls = cfg->tls != NULL ? tls_ctx_ref(cfg->tls) : NULL;
     list_init(&s->sessions);
     timer_init(&s->drain_timer, cfg->loop, serve_on_drain_late);
+    timer_init(&s->trim_timer, cfg->loop, serve_on_trim);
     rv =
         listener_start(cfg->loop, cfg->addr, cfg->reuseport, serve_on_accept, s, &s->listener, err);
     if (rv != 0) {
-        tls_ctx_unref(s->tls);
-        mem_free(s);
+        serve_free(s);
         return rv;
     }
     *ret = s;
@@ -326,8 +351,7 @@ void serve_close(struct serve *s, void (*done)(void *arg), void *arg)
     timer_stop(&s->drain_timer);
     s->drain_cb = NULL;
     if (s->n_sessions == 0) {
-        tls_ctx_unref(s->tls);
-        mem_free(s);
+        serve_free(s);
         done(arg);
         return;
     }

@@ -8,6 +8,7 @@
 #include "base/net/listener.h"
 #include "base/net/stream.h"
 #include "node/serve/exchange.h"
+#include "node/serve/talk.h"
 
 struct session;
 
@@ -17,6 +18,8 @@ struct serve {
     struct listener *listener;
     struct list sessions;
     size_t n_sessions;
+    size_t n_most; /* Since memory was last given back. */
+    struct timer trim_timer;
     bool paused;  /* At WORKER_SESSIONS_MAX. */
     bool leaving; /* serve_leave() */
     bool draining;
@@ -82,9 +85,12 @@ struct exchange {
     int status_sent;
     int64_t length;         /* Announced; -1 unknown. */
     bool head_only;         /* HEAD: no body is sent. */
+    bool inner;             /* A request of our own (inner.h). */
     struct loop_task begin; /* Tells what arrived before exchange_accept(), never from inside it. */
     struct chunkq early;    /* Body that came before the handler could take it. */
     void *proto;            /* The protocol's per-exchange state. */
+    const struct talk_ops *talk_ops; /* exchange_talk(), until the connection has been switched. */
+    void *talk;
 };
 
 /* While a drain begins: a connection on which nothing was asked yet may bring a request. */
@@ -100,6 +106,8 @@ void serve_refusal_headers(struct headers *h);
 const char *serve_date(struct serve *s);
 void session_h1_start(struct session *s);
 void session_h2_start(struct session *s);
+/* In place of HTTP/1.1, once @e has been answered. */
+void session_ws_start(struct session *s, struct exchange *e);
 
 /* exchange.c */
 struct exchange *exchange_new(struct session *s);

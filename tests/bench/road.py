@@ -26,6 +26,9 @@ class Kind(NamedTuple):
     prompt: int = 400  # bytes
     team: str = "paid"
     status: int = 200
+    provider: str = ""  # Its dialect, if it is another than the client's.
+    events: int = 0  # Pieces of text, if not one for each of WORDS.
+    most: tuple[str, float] | None = None  # Costs at most so many times another kind.
 
 
 KINDS = (
@@ -37,14 +40,21 @@ KINDS = (
     Kind("h2", "HTTP/2", h2=True),
     Kind("h2-stream", "HTTP/2, 18 events that come one by one", h2=True, stream=True),
     Kind("anthropic", "Anthropic's dialect, 20 events that come one by one", path="/v1/messages", stream=True),
+    Kind("other", "an OpenAI client, a provider with Anthropic's dialect", provider="anthropic", most=("whole", 3)),
+    Kind("other-large", "the same with 100 KB", prompt=100_000, provider="anthropic"),
+    Kind("other-stream", "the same, 17 events that come one by one", stream=True, provider="anthropic", most=("stream", 2.5)),
 )
 
 
 # --- what is asked and answered ---
 
+def dialect(kind: Kind) -> str:
+    return kind.provider or ("anthropic" if kind.path == "/v1/messages" else "openai")
+
+
 def question(kind: Kind) -> bytes:
     text = ("Say something plain. " * (kind.prompt // 21 + 1))[:kind.prompt]
-    body: dict[str, Any] = {"model": f"{'anthropic' if kind.path == '/v1/messages' else 'openai'}/m",
+    body: dict[str, Any] = {"model": f"{dialect(kind)}/m",
                             "messages": [{"role": "user", "content": text}], "max_tokens": 64}
     if kind.stream:
         body["stream"] = True
@@ -63,21 +73,34 @@ def anthropic_event(name: str, **fields: Any) -> bytes:
     return f"event: {name}\ndata: {json.dumps({'type': name, **fields})}\n\n".encode()
 
 
+def texts(kind: Kind) -> list[str]:
+    return [f"word{i} " for i in range(kind.events)] or [w + " " for w in WORDS.split()]
+
+
+def arrivals(kind: Kind) -> list[bytes]:
+    """What the client has when a piece has arrived."""
+    return [f'"content":"{w}"'.encode() for w in texts(kind)] if kind.provider else pieces(kind)
+
+
 def pieces(kind: Kind) -> list[bytes]:
     """The body of the provider's answer, as it is sent."""
-    words = [w + " " for w in WORDS.split()]
-    if kind.path == "/v1/messages":
+    words = texts(kind)
+    if dialect(kind) == "anthropic" and not kind.stream:
+        return [json.dumps({"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "stop_reason": "end_turn",
+                            "stop_sequence": None, "content": [{"type": "text", "text": WORDS}],
+                            "usage": {"input_tokens": 20, "output_tokens": 16}}).encode()]
+    if dialect(kind) == "anthropic":
         message: dict[str, Any] = {"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "content": [],
                    "stop_reason": None, "stop_sequence": None, "usage": {"input_tokens": 20, "output_tokens": 1}}
         block = anthropic_event("content_block_start", index=0, content_block={"type": "text", "text": ""})
         deltas = [anthropic_event("content_block_delta", index=0, delta={"type": "text_delta", "text": w}) for w in words]
         # The gateway keeps what comes before the first word, for as long as it could still ask another provider.
-        return [anthropic_event("message_start", message=message) + block + deltas[0],
-                *deltas[1:],
-                anthropic_event("content_block_stop", index=0),
+        ends = [anthropic_event("content_block_stop", index=0),
                 anthropic_event("message_delta", delta={"stop_reason": "end_turn", "stop_sequence": None},
                                 usage={"output_tokens": 16}),
                 anthropic_event("message_stop")]
+        return [anthropic_event("message_start", message=message) + block + deltas[0], *deltas[1:],
+                *([b"".join(ends)] if kind.provider else ends)]  # Not all of them say something in another dialect.
     if kind.stream:
         return [*(openai_event([{"index": 0, "delta": {"content": w}, "finish_reason": None}]) for w in words),
                 openai_event([{"index": 0, "delta": {}, "finish_reason": "stop"}]),
@@ -218,7 +241,7 @@ class Road:
     def __init__(self, kind: Kind, gateway: int, key: str, provider: Provider) -> None:
         self.kind, self.key, self.provider = kind, key, provider
         self.client = Client2(gateway) if kind.h2 else Client(gateway)
-        self.body, self.pieces = question(kind), pieces(kind)
+        self.body, self.pieces, self.arrivals = question(kind), pieces(kind), arrivals(kind)
 
     def wait(self) -> socket.socket | None:
         """For one thing to happen at either end."""
@@ -239,7 +262,7 @@ class Road:
         for i, piece in enumerate(self.pieces):
             last = i + 1 == len(self.pieces)
             s.sendall((head if i == 0 else b"") + chunked(piece) + (b"0\r\n\r\n" if last else b""))
-            while not last and not self.client.has(piece):
+            while not last and not self.client.has(self.arrivals[i]):
                 self.wait()
 
     def go(self, times: int) -> None:

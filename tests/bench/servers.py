@@ -1,6 +1,7 @@
 """Starts real servers on loopback in a folder of their own, for script/bench and script/gate."""
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -25,9 +26,19 @@ def fail(text: str) -> NoReturn:
 
 
 def free_ports(n: int) -> list[int]:
-    sockets = [socket.socket() for _ in range(n)]
-    for s in sockets:
-        s.bind(("127.0.0.1", 0))
+    """QUORATE_PORTS=FROM-TO in the environment: of these."""
+    first, last = map(int, os.environ.get("QUORATE_PORTS", "0-0").split("-"))
+    rest = iter(range(first, last + 1) if first else [0] * n)
+    sockets: list[socket.socket] = []
+    while len(sockets) < n:
+        s = socket.socket()
+        try:
+            s.bind(("127.0.0.1", next(rest)))
+            sockets.append(s)
+        except OSError:  # Somebody has it.
+            s.close()
+        except StopIteration:
+            fail("QUORATE_PORTS: too few of them are free")
     ports = [int(s.getsockname()[1]) for s in sockets]
     for s in sockets:
         s.close()
@@ -45,6 +56,41 @@ def call(method: str, url: str, body: str | None = None, token: str | None = Non
     except urllib.error.HTTPError as e:
         e.msg += f": {e.read().decode()[:500]}"
         raise
+
+
+def cpu_ns(pid: int) -> int:
+    """Of all its threads, those that have ended too: its processor clock (CPUCLOCK_SCHED of the kernel)."""
+    return time.clock_gettime_ns((~pid << 3) | 2)
+
+
+def memory(pids: list[int]) -> tuple[int, int]:
+    """Resident KiB, and those that are no file's."""
+    text = ""
+    for pid in pids:
+        with open(f"/proc/{pid}/status", encoding="ascii", errors="replace") as f:
+            text += f.read()
+    resident, own = (sum(map(int, re.findall(rf"^{name}:\s+(\d+)", text, re.MULTILINE))) for name in ("VmRSS", "RssAnon"))
+    return resident, own
+
+
+def build_program(name: str) -> str:
+    """One of tests/bench; gives its file."""
+    folder = os.path.join(ROOT, "build", "bench")
+    for command in (["cmake", "--preset", "release", "-DQ_BENCH=ON", "-B", folder],
+                    ["cmake", "--build", folder, "--target", name, "-j2"]):
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            fail(f"{' '.join(command)} failed: {done.stdout[-2000:]}{done.stderr[-2000:]}")
+    return os.path.join(folder, "bin", name)
+
+
+def build_vendor() -> None:
+    build_program("bench_vendor")
+
+
+def listens(port: int) -> bool:
+    socket.create_connection(("127.0.0.1", port), 1).close()
+    return True
 
 
 class Node(NamedTuple):
@@ -82,6 +128,12 @@ class Servers:
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.folder)
         self.processes.append(process)
         return process
+
+    def end(self, process: subprocess.Popen[bytes]) -> None:
+        """Waits until it has drained."""
+        process.send_signal(signal.SIGTERM)
+        process.wait(60)
+        self.processes.remove(process)
 
     def stop(self) -> None:
         for p in self.processes:
@@ -122,8 +174,16 @@ class Servers:
             self.openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key",
                          "-CAcreateserial", "-days", "2", "-extfile", "ext", "-out", f"{name}.pem")
 
-    def quorate(self, program: list[str], nodes: int = 1, workers: int = 1, tls: bool = False) -> list[Node]:
-        """A cluster. certify() has made n1, n2, ... and, for @tls, gateway."""
+    def vendor(self, whole: str, stream: str, gap_us: int) -> int:
+        """The port of a provider with these two answers; build_vendor() has made it."""
+        port = free_ports(1)[0]
+        self.spawn("vendor", os.path.join(ROOT, "build", "bench", "bin", "bench_vendor"), str(port), self.write("whole", whole),
+                   self.write("stream", stream), str(gap_us))
+        self.until("the upstream listens", "vendor", partial(listens, port))
+        return port
+
+    def quorate(self, program: list[str], nodes: int = 1, workers: int = 1, tls: bool = False, more: str = "") -> list[Node]:
+        """A cluster. certify() has made n1, n2, ... and, for @tls, gateway. @more: lines of each node's configuration."""
         scheme = "https" if tls else "http"
         token = os.urandom(24).hex()
         self.write("admin.token", token)
@@ -146,6 +206,7 @@ master_key_file: master.key
 workers: {workers}
 raft: {{preset: lan}}
 limits: {{lame_duck: 0s}}
+{more}
 """)
             node = Node(self.spawn(name, *program, "--config", conf), gateway,
                         f"{scheme}://127.0.0.1:{admin}/admin/v1", token)

@@ -1,4 +1,5 @@
-/* Chat requests and answers of both dialects, in two pieces. Answers go through skim_feed(). */
+/* Chat requests and answers of all dialects, in two pieces. Answers go through skim_feed(),
+ * requests with the model in their path through scan_path_feed(). */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -21,17 +22,21 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
     chunkq_init(&body);
     chunkq_init(&out);
     chunkq_add(&body, b, b->data, n);
+    if (d == DIALECT_GEMINI || d == DIALECT_BEDROCK) {
+        ASSERT(chat_scan_path(s, SLICE("m"), false));
+    }
     if (chat_scan_feed(s, b->data, n / 3) == 0 &&
         chat_scan_feed(s, b->data + n / 3, n - n / 3) == 0 && chat_scan_end(s, &facts) == 0) {
         struct chat_scan *again = chat_scan_new(d);
         (void)chat_tools_hosted(s, &body);
         ASSERT(prompt_bound_of_media(s, &body, SLICE("m")) >= -1);
         chat_rewrite(s, &change, &body, &out);
+        (void)chat_scan_path(again, SLICE("m"), false);
         for (const struct chunk *c = out.first; c != NULL; c = c->next) {
             ASSERT(chat_scan_feed(again, c->p, c->n) == 0); /* Still JSON, and what was asked. */
         }
         ASSERT(chat_scan_end(again, &facts) == 0);
-        ASSERT(strcmp(facts->model, "m") == 0);
+        ASSERT(strcmp(facts->model, "m") == 0 && facts->max_output == 7);
         chat_scan_free(again);
     }
     chunkq_deinit(&body);

@@ -28,6 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (slice_copy_str(s, text, sizeof text)) {
         (void)civil_parse(text, &ms);
     }
+    (void)amount_parse_number(s, 12, &v);
     if (amount_parse(s, 12, &v) == 0) { /* What is read is written and read again the same. */
         ASSERT(amount_parse(slice_str(amount_text(v, 12, amount)), 12, &back) == 0);
         ASSERT(v == back);

@@ -47,6 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct health_report health;
     struct wire_seen seen;
     struct wire_ask ask;
+    struct wire_call call;
     struct arena a;
     size_t took;
 
@@ -68,6 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     (void)wire_read_join_reply(s, &a, &reply);
     (void)wire_read_seen(s, &a, &seen);
     (void)wire_read_ask(s, &a, &ask);
+    (void)wire_read_call(s, &a, &call);
     (void)wire_read_permit(s, &a, &permit);
     (void)wire_read_permit_answer(s, &a, &permit_answer);
     (void)wire_read_health(s, &a, &health);

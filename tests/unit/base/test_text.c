@@ -207,6 +207,36 @@ static void amounts_are_exact(void **state)
     assert_true(i128_to_i64_sat((i128)INT64_MIN - 1) == INT64_MIN);
 }
 
+static void amounts_have_exponents(void **state)
+{
+    static const struct {
+        const char *text, *amount; /* "": refused. */
+    } cases[] = {{"2.5e-06", "0.0000025"},
+                 {"6.69e-05", "0.0000669"},
+                 {"1E-12", "0.000000000001"},
+                 {"1e-13", "0.000000000001"},
+                 {"-2.5e-13", "-0.000000000001"},
+                 {"0e-99", ""},
+                 {"12.5", "12.5"},
+                 {"1.5e+2", "150"},
+                 {"0.0e-20", "0"},
+                 {"1e", ""},
+                 {"e5", ""},
+                 {"1e5.5", ""},
+                 {"1e++5", ""}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[AMOUNT_TEXT_BYTES];
+        i128 v = 0;
+        int rv = amount_parse_number(slice_str(cases[i].text), 12, &v);
+        assert_int_equal(rv, cases[i].amount[0] == 0 ? Q_EINVAL : 0);
+        if (rv == 0) {
+            assert_string_equal(amount_text(v, 12, text), cases[i].amount);
+        }
+    }
+}
+
 static void amounts_are_written_short(void **state)
 {
     char out[AMOUNT_TEXT_BYTES];
@@ -302,6 +332,7 @@ int main(void)
         cmocka_unit_test(scan_reads_units),
         cmocka_unit_test(slice_globs),
         cmocka_unit_test(amounts_are_exact),
+        cmocka_unit_test(amounts_have_exponents),
         cmocka_unit_test(amounts_are_written_short),
         cmocka_unit_test(civil_time_goes_there_and_back),
         cmocka_unit_test(clock_does_not_go_back),

@@ -159,6 +159,9 @@ static void test_every_row_is_a_provider(void **state)
         if (v->anthropic_url != NULL) {
             vendor_is_a_provider(v, SPEC_DIALECT_ANTHROPIC);
         }
+        if (v->gemini_url != NULL) {
+            vendor_is_a_provider(v, SPEC_DIALECT_GEMINI);
+        }
     }
 }
 
@@ -173,7 +176,7 @@ static void test_vendors_are_known_by_their_hosts(void **state)
         assert_true(v->base_url != NULL || v->hosts != NULL);
         assert_true((v->key_header == NULL) == (v->key_prefix == NULL));
         for (struct slice s = slice_str(v->refuses != NULL ? v->refuses : ""); s.n > 0;) {
-            struct slice word = field_next_word(&s); /* Others are not looked for in requests. */
+            struct slice word = scan_word(&s); /* Others are not looked for in requests. */
             assert_true(slice_eq(word, SLICE("store")) || slice_eq(word, SLICE("stream_options")));
         }
         for (size_t k = 0; k < 2; k++) {

@@ -41,14 +41,18 @@ static void test_the_cause_and_the_way_out(void **state)
     says(KIND_BUDGET, BUDGET(TEAM, "\"every\":\"month\",\"anchor\":15"),
          "spec.window.anchor: expected a date such as 2026-01-15, on whose day it begins");
     says(KIND_BUDGET, BUDGET("\"user\":\"*\"", DAY), "spec.match.user: \"*\" is no pattern here");
+    says(KIND_BUDGET, BUDGET("\"key\":\"*\"", DAY), "for one each write `each: key` beside match");
+    says(KIND_BUDGET, BUDGET("\"tag.job\":\"*\"", DAY), "write `each: tag.job` beside match");
     says(KIND_KEY, "{\"models\":\"a, b\"}",
          "spec.models: expected a list of at most 256 patterns, "
          "in [ ]");
-    says(KIND_TEAM, "{\"colour\":1}", "spec.colour: unknown field; known are: org blocked");
+    says(KIND_TEAM, "{\"colour\":1}",
+         "spec.colour: unknown field; known are: org blocked record_content record_content_keep "
+         "record_keep record_size require_targets");
     says(KIND_PROVIDER, "{\"vendor\":\"nobody\",\"dialect\":\"openai\"}",
-         "spec.vendor: expected one of: openai anthropic");
-    says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"fallbacks\":null}",
-         "spec.fallbacks: not enforced by this version: list who comes next under targets");
+         "spec.vendor: expected one that `quoratectl provider vendors` lists");
+    says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"regions\":null}",
+         "spec.regions: not enforced by this version: each target has its `region`");
     says(KIND_BUDGET,
          "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":5,"
          "\"window\":{\"every\":\"day\"},\"status\":500}",
@@ -78,12 +82,18 @@ static void test_users_may_be_named_by_their_address(void **state)
 static void test_new_fields_wait_for_old_members(void **state)
 {
     struct slice hook = SLICE("{\"ca\":\"/ca.pem\"}");
+    struct slice google = SLICE("{\"dialect\":\"gemini\"}");
     struct errmsg err;
 
     (void)state;
     assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), hook, 1, &err), Q_EINVAL);
     assert_non_null(strstr(err.text, "spec.ca: not before all nodes"));
     assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), hook, 2, &err), 0);
+    assert_int_equal(spec_check_level(KIND_PROVIDER, SLICE("p"), google, 4, &err), Q_EINVAL);
+    assert_non_null(strstr(err.text, "spec.dialect: not before all nodes"));
+    assert_int_equal(spec_check_level(KIND_PROVIDER, SLICE("p"), google, 5, &err), 0);
+    assert_int_equal(
+        spec_check_level(KIND_PROVIDER, SLICE("p"), SLICE("{\"dialect\":\"openai\"}"), 4, &err), 0);
 }
 
 static void variable(const char *value, const char *name)
@@ -118,9 +128,21 @@ static void test_a_place_for_a_credential_is_none(void **state)
     assert_false(secret_is_left_open(SLICE("")));
 }
 
+static void test_long_routes_wait_for_all_members(void **state)
+{
+#define EIGHT "{},{},{},{},{},{},{},{},"
+    struct slice route = SLICE("{\"targets\":[" EIGHT EIGHT EIGHT EIGHT "{}]}");
+    struct errmsg err = {{0}};
+
+    (void)state;
+    assert_int_equal(spec_check_level(KIND_ROUTE, SLICE("r"), route, 6, &err), 0);
+    assert_int_equal(spec_check_level(KIND_ROUTE, SLICE("r"), route, 5, &err), Q_EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_long_routes_wait_for_all_members),
         cmocka_unit_test(test_the_cause_and_the_way_out),
         cmocka_unit_test(test_a_target_is_named_by_its_place),
         cmocka_unit_test(test_users_may_be_named_by_their_address),

@@ -87,7 +87,7 @@ static void test_mistakes_are_named(void **state)
         {"budget status --watch=yes", "--watch takes no value"},
         {"get -o xml", "-o is table, json, yaml or, of usage, csv, not 'xml'"},
         {"get --endpoint n1:8443", "endpoint 'n1:8443' must begin with https:// or http://"},
-        {"a b c d e", "'e' is one word too many"},
+        {"a b c d e f", "'f' is one word too many"},
     };
 
     (void)state;

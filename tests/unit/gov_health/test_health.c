@@ -19,6 +19,23 @@ static enum health_way way(struct health *h, const struct health_record *r, uint
     return health_way(h, r, now_us, 99);
 }
 
+static void test_a_busy_provider_is_left_to_the_cluster_first(void **state)
+{
+    struct health *h = health_new();
+    struct health_record *r = health_find(h, P, M, true);
+
+    (void)state;
+    atomic_store(&r->all_good, HEALTH_BUSY);
+    atomic_store(&r->all_us, SECOND);
+    for (int i = 0; i < HEALTH_TRIP_ROW; i++) {
+        health_bad(r, 0, SECOND);
+    }
+    assert_true(health_take_news(r));
+    assert_int_equal(way(h, r, 5 * SECOND - 1), HEALTH_ILL);
+    assert_int_equal(way(h, r, 5 * SECOND), HEALTH_PROBE); /* No breaker came. */
+    health_free(h);
+}
+
 /* The cluster says that all is well; from here it does not answer. */
 static void test_a_path_that_is_broken_here(void **state)
 {
@@ -410,6 +427,7 @@ static void test_there_is_an_end_to_records(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_busy_provider_is_left_to_the_cluster_first),
         cmocka_unit_test(test_a_path_that_is_broken_here),
         cmocka_unit_test(test_an_open_breaker_holds_here_too),
         cmocka_unit_test(test_who_asked_for_a_pause_gets_it),

@@ -1,4 +1,5 @@
 set(lone lone.c disk.c ../raft_state/kit.c)
+q_test(gov_crowd SOURCES test_crowd.c ${lone} LINKS node_gov)
 q_test(gov_journal SOURCES test_journal.c ${lone} LINKS node_gov)
 q_test(gov_manager SOURCES test_manager.c ${lone} LINKS node_gov)
 q_test(gov_path SOURCES test_path.c ${lone} LINKS node_gov)

@@ -20,6 +20,7 @@ static struct lone *lone; /* Behind the consensus of this program. */
 #define LONE_TURN_US 50000
 
 static uint64_t lone_now_us = 1000000000;
+static int64_t lone_hours_ms; /* Since the ledger's time began. */
 
 static uint64_t lone_mono_us(struct clock *c)
 {
@@ -31,7 +32,7 @@ static uint64_t lone_mono_us(struct clock *c)
 static int64_t lone_wall_ms(struct clock *c)
 {
     (void)c;
-    return KIT_T0; /* When the ledger's time begins. */
+    return KIT_T0 + lone_hours_ms;
 }
 
 static const struct clock_ops lone_clock_ops = {lone_mono_us, lone_wall_ms};
@@ -62,6 +63,9 @@ void consensus_origin(struct consensus *c, struct slice *ret_name, uint32_t *ret
 
 static void lone_note(const struct cmd *c)
 {
+    if (c->type != CMD_REGISTER && c->type != CMD_RELEASE) {
+        return; /* Usage that goes before a RELEASE. */
+    }
     lone->n_registers += c->type == CMD_REGISTER;
     lone->journal_ok = c->reg.journal_ok;
     lone->inc = c->reg.inc;
@@ -252,6 +256,7 @@ void lone_init(struct lone *n)
 {
     *n = (struct lone){.grant_max = (i128)1 << 100};
     lone = n;
+    lone_hours_ms = 0;
     n->permits = permit_store_new(NULL, &lone_clock);
     kit_init(&n->kit);
     list_init(&n->replies);
@@ -353,7 +358,7 @@ static void lone_on_reserved(void *owner, struct reservation *r, const struct go
 struct reservation *lone_reserve(struct lone *n, unsigned worker, int64_t usd, uint64_t park_ms)
 {
     struct view *v = gov_view(n->workers[worker]);
-    const struct view_key *k = view_key_find(v, SLICE("k0000000001"));
+    const struct view_key *k = view_key_find(v, slice_str(n->key != NULL ? n->key : "k0000000001"));
     struct reservation *r, *pending = NULL;
     struct gov_reserve q = {.view = v,
                             .key = k,
@@ -405,6 +410,15 @@ void lone_skip(uint64_t ms)
     lone_now_us += ms * 1000;
 }
 
+void lone_pass_hour(struct lone *n)
+{
+    struct cmd tick = {.type = CMD_TICK, .jump_ok = true};
+
+    lone_hours_ms += 3600000;
+    n->kit.t_ms += 3600000;
+    assert_int_equal(kit_apply(&n->kit, &tick), 0);
+}
+
 void lone_fence(struct lone *n)
 {
     const struct member *m = fsm_member(n->kit.f, SLICE("n1"));
@@ -414,4 +428,28 @@ void lone_fence(struct lone *n)
     c.batch.fence = &fence;
     c.batch.n_fence = 1;
     assert_int_equal(kit_apply(&n->kit, &c), 0);
+}
+
+/* --- questions to other nodes: there are none --- */
+
+size_t consensus_others(struct consensus *c, uint64_t *ret, size_t max)
+{
+    (void)c;
+    (void)ret;
+    (void)max;
+    return 0;
+}
+
+void consensus_call(struct consensus *c, struct consensus_call *k)
+{
+    (void)c;
+    (void)k;
+    fail_msg("a node that is alone asks nobody");
+}
+
+void consensus_barrier(struct consensus *c, struct barrier *b)
+{
+    (void)c;
+    (void)b;
+    fail_msg("nobody changes resources here");
 }

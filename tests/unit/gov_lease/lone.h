@@ -31,12 +31,13 @@ struct lone {
     i128 grant_max;
     /* What was seen. */
     size_t n_syncs, n_registers, n_replies;
-    struct cmd_final finals[64]; /* Of the last REGISTER or RELEASE. */
+    struct cmd_final finals[512]; /* Of the last REGISTER or RELEASE. */
     size_t n_finals;
     bool journal_ok;
     uint32_t inc;                    /* Of the last REGISTER or RELEASE. */
     size_t max_items, n_ticket_rows; /* Most in a SYNC; of the last. */
     i128 need, wmax;                 /* Of the last item that needed something. */
+    const char *key;                 /* Whose requests come; NULL: "k0000000001". */
     struct view_facts facts;         /* Of the requests to come: tags and user also for usage. */
     /* The last callback of lone_reserve(). */
     size_t n_open, n_refused, n_waiting;
@@ -66,6 +67,7 @@ struct reservation *lone_admit(struct lone *n, unsigned worker, int64_t usd);
 void lone_settle(struct lone *n, unsigned worker, struct reservation *r, int64_t usd);
 /* So much later, without a turn. */
 void lone_skip(uint64_t ms);
+void lone_pass_hour(struct lone *n); /* By the walls' clocks, here and in the ledger. */
 /* FENCE in the ledger; the node learns of it by its next SYNC. */
 void lone_fence(struct lone *n);
 

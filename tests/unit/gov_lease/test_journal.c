@@ -337,14 +337,101 @@ static void test_usage_is_told_when_the_disk_has_it(void **state)
     lone_deinit(&n);
 }
 
+/* Where nothing else of a settlement is written, usage waits for company: no write a request. */
+static void test_usage_costs_no_write_a_request(void **state)
+{
+    struct reservation *open[40];
+    i128 recovered;
+    size_t before;
+
+    (void)state;
+    lone_init(&n);
+    n.watermark = true;
+    lone_start(&n);
+    for (size_t i = 0; i < ARRAY_LEN(open); i++) {
+        open[i] = lone_admit(&n, 0, LONE_USD / 100);
+    }
+    before = disk_n();
+    for (size_t i = 0; i < ARRAY_LEN(open); i++) {
+        lone_settle(&n, 0, open[i], LONE_USD / 100);
+        lone_run(&n, a_turn_has_passed);
+    }
+    assert_true(disk_n() - before < ARRAY_LEN(open)); /* The marks and syncs among them. */
+    lone_stop(&n, true);
+    assert_true(usage_of(n.kit.f, &recovered) == LONE_USD * 2 / 5 && recovered == 0);
+    lone_deinit(&n);
+}
+
+static size_t n_syncs_told;
+
+static bool more_syncs_were_told(struct lone *l)
+{
+    return l->n_syncs >= n_syncs_told + 3;
+}
+
+/* Bug: the ledger heard of a cost whose usage the journal did not have yet. After a crash the node
+ * was closed for its silence, and what had been posted by then was in nobody's usage. */
+static void test_the_ledger_hears_of_no_cost_before_the_journal(void **state)
+{
+    struct reservation *r;
+    i128 recovered;
+    size_t at;
+
+    (void)state;
+    lone_init(&n);
+    n.watermark = true;
+    lone_start(&n);
+    r = lone_admit(&n, 0, LONE_USD);
+    disk_slow('U');
+    lone_settle(&n, 0, r, LONE_USD / 4);
+    n_syncs_told = n.n_syncs;
+    lone_run(&n, more_syncs_were_told);
+    assert_int_equal(disk_n_held(), 1);
+    at = disk_n();
+    n.deaf = true; /* What this process does from here on, nobody sees. */
+    disk_slow('\0');
+    lone_stop(&n, false);
+    disk_truncate(at);
+    lone_fence(&n);
+    n.deaf = false;
+    lone_start(&n);
+    assert_true(n.journal_ok && kit_view(&n.kit, "b").posted >= LONE_USD / 4);
+    assert_true(usage_of(n.kit.f, &recovered) == kit_view(&n.kit, "b").posted);
+    lone_stop(&n, true);
+    lone_deinit(&n);
+}
+
+static bool it_is_refused(struct lone *l)
+{
+    return l->n_refused > 0;
+}
+
+/* The ledger must hear of the last cost before it can say that the budget is spent. */
+static void test_who_comes_after_the_last_money_is_refused_at_once(void **state)
+{
+    uint64_t from_ms;
+
+    (void)state;
+    lone_init(&n);
+    n.watermark = true;
+    lone_start(&n);
+    lone_settle(&n, 0, lone_admit(&n, 0, 10 * LONE_USD), 10 * LONE_USD);
+    from_ms = loop_now_ms(n.loop);
+    assert_non_null(lone_reserve(&n, 0, LONE_USD, LONE_PARK_MS));
+    lone_run(&n, it_is_refused);
+    assert_int_equal(n.refusal.code, GOV_EXCEEDED);
+    assert_true(loop_now_ms(n.loop) - from_ms < 900); /* Not by the report of every second. */
+    lone_stop(&n, true);
+    lone_deinit(&n);
+}
+
 static bool it_registers_again(struct lone *l)
 {
     return l->no_quorum && l->n_registers >= 2;
 }
 
-/* Bug: REGISTER was applied and its answer lost; the next life of the process said of the
- * incarnation that it closed, and that nobody lived, what the journal says of the one before: usage
- * twice. */
+/* REGISTER was applied and its answer lost: it is said again, and counts once. Bug: the next life
+ * of the process said of an incarnation that nobody lived what the journal says of another. */
 static void test_a_life_is_told_once(void **state)
 {
     i128 recovered;
@@ -363,7 +450,7 @@ static void test_a_life_is_told_once(void **state)
     lone_stop(&n, false);
     n.no_quorum = false;
     lone_start(&n);
-    assert_true(n.journal_ok && n.inc == 3 && n.n_finals == 0);
+    assert_true(n.journal_ok && n.inc == 2);
     assert_true(kit_view(&n.kit, "b").posted == LONE_USD / 4);
     assert_true(usage_of(n.kit.f, &recovered) == LONE_USD / 4 && recovered == 0);
     lone_stop(&n, true);
@@ -424,6 +511,9 @@ int main(void)
         cmocka_unit_test(test_the_next_life_charges_what_the_disk_says),
         cmocka_unit_test(test_usage_after_a_crash_is_what_was_posted),
         cmocka_unit_test(test_usage_is_told_when_the_disk_has_it),
+        cmocka_unit_test(test_usage_costs_no_write_a_request),
+        cmocka_unit_test(test_the_ledger_hears_of_no_cost_before_the_journal),
+        cmocka_unit_test(test_who_comes_after_the_last_money_is_refused_at_once),
         cmocka_unit_test(test_a_life_is_told_once),
         cmocka_unit_test(test_a_node_leaves_while_the_mark_rises),
         cmocka_unit_test(test_a_node_dies_while_the_mark_rises),

@@ -9,7 +9,6 @@
 
 #include "node/gov/lease/manager.h"
 #include "raft/state/ledger.h"
-#include "raft/state/usage_scan.h"
 #include "tests/unit/gov_lease/lone.h"
 
 static struct lone n;
@@ -42,47 +41,6 @@ static void test_a_life_posts_exactly_what_was_spent(void **state)
     lone_stop(&n, true);
     v = kit_view(&n.kit, "b");
     assert_true(v.posted == LONE_USD * 3 / 4 && v.held == 0 && v.presumed == 0);
-}
-
-/* --- usage --- */
-
-/* Who holds a key names another user and tag in each request: the cells of its team stay few, and
- * every cent is in them. */
-static void test_made_up_users_become_other(void **state)
-{
-    struct spec_kv tag = {SLICE("job"), SLICE("")};
-    size_t rows = 0, others = 0;
-    struct usage_scan *scan;
-    struct usage_row row;
-    i128 sum = 0;
-    char name[16];
-
-    (void)state;
-    lone_start(&n);
-    for (int i = 0; i < USAGE_CELLS_TEAM_MAX + 50; i++) {
-        (void)snprintf(name, sizeof name, "u%d", i);
-        tag.value = slice_str(name);
-        n.facts = (struct view_facts){.user = slice_str(name), .tags = &tag, .n_tags = 1};
-        lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 1000), LONE_USD / 1000);
-    }
-    lone_stop(&n, true);
-    n.facts = (struct view_facts){.user = SLICE("")};
-    scan = usage_scan_new(n.kit.f, 0, UINT32_MAX);
-    while (usage_scan_next(scan, &row)) {
-        struct slice job = usage_dims_tag(row.dims.at[USAGE_TAGS], SLICE("job"));
-        rows++;
-        sum += row.sums.cost_pusd;
-        assert_true(slice_eq(job, row.dims.at[USAGE_USER]));
-        assert_true(slice_eq(row.dims.at[USAGE_TEAM], SLICE("t")));
-        if (slice_eq(row.dims.at[USAGE_USER], SLICE(USAGE_OTHER))) {
-            others++;
-            assert_int_equal(row.sums.requests, 50);
-        }
-    }
-    usage_scan_free(scan);
-    assert_int_equal(rows, USAGE_CELLS_TEAM_MAX + 1);
-    assert_int_equal(others, 1);
-    assert_true(sum == kit_view(&n.kit, "b").posted);
 }
 
 /* --- windows --- */
@@ -447,7 +405,8 @@ static void test_elections_every_ten_seconds_refuse_nobody(void **state)
                              "\"window\":{\"every\":\"once\"}}"),
                      0);
     lone_start(&n);
-    for (uint64_t i = 0; i < 150; i++) { /* At least a minute. */
+    assert_true(ask(1500)); /* While somebody leads: what was never used here is not here. */
+    for (uint64_t i = 1; i < 150; i++) { /* At least a minute. */
         n.deaf = loop_now_ms(n.loop) % 10000 < 3000;
         assert_true(ask(1500));
         lone_skip(400);
@@ -519,7 +478,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(test_a_life_posts_exactly_what_was_spent),
-        T(test_made_up_users_become_other),
         T(test_the_last_numbers_of_a_window_are_said_until_heard),
         T(test_credit_comes_back_of_which_nobody_was_told),
         T(test_likewise_with_watermarks),

@@ -234,6 +234,63 @@ static void test_a_path_that_is_too_long_is_not_cut_short(void **state)
     lone_stop(&n, true);
 }
 
+/* --- one for every value --- */
+
+/* What alice's request lacks; her user name is one of the facts. */
+static size_t lacking(struct view_each ret[VIEW_EACH_MAX])
+{
+    struct view *v = gov_view(n.workers[0]);
+
+    n.facts.user = SLICE("alice");
+    return view_each_lacking(v, view_key_find(v, SLICE("k0000000001")), &n.facts, ret);
+}
+
+static void test_a_value_is_missed_among_many_budgets(void **state)
+{
+    struct cmd c = {.type = CMD_EACH};
+    struct view_each found[VIEW_EACH_MAX];
+    char name[16], match[32];
+
+    (void)state;
+    kit_raise_level(&n.kit);
+    for (int i = 0; i < 2 * PATH_BUDGETS_MAX; i++) { /* Of other models. */
+        (void)snprintf(name, sizeof name, "more%d", i);
+        (void)snprintf(match, sizeof match, "{\"model\":\"x%d\"}", i);
+        budget(name, match, "");
+    }
+    budget("devs", "{\"team\":\"t\"}", ",\"each\":\"user\"");
+    budget("sessions", "{\"team\":\"t\"}", ",\"each\":\"session\""); /* She has none. */
+    budget("apps", "{\"team\":\"t\"}", ",\"each\":\"user\"");
+    c.each.kind = KIND_BUDGET;
+    c.each.name = SLICE("apps");
+    c.each.value = SLICE("alice");
+    assert_int_equal(kit_apply(&n.kit, &c), 0);
+    lone_start(&n);
+    assert_int_equal(lacking(found), 1);
+    assert_true(slice_eq(found[0].name, SLICE("devs")) && slice_eq(found[0].value, SLICE("alice")));
+    assert_string_equal(path_of("p", "m"), "b apps/alice");
+    lone_stop(&n, true);
+}
+
+static void test_too_many_for_every_value_are_refused(void **state)
+{
+    struct view_path p;
+    struct view *v;
+    char name[16];
+
+    (void)state;
+    kit_raise_level(&n.kit);
+    for (int i = 0; i <= VIEW_EACH_MAX; i++) {
+        (void)snprintf(name, sizeof name, "each%d", i);
+        budget(name, "{\"team\":\"t\"}", ",\"each\":\"user\"");
+    }
+    lone_start(&n);
+    v = gov_view(n.workers[0]);
+    assert_false(view_path_find(v, view_key_find(v, SLICE("k0000000001")), &n.facts, SLICE("p"),
+                                SLICE("m"), &p));
+    lone_stop(&n, true);
+}
+
 /* --- budgets of attempts --- */
 
 static bool one_answer(struct lone *l)
@@ -508,6 +565,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(test_every_dimension_is_found_in_order),
+        T(test_a_value_is_missed_among_many_budgets),
+        T(test_too_many_for_every_value_are_refused),
         T(test_all_budgets_of_a_key),
         T(test_a_quota_is_the_ledgers_word),
         T(test_a_dated_or_full_name_is_no_way_around),

@@ -109,6 +109,46 @@ static void test_what_stays_is_little_and_quiet(void **state)
     assert_true(kit_view(&n.kit, "c").held == 0);
 }
 
+static bool thirty_are_open(struct lone *l)
+{
+    return l->n_open == 30;
+}
+
+/* Thirty budgets are in use; who needs credit of another does not wait for the reports of all. */
+static void test_an_urgent_sync_names_who_is_in_need(void **state)
+{
+    static char names[31][16];
+
+    (void)state;
+    for (int i = 0; i <= 30; i++) {
+        char spec[160];
+        (void)snprintf(names[i], sizeof names[i], "u%02d", i);
+        (void)snprintf(spec, sizeof spec,
+                       "{\"match\":{\"user\":\"%s\"},\"unit\":\"usd\",\"limit\":0.03,"
+                       "\"window\":{\"every\":\"hour\"}}",
+                       names[i]);
+        assert_int_equal(kit_put(&n.kit, KIND_USER, names[i], "{}"), 0);
+        assert_int_equal(kit_put(&n.kit, KIND_BUDGET, names[i], spec), 0);
+    }
+    lone_start(&n);
+    for (int i = 0; i < 30; i++) {
+        n.facts.user = slice_str(names[i]);
+        (void)lone_reserve(&n, 0, LONE_USD / 50, LONE_PARK_MS);
+    }
+    lone_run(&n, thirty_are_open);
+    for (int i = 0; i < 30; i++) {
+        lone_settle(&n, 0, n.open[i], LONE_USD / 100);
+    }
+    wait_a_few_syncs();
+    wait_a_few_syncs(); /* Ten seconds: they are not idle yet. */
+    n.max_items = 0;
+    n.facts.user = slice_str(names[30]);
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 50), LONE_USD / 100);
+    assert_in_range(n.max_items, 1, 4);
+    lone_stop(&n, true);
+    assert_true(kit_view(&n.kit, "b").posted == 31 * (LONE_USD / 100)); /* Nothing is forgotten. */
+}
+
 /* Somebody waits elsewhere: it goes, and does not come back by itself at once. */
 static void test_it_is_recalled_whole(void **state)
 {
@@ -216,6 +256,7 @@ int main(void)
         T(test_the_first_request_of_a_cold_key_waits_for_nobody),
         T(test_a_new_window_begins_with_it),
         T(test_what_stays_is_little_and_quiet),
+        T(test_an_urgent_sync_names_who_is_in_need),
         T(test_it_is_recalled_whole),
         T(test_a_small_budget_has_none),
         T(test_every_account_has_three_homes_that_change_little),

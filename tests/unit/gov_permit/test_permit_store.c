@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -205,6 +206,24 @@ static void test_more_limits_than_a_page_and_slots_are_used_again(void **state)
 }
 
 /* Any byte may be anything: it opens, and two windows later everything is free. */
+static void test_what_is_forgotten_makes_room(void **state)
+{
+    struct permit_store *s = permit_store_new(dir, &store_clock);
+    char bytes[PERMIT_KEY_BYTES], name[16];
+    struct stat first, now;
+
+    (void)state;
+    for (int i = 0; i < 1000; i++) { /* Values that come once (`each`). */
+        (void)snprintf(name, sizeof name, "l/%d", i);
+        permit_unref(permit_of(s, name));
+        permit_store_forget(s,
+                            permit_key(bytes, KIND_LIMIT, METER_REQUESTS_MINUTE, slice_str(name)));
+        assert_int_equal(stat(path, i == 0 ? &first : &now), 0);
+    }
+    assert_int_equal(now.st_size, first.st_size);
+    permit_store_free(s);
+}
+
 static void test_damage_cools_too(void **state)
 {
     static char bytes[4096 + 64 * 1024];
@@ -248,6 +267,7 @@ int main(void)
         cmocka_unit_test_setup(test_what_a_killed_process_used_cools_in_time, begin),
         cmocka_unit_test_setup(test_it_tells_of_lives_that_counted_here, begin),
         cmocka_unit_test_setup(test_more_limits_than_a_page_and_slots_are_used_again, begin),
+        cmocka_unit_test_setup(test_what_is_forgotten_makes_room, begin),
         cmocka_unit_test_setup(test_damage_cools_too, begin),
     };
     int rv;

@@ -135,20 +135,20 @@ static void dated_names_have_prices(void **state)
                      0);
     assert_true(build());
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        const struct view_model *m =
-            view_model_find(view, slice_str(cases[i].provider), slice_str(cases[i].model));
+        const struct spec_model *m =
+            view_model_find(view, slice_str(cases[i].provider), slice_str(cases[i].model), 0);
         assert_non_null(m);
-        assert_int_equal(m->spec.price.output_pusd, cases[i].output_pusd);
+        assert_int_equal(m->price.output_pusd, cases[i].output_pusd);
     }
-    assert_null(view_model_find(view, SLICE("o"), SLICE("gpt-4o-of-mine")));
+    assert_null(view_model_find(view, SLICE("o"), SLICE("gpt-4o-of-mine"), 0));
 }
 
 static i128 price_of_output(const struct view *v)
 {
-    const struct view_model *m = view_model_find(v, SLICE("p"), SLICE("m"));
+    const struct spec_model *m = view_model_find(v, SLICE("p"), SLICE("m"), 0);
 
     assert_non_null(m);
-    return m->spec.price.output_pusd;
+    return m->price.output_pusd;
 }
 
 /* A request that has begun is bounded and settled by the prices of its own view. */

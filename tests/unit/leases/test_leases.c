@@ -57,6 +57,8 @@ static void come_to_rest(void)
     }
 }
 
+static void whatever_the_operator_does(void);
+
 /* In a process of its own; "" when all was well. */
 static void run_seed(void (*world)(void), uint64_t seed, char why[SIM_TEXT * 2])
 {

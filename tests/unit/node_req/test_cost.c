@@ -158,11 +158,35 @@ static void test_anthropic(void **state)
     }
 }
 
+#define LIFE(usage)                                                                               \
+    "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"usage\":"      \
+    "null}}\n\nevent: response.output_text.delta\ndata: {\"type\":\"response.output_text.delta"   \
+    "\",\"delta\":\"\\\"usage\\\":{}\"}\n\ndata: {\"type\":\"response.completed\",\"response\":{" \
+    "\"output\":[{\"usage\":{}}],\"usage\":" usage "}}\n\n"
+
+static void test_responses(void **state)
+{
+    static const struct answer_case cases[] = {
+        {DIALECT_RESPONSES, true, LIFE("{\"input_tokens\":3,\"output_tokens\":4}"),
+         LIFE("{\"input_tokens\":3,\"output_tokens\":4,\"cost\":" COST "}")},
+        {DIALECT_RESPONSES, true, LIFE("null") "data: [DONE]\n\n", LIFE("null") "data: [DONE]\n\n"},
+        {DIALECT_RESPONSES, false, "{\"object\":\"response\",\"usage\":{\"input_tokens\":3}}",
+         "{\"object\":\"response\",\"usage\":{\"input_tokens\":3,\"cost\":" COST "}}"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        check(&cases[i]);
+    }
+}
+
 static void test_documents(void **state)
 {
     static const struct answer_case cases[] = {
         {DIALECT_OPENAI, false, "{\"usage\":{\"prompt_tokens\":1},\"choices\":[]}\n",
          "{\"usage\":{\"prompt_tokens\":1,\"cost\":" COST "},\"choices\":[]}\n"},
+        {DIALECT_OPENAI, false, "\xef\xbb\xbf{\"usage\":{\"prompt_tokens\":1},\"choices\":[]}",
+         "\xef\xbb\xbf{\"usage\":{\"prompt_tokens\":1,\"cost\":" COST "},\"choices\":[]}"},
         {DIALECT_ANTHROPIC, false, " {\"content\":[{\"usage\":{}}],\"usage\":{}}",
          " {\"content\":[{\"usage\":{}}],\"usage\":{\"cost\":" COST "}}"},
         {DIALECT_OPENAI, false, "{\"usage\":{\"c\\u006fst\":\"dear\"}}",
@@ -177,12 +201,54 @@ static void test_documents(void **state)
     }
 }
 
+/* JSON where a stream was asked for: nothing of it is for the client, and it says what it cost. */
+static void test_a_document_is_no_stream(void **state)
+{
+    static const struct {
+        enum dialect dialect;
+        const char *in;
+        bool empty;
+        uint64_t output;
+    } cases[] = {
+        {DIALECT_OPENAI, "{\"error\":{\"message\":\"No capacity\",\"code\":503}}", true, 0},
+        {DIALECT_ANTHROPIC,
+         "{\"type\":\"error\",\"error\":{\"type\":\"overloaded_error\",\"message\":\"x\"}}", true,
+         0},
+        {DIALECT_OPENAI,
+         "\n{\"choices\":[{\"message\":{\"content\":\"Hi\"}}],\"usage\":{\"prompt_tokens\":9,"
+         "\"completion_tokens\":5}}",
+         false, 5},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct answer_case c = {.in = cases[i].in};
+        for (size_t cut = 0; cut <= strlen(c.in); cut++) {
+            struct chat_answer *a = chat_answer_new(cases[i].dialect);
+            struct chunkq out;
+            chunkq_init(&out);
+            chat_answer_begin(a, true, false, 1);
+            feed(a, &c, 0, cut, &out);
+            feed(a, &c, cut, strlen(c.in), &out);
+            assert_int_equal(chat_answer_end(a, &out), Q_EPROTO);
+            assert_true(out.n_bytes <= 1);
+            assert_int_equal(chat_answer_is_empty(a), cases[i].empty);
+            assert_int_equal(chat_answer_error(a).n > 0, cases[i].empty);
+            assert_int_equal(chat_answer_usage(a)->output_tokens, cases[i].output);
+            chunkq_deinit(&out);
+            chat_answer_free(a);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_openai),
         cmocka_unit_test(test_anthropic),
+        cmocka_unit_test(test_responses),
         cmocka_unit_test(test_documents),
+        cmocka_unit_test(test_a_document_is_no_stream),
     };
     int rv = cmocka_run_group_tests(tests, NULL, NULL);
 

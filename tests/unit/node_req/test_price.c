@@ -39,6 +39,23 @@ static void test_prices_of_lengths(void **state)
     assert_true(price_max(&tiered, &once, 101, 3) == 101 * 9 + 15); /* Output: dearer when short. */
 }
 
+/* A ladder of lengths: the last step that a prompt is above. */
+static void test_prices_of_more_lengths(void **state)
+{
+    const struct spec_model top = {
+        .long_above = 1000,
+        .long_price = {
+            .input_pusd = 10, .output_pusd = 20, .cache_read_pusd = -1, .cache_write_pusd = -1}};
+    struct spec_model m = tiered;
+
+    (void)state;
+    m.longer = &top;
+    assert_true(cost(&m, 100, 0, 0, 1) == 205 && cost(&m, 101, 0, 0, 1) == 408);
+    assert_true(cost(&m, 1000, 0, 0, 1) == 4004 && cost(&m, 900, 0, 101, 1) == 10030);
+    assert_true(price_max(&m, &once, 1000, 1) == 9005);
+    assert_true(price_max(&m, &once, 1001, 1) == 10030);
+}
+
 /* Each bucket has its own price, or that of its kind. */
 static void test_prices_of_buckets(void **state)
 {
@@ -50,7 +67,7 @@ static void test_prices_of_buckets(void **state)
         tokens[b] = 10;
         assert_true(price_of(&m, tokens, ONE) == (b < BUCKET_OUTPUT ? 20 : 50));
     }
-    m.price = (struct spec_price){1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
+    m.price = (struct spec_price){1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 0};
     for (int b = 0; b < BUCKET_N_; b++) {
         static const int64_t want[BUCKET_N_] = {1, 3, 4, 5, 6, 7, 2, 8, 9, 10};
         uint64_t tokens[BUCKET_N_] = {0};
@@ -84,7 +101,7 @@ static struct spec_price any_price(struct rng *rng)
     for (int i = 0; i < 10; i++) {
         v[i] = (int64_t)rng_below(rng, 50) - (i == 2 || i == 3 ? 1 : 0);
     }
-    return (struct spec_price){v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9]};
+    return (struct spec_price){v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], 0};
 }
 
 static int64_t any_times(struct rng *rng)
@@ -153,6 +170,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_prices_of_lengths),
+        cmocka_unit_test(test_prices_of_more_lengths),
         cmocka_unit_test(test_prices_of_buckets),
         cmocka_unit_test(test_prices_of_tiers),
         cmocka_unit_test(test_no_usage_is_above_its_bound),

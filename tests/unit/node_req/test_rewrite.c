@@ -48,6 +48,9 @@ static void test_the_bound_stays_in_the_clients_field(void **state)
     check(DIALECT_OPENAI, field, false,
           "{\"model\":\"m\",\"messages\":[],\"max_completion_tokens\":null,\"max_tokens\":90}",
           "{\"model\":\"m\",\"messages\":[],\"max_completion_tokens\":null,\"max_tokens\":50}");
+    check(DIALECT_RESPONSES, "max_output_tokens", false,
+          "{\"model\":\"m\",\"input\":\"x\",\"max_tokens\":7,\"max_output_tokens\":90}",
+          "{\"model\":\"m\",\"input\":\"x\",\"max_tokens\":7,\"max_output_tokens\":50}");
     check(DIALECT_OPENAI, field, false, "{\"model\":\"m\",\"messages\":[],\"max_tokens\":50.0}",
           "{\"model\":\"m\",\"messages\":[],\"max_tokens\":50.0}");
 }

@@ -487,6 +487,59 @@ static void entries_from_before_the_log_are_dropped(void **state)
     group_free(g);
 }
 
+/* --- answers are lost, and a snapshot cuts off what they acknowledged --- */
+
+static void lose_from(struct group *g, raft_id from)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < g->n_frames; i++) {
+        if (g->frames[i].from == from) {
+            mem_free(g->frames[i].p);
+        } else {
+            g->frames[kept++] = g->frames[i];
+        }
+    }
+    g->n_frames = kept;
+}
+
+static raft_index behind_after_lost_answers(void)
+{
+    struct group *g = group_new(3, 3);
+    raft_index behind;
+
+    group_elect(g, 1);
+    engine_tune(group_engine(g, 2), GROUP_ELECTION, GROUP_HEARTBEAT, 4, 2, 2);
+    for (unsigned i = 0; i < 20; i++) {
+        assert_int_equal(group_submit(g, 1, 1, 8), 0);
+        for (bool more = true; more;) {
+            group_sync(g, 1, SIZE_MAX);
+            group_sync(g, 2, SIZE_MAX);
+            group_sync(g, 3, SIZE_MAX);
+            lose_from(g, 2);
+            more = group_deliver(g, 0);
+        }
+        group_tick(g, 1, GROUP_HEARTBEAT / 2);
+    }
+    assert_true(engine_snapshot(group_engine(g, 2))->index >= 4);
+    for (unsigned i = 0; i < 50; i++) { /* It is heard again. */
+        group_tick(g, 1, GROUP_HEARTBEAT);
+        group_settle(g, 0);
+    }
+    assert_int_equal(raft_match_index(group_raft(g, 1), 2, &behind), 0);
+    behind = engine_last(group_engine(g, 1)) - behind;
+    group_free(g);
+    return behind;
+}
+
+static void lost_answers_do_not_wedge_a_follower_that_has_made_a_snapshot(void **state)
+{
+    (void)state;
+    assert_int_equal(behind_after_lost_answers(), 0);
+    plant_set("append_before_log");
+    assert_true(behind_after_lost_answers() > 0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, clear, clear)
 
 int main(void)
@@ -505,6 +558,7 @@ int main(void)
         TEST(a_rejection_says_where_the_log_ends),
         TEST(an_older_term_is_acknowledged_nothing),
         TEST(entries_from_before_the_log_are_dropped),
+        TEST(lost_answers_do_not_wedge_a_follower_that_has_made_a_snapshot),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 set(kit ../raft_state/kit.c)
 q_test(raft_breaker SOURCES test_breaker.c ${kit} LINKS raft_core)
+q_test(raft_breaker_state SOURCES test_breaker_state.c ${kit} LINKS raft_core)
 q_test(raft_permit SOURCES test_permit.c ${kit} LINKS raft_core)
 q_test(raft_policy SOURCES test_policy.c policy_bench.c ${kit} LINKS raft_core)
 q_test(raft_tickets SOURCES test_tickets.c policy_bench.c ${kit} LINKS raft_core)

@@ -1,4 +1,4 @@
-/* Circuit breakers in the state machine, and the leader who judges by what nodes tell. */
+/* The leader, who judges providers by what nodes tell. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,195 +12,7 @@
 #include "base/rng.h"
 #include "raft/link/wire.h"
 #include "raft/policy/health_policy.h"
-#include "tests/unit/raft_state/kit.h"
-
-#define CELL SLICE("openai/gpt-4o")
-
-static char key_bytes[BREAKER_KEY_BYTES];
-
-static struct slice key_in(const char *region)
-{
-    return breaker_key(key_bytes, CELL, slice_str(region));
-}
-
-static void member(struct kit *k, const char *name, uint64_t raft_id, const char *region)
-{
-    struct cmd c = {.type = CMD_MEMBER,
-                    .member = {.name = slice_str(name),
-                               .raft_id = raft_id,
-                               .peer_addr = SLICE("h:1"),
-                               .gateway_addr = SLICE("h:2"),
-                               .region = slice_str(region),
-                               .level = CMD_LEVEL,
-                               .version = SLICE("1")}};
-
-    assert_int_equal(kit_apply(k, &c), 0);
-}
-
-static void gate(struct kit *k)
-{
-    struct cmd c = {.type = CMD_GATE, .gate = {.level = CMD_LEVEL}};
-
-    assert_int_equal(kit_apply(k, &c), 0);
-}
-
-static void begin_old(struct kit *k)
-{
-    kit_init(k);
-    member(k, "n1", 1, "eu");
-    member(k, "n2", 2, "eu");
-    member(k, "n3", 3, "us");
-}
-
-static void begin(struct kit *k)
-{
-    begin_old(k);
-    gate(k);
-}
-
-static void end(struct kit *k)
-{
-    fsm_free(kit_copy(k->f)); /* Through a snapshot, and from the log: the same. */
-    kit_replay(k);
-    kit_deinit(k);
-}
-
-static void op(struct kit *k, struct breaker_op o)
-{
-    struct cmd c = {.type = CMD_BREAKERS, .breakers = {&o, 1}};
-
-    assert_int_equal(kit_apply(k, &c), 0);
-}
-
-static void probe(struct kit *k, const char *node)
-{
-    op(k, (struct breaker_op){.what = BREAKER_PROBE, .key = key_in("eu"), .node = slice_str(node)});
-}
-
-static void told(struct kit *k, uint64_t token, bool good)
-{
-    op(k, (struct breaker_op){
-              .what = BREAKER_TOLD, .key = key_in("eu"), .token = token, .good = good});
-}
-
-static const struct breaker *eu(struct kit *k)
-{
-    return breaker_get(k->f, key_in("eu"));
-}
-
-static void test_a_probes_owner_dies(void **state)
-{
-    uint64_t first, second;
-    struct kit k;
-
-    (void)state;
-    begin(&k);
-    op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
-    probe(&k, "n1");
-    assert_int_equal(eu(&k)->stage, BREAKER_OPEN); /* It is not time yet. */
-    k.t_ms += BREAKER_BACKOFF_MS;
-    probe(&k, "n1");
-    first = eu(&k)->token;
-    assert_int_not_equal(first, 0);
-    assert_true(slice_eq(breaker_owner(k.f, eu(&k)), SLICE("n1")));
-    probe(&k, "n2"); /* One at a time. */
-    assert_int_equal(eu(&k)->token, first);
-    k.t_ms += BREAKER_PROBE_MS; /* n1 says nothing. */
-    probe(&k, "n2");
-    second = eu(&k)->token;
-    assert_int_not_equal(second, first);
-    told(&k, first, true); /* n1 was only slow: nobody asks it any more. */
-    assert_int_equal(eu(&k)->token, second);
-    assert_int_equal(eu(&k)->good, 0);
-    told(&k, second, true);
-    assert_int_equal(eu(&k)->good, 1);
-    probe(&k, "n1");
-    told(&k, eu(&k)->token, true);
-    assert_int_equal(eu(&k)->stage, BREAKER_RAMP);
-    end(&k);
-}
-
-static void test_a_models_breakers_are_found(void **state)
-{
-    static const char *const cells[] = {"a/m", "a/m2", "a/l"};
-    const struct breaker *b;
-    char space[BREAKER_KEY_BYTES];
-    struct kit k;
-
-    (void)state;
-    begin(&k);
-    for (size_t i = 0; i < 2 * ARRAY_LEN(cells); i++) {
-        op(&k, (struct breaker_op){.what = BREAKER_TRIP,
-                                   .key = breaker_key(space, slice_str(cells[i / 2]),
-                                                      i % 2 ? SLICE("eu") : SLICE(""))});
-    }
-    b = breaker_of(k.f, SLICE("a/m"), NULL);
-    assert_int_equal(b->region.n, 0);
-    b = breaker_of(k.f, SLICE("a/m"), b);
-    assert_true(slice_eq(b->region, SLICE("eu")));
-    assert_null(breaker_of(k.f, SLICE("a/m"), b));
-    assert_null(breaker_of(k.f, SLICE("a"), NULL));
-    end(&k);
-}
-
-static void test_who_fails_again_waits_twice_as_long(void **state)
-{
-    int64_t ms = BREAKER_BACKOFF_MS;
-    struct kit k;
-
-    (void)state;
-    begin(&k);
-    op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
-    for (int i = 0; i < 10; i++) {
-        assert_int_equal(eu(&k)->until_ms - eu(&k)->since_ms, ms);
-        k.t_ms += ms;
-        probe(&k, "n1");
-        told(&k, eu(&k)->token, false);
-        ms = ms * 2 < BREAKER_BACKOFF_MAX ? ms * 2 : BREAKER_BACKOFF_MAX;
-    }
-    end(&k);
-}
-
-/* Whatever is proposed, in whatever order: a token is held by a member, has an end, and what was
- * said with another one changes nothing. */
-static void test_there_is_one_token_at_most(void **state)
-{
-    static const char *const nodes[] = {"n1", "n2", "n3", "n9"};
-    uint64_t tokens[64] = {0};
-    struct rng rng;
-    struct kit k;
-
-    (void)state;
-    begin(&k);
-    rng_init_seed(&rng, 7);
-    for (int i = 0; i < 4000; i++) {
-        struct breaker_op o = {.what = (enum breaker_what)(1 + rng_below(&rng, 4)),
-                               .key = key_in("eu"),
-                               .node = slice_str(nodes[rng_below(&rng, 4)]),
-                               .token = tokens[rng_below(&rng, 64)],
-                               .good = rng_below(&rng, 3) > 0};
-        struct breaker was = {0};
-        const struct breaker *b = eu(&k);
-        if (b != NULL) {
-            was = *b;
-        }
-        k.t_ms += (int64_t)rng_below(&rng, 4000);
-        op(&k, o);
-        b = eu(&k);
-        if (was.token != 0 && k.t_ms < was.until_ms && o.what != BREAKER_CLOSE &&
-            !(o.what == BREAKER_TOLD && o.token == was.token)) {
-            assert_int_equal(b->token, was.token);
-        }
-        if (b != NULL) {
-            assert_true((b->token != 0) == (b->stage == BREAKER_PROBING));
-            assert_true((b->token != 0) == (breaker_owner(k.f, b).n > 0));
-            tokens[i % 64] = b->token;
-        }
-    }
-    end(&k);
-}
-
-/* --- the leader --- */
+#include "tests/unit/raft_policy/breakers.h"
 
 struct desk { /* What the policy sends and submits. */
     struct kit *k;
@@ -517,6 +329,71 @@ static void test_thousands_of_models_fail(void **state)
     desk_end(&d, p);
 }
 
+static void test_a_busy_provider_is_left_together_and_probed_soon(void **state)
+{
+    struct health_policy *p;
+    uint64_t now_ms = 5000;
+    struct desk d;
+    struct kit k;
+
+    (void)state;
+    begin(&k);
+    p = desk_begin(&d, &k);
+    hear(p, "n2", (struct health_cell){.good = 1000}, now_ms);
+    hear(p, "n1", (struct health_cell){.good = 1000, .bad = 5, .trips = 1}, now_ms);
+    hear(p, "n3", (struct health_cell){.good = 1000, .bad = 5, .trips = 1}, now_ms);
+    desk_apply(&d);
+    assert_int_equal(breaker_count(k.f), 0); /* One node's trouble, in each region. */
+    hear(p, "n2", (struct health_cell){.bad = 5, .trips = 1}, now_ms);
+    desk_apply(&d);
+    for (int trip = 0; trip < 8; trip++) {
+        int64_t since_ms = k.t_ms, due_ms = breaker_backoff_ms((uint32_t)trip);
+        while (eu(&k)->stage == BREAKER_OPEN) {
+            k.t_ms += 1000;
+            now_ms += 1000;
+            gate(&k); /* Moves the ledger's time. */
+            hear(p, "n1", (struct health_cell){.wanted = trip < 7 ? 300 : 1}, now_ms);
+            health_policy_tick(p, now_ms);
+            desk_apply(&d);
+        }
+        assert_int_equal(k.t_ms - since_ms,
+                         trip < 7 && due_ms > BREAKER_URGENT_MS ? BREAKER_URGENT_MS : due_ms);
+        told(&k, eu(&k)->token, false);
+    }
+    desk_end(&d, p);
+}
+
+static void test_latencies_and_checks_stay_in_their_region(void **state)
+{
+    static const char *const names[] = {"", "n1", "n2", "n3"};
+    struct health_policy *p;
+    struct desk d;
+    struct kit k;
+    int one, other;
+
+    (void)state;
+    begin(&k);
+    p = desk_begin(&d, &k);
+    hear(p, "n1", (struct health_cell){.good = 1, .first_us = 900, .token_us = 7}, 5000);
+    for (int i = 1; i <= 3; i++) {
+        hear(p, names[i], (struct health_cell){.checks = true}, 5000);
+    }
+    health_policy_tick(p, 5000);
+    assert_true(d.to[2].cell.first_us == 900 && d.to[2].cell.token_us == 7);
+    assert_true(d.to[1].cell.first_us == 0 && d.to[3].cell.first_us == 0);
+    assert_true(d.to[1].cell.checks != d.to[2].cell.checks && d.to[3].cell.checks);
+    one = d.to[1].cell.checks ? 1 : 2;
+    other = 3 - one;
+    hear(p, names[one], (struct health_cell){.checks = true, .verdict = HEALTH_DOWN}, 5000);
+    hear(p, names[other], (struct health_cell){.checks = true}, 5000 + HEALTH_OFFER_MS);
+    health_policy_tick(p, 5000 + HEALTH_OFFER_MS); /* The one that checked has gone silent. */
+    assert_true(d.to[other].cell.checks && !d.to[one].cell.checks);
+    assert_int_equal(d.to[other].cell.verdict, HEALTH_DOWN);
+    assert_int_equal(d.to[3].cell.verdict, HEALTH_UNCHECKED);
+    assert_int_equal(d.to[2].cell.first_us, 0);
+    desk_end(&d, p);
+}
+
 static void test_reports_travel(void **state)
 {
     struct health_cell cells[] = {{.cell = CELL,
@@ -527,7 +404,13 @@ static void test_reports_travel(void **state)
                                    .token = 1ull << 60,
                                    .token_good = true,
                                    .is_news = true},
-                                  {.cell = SLICE("a/b"), .cool_over = true}};
+                                  {.cell = SLICE("a/b"),
+                                   .cool_over = true,
+                                   .first_us = 5,
+                                   .token_us = 6,
+                                   .trips = 7,
+                                   .checks = true,
+                                   .verdict = HEALTH_DOWN}};
     struct health_report r = {.node = SLICE("n1"), .cells = cells, .n = 2}, got;
     struct wire_frame f;
     struct arena a;
@@ -550,6 +433,9 @@ static void test_reports_travel(void **state)
     assert_int_equal(got.cells[0].token, 1ull << 60);
     assert_true(got.cells[0].token_good && got.cells[0].is_news && !got.cells[0].cool_over);
     assert_true(got.cells[1].cool_over && !got.cells[1].is_news);
+    assert_true(got.cells[1].first_us == 5 && got.cells[1].token_us == 6 &&
+                got.cells[1].trips == 7);
+    assert_true(got.cells[1].checks && got.cells[1].verdict == HEALTH_DOWN && !got.cells[0].checks);
     for (size_t n = 0; n < f.body.n; n++) {
         assert_int_not_equal(wire_read_health(slice_of(f.body.p, n), &a, &got), 0);
     }
@@ -560,10 +446,6 @@ static void test_reports_travel(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_probes_owner_dies),
-        cmocka_unit_test(test_a_models_breakers_are_found),
-        cmocka_unit_test(test_who_fails_again_waits_twice_as_long),
-        cmocka_unit_test(test_there_is_one_token_at_most),
         cmocka_unit_test(test_a_region_that_fails_is_left_alone_and_probed),
         cmocka_unit_test(test_what_was_counted_before_the_gate_counts),
         cmocka_unit_test(test_where_requests_are_rare_it_does_not_stay_open),
@@ -572,6 +454,8 @@ int main(void)
         cmocka_unit_test(test_a_pause_that_is_over_does_not_come_back),
         cmocka_unit_test(test_regions_are_counted_apart),
         cmocka_unit_test(test_thousands_of_models_fail),
+        cmocka_unit_test(test_a_busy_provider_is_left_together_and_probed_soon),
+        cmocka_unit_test(test_latencies_and_checks_stay_in_their_region),
         cmocka_unit_test(test_reports_travel),
     };
 

@@ -230,6 +230,36 @@ static void test_tokens(void **state)
     assert_int_equal(token("ci", false, 9), 0);
 }
 
+static int log_out(const char *person, int64_t until_ms)
+{
+    struct cmd c = {.type = CMD_TOKEN, .who = SLICE("admin")};
+
+    c.token.name = slice_str(person);
+    c.token.role = TOKEN_LOGOUT;
+    c.token.expires_ms = until_ms;
+    return kit_apply(&kit, &c);
+}
+
+/* A logout is no token, cannot be taken back, and is forgotten when its logins have expired. */
+static void test_logouts(void **state)
+{
+    const int64_t until_ms = kit.t_ms + 5000;
+    const uint8_t hash[32] = {0};
+    struct token_view t;
+
+    (void)state;
+    kit_raise_level(&kit);
+    assert_int_equal(log_out("ci", until_ms), Q_EINVAL);
+    assert_int_equal(log_out("a@b", until_ms), 0);
+    assert_int_equal(log_out("a@b", until_ms - 1), 0);
+    assert_int_equal(token("a@b", true, 0), Q_ENOTFOUND);
+    assert_int_equal(fsm_token_logout_ms(kit.f, SLICE("a@b")), until_ms);
+    assert_false(fsm_token_find(kit.f, hash, &t));
+    kit.t_ms = until_ms;
+    assert_int_equal(log_out("c@d", until_ms + 5000), 0);
+    assert_int_equal(fsm_token_logout_ms(kit.f, SLICE("a@b")), 0);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -242,6 +272,7 @@ int main(void)
         T(test_what_becomes_of_a_key),
         T(test_budgets_and_members),
         T(test_tokens),
+        T(test_logouts),
     };
 
     return cmocka_run_group_tests_name("audit", tests, NULL, NULL);

@@ -6,7 +6,9 @@
 
 #include <cmocka.h>
 
+#include "base/check.h"
 #include "base/limits.h"
+#include "raft/state/calendar.h"
 #include "raft/state/cmd.h"
 
 static struct arena arena;
@@ -259,23 +261,70 @@ static void test_too_large_is_refused(void **state)
     assert_int_equal(cmd_encode(&c, &bytes), 0);
 }
 
-/* A node that could send it would be refused for ever: it leaves the cells out instead. */
-static void test_more_cells_than_a_decoder_takes_are_refused(void **state)
+/* Of everything that grows with use: what can be sent is taken, at the bound and beyond it. A node
+ * whose REGISTER was taken by the log and by no state machine was refused for ever. */
+static void test_what_is_encoded_is_decoded(void **state)
 {
-    static struct sync_cell cells[SYNC_CELLS_MAX + 1];
-    struct cmd c = {.type = CMD_REGISTER};
+    enum { MOST = SYNC_CELLS_MAX + 1 };
+    static struct sync_cell cells[MOST];
+    static struct cmd_sync_item items[MOST];
+    static struct cmd_final finals[MOST];
+    static struct permit_op permits[MOST];
+    static struct breaker_op breakers[MOST];
+    static int64_t bounds[MOST];
+    static const size_t sizes[] = {0,        1,   CALENDAR_BOUNDS_MAX, CALENDAR_BOUNDS_MAX + 1,
+                                   MOST - 1, MOST};
+    static const enum cmd_type grow[] = {CMD_BATCH,   CMD_REGISTER, CMD_RELEASE, CMD_RECONCILE,
+                                         CMD_PERMITS, CMD_BREAKERS, CMD_CALENDAR};
+    struct cmd_sync sync = {.node = SLICE("n1"), .items = items, .cells = cells};
+    unsigned n_taken = 0, n_refused = 0;
     struct errmsg err = {{0}};
     struct cmd back;
 
     (void)state;
-    c.reg.node = SLICE("n1");
-    c.reg.cells = cells;
-    c.reg.n_cells = SYNC_CELLS_MAX + 1;
-    assert_int_equal(cmd_encode(&c, &bytes), Q_ETOOBIG);
-    c.reg.n_cells = SYNC_CELLS_MAX;
-    assert_int_equal(cmd_encode(&c, &bytes), 0);
-    assert_int_equal(cmd_decode(buf_slice(&bytes), &arena, &back, &err), 0);
-    assert_int_equal(back.reg.n_cells, SYNC_CELLS_MAX);
+    for (size_t i = 0; i < MOST; i++) {
+        permits[i] =
+            (struct permit_op){.what = PERMIT_SHARE, .pool = SLICE("p"), .node = SLICE("n1")};
+        breakers[i] =
+            (struct breaker_op){.what = BREAKER_TRIP, .key = SLICE("p"), .node = SLICE("n1")};
+    }
+    for (size_t i = 0; i < ARRAY_LEN(grow) * ARRAY_LEN(sizes); i++) {
+        struct cmd c = {.type = grow[i / ARRAY_LEN(sizes)]};
+        size_t n = sizes[i % ARRAY_LEN(sizes)];
+        if (c.type == CMD_BATCH) {
+            sync.n_items = sync.n_cells = n;
+            c.batch.syncs = &sync;
+            c.batch.n_syncs = 1;
+        } else if (c.type == CMD_RECONCILE) {
+            c.reconcile.proof = CMD_PROOF_JOURNAL;
+            c.reconcile.finals = finals;
+            c.reconcile.n_finals = n;
+        } else if (c.type == CMD_PERMITS) {
+            c.permits.ops = permits;
+            c.permits.n = n;
+        } else if (c.type == CMD_BREAKERS) {
+            c.breakers.ops = breakers;
+            c.breakers.n = n;
+        } else if (c.type == CMD_CALENDAR) {
+            c.calendar.bounds = bounds;
+            c.calendar.n = n;
+        } else {
+            c.reg.node = SLICE("n1");
+            c.reg.finals = finals;
+            c.reg.cells = cells;
+            c.reg.n_finals = c.reg.n_cells = n;
+        }
+        buf_clear(&bytes);
+        if (cmd_encode(&c, &bytes) == 0) {
+            assert_int_equal(cmd_decode(buf_slice(&bytes), &arena, &back, &err), 0);
+            n_taken++;
+        } else {
+            assert_true(n > CALENDAR_BOUNDS_MAX);
+            n_refused++;
+        }
+    }
+    assert_int_equal(n_taken + n_refused, ARRAY_LEN(grow) * ARRAY_LEN(sizes));
+    assert_int_equal(n_refused, 3 + 5); /* Calendars; what has one more than the others take. */
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -291,7 +340,7 @@ int main(void)
         T(test_who_asked),
         T(test_counts_are_not_believed),
         T(test_too_large_is_refused),
-        T(test_more_cells_than_a_decoder_takes_are_refused),
+        T(test_what_is_encoded_is_decoded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

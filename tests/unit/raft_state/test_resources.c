@@ -111,6 +111,88 @@ static void test_apply_is_atomic_and_in_any_order(void **state)
     assert_int_equal(fsm_kind_revision(k->f, KIND_ROUTE), 0);
 }
 
+/* Refused with the field and the reason; nothing is changed. */
+static void refused(struct kit *k, enum kind kind, const char *name, const char *spec,
+                    const char *why)
+{
+    assert_int_equal(kit_put(k, kind, name, spec), Q_EINVAL);
+    assert_string_equal(k->res.err.text, why);
+}
+
+#define TO_ROUTE(name) "{\"targets\":[{\"route\":\"" name "\"}]}"
+
+static void test_routes_lead_somewhere(void **state)
+{
+    struct kit *k = *state;
+
+    assert_int_equal(
+        kit_put(k, KIND_ROUTE, "a", "{\"targets\":[{\"provider\":\"sim\",\"model\":\"echo\"}]}"),
+        0);
+    refused(k, KIND_ROUTE, "b", TO_ROUTE("x"),
+            "route b: it refers to route x, which does not exist");
+    refused(k, KIND_ROUTE, "b", TO_ROUTE("b"),
+            "route b: spec.targets.0.route: a circle: b leads back to b");
+    assert_int_equal(kit_put(k, KIND_ROUTE, "b", TO_ROUTE("a")), 0);
+    assert_int_equal(kit_put(k, KIND_ROUTE, "c", TO_ROUTE("b")), 0);
+    refused(k, KIND_ROUTE, "a",
+            "{\"targets\":[{\"provider\":\"sim\",\"model\":\"echo\"}],"
+            "\"fallbacks\":[{\"route\":\"c\"}]}",
+            "route a: spec.fallbacks.0.route: a circle: b leads back to a");
+    assert_int_equal(kit_put(k, KIND_ROUTE, "d", TO_ROUTE("c")), 0);
+    refused(k, KIND_ROUTE, "e", TO_ROUTE("d"),
+            "route e: spec.targets.0.route: over 4 routes in each other");
+    assert_int_equal(
+        kit_put(k, KIND_ROUTE, "e", "{\"targets\":[{\"provider\":\"sim\",\"model\":\"lorem\"}]}"),
+        0);
+    refused(k, KIND_ROUTE, "a", TO_ROUTE("e"), /* It is the one at the top that grows too deep. */
+            "route d: spec.targets.0.route: over 4 routes in each other");
+    assert_int_equal(kit_delete(k, KIND_ROUTE, "a"), Q_EINVAL);
+}
+
+static void test_a_route_leads_to_so_many(void **state)
+{
+    struct kit *k = *state;
+    struct buf list;
+
+    buf_init(&list, 8192);
+    buf_add_str(&list, "{\"targets\":[");
+    for (int i = 0; i < ROUTE_PLAN_MAX / 2; i++) {
+        buf_printf(&list, "%s{\"provider\":\"sim\",\"model\":\"m%d\"}", i > 0 ? "," : "", i);
+    }
+    buf_add_str(&list, "]}");
+    buf_add_u8(&list, 0);
+    assert_int_equal(kit_put(k, KIND_ROUTE, "a", list.p), 0);
+    buf_deinit(&list);
+    assert_int_equal(
+        kit_put(k, KIND_ROUTE, "b", "{\"targets\":[{\"route\":\"a\"},{\"route\":\"a\"}]}"), 0);
+    refused(k, KIND_ROUTE, "b",
+            "{\"targets\":[{\"route\":\"a\"},{\"route\":\"a\"}],"
+            "\"fallbacks\":[{\"provider\":\"sim\",\"model\":\"m\"}]}",
+            "route b: spec.fallbacks.0.provider: leads to over 64 targets");
+}
+
+static void test_somebody_has_what_is_required(void **state)
+{
+    struct kit *k = *state;
+#define ZDR "{\"require_targets\":[\"zdr\",\"region.eu-*\"]}"
+    refused(k, KIND_TEAM, "t", ZDR,
+            "team t: spec.require_targets: no provider and no target has all of zdr, region.eu-*");
+    assert_int_equal(kit_put(k, KIND_PROVIDER, "p",
+                             "{\"dialect\":\"openai\",\"base_url\":\"https://h\","
+                             "\"labels\":[\"zdr\"]}"),
+                     0);
+    assert_int_equal(kit_put(k, KIND_TEAM, "t", ZDR), Q_EINVAL);
+    assert_int_equal(kit_put(k, KIND_ROUTE, "r",
+                             "{\"targets\":[{\"provider\":\"p\",\"model\":\"m\","
+                             "\"region\":\"eu-west\"}]}"),
+                     0);
+    assert_int_equal(kit_put(k, KIND_TEAM, "t", ZDR), 0);
+    refused(k, KIND_KEY, "k1", "{\"team\":\"t\",\"require_targets\":[\"own\"]," KIT_MAC "}",
+            "key k1: spec.require_targets: no provider and no target has all of own, zdr, "
+            "region.eu-*");
+#undef ZDR
+}
+
 static void test_resources_are_iterated_by_name(void **state)
 {
     struct kit *k = *state;
@@ -132,9 +214,10 @@ static void test_resources_are_iterated_by_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_references_must_exist),          T(test_a_users_keys_are_of_the_users_team),
-        T(test_a_team_with_keys_stays),         T(test_apply_is_atomic_and_in_any_order),
-        T(test_resources_are_iterated_by_name),
+        T(test_references_must_exist),         T(test_a_users_keys_are_of_the_users_team),
+        T(test_a_team_with_keys_stays),        T(test_apply_is_atomic_and_in_any_order),
+        T(test_routes_lead_somewhere),         T(test_a_route_leads_to_so_many),
+        T(test_somebody_has_what_is_required), T(test_resources_are_iterated_by_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -156,7 +156,7 @@ static void test_providers(void **state)
     assert_int_equal(s.provider.n_headers, 1);
     take(KIND_PROVIDER, "sim", "{\"dialect\":\"sim\"}");
     refuse(KIND_PROVIDER, "v1", "{\"dialect\":\"sim\"}", "a path of the gateway");
-    refuse(KIND_PROVIDER, "p", "{\"dialect\":\"gemini\"}", "expected one of: openai anthropic sim");
+    refuse(KIND_PROVIDER, "p", "{\"dialect\":\"cohere\"}", "expected one of: openai anthropic sim");
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"openai\"}", "base_url: expected http");
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"openai\",\"base_url\":\"ftp://x\"}", "base_url");
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"sim\",\"api_key\":{\"value\":\"secret\"}}",
@@ -189,19 +189,24 @@ static void test_routes(void **state)
                          "\"retries\":{\"max\":1}}");
 
     (void)state;
-    assert_int_equal(s.route.n_targets, 2);
-    assert_int_equal(s.route.targets[0].weight, 80);
-    assert_int_equal(s.route.targets[1].weight, 1);
+    assert_int_equal(s.route.targets.n, 2);
+    assert_int_equal(s.route.targets.of[0].weight, 80);
+    assert_int_equal(s.route.targets.of[1].weight, 1);
     assert_int_equal(s.route.strategy, SPEC_ROUTE_PRIORITY);
     assert_true(s.route.connect_ms == 3000 && s.route.total_ms == 600000 && s.route.idle_ms == 0);
     assert_int_equal(s.route.retries_max, 1);
     refuse(KIND_ROUTE, "r", "{\"targets\":[]}", "spec.targets: expected a list");
     refuse(KIND_ROUTE, "r",
            "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"fallbacks\":[\"x\"]}",
-           "spec.fallbacks: not enforced by this version");
+           "spec.fallbacks.0: expected an object");
     refuse(KIND_ROUTE, "r",
-           "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"strategy\":\"latency\"}",
-           "latency: not enforced by this version");
+           "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\",\"when\":{\"colour\":\"red\"}}]}",
+           "spec.targets.0.when.colour: unknown field; known are: team key user model tag.<k>");
+    refuse(KIND_ROUTE, "r",
+           "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\",\"when\":{\"hours\":\"8-18\"}}]}",
+           "spec.targets.0.when.hours: expected a time of the day such as 08:00-18:00");
+    refuse(KIND_ROUTE, "r", "{\"targets\":[{\"route\":\"x\",\"model\":\"m\"}]}",
+           "spec.targets.0.model: not beside route");
 }
 
 static void test_budgets(void **state)

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "base/plant.h"
 #include "raft/state/ledger.h"
 #include "raft/state/usage.h"
 #include "raft/state/usage_scan.h"
@@ -28,6 +29,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     kit_finish(*state);
+    plant_set(NULL);
     return 0;
 }
 
@@ -241,7 +243,7 @@ static void test_a_snapshot_between_moves_goes_on_alike(void **state)
  * as they were, and no cent is lost. */
 static void test_rows_of_a_team_are_bounded(void **state)
 {
-    enum { USERS = 4 * USAGE_CELLS_TEAM_MAX };
+    enum { USERS = 4 * USAGE_ROWS_TEAM_OLD };
     struct kit *k = *state;
     static struct sync_cell c[USERS + 1];
     static char names[USERS][16];
@@ -257,9 +259,106 @@ static void test_rows_of_a_team_are_bounded(void **state)
     pass(k, USAGE_HOURS_LATE + 1);
     seen = look(k, 0, UINT32_MAX, "t");
     assert_true(seen.of_team == USERS && seen.cost == USERS + 5);
-    assert_int_equal(seen.n_team, USAGE_CELLS_TEAM_MAX + 1);
+    assert_int_equal(seen.n_team, USAGE_ROWS_TEAM_OLD + 1);
     assert_int_equal(seen.n_other, 1);
     assert_int_equal(look(k, 0, UINT32_MAX, "v").n_team, 1);
+}
+
+/* Where there are too many rows the oldest give up their users; keys stay, and every cent. */
+static void test_the_oldest_users_go_first(void **state)
+{
+    enum { USERS = 150, HOURS = 4 };
+    struct kit *k = *state;
+    uint32_t first = hour_now(k) - HOURS + 1;
+    static struct sync_cell c[USERS];
+    char names[USERS][16];
+    struct seen seen;
+
+    plant_set("usage_few");
+    kit_raise_level(k);
+    for (uint32_t h = 0; h < HOURS; h++) {
+        for (int i = 0; i < USERS; i++) {
+            (void)snprintf(names[i], sizeof names[i], "u%d", i);
+            c[i] = cell(first + h, "t", names[i], 1);
+            c[i].dims.at[USAGE_KEY] = i % 2 == 0 ? SLICE("even") : SLICE("odd");
+        }
+        report(k, c, USERS);
+    }
+    pass(k, USAGE_HOURS_LATE + 1);
+    assert_int_equal(look(k, 0, UINT32_MAX, "t").n_team, 200);
+    seen = look(k, first, first + 1, "t");
+    assert_int_equal(seen.n_team, 2 * 2); /* One a key and hour. */
+    assert_int_equal(seen.n_other, 2 * 2);
+    assert_true(seen.of_team == USERS * 2);
+    seen = look(k, first + HOURS - 1, UINT32_MAX, "t");
+    assert_true(seen.n_team == USERS && seen.n_other == 0);
+    pass(k, USAGE_HOURS_KEPT + 24 - USAGE_HOURS_LATE);
+    assert_true(look(k, 0, UINT32_MAX, "t").of_team == USERS * HOURS);
+}
+
+/* Users without end: those beyond the bound are "other" at rest, with their keys; another team's
+ * are as they were. */
+static void test_only_users_of_the_team_that_has_many_go(void **state)
+{
+    enum { USERS = USAGE_ROWS_TEAM_MAX + 100 };
+    static struct sync_cell c[USERS + 1];
+    static char names[USERS][16];
+    struct kit *k = *state;
+    uint32_t first = hour_now(k);
+    struct seen seen;
+
+    kit_raise_level(k);
+    for (int i = 0; i < USERS; i++) {
+        (void)snprintf(names[i], sizeof names[i], "u%04d", i);
+        c[i] = cell(first, "t", names[i], 1);
+    }
+    c[USERS] = cell(first, "v", "somebody", 5);
+    report(k, c, USERS / 2);
+    report(k, c + USERS / 2, USERS + 1 - USERS / 2);
+    pass(k, USAGE_HOURS_LATE + 1);
+    seen = look(k, 0, UINT32_MAX, "t");
+    assert_true(seen.of_team == USERS && seen.n_other == 1);
+    assert_int_equal(seen.n_team, USAGE_ROWS_TEAM_MAX + 1);
+    assert_int_equal(look(k, 0, UINT32_MAX, "v").n_team, 1);
+}
+
+static void test_what_overflows_is_folded(void **state)
+{
+    const struct spec_kv tag = {SLICE("app"), SLICE("chat")};
+    char tags[USAGE_TEXT_BYTES_MAX], text[USAGE_TEXT_BYTES_MAX];
+    struct sync_cell c = cell(0, "t", "u", 0);
+    struct usage_dims d;
+
+    (void)state;
+    c.dims.at[USAGE_TAGS] =
+        usage_dims_mark(usage_dims_tags(&tag, 1, tags), SLICE(USAGE_MARK_BOUND), text);
+    d = usage_dims_folded(&c.dims, USAGE_FOLD_TAGS);
+    assert_true(slice_eq(d.at[USAGE_USER], SLICE("u")));
+    assert_true(slice_eq(usage_dims_tag(d.at[USAGE_TAGS], SLICE("app")), SLICE(USAGE_OTHER)));
+    assert_true(
+        slice_eq(usage_dims_tag(d.at[USAGE_TAGS], SLICE(USAGE_MARK)), SLICE(USAGE_MARK_BOUND)));
+    d = usage_dims_folded(&d, USAGE_FOLD_BOTH);
+    assert_true(slice_eq(d.at[USAGE_USER], SLICE(USAGE_OTHER)));
+    assert_true(slice_eq(d.at[USAGE_KEY], SLICE("x")));
+    c.dims.at[USAGE_USER] = SLICE("");
+    c.dims.at[USAGE_TAGS] = usage_dims_mark(SLICE(""), SLICE(USAGE_MARK_UNPRICED), text);
+    d = usage_dims_folded(&c.dims, USAGE_FOLD_BOTH);
+    assert_true(usage_dims_equal(&d, &c.dims)); /* Who names nobody is not "other". */
+}
+
+/* A team that makes up users costs no other its own, whatever there is in all. */
+static void test_room_for_more(void **state)
+{
+    const size_t team = USAGE_CELLS_TEAM_MAX, hour = USAGE_CELLS_HOUR_MAX;
+    const size_t fair = USAGE_CELLS_TEAM_FAIR, open = USAGE_CELLS_OPEN_MAX;
+
+    (void)state;
+    assert_true(usage_has_room(team - 1, hour - 1, open - 1));
+    assert_false(usage_has_room(team, team, team));
+    assert_true(usage_has_room(fair - 1, hour, open));
+    assert_false(usage_has_room(fair, hour, 0));
+    assert_false(usage_has_room(fair, fair, open));
+    assert_false(usage_has_room(0, 0, 2 * open));
 }
 
 static void test_how_much_is_given_up(void **state)
@@ -268,9 +367,9 @@ static void test_how_much_is_given_up(void **state)
     struct usage_dims d = usage_dims_blurred(&c.dims, USAGE_BLUR_TEAM, true);
 
     (void)state;
-    assert_int_equal(usage_dims_blur(USAGE_CELLS_TEAM_MAX - 1, 0, 10), USAGE_CLEAR);
-    assert_int_equal(usage_dims_blur(USAGE_CELLS_TEAM_MAX, 0, 10), USAGE_BLUR_USER);
-    assert_int_equal(usage_dims_blur((size_t)2 * USAGE_CELLS_TEAM_MAX, 0, 10), USAGE_BLUR_TEAM);
+    assert_int_equal(usage_dims_blur(USAGE_ROWS_TEAM_OLD - 1, 0, 10), USAGE_CLEAR);
+    assert_int_equal(usage_dims_blur(USAGE_ROWS_TEAM_OLD, 0, 10), USAGE_BLUR_USER);
+    assert_int_equal(usage_dims_blur((size_t)2 * USAGE_ROWS_TEAM_OLD, 0, 10), USAGE_BLUR_TEAM);
     assert_int_equal(usage_dims_blur(0, 10, 10), USAGE_BLUR_TEAM);
     assert_int_equal(usage_dims_blur(0, 20, 10), USAGE_BLUR_ALL);
     assert_true(slice_eq(d.at[USAGE_TEAM], SLICE("t")) && slice_eq(d.at[USAGE_ORG], SLICE("x")));
@@ -338,6 +437,10 @@ int main(void)
         T(test_rows_come_to_rest_and_are_forgotten),
         T(test_a_snapshot_between_moves_goes_on_alike),
         T(test_rows_of_a_team_are_bounded),
+        T(test_the_oldest_users_go_first),
+        T(test_only_users_of_the_team_that_has_many_go),
+        cmocka_unit_test(test_what_overflows_is_folded),
+        cmocka_unit_test(test_room_for_more),
         cmocka_unit_test(test_how_much_is_given_up),
         cmocka_unit_test(test_marks_are_found_again),
         cmocka_unit_test(test_tags_are_found_again),

@@ -1,0 +1,162 @@
+/* What changes one member of a resource.
+ *
+ * cache purge: another number in a route's `cache`, and no node uses an answer from before.
+ * prompt label: which versions of a prompt the names mean that applications ask for. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "client/cli.h"
+
+#define CHANGE_BYTES_MAX 4096
+
+static int change_purge(struct cli *cli, const char *route)
+{
+    yyjson_doc *doc = NULL;
+    struct buf path, body;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/routes");
+    http_add_segment(&path, route);
+    buf_add_u8(&path, 0);
+    buf_init(&body, CHANGE_BYTES_MAX);
+    buf_printf(&body, "{\"cache\":{\"purged\":%lld}}", (long long)clock_wall_ms(clock_system()));
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_call(cli, "PATCH", path.p, &body, &doc);
+    if (rc == CLI_OK) {
+        (void)printf("route %s: purged\n", route);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&body);
+    buf_deinit(&path);
+    return rc;
+}
+
+int cmd_cache_purge(struct cli *cli)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *items = NULL, *item;
+    size_t i, n;
+    const char *only = cli->args.n_words > 0 ? cli->args.words[0] : NULL;
+    bool found = false;
+    int rc = cli_list(cli, "/admin/v1/routes", &doc, &items);
+
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        const char *name = cli_text(item, "name", "");
+        bool wanted = only == NULL || strcmp(only, name) == 0;
+        bool has = yyjson_obj_get(yyjson_obj_get(item, "spec"), "cache") != NULL;
+        found = found || wanted;
+        if (rc == CLI_OK && wanted && has) {
+            rc = change_purge(cli, name);
+        } else if (rc == CLI_OK && wanted && only != NULL) {
+            rc = cli_fail(CLI_REFUSED, "route %s has no cache", name);
+        }
+    }
+    if (rc == CLI_OK && only != NULL && !found) {
+        rc = cli_fail(CLI_REFUSED, "there is no route %s", only);
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+/* --- prompt label --- */
+
+static const struct table_column change_columns[] = {{"label", "LABEL", false},
+                                                     {"version", "VERSION", true}};
+
+/* "production=3"; "production=" takes the label away. */
+static int change_label(const char *word, struct jsonw *w)
+{
+    struct slice all = slice_str(word), label, no;
+    size_t at = slice_find(all, '=');
+    uint64_t v;
+
+    label = slice_of(all.p, at);
+    no = at < all.n ? slice_of(all.p + at + 1, all.n - at - 1) : SLICE("x");
+    if (label.n == 0 || (no.n > 0 && scan_u64(no, INT64_MAX, &v) != 0)) {
+        return cli_fail(CLI_USAGE,
+                        "%s: expected LABEL=VERSION, like production=3, or LABEL=", word);
+    }
+    jsonw_key_slice(w, label);
+    if (no.n > 0) {
+        jsonw_u64(w, v);
+    } else {
+        jsonw_null(w);
+    }
+    return CLI_OK;
+}
+
+static int change_labels(struct cli *cli, struct buf *out)
+{
+    struct jsonw w;
+    int rc = CLI_OK;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "labels");
+    jsonw_obj(&w);
+    for (unsigned i = 1; i < cli->args.n_words && rc == CLI_OK; i++) {
+        rc = change_label(cli->args.words[i], &w);
+    }
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    return rc;
+}
+
+static void change_show(struct cli *cli, yyjson_val *prompt)
+{
+    yyjson_val *labels = yyjson_obj_get(yyjson_obj_get(prompt, "spec"), "labels"), *key, *value;
+    yyjson_doc *rows = NULL;
+    struct jsonw w;
+    struct buf b;
+    size_t i, n;
+
+    buf_init(&b, CLI_PATH_BYTES_MAX + (64u << 10));
+    jsonw_init(&w, &b);
+    jsonw_arr(&w);
+    yyjson_obj_foreach(labels, i, n, key, value)
+    {
+        jsonw_obj(&w);
+        jsonw_kslice(&w, "label", json_slice(key));
+        jsonw_key(&w, "version");
+        cli_add_json(&b, value);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    if (json_parse_raw_numbers(buf_slice(&b), &rows, NULL) == 0) {
+        cli_show(cli, yyjson_doc_get_root(rows), change_columns, ARRAY_LEN(change_columns));
+    }
+    yyjson_doc_free(rows);
+    buf_deinit(&b);
+}
+
+int cmd_prompt_label(struct cli *cli)
+{
+    bool changes = cli->args.n_words > 1;
+    yyjson_doc *doc = NULL;
+    struct buf path, body;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/prompts");
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_u8(&path, 0);
+    buf_init(&body, CHANGE_BYTES_MAX);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : change_labels(cli, &body);
+    if (rc == CLI_OK && changes) {
+        rc = cli_call(cli, "PATCH", path.p, &body, &doc);
+        yyjson_doc_free(doc);
+        doc = NULL;
+    }
+    rc = rc != CLI_OK ? rc : cli_get(cli, path.p, &doc);
+    if (rc == CLI_OK) {
+        change_show(cli, yyjson_doc_get_root(doc));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&body);
+    buf_deinit(&path);
+    return rc;
+}

@@ -1,0 +1,274 @@
+/* experiment run, experiment list, dataset show: what the admin API has under datasets/NAME. */
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "client/cli.h"
+#include "client/output.h"
+
+#define EXPERIMENT_POLL_MS    500
+#define EXPERIMENT_CELL_BYTES 100
+
+static const struct table_column experiment_columns[] = {
+    {"id", "ID", false},          {"name", "NAME", false},     {"state", "STATE", false},
+    {"runs", "RUNS", true},       {"failed", "FAILED", true},  {"cost_usd", "COST USD", true},
+    {"mean_ms", "MEAN MS", true}, {"scores", "SCORES", false},
+};
+
+/* @ids NULL: the experiments; else a page of items with the runs of those. */
+static int experiment_call(struct cli *cli, const char *ids, const char *page,
+                           const struct buf *body, yyjson_doc **ret)
+{
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/datasets");
+    http_add_segment(&path, cli->args.words[0]);
+    if (ids == NULL) {
+        buf_add_str(&path, "/experiments");
+    } else {
+        buf_printf(&path, "/items?%s&experiments=", page);
+        http_add_query(&path, ids);
+    }
+    buf_add_u8(&path, 0);
+    *ret = NULL;
+    rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
+                   : cli_call(cli, body != NULL ? "POST" : "GET", path.p, body, ret);
+    buf_deinit(&path);
+    return rc;
+}
+
+static void experiment_scores(struct buf *out, yyjson_val *of, const char *member)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(of, "scores"), i, n, one)
+    {
+        buf_add_str(out, out->n > 0 ? "  " : "");
+        table_add_cell(out, yyjson_obj_get(one, "name"));
+        buf_add_u8(out, '=');
+        table_add_cell(out, yyjson_obj_get(one, member));
+    }
+}
+
+static void experiment_show(struct cli *cli, yyjson_val *all)
+{
+    yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *rows = yyjson_mut_arr(copy);
+    yyjson_doc *table;
+    yyjson_val *one;
+    struct buf text;
+    size_t i, n;
+
+    buf_init(&text, OUTPUT_BYTES_MAX);
+    yyjson_arr_foreach(all, i, n, one)
+    {
+        yyjson_mut_val *row = yyjson_val_mut_copy(copy, one);
+
+        buf_clear(&text);
+        experiment_scores(&text, one, "mean");
+        (void)yyjson_mut_obj_put(row, yyjson_mut_str(copy, "scores"),
+                                 yyjson_mut_strncpy(copy, text.p, text.n));
+        (void)yyjson_mut_arr_append(rows, row);
+    }
+    table = yyjson_mut_val_imut_copy(rows, NULL);
+    cli_show(cli, cli->args.output == OUTPUT_TABLE ? yyjson_doc_get_root(table) : all,
+             experiment_columns, ARRAY_LEN(experiment_columns));
+    yyjson_doc_free(table);
+    yyjson_mut_doc_free(copy);
+    buf_deinit(&text);
+}
+
+int cmd_experiment_list(struct cli *cli)
+{
+    yyjson_doc *doc;
+    int rc = experiment_call(cli, NULL, NULL, NULL, &doc);
+
+    if (rc == CLI_OK) {
+        experiment_show(cli, table_at(yyjson_doc_get_root(doc), "items"));
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+/* --- items, with runs below each --- */
+
+/* As JSON, which has no control characters; long values are cut between two characters. */
+static void experiment_value(struct buf *out, yyjson_val *v)
+{
+    size_t end = out->n + EXPERIMENT_CELL_BYTES;
+
+    cli_add_json(out, v);
+    if (out->n > end) {
+        while (((uint8_t)out->p[end] & 0xc0) == 0x80) {
+            end--;
+        }
+        out->n = end;
+        buf_add_str(out, "...");
+    }
+}
+
+static void experiment_item(struct buf *out, yyjson_val *item, yyjson_val *experiments)
+{
+    yyjson_val *run;
+    size_t i, n;
+
+    experiment_value(out, yyjson_obj_get(item, "input"));
+    buf_add_str(out, "\n  expected: ");
+    experiment_value(out, yyjson_obj_get(item, "expected"));
+    yyjson_arr_foreach(yyjson_obj_get(item, "runs"), i, n, run)
+    {
+        bool failed = cli_text(run, "error", "")[0] != 0;
+
+        buf_add_str(out, "\n  ");
+        table_add_cell(out, yyjson_obj_get(yyjson_arr_get(experiments, i), "name"));
+        buf_add_str(out, failed ? " failed: " : ": ");
+        experiment_value(out, yyjson_is_obj(run) ? yyjson_obj_get(run, failed ? "error" : "output")
+                                                 : run);
+        experiment_scores(out, run, "value");
+    }
+}
+
+int cmd_dataset_show(struct cli *cli)
+{
+    const char *ids = cli->args.n_words > 1 ? cli->args.words[1] : "";
+    char page[64] = "limit=1000";
+    yyjson_val *root, *item;
+    yyjson_doc *doc;
+    struct buf out;
+    int rc = CLI_OK;
+    size_t i, n;
+
+    for (bool more = true; more;) {
+        rc = experiment_call(cli, ids, page, NULL, &doc);
+        root = yyjson_doc_get_root(doc);
+        buf_init(&out, OUTPUT_BYTES_MAX);
+        yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, item)
+        {
+            if (cli->args.output == OUTPUT_TABLE) {
+                experiment_item(&out, item, yyjson_obj_get(root, "experiments"));
+            } else {
+                cli_add_json(&out, item);
+            }
+            buf_add_u8(&out, '\n');
+        }
+        output_flush(&out);
+        buf_deinit(&out);
+        more = yyjson_obj_get(root, "next") != NULL && !output_is_closed();
+        (void)snprintf(page, sizeof page, "limit=1000&after=%s", cli_text(root, "next", ""));
+        yyjson_doc_free(doc);
+    }
+    return rc;
+}
+
+/* --- run --- */
+
+/* Cuts the next name off a list with commas, which is NULL after the last. */
+static struct slice experiment_next(const char **list)
+{
+    const char *name = *list != NULL ? *list : "";
+    size_t n = strcspn(name, ",");
+
+    *list = name[n] == ',' ? name + n + 1 : NULL;
+    return slice_of(name, n);
+}
+
+/* Each prompt with each model. */
+static void experiment_body(const struct cli *cli, struct buf *body)
+{
+    const char *prompts = cli_opt(cli, OPT_PROMPT);
+    struct jsonw w;
+
+    jsonw_init(&w, body);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "key", cli_opt(cli, OPT_KEY));
+    jsonw_key(&w, "variants");
+    jsonw_arr(&w);
+    do {
+        struct slice prompt = experiment_next(&prompts);
+        const char *models = cli_opt(cli, OPT_MODEL);
+
+        do {
+            jsonw_obj(&w);
+            jsonw_kslice(&w, "prompt", prompt);
+            jsonw_kslice(&w, "model", experiment_next(&models));
+            jsonw_obj_end(&w);
+        } while (models != NULL);
+    } while (prompts != NULL && !body->full);
+    jsonw_arr_end(&w);
+    jsonw_key(&w, "evaluators");
+    jsonw_arr(&w);
+    for (const char *judges = cli_opt(cli, OPT_EVALUATOR); judges != NULL;) {
+        jsonw_slice(&w, experiment_next(&judges));
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+}
+
+static int experiment_wait(struct cli *cli, const char *ids)
+{
+    bool running = true, failed = false;
+    yyjson_val *all, *one;
+    yyjson_doc *doc;
+    size_t i, n;
+
+    /* Each poll reads all runs so far, so the pauses grow. */
+    for (int ms = EXPERIMENT_POLL_MS; running; ms += ms < 10 * EXPERIMENT_POLL_MS ? ms / 2 : 0) {
+        int rc;
+
+        (void)poll(NULL, 0, ms);
+        rc = experiment_call(cli, ids, "limit=1", NULL, &doc);
+        if (rc != CLI_OK) {
+            return rc;
+        }
+        running = false;
+        all = table_at(yyjson_doc_get_root(doc), "experiments");
+        yyjson_arr_foreach(all, i, n, one)
+        {
+            running = running || yyjson_equals_str(yyjson_obj_get(one, "state"), "running");
+            failed = failed || yyjson_equals_str(yyjson_obj_get(one, "state"), "stopped") ||
+                     strcmp(cli_text(one, "failed", "0"), "0") != 0;
+        }
+        if (!running) {
+            experiment_show(cli, all);
+        }
+        yyjson_doc_free(doc);
+    }
+    return failed ? cli_fail(CLI_REFUSED, "not every item got an answer") : CLI_OK;
+}
+
+int cmd_experiment_run(struct cli *cli)
+{
+    yyjson_val *id;
+    yyjson_doc *doc;
+    struct buf text;
+    size_t i, n;
+    int rc;
+
+    if (cli_opt(cli, OPT_KEY) == NULL ||
+        (cli_opt(cli, OPT_PROMPT) == NULL && cli_opt(cli, OPT_MODEL) == NULL)) {
+        return cli_fail(CLI_USAGE,
+                        "give --key, the name of the key that pays, and --prompt or --model");
+    }
+    buf_init(&text, CLI_PATH_BYTES_MAX);
+    experiment_body(cli, &text);
+    rc = experiment_call(cli, NULL, NULL, &text, &doc);
+    if (rc == CLI_OK) {
+        buf_clear(&text);
+        yyjson_arr_foreach(table_at(yyjson_doc_get_root(doc), "ids"), i, n, id)
+        {
+            buf_add_str(&text, i > 0 ? "," : "");
+            table_add_cell(&text, id);
+        }
+        buf_add_u8(&text, 0);
+        (void)fprintf(stderr, "Item by item: quoratectl dataset show %s %s\n", cli->args.words[0],
+                      text.p);
+        rc = experiment_wait(cli, text.p);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&text);
+    return rc;
+}

@@ -1,0 +1,36 @@
+/* prices import: a published list becomes `pricelist` resources, in as many changes as it takes. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "client/file.h"
+#include "client/prices/prices.h"
+
+int cmd_prices_import(struct cli *cli)
+{
+    const char *name = cli->args.words[0];
+    struct prices_count count = {0};
+    struct errmsg err = {{0}};
+    char today[CIVIL_TEXT_BYTES];
+    struct buf json, resources;
+    struct file f = {0};
+    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &json);
+
+    civil_text(clock_wall_ms(clock_system()), today);
+    today[10] = 0; /* The day alone. */
+    buf_init(&resources, CLI_FILE_BYTES_MAX);
+    if (rc == CLI_OK && prices_parse(buf_slice(&json), today, &resources, &count, &err) != 0) {
+        rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
+    }
+    if (rc == CLI_OK) {
+        rc = file_read(cli, &f, name, buf_slice(&resources)); /* JSON is YAML. */
+        rc = rc ? rc : file_apply(cli, &f);
+        file_deinit(cli, &f);
+    }
+    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
+        (void)printf("%u prices of %u vendors, as of %s; %u entries have no price of tokens\n",
+                     count.models, count.vendors, today, count.left_out);
+    }
+    buf_deinit(&json);
+    buf_deinit(&resources);
+    return rc;
+}

@@ -1,0 +1,291 @@
+/* provider add, test, status, vendors. A vendor's address and the variable that its customers keep
+ * their key in are known (base/spec/vendor/vendor.def): for most, the name is enough. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/spec/vendor/vendor.h"
+#include "client/cli.h"
+
+#define PROVIDER_BODY_BYTES_MAX (4u << 20)
+#define PROVIDER_KEY_BYTES_MAX  65536
+
+struct provider_wish {
+    const char *name;
+    const struct vendor *vendor; /* NULL: not one that we know. */
+    struct slice url, dialect;
+    const char *env; /* Variables, "A,B"; NULL: none. */
+};
+
+/* Claude and Gemini have other dialects than their hosts' own, which the address tells. */
+static struct slice provider_dialect_of(struct slice url, const struct vendor *v)
+{
+    while (url.n > 0 && url.p[url.n - 1] == '/') {
+        url.n--;
+    }
+    if (slice_ends(url, SLICE("/anthropic")) ||
+        (v != NULL && v->dialect == SPEC_DIALECT_BEDROCK && slice_ends(url, SLICE("/model")))) {
+        return SLICE("anthropic");
+    }
+    return slice_str(v != NULL ? vendor_dialect_name(v->dialect) : "openai");
+}
+
+static int provider_find_url(struct provider_wish *w, const char *vendor)
+{
+    const char *url = w->vendor != NULL ? vendor_url(w->vendor, w->dialect) : NULL;
+
+    if (w->url.n > 0) {
+        return CLI_OK;
+    }
+    if (w->vendor == NULL) {
+        return cli_fail(CLI_USAGE,
+                        "there is no vendor '%s': `quoratectl provider vendors` lists those that "
+                        "are known; for any other server give --url",
+                        vendor);
+    }
+    if (url == NULL && w->vendor->url_form != NULL && w->dialect.n == 0) {
+        return cli_fail(CLI_USAGE, "%s has an address for each customer: give --url %s",
+                        w->vendor->name, w->vendor->url_form);
+    }
+    if (url == NULL) {
+        return cli_fail(CLI_USAGE, "%s has no address for the dialect %.*s: give --url",
+                        w->vendor->name, SLICE_FMT(w->dialect));
+    }
+    w->url = slice_str(url);
+    return CLI_OK;
+}
+
+static int provider_wish(struct cli *cli, struct provider_wish *w)
+{
+    const char *vendor = cli_opt(cli, OPT_VENDOR) ? cli_opt(cli, OPT_VENDOR) : cli->args.words[0];
+    bool named = cli_opt(cli, OPT_KEY_FILE) || cli_opt(cli, OPT_IDENTITY);
+    int rc;
+
+    *w = (struct provider_wish){.name = cli->args.words[0],
+                                .vendor = vendor_find(slice_str(vendor)),
+                                .env = cli_opt(cli, OPT_KEY_ENV)};
+    w->url = slice_str(cli_opt(cli, OPT_URL) ? cli_opt(cli, OPT_URL) : "");
+    w->dialect = slice_str(cli_opt(cli, OPT_DIALECT) ? cli_opt(cli, OPT_DIALECT) : "");
+    rc = provider_find_url(w, vendor);
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    w->dialect = w->dialect.n > 0 ? w->dialect : provider_dialect_of(w->url, w->vendor);
+    if (named && w->env) {
+        return cli_fail(CLI_USAGE, "give one of --key-env, --key-file and --identity");
+    }
+    if (!named && !w->env && w->vendor != NULL && w->vendor->key_env != NULL) {
+        w->env = w->vendor->key_env;
+        if (getenv(w->env) == NULL && cli_opt(cli, OPT_URL) == NULL) {
+            return cli_fail(CLI_USAGE,
+                            "%s wants a key: set %s, or give --key-env VARIABLE or --key-file FILE",
+                            w->vendor->name, w->env);
+        }
+        w->env = getenv(w->env) != NULL ? w->env : NULL;
+    }
+    return CLI_OK;
+}
+
+/* --- the credential: a variable of this shell is sent itself, and stored sealed; one that is not
+ * here is left to the nodes to read --- */
+
+static void provider_add_variable(struct jsonw *w, const char *name)
+{
+    const char *value = getenv(name);
+
+    jsonw_obj(w);
+    if (value != NULL && value[0] != 0) {
+        jsonw_kslice(w, "value", slice_trim(slice_str(value)));
+        (void)fprintf(stderr, "The key in %s here is stored sealed; all nodes have it.\n", name);
+    } else {
+        jsonw_kstr(w, "env", name);
+        (void)fprintf(stderr, "%s is not set here: each node reads its own.\n", name);
+    }
+    jsonw_obj_end(w);
+}
+
+static void provider_add_variables(struct jsonw *w, const char *names)
+{
+    char *copy = strdup(names), *save = NULL;
+    bool several = strchr(names, ',') != NULL;
+
+    jsonw_key(w, several ? "api_keys" : "api_key");
+    if (several) {
+        jsonw_arr(w);
+    }
+    for (char *name = strtok_r(copy, ", ", &save); name != NULL;
+         name = strtok_r(NULL, ", ", &save)) {
+        provider_add_variable(w, name);
+    }
+    if (several) {
+        jsonw_arr_end(w);
+    }
+    free(copy);
+}
+
+static int provider_add_file(struct jsonw *w, const char *name)
+{
+    struct buf text;
+    int rc = cli_read_file(name, PROVIDER_KEY_BYTES_MAX, &text);
+
+    if (rc == CLI_OK) {
+        jsonw_key(w, "api_key");
+        jsonw_obj(w);
+        jsonw_kslice(w, "value", slice_trim(buf_slice(&text)));
+        jsonw_obj_end(w);
+    }
+    mem_wipe(text.p, text.n);
+    buf_deinit(&text);
+    return rc;
+}
+
+static int provider_write(struct cli *cli, const struct provider_wish *wish, struct buf *body)
+{
+    struct jsonw w;
+    int rc = CLI_OK;
+
+    jsonw_init(&w, body);
+    jsonw_obj(&w);
+    jsonw_key(&w, "resources");
+    jsonw_arr(&w);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "kind", "provider");
+    jsonw_kstr(&w, "name", wish->name);
+    jsonw_key(&w, "spec");
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "dialect", wish->dialect);
+    jsonw_kslice(&w, "base_url", wish->url);
+    if (wish->vendor != NULL && cli_opt(cli, OPT_URL)) { /* A proxy's address tells no prices. */
+        jsonw_kstr(&w, "prices", wish->vendor->name);
+    }
+    if (cli_opt(cli, OPT_KEY_FILE)) {
+        rc = provider_add_file(&w, cli_opt(cli, OPT_KEY_FILE));
+    } else if (cli_opt(cli, OPT_IDENTITY)) {
+        jsonw_kstr(&w, "identity", cli_opt(cli, OPT_IDENTITY));
+    } else if (wish->env) {
+        provider_add_variables(&w, wish->env);
+    }
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    return rc;
+}
+
+int cmd_provider_add(struct cli *cli)
+{
+    struct provider_wish wish;
+    yyjson_doc *doc = NULL;
+    struct buf body;
+    int rc = provider_wish(cli, &wish);
+
+    rc = rc ? rc : cli_refuse_existing(cli, "provider", wish.name);
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    buf_init(&body, PROVIDER_BODY_BYTES_MAX);
+    rc = provider_write(cli, &wish, &body);
+    if (rc == CLI_OK) {
+        rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
+    }
+    if (rc == CLI_OK) {
+        (void)printf("provider %s: created, %.*s at %.*s\n", wish.name, SLICE_FMT(wish.dialect),
+                     SLICE_FMT(wish.url));
+        cli_warn(yyjson_doc_get_root(doc));
+        (void)fprintf(stderr,
+                      "Its models are %s/MODEL. Does it answer? quoratectl provider test %s\n",
+                      wish.name, wish.name);
+    }
+    yyjson_doc_free(doc);
+    mem_wipe(body.p, body.n);
+    buf_deinit(&body);
+    return rc;
+}
+
+/* --- how it is --- */
+
+int cmd_provider_test(struct cli *cli)
+{
+    static const struct table_column columns[] = {
+        {"credential", "CREDENTIAL", false}, {"good", "GOOD", false}, {"says", "IT SAYS", false}};
+    yyjson_doc *doc = NULL;
+    yyjson_val *items, *item;
+    struct buf path, body;
+    size_t i, n;
+    int rc;
+
+    buf_init(&body, CLI_PATH_BYTES_MAX);
+    buf_add_str(&body, "{}");
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/providers");
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_str(&path, "/test");
+    if (cli->args.n_words > 1) {
+        buf_add_str(&path, "?model=");
+        http_add_query(&path, cli->args.words[1]);
+    }
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_call(cli, "POST", path.p, &body, &doc);
+    buf_deinit(&path);
+    buf_deinit(&body);
+    if (rc == CLI_OK) {
+        items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+        cli_show(cli, items, columns, ARRAY_LEN(columns));
+        yyjson_arr_foreach(items, i, n, item)
+        {
+            rc = yyjson_get_bool(yyjson_obj_get(item, "good")) ? rc : CLI_REFUSED;
+        }
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+int cmd_provider_status(struct cli *cli)
+{
+    static const struct table_column columns[] = {{"provider", "PROVIDER", false},
+                                                  {"credential", "CREDENTIAL", false},
+                                                  {"state", "STATE", false},
+                                                  {"ends", "ENDS", false},
+                                                  {"why", "WHY", false}};
+    yyjson_doc *doc = NULL;
+    yyjson_val *items;
+    int rc = cli_list(cli, "/admin/v1/status/providers", &doc, &items);
+
+    if (rc == CLI_OK) {
+        cli_show(cli, items, columns, ARRAY_LEN(columns));
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+int cmd_provider_vendors(struct cli *cli)
+{
+    static const struct table_column columns[] = {{"name", "NAME", false},
+                                                  {"dialect", "DIALECT", false},
+                                                  {"base_url", "BASE URL", false},
+                                                  {"key_env", "KEY IN", false}};
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *rows = yyjson_mut_arr(doc);
+    yyjson_doc *fixed;
+    const struct vendor *v;
+
+    yyjson_mut_doc_set_root(doc, rows);
+    for (size_t i = 0; (v = vendor_at(i)) != NULL; i++) {
+        yyjson_mut_val *row = yyjson_mut_arr_add_obj(doc, rows);
+        const char *url = v->base_url != NULL ? v->base_url : v->url_form;
+        (void)yyjson_mut_obj_add_str(doc, row, "name", v->name);
+        (void)yyjson_mut_obj_add_str(doc, row, "dialect", vendor_dialect_name(v->dialect));
+        (void)yyjson_mut_obj_add_str(doc, row, "base_url", url);
+        if (v->key_env != NULL) {
+            (void)yyjson_mut_obj_add_str(doc, row, "key_env", v->key_env);
+        }
+    }
+    fixed = yyjson_mut_doc_imut_copy(doc, NULL);
+    cli_show(cli, yyjson_doc_get_root(fixed), columns, ARRAY_LEN(columns));
+    yyjson_doc_free(fixed);
+    yyjson_mut_doc_free(doc);
+    return CLI_OK;
+}

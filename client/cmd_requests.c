@@ -1,0 +1,316 @@
+/* requests: what happened lately, of all nodes, the newest first; tail, --follow: from now on. */
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/strmap.h"
+#include "client/cli.h"
+#include "client/output.h"
+
+#define REQUESTS_FOLLOW_MS 1000
+#define REQUESTS_PAGES_MAX 200
+#define REQUESTS_LATE_MS   3000 /* A row may be stored so much later than a newer one. */
+
+static const struct table_column requests_columns[] = {
+    {"at", "AT", false},
+    {"id", "ID", false},
+    {"team", "TEAM", false},
+    {"user", "USER", false},
+    {"model", "MODEL", false},
+    {"provider", "PROVIDER", false},
+    {"status", "STATUS", true},
+    {"code", "CODE", false},
+    {"input_tokens", "IN", true},
+    {"output_tokens", "OUT", true},
+    {"cost_usd", "COST USD", true},
+    {"total_us", "TOTAL US", true},
+    {"kind", "KIND", false},
+    {"name", "NAME", false},
+};
+
+/* "team=search,errors=1" as parameters. */
+static int requests_add_filter(struct buf *path, const char *text)
+{
+    while (text != NULL && *text != 0) {
+        size_t n = strcspn(text, ","), eq = strcspn(text, "=");
+        char value[1024];
+        if (eq >= n || n - eq >= sizeof value) {
+            return cli_fail(CLI_USAGE, "--filter is a list like team=search,errors=1, not '%s'",
+                            text);
+        }
+        memcpy(value, text + eq + 1, n - eq - 1);
+        value[n - eq - 1] = 0;
+        buf_printf(path, "&%.*s=", (int)eq, text);
+        http_add_query(path, value);
+        text += n + (text[n] == ',');
+    }
+    return CLI_OK;
+}
+
+static int requests_path(const struct cli *cli, const char *since, const char *after,
+                         struct buf *path)
+{
+    int rc;
+
+    buf_clear(path);
+    buf_printf(path, "/admin/v1/requests?limit=%d", cli_opt(cli, OPT_FOLLOW) ? 1000 : 100);
+    if (since != NULL) {
+        buf_add_str(path, "&since=");
+        http_add_query(path, since);
+    }
+    if (cli_opt(cli, OPT_UNTIL) != NULL) {
+        buf_add_str(path, "&until=");
+        http_add_query(path, cli_opt(cli, OPT_UNTIL));
+    } else if (cli_opt(cli, OPT_FOLLOW)) {
+        buf_add_str(path, "&until=500ms"); /* Of the last moment, some are still with workers. */
+    }
+    if (after != NULL) {
+        buf_add_str(path, "&after=");
+        http_add_query(path, after);
+    }
+    rc = requests_add_filter(path, cli_opt(cli, OPT_FILTER));
+    buf_add_u8(path, 0);
+    return rc == CLI_OK && path->full ? cli_fail(CLI_USAGE, "the options are too long") : rc;
+}
+
+/* The first page that has anything: a long search answers with empty ones on its way. */
+static int requests_ask(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
+{
+    unsigned pages = 0;
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    do {
+        rc = pages++ < REQUESTS_PAGES_MAX
+                 ? requests_path(cli, since, after, &path)
+                 : cli_fail(CLI_REFUSED, "the search takes too long: narrow it with --since");
+        yyjson_doc_free(*ret);
+        *ret = NULL;
+        rc = rc == CLI_OK ? cli_get(cli, path.p, ret) : rc;
+        after = cli_text(yyjson_doc_get_root(*ret), "next", NULL);
+    } while (rc == CLI_OK && after != NULL &&
+             yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(*ret), "items")) == 0);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* True: it has warned. */
+static bool requests_warn_missing(yyjson_doc *page)
+{
+    yyjson_val *missing = yyjson_obj_get(yyjson_doc_get_root(page), "missing"), *name;
+    size_t i, n;
+
+    yyjson_arr_foreach(missing, i, n, name)
+    {
+        (void)cli_fail(CLI_OK, "warning: %s did not answer: records may be missing",
+                       yyjson_is_str(name) ? yyjson_get_str(name) : "a node");
+    }
+    return n > 0;
+}
+
+int cmd_dataset_fill(struct cli *cli)
+{
+    const char *since = cli_opt(cli, OPT_SINCE);
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/datasets");
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_str(&path, "/items?since=");
+    http_add_query(&path, since != NULL ? since : "30d");
+    rc = requests_add_filter(&path, cli_opt(cli, OPT_FILTER));
+    buf_add_u8(&path, 0);
+    rc = rc == CLI_OK ? cli_call(cli, "POST", path.p, NULL, &doc) : rc;
+    if (rc == CLI_OK) {
+        yyjson_val *root = yyjson_doc_get_root(doc);
+        (void)printf("%s items; %s records have no text, or only some of it\n",
+                     cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* --- --follow: every second what has come since, the oldest first --- */
+
+struct requests_place {
+    uint64_t since_ms, newest_ms;
+    struct strmap printed; /* What the last round found, by time and id. */
+};
+
+static uint64_t requests_seen(yyjson_val *row)
+{
+    yyjson_val *v = yyjson_obj_get(row, "seen_us");
+    uint64_t us = 0;
+
+    (void)scan_u64(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), UINT64_MAX, &us);
+    return us;
+}
+
+static void requests_print(const struct cli *cli, yyjson_val *row)
+{
+    struct buf out;
+
+    buf_init(&out, OUTPUT_BYTES_MAX);
+    if (cli->args.output == OUTPUT_TABLE) {
+        for (size_t i = 0; i < ARRAY_LEN(requests_columns); i++) {
+            buf_add_str(&out, i > 0 ? "  " : "");
+            table_add_cell(&out, table_at(row, requests_columns[i].key));
+        }
+    } else {
+        cli_add_json(&out, row);
+    }
+    (void)printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
+    (void)fflush(stdout);
+    buf_deinit(&out);
+}
+
+static void requests_print_new(const struct cli *cli, yyjson_val *items, struct requests_place *p,
+                               struct strmap *found)
+{
+    for (size_t i = yyjson_arr_size(items); i > 0; i--) {
+        yyjson_val *row = yyjson_arr_get(items, i - 1);
+        uint64_t ms = requests_seen(row) / 1000;
+        char key[320];
+
+        (void)snprintf(key, sizeof key, "%llu:%s", (unsigned long long)ms, cli_text(row, "id", ""));
+        if (strmap_put(found, slice_str(key), p) == NULL &&
+            strmap_get(&p->printed, slice_str(key)) == NULL) {
+            requests_print(cli, row);
+        }
+        p->newest_ms = ms > p->newest_ms ? ms : p->newest_ms;
+    }
+}
+
+static int requests_round(struct cli *cli, struct requests_place *p)
+{
+    yyjson_doc *pages[REQUESTS_PAGES_MAX] = {NULL};
+    const char *after = NULL;
+    char since[32] = "10s";
+    struct strmap found;
+    size_t n = 0;
+    int rc;
+
+    if (p->since_ms > 0) {
+        (void)snprintf(since, sizeof since, "%llu", (unsigned long long)p->since_ms);
+    }
+    do {
+        rc = requests_ask(cli, since, after, &pages[n]);
+        after = cli_text(yyjson_doc_get_root(pages[n++]), "next", NULL);
+    } while (rc == CLI_OK && after != NULL && n < ARRAY_LEN(pages));
+    if (after != NULL) {
+        (void)cli_fail(CLI_OK, "warning: too many to follow, some are left out: use --filter");
+    }
+    strmap_init(&found);
+    for (; n > 0; n--) {
+        requests_print_new(cli, table_at(yyjson_doc_get_root(pages[n - 1]), "items"), p, &found);
+        yyjson_doc_free(pages[n - 1]);
+    }
+    strmap_deinit(&p->printed);
+    p->printed = found;
+    return rc;
+}
+
+/* Rounds overlap, and go by the nodes' clocks alone. */
+static int requests_follow(struct cli *cli)
+{
+    struct requests_place p = {0};
+    int rc;
+
+    strmap_init(&p.printed);
+    while ((rc = requests_round(cli, &p)) == CLI_OK && !ferror(stdout)) {
+        p.since_ms += REQUESTS_FOLLOW_MS;
+        if (p.since_ms > p.newest_ms) {
+            p.since_ms = p.newest_ms;
+        } else if (p.since_ms + REQUESTS_LATE_MS < p.newest_ms) {
+            p.since_ms = p.newest_ms - REQUESTS_LATE_MS;
+        }
+        (void)poll(NULL, 0, REQUESTS_FOLLOW_MS);
+    }
+    strmap_deinit(&p.printed);
+    return rc;
+}
+
+/* --- export: every page, as NDJSON or CSV --- */
+
+static void requests_export_page(const struct cli *cli, yyjson_val *items, bool first)
+{
+    static const char *const keys[] = {
+        "at",   "id",           "kind",          "trace",         "name",     "team",
+        "key",  "user",         "session",       "provider",      "model",    "status",
+        "code", "input_tokens", "output_tokens", "cached_tokens", "cost_usd", "total_us"};
+    struct table_column columns[ARRAY_LEN(keys)];
+    yyjson_val *row;
+    struct buf out;
+    size_t i, n;
+
+    buf_init(&out, OUTPUT_BYTES_MAX);
+    if (cli->args.output == OUTPUT_CSV) {
+        for (i = 0; i < ARRAY_LEN(keys); i++) {
+            columns[i] = (struct table_column){keys[i], keys[i], false};
+        }
+        table_add_csv(&out, columns, ARRAY_LEN(keys), items, first);
+    } else {
+        yyjson_arr_foreach(items, i, n, row)
+        {
+            cli_add_json(&out, row);
+            buf_add_u8(&out, '\n');
+        }
+    }
+    output_flush(&out);
+    buf_deinit(&out);
+}
+
+int cmd_requests_export(struct cli *cli)
+{
+    const char *after = NULL;
+    yyjson_doc *doc = NULL;
+    bool warned = false;
+    struct buf path;
+    int rc = CLI_OK;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    for (bool first = true; first || (after != NULL && !output_is_closed()); first = false) {
+        rc = requests_path(cli, cli_opt(cli, OPT_SINCE), after, &path);
+        yyjson_doc_free(doc);
+        doc = NULL;
+        rc = rc == CLI_OK ? cli_get(cli, path.p, &doc) : rc;
+        if (rc == CLI_OK) {
+            requests_export_page(cli, table_at(yyjson_doc_get_root(doc), "items"), first);
+            warned = warned || requests_warn_missing(doc);
+        }
+        after = cli_text(yyjson_doc_get_root(doc), "next", NULL);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+int cmd_requests(struct cli *cli)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    int rc;
+
+    if (cli->args.n_words > 0) {
+        if (strcmp(cli->args.words[0], "tail") != 0) {
+            return cli_fail(CLI_USAGE, "expected 'tail' or nothing, not '%s'", cli->args.words[0]);
+        }
+        cli->args.value[OPT_FOLLOW] = "";
+    }
+    if (cli_opt(cli, OPT_FOLLOW)) {
+        return requests_follow(cli);
+    }
+    rc = requests_ask(cli, cli_opt(cli, OPT_SINCE), NULL, &doc);
+    if (rc == CLI_OK) {
+        root = yyjson_doc_get_root(doc);
+        cli_show(cli, yyjson_obj_get(root, "items"), requests_columns, ARRAY_LEN(requests_columns));
+        (void)requests_warn_missing(doc);
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}

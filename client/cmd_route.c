@@ -1,0 +1,101 @@
+/* route explain, drill. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "client/cli.h"
+
+static const struct table_column route_columns[] = {
+    {"target", "TARGET", false},
+    {"why", "WHY", false},
+};
+
+int cmd_route_explain(struct cli *cli)
+{
+    static const struct {
+        enum args_option option;
+        const char *name;
+    } facts[] = {{OPT_MODEL, "model"}, {OPT_TEAM, "team"}, {OPT_KEY, "key"},
+                 {OPT_USER, "user"},   {OPT_TAG, "tag"},   {OPT_PROMPT, "prompt"}};
+    yyjson_doc *doc = NULL;
+    yyjson_val *items;
+    const char *sep = "?";
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/routes");
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_str(&path, "/explain");
+    for (size_t i = 0; i < ARRAY_LEN(facts); i++) {
+        const char *text = cli_opt(cli, facts[i].option);
+        if (text != NULL) {
+            buf_printf(&path, "%s%s=", sep, facts[i].name);
+            http_add_query(&path, text);
+            sep = "&";
+        }
+    }
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "that is too long") : cli_list(cli, path.p, &doc, &items);
+    if (rc == CLI_OK) {
+        cli_show(cli, items, route_columns, ARRAY_LEN(route_columns));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* "fault=500" */
+static const char *drill_word(const struct cli *cli, const char *name)
+{
+    size_t n = strlen(name);
+
+    for (unsigned i = 0; i < cli->args.n_words; i++) {
+        if (strncmp(cli->args.words[i], name, n) == 0 && cli->args.words[i][n] == '=') {
+            return cli->args.words[i] + n + 1;
+        }
+    }
+    return NULL;
+}
+
+int cmd_drill(struct cli *cli)
+{
+    const char *provider = drill_word(cli, "provider"), *fault = drill_word(cli, "fault");
+    const char *percent = drill_word(cli, "percent"), *lasts = drill_word(cli, "for");
+    int known = (provider != NULL) + (fault != NULL) + (percent != NULL) + (lasts != NULL);
+    bool ends = fault != NULL && strcmp(fault, "none") == 0;
+    yyjson_doc *doc = NULL;
+    struct buf path, body;
+    struct jsonw w;
+    int rc;
+
+    if (provider == NULL || fault == NULL || (lasts == NULL && !ends) ||
+        known != (int)cli->args.n_words) {
+        return cli_fail(CLI_USAGE,
+                        "say provider=NAME fault=500 [percent=50] for=60s, or fault=none");
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_init(&body, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/providers");
+    http_add_segment(&path, provider);
+    buf_add_str(&path, "/drill");
+    buf_add_u8(&path, 0);
+    jsonw_init(&w, &body);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "fault", fault);
+    jsonw_kstr(&w, "percent", percent != NULL ? percent : "100");
+    jsonw_kstr(&w, "for", lasts != NULL ? lasts : "");
+    jsonw_obj_end(&w);
+    rc = path.full || body.full ? cli_fail(CLI_USAGE, "that is too long")
+                                : cli_call(cli, "POST", path.p, &body, &doc);
+    if (rc == CLI_OK && ends) {
+        (void)printf("provider %s: no drill\n", provider);
+    } else if (rc == CLI_OK) {
+        (void)printf("provider %s: %s %% of its requests meet %s for %s\n", provider,
+                     percent != NULL ? percent : "100", fault, lasts);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&body);
+    buf_deinit(&path);
+    return rc;
+}

@@ -1,0 +1,272 @@
+/* top: nodes, teams and providers as they are now, until Ctrl-C; once when nobody watches.
+ *
+ * The sums of usage only grow while one looks, since all is asked from the same hour on: what has
+ * come since the last look is the rate. */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "client/cli.h"
+#include "client/output.h"
+
+#define TOP_LOOK_MS 2000
+#define TOP_ROWS    20 /* Teams, and models at providers, on a screen. */
+#define TOP_HOUR_MS 3600000
+
+struct top_look { /* What was known at a moment. */
+    yyjson_doc *nodes, *teams, *cluster, *health;
+    uint64_t at_ms;
+};
+struct top_row {
+    yyjson_val *sums;
+    uint64_t rate; /* Requests in ten seconds. */
+};
+
+static void top_forget(struct top_look *l)
+{
+    yyjson_doc_free(l->nodes);
+    yyjson_doc_free(l->teams);
+    yyjson_doc_free(l->cluster);
+    yyjson_doc_free(l->health);
+    *l = (struct top_look){0};
+}
+
+static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_doc **ret)
+{
+    char path[128];
+
+    (void)snprintf(path, sizeof path, "/admin/v1/usage?by=%s&from=%lld&limit=10000", by,
+                   (long long)from_ms);
+    return cli_get(cli, path, ret);
+}
+
+static int top_look(struct cli *cli, int64_t from_ms, struct top_look *ret)
+{
+    int rc = top_usage(cli, "node", from_ms, &ret->nodes);
+
+    rc = rc != CLI_OK ? rc : top_usage(cli, "team", from_ms, &ret->teams);
+    rc = rc != CLI_OK ? rc : cli_get(cli, "/admin/v1/cluster", &ret->cluster);
+    rc = rc != CLI_OK ? rc : cli_get(cli, "/admin/v1/health", &ret->health);
+    ret->at_ms = clock_mono_ms(clock_system());
+    return rc;
+}
+
+/* --- rates --- */
+
+static uint64_t top_requests(yyjson_val *row)
+{
+    uint64_t n = 0;
+
+    (void)scan_u64(slice_str(cli_text(row, "requests", "0")), UINT64_MAX, &n);
+    return n;
+}
+
+static yyjson_val *top_rows(yyjson_doc *doc)
+{
+    return yyjson_obj_get(yyjson_doc_get_root(doc), "rows");
+}
+
+static int top_by_rate(const void *a, const void *b)
+{
+    const struct top_row *x = a, *y = b;
+    uint64_t nx, ny;
+
+    if (x->rate != y->rate) {
+        return x->rate < y->rate ? 1 : -1;
+    }
+    nx = top_requests(x->sums);
+    ny = top_requests(y->sums);
+    return nx < ny ? 1 : nx > ny ? -1 : 0;
+}
+
+/* The busiest first. Both answers are in the order of @key. Gives how many; *@ret is the caller's
+ * to free. */
+static size_t top_rates(yyjson_doc *now, yyjson_doc *before, const char *key, uint64_t ms,
+                        struct top_row **ret)
+{
+    yyjson_val *rows = top_rows(now), *row, *old;
+    yyjson_arr_iter past = yyjson_arr_iter_with(top_rows(before));
+    struct top_row *list = mem_alloc((yyjson_arr_size(rows) + 1) * sizeof *list);
+    size_t i, n;
+
+    old = yyjson_arr_iter_next(&past);
+    yyjson_arr_foreach(rows, i, n, row)
+    {
+        const char *name = cli_text(row, key, "");
+        uint64_t had = 0, has = top_requests(row);
+        while (old != NULL && strcmp(cli_text(old, key, ""), name) < 0) {
+            old = yyjson_arr_iter_next(&past);
+        }
+        if (old != NULL && strcmp(cli_text(old, key, ""), name) == 0) {
+            had = top_requests(old);
+        }
+        list[i] = (struct top_row){row, has > had ? (has - had) * 10000 / ms : 0};
+    }
+    qsort(list, yyjson_arr_size(rows), sizeof *list, top_by_rate);
+    *ret = list;
+    return yyjson_arr_size(rows);
+}
+
+/* --- as JSON, which -o json and the tables print --- */
+
+static void top_add_rate(struct jsonw *w, uint64_t rate)
+{
+    char text[32];
+
+    (void)snprintf(text, sizeof text, "%llu.%llu", (unsigned long long)(rate / 10),
+                   (unsigned long long)(rate % 10));
+    jsonw_key(w, "requests_per_second");
+    jsonw_raw(w, slice_str(text));
+}
+
+static void top_add_nodes(struct jsonw *w, const struct top_look *now, const struct top_row *rates,
+                          size_t n_rates)
+{
+    yyjson_val *root = yyjson_doc_get_root(now->cluster), *m;
+    const char *leader = cli_text(root, "leader", "");
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(root, "members"), i, n, m)
+    {
+        const char *name = cli_text(m, "name", "");
+        uint64_t rate = 0;
+        for (size_t k = 0; k < n_rates; k++) {
+            rate = strcmp(cli_text(rates[k].sums, "node", ""), name) == 0 ? rates[k].rate : rate;
+        }
+        jsonw_obj(w);
+        jsonw_kstr(w, "name", name);
+        jsonw_kstr(w, "role", strcmp(name, leader) == 0 ? "leader" : cli_text(m, "role", ""));
+        jsonw_kstr(w, "state", yyjson_is_true(yyjson_obj_get(m, "connected")) ? "answers" : "away");
+        top_add_rate(w, rate);
+        jsonw_obj_end(w);
+    }
+}
+
+static void top_add_teams(struct jsonw *w, const struct top_row *rates, size_t n)
+{
+    static const char *const sums[] = {"requests", "errors", "input_tokens", "output_tokens",
+                                       "cost_usd"};
+
+    for (size_t i = 0; i < n; i++) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "name", cli_text(rates[i].sums, "team", ""));
+        top_add_rate(w, rates[i].rate);
+        for (size_t k = 0; k < ARRAY_LEN(sums); k++) {
+            jsonw_key(w, sums[k]);
+            jsonw_raw(w, slice_str(cli_text(rates[i].sums, sums[k], "0")));
+        }
+        jsonw_obj_end(w);
+    }
+}
+
+static void top_add_providers(struct buf *out, const struct top_look *now)
+{
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(now->health), "items");
+
+    cli_add_json(out, items);
+}
+
+static yyjson_doc *top_join(const struct top_look *now, const struct top_look *before, bool all)
+{
+    uint64_t ms = now->at_ms > before->at_ms ? now->at_ms - before->at_ms : 1;
+    struct top_row *nodes, *teams;
+    size_t n_nodes = top_rates(now->nodes, before->nodes, "node", ms, &nodes);
+    size_t n_teams = top_rates(now->teams, before->teams, "team", ms, &teams);
+    yyjson_doc *doc = NULL;
+    struct buf text, health;
+    struct jsonw w;
+    int rv;
+
+    buf_init(&text, OUTPUT_BYTES_MAX);
+    buf_init(&health, OUTPUT_BYTES_MAX);
+    jsonw_init(&w, &text);
+    jsonw_obj(&w);
+    jsonw_key(&w, "nodes");
+    jsonw_arr(&w);
+    top_add_nodes(&w, now, nodes, n_nodes);
+    jsonw_arr_end(&w);
+    jsonw_key(&w, "teams");
+    jsonw_arr(&w);
+    top_add_teams(&w, teams, all || n_teams < TOP_ROWS ? n_teams : TOP_ROWS);
+    jsonw_arr_end(&w);
+    jsonw_key(&w, "providers");
+    top_add_providers(&health, now);
+    jsonw_raw(&w, buf_slice(&health));
+    jsonw_obj_end(&w);
+    rv = json_parse_raw_numbers(buf_slice(&text), &doc, NULL);
+    ASSERT(rv == 0);
+    buf_deinit(&text);
+    buf_deinit(&health);
+    mem_free(nodes);
+    mem_free(teams);
+    return doc;
+}
+
+/* --- on the screen --- */
+
+static void top_show(struct cli *cli, yyjson_val *root, bool clear)
+{
+    static const struct table_column nodes[] = {{"name", "NODE", false},
+                                                {"role", "ROLE", false},
+                                                {"state", "STATE", false},
+                                                {"requests_per_second", "REQUESTS/S", true}};
+    static const struct table_column teams[] = {{"name", "TEAM", false},
+                                                {"requests_per_second", "REQUESTS/S", true},
+                                                {"requests", "REQUESTS", true},
+                                                {"errors", "ERRORS", true},
+                                                {"input_tokens", "TOKENS IN", true},
+                                                {"output_tokens", "OUT", true},
+                                                {"cost_usd", "COST USD", true}};
+    static const struct table_column providers[] = {{"name", "PROVIDER", false},
+                                                    {"state", "STATE", false},
+                                                    {"good", "GOOD IN 10 S", true},
+                                                    {"bad", "BAD", true}};
+
+    if (cli->args.output != OUTPUT_TABLE) {
+        output_print(cli->args.output, root);
+        return;
+    }
+    if (clear) {
+        (void)fputs("\033[H\033[2J", stdout);
+    }
+    cli_show(cli, yyjson_obj_get(root, "nodes"), nodes, ARRAY_LEN(nodes));
+    (void)putchar('\n');
+    cli_show(cli, yyjson_obj_get(root, "teams"), teams, ARRAY_LEN(teams));
+    (void)putchar('\n');
+    cli_show(cli, yyjson_obj_get(root, "providers"), providers, ARRAY_LEN(providers));
+    (void)fflush(stdout);
+}
+
+int cmd_top(struct cli *cli)
+{
+    bool watched = cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
+    int64_t from_ms = clock_wall_ms(clock_system()) / TOP_HOUR_MS * TOP_HOUR_MS;
+    struct top_look before = {0}, now = {0};
+    int rc = top_look(cli, from_ms, &before);
+
+    /* A node that is down for a while is waited for; a refusal ends it. */
+    while (rc == CLI_OK || (watched && rc == CLI_UNREACHABLE && !ferror(stdout))) {
+        (void)poll(NULL, 0, TOP_LOOK_MS);
+        top_forget(&now);
+        rc = top_look(cli, from_ms, &now);
+        if (rc == CLI_OK) {
+            yyjson_doc *doc = top_join(&now, &before, cli->args.output != OUTPUT_TABLE);
+            top_show(cli, yyjson_doc_get_root(doc), watched);
+            yyjson_doc_free(doc);
+            top_forget(&before);
+            before = now;
+            now = (struct top_look){0};
+            if (!watched) {
+                break;
+            }
+        }
+    }
+    top_forget(&before);
+    top_forget(&now);
+    return rc;
+}

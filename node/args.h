@@ -1,0 +1,16 @@
+/* The command line of the daemon. */
+#ifndef NODE_ARGS_H_
+#define NODE_ARGS_H_
+
+#include <stdbool.h>
+
+struct node_args {
+    const char *file, *restore, *dir;
+    unsigned port; /* 0: none given. */
+    bool check, rejoin, recover, i_know, dev;
+};
+
+/* -1: go on; else the exit code, and what had to be said is said. */
+int args_read(int argc, char **argv, struct node_args *ret);
+
+#endif /* NODE_ARGS_H_ */

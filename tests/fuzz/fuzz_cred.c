@@ -1,0 +1,35 @@
+/* Credentials as people bring them, and what identity services answer. */
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+#include "node/cred/cred.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct slice text = slice_of((const char *)data + 1, n - 1);
+    struct cred_talk talk = {.step = 0};
+    struct errmsg err = {{0}};
+    struct cred_grant grant;
+    struct arena arena;
+    struct cred c;
+
+    if (n == 0) {
+        return 0;
+    }
+    arena_init(&arena, NULL);
+    if (cred_read(text, &arena, &c, &err) != 0) {
+        ASSERT(err.text[0] != 0);
+    } else if (c.kind == CRED_KEY && text.n > 0) {
+        ASSERT(header_value_ok(text));
+    }
+    c = (struct cred){.kind = (enum cred_kind)(CRED_AWS_ROLE + data[0] % 10)};
+    talk.step = data[0] / 10 % 3;
+    if (cred_hear(&c, &talk, data[0] > 200 ? 400 : 200, text, 0, &arena, &grant, &err) == 0) {
+        ASSERT(header_value_ok(grant.token.n > 0 ? grant.token : grant.aws.id));
+    }
+    arena_deinit(&arena);
+    return 0;
+}

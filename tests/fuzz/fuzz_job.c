@@ -1,0 +1,43 @@
+/* The same bytes as a batch's input file, as its output file, and as a provider's job. */
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+#include "node/job/batch.h"
+#include "node/job/bill.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    const struct spec_model m = {
+        .price = {.input_pusd = 3, .output_pusd = 7}, .video_pusd = 9, .max_output_tokens = 99};
+    struct spec_object o = {.team = SLICE("t"), .provider = SLICE("p")};
+    struct slice all = slice_of((const char *)data, n);
+    yyjson_doc *doc = NULL;
+    struct arena arena;
+    struct bound bound;
+    struct spec read;
+    struct bill b;
+
+    arena_init(&arena, NULL);
+    batch_read(all, &arena, &o);
+    ASSERT(batch_bound(&o.work, &m, &bound) != NULL || bound.amount[UNIT_USD] >= 0);
+    (void)json_parse_loose(all, &doc);
+    for (int kind = JOB_BATCH; kind <= JOB_VIDEO; kind++) {
+        o.job.kind = (enum job_kind)kind;
+        bill_init(&b, &o, &m);
+        if (bill_read(&b, yyjson_doc_get_root(doc)) != BILL_DONE) {
+            bill_feed(&b, all);
+        }
+        o.bill = bill_end(&b);
+        bill_deinit(&b);
+        /* Whatever comes of it, the log takes. */
+        ASSERT(spec_parse(KIND_OBJECT, SLICE("o"), spec_object_text(&o, &arena), &arena, &read,
+                          NULL) == 0);
+        ASSERT(read.object.bill.pusd == o.bill.pusd);
+    }
+    yyjson_doc_free(doc);
+    arena_deinit(&arena);
+    return 0;
+}

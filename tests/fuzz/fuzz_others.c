@@ -1,0 +1,62 @@
+/* What another service answers about two texts: the first byte says in whose way, the rest is its
+ * answer. And a model's answer under a JSON Schema: the first line is the schema. */
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+#include "node/guard/others.h"
+#include "node/guard/schema.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void schema(struct slice all)
+{
+    size_t line = slice_find(all, '\n');
+    struct slice text = slice_of(all.p + line, all.n - line);
+    struct schema *s = NULL;
+    struct errmsg err;
+
+    if (schema_new(slice_of(all.p, line), &s, &err) == 0) {
+        (void)schema_allows(s, text);
+        schema_free(s);
+    }
+    ASSERT(schema_new(SLICE("false"), &s, &err) == 0 && !schema_allows(s, text));
+    schema_free(s);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    static const struct slice texts[] = {{"one", 3}, {"two \"2\"", 7}};
+    static const struct others_facts facts = {.id = {"req_1", 5}};
+    struct slice answer = slice_of((const char *)data + (n > 0), n - (n > 0));
+    uint8_t way = n > 0 ? data[0] : 0;
+    const struct spec_check check = {.type = (way & 3) == 3 ? SPEC_CHECK_JUDGE : SPEC_CHECK_WEBHOOK,
+                                     .format = (enum spec_guard_format)((way & 3) % 3),
+                                     .score = (way & 4) != 0 ? 5000 : -1,
+                                     .question = {"?", 1}};
+    const struct others_ask q = {.check = &check,
+                                 .facts = &facts,
+                                 .side = (way & 8) != 0 ? SPEC_ON_OUTPUT : SPEC_ON_INPUT,
+                                 .kind = DOC_REQUEST,
+                                 .doc = {"{\"input\":[\"one\",\"two \\\"2\\\"\"]}", 29},
+                                 .texts = texts,
+                                 .n = 2};
+    struct others_verdict v;
+    struct arena arena;
+    yyjson_doc *doc;
+    struct buf out;
+
+    arena_init(&arena, NULL);
+    buf_init(&out, 1u << 20);
+    others_write(&q, &out);
+    ASSERT(json_parse(buf_slice(&out), &doc, NULL) == 0);
+    yyjson_doc_free(doc);
+    v = others_read(&q, &arena, 200, answer);
+    ASSERT(v.say != OTHERS_REFUSE || v.what != NULL);
+    ASSERT(v.say != OTHERS_CHANGE || v.now != NULL);
+    ASSERT(others_read(&q, &arena, 500, answer).say == OTHERS_FAIL);
+    buf_deinit(&out);
+    arena_deinit(&arena);
+    schema(answer);
+    return 0;
+}

@@ -1,0 +1,46 @@
+/* Published lists of prices: what is made of them is a resource that can be read. */
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+#include "base/spec/spec.h"
+#include "client/prices/prices.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void check(struct slice resources)
+{
+    yyjson_val *item, *rows;
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+
+    ASSERT(json_parse_loose(resources, &doc) == 0);
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+    {
+        struct errmsg err = {{0}};
+        rows = yyjson_ptr_get(item, "/spec/prices");
+        ASSERT(pricelist_check(json_slice(rows), &err) == 0);
+    }
+    yyjson_doc_free(doc);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct slice text = slice_of((const char *)data, n);
+    struct prices_count count;
+    struct spec_model price;
+    struct errmsg err = {{0}};
+    struct arena arena;
+    struct buf out;
+
+    arena_init(&arena, NULL);
+    (void)pricelist_read(text, true, &arena, &price);
+    (void)pricelist_check(text, &err);
+    arena_deinit(&arena);
+    buf_init(&out, 16u << 20);
+    if (prices_parse(text, "2026-12-18", &out, &count, &err) == 0) {
+        check(buf_slice(&out));
+    }
+    buf_deinit(&out);
+    return 0;
+}

@@ -1,0 +1,33 @@
+/* Whatever was recorded, or a judge says: requests made of it are JSON, and so are numeric
+ * scores. */
+#include "base/check.h"
+#include "node/eval/sample.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void check_json(struct slice text)
+{
+    yyjson_doc *doc = yyjson_read(text.p, text.n, YYJSON_READ_NUMBER_AS_RAW);
+
+    ASSERT(doc != NULL);
+    yyjson_doc_free(doc);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct slice text =
+        slice_of((const char *)data, n < ROW_TEXT_BYTES_MAX ? n : ROW_TEXT_BYTES_MAX);
+    const struct sample_target prompt = {.prompt = SLICE("p")}, model = {.model = SLICE("m")};
+    struct row score = {.kind = ROW_SCORE};
+    struct arena a;
+
+    arena_init(&a, NULL);
+    check_json(sample_run(&a, prompt, text).body);
+    check_json(sample_run(&a, model, text).body);
+    check_json(sample_judge(&a, prompt, text, text, text).body);
+    if (sample_score(&a, text, &score) && slice_eq(score.model_asked, SLICE("NUMERIC"))) {
+        check_json(score.output);
+    }
+    arena_deinit(&a);
+    return 0;
+}

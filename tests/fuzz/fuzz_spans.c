@@ -1,0 +1,160 @@
+/* What applications send of themselves: OTLP in protobuf and JSON, compressed or not. */
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+#include "base/http/gunzip.h"
+#include "node/spans/csv.h"
+#include "node/spans/grpc.h"
+#include "node/spans/helicone.h"
+#include "node/spans/langfuse.h"
+#include "node/spans/otlp.h"
+#include "node/spans/phoenix.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+/* Every row that comes out can be read again. */
+static void check_rows(struct slice rows, size_t n)
+{
+    struct slice bytes;
+    struct row r;
+    size_t found = 0;
+
+    while (row_next(&rows, &bytes) == 1) {
+        ASSERT(row_read(bytes, &r) == 0 && r.id.n > 0 && r.trace.n > 0);
+        found++;
+    }
+    ASSERT(rows.n == 0 && found == n);
+}
+
+static void fuzz_langfuse(struct slice body, const struct row *like)
+{
+    struct buf rows, answer;
+    struct errmsg err;
+    struct slice id;
+    struct spans s;
+
+    buf_init(&rows, 64u << 20);
+    buf_init(&answer, 64u << 20);
+    spans_begin(&s, &rows, like);
+    (void)langfuse_read_events(&s, body, &answer, &err);
+    (void)langfuse_read_scores(&s, body, &id, &err);
+    spans_end(&s);
+    buf_deinit(&rows);
+    buf_deinit(&answer);
+}
+
+/* What was read is written again, as valid JSON. */
+static void check_written(struct slice rows)
+{
+    struct slice bytes;
+    yyjson_doc *doc;
+    struct jsonw w;
+    struct buf out;
+    struct row r;
+
+    while (row_next(&rows, &bytes) == 1 && row_read(bytes, &r) == 0) {
+        buf_init(&out, 64u << 20);
+        jsonw_init(&w, &out);
+        jsonw_arr(&w);
+        if (r.kind == ROW_SCORE) {
+            phoenix_write_annotation(&w, &r);
+        } else {
+            phoenix_write_span(&w, &r);
+        }
+        phoenix_write_table(&w, &r, 1);
+        jsonw_arr_end(&w);
+        ASSERT(json_parse_loose(buf_slice(&out), &doc) == 0);
+        yyjson_doc_free(doc);
+        buf_deinit(&out);
+    }
+}
+
+static void fuzz_others(struct slice body)
+{
+    const struct row like = {.id = SLICE("i"), .trace = SLICE("t"), .team = SLICE("dev")};
+    struct errmsg err;
+    struct spans s;
+    struct buf rows;
+
+    for (int i = 0; i < 3; i++) {
+        buf_init(&rows, 64u << 20);
+        spans_begin(&s, &rows, &like);
+        (void)(i == 0   ? phoenix_read_spans(&s, body, SLICE("p"), &err)
+               : i == 1 ? phoenix_read_annotations(&s, body, &err)
+                        : helicone_read(&s, body, &err));
+        check_written(buf_slice(&rows));
+        spans_end(&s);
+        buf_deinit(&rows);
+    }
+}
+
+/* A field is what it was, whatever it holds; a table is read to its end, or refused. */
+static void fuzz_table(struct slice body)
+{
+    struct slice rest = body;
+    struct buf field, out;
+    yyjson_doc *doc;
+    bool last;
+
+    buf_init(&field, 1u << 20);
+    while (csv_next(&rest, &field, &last) == 0) {
+    }
+    buf_init(&out, 4u << 20);
+    csv_write(&out, body, false);
+    csv_write(&out, body, true);
+    rest = buf_slice(&out);
+    for (int i = 0; i < 2 && out.n < (1u << 20); i++) {
+        ASSERT(csv_next(&rest, &field, &last) == 0 && last == (i == 1));
+        ASSERT(slice_eq(buf_slice(&field), body));
+    }
+    buf_clear(&out);
+    if (phoenix_read_table(body, SLICE("b"), &out) == 0) {
+        ASSERT(json_parse_loose(buf_slice(&out), &doc) == 0);
+        yyjson_doc_free(doc);
+    }
+    buf_deinit(&field);
+    buf_deinit(&out);
+}
+
+/* What is framed is unframed. */
+static void fuzz_grpc(struct slice body)
+{
+    struct slice message;
+    struct buf out;
+    bool packed;
+
+    (void)grpc_read(body, &message, &packed);
+    buf_init(&out, body.n + 16);
+    grpc_write(body, &out);
+    ASSERT(grpc_read(buf_slice(&out), &message, &packed) == 0 && slice_eq(message, body));
+    buf_deinit(&out);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct slice body = slice_of((const char *)data, n);
+    const struct row like = {.team = SLICE("dev")};
+    struct errmsg err;
+    struct spans s;
+    struct buf rows;
+
+    for (int i = 0; i < 6; i++) {
+        static const otlp_item_fn signals[] = {otlp_span, otlp_log, otlp_metric};
+
+        buf_init(&rows, 64u << 20);
+        spans_begin(&s, &rows, &like);
+        (void)otlp_read_signal(&s, signals[i / 2], body, i % 2 == 1, &err);
+        check_rows(buf_slice(&rows), s.n);
+        spans_end(&s);
+        buf_deinit(&rows);
+    }
+    fuzz_langfuse(body, &like);
+    fuzz_others(body);
+    fuzz_grpc(body);
+    fuzz_table(body);
+    buf_init(&rows, 1u << 20);
+    (void)gunzip(body, &rows);
+    buf_deinit(&rows);
+    return 0;
+}

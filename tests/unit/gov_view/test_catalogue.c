@@ -1,0 +1,215 @@
+/* The built-in prices: every row can be read and found, and says what its vendor's page does. */
+#include <malloc.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/clock.h"
+#include "node/gov/view/view_i.h"
+#include "tests/unit/raft_state/kit.h"
+
+struct rows {
+    const char *vendor;
+    struct arena arena;
+    struct slice last;
+    size_t n;
+};
+
+static bool check_row(void *arg, struct slice model, struct slice text)
+{
+    struct rows *r = arg;
+    struct spec_model m, found;
+
+    assert_true(r->last.n == 0 || slice_cmp(r->last, model) < 0);
+    r->last = model;
+    r->n++;
+    catalogue_read(text, true, &r->arena, &m);
+    assert_true(m.price.input_pusd >= 0 && m.price.output_pusd >= 0);
+    assert_true(catalogue_find(slice_str(r->vendor), model, &r->arena, &found));
+    assert_int_equal(found.price.input_pusd, m.price.input_pusd);
+    assert_int_equal(found.price.output_pusd, m.price.output_pusd);
+    for (const struct spec_model *at = &m; at != NULL && at->longer != NULL; at = at->longer) {
+        assert_true(at->long_above > 0 && at->longer->long_above > at->long_above);
+    }
+    return true;
+}
+
+static void every_row_is_found(void **state)
+{
+    size_t n = 0;
+
+    (void)state;
+    for (size_t i = 0; vendor_at(i) != NULL; i++) {
+        struct rows r = {.vendor = vendor_at(i)->name};
+        arena_init(&r.arena, NULL);
+        catalogue_each(slice_str(r.vendor), check_row, &r);
+        arena_deinit(&r.arena);
+        n += r.n;
+    }
+    assert_true(n > 2000);
+}
+
+/* Dollars for a million tokens, as pages of vendors said in December 2026. */
+static void prices_are_those_of_the_vendors(void **state)
+{
+    static const struct {
+        const char *vendor, *model;
+        int64_t input, read, write, hour, output, above, long_input, long_output;
+    } cases[] = {
+        {"anthropic", "claude-opus-5-5", 4000000, 200000, 5000000, 8000000, 20000000, 0, 0, 0},
+        {"anthropic", "claude-haiku-5-5", 100000, 10000, 125000, 200000, 500000, 100000, 500000,
+         2500000},
+        {"anthropic", "claude-3-opus-20240229", 15000000, 1500000, 18750000, 30000000, 75000000, 0,
+         0, 0},
+        {"openai", "gpt-4o-2024-05-13", 5000000, -1, -1, 0, 15000000, 0, 0, 0},
+        {"openai", "gpt-5-mini", 250000, 25000, -1, 0, 2000000, 0, 0, 0},
+        {"openai", "gpt-6.2-sol", 2000000, 100000, 2500000, 5000000, 10000000, 272000, 4000000,
+         15000000},
+        {"openai", "ft:gpt-4.1-mini:quorate::x", 800000, 200000, -1, 0, 3200000, 0, 0, 0},
+        {"sim", "echo", 1000000, 100000, 1250000, 0, 2000000, 0, 0, 0},
+    };
+    struct spec_model m;
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_true(
+            catalogue_find(slice_str(cases[i].vendor), slice_str(cases[i].model), &arena, &m));
+        assert_int_equal(m.price.input_pusd, cases[i].input);
+        assert_int_equal(m.price.cache_read_pusd, cases[i].read);
+        assert_int_equal(m.price.cache_write_pusd, cases[i].write);
+        assert_int_equal(m.price.cache_write_long_pusd, cases[i].hour);
+        assert_int_equal(m.price.output_pusd, cases[i].output);
+        assert_int_equal(m.long_above, cases[i].above);
+        assert_int_equal(m.long_price.input_pusd, cases[i].long_input);
+        assert_int_equal(m.long_price.output_pusd, cases[i].long_output);
+        assert_true(m.reasoning_bounded);
+    }
+    assert_false(catalogue_find(SLICE("openai"), SLICE("gpt-of-mine"), &arena, &m));
+    assert_false(catalogue_find(SLICE("nobody"), SLICE("gpt-4o"), &arena, &m));
+    arena_deinit(&arena);
+}
+
+static void a_text_says_all(void **state)
+{
+    static const char text[] =
+        "search=0.01 batch=0.5 region=1.1 ctx=9 in=1 out=2 read=0.1 >10 in=3 out=4 "
+        ">20 in=5 out=6 hour=7 @2027-01-01 in=8 out=9";
+    const struct spec_model *next;
+    struct spec_model m;
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, NULL);
+    catalogue_read(SLICE(text), true, &arena, &m);
+    assert_true(m.search_pusd == PUSD_PER_USD / 100 && m.batch_times == SPEC_TIMES_ONE / 2);
+    assert_true(m.region_times == SPEC_TIMES_ONE / 10 * 11 && m.max_input_tokens == 9);
+    assert_true(m.price.input_pusd == 1000000 && m.price.cache_read_pusd == 100000);
+    assert_true(m.long_above == 10 && m.long_price.output_pusd == 4000000);
+    assert_true(m.long_price.cache_read_pusd == -1);
+    next = m.longer;
+    assert_true(next->long_above == 20 && next->long_price.cache_write_long_pusd == 7000000);
+    assert_null(next->longer);
+    next = m.later;
+    assert_true(next->price.output_pusd == 9000000 && next->long_above == 0 && !next->longer);
+    assert_true(next->max_input_tokens == 9 && next->later == NULL);
+    catalogue_read(SLICE(text), false, &arena, &m);
+    assert_int_equal(m.region_times, 0);
+    arena_deinit(&arena);
+}
+
+/* --- in a view --- */
+
+static int64_t input_of(const struct view *v, const char *provider, const char *model, int64_t now)
+{
+    const struct spec_model *m = view_model_find(v, slice_str(provider), slice_str(model), now);
+
+    assert_non_null(m);
+    return m->price.input_pusd;
+}
+
+/* A price counts from its day on, also when nobody makes a new view. */
+static void places_and_days_count(void **state)
+{
+    static const uint8_t secret[32] = {1};
+    static const struct view_secrets secrets;
+    const struct spec_model *m;
+    struct view_builder *b;
+    struct view *v;
+    struct kit kit;
+    int64_t day;
+
+    (void)state;
+    kit_init(&kit);
+    assert_int_equal(civil_parse("2027-01-01", &day), 0);
+    assert_int_equal(kit_put(&kit, KIND_PROVIDER, "g",
+                             "{\"dialect\":\"openai\",\"base_url\":\"https://generativelanguage."
+                             "googleapis.com/v1beta/openai\"}"),
+                     0);
+    assert_int_equal(
+        kit_put(&kit, KIND_PROVIDER, "eu",
+                "{\"dialect\":\"openai\",\"base_url\":\"https://eu.api.openai.com/v1\"}"),
+        0);
+    b = view_builder_new(&secrets, secret, secret);
+    v = view_build(b, kit.f);
+    assert_int_equal(input_of(v, "g", "gemini-3.8-flash", day - 1), 750000);
+    assert_int_equal(input_of(v, "g", "gemini-3.8-flash", day), 1500000);
+    m = view_model_find(v, SLICE("eu"), SLICE("gpt-6-sol"), day);
+    assert_true(m != NULL && m->region_times == SPEC_TIMES_ONE / 10 * 11);
+    view_unref(v);
+    view_builder_free(b);
+    kit_deinit(&kit);
+}
+
+/* A sanitizer has an allocator of its own. */
+size_t sanitizer_bytes(void) __asm__("__sanitizer_get_current_allocated_bytes")
+    __attribute__((weak));
+
+static size_t heap_bytes(void)
+{
+    return sanitizer_bytes != NULL ? sanitizer_bytes() : mallinfo2().uordblks + mallinfo2().hblkhd;
+}
+
+/* With a provider of every vendor at once. */
+static void all_prices_fit_in_two_megabytes(void **state)
+{
+    static const uint8_t key[32] = {2};
+    static const struct view_secrets none;
+    struct view_builder *b = view_builder_new(&none, key, key);
+    struct view *v;
+    struct kit kit;
+    size_t bytes;
+
+    (void)state;
+    kit_init(&kit);
+    for (size_t i = 0; vendor_at(i) != NULL; i++) {
+        char spec[160];
+        (void)snprintf(
+            spec, sizeof spec,
+            "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1\",\"prices\":\"%s\"}",
+            vendor_at(i)->name);
+        assert_int_equal(kit_put(&kit, KIND_PROVIDER, vendor_at(i)->name, spec), 0);
+    }
+    bytes = heap_bytes();
+    v = view_build(b, kit.f);
+    bytes = heap_bytes() - bytes;
+    print_message("%zu bytes\n", bytes);
+    assert_int_equal(input_of(v, "openai", "gpt-4o", 0), 2500000);
+    assert_in_range(bytes, 1, 1400000); /* Their text in the program is the rest. */
+    view_unref(v);
+    view_builder_free(b);
+    kit_deinit(&kit);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_row_is_found), cmocka_unit_test(prices_are_those_of_the_vendors),
+        cmocka_unit_test(a_text_says_all), cmocka_unit_test(places_and_days_count),
+        cmocka_unit_test(all_prices_fit_in_two_megabytes)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,170 @@
+/* One fills, others read along; what is kept has a bound. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/rng.h"
+#include "node/cache/cache.h"
+
+struct shelf {
+    struct loop *loop;
+    struct mailbox *mailbox;
+    struct cache *cache;
+};
+
+static void shelf_init(struct shelf *s, uint64_t bytes_max)
+{
+    s->loop = loop_new(clock_system());
+    s->mailbox = mailbox_new(s->loop);
+    s->cache = cache_new(bytes_max);
+}
+
+static void shelf_deinit(struct shelf *s)
+{
+    mailbox_close(s->mailbox);
+    loop_run(s->loop);
+    loop_free(s->loop);
+    cache_free(s->cache);
+}
+
+static void no_news(void *owner)
+{
+    ++*(unsigned *)owner;
+}
+
+static enum cache_got get(struct shelf *s, uint8_t no, int64_t now_ms, bool fresh, unsigned *told,
+                          struct cache_answer **fill, struct cache_reader **reader)
+{
+    uint8_t key[CACHE_KEY_BYTES] = {no, 1};
+
+    return cache_get(s->cache, key, now_ms, fresh, s->mailbox, no_news, told, fill, reader);
+}
+
+static void add(struct shelf *s, struct cache_answer *a, const char *text, size_t n)
+{
+    struct chunkq q;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, text, n);
+    (void)cache_add(s->cache, a, &q);
+    chunkq_deinit(&q);
+}
+
+static enum cache_news read_all(struct cache_reader *r, struct chunkq *q)
+{
+    return cache_read(r, false, q);
+}
+
+static void test_it_is_read_in_any_pieces(void **state)
+{
+    static char text[200000];
+    static char got[sizeof text];
+    struct cache_source source = {.provider = "p", .model = "m", .at_ms = 5};
+    struct cache_answer *fill = NULL;
+    struct cache_reader *early = NULL, *late = NULL;
+    unsigned told = 0;
+    struct shelf s;
+    struct chunkq q;
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 3);
+    for (size_t i = 0; i < sizeof text; i++) {
+        text[i] = (char)rng_below(&rng, 256);
+    }
+    shelf_init(&s, 1u << 20);
+    chunkq_init(&q);
+    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &early), CACHE_FILL);
+    assert_int_equal(get(&s, 1, 0, true, &told, &fill, &early), CACHE_READ);
+    cache_begin(s.cache, fill, &source);
+    for (size_t at = 0, n; at < sizeof text; at += n) {
+        n = rng_below(&rng, 9000);
+        n = n < sizeof text - at ? n : sizeof text - at;
+        add(&s, fill, text + at, n);
+        assert_int_equal(read_all(early, &q), CACHE_MORE);
+        assert_int_equal(q.n_bytes, at + n);
+    }
+    cache_end(s.cache, fill, 100);
+    assert_int_equal(read_all(early, &q), CACHE_WHOLE);
+    assert_int_equal(chunkq_peek(&q, 0, got, sizeof got), sizeof text);
+    assert_memory_equal(got, text, sizeof text);
+    assert_false(cache_was_kept(early));
+    chunkq_consume(&q, q.n_bytes);
+
+    assert_int_equal(get(&s, 1, 99, false, &told, &fill, &late), CACHE_READ);
+    assert_true(cache_was_kept(late));
+    assert_int_equal(read_all(late, &q), CACHE_WHOLE);
+    assert_int_equal(q.n_bytes, sizeof text);
+    assert_string_equal(cache_source(late)->model, "m");
+    cache_close(early);
+    cache_close(late);
+    chunkq_deinit(&q);
+
+    assert_int_equal(get(&s, 1, 100, false, &told, &fill, &late),
+                     CACHE_FILL); /* Its time is over. */
+    assert_int_equal(cache_count(s.cache).answers, 0);
+    cache_drop(s.cache, fill, true);
+    shelf_deinit(&s);
+}
+
+static void test_who_fills_leaves(void **state)
+{
+    struct cache_answer *fill = NULL, *next = NULL;
+    struct cache_reader *reader = NULL;
+    unsigned told = 0;
+    struct shelf s;
+    struct chunkq q;
+
+    (void)state;
+    shelf_init(&s, 1u << 20);
+    chunkq_init(&q);
+    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &reader), CACHE_FILL);
+    assert_int_equal(get(&s, 1, 0, false, &told, &next, &reader), CACHE_READ);
+    assert_true(cache_is_read(s.cache, fill));
+    cache_drop(s.cache, fill, false);
+    assert_int_equal(read_all(reader, &q), CACHE_LEFT);
+    cache_close(reader);
+    assert_int_equal(get(&s, 1, 0, false, &told, &next, &reader), CACHE_FILL);
+    cache_end(s.cache, next, 0); /* Not to be kept. */
+    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &reader), CACHE_FILL);
+    cache_drop(s.cache, fill, true);
+    chunkq_deinit(&q);
+    shelf_deinit(&s);
+}
+
+static void test_it_has_a_bound(void **state)
+{
+    static char text[3000];
+    struct cache_answer *fill = NULL;
+    struct cache_reader *reader = NULL;
+    unsigned told = 0;
+    struct shelf s;
+
+    (void)state;
+    shelf_init(&s, 100000);
+    for (int i = 0; i < 250; i++) {
+        assert_int_equal(get(&s, (uint8_t)i, 0, false, &told, &fill, &reader), CACHE_FILL);
+        add(&s, fill, text, sizeof text);
+        cache_end(s.cache, fill, 10);
+        assert_true(cache_count(s.cache).bytes <= 100000);
+    }
+    assert_in_range(cache_count(s.cache).answers, 20, 33);
+    assert_int_equal(get(&s, 249, 0, false, &told, &fill, &reader), CACHE_READ); /* The newest. */
+    cache_close(reader);
+    shelf_deinit(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_it_is_read_in_any_pieces),
+        cmocka_unit_test(test_who_fills_leaves),
+        cmocka_unit_test(test_it_has_a_bound),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

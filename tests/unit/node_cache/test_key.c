@@ -1,0 +1,152 @@
+/* Two requests that differ in anything that may matter have two keys. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "base/rng.h"
+#include "node/cache/key.h"
+
+#define PAIRS 20000
+
+static bool key_of(const char *body, struct buf *b)
+{
+    buf_clear(b);
+    return cache_key_body(b, slice_str(body));
+}
+
+static bool same(const char *x, const char *y)
+{
+    struct buf a, b;
+    bool is;
+
+    buf_init(&a, 1u << 20);
+    buf_init(&b, 1u << 20);
+    assert_true(key_of(x, &a));
+    assert_true(key_of(y, &b));
+    is = slice_eq(buf_slice(&a), buf_slice(&b));
+    buf_deinit(&a);
+    buf_deinit(&b);
+    return is;
+}
+
+static void test_what_does_not_matter(void **state)
+{
+    (void)state;
+    assert_true(same("{\"model\":\"m\",\"seed\":1}", " { \"seed\" : 1 , \"model\" : \"m\" } "));
+    assert_true(same("{\"model\":\"m\"}",
+                     "{\"model\":\"m\",\"user\":\"u\",\"metadata\":{\"a\":\"}\\\"\"}}"));
+    assert_false(same("{\"model\":\"m\"}", "{\"model\":\"m\",\"temperature\":0}"));
+    assert_false(same("{\"a\":1,\"a\":2}", "{\"a\":2,\"a\":1}"));
+    assert_false(same("{\"a\":\"b\",\"c\":1}", "{\"a\":\"b\\\",\\\"c\\\":1\"}"));
+}
+
+static void test_what_is_kept_elsewhere(void **state)
+{
+    static const char *const bodies[] = {"{\"store\":true}",
+                                         "{\"background\": true}",
+                                         "{\"previous_response_id\":\"r\"}",
+                                         "{\"conversation\":{\"id\":\"c\"}}",
+                                         "{\"prompt\":{\"id\":\"p\"}}",
+                                         "{\"mcp_servers\":[{}]}",
+                                         "{\"st\\u006fre\":true}",
+                                         "[]",
+                                         "",
+                                         "{",
+                                         "{\"a",
+                                         "{\"a\":"};
+    struct buf b;
+
+    (void)state;
+    buf_init(&b, 4096);
+    for (size_t i = 0; i < ARRAY_LEN(bodies); i++) {
+        assert_false(key_of(bodies[i], &b));
+    }
+    assert_true(key_of("{\"store\":false,\"previous_response_id\":null,\"prompt\":\"x\"}", &b));
+    assert_true(key_of("{}", &b));
+    buf_deinit(&b);
+}
+
+static const char *const names[] = {
+    "model", "messages", "temperature", "max_tokens", "seed",  "top_k", "stop",      "tools",
+    "n",     "stream",   "a_new_field", "system",     "input", "text",  "logit_bias"};
+static const char *const values[] = {"1",       "0",        "\"a\"",     "\"a,\"", "[1,2]",
+                                     "[1,[2]]", "{}",       "{\"a\":1}", "true",   "null",
+                                     "\"\"",    "\"\\\\\"", "\"}\"",     "1.0"};
+
+/* Fields in any order; one of them is left out, or has another value, when @odd says so. */
+static void write_body(struct rng *rng, const unsigned *chosen, int odd, unsigned value, char *out,
+                       size_t cap)
+{
+    size_t n = (size_t)snprintf(out, cap, "{"), first = rng_below(rng, ARRAY_LEN(names));
+
+    for (size_t k = 0; k < ARRAY_LEN(names); k++) {
+        size_t i = (first + k) % ARRAY_LEN(names);
+        unsigned v = (int)i == odd ? value : chosen[i];
+        if (v < ARRAY_LEN(values)) {
+            n += (size_t)snprintf(out + n, cap - n, "%s\"%s\":%s%s", n > 1 ? "," : "", names[i],
+                                  values[v], rng_below(rng, 2) ? " " : "");
+        }
+    }
+    (void)snprintf(out + n, cap - n, "}");
+}
+
+static void test_any_one_field(void **state)
+{
+    unsigned chosen[ARRAY_LEN(names)];
+    char x[2048], y[2048];
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 17);
+    for (int i = 0; i < PAIRS; i++) {
+        int odd = (int)rng_below(&rng, ARRAY_LEN(names));
+        unsigned other;
+        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
+            chosen[k] = (unsigned)rng_below(&rng, ARRAY_LEN(values) + 4);
+        }
+        other = (unsigned)rng_below(&rng, ARRAY_LEN(values) + 1);
+        write_body(&rng, chosen, -1, 0, x, sizeof x);
+        write_body(&rng, chosen, odd, other, y, sizeof y);
+        if (chosen[odd] >= ARRAY_LEN(values)) {
+            chosen[odd] = ARRAY_LEN(values); /* Left out. */
+        }
+        assert_int_equal(same(x, y), chosen[odd] == other);
+    }
+}
+
+static void test_calls_of_tools(void **state)
+{
+    static const char *const calls[] = {
+        "{\"tool_calls\": [ {\"id\":1}]}", "{\"type\": \"tool_use\"}",
+        "{\"type\":\"function_call\",\"name\":\"f\"}", "{\"functionCall\":{\"name\":\"f\"}}",
+        "{\"function_call\":{\"name\":\"f\"}}"};
+    static const char *const others[] = {"{\"tool_calls\":null}", "{\"tool_calls\":[]}",
+                                         "{\"text\":\"\\\"tool_use\\\"\"}",
+                                         "{\"function_call\":null}", ""};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
+        assert_true(cache_calls_tools(slice_str(calls[i])));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        assert_false(cache_calls_tools(slice_str(others[i])));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_what_does_not_matter),
+        cmocka_unit_test(test_what_is_kept_elsewhere),
+        cmocka_unit_test(test_any_one_field),
+        cmocka_unit_test(test_calls_of_tools),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

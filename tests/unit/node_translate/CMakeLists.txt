@@ -1,0 +1,7 @@
+q_test(translate_requests SOURCES test_requests.c LINKS node_translate)
+q_test(translate_answers SOURCES test_answers.c LINKS node_translate)
+q_test(translate_responses SOURCES test_responses.c LINKS node_translate)
+q_test(translate_sources SOURCES test_sources.c kit.c LINKS node_translate)
+q_test(translate_tools SOURCES test_tools.c LINKS node_translate)
+q_test(translate_gemini SOURCES test_gemini.c kit.c LINKS node_translate)
+q_test(translate_bedrock SOURCES test_bedrock.c kit.c LINKS node_translate)

@@ -1,0 +1,320 @@
+/* Budgets and limits with one of their own for every value. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "raft/state/ledger.h"
+#include "raft/state/permit.h"
+#include "tests/unit/raft_state/kit.h"
+
+#define DEVS                                                                          \
+    "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},\"unit\":\"tokens\"," \
+    "\"window\":{\"every\":\"once\"}}"
+
+#define RATE(each) "{" each "\"match\":{\"team\":\"t\"},\"requests_per_minute\":6}"
+
+static struct kit kit;
+
+static int setup(void **state)
+{
+    kit_start(&kit);
+    kit_raise_level(&kit);
+    *state = &kit;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    kit_finish(&kit);
+    return 0;
+}
+
+static int each(enum kind kind, const char *name, const char *value)
+{
+    struct cmd c = {.type = CMD_EACH};
+
+    c.each.kind = kind;
+    c.each.name = slice_str(name);
+    c.each.value = slice_str(value);
+    return kit_apply(&kit, &c);
+}
+
+static bool says(enum kind kind, const char *name, const char *spec)
+{
+    struct resource r;
+
+    return fsm_get(kit.f, kind, slice_str(name), &r) && slice_eq(r.spec, slice_str(spec));
+}
+
+static void a_value_gets_a_budget_of_its_own_once(void **state)
+{
+    struct account_view a;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(fsm_account_by_budget(kit.f, SLICE("devs"), &a), Q_ENOTFOUND);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann@example.com"), 0);
+    assert_true(says(KIND_BUDGET, "devs/ann@example.com",
+                     "{\"limit\":20,\"match\":{\"team\":\"t\",\"user\":\"ann@example.com\"},"
+                     "\"of\":\"devs\",\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"));
+    a = kit_view(&kit, "devs/ann@example.com");
+    assert_true(a.limit == 20);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann@example.com"), 0); /* The same one. */
+    assert_true(kit_view(&kit, "devs/ann@example.com").acct == a.acct);
+    assert_int_equal(each(KIND_BUDGET, "devs", "a b"), 0); /* Any text. */
+    assert_int_equal(each(KIND_BUDGET, "nobody", "x"), 0);
+}
+
+static void children_follow(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":30,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"),
+                     0);
+    assert_true(kit_view(&kit, "devs/ann").limit == 30);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "devs"), 0);
+    assert_false(fsm_get(kit.f, KIND_BUDGET, SLICE("devs/ann"), NULL));
+}
+
+static void one_for_each_key_ends_with_the_key(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_KEY, "k", "{" KIT_MAC ",\"team\":\"t\"}"), 0);
+    assert_int_equal(kit_put(&kit, KIND_LIMIT, "rate",
+                             "{\"each\":\"key\",\"match\":{\"team\":\"t\"},"
+                             "\"requests_per_minute\":6}"),
+                     0);
+    assert_int_equal(each(KIND_LIMIT, "rate", "k"), 0);
+    assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/k"), NULL));
+    assert_int_equal(kit_delete(&kit, KIND_KEY, "k"), 0);
+    assert_false(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/k"), NULL));
+}
+
+static void minutes(int n)
+{
+    struct cmd tick = {.type = CMD_TICK};
+
+    for (int i = 0; i < 6 * n; i++) {
+        kit.t_ms += 10 * 1000 + 1;
+        assert_int_equal(kit_apply(&kit, &tick), 0);
+    }
+}
+
+static void hours(int n)
+{
+    struct cmd tick = {.type = CMD_TICK};
+
+    for (int i = 0; i < 12 * n; i++) {
+        kit.t_ms += 5 * 60 * 1000 + 1001; /* Everybody has a turn: EACH_SWEEP_S. */
+        assert_int_equal(kit_apply(&kit, &tick), 0);
+    }
+}
+
+static bool there(const char *budget)
+{
+    return fsm_get(kit.f, KIND_BUDGET, slice_str(budget), NULL);
+}
+
+static uint64_t acct_of(const char *budget)
+{
+    return ledger_budget_account(kit.f, slice_str(budget));
+}
+
+static uint64_t spend(const char *budget, int64_t amount)
+{
+    static uint64_t seq = 1;
+    struct account_view a = kit_view(&kit, budget);
+
+    assert_int_equal(kit_sync(&kit, "n1", 1, seq++, a.acct, a.wid, 0, 0, amount), 0);
+    assert_int_equal(kit_sync(&kit, "n1", 1, seq++, a.acct, a.wid, amount, 0, 0), 0);
+    assert_true(kit_view(&kit, budget).posted == amount);
+    return a.acct;
+}
+
+static void who_has_spent_nothing_is_forgotten(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    minutes(9);
+    assert_true(there("devs/ann"));
+    minutes(2);
+    assert_false(there("devs/ann"));
+    assert_true(acct_of("devs/ann") == 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+}
+
+static void what_an_idle_one_has_spent_still_counts(void **state)
+{
+    struct cmd adjust = {.type = CMD_ADJUST};
+    uint64_t acct;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    acct = spend("devs/ann", 15);
+    minutes(11);
+    assert_false(there("devs/ann"));
+    assert_true(fsm_budget_rests(kit.f, SLICE("devs/ann")));
+    hours(72);
+    assert_true(acct_of("devs/ann") == acct);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"requests\",\"window\":{\"every\":\"once\"}}"),
+                     Q_EINVAL); /* 15 tokens are no requests. */
+    adjust.adjust.what = CMD_ADJUST_SPENT;
+    adjust.adjust.budget = SLICE("devs/ann");
+    adjust.adjust.credit = true;
+    adjust.adjust.amount = 3;
+    adjust.adjust.reason = SLICE("refund");
+    assert_int_equal(kit_apply(&kit, &adjust), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    assert_true(acct_of("devs/ann") > acct); /* Which nodes have forgotten. */
+    assert_true(fsm_account_rests(kit.f, acct));
+    assert_true(kit_view(&kit, "devs/ann").posted == 12);
+    assert_true(kit_view(&kit, "devs/ann").ends_at_ms == 0);
+}
+
+/* A window that ends, given to the budget, makes room; its end does so a while later. */
+static void sums_without_an_end_go_with_what_they_are_of(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "ops", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    assert_int_equal(each(KIND_BUDGET, "ops", "ann"), 0);
+    (void)spend("devs/ann", 15);
+    (void)spend("ops/ann", 15);
+    minutes(11);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"day\"}}"),
+                     0);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "ops"), 0);
+    minutes(5);
+    assert_true(acct_of("devs/ann") == 0);
+    assert_true(acct_of("ops/ann") != 0);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "ops", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "ops", "ann"), 0);
+    assert_true(kit_view(&kit, "ops/ann").posted == 15);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "ops"), 0);
+    hours(49);
+    assert_true(acct_of("ops/ann") == 0);
+}
+
+static void a_rolling_window_ages(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"rolling 1h\"}}"),
+                     0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    (void)spend("devs/ann", 5);
+    minutes(45);
+    assert_false(there("devs/ann"));
+    assert_true(acct_of("devs/ann") != 0); /* It owes 5. */
+    minutes(20);
+    assert_true(acct_of("devs/ann") == 0);
+}
+
+static void share(int64_t g, int64_t R, uint64_t epoch)
+{
+    char bytes[PERMIT_KEY_BYTES];
+    struct permit_op op = {
+        .what = PERMIT_SHARE,
+        .pool = permit_key(bytes, KIND_LIMIT, METER_REQUESTS_MINUTE, SLICE("rate/ann")),
+        .node = SLICE("n1"),
+        .inc = 1,
+        .epoch = epoch,
+        .R = R,
+        .g = g};
+    struct cmd c = {.type = CMD_PERMITS, .permits = {&op, 1}};
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
+static void seconds(int n)
+{
+    struct cmd tick = {.type = CMD_TICK};
+
+    for (int i = 0; i < n; i++) {
+        kit.t_ms += 1000;
+        assert_int_equal(kit_apply(&kit, &tick), 0);
+    }
+}
+
+static void a_limit_ends_when_nobody_holds_any_of_it(void **state)
+{
+    char bytes[PERMIT_KEY_BYTES];
+    struct slice pool;
+    const struct permit_share *s;
+
+    (void)state;
+    pool = permit_key(bytes, KIND_LIMIT, METER_REQUESTS_MINUTE, SLICE("rate/ann"));
+    assert_int_equal(kit_put(&kit, KIND_LIMIT, "plain", RATE("")), 0);
+    assert_int_equal(kit_put(&kit, KIND_LIMIT, "rate", RATE("\"each\":\"user\",")), 0);
+    assert_int_equal(kit_put(&kit, KIND_LIMIT, "rate2", RATE("\"each\":\"user\",")), 0);
+    assert_int_equal(each(KIND_LIMIT, "rate", "ann"), 0);
+    assert_int_equal(each(KIND_LIMIT, "rate", "bob"), 0);
+    assert_int_equal(each(KIND_LIMIT, "rate2", "bob"), 0);
+    share(3, 0, 0);
+    seconds(590);
+    assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/bob"), NULL));
+    seconds(80);
+    assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/ann"), NULL));
+    assert_false(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/bob"), NULL));
+    assert_false(fsm_get(kit.f, KIND_LIMIT, SLICE("rate2/bob"), NULL));
+    s = permit_share_next(kit.f, pool, NULL);
+    assert_non_null(s);
+    share(0, 3, s->epoch);
+    seconds(60);
+    assert_false(fsm_get(kit.f, KIND_LIMIT, SLICE("rate/ann"), NULL));
+    assert_null(permit_pool_get(kit.f, pool));
+    assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("rate"), NULL));
+    assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("plain"), NULL));
+}
+
+static void there_is_an_end_to_them(void **state)
+{
+    char value[16];
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    for (int i = 0; i < EACH_MAX; i++) {
+        (void)snprintf(value, sizeof value, "u%d", i);
+        assert_int_equal(each(KIND_BUDGET, "devs", value), 0);
+    }
+    assert_int_equal(each(KIND_BUDGET, "devs", "one-more"), Q_ETOOBIG);
+    assert_int_equal(each(KIND_BUDGET, "devs", "u7"), 0);
+    seconds(61); /* Who has been idle for a minute makes room. */
+    assert_int_equal(each(KIND_BUDGET, "devs", "one-more"), 0);
+    assert_false(there("devs/u7"));
+}
+
+#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(a_value_gets_a_budget_of_its_own_once),
+        T(children_follow),
+        T(one_for_each_key_ends_with_the_key),
+        T(who_has_spent_nothing_is_forgotten),
+        T(what_an_idle_one_has_spent_still_counts),
+        T(sums_without_an_end_go_with_what_they_are_of),
+        T(a_rolling_window_ages),
+        T(a_limit_ends_when_nobody_holds_any_of_it),
+        T(there_is_an_end_to_them),
+    };
+
+    return cmocka_run_group_tests_name("each", tests, NULL, NULL);
+}
