@@ -59,9 +59,9 @@ class Stage:
         self.apply(("team", name, {}), ("model", f"bill/{name}", PRICE), *resources)
         return self.world.client.must(self.world.leader(), "POST", "keys", {"team": name})["secret"]
 
-    def ask(self, client: Client, node: Node, secret: str, model: str) -> tuple[int, float, bytes]:
+    def ask(self, client: Client, node: Node, secret: str, model: str, prefix: str = "bill/") -> tuple[int, float, bytes]:
         """(status, seconds, answer); status 0: the node did not answer."""
-        body = json.dumps({"model": f"bill/{model}", "max_tokens": 10, "messages": [{"role": "user", "content": "hi"}]})
+        body = json.dumps({"model": prefix + model, "max_tokens": 10, "messages": [{"role": "user", "content": "hi"}]})
         began = time.monotonic()
         headers = {"authorization": f"Bearer {secret}", "content-type": "application/json"}
         try:
@@ -192,6 +192,38 @@ def money(stage: Stage, _: argparse.Namespace) -> str:
     return f"{100 * bill / limit:.2f} % used by {sum(t[1] == 200 for t in told)} requests, nothing over"
 
 
+def nearest(stage: Stage, _: argparse.Namespace) -> str:
+    """A route asks its node's region, then the nearest one that is well; a team that must stay in one does."""
+    def provider(region: str, **more: dict) -> tuple[str, str, dict]:
+        return "provider", region, {"dialect": "openai", "base_url": stage.billing.url, "region": region, **more}
+
+    def answers(secret: str, **by: str) -> None:
+        """@by: for the nodes of each region, who answers ten requests in a row; "": nobody."""
+        def ask(node: Node) -> str:
+            status, _, text = stage.ask(stage.world.client, node, secret, "near", prefix="")
+            return json.loads(text)["model"] if status == 200 else "" if status >= 500 else str(status)
+
+        for n in stage.world.nodes:
+            stage.world.until(f"{n.name} in {n.region} is answered from {by[n.region] or 'nowhere'}",
+                              lambda n=n: all(ask(n) == by[n.region] for _ in range(10)))
+
+    regions = ("asia", "us", "eu")
+    dead = {"fault": "unreachable", "until": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 600))}
+    stage.world.until_all_features()
+    stage.apply(*map(provider, regions), ("team", "stays", {"require_targets": ["region.eu"]}),
+                ("route", "near", {"targets": [{"provider": r, "model": r} for r in regions]}))
+    stays = stage.world.client.must(stage.world.leader(), "POST", "keys", {"team": "stays"})["secret"]
+    free = stage.team("free")
+    answers(free, eu="eu", us="us", asia="asia")
+    answers(stays, eu="eu", us="eu", asia="eu")
+    stage.apply(provider("asia", drill=dead))
+    answers(free, eu="eu", us="us", asia="eu")
+    stage.apply(provider("asia"), provider("eu", drill=dead))
+    answers(free, eu="us", us="us", asia="asia")
+    answers(stays, eu="", us="", asia="")
+    return "its own region first; asia falls back to eu, eu to us; a team bound to eu is answered from nowhere else"
+
+
 def cut(stage: Stage, options: argparse.Namespace) -> str:
     """A region is cut off and comes back: a rate limit does not refuse healthy nodes."""
     per_minute = 1200
@@ -248,7 +280,7 @@ def loss(stage: Stage, _: argparse.Namespace) -> str:
     return f"{len(told)} requests to the others, all served; writes again after {took:.1f} s"
 
 
-STEPS = (votes, requests, cold, writes, money, cut, loss)
+STEPS = (votes, requests, cold, writes, money, nearest, cut, loss)
 
 
 def main() -> int:

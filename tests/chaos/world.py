@@ -225,6 +225,13 @@ raft: {{preset: {self.preset}}}
                 best = (s["term"], n)
         return best[1] if best else None
 
+    def until_all_features(self):
+        def are_on():
+            status = self.status(self.leader())
+            return status["feature_level"] == status["feature_level_known"]
+
+        self.until("all features are on", are_on)
+
     def leader(self):
         return self.until("a leader", self.find_leader)
 

@@ -1,12 +1,13 @@
-// A node that has served many different users starts again.
+// A node that has served many different users starts again, and each of them is in the usage.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
-const TEAMS = 20, USERS = 250;
+const TEAMS = 20, USERS = 300;
+const LAST = 10; // Asked by 20 ms before a kill or later: the journal may not have them.
 const BODY = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'hi' }] });
 
-test('after a kill, however many users it has had within the hour, with all that they cost', { timeout: 240000 }, async (t) => {
+test('after a kill or a stop, however many users it has had within the hour, with all that they cost', { timeout: 300000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   const busy = c.nodes[2], teams = Array.from({ length: TEAMS }, (_, i) => `t${i}`);
@@ -19,14 +20,32 @@ test('after a kill, however many users it has had within the hour, with all that
     await r.arrayBuffer();
     return r.status;
   };
-  for (const key of keys) await c.until('the key is known', async () => await ask(key, 'u0') === 200);
-  for (let user = 0; user < USERS; user++) {
-    assert.deepEqual(new Set(await Promise.all(keys.map((key) => ask(key, `u${user}`)))), new Set([200]));
-  }
-  const total = async (n) => (await c.admin('GET', 'usage?by=team', undefined, n)).rows.reduce((sum, row) => sum + row.requests, 0);
-  const all = await c.until('all is told', async () => { const sum = await total(c.nodes[0]); return sum >= TEAMS * (USERS + 1) && sum; });
+  const known = () => Promise.all(keys.map((key) => c.until('the key is known', async () => await ask(key, 'first') === 200, 30000)));
+  const crowd = async (name) => {
+    for (let user = 0; user < USERS; user++) {
+      assert.deepEqual(new Set(await Promise.all(keys.map((key) => ask(key, `${name}${user}`)))), new Set([200]));
+    }
+  };
+  const everybody = (name, n = USERS) => c.until(`the usage has every ${name}`, async () => {
+    const requests = new Map();
+    for (let after = ''; after !== undefined;) {
+      const page = await c.admin('GET', `usage?by=team,user&limit=10000&after=${after}`, undefined, c.nodes[0]);
+      for (const row of page.rows) requests.set(`${row.team} ${row.user}`, row.requests);
+      after = page.next;
+    }
+    return teams.every((team) => Array.from({ length: n }, (_, i) => requests.get(`${team} ${name}${i}`)).every((n) => n === 1));
+  }, 30000);
+
+  await known();
+  await crowd('killed');
   await c.kill(busy);
   c.run(busy);
-  await c.until('it serves again', async () => await ask(keys[0], 'u0') === 200, 30000);
-  assert.ok(await total(c.nodes[0]) >= all);
+  await known();
+  await everybody('killed', USERS - LAST);
+  await crowd('stopped');
+  await c.kill(busy, 'SIGTERM');
+  await everybody('stopped');
+  c.run(busy);
+  await known();
+  await everybody('killed', USERS - LAST);
 });

@@ -4,9 +4,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { here } from './lib/here.mjs';
 import { runAll } from './lib/commands.mjs';
 
-const fixtures = path.resolve(import.meta.dirname, '../fixtures');
+const fixtures = path.resolve(here, '../fixtures');
 
 // What is missing in @is of @was, or has another type; null may stand for any.
 function missing(was, is, where) {
@@ -20,6 +21,7 @@ test('quoratectl answers scripts as earlier versions did', { timeout: 120000 }, 
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   const says = await runAll(c);
+  assert.ok((await c.admin('POST', 'usage?by=team', {})).rows, 'what only reads answers POST too');
   const files = fs.readdirSync(fixtures).filter((f) => /^commands-.*\.json$/.test(f));
   assert.ok(files.includes('commands-0.1.json'));
   for (const f of files) {

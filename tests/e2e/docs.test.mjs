@@ -5,17 +5,18 @@ import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { here } from './lib/here.mjs';
 import { blocksOf, scriptOf } from './lib/examples.mjs';
 
-const root = path.resolve(import.meta.dirname, '../..');
+const root = path.resolve(here, '../..');
 const pages = ['README.md', ...fs.readdirSync(path.join(root, 'docs')).filter((f) => f.endsWith('.md')).map((f) => `docs/${f}`)].map((f) => path.join(root, f));
 
 // Commands whose example is not run here must be named in the test that runs them.
 function checkElsewhere(file, { line, info, text }) {
   const where = /^elsewhere=(\S+)$/.exec(info);
   assert.ok(where, `${file}:${line}: expected elsewhere=FILE, not '${info}'`);
-  const test = fs.readFileSync(path.join(import.meta.dirname, where[1]), 'utf8').replace(/[',]/g, '');
-  for (const command of text.matchAll(/^quoratectl ((?:[a-z]+ ?){1,2})/gm)) {
+  const test = fs.readFileSync(path.join(here, where[1]), 'utf8').replace(/[',]/g, '');
+  for (const command of text.matchAll(/^quoratectl ((?:[a-z]+(?=\s|$) ?){1,2})/gm)) {
     assert.ok(test.includes(command[1].trim()), `${file}:${line}: ${where[1]} has no test of '${command[1]}'`);
   }
 }

@@ -1,14 +1,18 @@
 // For `script/lint js`. What a formatter decides is left to whoever writes.
 import js from '@eslint/js';
+import ts from 'typescript-eslint';
 
 const NODE = ['process', 'console', 'Buffer', 'URL', 'URLSearchParams', 'fetch', 'performance', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval',
-  'setImmediate', 'queueMicrotask', 'TextEncoder', 'TextDecoder', 'TextDecoderStream', 'AbortController', 'AbortSignal', 'Headers', 'Request', 'Response', 'FormData', 'Blob', 'structuredClone'];
+  'setImmediate', 'queueMicrotask', 'TextEncoder', 'TextDecoder', 'TextDecoderStream', 'AbortController', 'AbortSignal', 'Headers', 'Request', 'Response', 'FormData', 'Blob', 'structuredClone', 'crypto'];
+const BROWSER = ['document', 'location', 'globalThis', 'requestAnimationFrame']; // What tests run in a page.
 
 export default [
   js.configs.recommended,
   {
-    languageOptions: { globals: Object.fromEntries(NODE.map((name) => [name, 'readonly'])) },
+    languageOptions: { globals: Object.fromEntries([...NODE, ...BROWSER].map((name) => [name, 'readonly'])) },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: { 'no-unused-vars': ['error', { varsIgnorePattern: '^_$' }] },
   },
+  ...ts.configs.strict.map((config) => ({ ...config, files: ['**/*.ts'] })),
+  { files: ['**/*.ts'], rules: { 'no-undef': 'off' } }, // The compiler knows better.
 ];

@@ -138,7 +138,7 @@ test('wrong values are refused with their line, the cause and the way out', { ti
     [provider('${OPENAI_API_KEY}'), /write api_key: \{env: OPENAI_API_KEY\}/],
     [budget('{team: [a, b]}', '{every: day}'), /cluster\.yaml:4: budget b: spec\.match\.team: expected the name of a team, not a list/],
     [budget('{team: a}', '{every: month, anchor: 15}'), /cluster\.yaml:7: .*spec\.window\.anchor: expected a date such as 2026-01-15/],
-    ['kind: route\nname: r\nspec:\n  targets: [{provider: sim, model: echo}]\n  fallbacks: [x]\n', /cluster\.yaml:5: .*fallbacks: not enforced by this version: list who comes next/],
+    ['kind: route\nname: r\nspec:\n  targets: [{provider: sim, model: echo}]\n  fallbacks: [x]\n', /cluster\.yaml:5: .*fallbacks\.0: expected an object/],
     ['kind: team\nname: t\nteam: x\nspec: {}\n', /cluster\.yaml:3: unknown member 'team'; there are kind, name and spec/],
     ['apiVersion: v1\nkind: team\nmetadata: {name: t}\n', /cluster\.yaml:1: unknown member 'apiVersion'.*leave it out/],
   ]) {
@@ -189,6 +189,18 @@ test('what is taken and will not work is warned of, all at once', { timeout: 600
   assert.match(r.err, /warning: route smart: own\/llama has no price/);
   r = await run('diff', 'kind: provider\nname: o\nspec: {dialect: openai, base_url: "http://127.0.0.1:24999/v1", api_key: {env: QUORATE_SECRET_ABSENT}}\n---\nkind: route\nname: r\nspec: {targets: [{provider: o, model: gpt-4o}]}\n');
   assert.match(r.err, /route r: the provider o cannot be asked: its api_key is not set on this node/);
+
+  const prompt = (name, more) => `---\nkind: prompt\nname: ${name}\nspec: {messages: [{role: user, content: hi}], ${more}}\n`;
+  const judge = (model) => `---\nkind: guardrail\nname: judge\nspec: {asked: true, checks: [{type: judge, question: "Bad?", model: ${model}}]}\n`;
+  await c.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
+    return on === known;
+  });
+  r = await run('apply', prompt('one', 'model: smrt, aliases: [pp-1]') + prompt('two', 'model: nobody/m, aliases: [pp-1, one]') + judge('gone'));
+  assert.equal(r.code, 0, r.err);
+  for (const said of ['prompt one: there is no model smrt', 'prompt two: there is no model nobody/m', 'prompt two: the prompt one is called pp-1, too', 'prompt two: the prompt one is called one, too', 'guardrail judge: there is no model gone']) assert.ok(r.err.includes(said), r.err);
+  r = await run('apply', prompt('one', 'model: smart, aliases: [pp-1]') + prompt('two', 'model: sim/echo, aliases: [pp-2]') + judge('own/llama'));
+  assert.deepEqual([r.code, r.err], [0, '']);
 });
 
 const listen = (handler) => new Promise((ok) => {

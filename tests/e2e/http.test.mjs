@@ -158,9 +158,10 @@ test('what is wrong with a request is said by its name', { timeout: 60000 }, asy
   const wrong = await raw(head(`PUT ${CHAT} HTTP/1.1`, 'Connection: close'));
   assert.equal(status(wrong), 405);
   assert.match(wrong, /\r\nallow: POST\r\n/);
-  for (const two of [`x-api-key: other`, 'Authorization: Bearer other']) {
+  for (const two of ['x-api-key: qk-other', 'Authorization: Bearer qk-other']) {
     assert.match((await ask({}, two)).message, /Two different API keys/);
   }
+  assert.equal((await ask({}, 'x-api-key: sk-of-a-vendor')).status, 200);
 });
 
 test('a deadline of the client is kept, before the answer and in the middle of it', { timeout: 60000 }, async () => {

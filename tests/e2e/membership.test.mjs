@@ -302,7 +302,13 @@ test('a snapshot comes over a slow line, through cuts and a crash, without an el
     await c.admin('POST', 'keys', { team: 'big', models: Array.from({ length: 32 }, pattern) }, leader);
   }
   await writeMany(c, leader, 0, 600);
-  await c.until('the leader has a snapshot of it', async () => (await c.admin('GET', 'cluster', undefined, leader)).snapshot_index > 500);
+  // Up to a fresh snapshot: the next one, which would be fetched anew, must not fall due meanwhile.
+  const taken = async () => (await c.admin('GET', 'cluster', undefined, leader)).snapshot_index;
+  const last = await taken();
+  for (let i = 0; await taken() === last; i++) {
+    assert.ok(i < 1000, 'the leader takes a snapshot');
+    await c.admin('PUT', 'teams/big', { blocked: i % 2 === 0 }, leader);
+  }
   const pipe = links.slow(leader.name, away.name, 100000);
   c.run(away);
   await c.until('a quarter is there', async () => pipe.bytes > 250000);

@@ -106,6 +106,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     'an empty 200': (req, res) => res.writeHead(200, json).end(),
     'an error in a 200': (req, res) => res.writeHead(200, json).end('{"error":{"message":"no today","code":502}}'),
     'a page behind a 502': (req, res) => res.writeHead(502, { 'content-type': 'text/html' }).end('<html>'),
+    'an error in one piece for a stream': (req, res) => res.writeHead(200, json).end('{"error":{"message":"no today","code":503}}'),
     'an error first': (req, res) => res.writeHead(200, { 'content-type': 'text/event-stream' }).end('data: {"error":{"message":"no capacity"}}\n\n'),
     'an empty stream': (req, res) => res.writeHead(200, { 'content-type': 'text/event-stream' }).end(),
   };
@@ -113,7 +114,8 @@ test('prices', { timeout: 240000 }, async (t) => {
     const hard = await team({ limit: 5, mode: 'hard' });
     for (const [what, answer] of Object.entries(refusals)) {
       provider.answer = answer;
-      await ask(hard.key, 'o/m', { stream: what.includes('first') || what.includes('stream') });
+      const r = await ask(hard.key, 'o/m', { stream: what.includes('first') || what.includes('stream') });
+      assert.ok(r.status >= 500, `${what}: ${r.status}`); // Where a route has another target, that one is asked.
       const s = await cluster.until('it is settled', async () => { const b = await cluster.admin('GET', `budgets/${hard.name}/status`); return b; });
       assert.equal(Number(s.spent), 0, what);
     }

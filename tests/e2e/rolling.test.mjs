@@ -7,11 +7,12 @@ import http from 'node:http';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster, freePorts } from './lib/cluster.mjs';
+import { here } from './lib/here.mjs';
 import { blocksOf } from './lib/examples.mjs';
 
 const PER_SECOND = 100; // By each way.
 const CLIENTS = 10;
-const page = path.resolve(import.meta.dirname, '../../docs/installing.md');
+const page = path.resolve(here, '../../docs/installing.md');
 const sleep = (ms) => new Promise((ok) => setTimeout(ok, ms));
 
 // A provider that counts how often it has seen each request.

@@ -35,4 +35,17 @@ test('a target without a price, a credential or the model is passed by, whatever
   assert.equal((await ask('only')).status, 404);
   assert.equal((await ask('only')).error.code, 'model_not_found');
   assert.match((await ask('none')).error.message, /keyless|unpriced/);
+
+  await t.test('the last of 64 targets answers', async () => {
+    await c.until('long lists are taken', () => c.apply(route('long', [...Array(63).fill('own/unpriced'), 'own/ok'])));
+    await c.until('it answers', async () => (await ask('long')).by === 'ok');
+    await assert.rejects(c.apply(route('longer', Array(65).fill('own/ok'))), /1 to 64 targets/);
+  });
+
+  await t.test('an unknown time zone is refused', async () => {
+    for (const list of ['targets', 'fallbacks']) {
+      const spec = { targets: [target('own/ok')], [list]: [{ ...target('own/ok'), when: { hours: '09:00-17:00', tz: 'Europe/Berln' } }] };
+      await assert.rejects(c.apply({ kind: 'route', name: 'day', spec }), new RegExp(`spec.${list}.0.when.tz: there is no time zone`));
+    }
+  });
 });

@@ -74,6 +74,10 @@ test('usage is sent to who asks for it, tools are called, models are listed', { 
     args += chunk.choices[0].delta.tool_calls?.[0]?.function?.arguments ?? '';
   }
   assert.deepEqual(JSON.parse(args), { city: 'sim' });
+  const forced = await client.chat.completions.create({ model: 'sim/echo', messages: say('x'), tools: [weather], tool_choice: 'required' });
+  assert.equal(forced.choices[0].message.tool_calls[0].function.name, 'weather');
+  const answered = await client.chat.completions.create({ model: 'sim/echo', tools: [weather], messages: [...say('please use tool'), called.choices[0].message, { role: 'tool', tool_call_id: called.choices[0].message.tool_calls[0].id, content: 'sun' }] });
+  assert.equal(answered.choices[0].finish_reason, 'stop'); // Else an agent would never end.
   const message = await w.anthropic(w.rich).messages.create({ model: 'sim/echo', max_tokens: 64, messages: say('please use tool'), tools: [{ name: 'weather', input_schema: weather.function.parameters }] });
   assert.equal(message.stop_reason, 'tool_use');
   assert.deepEqual(message.content.find((b) => b.type === 'tool_use').input, { city: 'sim' });

@@ -6,9 +6,10 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { here } from './lib/here.mjs';
 import { ask, lookAt } from './lib/stored.mjs';
 
-const fixtures = path.resolve(import.meta.dirname, '../fixtures');
+const fixtures = path.resolve(here, '../fixtures');
 const formats = fs.readdirSync(fixtures).map((f) => /^stored-(\d+)\.tar\.gz$/.exec(f)?.[1]).filter(Boolean);
 
 // All that @was says, @is says too: a later version may say more.
@@ -23,6 +24,10 @@ function holds(was, is, where = '') {
 // What a budget's status says of its money; the rest tells of nodes and of the last minutes.
 const money = ({ items }) => items.map(({ name, unit, limit, spent, presumed }) => ({ name, unit, limit, spent, presumed }));
 
+// Idle children of `each` leave the lists within seconds of the start; their money stays, under their names.
+const parents = ({ items }) => ({ items: items.filter((x) => !x.name.includes('/')) });
+const lasting = (all) => ({ ...all, budgets: parents(all.budgets), limits: parents(all.limits) });
+
 for (const format of formats) {
   test(`what format ${format} stored opens whole, and goes on`, { timeout: 120000 }, async (t) => {
     const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stored-'));
@@ -35,8 +40,10 @@ for (const format of formats) {
     t.after(() => c.stop());
 
     const says = await lookAt(c);
-    holds(said.resources, says.resources, 'resources');
-    assert.deepEqual(money(says.budgets), money(said.budgets));
+    holds(lasting(said.resources), lasting(says.resources), 'resources');
+    assert.deepEqual(money(parents(says.budgets)), money(parents(said.budgets)));
+    const items = await Promise.all(said.budgets.items.map((b) => c.admin('GET', `budgets/${encodeURIComponent(b.name)}/status`)));
+    assert.deepEqual(money({ items }), money(said.budgets));
     const days = (Date.now() - Date.parse(said.at)) / 86400000;
     if (days < 365) holds(said.usage, says.usage, 'usage'); // It is kept for 13 months.
     holds(said.audit, says.audit, 'audit');
@@ -48,12 +55,19 @@ for (const format of formats) {
     }
 
     const { keys } = said;
-    const status = async (...args) => (await ask(c, ...args)).status;
+    const status = async (...args) => { // A request that meets its budget as that leaves may be refused once.
+      const first = (await ask(c, ...args)).status;
+      return first === 429 ? (await ask(c, ...args)).status : first;
+    };
     assert.equal(await status(keys.plain.secret), 200);
     assert.equal(await status(keys.revoked.secret), 401);
     assert.equal(await status(keys.blocked.secret), said.statuses.blocked);
     assert.equal(await status(keys.strict.secret), said.statuses.strict);
     assert.equal(await status(keys.strict.secret, {}, { 'x-quorate-user': 'bob', 'x-quorate-metadata': '{"job":"z"}' }), 200);
+    if (said.budgets.items.some((b) => b.name === 'devs/dan')) { // Eight of his nine were spent.
+      const dan = () => status(keys.plain.secret, {}, { 'x-quorate-user': 'dan' });
+      assert.deepEqual([await dan(), await dan()], [200, 429]);
+    }
     const after = [];
     for (let i = 0; i < 6; i++) after.push(await status(keys.bound.secret, { model: 'smart' }));
     assert.deepEqual(after, [200, 200, 200, 200, 429, 429], 'a budget of 9 requests had 5 spent');

@@ -106,6 +106,7 @@ test('quota: a key sees what it may use and what is left, on every node, and not
   assert.equal((await fetch(url, { method: 'POST', headers, body: '{}' })).status, 405);
   assert.equal((await quota(c, mine.secret, { 'x-quorate-metadata': '{' })).status, 400);
   assert.equal((await fetch(url, { method: 'HEAD', headers })).status, 200);
+  assert.equal((await fetch(new URL('/', url), { method: 'HEAD' })).status, 200, 'coding agents ask so who is there');
   await c.admin('POST', `keys/${mine.id}/revoke`, {});
   await c.until('it is revoked', async () => (await quota(c, mine.secret)).body.error?.code === 'key_revoked');
 });

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# timeout: 600
+# timeout: 1200
 # The thread sanitizer: the unit tests of what runs on several threads, and a cluster that is operated and whose
-# providers misbehave. Whatever it reports is a failure, even if the tests pass.
+# providers misbehave; every call of the admin API. Whatever it reports is a failure, even if the tests pass.
 set -uo pipefail
 . "$(dirname "$0")/../e2e/lib/run.sh"
 build=$QUORATE_ROOT/build/tsan reports=${TMPDIR:-/tmp}/races
@@ -19,12 +19,15 @@ passed=0 failed=0
 for unit in "${units[@]}"; do
     if ctest --test-dir "$build" -R "^$unit\$" --no-tests=error --output-on-failure; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
 done
-out=$(run_node_tests operate.test.mjs faults.test.mjs)
-printf '%s\n' "$out"
-read -ra counts <<<"$(tail -n 1 <<<"$out" | tr -c '0-9\n' ' ')"
+skipped=0
+for out in "$(run_node_tests operate.test.mjs faults.test.mjs)" "$(need_packages && run_node_tests rights.test.mjs)"; do
+    printf '%s\n' "$out"
+    read -ra counts <<<"$(tail -n 1 <<<"$out" | tr -c '0-9\n' ' ')"
+    passed=$((passed + counts[0])) failed=$((failed + counts[1])) skipped=$((skipped + ${counts[2]:-0}))
+done
 races=$(find "$reports" -type f | wc -l)
 find "$reports" -type f -exec head -n 80 {} +
 echo "races reported: $races"
-failed=$((failed + counts[1] + races))
-echo "$((passed + counts[0])) passed, $failed failed, ${counts[2]:-0} skipped"
+failed=$((failed + races))
+echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ]

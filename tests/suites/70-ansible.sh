@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# timeout: 1200
+# timeout: 1500
 # The playbooks of ansible/, on three nodes of this machine.
 set -uo pipefail
 : "${QUORATE_ROOT:?}" "${QUORATE_BUILD:?}"

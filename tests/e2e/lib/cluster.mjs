@@ -10,6 +10,10 @@ const binary = process.env.QUORATED ?? path.join(root, 'build/dev/bin/quorated')
 
 const ctl = process.env.QUORATECTL ?? path.join(root, 'build/dev/bin/quoratectl');
 
+// A cloud's metadata service is never asked by a test: one that wants it says where its own is.
+const nowhere = '127.0.0.1:21999';
+const identities = { AWS_EC2_METADATA_SERVICE_ENDPOINT: `http://${nowhere}`, GCE_METADATA_HOST: nowhere, AZURE_POD_IDENTITY_AUTHORITY_HOST: `http://${nowhere}` };
+
 export async function freePorts(n) {
   const servers = await Promise.all(
     Array.from({ length: n }, () => new Promise((ok) => {
@@ -132,7 +136,7 @@ ${this.settings.more}
 
   run(n) {
     const log = fs.openSync(path.join(this.dir, `${n.name}.log`), 'a');
-    n.process = spawn(binary, ['--config', path.join(this.dir, `${n.name}.yaml`), ...(n.args ?? [])], { stdio: ['ignore', log, log] });
+    n.process = spawn(binary, ['--config', path.join(this.dir, `${n.name}.yaml`), ...(n.args ?? [])], { stdio: ['ignore', log, log], env: { ...identities, ...process.env } });
     fs.closeSync(log);
     n.gone = new Promise((ok) => n.process.once('exit', (code, signal) => { n.process = null; ok({ code, signal }); }));
   }

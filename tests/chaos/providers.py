@@ -1,0 +1,263 @@
+#!/usr/bin/env python3
+"""Three nodes and two providers, of which one dies, fails half of the time, or becomes ten times slower.
+
+    script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
+
+    --only STEP   only this step; may repeat. Steps: %s
+    --seconds N   how long the provider is ill (20)
+    --rate N      requests a second, over all nodes (300)
+    --dir DIR     keep everything below DIR, which must not exist
+
+Tells how many requests succeeded, when the nodes had left the provider and when it had its share again.
+"""
+import argparse
+import itertools
+import json
+import os
+import random
+import shutil
+import socket
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+sys.dont_write_bytecode = True
+
+from api import Client, NoAnswer, Unsent
+from world import Failed, World
+
+CLIENTS = 60
+WELL = 0.999  # So many requests must succeed.
+LEFT = {"dies": 0.9, "halves": 0.9, "slows": 0.9}  # So many requests go straight to the other one,
+LEAVE_SECONDS = {"dies": 1.0, "halves": 5.0, "slows": 5.0}  # after so long.
+BACK_SECONDS = 15.0
+RETRIES = 0.1  # Of the requests.
+PROBE_GAP_SECONDS = 0.5  # Probes that are closer were sent by nodes that did not know of each other.
+ANSWER = json.dumps({
+    "id": "b", "object": "chat.completion", "created": 0, "model": "m",
+    "choices": [{"index": 0, "message": {"role": "assistant", "content": "fine"}, "finish_reason": "stop"}],
+    "usage": {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}}).encode()
+
+
+class Server(ThreadingHTTPServer):
+    daemon_threads = True
+    request_queue_size = 256
+    allow_reuse_address = True
+
+    def handle_error(self, request: object, client_address: object) -> None:
+        """A connection that breaks is what happens here."""
+
+
+class Provider:
+    """Answers after @seconds; the part @fails of the requests with a 500."""
+
+    def __init__(self, seconds: float) -> None:
+        self.seconds, self.fails, self.port = seconds, 0.0, 0
+        self.open: set[socket.socket] = set()
+        self.start()
+
+    def start(self) -> None:
+        provider = self
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
+            def setup(self) -> None:
+                super().setup()
+                provider.open.add(self.connection)
+
+            def finish(self) -> None:
+                provider.open.discard(self.connection)
+                super().finish()
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["content-length"]))
+                bad = random.random() < provider.fails
+                time.sleep(provider.seconds)
+                text = b'{"error":{"message":"no"}}' if bad else ANSWER
+                self.send_response(500 if bad else 200)
+                self.send_header("content-type", "application/json")
+                self.send_header("content-length", str(len(text)))
+                self.end_headers()
+                self.wfile.write(text)
+
+        self.server = Server(("127.0.0.1", self.port), Handler)
+        self.port = self.server.server_port
+        threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()
+
+    def die(self) -> None:
+        self.server.shutdown()
+        self.server.server_close()
+        for s in list(self.open):
+            try:
+                s.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass  # It has gone by itself.
+
+
+class Load:
+    """@rate requests a second from now on; what each was told, by whom, when and after how many attempts."""
+
+    def __init__(self, world: World, secret: str, route: str, rate: float) -> None:
+        self.world, self.secret, self.route = world, secret, route
+        self.told: list[tuple[float, bool, str, int]] = []
+        self.failure = ""  # The last one.
+        self.going = True
+        self.threads = [threading.Thread(target=self.run, args=(i, CLIENTS / rate)) for i in range(CLIENTS)]
+        for t in self.threads:
+            t.start()
+
+    def run(self, i: int, pause: float) -> None:
+        client, node = Client(self.world), self.world.nodes[i % len(self.world.nodes)]
+        headers = {"authorization": f"Bearer {self.secret}", "content-type": "application/json"}
+        body = json.dumps({"model": self.route, "max_tokens": 5, "messages": [{"role": "user", "content": "hi"}]})
+        due = time.monotonic() + pause * i / CLIENTS
+        while self.going:
+            time.sleep(max(0.0, due - time.monotonic()))
+            due = max(due + pause, time.monotonic() - 1.0)
+            try:
+                answer = client.open(node.gateway, "POST", "/v1/chat/completions", body, headers, 30.0)
+                text = client.read(node.gateway, answer)
+                if answer.status != 200:
+                    self.failure = text.decode()
+                told = (time.monotonic(), answer.status == 200, answer.getheader("x-quorate-provider") or "",
+                        int(answer.getheader("x-quorate-attempts") or 1))
+            except (Unsent, NoAnswer) as e:
+                self.failure = repr(e)
+                told = (time.monotonic(), False, "", 1)
+            self.told.append(told)
+        client.close()
+
+    def stop(self) -> None:
+        self.going = False
+        for t in self.threads:
+            t.join()
+
+    def share(self, name: str, since: float, until: float) -> float:
+        some = [by if attempts == 1 else "" for at, _, by, attempts in list(self.told) if since <= at < until]
+        return some.count(name) / len(some) if some else 0.0
+
+    def when(self, name: str, least: float, since: float, seconds: float) -> float:
+        """Seconds after @since from which on @name has had @least of a half second's requests."""
+        while time.monotonic() < since + seconds + 1.0:
+            for k in range(int(seconds * 10)):
+                at = since + k / 10
+                if at + 0.5 < time.monotonic() and self.share(name, at, at + 0.5) >= least:
+                    return k / 10
+            time.sleep(0.1)
+        raise Failed(f"{name} has not had {least:.0%} of the requests within {seconds:.0f} s")
+
+
+def play(world: World, secret: str, step: str, options: argparse.Namespace, a: Provider) -> str:
+    begin, end = STEPS[step]
+    route = "quick" if step == "slows" else "first"
+    back = 0.5 if step == "slows" else 0.99
+    load = Load(world, secret, route, options.rate)
+    began = time.monotonic()
+    try:
+        load.when("a", back, time.monotonic(), 30)
+        time.sleep(10)  # As in real life, the window of the breaker is full of good answers.
+        ill = time.monotonic()
+        begin(a)
+        left = load.when("b", LEFT[step], ill, options.seconds)
+        time.sleep(max(0.0, ill + options.seconds - time.monotonic()))
+        well = time.monotonic()
+        end(a)
+        came = load.when("a", back, well, 4 * BACK_SECONDS)
+    finally:
+        end(a)
+        load.stop()
+    good = sum(ok for _, ok, _, _ in load.told) / len(load.told)
+    retries = [attempts - 1 for at, _, _, attempts in load.told if ill <= at < well]
+    probes = sorted(at for at, _, _, attempts in load.told if step == "dies" and attempts > 1 and at > ill + 1)
+    together = sum(then - first < PROBE_GAP_SECONDS for first, then in itertools.pairwise(probes))
+    told = (f"{len(load.told)} requests, {len(load.told) / (time.monotonic() - began):.0f} a second, "
+            f"{good:.3%} succeeded, {sum(retries) / len(retries):.1%} retried; "
+            f"left after {left:.1f} s, back after {came:.1f} s")
+    if step == "dies":
+        told += f"; probes failed after {', '.join(f'{at - ill:.1f}' for at in probes)} s"
+    if load.failure:
+        told += f"; last failure: {load.failure}"
+    if (good < WELL or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
+            or sum(retries) > RETRIES * len(retries)):
+        raise Failed(told)
+    return told
+
+
+def knows(world: World, secret: str) -> bool:
+    for node in world.nodes:
+        answer = world.client.open(node.gateway, "GET", "/v1/models", None, {"authorization": f"Bearer {secret}"}, 5.0)
+        world.client.read(node.gateway, answer)
+        if answer.status != 200:
+            return False
+    return True
+
+
+def back_to_life(a: Provider) -> None:
+    if a.server.fileno() < 0:
+        a.start()
+
+
+def set_to(**values: float) -> Callable[[Provider], None]:
+    return lambda a: a.__dict__.update(values)
+
+
+STEPS: dict[str, tuple[Callable[[Provider], None], Callable[[Provider], None]]] = {
+    "dies": (Provider.die, back_to_life),
+    "halves": (set_to(fails=0.5), set_to(fails=0)),
+    "slows": (set_to(seconds=0.3), set_to(seconds=0.03)),
+}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__ % ", ".join(STEPS),
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", action="append", choices=list(STEPS))
+    parser.add_argument("--seconds", type=float, default=20)
+    parser.add_argument("--rate", type=float, default=300)
+    parser.add_argument("--dir")
+    options = parser.parse_args()
+    folder = options.dir or tempfile.mkdtemp(prefix="quorate-providers-")
+    os.makedirs(folder, exist_ok=options.dir is None)
+    world = World(os.path.join(folder, "cluster"), os.environ["QUORATED"], network=False, volumes=None)
+    a, b = Provider(0.03), Provider(0.06)
+    failed = 0
+    try:
+        world.start()
+        leader = world.leader()
+        world.until_all_features()
+        targets = [{"provider": name, "model": "m"} for name in "ab"]
+        world.client.must(leader, "POST", "apply", {"resources": [
+            {"kind": "team", "name": "t", "spec": {}},
+            *({"kind": "provider", "name": name, "spec": {
+                "dialect": "openai", "base_url": f"http://127.0.0.1:{p.port}/v1"}} for name, p in (("a", a), ("b", b))),
+            {"kind": "route", "name": "first", "spec": {"strategy": "priority", "targets": targets}},
+            {"kind": "route", "name": "quick", "spec": {"strategy": "latency", "targets": targets}}]})
+        secret = world.client.must(leader, "POST", "keys", {"team": "t"})["secret"]
+        world.until("all nodes know the key", lambda: knows(world, secret))
+        for step in STEPS:
+            if options.only and step not in options.only:
+                continue
+            try:
+                print(f"ok      {step:<7} {play(world, secret, step, options, a)}", flush=True)
+            except Failed as e:
+                print(f"FAILED  {step:<7} {e}", flush=True)
+                failed += 1
+    finally:
+        world.stop()
+        b.die()
+        if options.dir is None and failed == 0:
+            shutil.rmtree(folder, ignore_errors=True)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

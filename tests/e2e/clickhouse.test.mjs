@@ -1,0 +1,149 @@
+// Records in ClickHouse: it answers as the nodes do, and nothing waits for it.
+import assert from 'node:assert';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import os from 'node:os';
+import path from 'node:path';
+import test from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+import { chat, post, teamsWithKeys } from './lib/records.mjs';
+
+const python = process.env.QUORATE_CHDB_PYTHON;
+const PASSWORD = 'a password of the test';
+const ODD = ["o'brien", "' OR 1=1 --", 'back\\', '{x:String} `%_`', '名前\n\t🙂'];
+const WAIT_MS = 90000;
+
+async function listen(t, handler) {
+  const server = http.createServer(handler).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => { server.close(); server.closeAllConnections(); });
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+// The engine, behind a relay that can be shut.
+async function startEngine(t) {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chdb-'));
+  const p = spawn(python, ['-B', path.join(import.meta.dirname, 'lib/clickhouse.py'), dir, 'writer', PASSWORD], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const gone = once(p, 'exit');
+  t.after(async () => { p.kill('SIGKILL'); await gone; fs.rmSync(dir, { recursive: true }); });
+  const direct = `http://127.0.0.1:${Number((await once(p.stdout, 'data'))[0])}`;
+  const engine = { up: false, passwordFile: path.join(dir, 'password') };
+  fs.writeFileSync(engine.passwordFile, `\ufeff${PASSWORD}\r\n`);
+  engine.sql = async (body) => (await (await fetch(direct, { method: 'POST', body, headers: { 'x-clickhouse-user': 'writer', 'x-clickhouse-key': PASSWORD } })).text()).trim();
+  engine.url = await listen(t, (q, r) => {
+    if (!engine.up) { r.destroy(); return; }
+    q.pipe(http.request(direct + q.url, { method: q.method, headers: q.headers }, (a) => a.pipe(r.writeHead(a.statusCode, a.headers))).on('error', () => r.destroy()));
+  });
+  await engine.sql('CREATE DATABASE gateway');
+  return engine;
+}
+
+const metric = async (n, name) => Number(new RegExp(`^quorate_${name} (\\d+)`, 'm').exec(await (await fetch(`http://127.0.0.1:${n.admin}/metrics`)).text())[1]);
+const event = (type, body) => ({ id: `${type}-${body.id}`, type, timestamp: new Date().toISOString(), body });
+const spans = (n, traceId, more = {}) => Array.from({ length: n }, (_, i) => event('span-create', { id: `${traceId}${i}`, traceId, name: 'step', ...more }));
+const ingest = (c, key, batch) => post(c, c.nodes[0], key, '/api/public/ingestion', { batch });
+
+test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !python && 'needs chdb from PyPI: QUORATE_CHDB_PYTHON' }, async (t) => {
+  const engine = await startEngine(t);
+  const c = await Cluster.start({ more: `records: {clickhouse: "${engine.url}", clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}` });
+  t.after(() => c.stop());
+  const keys = await teamsWithKeys(c, { dev: { record_content: true }, shop: {}, bulk: {} });
+  const until = (what, check) => c.until(what, check, WAIT_MS);
+  const allPages = async (query) => {
+    const items = [];
+    for (let after = ''; after !== undefined;) {
+      const page = await until(query, async () => {
+        const p = await c.admin('GET', query + after);
+        if (engine.up && p.missing.length > 0) await engine.sql('SELECT 1'); // It was busy: let it finish first.
+        return p.missing.join() === (engine.up ? '' : 'clickhouse') && p;
+      });
+      items.push(...page.items);
+      after = page.next && `&after=${encodeURIComponent(page.next)}`;
+    }
+    return items;
+  };
+
+  for (let i = 0; i < 15; i++) await chat(c, c.nodes[i % 3], i % 2 ? keys.dev : keys.shop, `question ${i}`);
+  await chat(c, c.nodes[1], keys.dev, 'hello', 'nobody/has-this');
+  await ingest(c, keys.dev, [...ODD.map((name, i) => event('span-create', { id: `s${i}`, traceId: 'odd', name, input: 'in' })),
+    event('span-update', { id: 's0', traceId: 'odd', output: 'out' }), event('score-create', { id: 'v', traceId: 'odd', name: 'good', value: 1 })]);
+  await ingest(c, keys.bulk, spans(1200, 'many'));
+  for (const trace of ['big', 'large']) await ingest(c, keys.bulk, spans(80, trace, { name: 'long', input: 'x'.repeat(60000) })); // More than one answer holds.
+  const last = await Promise.all(c.nodes.map((n) => chat(c, n, keys.shop, 'the last')));
+  for (const id of last) await until('it is recorded', async () => (await allPages(`requests?id=${id}`)).length);
+
+  const end = `until=${Date.now() + 1}`;
+  const queries = [...['team=dev&content=1', 'team=shop&limit=4', 'trace=many&limit=500', 'name=long&content=1&limit=1000', 'errors=1', 'status=200&node=n2',
+    'kind=score', 'text=question+3', 'since=1h&model=echo&user=', ...ODD.flatMap((x) => [`name=${encodeURIComponent(x)}`, `text=${encodeURIComponent(x)}`]).slice(1)].map((q) => `requests?${end}&${q}`),
+  ...['', 'by=hour,team,status', 'by=day,key&model=echo'].map((q) => `requests/sums?${end}&${q}`)];
+  const ofNodes = new Map();
+  for (const q of queries) ofNodes.set(q, await allPages(q));
+  for (const [q, items] of ofNodes) assert.ok(items.length > 0, q);
+  const same = async () => { for (const [q, items] of ofNodes) assert.deepEqual(await allPages(q), items, q); };
+  const n = (await allPages(`requests?${end}&limit=1000`)).length;
+
+  await t.test('what came while it was away reaches it, and counts once', async () => {
+    engine.up = true;
+    for (const node of c.nodes) await until(`${node.name} sends`, async () => await metric(node, 'clickhouse_sent_total') > 0);
+    await until('it has all', async () => Number(await engine.sql('SELECT uniqExact(id, trace) FROM gateway.quorate_records')) >= n);
+    await same();
+  });
+
+  await t.test('the same answers when the nodes have nothing any more', async () => {
+    for (const node of c.nodes) assert.equal((await c.kill(node, 'SIGTERM')).code, 0);
+    for (const node of c.nodes) {
+      fs.rmSync(path.join(c.dir, `${node.name}-data/records`), { recursive: true });
+      c.run(node);
+    }
+    await c.ready();
+    await same();
+    assert.deepEqual(await allPages('requests?min_ms=9000000'), []);
+    assert.deepEqual(await allPages('requests?min_cost=1000'), []);
+    await until('an SDK reads its trace', async () => {
+      const r = await fetch(`${c.gatewayUrl(c.nodes[2])}/api/public/traces/odd`, { headers: { authorization: `Bearer ${keys.dev}` } });
+      return (await r.json()).observations?.length === ODD.length;
+    });
+  });
+
+  await t.test('a team\'s new bounds hold for what is there already', async () => {
+    await c.apply({ kind: 'team', name: 'shop', spec: { record_keep: '1s' } }, { kind: 'team', name: 'dev', spec: { record_content_keep: '1s' } });
+    await until('shop has none', async () => (await allPages('requests?team=shop')).length === 0);
+    await until('the table has none', async () => {
+      await engine.sql('OPTIMIZE TABLE gateway.quorate_records FINAL');
+      return await engine.sql("SELECT count() FROM gateway.quorate_records WHERE team = 'shop' OR (team = 'dev' AND input != '')") === '0';
+    });
+    assert.equal((await allPages('requests?team=dev&model=echo&status=200')).length, 7);
+    assert.equal((await allPages('requests?id=big0&content=1'))[0].input.length, 60000);
+  });
+  assert.ok(!fs.readFileSync(path.join(c.dir, 'n1.log'), 'utf8').includes(PASSWORD));
+});
+
+test('a ClickHouse that never answers holds nothing up; what it misses is counted', { timeout: 120000 }, async (t) => {
+  let asked = 0;
+  const url = await listen(t, () => { asked++; });
+  const c = await Cluster.start({ nodes: 1, more: `records: {size: 1KiB, clickhouse: "${url}"}` });
+  t.after(() => c.stop());
+  const [node] = c.nodes;
+  const { dev } = await teamsWithKeys(c, { dev: {} });
+  await c.until('a statement hangs', async () => asked > 0);
+  await ingest(c, dev, spans(1100, 'many'));
+  const id = await chat(c, node, dev, 'hello');
+  await c.until('a block has made room', async () => await metric(node, 'clickhouse_dropped_total') === 1000);
+  const { missing } = await c.until('the node answers alone', async () => {
+    const page = await c.admin('GET', `requests?id=${id}&status=200`);
+    return page.items.length === 1 && page;
+  });
+  assert.deepEqual(missing, ['clickhouse']);
+  assert.ok(await metric(node, 'clickhouse_failures_total') > 0);
+  assert.equal((await c.kill(node, 'SIGTERM')).code, 0);
+
+  const file = path.join(c.dir, 'n1.yaml');
+  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('http://', 'http://writer:hunter2@'));
+  c.run(node);
+  assert.equal((await node.gone).code, 1);
+  const log = fs.readFileSync(path.join(c.dir, 'n1.log'), 'utf8');
+  assert.match(log, /see clickhouse_user/);
+  assert.doesNotMatch(log, /hunter2/);
+});

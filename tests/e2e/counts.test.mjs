@@ -1,0 +1,67 @@
+// Tokens are counted by whoever can, and texts become vectors, also where client and provider speak different dialects.
+import assert from 'node:assert';
+import test from 'node:test';
+import Anthropic from '@anthropic-ai/sdk';
+import { GoogleGenAI } from '@google/genai';
+import OpenAI from 'openai';
+import { provider, world } from './lib/provider.mjs';
+
+const schema = { type: 'object', properties: { city: { type: 'string' } } };
+
+function clients(w) {
+  return { anthropic: new Anthropic({ apiKey: w.secret, baseURL: w.url, maxRetries: 0 }), openai: new OpenAI({ apiKey: w.secret, baseURL: `${w.url}/v1`, maxRetries: 0 }),
+    google: new GoogleGenAI({ apiKey: w.secret, httpOptions: { baseUrl: w.url } }) };
+}
+
+// What each asks for a prompt with a system text and a tool: a number.
+const ways = {
+  messages: (c, model) => c.anthropic.messages.countTokens({ model, system: 'brief', messages: [{ role: 'user', content: 'hi' }], tools: [{ name: 'weather', input_schema: schema }] }).then((r) => r.input_tokens),
+  responses: (c, model) => c.openai.responses.inputTokens.count({ model, instructions: 'brief', input: 'hi', tools: [{ type: 'function', name: 'weather', parameters: schema, strict: false }] }).then((r) => r.input_tokens),
+  gemini: (c, model) => c.google.models.countTokens({ model, contents: 'hi' }).then((r) => r.totalTokens),
+};
+
+test('each client\'s count is the provider\'s', { timeout: 120000 }, async (t) => {
+  let fails = false;
+  const say = (o) => () => (fails ? { status: 400, body: { error: { message: 'the prompt is odd' }, message: 'the prompt is odd' } } : o);
+  const p = await provider(t, { '/v1/messages/count_tokens': say({ input_tokens: 41 }), ':countTokens': say({ totalTokens: 42 }), '/responses/input_tokens': say({ object: 'response.input_tokens', input_tokens: 43 }), '/count-tokens': say({ inputTokens: 44 }) });
+  const w = await world(t, { a: { dialect: 'anthropic', base_url: p.url }, g: { dialect: 'gemini', base_url: p.url }, o: { dialect: 'openai', base_url: `${p.url}/v1`, responses: true }, b: { dialect: 'bedrock', base_url: p.url } });
+  const c = clients(w);
+  for (const [model, tokens, members] of [['a/claude-sonnet-4-5', 41, ['messages', 'model', 'system', 'tools']], ['g/gemini-3-pro', 42, null], ['o/gpt-5', 43, null], ['b/claude-x', 44, ['input']]]) {
+    for (const [way, ask] of Object.entries(ways)) {
+      fails = false;
+      assert.equal(await ask(c, model), tokens, `${way} to ${model}`);
+      const { body } = p.asked.at(-1);
+      assert.match(JSON.stringify(body), /"hi"/);
+      if (way !== 'gemini') assert.match(JSON.stringify(body), /brief.*weather|weather.*brief/);
+      if (members && way === 'responses') assert.deepEqual(Object.keys(body).sort(), members); // Providers refuse what is not about the prompt.
+      fails = true; // Agents size their context by it: an estimate in its place would be wrong.
+      await assert.rejects(ask(c, model), (e) => e.status === 400 && /the prompt is odd/.test(e.message), `${way} to ${model}`);
+    }
+  }
+});
+
+test('vectors of OpenAI\'s and Google\'s models for clients of both', { timeout: 120000 }, async (t) => {
+  const vector = [0.5, -0.25, 1e-3];
+  const p = await provider(t, { ':batchEmbedContents': ({ body }) => ({ embeddings: body.requests.map(() => ({ values: vector })) }),
+    '/embeddings': ({ body }) => ({ object: 'list', model: 'm', data: body.input.map((_, index) => ({ object: 'embedding', index, embedding: vector })), usage: { prompt_tokens: 3, total_tokens: 3 } }) });
+  const w = await world(t, { g: { dialect: 'gemini', base_url: p.url }, o: { dialect: 'openai', base_url: `${p.url}/v1` }, a: { dialect: 'anthropic', base_url: p.url } });
+  const { openai, google } = clients(w);
+  const near = (got) => got.forEach((v, i) => assert.ok(Math.abs(v - vector[i]) < 1e-6, `${got}`));
+
+  const packed = await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: ['a', 'b'], dimensions: 3 }); // In base64, unasked.
+  assert.equal(packed.data.length, 2);
+  near(packed.data[1].embedding);
+  assert.ok(packed.usage.prompt_tokens > 0);
+  assert.deepEqual(p.asked.at(-1).body.requests[1], { model: 'models/gemini-embedding-001', content: { parts: [{ text: 'b' }] }, outputDimensionality: 3 });
+  near((await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: 'a', encoding_format: 'float' })).data[0].embedding);
+  await assert.rejects(openai.embeddings.create({ model: 'g/gemini-embedding-001', input: [1, 2] }), (e) => e.status === 400 && e.param === 'input' && /texts, not tokens/.test(e.message));
+  await assert.rejects(openai.embeddings.create({ model: 'a/claude', input: 'a' }), /dialect openai or gemini/);
+
+  const both = (await google.models.embedContent({ model: 'o/text-embedding-3-small', contents: ['a', 'b'], config: { outputDimensionality: 3 } })).embeddings;
+  assert.equal(both.length, 2);
+  near(both[0].values);
+  const { url, body } = p.asked.at(-1);
+  assert.deepEqual([url, body], ['/v1/embeddings', { model: 'text-embedding-3-small', input: ['a', 'b'], encoding_format: 'float', dimensions: 3 }]);
+  const one = await fetch(`${w.url}/v1beta/models/o/e:embedContent`, { method: 'POST', headers: { 'x-goog-api-key': w.secret }, body: '{"content":{"parts":[{"text":"a"}]}}' });
+  near((await one.json()).embedding.values);
+});

@@ -1,0 +1,63 @@
+// A budget or a limit for every value: held from its first request, however many come at once and wherever.
+import assert from 'node:assert';
+import test from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+
+// A machine that is busy may not agree on a new budget in time: 503 says to come again.
+async function ask(c, n, key, user) {
+  for (;;) {
+    const r = await fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, {
+      method: 'POST', headers: { authorization: `Bearer ${key}`, ...(user ? { 'x-quorate-user': user } : {}) },
+      body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'hello' }], max_tokens: 5 }) });
+    if (r.status !== 503) return r;
+    await r.text();
+  }
+}
+
+test('each user has a budget of his own inside the team\'s, from the first request on', { timeout: 120000 }, async (t) => {
+  const c = await Cluster.start();
+  t.after(() => c.stop());
+  await c.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
+    return on === known;
+  });
+  const window = { every: 'once' };
+  await c.apply({ kind: 'team', name: 'dev', spec: {} },
+    { kind: 'budget', name: 'team', spec: { match: { team: 'dev' }, unit: 'requests', limit: 60, window } },
+    { kind: 'budget', name: 'devs', spec: { match: { team: 'dev' }, each: 'user', unit: 'requests', limit: 7, window } });
+  const { secret } = await c.key({ team: 'dev' });
+  for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${secret}` } })).status === 200);
+
+  // 99 at once, on three nodes, of a user whom nobody has heard of.
+  const many = async (user, n) => (await Promise.all(Array.from({ length: n }, async (_, i) => {
+    const r = await ask(c, c.nodes[i % 3], secret, user);
+    return [r.status, (await r.json()).error?.code];
+  }))).reduce((all, [status]) => ({ ...all, [status]: (all[status] ?? 0) + 1 }), {});
+  const first = await many('ann', 99);
+  assert.ok(first[200] <= 7 && first[200] >= 5, JSON.stringify(first));
+  assert.deepEqual(Object.keys(first).sort(), ['200', '429']);
+  await c.until('ann has used all of hers', async () => {
+    for (const n of c.nodes) await ask(c, n, secret, 'ann');
+    return (await c.admin('GET', 'budgets/devs%2Fann/status')).spent === '7';
+  });
+  assert.equal((await ask(c, c.nodes[1], secret, 'ann')).status, 429);
+  assert.equal((await ask(c, c.nodes[1], secret, 'bob')).status, 200);
+  assert.equal((await ask(c, c.nodes[1], secret, 'a name of "any" kind')).status, 200);
+
+  // A change holds for all of them; the end of it ends them.
+  await c.admin('PATCH', 'budgets/devs', { limit: 9 });
+  await c.until('ann may again', async () => (await ask(c, c.nodes[2], secret, 'ann')).status === 200);
+  assert.ok(!(await c.ctl('export')).out.includes('devs/'));
+  await c.admin('DELETE', 'budgets/devs');
+  await c.until('nobody holds her', async () => (await many('ann', 12))[200] === 12);
+  await assert.rejects(c.admin('PUT', 'budgets/x', { match: { user: '*' }, unit: 'requests', limit: 1, window }), /each: user/);
+
+  // A limit for each key.
+  await c.apply({ kind: 'limit', name: 'keys', spec: { match: { team: 'dev' }, each: 'key', requests_per_day: 4 } });
+  const { secret: other } = await c.key({ team: 'dev', name: 'other' });
+  await c.until('the key is known', async () => (await ask(c, c.nodes[0], other)).status !== 401);
+  let served = 1;
+  for (let i = 0; i < 12; i++) served += (await ask(c, c.nodes[i % 3], other)).status === 200;
+  assert.ok(served <= 4, `${served}`);
+  await c.admin('DELETE', 'keys/other');
+});

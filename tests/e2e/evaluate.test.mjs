@@ -1,0 +1,119 @@
+// Evaluators and experiments that the cluster runs itself.
+import assert from 'node:assert';
+import test from 'node:test';
+import { provider, world } from './lib/provider.mjs';
+
+const says = (content) => ({ choices: [{ index: 0, message: { role: 'assistant', content }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 5 } });
+const prompt = (name, model, content) => ({ kind: 'prompt', name, spec: { model, messages: [{ role: 'user', content }] } });
+
+test('evaluators and experiments', { timeout: 240000 }, async (t) => {
+  const models = {
+    same: (text) => text,
+    upper: (text) => text.toUpperCase(),
+    judge: (text) => (text.includes('riddle') ? 'I cannot tell.' : JSON.stringify({ score: Number(/A: [A-Z]+$/.test(text)), reason: text })),
+  };
+  const vendor = await provider(t, { '/chat/completions': ({ body }) => says(models[body.model](body.messages.at(-1).content)) });
+  const { cluster: c, url } = await world(t, { v: { dialect: 'openai', base_url: `${vendor.url}/v1` } });
+  const evaluator = (name, spec) => ({ kind: 'evaluator', name, spec: { prompt: 'judge', key: 'judge', ...spec } });
+  await c.until('all features are on', () => c.apply(prompt('judge', 'v/judge', 'Q: {{input}} A: {{output}}')));
+  const { secret } = await c.key({ team: 'a', name: 'app', can: ['read', 'prompts'] });
+  for (const name of ['judge', 'thrifty', 'slow']) await c.key({ team: 'a', name });
+  const call = (where, body, headers) => fetch(url + where, { method: body ? 'POST' : 'GET', body: JSON.stringify(body), headers: { authorization: `Bearer ${secret}`, ...headers } });
+  const ask = async (model, content, headers, more) => {
+    const a = await call('/v1/chat/completions', { model, messages: [{ role: 'user', content }], ...more }, headers);
+    assert.equal(a.status, 200, await a.text());
+    return a.headers.get('x-request-id');
+  };
+  const rows = async (query) => (await c.admin('GET', `requests?limit=1000&content=1&${query}`)).items;
+  const some = (query, n = 1) => c.until(query, async () => { const r = await rows(query); return r.length >= n && r; });
+  // Workers learn of changes in order: a new key shows that they have the ones before it.
+  const apply = async (...resources) => {
+    await c.apply(...resources);
+    const key = await c.key({ team: 'a' });
+    await c.until('the change is known', async () => (await call('/v1/models', undefined, { authorization: `Bearer ${key.secret}` })).ok);
+  };
+
+  await t.test('a score on the trace, of streams too; the judge is not judged', async () => {
+    assert.match((await c.apply(evaluator('loud', { team: 'a', percent: 100 }))).warnings.join(), /record_content/);
+    await assert.rejects(c.apply(evaluator('bad', { key: 'nobody' })), /nobody/);
+    await assert.rejects(c.apply(evaluator('bad', { percent: 101 })), /percent/);
+    await apply({ kind: 'team', name: 'a', spec: { record_content: true } });
+    const trace = 'ab'.repeat(16), id = await ask('v/upper', 'hello', { traceparent: `00-${trace}-${'cd'.repeat(8)}-01` });
+    await some('kind=score');
+    const { scores } = await (await call(`/api/public/traces/${trace}`)).json();
+    assert.deepEqual(scores.map((s) => [s.name, s.value, s.comment, s.observationId, s.source]), [['loud', 1, 'Q: hello A: HELLO', id, 'EVAL']]);
+    const [streamed] = await some(`kind=score&parent=${await ask('sim/echo', '"{{output}}" ü', {}, { stream: true })}`);
+    assert.equal(streamed.why, 'Q: "{{output}}" ü A: "{{output}}" ü');
+    const [failed] = await some(`errors=1&parent=${await ask('v/same', 'riddle')}`);
+    assert.equal(failed.why, 'loud: The judge gave no score: I cannot tell.');
+    assert.deepEqual((await some('key=judge', 3)).map((r) => r.metadata), Array(3).fill({ evaluator: 'loud' }));
+
+    // Without a traceparent the score still reaches the trace of the SDK's span.
+    const [r] = await rows(`id=${streamed.parent}`), iso = (us) => new Date(us / 1000).toISOString();
+    await call('/api/public/ingestion', { batch: [{ id: '1', type: 'generation-create', body: { id: 'g', traceId: 'own', model: 'sim/echo', startTime: iso(r.at_us), endTime: iso(r.at_us + r.total_us), usage: { input: r.input_tokens, output: r.output_tokens } } }] });
+    assert.deepEqual((await (await call('/api/public/traces/own')).json()).scores.map((s) => [s.name, s.observationId]), [['loud', 'g']]);
+  });
+
+  await t.test('a share of requests; a budget that stops the judge and nobody else', async () => {
+    await apply(evaluator('loud', {}), evaluator('half', { team: 'a', percent: 50 }), evaluator('never', { team: 'a', percent: 100, asked: 'other/*' }),
+      evaluator('capped', { team: 'a', percent: 100, key: 'thrifty' }), { kind: 'budget', name: 'judging', spec: { match: { key: 'thrifty' }, unit: 'requests', limit: 3, window: { every: 'once' } } });
+    for (let i = 0; i < 60; i++) await ask('v/same', `n${i}`);
+    assert.match((await some('kind=event&code=budget_exceeded', 57))[0].why, /^capped: .*judging/);
+    assert.equal((await some('kind=score&name=capped', 3)).length, 3);
+    assert.ok((await some('kind=score&name=half', 8)).length <= 52); // Each bound is missed once in a billion runs.
+    assert.deepEqual(await rows('name=never'), []);
+    for (const name of ['half', 'capped']) await c.admin('DELETE', `evaluators/${name}`);
+  });
+
+  const run = (...args) => c.ctl('experiment', 'run', ...args);
+  await t.test('two models over a dataset made of requests', async () => {
+    await apply({ kind: 'dataset', name: 'words', spec: { team: 'a', title: 'words' } }, { kind: 'model', name: 'v/upper', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2 } });
+    assert.match((await run('words', '--key', 'app', '--model', 'v/same')).err, /has 0 items/);
+    for (const word of ['a', 'b', 'c', 'd', 'e', 'F']) await ask('v/upper', word, { 'x-quorate-session': 'good' });
+    await some('session=good', 6);
+    assert.equal((await c.admin('POST', 'datasets/words/items?session=good')).added, 6);
+    const r = await run('words', '--key', 'app', '--model', 'v/upper,v/same', '--evaluator', 'loud', '-o', 'json');
+    assert.equal(r.code, 0, r.err);
+    const both = JSON.parse(r.out);
+    assert.deepEqual(both.map((e) => [e.name, e.state, e.runs, Object.fromEntries(e.scores.map((s) => [s.name, s.mean]))]),
+      [['v/upper', 'done', 6, { exact_match: 1, loud: 1 }], ['v/same', 'done', 6, { exact_match: 0.166666, loud: 0.166666 }]]);
+    assert.equal(both[0].cost_usd, '0.00012');
+    assert.match((await c.ctl('dataset', 'show', 'words', both.map((e) => e.id).join())).out, /v\/upper: "B" .*loud=1.*\n {2}v\/same: "b" .*loud=0/);
+    assert.match((await c.ctl('experiment', 'list', 'words')).out, /v\/upper +done +6 .*exact_match=1/);
+    const page = await c.admin('GET', 'datasets/words/items?limit=4');
+    assert.equal((await c.admin('GET', `datasets/words/items?after=${page.next}`)).items.length, 2);
+    // The SDKs read them as their own.
+    assert.equal((await (await call('/api/public/datasets/words/runs/v%2Fsame')).json()).datasetRunItems.length, 6);
+    assert.equal((await (await call(`/v1/experiments/${encodeURIComponent(Buffer.from(`Experiment:${both[0].id}`).toString('base64'))}/json`)).json())[0].annotations.length, 2);
+  });
+
+  await t.test('two versions of a prompt; mistakes are named', async () => {
+    await c.apply(prompt('greet', 'v/same', 'Hi {{name}}'), { kind: 'dataset', name: 'names', spec: { team: 'a', title: 'names' } });
+    await apply(prompt('greet', 'v/same', 'Dear {{name}}'));
+    assert.ok((await call('/api/public/dataset-items', { datasetName: 'names', input: { name: 'Ada' }, expectedOutput: 'Dear Ada' })).ok);
+    assert.match((await run('names', '--key', 'app', '--prompt', 'greet@1,greet')).out, /greet@1 .*exact_match=0\n.*greet@2 .*exact_match=1/);
+    assert.match((await run('names', '--key', 'app', '--prompt', 'greet@9')).err, /no prompt version greet@9/);
+    assert.match((await run('names', '--key', secret, '--prompt', 'greet')).err, /not its secret/);
+    await assert.rejects(c.admin('POST', 'datasets/names/experiments'), /400/);
+    await c.admin('POST', 'keys/thrifty/revoke');
+    for (const [key, why] of [['app', /needs the variable name/], ['thrifty', /revoked/]]) {
+      const r = await run('words', '--key', key, '--prompt', 'greet', '-o', 'json');
+      assert.equal(r.code, 1);
+      assert.match((await c.ctl('dataset', 'show', 'words', JSON.parse(r.out)[0].id)).out, why);
+    }
+  });
+
+  await t.test('a node that stops keeps the runs so far, and says that it stopped', async () => {
+    await apply({ kind: 'limit', name: 'slow', spec: { match: { key: 'slow' }, requests_per_day: 2 } });
+    const { ids } = await c.admin('POST', 'datasets/words/experiments', { key: 'slow', variants: [{ model: 'v/same' }] });
+    const state = async () => (await c.admin('GET', `datasets/words/items?experiments=${ids}`)).experiments[0];
+    await c.until('a run is there', async () => (await state()).runs > 0);
+    assert.equal((await state()).state, 'running');
+    const { process: node } = c.nodes[0];
+    await c.kill(c.nodes[0], 'SIGTERM');
+    assert.equal(node.exitCode, 0, c.logs());
+    c.run(c.nodes[0]);
+    await c.ready();
+    assert.equal((await c.until('it answers', state)).state, 'stopped');
+  });
+});

@@ -1,0 +1,277 @@
+// Batches, background responses and videos under hard budgets, by OpenAI's SDK: the bound is charged at the start, and
+// the provider's result takes its place without any client asking. Amounts are from OpenAI's price page.
+import assert from 'node:assert';
+import http from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import test from 'node:test';
+import OpenAI, { toFile } from 'openai';
+import { Cluster } from './lib/cluster.mjs';
+
+const things = new Map(); // Of the vendor, whose every key is an account of its own.
+let cluster, made = 0, onCreate = async () => {};
+const vendor = http.createServer(async (q, r) => {
+  const body = new Response(await buffer(q), { headers: { 'content-type': q.headers['content-type'] ?? '' } });
+  const [, , kind, id, tail] = q.url.split('?')[0].split('/');
+  const say = (answer, status = 200) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(answer));
+  const found = things.get(id), account = q.headers.authorization;
+  if (id && found?.account !== account) return say({ error: { message: 'No such object' } }, 404);
+  if (q.method === 'POST' && (!id || tail === 'remix')) {
+    const asked = /form/.test(q.headers['content-type']) ? Object.fromEntries(await body.formData()) : await body.json();
+    const object = { ...found?.object, ...asked, id: `${kind}_${++made}`, status: 'queued', error: null, usage: null };
+    things.set(object.id, { account, object });
+    await onCreate(object, r);
+    if (!asked.stream) return say(object);
+    r.writeHead(200, { 'content-type': 'text/event-stream' });
+    for (const e of [{ type: 'response.created', response: object }, { type: 'response.output_text.delta', delta: 'Hi' }]) r.write(`event: ${e.type}\ndata: ${JSON.stringify(e)}\n\n`);
+    return null;
+  }
+  if (!id) {
+    const query = new URLSearchParams(q.url.split('?')[1]), all = [...things.values()].map((x) => x.object).filter((x) => x?.id.startsWith(kind));
+    const from = all.findIndex((x) => x.id === query.get('after')) + 1, to = from + Number(query.get('limit') ?? 20);
+    return say({ object: 'list', has_more: to < all.length, data: all.slice(from, to) });
+  }
+  if (q.method === 'DELETE') return say({ id, deleted: things.delete(id) });
+  return tail === 'content' ? r.writeHead(200, { 'content-type': 'application/octet-stream' }).end(found.text ?? 'a film') : say(found.object);
+});
+const finish = (id, more) => Object.assign(things.get(id).object, { status: 'completed', ...more });
+
+test.before(async () => {
+  await new Promise((ok) => { vendor.listen(0, '127.0.0.1', ok); });
+  cluster = await Cluster.start({ nodes: 3 });
+  await cluster.until('the provider is taken', () => cluster.apply({ kind: 'provider', name: 'openai',
+    spec: { dialect: 'openai', responses: true, prices: 'openai', base_url: `http://127.0.0.1:${vendor.address().port}/v1`, api_keys: [{ value: 'of-one-account' }, { value: 'of-another' }] } }));
+});
+test.after(async () => { vendor.close(); vendor.closeAllConnections(); await cluster.stop(); });
+
+async function team(name, budget, more = {}) {
+  await cluster.apply({ kind: 'team', name, spec: {} }, { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', window: { every: 'once' }, ...budget } });
+  const { secret } = await cluster.key({ team: name, ...more });
+  // A node that has just started, or is kept waiting by a busy machine, tells clients to retry.
+  const at = (node) => new OpenAI({ apiKey: secret, baseURL: `${cluster.gatewayUrl(node)}/v1`, maxRetries: 5 });
+  for (const node of cluster.nodes) await cluster.until('the key is known', () => at(node).models.list());
+  const spent = async () => Number((await cluster.admin('GET', `budgets/${name}/status`)).spent);
+  return { at, ai: at(cluster.nodes[0]), spent, comesTo: (usd) => cluster.until(`${usd} is spent`, async () => { assert.equal(await spent(), usd); return true; }) };
+}
+const usage = async (name) => (await cluster.admin('GET', 'usage?by=team,model')).rows.filter((r) => r.team === name);
+const line = (more) => JSON.stringify({ custom_id: 'x', method: 'POST', url: '/v1/chat/completions', body: { model: 'gpt-4o', messages: [{ role: 'user', content: 'Hi' }], max_tokens: 10000, ...more } });
+async function batch(ai, text) {
+  const file = await ai.files.create({ purpose: 'batch', file: await toFile(Buffer.from(text), 'in.jsonl') });
+  return ai.batches.create({ input_file_id: file.id, endpoint: '/v1/chat/completions', completion_window: '24h' });
+}
+const TEN = `${line()}\r\n`.repeat(10); // At most 100,000 tokens at $5 a million, and the prompts.
+const SUMS = { request_counts: { completed: 10 }, usage: { input_tokens: 800, output_tokens: 20000 } }; // $0.001 + $0.10
+
+test('a batch holds its bound, and is settled by the next leader when its node has died', async () => {
+  const a = await team('a', { limit: 1 }), leader = await cluster.leader(), other = cluster.nodes.find((n) => n !== leader);
+  const { id } = await batch(a.at(leader), `\ufeff${TEN}`);
+  await cluster.until('the bound is charged', async () => await a.spent() > 0.5);
+  assert.ok(await a.spent() < 0.51);
+  await assert.rejects(batch(a.at(other), TEN), { code: 'budget_exceeded' });
+  await cluster.kill(leader);
+  finish(id, SUMS);
+  await a.comesTo(0.101);
+  cluster.run(leader);
+  await cluster.ready();
+  const row = (await usage('a')).find((r) => r.model === 'gpt-4o');
+  assert.deepEqual([row.requests, row.input_tokens, row.output_tokens, Number(row.cost_usd)], [10, 800, 20000, 0.101]);
+});
+
+test('a batch without sums is settled from its output file, and a soft budget hears only of that', async () => {
+  const b = await team('b', { limit: 0.01, mode: 'soft' }), { id } = await batch(b.ai, TEN);
+  const answer = JSON.stringify({ response: { status_code: 200, body: { pad: 'x'.repeat(50000), usage: { prompt_tokens: 80, completion_tokens: 1000 } } }, error: null });
+  things.set('file-out', { account: things.get(id).account, text: `${answer}\n${answer}\n{"response":{"status_code":400}}\n` });
+  finish(id, { status: 'expired', output_file_id: 'file-out' });
+  await b.comesTo(0.0102);
+  assert.match(await (await b.ai.files.content('file-out')).text(), /status_code/);
+});
+
+test('a batch without a bound is refused with the reason; one that fails costs nothing', async () => {
+  const c = await team('c', { limit: 1 });
+  for (const [text, message] of [[`${line()}\n${line({ model: 'o1' })}`, /line 2 names another model/], [line({ web_search_options: {} }), /line 1 uses tools/],
+    [`${line()}\n\n{`, /line 3 is no JSON/], [Buffer.from(TEN, 'utf16le'), /UTF-16/], [line({ model: 'unheard-of', max_tokens: 1 }), /no price/]]) {
+    await assert.rejects(batch(c.ai, text), { status: 400, message });
+  }
+  const { id } = await batch(c.ai, TEN);
+  await cluster.until('the bound is charged', async () => await c.spent() > 0.5);
+  finish(id, { status: 'failed' });
+  await c.comesTo(0);
+  await cluster.until('there is room again', () => batch(c.ai, TEN));
+});
+
+const BACKGROUND = { model: 'openai/gpt-4o', input: 'Hi', background: true, max_output_tokens: 10000, service_tier: 'default' };
+const USED = { usage: { input_tokens: 40, output_tokens: 5000 } }; // $0.0001 + $0.05
+
+test('a background response is its team\'s, in the account that made it, and is settled when its client has left', async () => {
+  const d = await team('d', { limit: 1 }, { models: ['openai/gpt-4o'] }), stranger = await team('e', { limit: 1 });
+  const ids = [(await d.ai.responses.create(BACKGROUND)).id];
+  for await (const e of await d.ai.responses.create({ ...BACKGROUND, stream: true })) { ids.push(e.response.id); break; }
+  const leaving = new AbortController();
+  onCreate = async (object) => { ids.push(object.id); leaving.abort(); await d.ai.models.list(); };
+  await assert.rejects(d.ai.responses.create(BACKGROUND, { signal: leaving.signal }));
+  onCreate = async () => {};
+  await cluster.until('three bounds are charged', async () => await d.spent() > 0.3);
+  assert.equal(new Set(ids.map((id) => things.get(id).account)).size, 2);
+  for (const id of ids) {
+    for (const node of cluster.nodes) await cluster.until('it is known', () => d.at(node).responses.retrieve(id));
+    finish(id, USED);
+  }
+  await assert.rejects(stranger.ai.responses.retrieve(ids[0]), { status: 404 });
+  await assert.rejects(stranger.ai.responses.create({ ...BACKGROUND, previous_response_id: ids[0] }), { status: 404 });
+  assert.equal((await d.ai.responses.retrieve(ids[0])).status, 'completed');
+  await d.ai.responses.delete(ids[0]); // Waits for the bill.
+  await d.comesTo(0.1503);
+});
+
+test('a stored response is its team\'s too, and is paid for once', async () => {
+  const j = await team('j', { limit: 1 }), stranger = await team('k', { limit: 1 });
+  const asked = { ...BACKGROUND, background: false };
+  onCreate = async (object) => finish(object.id, USED);
+  const { id } = await j.ai.responses.create(asked), next = await j.ai.responses.create({ ...asked, previous_response_id: id, store: false });
+  onCreate = async () => {};
+  assert.equal(things.get(next.id).account, things.get(id).account);
+  assert.deepEqual((await j.ai.responses.retrieve(id)).usage, USED.usage);
+  await assert.rejects(j.ai.responses.retrieve(next.id), { status: 404 });
+  await assert.rejects(stranger.ai.responses.retrieve(id), { status: 404 });
+  await assert.rejects(stranger.ai.responses.create({ ...asked, previous_response_id: id }), { status: 404 });
+  await j.comesTo(0.1002);
+  const ids = [id];
+  let stream;
+  onCreate = async (object, answer) => { stream = answer; };
+  for await (const e of await j.ai.responses.create({ ...asked, stream: true })) { ids.push(e.response.id); break; }
+  onCreate = async () => {};
+  stream.end();
+  for (const node of cluster.nodes) {
+    for (const one of ids) {
+      await cluster.until('the node knows it', () => j.at(node).responses.retrieve(one));
+      await assert.rejects(stranger.at(node).responses.create({ ...asked, previous_response_id: one }), { status: 404 });
+    }
+  }
+});
+
+test('stored responses share log entries, unless their provider has track_responses', async () => {
+  const { ai } = await team('many', { limit: 9, mode: 'soft' });
+  await cluster.apply({ kind: 'provider', name: 'strict', spec: { dialect: 'openai', responses: true, track_responses: true, base_url: `http://127.0.0.1:${vendor.address().port}/v1` } });
+  const entries = async (model) => {
+    const waiting = [];
+    onCreate = (object) => new Promise((go) => { finish(object.id, USED); if (waiting.push(go) === 12) waiting.forEach((one) => one()); });
+    const all = await Promise.all(Array.from({ length: 12 }, () => cluster.until('it answers', () => ai.responses.create({ model, input: 'Hi' }))));
+    onCreate = async () => {};
+    const objects = await Promise.all(all.map(({ id }) => cluster.until('it is written', () => cluster.admin('GET', `objects/${id}`))));
+    return new Set(objects.map((o) => o.revision)).size;
+  };
+  assert.ok(await entries('openai/gpt-4o') < 12);
+  assert.equal(await entries('strict/m'), 12);
+});
+
+test('an answer that a guardrail judged cannot be fetched past it', async () => {
+  await cluster.apply({ kind: 'route', name: 'guarded', spec: { targets: [{ provider: 'openai', model: 'gpt-4o' }] } },
+    { kind: 'guardrail', name: 'guarded', spec: { match: { model: 'guarded' }, on: ['output'], checks: [{ type: 'pii' }] } });
+  const { ai } = await team('guarded', { limit: 9 });
+  onCreate = async (object) => finish(object.id, { ...USED, output: [] });
+  const { id } = await ai.responses.create({ model: 'guarded', input: 'Hi' });
+  onCreate = async () => {};
+  await assert.rejects(ai.responses.retrieve(id), { code: 'guardrail_blocked' });
+  await ai.responses.delete(id);
+});
+
+test('a batch is refused where a guardrail holds for its model', async () => {
+  await cluster.apply({ kind: 'guardrail', name: 'mini', spec: { match: { model: 'gpt-4o-mini' }, checks: [{ type: 'pii' }] } });
+  const { ai } = await team('mini', { limit: 9 });
+  await assert.rejects(batch(ai, line({ model: 'gpt-4o-mini' })), { code: 'guardrail_blocked' });
+});
+
+const upload = async (ai) => (await ai.files.create({ purpose: 'user_data', file: await toFile(Buffer.from('ours'), 'a.pdf') })).id;
+
+test('a list goes on past pages that hold only other teams\' files', async () => {
+  const l = await team('l', { limit: 1 }), ids = [];
+  for (const own of [3, 1]) {
+    for (let i = 0; i < 130; i++) things.set(`files_${++made}`, { object: { id: `files_${made}` } });
+    for (let i = 0; i < own; i++) ids.push(await upload(l.ai));
+  }
+  await cluster.until('the last is known', () => l.ai.files.retrieve(ids[3]));
+  const page = await l.ai.files.list({ limit: 2 }), listed = [];
+  for await (const file of page) listed.push(file.id);
+  assert.deepEqual([page.data.length, listed], [2, ids]);
+});
+
+test('a batch cannot read another team\'s file', async () => {
+  const m = await team('m', { limit: 9 }), stranger = await team('n', { limit: 9 }), id = await upload(m.ai);
+  const text = `${TEN}${line({ messages: [{ role: 'user', content: [{ type: 'file', file: { file_id: id } }] }] })}`;
+  await batch(m.ai, text);
+  await assert.rejects(batch(stranger.ai, text), { status: 404 });
+});
+
+test('a batch whose output was deleted is billed neither as text for sound, nor as one long prompt', async () => {
+  await cluster.apply({ kind: 'model', name: 'openai/tiers', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, batch_multiplier: 0.5, reasoning_bounded: true,
+    long_context: { above_tokens: 5000, input_usd_per_mtok: 10, output_usd_per_mtok: 20 } } });
+  for (const [name, asked, usd] of [['o', { model: 'tiers' }, 0.023], // Half of 6,000 at $1 and 20,000 at $2.
+    ['p', { model: 'gpt-4o-audio-preview', modalities: ['text', 'audio'], audio: { voice: 'alloy', format: 'wav' } }, 1.84]]) { // At $40 and $80.
+    const t = await team(name, { limit: 50 }), { id } = await batch(t.ai, `${line(asked)}\n`.repeat(10));
+    finish(id, { ...SUMS, usage: { input_tokens: 6000, output_tokens: 20000 }, output_file_id: `file-gone-${name}` });
+    await t.comesTo(usd);
+  }
+});
+
+test('a batch of embeddings holds its input alone', async () => {
+  const q = await team('q', { limit: 0.01 });
+  const { id } = await batch(q.ai, JSON.stringify({ custom_id: 'x', method: 'POST', url: '/v1/embeddings', body: { model: 'text-embedding-3-small', input: ['word '.repeat(1000)] } }));
+  finish(id, { request_counts: { completed: 1 }, usage: { input_tokens: 1000, output_tokens: 0 } });
+  await q.comesTo(0.00001);
+});
+
+for (const [name, match, more] of [['r', { model: 'openai/gpt-4o' }], ['s', { model: 'gpt-4o' }], ['t', { provider: 'openai' }], ['u', {}, { each: 'key' }]]) {
+  test(`a budget of ${JSON.stringify({ ...match, ...more })} holds for batches`, async () => {
+    const { ai } = await team(name, { limit: 0.2, match: { team: name, ...match }, ...more });
+    await assert.rejects(batch(ai, TEN), { code: /^budget_/ });
+    await assert.rejects(batch(ai, `${line()}\n${line({ model: 'o1' })}`), /another model/);
+  });
+}
+
+test('a remix is under the budget of the route that made its video', async () => {
+  await cluster.apply({ kind: 'route', name: 'film', spec: { targets: [{ provider: 'openai', model: 'sora-2' }] } });
+  const { ai } = await team('v', { limit: 0.7, match: { team: 'v', model: 'film' } });
+  const { id } = await ai.videos.create({ model: 'film', prompt: 'A cat' });
+  await assert.rejects(ai.videos.remix(id, { prompt: 'A dog' }), { code: /^budget_/ });
+});
+
+test('a job whose id never comes, or that the provider forgets, costs its bound', async () => {
+  const f = await team('f', { limit: 1 });
+  onCreate = async (object) => { object.id = undefined; };
+  await f.ai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
+  onCreate = async () => {};
+  things.delete(`videos_${made}`);
+  const { id } = await f.ai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
+  things.delete(id);
+  await cluster.until('both are in the usage', async () => Number((await usage('f'))[0].cost_usd) === 0.8);
+  await f.comesTo(0.8);
+});
+
+test('a video costs its seconds by its size, and nothing when it fails', async () => {
+  const g = await team('g', { limit: 9 }), stranger = await team('h', { limit: 9 });
+  const asked = { model: 'openai/sora-2-pro', prompt: 'A cat', seconds: '8', size: '1792x1024' };
+  const video = await g.ai.videos.create(asked), remix = await g.ai.videos.remix(video.id, { prompt: 'A dog' });
+  assert.equal(video.model, 'sora-2-pro');
+  await g.comesTo(8);
+  await assert.rejects(g.ai.videos.create(asked), { code: 'budget_exceeded' });
+  await assert.rejects(g.ai.videos.create({ ...asked, size: '3840x2160' }), { code: 'unpriced_model' });
+  finish(video.id);
+  finish(remix.id, { status: 'failed', error: { code: 'moderation_blocked', message: 'No' } });
+  await g.comesTo(4);
+  assert.equal((await g.ai.videos.retrieve(remix.id)).error.code, 'moderation_blocked');
+  assert.equal(await (await g.ai.videos.downloadContent(video.id)).text(), 'a film');
+  assert.deepEqual((await g.ai.videos.list()).data.map((v) => v.id), [video.id, remix.id]);
+  await assert.rejects(stranger.ai.videos.downloadContent(video.id), { status: 404 });
+  const file = await g.ai.files.create({ purpose: 'vision', file: await toFile(Buffer.from('a picture'), 'cat.png') });
+  await cluster.until('the file is known', () => g.ai.files.retrieve(file.id));
+  await assert.rejects(stranger.ai.videos.create({ ...asked, input_reference: { file_id: file.id } }), { status: 404 });
+});
+
+test('a job outlives the whole cluster, and its bound never shows as usage', async () => {
+  const i = await team('i', { limit: 1 }), { id } = await batch(i.ai, TEN);
+  await Promise.all(cluster.nodes.map((n) => cluster.kill(n, 'SIGTERM')));
+  finish(id, SUMS);
+  for (const n of cluster.nodes) cluster.run(n);
+  await cluster.ready();
+  await i.comesTo(0.101);
+  assert.equal((await usage('i')).reduce((sum, r) => sum + Number(r.cost_usd), 0), 0.101);
+});

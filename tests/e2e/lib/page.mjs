@@ -1,0 +1,126 @@
+// The page of a node in headless Chromium, as somebody uses it: by what is read and heard, not by how it is made.
+import assert from 'node:assert';
+import fs from 'node:fs';
+import path from 'node:path';
+import { chromium } from 'playwright-core';
+
+export const BROWSER = process.env.PATH.split(':').flatMap((dir) => [`${dir}/chromium`, `${dir}/google-chrome`]).find((f) => fs.existsSync(f));
+const AXE = fs.readFileSync(path.resolve(import.meta.dirname, '../node_modules/axe-core/axe.min.js'), 'utf8');
+const SHOTS = process.env.QUORATE_SHOTS; // A folder: pictures of what the tests see, for people to look at.
+
+// Spans "step-N" for a long list, ten in a trace.
+export function sendSteps(cluster, key, from, n) {
+  const ms = Date.now();
+  const spans = Array.from({ length: n }, (_, i) => from + i + 1).map((no) => ({
+    traceId: String(Math.ceil(no / 10)).padStart(32, '0'), spanId: String(no).padStart(16, '0'), name: `step-${no}`, startTimeUnixNano: `${ms}000000`, endTimeUnixNano: `${ms + 9}000000` }));
+  return cluster.until('spans are taken', async () => (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/traces`, {
+    method: 'POST', headers: { 'authorization': `Bearer ${key}`, 'content-type': 'application/json' }, body: JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans }] }] }) })).ok);
+}
+
+export class Page {
+  static async open(t, url, { width = 1280, height = 900, theme = 'light', token } = {}) {
+    const p = new Page();
+    p.url = url;
+    p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu'] });
+    t.after(() => p.browser.close());
+    const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: 'Europe/Paris', locale: 'en-GB' });
+    context.setDefaultTimeout(30000);
+    p.tab = await context.newPage();
+    p.wrong = [];
+    p.tab.on('console', (line) => { if (['error', 'warning'].includes(line.type())) p.wrong.push(line.text()); });
+    p.tab.on('pageerror', (e) => p.wrong.push(String(e)));
+    await p.tab.goto(`${url}/ui/`);
+    if (token) await p.logIn(token);
+    return p;
+  }
+
+  async logIn(token) {
+    await this.tab.getByLabel('Admin token').fill(token);
+    await this.tab.getByRole('button', { name: 'Log in' }).click();
+    await this.tab.getByRole('button', { name: 'Log out' }).waitFor();
+  }
+
+  async go(where) {
+    await this.tab.evaluate((to) => { location.hash = to; }, `#/${where}`);
+    await this.settled();
+  }
+
+  // Everything that was asked for is there.
+  async settled() {
+    await this.tab.waitForFunction((at) => at === location.hash && document.querySelector('h1') && !document.body.textContent.includes('Loading…'),
+      await this.tab.evaluate(() => new Promise((ok) => { requestAnimationFrame(() => requestAnimationFrame(() => ok(location.hash))); })));
+  }
+
+  press(name) { return this.tab.getByRole('button', { name, exact: true }).click(); }
+  sees(text) { return this.tab.getByText(text).first().waitFor(); }
+  row(name) { return this.tab.getByRole('row').filter({ has: this.tab.getByRole('rowheader', { name, exact: true }) }); }
+
+  // What axe-core finds that keeps somebody from using the page.
+  async isUsable(what) {
+    await this.tab.evaluate(AXE);
+    const { violations } = await this.tab.evaluate(() => globalThis.axe.run(document, { resultTypes: ['violations'] }));
+    const serious = violations.filter((v) => ['serious', 'critical'].includes(v.impact))
+      .map((v) => `${v.id}: ${v.help}\n  ${v.nodes.slice(0, 5).map((n) => `${n.html}\n    ${n.failureSummary}`).join('\n  ')}`);
+    assert.ok(serious.length === 0, `${what}: ${serious.join('\n')}`);
+    const wide = await this.tab.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
+    assert.ok(wide <= 0, `${what}: ${wide} pixels wider than the window`);
+    assert.ok(this.wrong.length === 0, `${what}: the console says ${this.wrong.join('\n')}`);
+  }
+
+  // Waits until the chart has a bar in the colour of the theme.
+  drawsBar() {
+    return this.tab.waitForFunction(() => {
+      const canvas = document.querySelector('canvas');
+      const copy = new globalThis.OffscreenCanvas(canvas.width, canvas.height).getContext('2d');
+      copy.drawImage(canvas, 0, 0);
+      copy.fillStyle = globalThis.getComputedStyle(canvas).getPropertyValue('--chart-first');
+      copy.fillRect(0, 0, 1, 1);
+      const pixels = new Uint32Array(copy.getImageData(0, 0, canvas.width, canvas.height).data.buffer);
+      return pixels.filter((x) => x === pixels[0]).length > 500;
+    });
+  }
+
+  // Scrolls a list of records, frame by frame, until so many rows have passed. `most`: in the document at a time;
+  // `leap`: the most pixels that a row in the window has moved by itself; `stalls`: ms at the end, waiting for rows.
+  scrollList(rows, pixels = 150) {
+    return this.tab.evaluate(async ([wanted, step]) => {
+      const seen = new Set();
+      let most = 0, leap = 0, moved = Date.now();
+      const stalls = [0];
+      for (let news = Date.now(); seen.size < wanted && Date.now() - news < 30000;) {
+        const y = globalThis.scrollY;
+        globalThis.scrollBy(0, step);
+        if (globalThis.scrollY === y) stalls[stalls.length - 1] = Date.now() - moved;
+        else {
+          moved = Date.now();
+          if (stalls.at(-1) > 0) stalls.push(0);
+        }
+        const row = document.elementFromPoint(globalThis.innerWidth / 2, globalThis.innerHeight / 2).closest('tr');
+        const top = row?.getBoundingClientRect().top;
+        await new Promise((ok) => { requestAnimationFrame(ok); });
+        if (row) leap = Math.max(leap, Math.abs(row.getBoundingClientRect().top - top));
+        const links = document.querySelectorAll('tbody th a');
+        for (const a of links) if (!seen.has(a.title) && seen.add(a.title)) news = Date.now();
+        most = Math.max(most, links.length);
+      }
+      if (seen.size < wanted) throw new Error(`the list ends after ${seen.size} rows`);
+      return { most, leap, stalls };
+    }, [rows, pixels]);
+  }
+
+  // With QUORATE_SHOTS: checked and pictured at three widths in both themes.
+  async shot(name) {
+    if (!SHOTS) return;
+    const size = this.tab.viewportSize();
+    for (const colorScheme of ['dark', 'light']) {
+      for (const width of [390, 1000, 1600]) {
+        await this.tab.emulateMedia({ colorScheme });
+        await this.tab.setViewportSize({ ...size, width });
+        await this.settled();
+        await this.isUsable(`${name}, ${width} pixels, ${colorScheme}`);
+        await this.tab.screenshot({ path: path.join(SHOTS, `${name}-${width}-${colorScheme}.png`) });
+      }
+    }
+    await this.tab.setViewportSize(size);
+  }
+}

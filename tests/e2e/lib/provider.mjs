@@ -1,0 +1,38 @@
+// A provider whose answers a test gives, and a cluster of one node that knows it.
+import assert from 'node:assert';
+import http from 'node:http';
+import { Cluster } from './cluster.mjs';
+
+// Answers every path by a function of its own; what it was asked is kept.
+export async function provider(t, answers) {
+  const asked = [];
+  const server = http.createServer((q, r) => {
+    const parts = [];
+    q.on('data', (d) => parts.push(d)).on('end', () => {
+      const bytes = Buffer.concat(parts);
+      const one = { url: q.url, headers: q.headers, bytes, body: bytes.length > 0 ? JSON.parse(bytes) : null };
+      asked.push(one);
+      const found = Object.keys(answers).find((k) => q.url.includes(k));
+      const answer = found ? answers[found](one) : { status: 404, body: { error: { message: 'nothing here' } } };
+      const stream = typeof answer === 'string' || Buffer.isBuffer(answer);
+      r.writeHead(answer.status ?? 200, { 'content-type': stream ? 'text/event-stream' : 'application/json' }).end(stream ? answer : JSON.stringify(answer.body ?? answer));
+    });
+  });
+  await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
+  t.after(() => { server.close(); server.closeAllConnections(); });
+  return { asked, url: `http://127.0.0.1:${server.address().port}` };
+}
+
+export async function world(t, providers = {}) {
+  const cluster = await Cluster.start({ nodes: 1 });
+  t.after(() => cluster.stop());
+  const resources = [{ kind: 'team', name: 'a', spec: {} }, ...Object.entries(providers).map(([name, spec]) => ({ kind: 'provider', name, spec: { allow_private: true, ...spec } }))];
+  await cluster.until('the cluster takes its newest dialects', async () => cluster.apply(...resources).then(() => true, (e) => {
+    assert.match(e.message, /not before all nodes/);
+    return false;
+  }));
+  const { secret } = await cluster.key({ team: 'a' });
+  const url = cluster.gatewayUrl(cluster.nodes[0]);
+  await cluster.until('the key is known', async () => (await fetch(`${url}/v1/models`, { headers: { authorization: `Bearer ${secret}` } })).status === 200);
+  return { cluster, url, secret };
+}

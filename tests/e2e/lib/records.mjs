@@ -1,0 +1,33 @@
+// For tests of records: teams with keys that every node knows, and requests of theirs.
+import assert from 'node:assert';
+
+// @specs: by name. Gives a key of each, by name.
+export async function teamsWithKeys(c, specs) {
+  await c.until('the newest fields are taken', async () => {
+    const cluster = await c.admin('GET', 'cluster');
+    return cluster.feature_level === cluster.feature_level_known;
+  });
+  const keys = {};
+  for (const [name, spec] of Object.entries(specs)) {
+    await c.apply({ kind: 'team', name, spec });
+    keys[name] = (await c.key({ team: name, name, can: ['read'] })).secret;
+    const headers = { authorization: `Bearer ${keys[name]}` };
+    for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers })).ok);
+  }
+  return keys;
+}
+
+// A POST to the gateway, again after 503 as SDKs do; gives the id of the request.
+export async function post(c, n, key, path, body) {
+  for (;;) {
+    const r = await fetch(c.gatewayUrl(n) + path, { method: 'POST', body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' } });
+    const text = await r.text();
+    if (r.status === 503) continue;
+    assert.ok(r.status < 500, text);
+    return r.headers.get('x-request-id');
+  }
+}
+
+export const chat = (c, n, key, content, model = 'sim/echo') =>
+  post(c, n, key, '/v1/chat/completions', { model, max_tokens: 20, messages: [{ role: 'user', content }] });

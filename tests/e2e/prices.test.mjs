@@ -1,0 +1,44 @@
+// Newer prices: a published list is taken, every node bills by it, and `get models` says whose it is.
+import assert from 'node:assert';
+import fs from 'node:fs';
+import path from 'node:path';
+import test from 'node:test';
+import { provider, world } from './lib/provider.mjs';
+
+test('newer prices are taken from a published list', async (t) => {
+  const vendor = await provider(t, { '/chat/completions': ({ body }) => ({ id: 'c1', object: 'chat.completion', created: 1, model: body.model,
+    choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1000000, completion_tokens: 0, total_tokens: 1000000 } }) });
+  const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai' } });
+  const cost = async (model) => {
+    const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'x-quorate-include-cost': '1' }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'hi' }] }) });
+    return (await r.json()).usage.cost;
+  };
+  const line = async (name) => (await cluster.ctl('get', 'models')).out.split('\n').find((l) => l.startsWith(`${name} `));
+
+  assert.equal(await cost('openai/gpt-4o-mini'), 0.15);
+  await cluster.until('it has been asked', async () => /built in +\d{4}-\d\d-\d\d/.test(await line('openai/gpt-4o-mini')));
+
+  // 4,000 further models: more than one change of the state holds.
+  const entry = (price) => ({ litellm_provider: 'openai', input_cost_per_token: price, output_cost_per_token: 4e-6, max_input_tokens: 128000, max_output_tokens: 16384 });
+  const list = { 'gpt-4o-mini': entry(5e-7), 'gpt-new': entry(1e-6) };
+  for (let i = 0; i < 20000; i++) list[`vendor${i % 10}/model-${i}`] = { ...entry(1e-6 * (i + 1)), litellm_provider: `vendor${i % 10}` };
+  const file = path.join(cluster.dir, 'prices.json');
+  fs.writeFileSync(file, JSON.stringify(list));
+  const r = await cluster.ctl('prices', 'import', file);
+  assert.equal(r.code, 0, r.err);
+  assert.match(r.out, /20002 prices of 11 vendors/);
+  await cluster.until('it is billed so', async () => (await cost('openai/gpt-4o-mini')) === 0.5);
+  assert.equal(await cost('openai/gpt-new'), 1);
+  assert.equal(await cost('openai/gpt-4.1-nano'), 0.1, 'what the new list lacks is as before');
+  assert.match(await line('openai/gpt-4o-mini'), / 0\.5 +4 +128000 +16384 +LiteLLM +\d{4}-\d\d-\d\d +0$/);
+
+  await cluster.apply({ kind: 'model', name: 'openai/my-deployment', spec: { same_as: 'openai/gpt-new', max_output_tokens: 100 } });
+  await cluster.until('a model under another name costs the same', async () => (await cost('openai/my-deployment')) === 1);
+  assert.equal((await cluster.ctl('delete', 'pricelist', 'openai')).code, 0);
+  await cluster.until('the built-in price is back', async () => (await cost('openai/gpt-4o-mini')) === 0.15);
+
+  fs.writeFileSync(file, '{"gpt-4o": 1}');
+  const odd = await cluster.ctl('prices', 'import', file);
+  assert.equal(odd.code, 1);
+  assert.match(odd.err, /it has no prices of tokens/);
+});

@@ -1,0 +1,62 @@
+// `quoratectl provider`: a vendor by its name, any server by its address; what a test of one says.
+import assert from 'node:assert';
+import test from 'node:test';
+import { freePorts } from './lib/cluster.mjs';
+import { provider, world } from './lib/provider.mjs';
+
+const chat = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } };
+
+test('providers by quoratectl', { timeout: 120000 }, async (t) => {
+  const good = ({ headers }) => headers.authorization === 'Bearer sk-good' || headers['x-api-key'] === 'sk-good';
+  const p = await provider(t, {
+    '/v1/models': (q) => (good(q) ? { object: 'list', data: [{ id: 'gpt-a' }, { id: 'gpt-b' }] } : { status: 401, body: { error: { message: 'Incorrect API key provided: sk-bad', code: 'invalid_api_key' } } }),
+    '/v1/chat/completions': (q) => (good(q) ? chat : { status: 401, body: { error: { message: 'no' } } }),
+  });
+  const w = await world(t);
+  await w.cluster.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await w.cluster.admin('GET', 'cluster');
+    return on === known;
+  });
+  const run = (...args) => w.cluster.ctl(...args);
+  Object.assign(process.env, { OPENAI_API_KEY: 'sk-good', OTHER_API_KEY: 'sk-bad\n' });
+  delete process.env.GROQ_API_KEY;
+
+  await t.test('add: the key of this shell is stored sealed, and it works', async () => {
+    const r = await run('provider', 'add', 'openai', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v1`);
+    assert.equal(r.code, 0, r.err);
+    assert.match(r.out, /^provider openai: created, openai at http/);
+    const shown = await w.cluster.admin('GET', 'providers/openai');
+    assert.match(shown.spec.api_key.value ?? shown.spec.api_key, /^sealed:/);
+    assert.equal(shown.spec.prices, 'openai', 'a proxy bills as its vendor');
+    await w.cluster.until('it answers', async () => (await fetch(`${w.url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${w.secret}` }, body: JSON.stringify({ model: 'openai/gpt-a', messages: [{ role: 'user', content: 'hi' }] }) })).status === 200);
+    assert.match((await run('provider', 'add', 'openai', '--url', p.url)).err, /exists already/);
+  });
+  await t.test('test: says what is wrong', async () => {
+    const [port] = await freePorts(1);
+    const says = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
+    assert.match(await says('openai'), /^0 .*takes the credential, and has 2 models/);
+    assert.match(await says('openai', 'gpt-b'), /^0 /);
+    assert.match(await says('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
+    for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
+      ['claude', '--vendor', 'anthropic', '--url', p.url, '--key-env', 'OPENAI_API_KEY']]) { const r = await run('provider', 'add', ...args); assert.equal(r.code, 0, r.err); }
+    await w.cluster.until('all are known', async () => (await run('provider', 'test', 'claude')).code === 0);
+    const two = await run('provider', 'test', 'two');
+    assert.equal(two.code, 1);
+    assert.match(two.out, /yes +it answers.*\n.*no +it refuses the credential \(401\)/);
+    assert.doesNotMatch(two.out, /sk-/);
+    assert.match(await says('short'), /^1 .*nothing is at .*base_url may lack a part/);
+    assert.match(await says('gone'), /^1 .*nobody answers at 127\.0\.0\.1/);
+    assert.match((await run('provider', 'test', 'nobody')).err, /no provider nobody/);
+  });
+  await t.test('status tells of each credential', async () => {
+    const r = await run('provider', 'status', '-o', 'json');
+    assert.deepEqual(JSON.parse(r.out).filter((i) => i.provider === 'two').map((i) => i.state), ['ok', 'ok']);
+  });
+  await t.test('what is missing is said', async () => {
+    const says = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
+    assert.match(await says('nobody'), /no vendor 'nobody'.*give --url/);
+    assert.match(await says('azure'), /give --url https:\/\/RESOURCE\.openai\.azure\.com/);
+    assert.match(await says('groq'), /set GROQ_API_KEY/);
+    assert.ok((await w.cluster.ctlOffline('provider', 'vendors')).out.split('\n').length > 61);
+  });
+});

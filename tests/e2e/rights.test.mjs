@@ -1,0 +1,181 @@
+// Nobody gets more than their role gives: every line of the two tables of calls is tried with each of them.
+import assert from 'node:assert';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import path from 'node:path';
+import test, { after, before } from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+import { here } from './lib/here.mjs';
+import { sendSteps } from './lib/page.mjs';
+
+const source = (file) => fs.readFileSync(path.resolve(here, '../..', file), 'utf8');
+const table = (file) => [...source(file).matchAll(/^X\((\w+), "([^"]+)", (.*)/gm)].map(([, method, where, rest]) => ({ method, where, rest }));
+const KINDS = [...source('base/spec/spec.h').matchAll(/^ +X\([A-Z]+, (\w+)\)/gm)].map(([, kind]) => `${kind}s`);
+const CALLS = table('node/api/calls.def').flatMap((c) => (c.where[0] === '@' ? KINDS.map((k) => ({ ...c, where: c.where.replace('@', k) })) : [c]));
+
+// Whatever belongs to the other team is called "theirs", and holds "private" where it has a text.
+const budget = (match, more) => ({ match, unit: 'requests', limit: 1000, window: { every: 'once' }, ...more });
+let cluster, viewer, operator, lead, key, theirRequest;
+
+async function ask(token, method, where, body = {}, base = `http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/`) {
+  const r = await fetch(base + where, { method, headers: { authorization: `Bearer ${token}` }, body: method === 'GET' ? undefined : JSON.stringify(body) });
+  return { status: r.status, text: await r.text(), id: r.headers.get('x-request-id') };
+}
+const gateway = (secret, method, where, body) => ask(secret, method, where, body, cluster.gatewayUrl(cluster.nodes[0]));
+const chat = (secret, content) => gateway(secret, 'POST', '/v1/chat/completions', { model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content }] });
+const changes = async () => (await cluster.admin('GET', 'audit')).changes;
+
+// Makes every call on the other team's things; none may change anything.
+async function walk(token, check) {
+  const known = await changes();
+  for (const { method, where } of CALLS) {
+    const target = where.replaceAll('*', where.startsWith('requests/') ? theirRequest : 'theirs') + (where === 'events' ? '?follow=false' : '');
+    const body = where === 'apply' ? { resources: [{ kind: 'user', name: 'theirs', spec: { team: 'ours' } }] } : { team: where === 'keys' ? 'theirs' : 'ours' };
+    const { status, text } = await ask(token, method, target, body);
+    assert.ok(check(`${method} ${where}`, status, text), `${method} ${target}: ${status} ${text.slice(0, 300)}`);
+  }
+  return (await changes()).slice(known.length);
+}
+
+before(async () => {
+  assert.ok(KINDS.length >= 15 && CALLS.length >= 100, 'the tables are read');
+  cluster = await Cluster.start({ nodes: 1 });
+  operator = (await cluster.until('roles are known', () => cluster.admin('POST', 'tokens', { name: 'oncall', role: 'operator' }))).secret;
+  viewer = (await cluster.admin('POST', 'tokens', { name: 'theirs', role: 'viewer' })).secret;
+  await cluster.apply({ kind: 'org', name: 'theirs', spec: {} }, { kind: 'route', name: 'theirs', spec: { targets: [{ provider: 'sim', model: 'echo' }] } });
+  for (const [team, text] of [['theirs', 'private'], ['ours', 'plain']]) {
+    await cluster.apply(
+      { kind: 'team', name: team, spec: { record_content: true } },
+      { kind: 'user', name: team, spec: { team } },
+      { kind: 'dataset', name: team, spec: { team, title: text } },
+      { kind: 'budget', name: team, spec: budget({ team }) },
+      { kind: 'budget', name: `${team}-each`, spec: budget({ team }, { each: 'key' }) },
+      { kind: 'limit', name: team, spec: { match: { team }, requests_per_minute: 6000 } });
+    key = (await cluster.key({ team, name: team })).secret;
+    const { id } = await cluster.until('the key works', async () => chat(key, text).then((r) => r.status === 200 && r));
+    theirRequest ??= id;
+    await cluster.until('it is recorded and counted', async () => (await cluster.admin('GET', `requests?id=${id}`)).items.length === 1
+      && (await cluster.admin('GET', `usage?filter=team=${team}`)).rows.length > 0);
+    await cluster.admin('POST', `datasets/${team}/items`);
+  }
+  lead = JSON.parse((await cluster.ctl('token', 'create', 'lead', '--team', 'ours', '-o', 'json')).out).secret;
+});
+after(() => cluster.stop());
+
+test('a key is nobody to the admin API, and without rights reads and changes nothing at the gateway', async () => {
+  assert.deepEqual(await walk(key, (call, status) => status === 401), []);
+  for (const { method, where, rest } of table('node/told/calls.def')) {
+    const { status, text } = await gateway(key, method, where.replaceAll('{}', 'theirs'));
+    assert.equal(status === 403, /TOLD_READ|TOLD_WRITE/.test(rest), `${method} ${where}: ${status} ${text}`);
+    assert.doesNotMatch(text, /private/, where);
+  }
+  for (const token of [viewer, lead]) assert.equal((await chat(token, 'x')).status, 401, 'and an admin token is no key');
+});
+
+test('a viewer reads, but no snapshot and no secrets, and changes nothing', async () => {
+  const may = (call) => (call.startsWith('GET ') && call !== 'GET snapshot') || call === 'POST logout';
+  assert.deepEqual(await walk(viewer, (call, status) => (may(call) ? ![401, 403].includes(status) : status === 403)), []);
+  assert.equal((await ask(viewer, 'GET', 'providers?secrets_for=x')).status, 403);
+});
+
+test('a team admin gets nothing of another team from any call', async () => {
+  assert.deepEqual(await walk(lead, (call, status, text) => !text.includes('private')
+    && (status === 200 ? call.startsWith('GET ') && !call.includes('*') && !text.includes('theirs') : [400, 403, 404].includes(status))), []);
+  for (const where of ['cluster', 'audit', 'metrics', 'tokens', 'health', 'snapshot', 'keys?secrets_for=x']) assert.equal((await ask(lead, 'GET', where)).status, 403, where);
+  for (const where of ['requests?team=theirs', 'requests?kind=item&content=1', 'requests?text=private', 'requests/sums?by=team', 'usage?filter=team=theirs', 'status/limits?name=theirs']) {
+    const { status, text } = await ask(lead, 'GET', where);
+    assert.equal(status, 200, where);
+    assert.doesNotMatch(text, /theirs|private/, where);
+  }
+  for (const where of ['teams', 'keys', 'users', 'datasets', 'status/budgets', 'status/limits', 'usage', 'requests', 'budgets/ours-each%2Fours/status']) {
+    assert.match((await ask(lead, 'GET', where)).text, /"(name|team)":"ours/, where);
+  }
+  assert.equal(JSON.parse((await ask(lead, 'GET', 'status/budgets?limit=3')).text).next, undefined, 'pages count what is shown');
+});
+
+test('a team admin manages what is below the team, and not what holds it', async () => {
+  await cluster.key({ team: 'ours', name: 'editor', can: ['prompts'] });
+  await cluster.apply({ kind: 'user', name: 'nomad', spec: {} });
+  for (const [status, ...call] of [
+    [200, 'PUT', 'users/ada', { team: 'ours' }],
+    [201, 'POST', 'keys', { team: 'ours', name: 'app', user: 'ada', can: ['read'] }],
+    [201, 'POST', 'keys/app/rotate'],
+    [200, 'PUT', 'budgets/app', budget({ team: 'ours', key: 'app' })],
+    [200, 'PUT', 'limits/each', { match: { team: 'ours' }, each: 'user', concurrency: 2 }],
+    [403, 'PATCH', 'budgets/ours', { limit: 9999 }],
+    [403, 'PUT', 'budgets/ours', budget({ team: 'ours', key: 'app' })],
+    [403, 'DELETE', 'limits/ours'],
+    [403, 'POST', 'budgets/ours/override'],
+    [403, 'PUT', 'budgets/wide', budget({ user: 'ada' })],
+    [403, 'PUT', 'budgets/wide', budget({ team: 'ours', key: 'theirs' })],
+    [403, 'PATCH', 'teams/ours', { record_content: false }],
+    [403, 'PATCH', 'keys/app', { team: 'theirs', user: null }],
+    [403, 'PUT', 'guardrails/uncompiled', { checks: [{ type: 'regex', patterns: ['('], action: 'block' }] }],
+    [403, 'POST', 'keys', {}],
+    [400, 'POST', 'keys', { team: 'ours', hash: 'a'.repeat(64) }],
+    [400, 'PUT', 'keys/brought', { team: 'ours', hash: 'a'.repeat(64) }],
+    ...[{ user: 'theirs' }, { can: ['prompts'] }, { see_amounts: true }, { byok: 'allow' }, { oidc_group: 'staff' }].map((more) => [403, 'POST', 'keys', { team: 'ours', ...more }]),
+    [403, 'POST', 'apply?dry_run=true', { resources: [{ kind: 'budget', name: 'theirs-each', spec: budget({ team: 'ours', key: 'app' }) }] }],
+    ...[{ user: 'nomad' }, { oidc_group: 'staff' }].flatMap((more) => [
+      [403, 'POST', 'keys', { team: 'ours', revoked: true, ...more }], [403, 'PATCH', 'keys/editor', { revoked: true, ...more }]]),
+    [403, 'PATCH', 'keys/editor', { revoked: true, team: 'theirs' }],
+    [403, 'POST', 'keys/editor/rotate'],
+    [200, 'POST', 'keys/editor/revoke'],
+    [400, 'PATCH', 'keys/editor', { revoked: false }],
+    [200, 'DELETE', 'budgets/app'],
+  ]) {
+    const r = await ask(lead, ...call);
+    assert.equal(r.status, status, `${JSON.stringify(call)}: ${r.text}`);
+  }
+  assert.equal((await changes()).at(-1).who, 'lead');
+});
+
+test('the names of another team’s deleted key and budget bring nothing of their past', async () => {
+  await cluster.apply({ kind: 'budget', name: 'reused', spec: budget({ team: 'theirs' }) });
+  const { secret } = await cluster.key({ team: 'theirs', name: 'reused' });
+  const status = async (token, kind) => JSON.parse((await ask(token, 'GET', `${kind}/reused/status`)).text);
+  await sendSteps(cluster, secret, 0, 1);
+  await cluster.admin('POST', 'budgets/reused/adjust', { amount: '-1', reason: 'private' });
+  await cluster.until('both are used', async () => (await status(viewer, 'keys')).last_batch_at && (await status(viewer, 'budgets')).spent === '1');
+  for (const kind of ['keys', 'budgets']) await cluster.admin('DELETE', `${kind}/reused`);
+  const mine = JSON.parse((await ask(lead, 'POST', 'keys', { team: 'ours', name: 'reused' })).text).secret;
+  assert.equal((await ask(lead, 'PUT', 'budgets/reused', budget({ team: 'ours', key: 'reused' }))).status, 409);
+  assert.equal((await status(lead, 'keys')).last_batch_at, null);
+  await sendSteps(cluster, mine, 1, 1);
+  await cluster.until('its own batch shows', async () => (await status(lead, 'keys')).last_batch_at);
+});
+
+test('an operator runs the cluster and revokes keys, and configures nothing', async () => {
+  const never = /^(PUT|PATCH|DELETE) [^/]+\/\*$|^POST (apply|tokens|keys|keys\/\*\/rotate|datasets\/\*\/\w+)$|snapshot/;
+  const always = /^GET|^POST (cluster|budgets|providers)|revoke/;
+  const made = await walk(operator, (call, status) => (never.test(call) ? status === 403 : !always.test(call) || status !== 403));
+  assert.deepEqual(made.filter((c) => c.kind === 'key').map((c) => [c.who, c.name]), [['oncall', 'theirs']]);
+});
+
+test('a prompt is tried with a key, which pays; who asks may leave before the answer', async (t) => {
+  const silent = http.createServer().listen(0, '127.0.0.1');
+  t.after(() => { silent.closeAllConnections(); silent.close(); });
+  await once(silent, 'listening');
+  await cluster.apply(
+    { kind: 'provider', name: 'silent', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${silent.address().port}/v1`, allow_private: true } },
+    { kind: 'prompt', name: 'hello', spec: { messages: [{ role: 'user', content: 'Greet {{name}}.' }] } });
+  const tried = (secret, model, signal) => fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/prompts/hello@1/try`, {
+    method: 'POST', signal, headers: { 'authorization': `Bearer ${lead}`, 'x-api-key': secret }, body: JSON.stringify({ model, variables: { name: 'Ada' } }) });
+  await cluster.until('the prompt is known', async () => (await tried(key, 'sim/echo')).ok);
+  assert.equal((await tried('qk-wrong', 'sim/echo')).status, 403);
+  const leaves = new AbortController();
+  silent.once('request', () => leaves.abort());
+  await assert.rejects(tried(key, 'silent/m', leaves.signal));
+  assert.match(await (await tried(key, 'sim/echo')).text(), /Greet Ada/);
+});
+
+test('a token has a role or a team that exists, also after a restart', async () => {
+  for (const wrong of [{ team: 'none' }, { role: 'team' }, { role: 'admin', team: 'ours' }, { team: '' }, { team: 7 }, { team: 'x'.repeat(200) }, { role: 'logout' }]) {
+    assert.equal((await ask(cluster.token, 'POST', 'tokens', { name: 'x', ...wrong })).status, 400, JSON.stringify(wrong));
+  }
+  await cluster.kill(cluster.nodes[0]);
+  cluster.run(cluster.nodes[0]);
+  await cluster.ready();
+  assert.deepEqual(JSON.parse((await ask(lead, 'GET', 'whoami')).text), { name: 'lead', role: 'team', team: 'ours', teams: ['ours'] });
+});

@@ -1,0 +1,122 @@
+// A request and its span as one; coding agents; what a sender is told of bad spans; spans and metrics for a backend.
+import assert from 'node:assert';
+import { randomBytes } from 'node:crypto';
+import test from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+import { provider, world } from './lib/provider.mjs';
+import { teamsWithKeys } from './lib/records.mjs';
+
+const hex = (n) => randomBytes(n).toString('hex');
+const now = () => `${Date.now()}000000`;
+const value = (v) => (Array.isArray(v) ? { arrayValue: { values: v.map(value) } } : { [typeof v === 'string' ? 'stringValue' : Number.isInteger(v) ? 'intValue' : 'doubleValue']: v });
+const attrs = (o) => Object.entries(o).map(([key, v]) => ({ key, value: value(v) }));
+const plain = (x) => Object.fromEntries(x.attributes.map((a) => [a.key, Object.values(a.value)[0]]));
+const chat = (model, content = 'Hello') => ({ model, messages: [{ role: 'user', content }] });
+
+test('what applications and agents report', { timeout: 240000 }, async (t) => {
+  const { cluster: c, url } = await world(t);
+  const { secret } = await c.until('all features are on', () => c.key({ team: 'a', name: 'app', can: ['read'] }));
+  const call = (where, body, headers) => fetch(url + where, { method: body ? 'POST' : 'GET', body: JSON.stringify(body), headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json', ...headers } });
+  const json = async (...args) => { const a = await call(...args); assert.ok(a.ok, await a.clone().text()); return a.json(); };
+  await c.until('the key is known', () => json('/v1/models'));
+  const send = (...spans) => json('/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
+  const rows = async (query) => (await c.admin('GET', `requests?content=1&${query}`)).items;
+  assert.match((await c.ctl('key', 'status', 'app')).out, /^No batch has come/);
+
+  for (const linked of [true, false]) {
+    await t.test(`a request and its span are one row, ${linked ? 'with' : 'without'} traceparent`, async () => {
+      const traceId = hex(16), spanId = hex(8), user = hex(4), startTimeUnixNano = now();
+      const a = await call('/v1/chat/completions', chat('sim/echo'), { 'x-quorate-user': user, ...linked && { traceparent: `00-${traceId}-${spanId}-01` } });
+      const { usage } = await a.json(), id = a.headers.get('x-request-id');
+      const request = await c.until('it is recorded', async () => (await rows(`id=${id}`))[0]);
+      await send({ traceId, spanId, name: 'ask', startTimeUnixNano, endTimeUnixNano: `${request.at_us + request.total_us + 1000}000`, attributes: attrs({
+        'user.id': user, 'gen_ai.request.model': 'sim/echo', 'gen_ai.usage.input_tokens': usage.prompt_tokens, 'gen_ai.usage.output_tokens': usage.completion_tokens, 'gen_ai.usage.cost': 9, 'input.value': 'Hello' }) });
+      const trace = await json(`/api/public/traces/${traceId}`);
+      assert.deepEqual([trace.totalCost, trace.observations.map((o) => [o.id, o.input])], [Number(request.cost_usd), [[spanId, 'Hello']]]);
+      for (const limit of [1, 100]) { // Also when they are on different pages.
+        const seen = [];
+        for (let after = ''; after !== undefined;) {
+          const page = await c.admin('GET', `requests?user=${user}&limit=${limit}${after}`);
+          seen.push(...page.items.map((r) => [r.id, r.name, r.provider, r.trace]));
+          after = page.next && `&after=${page.next}`;
+        }
+        assert.deepEqual(seen, [[id, 'ask', 'sim', traceId]]);
+      }
+    });
+  }
+
+  await t.test('logs and metrics of coding agents, sent twice', async () => {
+    const log = (body, o) => ({ timeUnixNano: now(), body: value(body), attributes: attrs(o) }), turn = { 'session.id': 'cc', 'prompt.id': 'p1' };
+    const logRecords = [
+      log('claude_code.api_request', { ...turn, 'event.name': 'api_request', model: 'claude', input_tokens: '3', cache_read_tokens: 100, cache_creation_tokens: 20, output_tokens: 7, cost_usd: 0.25, duration_ms: 1500 }),
+      log('claude_code.tool_result', { ...turn, tool_name: 'Bash', success: 'false', error: 'exit 1' }),
+      log('', { 'event.name': 'codex.sse_event', 'conversation.id': 'cx', 'event.kind': 'response.output_text.delta' }),
+      log('', { 'event.name': 'codex.sse_event', 'conversation.id': 'cx', model: 'gpt', input_token_count: '50', cached_token_count: 40, output_token_count: '5' }),
+      log('API response', { 'event.name': 'gemini_cli.api_response', 'session.id': 'gm', model: 'gemini', input_token_count: 8, output_token_count: 2, thoughts_token_count: 4 }),
+      log('just a line', {})];
+    const metrics = ['claude_code.lines_of_code.count', 'http.requests'].map((name) => ({ name, sum: { dataPoints: [{ timeUnixNano: now(), asInt: '12', attributes: attrs({ 'session.id': 'lines', type: 'added' }) }] } }));
+    for (let i = 0; i < 2; i++) {
+      assert.equal((await json('/v1/logs', { resourceLogs: [{ scopeLogs: [{ logRecords }] }] })).partialSuccess.rejectedLogRecords, 1);
+      assert.deepEqual(await json('/v1/metrics', { resourceMetrics: [{ scopeMetrics: [{ metrics }] }] }), {});
+    }
+    const counts = async (query) => (await rows(query)).map((r) => [r.model, r.input_tokens, r.cached_tokens, r.output_tokens, r.cost_usd, r.total_us]);
+    const [tool] = await rows('session=cc&kind=tool');
+    assert.deepEqual([tool.code, tool.why, tool.metadata.tool_name], ['error', 'exit 1', 'Bash']);
+    assert.deepEqual(await counts(`trace=${tool.trace}&kind=generation`), [['claude', 123, 100, 7, '0.25', 1500000]]);
+    assert.deepEqual([await counts('session=cx'), await counts('session=gm')], [[['gpt', 50, 40, 5, '0', 0]], [['gemini', 8, 0, 6, '0', 0]]]);
+    assert.deepEqual((await rows('session=lines')).map((r) => r.metadata), [{ value: 12, type: 'added' }]);
+    assert.deepEqual((await json('/api/public/sessions')).data.map((s) => s.id).sort(), ['cc', 'cx', 'gm', 'lines']);
+  });
+
+  await t.test('cached tokens count once; Traceloop finds a prompt by each of its names', async () => {
+    await teamsWithKeys(c, {}); // Waits for the feature level that prompts need.
+    await json('/api/public/ingestion', { batch: [10, 12].map((input) => ({ id: `${input}`, type: 'generation-create', body: { id: `g${input}`, traceId: 'cached', usageDetails: { input, input_cached_tokens: 2, output: 4, total: 16 } } })) });
+    assert.deepEqual((await rows('trace=cached')).map((r) => r.input_tokens), [12, 12]);
+    await c.apply({ kind: 'prompt', name: 'greet', spec: { ...chat('sim/echo'), aliases: ['hello'] } });
+    const keys = await c.until('the prompt is known', async () => (await json('/v1/traceloop/prompts')).prompts.map((p) => p.key).join());
+    assert.equal(keys, 'greet,hello');
+  });
+
+  await t.test('odd spans are bounded and kept as text, and the sender is told', async () => {
+    const traceId = hex(16), span = (name, o = {}, more = {}) => ({ traceId, spanId: hex(8), name, attributes: attrs(o), ...more });
+    const spans = [span('huge', { 'input.value': 'x'.repeat(10 << 20) }), span('tags', { 'tag.tags': JSON.stringify(Array.from({ length: 1e6 }, (_, i) => `${i}`)) }),
+      span('orphan', {}, { parentSpanId: hex(8) }), span('future', { 'gen_ai.request.model': 'm' }, { startTimeUnixNano: '18000000000000000000' }), span('=SUM(A1) <img src=x> مرحبا 你好'),
+      span('no dataset item', { 'langfuse.observation.type': 'item' })];
+    assert.match((await send(...spans, spans[2])).partialSuccess.errorMessage, /shortened/);
+    const kept = await rows(`trace=${traceId}`);
+    assert.deepEqual(kept.map((r) => r.name).sort(), spans.map((s) => s.name).sort());
+    assert.deepEqual(kept.filter((r) => r.cut).map((r) => r.name).sort(), ['huge', 'tags']);
+    const exported = async (...args) => (await c.ctl('requests', 'export', '--filter', `trace=${traceId},limit=4`, ...args)).out.trim().split('\n');
+    assert.deepEqual((await exported()).map((line) => JSON.parse(line).id), kept.map((r) => r.id));
+    const csv = await exported('-o', 'csv');
+    assert.equal(csv.length, 1 + kept.length);
+    assert.match(csv.join(), /'=SUM\(A1\)/);
+    await c.until('the key knows', async () => /shortened/.test((await c.admin('GET', 'keys/app/status')).last_problem));
+    await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 's' } }] });
+    await c.until('also of Langfuse', async () => /last batch +20[^]*expected a traceId/.test((await c.ctl('key', 'status', 'app')).out));
+  });
+});
+
+test('a backend gets a span for each attempt of costly requests, and metrics of all', { timeout: 120000 }, async (t) => {
+  const backend = await provider(t, { '/otlp': () => ({}), '/down': () => ({ status: 500, body: {} }),
+    '/up': ({ body }) => ({ choices: [{ index: 0, message: { content: 'hi' }, finish_reason: 'stop' }], usage: { prompt_tokens: body.messages[0].content.length, completion_tokens: 1 } }) });
+  const c = await Cluster.start({ nodes: 1, more: `traces: {export: "${backend.url}/otlp", metrics: "${backend.url}/otlp", interval: 200ms, encoding: json, percent: 0, cost: 0.0001, names: langfuse}` });
+  t.after(() => c.stop());
+  await c.until('all features are on', () => c.apply({ kind: 'team', name: 'a', spec: {} }, ...['down', 'up'].map((name) => ({ kind: 'provider', name, spec: { dialect: 'openai', base_url: `${backend.url}/${name}`, allow_private: true } })),
+    { kind: 'model', name: 'up/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1 } }, { kind: 'route', name: 'r', spec: { targets: [{ provider: 'down', model: 'm' }], fallbacks: [{ provider: 'up', model: 'm' }] } }));
+  const { secret } = await c.key({ team: 'a' });
+  const ask = async (body) => (await fetch(`${c.gatewayUrl(c.nodes[0])}/v1/chat/completions`, { method: 'POST', body: JSON.stringify(body), headers: { authorization: `Bearer ${secret}`, traceparent: `00-${'z'.repeat(32)}-${'z'.repeat(16)}-01` } })).ok;
+  await c.until('a cheap request', () => ask(chat('up/m')));
+  assert.ok(await ask(chat('r', 'x'.repeat(200))));
+  const spans = await c.until('spans', async () => {
+    const all = backend.asked.flatMap((p) => p.body.resourceSpans?.[0].scopeSpans[0].spans ?? []).filter((s) => plain(s)['gen_ai.provider.name']);
+    return all.length >= 2 && all;
+  });
+  assert.deepEqual(spans.map((s) => [s.status.code, plain(s)['gen_ai.provider.name'], plain(s)['gen_ai.usage.input_tokens'], plain(s)['langfuse.observation.type']]), [[2, 'down', undefined, 'generation'], [1, 'up', '200', 'generation']]);
+  assert.deepEqual([spans[0].traceId, spans[0].endTimeUnixNano], [spans[1].traceId, spans[1].startTimeUnixNano]);
+  assert.notEqual(spans[0].spanId, spans[1].spanId);
+  assert.match(spans[0].traceId, /^[0-9a-f]{32}$/);
+  const input = await c.until('metrics', async () => backend.asked.findLast((p) => p.body.resourceMetrics).body.resourceMetrics[0].scopeMetrics[0].metrics
+    .find((m) => m.name === 'gen_ai.client.token.usage').histogram.dataPoints.find((p) => plain(p)['gen_ai.token.type'] === 'input' && p.count === 2));
+  assert.deepEqual([input.sum, input.bucketCounts.slice(0, 5), input.explicitBounds.slice(0, 5)], [205, [0, 0, 1, 0, 1], [1, 4, 16, 64, 256]]);
+});

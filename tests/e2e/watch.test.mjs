@@ -1,0 +1,81 @@
+// Three nodes, looked at while they are moved and lost: by the page, and by `quoratectl top`.
+import assert from 'node:assert';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import http from 'node:http';
+import test, { after, before } from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+import { BROWSER, Page } from './lib/page.mjs';
+
+const skip = BROWSER ? false : 'no browser is installed';
+let cluster, key;
+before(async () => {
+  cluster = await Cluster.start();
+  await cluster.apply({ kind: 'team', name: 'research', spec: {} });
+  key = (await cluster.key({ team: 'research' })).secret;
+});
+after(() => cluster.stop());
+
+const chat = (n) => fetch(`${cluster.gatewayUrl(n)}/v1/chat/completions`, {
+  method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) });
+
+test('top tells the rate of nodes and teams', async () => {
+  for (const n of cluster.nodes) await cluster.until('the key is known', async () => (await chat(n)).status === 200);
+  const top = cluster.ctl('top', '-o', 'json');
+  const end = Date.now() + 1500;
+  while (Date.now() < end) assert.equal((await chat(cluster.nodes[1])).status, 200);
+  const { code, out } = await top;
+  assert.equal(code, 0);
+  const { nodes, teams } = JSON.parse(out);
+  assert.equal(nodes.filter((n) => n.role === 'leader').length, 1);
+  assert.ok(nodes.find((n) => n.name === 'n2').requests_per_second > 0, out);
+  assert.ok(teams.find((x) => x.name === 'research').requests_per_second > 0, out);
+  assert.match((await cluster.ctl('top')).out, /^NODE +ROLE.*\n(.*\n)+\nTEAM.*\nresearch /);
+});
+
+test('work that takes long tells a terminal how far it is, and leaves no trace', { timeout: 60000 }, async (t) => {
+  let answer, seen = '';
+  const slow = http.createServer((q, r) => { answer = r; r.write(`{"items": []${' '.repeat(300000)}`); }).listen(0, '127.0.0.1');
+  t.after(() => { slow.closeAllConnections(); slow.close(); });
+  await once(slow, 'listening');
+  const ctl = spawn('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', process.env.QUORATECTL, 'token', 'list', '-o', 'json',
+    '--endpoint', `http://127.0.0.1:${slow.address().port}`, '--token-file', `${cluster.dir}/admin.token`]);
+  ctl.stdout.on('data', (text) => { seen += text; });
+  await cluster.until('progress is shown', async () => /\d+ s, call 1, 0.3 MB/.test(seen));
+  answer.end('}');
+  await once(ctl, 'close');
+  assert.deepEqual(JSON.parse(seen.split('\r\x1b[K').at(-1)), []);
+});
+
+test('the page hands over leadership, and tells of a node that is lost', { skip }, async (t) => {
+  const leader = await cluster.leader();
+  const [next, lost] = cluster.nodes.filter((n) => n !== leader);
+  const p = await Page.open(t, `http://127.0.0.1:${next.admin}`, { token: cluster.token });
+  await p.go('cluster');
+  await p.isUsable('the cluster');
+  await p.shot('cluster');
+  await p.press(`Let it lead ${next.name}`);
+  await p.tab.getByRole('dialog').getByRole('button', { name: `Let ${next.name} lead` }).click();
+  await p.row(`${next.name} leads`).waitFor();
+  assert.equal((await cluster.leader()).name, next.name);
+
+  await cluster.kill(lost);
+  await p.go('overview');
+  await p.sees(`Node ${lost.name} does not answer.`);
+  await p.isUsable('the overview of a cluster in need');
+  await p.shot('overview-need');
+  assert.match((await cluster.ctl('top')).out, new RegExp(`${lost.name} .*away`));
+});
+
+test('the page drains a node when its name was typed', { skip }, async (t) => {
+  const lost = cluster.nodes.find((n) => !n.process);
+  cluster.run(lost);
+  await cluster.ready();
+  const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes.find((n) => n !== lost).admin}`, { token: cluster.token });
+  await p.go('cluster');
+  await p.press(`Drain and remove ${lost.name}`);
+  await p.tab.getByLabel(/to go on/).fill(lost.name);
+  await p.press(`Remove ${lost.name}`);
+  await cluster.until('it has stopped', async () => lost.process === null);
+  assert.equal((await lost.gone).code, 0);
+});
