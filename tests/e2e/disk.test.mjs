@@ -111,10 +111,11 @@ test('a sync that fails is the last thing a node does', { timeout: 120000, skip:
 });
 
 const mib = 1 << 20;
+// In steps: the node takes space meanwhile, and one allocation that does not fit would get nothing at all.
 function fill(dir, leave) {
   const free = () => { const s = fs.statfsSync(dir); return s.bavail * s.bsize; };
-  const n = free() - leave;
-  if (n > 0) spawnSync('fallocate', ['-l', `${n}`, path.join(dir, 'filler')]);
+  const step = Buffer.alloc(mib);
+  while (free() > leave) fs.appendFileSync(path.join(dir, 'filler'), step);
 }
 
 test('a disk that fills up: new requests are refused, what runs is settled, and it recovers by itself', { timeout: 180000 }, async (t) => {
@@ -146,6 +147,8 @@ test('a disk that fills up: new requests are refused, what runs is settled, and 
     const s = await c.admin('GET', 'budgets/a/status');
     return s;
   };
+
+  await c.until('the records have reserved their space', async () => (await metric('records_kept_total')) > 0);
 
   // A stream is under way when space runs out.
   const stream = await chat(c.gatewayUrl(n), key, { model: 'sim/lorem', stream: true, max_tokens: 400, messages: hello.messages });
