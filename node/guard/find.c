@@ -1,5 +1,6 @@
 #include "node/guard/find.h"
 
+#include <endian.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -14,67 +15,128 @@ const unsigned char find_class[256] = {
 };
 
 typedef unsigned char find_bytes __attribute__((vector_size(16)));
-typedef uint64_t find_halves __attribute__((vector_size(16)));
+typedef char find_marks __attribute__((vector_size(16))); /* All ones, or 0. */
+
+/* Each kind gets a loop of its own. */
+#define FIND_INLINE static inline __attribute__((always_inline))
+
+/* A bit for each byte, the lowest for the first. */
+FIND_INLINE unsigned find_bits(find_marks is)
+{
+#ifdef __SSE2__
+    return (unsigned)__builtin_ia32_pmovmskb128(is);
+#else
+    const uint64_t tops = 0x8080808080808080u, gather = 0x0002040810204081u;
+    uint64_t half[2];
+
+    memcpy(half, &is, sizeof half);
+    return (unsigned)((le64toh(half[0]) & tops) * gather >> 56 |
+                      (le64toh(half[1]) & tops) * gather >> 56 << 8);
+#endif
+}
 
 /* Personal data and secrets have one of these in their first word or right behind it; the others
- * begin with one. */
-static inline find_halves find_hints(find_bytes v, enum find_kind kind)
+ * begin with one. @next: the byte after each, 0 at the end of the text. */
+FIND_INLINE unsigned find_hints(find_bytes v, find_bytes next, enum find_kind kind)
 {
     switch (kind) {
     case FIND_PII:
-        return (find_halves)((v - '0' < 10) | (v == '+') | (v == '(') | (v == '@'));
-    case FIND_SECRET:
-        return (find_halves)((v == '_') | (v == '-') | (v == ':') | (v == '=') | (v == 'A') |
-                             (v == 'G') | (v == 'J') | (v == 'w'));
+        return find_bits((find_marks)((v - '0' < 10) | (v == '+') | (v == '(') | (v == '@')));
+    case FIND_SECRET: /* The pairs are of ghp_, sk-, -----, AKIA, SG., eyJ and password. */
+        return find_bits((
+            find_marks)(((((v | 0x20) - 'a' < 26) | (v == '-')) & ((next == '_') | (next == '-'))) |
+                        (v == ':') | (v == '=') | ((v == 'A') & (next - 'I' <= 'S' - 'I')) |
+                        ((v == 'S') & (next == 'G')) | ((v == 'y') & (next == 'J')) |
+                        ((v == 's') & (next == 'w'))));
     case FIND_URL:
-        return (find_halves)((v == 'h') | (v == 'H') | (v == 'w') | (v == '/'));
+        return find_bits(
+            (find_marks)((((v | 0x20) == 'h') & (((next | 0x20) == 't') | (next == 0))) |
+                         (((v == 'w') | (v == '/')) & ((next == v) | (next == 0)))));
     case FIND_INVISIBLE:
-        return (find_halves)((v == 0xe1) | (v == 0xe2) | (v == 0xef) | (v == 0xf3));
+        return find_bits((find_marks)((v == 0xe1) | (v == 0xe2) | (v == 0xef) | (v == 0xf3)));
     case FIND_MARK:
         break;
     }
-    return (find_halves)((v == '<') | (v == '\\'));
+    return find_bits((find_marks)((v == '<') | (v == '\\')));
 }
 
-static inline __attribute__((always_inline)) size_t find_hint(const struct find *f, size_t at,
-                                                              enum find_kind kind)
+/* The last 16 bytes; zeros stand before a shorter text. */
+static __attribute__((noinline)) find_bytes find_short(struct slice text)
 {
-    _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the first byte has the lowest bits");
-    for (; at < f->text.n; at += sizeof(find_bytes)) {
-        size_t left = f->text.n - at, back = 0;
-        unsigned __int128 bits;
-        find_bytes v = {0};
-        find_halves is;
-        if (f->text.n >= sizeof v) { /* The last block overlaps the one before. */
-            back = left < sizeof v ? sizeof v - left : 0;
-            memcpy(&v, f->text.p + at - back, sizeof v);
-        } else {
-            memcpy(&v, f->text.p + at, left);
-        }
-        is = find_hints(v, kind);
-        if ((is[0] | is[1]) == 0) {
-            continue;
-        }
-        bits = ((unsigned __int128)is[1] << 64 | is[0]) >> (8 * back);
+    find_bytes v = {0};
+
+    memcpy((char *)&v + sizeof v - text.n, text.p, text.n);
+    return v;
+}
+
+FIND_INLINE find_bytes find_load(const char *p)
+{
+    find_bytes v;
+
+    memcpy(&v, p, sizeof v);
+    return v;
+}
+
+FIND_INLINE size_t find_hint(struct slice text, size_t at, enum find_kind kind)
+{
+    find_bytes v, next;
+    unsigned bits;
+
+    for (; at + sizeof v < text.n; at += sizeof v) {
+        bits = find_hints(find_load(text.p + at), find_load(text.p + at + 1), kind);
         if (bits != 0) {
-            int low = (uint64_t)bits == 0 ? 64 : 0;
-            return at + (size_t)(low + __builtin_ctzll((uint64_t)(bits >> low))) / 8;
+            return at + (size_t)__builtin_ctz(bits);
         }
     }
-    return f->text.n;
+    if (at >= text.n) {
+        return text.n;
+    }
+    v = text.n >= sizeof v ? find_load(text.p + text.n - sizeof v) : find_short(text);
+    next = __builtin_shufflevector(v, (find_bytes){0}, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13,
+                                   14, 15, 16);
+    bits = find_hints(v, next, kind) >> (sizeof v - (text.n - at));
+    return bits != 0 ? at + (size_t)__builtin_ctz(bits) : text.n;
+}
+
+FIND_INLINE find_marks find_alnum(find_bytes v)
+{
+    return (find_marks)(((v | 0x20) - 'a' < 26) | (v - '0' < 10));
+}
+
+size_t find_run_long(struct find *f, size_t at, unsigned kinds, size_t max)
+{
+    const bool alnum = (kinds & FIND_ALNUM) == FIND_ALNUM;
+    size_t n = 0, step = sizeof(find_bytes);
+
+    while (alnum && step > 0 && at + n + sizeof(find_bytes) < f->text.n &&
+           n + sizeof(find_bytes) < max) {
+        step = (size_t)__builtin_ctz(~find_bits(find_alnum(find_load(f->text.p + at + n))));
+        n += step;
+        step = find_is(f, at + n, kinds);
+        n += step;
+    }
+    return n + find_run(f, at + n, kinds, max - n);
+}
+
+FIND_INLINE size_t find_word_end(struct slice text, size_t at)
+{
+    if (at + sizeof(find_bytes) <= text.n) {
+        at += (size_t)__builtin_ctz(~find_bits(find_alnum(find_load(text.p + at))));
+    }
+    while (at < text.n && (find_class[(unsigned char)text.p[at]] & FIND_WORD) != 0) {
+        at++;
+    }
+    return at;
 }
 
 /* Most texts hold nothing: on to the word of the next hint. The end of the text is one, too. */
-static size_t find_pass(struct find *f, size_t at, enum find_kind kind)
+FIND_INLINE size_t find_pass(struct find *f, size_t at, enum find_kind kind)
 {
     const unsigned char *p = (const unsigned char *)f->text.p;
-    size_t to = kind == FIND_PII ? find_hint(f, at, FIND_PII) : find_hint(f, at, FIND_SECRET);
+    size_t to = find_hint(f->text, at, kind);
 
-    while (to < f->text.n && p[to] == 'w' && (to == 0 || p[to - 1] != 's')) { /* Not "password". */
-        to = find_hint(f, to + 1, FIND_SECRET);
-    }
     f->hint = to;
-    if (to < f->text.n && find_among(p[to], ":=")) {
+    if (kind == FIND_SECRET && to < f->text.n && find_among(p[to], ":=")) {
         return to;
     }
     while (to > at && ((find_class[p[to - 1]] & (FIND_TOKEN | FIND_LOCAL | FIND_LATIN)) != 0 ||
@@ -84,15 +146,12 @@ static size_t find_pass(struct find *f, size_t at, enum find_kind kind)
     return to;
 }
 
-size_t find_start(struct find *f, size_t at, enum find_kind kind)
+FIND_INLINE size_t find_word(struct find *f, size_t at, enum find_kind kind)
 {
     const unsigned char *p = (const unsigned char *)f->text.p;
     unsigned first = kind == FIND_SECRET ? FIND_UPPER | FIND_LOWER | FIND_DASH : ~0u;
     size_t n = f->text.n;
 
-    if (kind != FIND_PII && kind != FIND_SECRET) {
-        return find_hint(f, at, kind);
-    }
     while (at < n) {
         if (find_begins(f, at)) {
             at = f->hint <= at ? find_pass(f, at, kind) : at;
@@ -100,15 +159,30 @@ size_t find_start(struct find *f, size_t at, enum find_kind kind)
                 return at;
             }
         }
-        while (at < n && (find_class[p[at]] & FIND_WORD) != 0) {
-            at++;
-        }
+        at = find_word_end(f->text, at);
         if (kind == FIND_SECRET && at < n && find_among(p[at], ":=")) {
             return at;
         }
         at++;
     }
     return n;
+}
+
+size_t find_start(struct find *f, size_t at, enum find_kind kind)
+{
+    switch (kind) {
+    case FIND_PII:
+        return find_word(f, at, FIND_PII);
+    case FIND_SECRET:
+        return find_word(f, at, FIND_SECRET);
+    case FIND_URL:
+        return find_hint(f->text, at, FIND_URL);
+    case FIND_INVISIBLE:
+        return find_hint(f->text, at, FIND_INVISIBLE);
+    case FIND_MARK:
+        break;
+    }
+    return find_hint(f->text, at, FIND_MARK);
 }
 
 bool find_text(struct find *f, size_t at, const char *text)

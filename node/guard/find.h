@@ -110,7 +110,8 @@ static inline size_t find_run(struct find *f, size_t i, unsigned kinds, size_t m
     }
     return to - i;
 }
-bool find_text(struct find *f, size_t at, const char *text); /* It stands there. */
+size_t find_run_long(struct find *f, size_t at, unsigned kinds, size_t max); /* Faster for many. */
+bool find_text(struct find *f, size_t at, const char *text);                 /* It stands there. */
 static inline bool find_hit(struct find *f, size_t from, size_t to, const char *what)
 {
     f->from = from;

@@ -11,13 +11,10 @@
 
 /* Typeset numbers have no-break spaces and dashes: gives ' ' or '-' for those, and moves *@i to
  * their last byte. */
-static inline int pii_peek(struct find *f, size_t *i)
+static __attribute__((noinline)) int pii_peek_typeset(struct find *f, size_t *i)
 {
     int c = find_peek(f, *i), last;
 
-    if (c < 0xc2) {
-        return c;
-    }
     if (find_text(f, *i, "\xc2\xa0")) {
         *i += 1;
         return ' ';
@@ -30,6 +27,18 @@ static inline int pii_peek(struct find *f, size_t *i)
     return last == 0x87 || last == 0x89 || last == 0xaf ? ' '
            : last >= 0x90 && last <= 0x93               ? '-'
                                                         : c;
+}
+
+static inline __attribute__((always_inline)) int pii_peek(struct find *f, size_t *i)
+{
+    int c = find_peek(f, *i);
+
+    if (c >= 0xc2) {
+        size_t last = *i; /* So that the caller's stays in a register. */
+        c = pii_peek_typeset(f, &last);
+        *i = last;
+    }
+    return c;
 }
 
 /* One of @words begins within @back bytes before @at. */
@@ -55,7 +64,8 @@ static bool pii_is_called(const struct find *f, size_t at, size_t back, const ch
 /* --- e-mail --- */
 
 /* As find_run(), with accented letters and the apostrophe of O'Brien and d'Arcy. */
-static inline size_t email_run(struct find *f, size_t at, unsigned kinds)
+static inline __attribute__((always_inline)) size_t email_run(struct find *f, size_t at,
+                                                              unsigned kinds)
 {
     size_t i = at;
 
@@ -85,10 +95,13 @@ static bool pii_email(struct find *f, size_t at)
     const unsigned local = FIND_TOKEN | FIND_LOCAL;
     size_t i, end = 0, dots = 0;
 
+    if (find_follows(f, at, local)) {
+        return false;
+    }
     if (f->sign <= at) {
         f->sign = at + slice_find(slice_of(f->text.p + at, f->text.n - at), '@');
     }
-    if (f->sign - at > FIND_LOCAL_MAX || find_follows(f, at, local) || find_escape(f, at)) {
+    if (f->sign - at > FIND_LOCAL_MAX || find_escape(f, at)) {
         return false;
     }
     i = at + email_run(f, at, local);
@@ -200,8 +213,12 @@ static size_t iban_length(const char country[2])
         "ES24FI18FK18FO18FR27GB22GE22GI23GL18GR27GT28HR21HU28IE22IL23IQ23IS26IT27JO30KW30KZ20LB28"
         "LC32LI21LT20LU20LV21LY25MC27MD24ME22MK19MN20MR27MT31MU30NI28NL18NO15OM23PK24PL28PS29PT25"
         "QA29RO24RS22RU33SA24SC31SD18SE24SI19SK24SM27SO23ST25SV28TL23TN24TR26UA29VA22VG24XK20";
+    size_t i = 0;
 
-    for (size_t i = 0; i + 3 < sizeof all; i += 4) {
+    while (i + 32 < sizeof all - 1 && all[i + 32] < country[0]) { /* They are in order. */
+        i += 32;
+    }
+    for (; i + 3 < sizeof all && all[i] <= country[0]; i += 4) {
         if (memcmp(all + i, country, 2) == 0) {
             return pii_number(all + i + 2, 2);
         }
@@ -254,6 +271,7 @@ static inline __attribute__((always_inline)) size_t pii_form(struct find *f, siz
 {
     size_t i = at;
 
+#pragma GCC unroll 16
     for (size_t left = __builtin_strlen(form); left > 0; left--, form++, i++) {
         int c = pii_peek(f, &i);
         bool fits = *form == '0'   ? c >= '0' && c <= '9'
@@ -414,6 +432,9 @@ static bool pii_digits(struct find *f, size_t at, unsigned entities)
     size_t n = find_run(f, at, FIND_DIGIT, 11);
     int first = find_peek(f, at), next = find_peek(f, at + n);
 
+    if (n < 9 && next < 0xc2 && !find_among(next, " -./()")) {
+        return false;
+    }
     return ((entities & 1u << GUARD_CARD) != 0 && n >= 3 && first >= '2' && first <= '6' &&
             pii_card(f, at)) ||
            ((entities & 1u << GUARD_US_SSN) != 0 && (n == 3 || n == 9) && pii_ssn(f, at)) ||
@@ -435,7 +456,7 @@ bool find_pii(struct find *f, size_t at, unsigned entities)
         return false;
     }
     if ((kind & FIND_DIGIT) != 0) {
-        return pii_digits(f, at, entities);
+        return !pii_is_part(f, at, ".") && pii_digits(f, at, entities);
     }
     if ((kind & (FIND_UPPER | FIND_LOWER)) != 0) {
         return (entities & 1u << GUARD_IBAN) != 0 && pii_iban(f, at);

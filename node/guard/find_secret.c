@@ -8,7 +8,7 @@
 #define SECRET_MAX 16384 /* Bytes of one. */
 
 static const struct {
-    const char *begin;
+    char begin[12];
     unsigned kinds;
     size_t min, max;
     bool digit; /* One must be there: else it is a name. */
@@ -60,15 +60,16 @@ static bool secret_has_digit(const char *p, size_t n)
 
 static bool secret_form(struct find *f, size_t at)
 {
+    const int first = find_peek(f, at), second = find_peek(f, at + 1);
+
     for (size_t i = 0; i < ARRAY_LEN(secret_forms); i++) {
         const char *begin = secret_forms[i].begin;
         size_t from, n;
-        if (f->text.p[at] != begin[0] || find_peek(f, at + 1) != begin[1] ||
-            !find_text(f, at, begin)) {
+        if (first != begin[0] || second != begin[1] || !find_text(f, at, begin)) {
             continue;
         }
         from = at + strlen(begin);
-        n = find_run(f, from, secret_forms[i].kinds, secret_forms[i].max);
+        n = find_run_long(f, from, secret_forms[i].kinds, secret_forms[i].max);
         if (n >= secret_forms[i].min && !(n == 16 && find_is(f, from + n, FIND_WORD)) &&
             (!secret_forms[i].digit || secret_has_digit(f->text.p + from, n))) {
             return find_hit(f, at, from + n, "secret");
@@ -89,7 +90,7 @@ static bool secret_jwt(struct find *f, size_t at)
         if (part < 2 && !find_text(f, i, "eyJ")) {
             return false;
         }
-        n = find_run(f, i, FIND_TOKEN, SECRET_MAX);
+        n = find_run_long(f, i, FIND_TOKEN, SECRET_MAX);
         if (n < 10) {
             return false;
         }
@@ -119,10 +120,9 @@ static size_t pem_line(struct find *f, size_t i)
 {
     size_t n = 0;
 
-    while (n < SECRET_MAX && (find_is(f, i + n, FIND_ALNUM) || find_peek(f, i + n) == '+' ||
-                              find_peek(f, i + n) == '/' || find_peek(f, i + n) == '=')) {
-        n++;
-    }
+    do {
+        n += find_run_long(f, i + n, FIND_ALNUM, SECRET_MAX - n);
+    } while (n < SECRET_MAX && find_among(find_peek(f, i + n), "+/=") && ++n < SECRET_MAX);
     return n;
 }
 
@@ -188,12 +188,15 @@ static enum password_name password_name(const struct find *f, size_t at)
     for (size_t i = 1; i <= at && i <= FIND_BACK && n < sizeof name; i++) {
         unsigned char c = (unsigned char)f->text.p[at - i];
         if ((find_class[c] & (FIND_UPPER | FIND_LOWER)) != 0) {
+            if (n == 0 && !find_among(c | 0x20, "densty")) {
+                return NAME_OTHER; /* None of them ends so. */
+            }
             name[sizeof name - ++n] = (char)(c | 0x20);
         } else if (n == 0 ? !find_among(c, " \t\"'\\*`]") : !find_among(c, "_- ")) {
             break;
         }
     }
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    for (size_t i = 0; n > 0 && i < ARRAY_LEN(names); i++) {
         const char *end = name + sizeof name - names[i].n;
         if (names[i].n <= n && *end == *names[i].end &&
             memcmp(end, names[i].end, names[i].n) == 0) {

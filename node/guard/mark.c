@@ -1,6 +1,5 @@
 #include "node/guard/mark.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/crypto.h"
@@ -16,7 +15,8 @@ struct slice mark_name(const uint8_t key[32], const char *what, struct slice val
 
     out[n++] = '<';
     while (*what != 0 && n < MARK_BYTES_MAX - MARK_HEX - 2) {
-        out[n++] = (char)toupper((unsigned char)*what++);
+        out[n++] = (char)(*what >= 'a' ? *what - 'a' + 'A' : *what);
+        what++;
     }
     out[n++] = '_';
     for (int i = 0; i < MARK_HEX; i++, mac >>= 4) {

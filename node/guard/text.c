@@ -37,7 +37,6 @@ struct guard_text {
     bool is_json, is_said;
     uint64_t rules; /* All of them, in these versions. */
     size_t n;
-    struct buf between[2];
     struct guard_stage stages[];
 };
 
@@ -83,8 +82,6 @@ static struct guard_text *text_new(struct guard_case *c, unsigned side, size_t n
 
     t->owner = c;
     t->side = side;
-    buf_init(&t->between[0], TEXT_BYTES_MAX);
-    buf_init(&t->between[1], TEXT_BYTES_MAX);
     return t;
 }
 
@@ -145,11 +142,7 @@ void guard_text_free(struct guard_text *t)
     for (size_t i = 0; t != NULL && i < t->n; i++) {
         buf_deinit(&t->stages[i].text);
     }
-    if (t != NULL) {
-        buf_deinit(&t->between[0]);
-        buf_deinit(&t->between[1]);
-        mem_free(t);
-    }
+    mem_free(t);
 }
 
 /* --- one check --- */
@@ -208,6 +201,18 @@ static void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
     if (to > s->at) {
         buf_add(out, s->text.p + s->at, to - s->at);
         s->at = to;
+    }
+}
+
+/* A whole text in which nothing was found changes hands without a copy. */
+static void text_go_on_last(struct guard_stage *s, size_t to, bool end, struct buf *out)
+{
+    if (end && s->at == 0 && out->n == 0 && !out->full && out->cap == s->text.cap) {
+        struct buf empty = *out;
+        *out = s->text;
+        s->text = empty;
+    } else {
+        text_go_on(s, to, out);
     }
 }
 
@@ -276,7 +281,7 @@ static bool text_scan(struct guard_text *t, struct guard_stage *s, bool end, str
         }
         s->at = i = f.to;
     }
-    text_go_on(s, i, out);
+    text_go_on_last(s, i, end, out);
     return true;
 }
 
@@ -351,7 +356,7 @@ static bool text_replace(struct guard_text *t, struct guard_stage *s, const stru
         }
         s->at = f.to;
     }
-    text_go_on(s, limit, out);
+    text_go_on_last(s, limit, limit == s->text.n, out);
     return true;
 }
 
@@ -432,15 +437,14 @@ static bool text_match(struct guard_text *t, struct guard_stage *s, bool end, st
 /* --- all of them --- */
 
 /* Characters are counted over all texts. */
-static bool text_count(struct guard_text *t, struct guard_stage *s, struct buf *out)
+static bool text_count(struct guard_text *t, const struct guard_stage *s, struct slice text)
 {
     uint64_t *chars = &t->owner->chars[t->side == SPEC_ON_OUTPUT];
     bool was = *chars > (uint64_t)s->check->max;
 
-    for (size_t i = s->at; i < s->text.n; i++) {
-        *chars += ((unsigned char)s->text.p[i] & 0xc0) != 0x80;
+    for (size_t i = 0; i < text.n; i++) {
+        *chars += ((unsigned char)text.p[i] & 0xc0) != 0x80;
     }
-    text_go_on(s, s->text.n, out);
     if (*chars > (uint64_t)s->check->max && !was) {
         t->owner->n_found++;
         if (s->check->action == SPEC_GUARD_BLOCK) {
@@ -450,6 +454,14 @@ static bool text_count(struct guard_text *t, struct guard_stage *s, struct buf *
         }
     }
     return true;
+}
+
+static bool text_count_new(struct guard_text *t, struct guard_stage *s, struct buf *out)
+{
+    size_t from = s->at;
+
+    text_go_on(s, s->text.n, out);
+    return from == s->at || text_count(t, s, slice_of(s->text.p + from, s->at - from));
 }
 
 /* As its client will read it: with values in place of their placeholders. */
@@ -492,23 +504,23 @@ static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, str
     return true;
 }
 
-static bool text_stage(struct guard_text *t, struct guard_stage *s, struct slice more, bool end,
-                       struct buf *out)
+static void stage_reset(struct guard_stage *s)
 {
-    bool good;
+    buf_clear(&s->text);
+    s->at = s->quotes_at = 0;
+    s->quotes = QUOTES_START;
+}
 
-    buf_add(&s->text, more.p, more.n);
-    good = s->text.full                               ? false
-           : s->kind != 0                             ? text_scan(t, s, end, out)
-           : stage_matches(s)                         ? text_match(t, s, end, out)
-           : s->check->type == SPEC_CHECK_JSON_SCHEMA ? text_fits(t, s, end, out)
-                                                      : text_count(t, s, out);
-    if (end) {
-        buf_clear(&s->text);
-        s->at = s->quotes_at = 0;
-        s->quotes = QUOTES_START;
-    } else if (s->at > s->back + (s->kind != 0 ? 512 : 4096) ||
-               (s->kind == 0 && s->at == s->text.n && s->at > s->back)) {
+static bool text_stage(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
+{
+    bool good = s->text.full                               ? false
+                : s->kind != 0                             ? text_scan(t, s, end, out)
+                : stage_matches(s)                         ? text_match(t, s, end, out)
+                : s->check->type == SPEC_CHECK_JSON_SCHEMA ? text_fits(t, s, end, out)
+                                                           : text_count_new(t, s, out);
+
+    if (!end && (s->at > s->back + (s->kind != 0 ? 512 : 4096) ||
+                 (s->kind == 0 && s->at == s->text.n && s->at > s->back))) {
         if (t->is_json) {
             (void)stage_quotes(s);
         }
@@ -523,13 +535,13 @@ bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct b
     bool good = true;
 
     metric_add(METRIC_guard_bytes_total, (int64_t)more.n);
-    for (size_t i = 0; i < t->n && good; i++) {
-        struct buf *to = i + 1 == t->n ? out : &t->between[i % 2];
-        if (to != out) {
-            buf_clear(to);
+    buf_add_slice(&t->stages[0].text, more);
+    for (size_t i = 0; i < t->n; i++) {
+        good =
+            good && text_stage(t, &t->stages[i], end, i + 1 < t->n ? &t->stages[i + 1].text : out);
+        if (end) {
+            stage_reset(&t->stages[i]);
         }
-        good = text_stage(t, &t->stages[i], more, end, to);
-        more = buf_slice(to);
     }
     return good;
 }
@@ -541,8 +553,7 @@ static bool text_pass(struct guard_text *t, struct slice text, struct buf *out)
 
     for (size_t i = 0; i < t->n && good; i++) {
         if (t->stages[i].check->type == SPEC_CHECK_CHARS) {
-            buf_clear(&t->between[0]);
-            good = text_stage(t, &t->stages[i], text, true, &t->between[0]);
+            good = text_count(t, &t->stages[i], text);
         }
     }
     buf_add_slice(out, text);

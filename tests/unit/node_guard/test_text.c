@@ -472,7 +472,7 @@ static void tell_cost(const char *what, const char *spec, struct slice text, siz
 
     buf_init(&out, 4u << 20);
     desk_init(&d, spec, SPEC_ON_OUTPUT);
-    for (size_t i = 0; i < 30; i++) { /* The best round: others use the processor, too. */
+    for (size_t i = 0; i < 100; i++) { /* The best round: others use the processor, too. */
         uint64_t from_us = clock_mono_us(clock_system()), us;
         buf_clear(&out);
         for (size_t at = 0, n; at < text.n; at += n) {
