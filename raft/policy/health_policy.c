@@ -14,7 +14,6 @@
 #include "base/strmap.h"
 
 #define HEALTH_FORGET_MS 900000 /* A cell that nobody tells of; longer than HEALTH_UNWANTED_MS. */
-#define HEALTH_TODO_MAX  64     /* Operations in one command. */
 
 struct health_seen { /* One node's answers from one cell. */
     uint64_t raft_id;
@@ -47,8 +46,8 @@ struct health_policy {
     const struct health_policy_ops *ops;
     void *arg;
     struct strmap cells; /* -> health_known */
-    struct breaker_op todo[HEALTH_TODO_MAX];
-    char keys[HEALTH_TODO_MAX][BREAKER_KEY_BYTES]; /* Of those. */
+    struct breaker_op todo[CMD_PART_BREAKERS];
+    char keys[CMD_PART_BREAKERS][BREAKER_KEY_BYTES]; /* Of those. */
     size_t n_todo;
 };
 
@@ -183,7 +182,7 @@ static void health_propose(struct health_policy *p, struct breaker_op op)
     struct slice region = slice_of(op.key.p + cell_n + 1, op.key.n - cell_n - 1);
     struct health_known *k = strmap_get(&p->cells, slice_of(op.key.p, cell_n));
 
-    if (p->n_todo == HEALTH_TODO_MAX) {
+    if (p->n_todo == CMD_PART_BREAKERS) {
         health_submit(p);
     }
     memcpy(p->keys[p->n_todo], op.key.p, op.key.n);

@@ -16,11 +16,10 @@
 #include "base/plant.h"
 #include "raft/policy/policy_i.h"
 
-#define POLICY_CMD_BYTES      (CMD_BYTES_MAX / 2) /* A command is closed when it may be larger. */
-#define POLICY_ITEM_BYTES     96
-#define POLICY_CELL_BYTES     104 /* And its texts. */
-#define POLICY_CELLS_PER_SYNC 256
-#define POLICY_RETRY_MS       50
+#define POLICY_CMD_BYTES  (CMD_BYTES_MAX / 2) /* A command is closed when it may be larger. */
+#define POLICY_ITEM_BYTES 96
+#define POLICY_CELL_BYTES 104 /* And its texts. */
+#define POLICY_RETRY_MS   50
 
 struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, void *arg)
 {
@@ -378,11 +377,11 @@ static void policy_batch_sync(struct policy *p, const struct policy_pending *s,
         policy_refuse(p, s->r.node, s->r.seq);
         return;
     }
-    while (s->r.n_cells - done > POLICY_CELLS_PER_SYNC) {
+    while (s->r.n_cells - done > CMD_PART_SYNC_CELLS) {
         out.cells = s->r.cells + done;
-        out.n_cells = POLICY_CELLS_PER_SYNC;
+        out.n_cells = CMD_PART_SYNC_CELLS;
         policy_batch_add(b, &out);
-        done += POLICY_CELLS_PER_SYNC;
+        done += CMD_PART_SYNC_CELLS;
     }
     out.cells = s->r.cells + done;
     out.n_cells = s->r.n_cells - done;

@@ -373,6 +373,16 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
 }
 
+size_t cmd_permit_bytes(const struct permit_op *op)
+{
+    return op->pool.n + op->node.n + 64;
+}
+
+bool cmd_permits_has_room(size_t n_ops, size_t bytes)
+{
+    return n_ops < PERMIT_OPS_MAX && bytes <= CMD_BYTES_MAX / 2;
+}
+
 /* What no decoder takes may not get into a log: its sender would be refused for ever. */
 static bool cmd_has_room(const struct cmd *c)
 {

@@ -84,6 +84,16 @@ enum cmd_type {
     CMD_NOTE = 17,     /* Something was asked for that is no change of the state: a record of it. */
     CMD_EACH = 18      /* A value is new to a budget or limit with `each`: it gets one. */
 };
+#define CMD_TYPE_LAST CMD_EACH
+
+/* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
+ * (test_cmd_largest.c). */
+#define CMD_PART_CELLS      512
+#define CMD_PART_SYNC_CELLS 256 /* Beside SYNC_ITEMS_MAX items. */
+#define CMD_PART_FINALS     8192
+#define CMD_PART_BREAKERS   64
+size_t cmd_permit_bytes(const struct permit_op *op);   /* At most. */
+bool cmd_permits_has_room(size_t n_ops, size_t bytes); /* For one more. */
 
 struct cmd_resource_op {
     bool is_delete;

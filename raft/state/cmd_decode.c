@@ -381,7 +381,7 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
 
 static bool cmd_is_known(uint32_t type)
 {
-    return type >= CMD_NOOP && type <= CMD_EACH;
+    return type >= CMD_NOOP && type <= CMD_TYPE_LAST;
 }
 
 int cmd_decode(struct slice bytes, struct arena *arena, struct cmd *ret, struct errmsg *err)

@@ -5,18 +5,19 @@ import { Cluster } from './lib/cluster.mjs';
 
 const TEAMS = 20, USERS = 300;
 const LAST = 10; // Asked by 20 ms before a kill or later: the journal may not have them.
+const TAGS = JSON.stringify({ a: 'a'.repeat(120), b: 'b'.repeat(120) }); // With long team names: commands fill up by their bytes.
 const BODY = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'hi' }] });
 
 test('after a kill or a stop, however many users it has had within the hour, with all that they cost', { timeout: 300000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
-  const busy = c.nodes[2], teams = Array.from({ length: TEAMS }, (_, i) => `t${i}`);
+  const busy = c.nodes[2], teams = Array.from({ length: TEAMS }, (_, i) => `t${i}`.padEnd(100, 'x'));
   await c.apply(...teams.flatMap((team) => [{ kind: 'team', name: team, spec: {} },
     { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit: '1000', window: { every: 'month' }, mode: 'hard' } }]));
   const keys = await Promise.all(teams.map((team) => c.key({ team })));
   const ask = async (key, user) => {
     const r = await fetch(`${c.gatewayUrl(busy)}/v1/chat/completions`, { method: 'POST', body: BODY,
-      headers: { authorization: `Bearer ${key.secret}`, 'x-quorate-user': user } });
+      headers: { authorization: `Bearer ${key.secret}`, 'x-quorate-user': user, 'x-quorate-metadata': TAGS } });
     await r.arrayBuffer();
     return r.status;
   };

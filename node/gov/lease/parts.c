@@ -14,8 +14,6 @@
 #include "base/plant.h"
 #include "node/gov/lease/manager.h"
 
-#define PARTS_FINALS 8192 /* In one command: at most 80 bytes each. */
-
 static int parts_order(const void *pa, const void *pb)
 {
     const struct cmd_final *a = pa, *b = pb;
@@ -47,7 +45,7 @@ static void parts_done(struct submit *s)
 
 static void parts_next(struct gov *g)
 {
-    size_t most = PLANTED(cmd_small) ? 50 : PARTS_FINALS, left = g->parts.n - g->parts.at;
+    size_t most = PLANTED(cmd_small) ? 50 : CMD_PART_FINALS, left = g->parts.n - g->parts.at;
     struct cmd c = {.type = CMD_RELEASE};
     int rv;
 

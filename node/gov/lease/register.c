@@ -18,7 +18,6 @@
 #define REGISTER_RETRY_MS 200
 #define REGISTER_DRAIN_MS 5000
 #define REGISTER_LOOK_MS  100
-#define REGISTER_CELLS    512 /* In one command: it holds as many with the longest texts. */
 
 static void register_submit(struct gov *g);
 
@@ -418,8 +417,8 @@ void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), v
     c = register_release_cmd(g);
     lease_finals(g, &arena, &c);
     cells = mcells_all(g, &arena, &n);
-    for (; n > REGISTER_CELLS; n -= REGISTER_CELLS, cells += REGISTER_CELLS) {
-        register_tell(g, cells, REGISTER_CELLS, g->release_timer.at_ms);
+    for (; n > CMD_PART_CELLS; n -= CMD_PART_CELLS, cells += CMD_PART_CELLS) {
+        register_tell(g, cells, CMD_PART_CELLS, g->release_timer.at_ms);
     }
     c.reg.cells = cells;
     c.reg.n_cells = n;

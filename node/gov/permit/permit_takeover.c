@@ -15,8 +15,7 @@
 #include "base/mem.h"
 #include "node/gov/permit/permit_manager.h"
 
-#define TAKEOVER_AGAIN_MS  200
-#define TAKEOVER_OPS_BYTES (CMD_BYTES_MAX / 2)
+#define TAKEOVER_AGAIN_MS 200
 
 struct takeover_ops {
     struct permit_op *v;
@@ -63,7 +62,7 @@ static void takeover_pool(struct permit_manager *m, const struct permit_pool *po
                            .epoch = permit_store_since(m->store),
                            .g = used > 0 ? used : 0,
                            .floor = permit_floor(consensus_fsm(m->consensus), pool->limit)};
-    ops->bytes += pool->key.n + strlen(m->name) + 64;
+    ops->bytes += cmd_permit_bytes(&ops->v[ops->n - 1]);
 }
 
 /* What this life holds by now. */
@@ -124,8 +123,8 @@ void permit_takeover_look(struct permit_manager *m)
         return;
     }
     ops.v = mem_alloc(PERMIT_OPS_MAX * sizeof *ops.v);
-    while (fsm_level(consensus_fsm(m->consensus)) >= CMD_LEVEL_MOVE && ops.n < PERMIT_OPS_MAX &&
-           ops.bytes < TAKEOVER_OPS_BYTES &&
+    while (fsm_level(consensus_fsm(m->consensus)) >= CMD_LEVEL_MOVE &&
+           cmd_permits_has_room(ops.n, ops.bytes) &&
            (pool = permit_pool_next(consensus_fsm(m->consensus), pool)) != NULL) {
         takeover_pool(m, pool, inc, &ops);
     }

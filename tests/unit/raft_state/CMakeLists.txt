@@ -1,6 +1,7 @@
 q_test(raft_audit SOURCES test_audit.c kit.c LINKS raft_core)
 q_test(raft_budget SOURCES test_budget.c kit.c LINKS raft_core)
 q_test(raft_cmd SOURCES test_cmd.c LINKS raft_core)
+q_test(raft_cmd_largest SOURCES test_cmd_largest.c LINKS raft_core)
 q_test(raft_each SOURCES test_each.c kit.c LINKS raft_core)
 q_test(raft_event SOURCES test_event.c kit.c LINKS raft_core)
 q_test(raft_fsm SOURCES test_fsm.c kit.c LINKS raft_core)

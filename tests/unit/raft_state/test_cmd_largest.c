@@ -1,0 +1,205 @@
+/* Of every command the largest that a node builds: as many parts as its sender puts into one, the
+ * longest texts that reach it, the widest numbers. It must fit, and the other side must take it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "raft/state/calendar.h"
+#include "raft/state/cmd.h"
+
+#define WIDE ((i128)1 << 99)
+#define NAME text(NAME_BYTES_MAX)
+
+static struct arena arena;
+
+static struct slice text(size_t n)
+{
+    static char letters[SPEC_BYTES_MAX];
+
+    return slice_of(memset(letters, 'x', n), n);
+}
+
+static void *times(size_t n, const void *one, size_t bytes)
+{
+    char *all = arena_alloc(&arena, n * bytes);
+
+    for (size_t i = 0; i < n; i++) {
+        memcpy(all + i * bytes, one, bytes);
+    }
+    return all;
+}
+
+static struct sync_cell *cells(size_t n)
+{
+    struct sync_cell c = {
+        .worker = UINT32_MAX,
+        .hour = UINT32_MAX,
+        .sums = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, WIDE}};
+
+    for (int d = 0; d < USAGE_DIMS; d++) {
+        c.dims.at[d] = text(USAGE_TEXT_BYTES_MAX);
+    }
+    return times(n, &c, sizeof c);
+}
+
+static struct cmd_final *finals(size_t n)
+{
+    const struct cmd_final f = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE};
+
+    return times(n, &f, sizeof f);
+}
+
+/* The leader's, or that of a node which stops and tells its usage. */
+static void batch(struct cmd *c, bool stops)
+{
+    const struct cmd_sync_item item = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE, WIDE, WIDE, true};
+    const struct cmd_fence fence = {NAME, UINT32_MAX};
+    struct cmd_sync s = {.node = NAME, .inc = UINT32_MAX, .seq = UINT64_MAX};
+
+    s.items = times(SYNC_ITEMS_MAX, &item, sizeof item);
+    s.n_items = stops ? 0 : SYNC_ITEMS_MAX;
+    s.n_cells = stops ? CMD_PART_CELLS : CMD_PART_SYNC_CELLS;
+    s.cells = cells(s.n_cells);
+    c->batch.syncs = times(1, &s, sizeof s);
+    c->batch.n_syncs = 1;
+    c->batch.fence = times(MEMBERS_MAX, &fence, sizeof fence);
+    c->batch.n_fence = MEMBERS_MAX;
+}
+
+/* What its sender falls back to when a whole life does not fit. */
+static void life(struct cmd *c, bool of_cells)
+{
+    c->reg.node = NAME;
+    c->reg.n_finals = of_cells ? 0 : CMD_PART_FINALS;
+    c->reg.finals = finals(CMD_PART_FINALS);
+    c->reg.n_cells = of_cells ? CMD_PART_CELLS : 1;
+    c->reg.cells = cells(c->reg.n_cells);
+    c->reg.has_open = true;
+    c->reg.open = WIDE;
+}
+
+static void permits(struct cmd *c, bool short_names)
+{
+    const struct permit_op op = {.what = PERMIT_SHARE,
+                                 .pool = text(short_names ? 4 : PERMIT_KEY_BYTES),
+                                 .node = short_names ? text(1) : NAME,
+                                 .inc = UINT32_MAX,
+                                 .epoch = UINT64_MAX,
+                                 .ver = UINT64_MAX,
+                                 .R = INT64_MAX,
+                                 .g = INT64_MAX,
+                                 .floor = INT64_MAX};
+
+    for (size_t bytes = 0; cmd_permits_has_room(c->permits.n, bytes); c->permits.n++) {
+        bytes += cmd_permit_bytes(&op);
+    }
+    c->permits.ops = times(c->permits.n, &op, sizeof op);
+}
+
+/* @other: the second way of being large, where there is one. A new type does not compile until it is here. */
+static void largest(struct cmd *c, bool other)
+{
+    const struct cmd_resource_op put = {
+        .name = NAME, .spec = text(other ? 2 : SPEC_BYTES_MAX), .expect_revision = INT64_MAX};
+    const struct breaker_op trip = {
+        .what = BREAKER_TRIP, .key = text(BREAKER_KEY_BYTES), .node = NAME, .token = UINT64_MAX};
+
+    switch (c->type) {
+    case CMD_NOOP:
+    case CMD_TICK:
+    case CMD_CLUSTER:
+    case CMD_GATE:
+        break;          /* Nothing of them grows. */
+    case CMD_RESOURCES: /* Bounded by its bytes: more is refused with a message, or sent in parts. */
+        c->resources.n = (CMD_BYTES_MAX - 1024) / (put.name.n + put.spec.n + 20);
+        c->resources.ops = times(c->resources.n, &put, sizeof put);
+        break;
+    case CMD_BATCH:
+        batch(c, other);
+        break;
+    case CMD_REGISTER:
+    case CMD_RELEASE:
+        life(c, other);
+        break;
+    case CMD_RECONCILE:
+        c->reconcile.node = NAME;
+        c->reconcile.proof = CMD_PROOF_OPERATOR;
+        c->reconcile.n_finals = CMD_PART_FINALS;
+        c->reconcile.finals = finals(CMD_PART_FINALS);
+        break;
+    case CMD_MEMBER:
+        c->member.name = c->member.region = c->member.version = NAME;
+        c->member.peer_addr = c->member.gateway_addr = text(2 * NAME_BYTES_MAX);
+        break;
+    case CMD_CALENDAR:
+        c->calendar.n = CALENDAR_BOUNDS_MAX;
+        c->calendar.bounds = times(c->calendar.n, &(int64_t){INT64_MAX}, sizeof(int64_t));
+        break;
+    case CMD_ADJUST:
+        c->adjust.what = CMD_ADJUST_RESOLVE;
+        c->adjust.budget = c->adjust.key = c->adjust.who = c->adjust.node = NAME;
+        c->adjust.reason = text(CMD_REASON_BYTES_MAX);
+        c->adjust.amount = WIDE;
+        break;
+    case CMD_PERMITS:
+        permits(c, other);
+        break;
+    case CMD_NOTIFIED:
+        c->notified.webhook = NAME;
+        break;
+    case CMD_BREAKERS:
+        c->breakers.n = CMD_PART_BREAKERS;
+        c->breakers.ops = times(c->breakers.n, &trip, sizeof trip);
+        break;
+    case CMD_TOKEN:
+        c->token.role = TOKEN_TEAM;
+        c->token.name = c->token.team = NAME;
+        break;
+    case CMD_NOTE:
+        c->note.what = c->note.kind = c->note.name = NAME;
+        break;
+    case CMD_EACH:
+        c->each.kind = KIND_BUDGET;
+        c->each.name = c->each.value = NAME;
+        break;
+    }
+}
+
+static void test_the_largest_is_taken_whole(void **state)
+{
+    struct errmsg err = {{0}};
+    struct buf sent, again;
+    struct cmd back;
+
+    (void)state;
+    for (unsigned i = 2 * CMD_NOOP; i / 2 <= CMD_TYPE_LAST; i++) {
+        struct cmd c;
+        memset(&c, 0, sizeof c);
+        c.type = (enum cmd_type)(i / 2);
+        c.origin = c.who = NAME;
+        arena_init(&arena, NULL);
+        buf_init(&sent, CMD_BYTES_MAX);
+        buf_init(&again, CMD_BYTES_MAX);
+        largest(&c, i % 2 == 1);
+        if (cmd_encode(&c, &sent) != 0 || cmd_decode(buf_slice(&sent), &arena, &back, &err) != 0) {
+            fail_msg("type %u of %zu bytes: %s", i / 2, sent.n, err.text);
+        }
+        assert_int_equal(cmd_encode(&back, &again), 0);
+        assert_true(slice_eq(buf_slice(&sent), buf_slice(&again)));
+        buf_deinit(&sent);
+        buf_deinit(&again);
+        arena_deinit(&arena);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_largest_is_taken_whole)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
