@@ -15,13 +15,14 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 
-#define PERMIT_ACTIVE_MS 5000  /* The wishes of a node unheard for longer count no more. */
-#define PERMIT_FORGET_MS 60000 /* ... and are forgotten. */
-#define PERMIT_TELL_MS   200   /* A cap is not told more often. */
-#define PERMIT_BUSY_MS   2000  /* A proposal that has not been applied by then is forgotten. */
-#define PERMIT_NODES_MAX 64
-#define PERMIT_AMPLE_MS  60000 /* Spare permits of windows up to that are lent without need. */
-#define PERMIT_STILL     8     /* A part that differs by less than an eighth stays where it is. */
+#define PERMIT_ACTIVE_MS  5000  /* The wishes of a node unheard for longer count no more. */
+#define PERMIT_FORGET_MS  60000 /* ... and are forgotten. */
+#define PERMIT_TELL_MS    200   /* A cap is not told more often. */
+#define PERMIT_BUSY_MS    2000  /* A proposal that has not been applied by then is forgotten. */
+#define PERMIT_TIDY_TICKS 10    /* Forgetting looks at every pool, and is never urgent. */
+#define PERMIT_NODES_MAX  64
+#define PERMIT_AMPLE_MS   60000 /* Spare permits of windows up to that are lent without need. */
+#define PERMIT_STILL      8     /* A part that differs by less than an eighth stays where it is. */
 
 struct permit_demand { /* What one node wants of one pool. */
     struct list link;
@@ -345,8 +346,8 @@ static void permit_submit(struct permit_policy *p, struct permit_batch *b)
 static void permit_add(struct permit_policy *p, struct permit_batch *b, const struct permit_op *op)
 {
     b->ops[b->cmd.permits.n++] = *op;
-    b->bytes += op->pool.n + op->node.n + 64;
-    if (b->cmd.permits.n == PERMIT_OPS_MAX || b->bytes > CMD_BYTES_MAX / 2) {
+    b->bytes += cmd_permit_bytes(op);
+    if (!cmd_permits_has_room(b->cmd.permits.n, b->bytes)) {
         permit_submit(p, b);
     }
 }
@@ -369,9 +370,8 @@ static void permit_caps(struct permit_policy *p, struct permit_demand_pool *dp,
                         struct permit_demand **all, size_t n, bool lack, uint64_t now_ms)
 {
     for (size_t i = 0; i < n; i++) {
-        int64_t cap =
-            lack && permit_share_now(p, dp->key, all[i]) > all[i]->target ? all[i]->target : -1;
         int64_t has = permit_share_now(p, dp->key, all[i]);
+        int64_t cap = lack && has > all[i]->target ? all[i]->target : -1;
         bool dry = all[i]->want > has && all[i]->target <= has; /* Told, so that nobody waits. */
         all[i]->cap = cap;
         if ((cap >= 0 || dry) && now_ms - all[i]->told_ms >= PERMIT_TELL_MS) {
@@ -559,11 +559,16 @@ void permit_policy_tick(struct permit_policy *p, uint64_t now_ms)
     b.ops = mem_zalloc(PERMIT_OPS_MAX * sizeof *b.ops);
     b.cmd.permits.ops = b.ops;
     while ((s = permit_share_any(p->f, s)) != NULL) {
-        const struct permit_pool *pool = permit_pool_get(p->f, s->pool);
+        const struct permit_pool *pool;
+        uint64_t silent_ms;
         bool lives;
         struct slice node = permit_share_owner(p->f, s, &lives);
-        if ((lives && s->G - s->R == s->floor) || pool == NULL ||
-            now_ms - permit_since(p, s, lives, node, now_ms) <= permit_wait_ms(pool, lives)) {
+        if (lives && s->G - s->R == s->floor) {
+            continue;
+        }
+        silent_ms = now_ms - permit_since(p, s, lives, node, now_ms);
+        pool = lives && silent_ms <= PERMIT_TTL_MS ? NULL : permit_pool_get(p->f, s->pool);
+        if (pool == NULL || silent_ms <= permit_wait_ms(pool, lives)) {
             continue;
         }
         permit_add(p, &b,
@@ -575,5 +580,7 @@ void permit_policy_tick(struct permit_policy *p, uint64_t now_ms)
     }
     permit_submit(p, &b);
     mem_free(b.ops);
-    permit_forget_old(p, now_ms);
+    if (p->round % PERMIT_TIDY_TICKS == 0) {
+        permit_forget_old(p, now_ms);
+    }
 }

@@ -71,6 +71,7 @@ static struct permit *permit_make(struct slice key, enum meter meter, int64_t li
     atomic_store(&p->loss, (int)loss);
     atomic_store(&p->refs, 1);
     list_init(&p->active);
+    list_init(&p->urgent);
     list_init(&p->turns.all);
     (void)pthread_mutex_init(&p->turns.lock, NULL);
     return p;

@@ -55,11 +55,13 @@ struct permit {
     } turns;
     /* Raft loop only. */
     struct list active; /* In the manager's list; alone when it is not looked at. */
+    struct list urgent; /* Likewise, of those that are looked at between two ticks. */
     uint64_t epoch, ver;
     int64_t G, R, floor, cap, want, said_want, said_R;
     int64_t per_s; /* Offered per second, EWMA, in thousandths. */
     uint64_t harvested_us, offered_us;
-    bool news; /* The leader should hear of it. */
+    uint64_t cool_us; /* Nothing in the ring cools before then. */
+    bool news;        /* The leader should hear of it. */
 };
 
 struct permit *permit_new(struct slice key, enum meter meter, int64_t limit,

@@ -27,8 +27,8 @@ static int64_t permits_root(int64_t v)
 {
     int64_t root = 0;
 
-    for (int64_t bit = (int64_t)1 << 30; bit > 0; bit >>= 1) {
-        if ((root + bit) <= v / (root + bit)) {
+    for (int64_t bit = v < 256 ? 8 : (int64_t)1 << 30; bit > 0; bit >>= 1) {
+        if ((root + bit) * (root + bit) <= v) {
             root += bit;
         }
     }
@@ -90,6 +90,24 @@ void permit_manager_watch(struct permit_manager *m, struct permit *p)
     }
 }
 
+static void permits_note_urgent(struct permit_manager *m, struct permit *p)
+{
+    if (!p->news && p->cap < 0 && atomic_load(&p->waiters) == 0) {
+        list_remove(&p->urgent);
+    } else if (list_empty(&p->urgent) && !list_empty(&p->active)) {
+        list_push_back(&m->urgent, &p->urgent);
+    }
+}
+
+static void permits_unwatch(struct permit *p)
+{
+    list_remove(&p->active);
+    list_remove(&p->urgent);
+    atomic_store(&p->is_active, false);
+    atomic_store(&p->elsewhere, atomic_load(&p->limit)); /* Nobody tells any more. */
+    permit_unref(p);
+}
+
 /* Only what is free can be given back, and a queue would leave nothing free. */
 static void permits_note_owed(struct permit *p)
 {
@@ -108,13 +126,24 @@ static void permits_trim(struct permit *p, uint64_t now_us)
     permits_note_owed(p);
 }
 
+static void permits_cool(struct permit *p, uint64_t now_us)
+{
+    uint64_t next_us;
+
+    if (now_us >= p->cool_us) {
+        (void)permit_cool(p, now_us);
+        next_us = permit_next_us(p, 1, now_us);
+        p->cool_us = now_us + (next_us > 0 ? next_us : p->window_us);
+    }
+}
+
 /* True when the leader should hear of it. */
 static bool permits_look(struct permit *p, uint64_t now_us)
 {
     int64_t total, change;
 
     permits_harvest(p, now_us);
-    (void)permit_cool(p, now_us);
+    permits_cool(p, now_us);
     p->want = permits_want(p, now_us);
     permits_trim(p, now_us);
     total = atomic_load(&p->total);
@@ -130,7 +159,63 @@ static bool permits_is_over(const struct permit *p, uint64_t now_us)
            p->said_want == 0 && p->said_R == p->R && now_us - p->offered_us > PERMIT_FORGET_US;
 }
 
+/* Gives p->news. @p may be gone afterwards. */
+static bool permits_visit(struct permit_manager *m, struct permit *p, uint64_t now_us)
+{
+    bool news = permits_look(p, now_us);
+
+    p->news = news;
+    permits_note_urgent(m, p);
+    if (permits_is_over(p, now_us)) {
+        permits_unwatch(p);
+    }
+    return news;
+}
+
+/* Nobody has asked for it since the last look, and nothing cools: a look a second is enough. */
+static bool permits_rests(const struct permit *p, uint64_t now_us)
+{
+    return p->offered_us < p->harvested_us && now_us < p->cool_us && list_empty(&p->urgent) &&
+           atomic_load(&p->offered) == 0;
+}
+
 /* --- asking --- */
+
+static void permits_look_within(struct permit_manager *m, uint64_t ms)
+{
+    if (!timer_is_running(&m->timer) || m->timer.at_ms > loop_now_ms(m->loop) + ms) {
+        timer_start(&m->timer, ms);
+    }
+}
+
+static void permits_wish(struct permit_ask *ask, struct permit *p)
+{
+    ask->wishes[ask->n++] = (struct permit_wish){permit_key_of(p), p->epoch, p->R, p->want};
+    p->said_want = p->want;
+    p->said_R = p->R;
+    p->news = false;
+}
+
+/* What does not fit is first next time. */
+static void permits_wishes(struct permit_manager *m, bool all, struct permit_ask *ask)
+{
+    struct list said, *from = all ? &m->permits : &m->urgent;
+
+    list_init(&said);
+    LIST_EACH_SAFE (it, from) {
+        struct permit *p =
+            all ? LIST_ENTRY(it, struct permit, active) : LIST_ENTRY(it, struct permit, urgent);
+        if (ask->n == PERMIT_WISHES_MAX) {
+            break;
+        }
+        if (p->news || (all && (p->R != p->said_R || p->want != p->said_want || p->want > 0))) {
+            permits_wish(ask, p);
+            list_remove(it);
+            list_push_back(&said, it);
+        }
+    }
+    list_splice_back(from, &said);
+}
 
 /* @all: or else only of what has changed, since thousands may be in use when one is wanted soon.
  * The leader remembers the others; one that is new, or that missed something, hears all once a
@@ -141,7 +226,6 @@ static void permits_ask(struct permit_manager *m, bool all)
     struct permit_ask ask = {.node = slice_str(m->name), .inc = m->ops->life(m->arg, &ends)};
     uint64_t now_us = loop_now_us(m->loop);
     struct arena arena;
-    struct list said;
 
     if (ask.inc == 0 || m->takeover.due) {
         return;
@@ -149,21 +233,10 @@ static void permits_ask(struct permit_manager *m, bool all)
     arena_init(&arena, loop_arena_pool(m->loop));
     ask.seq = ++m->seq;
     ask.wishes = arena_alloc(&arena, PERMIT_WISHES_MAX * sizeof *ask.wishes);
-    list_init(&said);
-    LIST_EACH_SAFE (it, &m->permits) {
-        struct permit *p = LIST_ENTRY(it, struct permit, active);
-        bool due =
-            p->news || (all && (p->R != p->said_R || p->want != p->said_want || p->want > 0));
-        if (due && ask.n < PERMIT_WISHES_MAX) {
-            ask.wishes[ask.n++] = (struct permit_wish){permit_key_of(p), p->epoch, p->R, p->want};
-            p->said_want = p->want;
-            p->said_R = p->R;
-            p->news = false;
-            list_remove(&p->active);
-            list_push_back(&said, &p->active);
-        }
+    permits_wishes(m, all, &ask);
+    if (ask.n == PERMIT_WISHES_MAX) { /* Somebody may wait for what did not fit. */
+        permits_look_within(m, all ? PERMIT_SOON_MS : PERMIT_GAP_US / 1000);
     }
-    list_splice_back(&m->permits, &said); /* What did not fit is first next time. */
     m->said_us = now_us;
     m->said_all_us = all ? now_us : m->said_all_us;
     m->sent_us[ask.seq % PERMIT_SENT_RING] = now_us;
@@ -174,12 +247,6 @@ static void permits_ask(struct permit_manager *m, bool all)
     arena_deinit(&arena);
 }
 
-/* Woken between two ticks: only by whom somebody waits for, here or elsewhere. */
-static bool permits_is_urgent(const struct permit *p)
-{
-    return p->news || p->cap >= 0 || atomic_load(&p->waiters) > 0;
-}
-
 static void permits_on_timer(struct timer *t)
 {
     struct permit_manager *m = CONTAINER_OF(t, struct permit_manager, timer);
@@ -187,19 +254,15 @@ static void permits_on_timer(struct timer *t)
     bool all = now_us - m->said_all_us >= PERMIT_SAY_US, ask = all;
     bool tick = all || now_us - m->looked_us >= PERMIT_TICK_MS * 1000;
 
-    m->looked_us = tick ? now_us : m->looked_us;
-    LIST_EACH_SAFE (it, &m->permits) {
-        struct permit *p = LIST_ENTRY(it, struct permit, active);
-        if (!tick && !permits_is_urgent(p)) {
-            continue;
+    if (tick) {
+        m->looked_us = now_us;
+        LIST_EACH_SAFE (it, &m->permits) {
+            struct permit *p = LIST_ENTRY(it, struct permit, active);
+            ask = ((all || !permits_rests(p, now_us)) && permits_visit(m, p, now_us)) || ask;
         }
-        p->news = permits_look(p, now_us);
-        ask = ask || p->news;
-        if (permits_is_over(p, now_us)) {
-            list_remove(&p->active);
-            atomic_store(&p->is_active, false);
-            atomic_store(&p->elsewhere, atomic_load(&p->limit)); /* Nobody tells any more. */
-            permit_unref(p);
+    } else {
+        LIST_EACH_SAFE (it, &m->urgent) {
+            ask = permits_visit(m, LIST_ENTRY(it, struct permit, urgent), now_us) || ask;
         }
     }
     atomic_store(&m->contact->lost, now_us - m->heard_us >= PERMIT_LOST_US);
@@ -210,21 +273,18 @@ static void permits_on_timer(struct timer *t)
     if (list_empty(&m->permits)) {
         return; /* The next that is used starts it again. */
     }
+    timer_start(&m->timer, PERMIT_TICK_MS);
     if (ask) {
         permits_ask(m, all);
     }
-    timer_start(&m->timer, PERMIT_TICK_MS);
 }
 
 void permit_manager_soon(struct permit_manager *m)
 {
-    uint64_t now_us = loop_now_us(m->loop), since_us = now_us - m->said_us;
-    uint64_t ms =
-        since_us >= PERMIT_GAP_US ? PERMIT_SOON_MS : (PERMIT_GAP_US - since_us) / 1000 + 1;
+    uint64_t since_us = loop_now_us(m->loop) - m->said_us;
 
-    if (!timer_is_running(&m->timer) || m->timer.at_ms > loop_now_ms(m->loop) + ms) {
-        timer_start(&m->timer, ms);
-    }
+    permits_look_within(m, since_us >= PERMIT_GAP_US ? PERMIT_SOON_MS
+                                                     : (PERMIT_GAP_US - since_us) / 1000 + 1);
 }
 
 void permit_manager_deliver(struct letter *l)
@@ -238,7 +298,11 @@ void permit_manager_deliver(struct letter *l)
     permit_manager_watch(m, p);
     if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0) {
         m->ops->retry(m->arg); /* One may have ended on another worker. */
+        permits_note_urgent(m, p);
         permit_manager_soon(m);
+        if (p->said_want == 0) { /* The gap is for who asks again, not for a first request. */
+            permits_look_within(m, PERMIT_SOON_MS);
+        }
     }
     permit_unref(p);
 }
@@ -265,6 +329,7 @@ static bool permits_grant(struct permit_manager *m, const struct permit_grant *r
     if (total > 0) {
         permit_manager_watch(m, p);
     }
+    permits_note_urgent(m, p);
     if (p->cap >= 0 && p->cap < total) {
         permit_manager_soon(m); /* Somebody waits for it. */
     }
@@ -313,6 +378,7 @@ void permit_manager_stop(struct permit_manager *m)
 void permit_manager_init(struct permit_manager *m)
 {
     list_init(&m->permits);
+    list_init(&m->urgent);
     permit_told_init(m);
     permit_takeover_init(m);
     timer_init(&m->timer, m->loop, permits_on_timer);
@@ -324,8 +390,6 @@ void permit_manager_deinit(struct permit_manager *m)
     permit_told_deinit(m);
     permit_takeover_deinit(m);
     LIST_EACH_SAFE (it, &m->permits) {
-        struct permit *p = LIST_ENTRY(it, struct permit, active);
-        list_remove(&p->active);
-        permit_unref(p);
+        permits_unwatch(LIST_ENTRY(it, struct permit, active));
     }
 }

@@ -30,6 +30,7 @@ struct permit_manager {
     struct permit_contact *contact;
     struct permit_store *store; /* Borrowed. */
     struct list permits;        /* Looked at. */
+    struct list urgent;         /* Of those: with news, or waited for, here or elsewhere. */
     struct timer timer;
     uint64_t seq, said_us, said_all_us, looked_us, heard_us, saved_us;
     uint64_t sent_us[PERMIT_SENT_RING], sent_seq[PERMIT_SENT_RING];
@@ -60,7 +61,7 @@ struct permit_need { /* A share is used, or short: look at it. */
 void permit_manager_deliver(struct letter *l);
 
 void permit_manager_watch(struct permit_manager *m, struct permit *p); /* Until it is idle. */
-void permit_manager_soon(struct permit_manager *m);                    /* Looks at all, and asks. */
+void permit_manager_soon(struct permit_manager *m);                    /* Asks before the tick. */
 
 /* permit_takeover.c */
 void permit_takeover_init(struct permit_manager *m);
