@@ -45,7 +45,7 @@ static void share_next(struct share_out *s)
         return;
     }
     s->call = (struct consensus_call){.to = s->others[s->at++],
-                                      .what = ASK_KEEP,
+                                      .what = s->copy->is_block ? ASK_BLOCK : ASK_KEEP,
                                       .body = buf_slice(&s->copy->rows),
                                       .cb = share_answered};
     consensus_call(s->node->consensus, &s->call);
@@ -225,19 +225,21 @@ static void share_found(struct records_ask *a)
 void share_called(void *arg, const struct consensus_called *q)
 {
     struct node *n = arg;
+    bool keeps = q->what == ASK_KEEP || q->what == ASK_BLOCK;
     struct share_in *s;
 
     if (n->records == NULL || n->records_closing ||
-        (q->what != ASK_KEEP && q->what != ASK_FIND && q->what != ASK_SUM)) {
+        (!keeps && q->what != ASK_FIND && q->what != ASK_SUM)) {
         return;
     }
     s = mem_zalloc(sizeof *s);
     s->node = n;
     s->from = *q;
-    if (q->what == ASK_KEEP) {
+    if (keeps) {
         buf_init(&s->keep.rows, q->body.n + 1);
         buf_add_slice(&s->keep.rows, q->body);
         s->keep.is_copy = true;
+        s->keep.is_block = q->what == ASK_BLOCK;
         s->keep.reply = n->mailbox;
         s->keep.done = share_kept;
         records_keep(n->records, &s->keep);

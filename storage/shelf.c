@@ -25,8 +25,11 @@ struct shelf {
     rocksdb_column_family_handle_t *cf[SHELF_CF_N_];
     rocksdb_writeoptions_t *write, *sync;
     rocksdb_readoptions_t *read;
+    ZSTD_CCtx *packer;
+    ZSTD_DCtx *unpacker;
     uint8_t key[32];
-    struct buf last; /* The block that was read last: lookups come in runs. Empty: none. */
+    struct buf
+        last; /* The last block, if read twice in a row: lookups come in runs, scans do not. */
     uint64_t last_at;
     bool failed; /* A write has: Debian's RocksDB would abort at a sync. */
 };
@@ -144,6 +147,8 @@ static void shelf_free(struct shelf *s)
     rocksdb_writeoptions_destroy(s->write);
     rocksdb_writeoptions_destroy(s->sync);
     rocksdb_readoptions_destroy(s->read);
+    (void)ZSTD_freeCCtx(s->packer);
+    (void)ZSTD_freeDCtx(s->unpacker);
     mem_wipe(s->key, sizeof s->key);
     buf_deinit(&s->last);
     mem_free(s);
@@ -165,6 +170,9 @@ int shelf_open(const char *dir, const uint8_t key[32], struct shelf **ret, bool 
     buf_init(&s->last, 2 * MIB);
     s->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(s->read, 0);
+    s->packer = ZSTD_createCCtx();
+    s->unpacker = ZSTD_createDCtx();
+    ASSERT(s->packer != NULL && s->unpacker != NULL);
     memcpy(s->key, key, sizeof s->key);
     *ret_lost = false;
     (void)mkdir(dir, 0700);
@@ -218,24 +226,24 @@ int shelf_sync(struct shelf *s, struct errmsg *err)
     return shelf_wrote(s, why, err);
 }
 
-void shelf_pack(struct slice plain, struct buf *out)
+void shelf_pack(struct shelf *s, struct slice plain, struct buf *out)
 {
     size_t room = ZSTD_compressBound(plain.n), n;
     char *to = buf_reserve(out, room);
 
     if (to != NULL) {
-        n = ZSTD_compress(to, room, plain.p, plain.n, PACK_LEVEL);
+        n = ZSTD_compressCCtx(s->packer, to, room, plain.p, plain.n, PACK_LEVEL);
         ASSERT(ZSTD_isError(n) == 0);
         out->n += n;
     }
 }
 
-static int shelf_unpack(struct slice packed, struct buf *out)
+static int shelf_unpack(struct shelf *s, struct slice packed, struct buf *out)
 {
     unsigned long long n = ZSTD_getFrameContentSize(packed.p, packed.n);
     char *to = n <= out->cap ? buf_reserve(out, (size_t)n) : NULL;
 
-    if (to == NULL || ZSTD_decompress(to, (size_t)n, packed.p, packed.n) != n) {
+    if (to == NULL || ZSTD_decompressDCtx(s->unpacker, to, (size_t)n, packed.p, packed.n) != n) {
         return Q_ECORRUPT;
     }
     out->n += (size_t)n;
@@ -354,12 +362,12 @@ int shelf_block(struct shelf *s, uint64_t at, struct buf *out, struct errmsg *er
         return rv;
     }
     rv = shelf_show(s, SHELF_BLOCKS, at, slice_of(p, n), &packed);
-    rv = rv != 0 ? rv : shelf_unpack(buf_slice(&packed), out);
-    if (rv == 0 && out->n > from && out->n - from <= MIB) {
-        buf_clear(&s->last);
+    rv = rv != 0 ? rv : shelf_unpack(s, buf_slice(&packed), out);
+    buf_clear(&s->last);
+    if (rv == 0 && s->last_at == at && out->n > from && out->n - from <= MIB) {
         buf_add(&s->last, out->p + from, out->n - from);
-        s->last_at = at;
     }
+    s->last_at = at;
     buf_deinit(&packed);
     rocksdb_free(p);
     return rv;

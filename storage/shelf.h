@@ -29,7 +29,7 @@ int shelf_add(struct shelf *s, uint64_t no, struct slice bytes, bool sync, struc
 /* Everything that was added is on the disk. */
 int shelf_sync(struct shelf *s, struct errmsg *err);
 /* As a block is stored: 5 to 8 times smaller. */
-void shelf_pack(struct slice plain, struct buf *out);
+void shelf_pack(struct shelf *s, struct slice plain, struct buf *out);
 /* @block, which is packed, in place of the tail up to and with @last_no. @at orders the blocks: it
  * is above that of every other. */
 int shelf_seal(struct shelf *s, uint64_t last_no, uint64_t at, struct slice head,

@@ -35,6 +35,9 @@ static void records_on_ask(struct letter *l)
         r->cfg.archive->ask(r->cfg.archive, a);
         return;
     }
+    if (a->search == NULL) {
+        records_flush(r);
+    }
     if (a->of_archive || r->store == NULL) {
         records_answered(a, Q_EIO);
         return;
@@ -47,7 +50,7 @@ static void records_on_ask(struct letter *l)
             return;
         }
         if (a->sums) {
-            search_for_sums(a->search);
+            search_for_sums(a->search, r->gap_us);
         }
     }
     if (search_step(a->search, r->store, clock_mono_us(clock_system()) + RECORDS_STEP_US) ||

@@ -82,7 +82,8 @@ static void head_count(struct strmap *teams, struct arena *a, const struct row *
     }
 }
 
-void head_make(struct slice rows, uint64_t bytes, struct buf *out)
+void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const struct row *r),
+               void *arg, struct buf *out)
 {
     struct head h = {.bytes = bytes, .oldest_us = UINT64_MAX};
     const struct strmap_entry *e;
@@ -102,6 +103,9 @@ void head_make(struct slice rows, uint64_t bytes, struct buf *out)
         h.oldest_us = r.seen_us < h.oldest_us ? r.seen_us : h.oldest_us;
         h.newest_us = r.seen_us > h.newest_us ? r.seen_us : h.newest_us;
         sieve_add(&sieve, &r);
+        if (also != NULL) {
+            also(arg, &r);
+        }
         if (!ROW_LASTS(r.kind)) {
             head_count(&teams, &a, &r, one.n);
         }

@@ -20,8 +20,10 @@ struct head_team { /* A team's rows in the block, but for those that last. */
     uint64_t total_us, cost_pusd;   /* The highest. */
 };
 
-/* Of a block with @rows that takes @bytes on disk. */
-void head_make(struct slice rows, uint64_t bytes, struct buf *out);
+/* Of a block with @rows that takes @bytes on disk. @also sees each row, so that they are read once;
+ * may be NULL. */
+void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const struct row *r),
+               void *arg, struct buf *out);
 void head_write(const struct head *h, struct buf *out);
 bool head_read(struct slice s, struct head *ret);
 /* Cuts the next one off head.teams. */

@@ -12,7 +12,6 @@
 #include "storage/shelf.h"
 
 #define RECORDS_WAITING_BYTES (16u << 20) /* From workers, not on the disk yet; more is dropped. */
-#define RECORDS_COPIES_BYTES  (8u << 20)  /* On their way to another node. */
 #define RECORDS_SYNC_MS       1000
 #define RECORDS_EXPIRE_MS     2000
 #define RECORDS_SWEEP_MS      60000
@@ -20,12 +19,10 @@
 #define RECORDS_AGAIN_MS      30000 /* A disk that has failed is tried again. */
 #define RECORDS_RETRY_MS      500
 #define RECORDS_SURE_MS       600000 /* A node that comes back learns of datasets one by one. */
-#define OUT_BYTES             (120u << 10) /* Each batch costs a write, and the neighbour a sync. */
-#define OUT_MS                100
 
 /* --- the disk --- */
 
-static unsigned records_count(struct slice rows)
+unsigned records_count(struct slice rows)
 {
     struct slice bytes;
     unsigned n = 0;
@@ -70,12 +67,34 @@ static void records_failed(struct records *r, const struct errmsg *err)
     }
 }
 
+bool records_has_room(const struct records *r, size_t bytes)
+{
+    return r->store != NULL && (r->cfg.disk_low == NULL || !atomic_load(r->cfg.disk_low)) &&
+           shelf_has_room(r->cfg.dir, bytes);
+}
+
+int records_write_block(struct records *r, struct slice made)
+{
+    struct errmsg err = {{0}};
+    int n = store_add_block(r->store, made, &err);
+
+    if (n < 0) {
+        if (n != Q_EPROTO) {
+            records_failed(r, &err);
+        }
+        return n;
+    }
+    r->dirty = true;
+    metric_add(METRIC_records_kept_total, n);
+    loop_at_turn_end(r->loop, &r->flush);
+    return 0;
+}
+
 static int records_write(struct records *r, struct slice rows, bool sync)
 {
     struct errmsg err = {{0}};
 
-    if (r->store == NULL || (r->cfg.disk_low != NULL && atomic_load(r->cfg.disk_low)) ||
-        !shelf_has_room(r->cfg.dir, rows.n)) {
+    if (!records_has_room(r, rows.n)) {
         return Q_ENOSPC;
     }
     if (store_add(r->store, rows, sync, &err) != 0) {
@@ -226,17 +245,26 @@ static size_t records_part(struct slice rows)
     return n;
 }
 
+/* Rows and blocks take turns. */
 static void records_copy_more(struct records *r)
 {
-    size_t n = records_part(buf_slice(&r->copies));
+    struct slice blocks = buf_slice(&r->blocks), part;
 
-    if (r->is_copying || r->closing || n == 0) {
+    if (r->is_copying || r->closing || r->copies.n + r->blocks.n == 0) {
         return;
     }
     r->is_copying = true;
-    buf_init(&r->copy.rows, r->copies.n + 1);
-    buf_add(&r->copy.rows, r->copies.p, n);
-    buf_consume(&r->copies, n);
+    r->copy.is_block = (r->copies.n == 0 || !r->copy.is_block) && row_next(&blocks, &part) == 1;
+    if (!r->copy.is_block) {
+        part = slice_of(r->copies.p, records_part(buf_slice(&r->copies)));
+    }
+    buf_init(&r->copy.rows, part.n + 1);
+    buf_add_slice(&r->copy.rows, part);
+    if (r->copy.is_block) {
+        buf_consume(&r->blocks, r->blocks.n - blocks.n);
+    } else {
+        buf_consume(&r->copies, part.n);
+    }
     records_copy(r, &r->copy, records_own_copied);
 }
 
@@ -302,6 +330,7 @@ static void records_on_flush(struct loop_task *t)
 
     if (rv != 0) {
         records_drop(buf_slice(&r->news));
+        r->gap_us = ((uint64_t)clock_wall_ms(clock_system()) + 1) * 1000;
     }
     buf_clear(&r->news);
     r->keeps = NULL;
@@ -320,11 +349,22 @@ static void records_on_flush(struct loop_task *t)
     records_copy_more(r);
 }
 
+void records_flush(struct records *r)
+{
+    gather_flush(r);
+    records_on_flush(&r->flush);
+}
+
 static void records_on_keep(struct letter *l)
 {
     struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
     struct records *r = k->records;
 
+    if (k->is_block) {
+        keep_done(k, records_has_room(r, k->rows.n) ? records_write_block(r, buf_slice(&k->rows))
+                                                    : Q_ENOSPC);
+        return;
+    }
     if (r->news.n + k->rows.n > RECORDS_NEWS_BYTES - RECORDS_WAITING_BYTES) {
         records_drop(buf_slice(&k->rows));
         keep_done(k, Q_ENOSPC);
@@ -361,11 +401,7 @@ static void records_on_add(struct letter *l)
     if (r->cfg.told != NULL) {
         r->cfg.told(r->cfg.told_arg, buf_slice(&m->rows));
     }
-    buf_add_slice(&r->news, buf_slice(&m->rows));
-    if (r->cfg.copy != NULL && r->copies.n + m->rows.n <= RECORDS_COPIES_BYTES) {
-        buf_add_slice(&r->copies, buf_slice(&m->rows));
-    }
-    loop_at_turn_end(r->loop, &r->flush);
+    gather_add(r, buf_slice(&m->rows));
     buf_deinit(&m->rows);
     mem_free(m);
 }
@@ -445,44 +481,6 @@ const struct retention *records_rules(const struct records *r)
     return r->rules;
 }
 
-void records_out_flush(struct records_out *o)
-{
-    timer_stop(&o->timer);
-    if (o->to != NULL && o->rows.n > 0) {
-        records_add(o->to, &o->rows);
-    }
-}
-
-static void out_on_timer(struct timer *t)
-{
-    records_out_flush(CONTAINER_OF(t, struct records_out, timer));
-}
-
-void records_out_init(struct records_out *o, struct loop *l)
-{
-    buf_init(&o->rows, ROW_BYTES_MAX + OUT_BYTES);
-    timer_init(&o->timer, l, out_on_timer);
-}
-
-void records_out_deinit(struct records_out *o)
-{
-    timer_stop(&o->timer);
-    buf_deinit(&o->rows);
-}
-
-void records_out_add(struct records_out *o, const struct row *r)
-{
-    if (o->to == NULL) {
-        return;
-    }
-    row_add(&o->rows, r);
-    if (o->rows.n >= OUT_BYTES) {
-        records_out_flush(o);
-    } else if (!timer_is_running(&o->timer)) {
-        timer_start(&o->timer, OUT_MS);
-    }
-}
-
 /* --- life --- */
 
 static void *records_thread(void *arg)
@@ -511,6 +509,8 @@ struct records *records_start(const struct records_cfg *cfg)
     r->mailbox = mailbox_new(r->loop);
     buf_init(&r->news, RECORDS_NEWS_BYTES);
     buf_init(&r->copies, RECORDS_COPIES_BYTES);
+    buf_init(&r->blocks, RECORDS_COPIES_BYTES);
+    gather_init(r);
     buf_init(&r->datasets, 64u << 20);
     loop_task_init(&r->flush, records_on_flush);
     timer_init(&r->sync, r->loop, records_on_sync);
@@ -529,6 +529,7 @@ static void records_on_close(struct letter *l)
     struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
     struct records *r = m->records;
 
+    gather_flush(r);
     timer_stop(&r->sync);
     timer_stop(&r->expire);
     timer_stop(&r->again);
@@ -565,6 +566,8 @@ void records_free(struct records *r)
     retention_free(r->rules);
     buf_deinit(&r->news);
     buf_deinit(&r->copies);
+    buf_deinit(&r->blocks);
+    buf_deinit(&r->gather.rows);
     buf_deinit(&r->datasets);
     mem_free(r);
 }

@@ -21,6 +21,7 @@ struct records;
 struct records_copy { /* Ours until done(), on the thread of the records. */
     struct letter letter;
     struct buf rows;
+    bool is_block; /* @rows is what store_make_block() has made. */
     void (*done)(struct records_copy *c);
     int status; /* 0: another node has them, or there is no other. */
     struct records *records;
@@ -70,6 +71,7 @@ struct records_keep {
     struct letter letter;
     struct buf rows; /* The caller frees it. */
     bool is_copy;    /* Of another node's: it need go nowhere else. */
+    bool is_block;   /* As in records_copy. */
     struct mailbox *reply;
     void (*done)(struct records_keep *k); /* On @reply's loop. */
     int status;                           /* 0; Q_ENOSPC: this node takes none now;

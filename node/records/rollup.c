@@ -8,20 +8,46 @@
 #define ROLLUP_BY (QUERY_BIT(node) | QUERY_BIT(team) | QUERY_BIT(status) | QUERY_BIT(code))
 
 /* Apart, since keys times models would be nearly as many groups as there are rows. */
-static const uint64_t rollup_by[] = {ROLLUP_BY | QUERY_BIT(provider) | QUERY_BIT(model),
-                                     ROLLUP_BY | QUERY_BIT(key)};
+static const uint64_t rollup_by[ROLLUP_KINDS] = {ROLLUP_BY | QUERY_BIT(provider) | QUERY_BIT(model),
+                                                 ROLLUP_BY | QUERY_BIT(key)};
+
+static const struct query rollup_requests = {.has_kind = true, .kind = ROW_REQUEST};
 
 struct rollup {
     struct store *store;
     struct head head;
-    struct sums sums[ARRAY_LEN(rollup_by)];
+    struct rollup_running read;
+    bool reads; /* Else the store has the sums already. */
     bool unreadable;
     struct buf block;
 };
 
+void rollup_begin(struct rollup_running *r)
+{
+    for (size_t i = 0; i < ROLLUP_KINDS; i++) {
+        sums_init(&r->sums[i], rollup_by[i], QUERY_HOUR_US);
+    }
+    r->stale = false;
+}
+
+void rollup_end(struct rollup_running *r)
+{
+    for (size_t i = 0; i < ROLLUP_KINDS; i++) {
+        sums_deinit(&r->sums[i]);
+    }
+}
+
+void rollup_add(void *running, const struct row *row)
+{
+    struct rollup_running *r = running;
+
+    for (size_t i = 0; i < ROLLUP_KINDS && !r->stale; i++) {
+        sums_add_row(&r->sums[i], row);
+    }
+}
+
 static bool rollup_block(void *arg, uint64_t at, struct slice bytes)
 {
-    static const struct query requests = {.has_kind = true, .kind = ROW_REQUEST};
     struct rollup *r = arg;
     struct head h;
 
@@ -34,19 +60,43 @@ static bool rollup_block(void *arg, uint64_t at, struct slice bytes)
     r->head.n += h.n;
     r->head.oldest_us = h.oldest_us < r->head.oldest_us ? h.oldest_us : r->head.oldest_us;
     r->head.newest_us = h.newest_us > r->head.newest_us ? h.newest_us : r->head.newest_us;
-    if (head_may_match(&h, &requests)) {
+    if (r->reads && head_may_match(&h, &rollup_requests)) {
         buf_clear(&r->block);
         r->unreadable = shelf_block(r->store->shelf, at, &r->block, NULL) != 0;
-        sums_add_rows(r->sums, ARRAY_LEN(r->sums), &requests, buf_slice(&r->block));
+        sums_add_rows(r->read.sums, ROLLUP_KINDS, &rollup_requests, buf_slice(&r->block));
     }
     return !r->unreadable;
 }
 
-static void rollup_write(const struct sums *sums, struct buf *out)
+void rollup_write(const struct rollup_running *r, struct buf *out)
 {
-    buf_add_u64le(out, sums->partial ? 0 : 1 + sums->bytes);
-    if (!sums->partial) {
-        sums_write(sums, out);
+    for (const struct sums *s = r->sums; s < r->sums + ROLLUP_KINDS; s++) {
+        buf_add_u64le(out, s->partial ? 0 : 1 + s->bytes);
+        if (!s->partial) {
+            sums_write(s, out);
+        }
+    }
+}
+
+/* Cuts the sums of the next kind off @written; "": there are none. */
+static struct slice rollup_next(struct slice *written)
+{
+    uint64_t n;
+
+    if (!row_numbers(written, &n, 1) || n > written->n) {
+        *written = SLICE("");
+        return SLICE("");
+    }
+    *written = slice_of(written->p + n, written->n - n);
+    return slice_of(written->p - n, n);
+}
+
+void rollup_add_written(struct rollup_running *r, struct slice written)
+{
+    for (size_t i = 0; i < ROLLUP_KINDS && !r->stale; i++) {
+        struct slice cells = rollup_next(&written);
+        sums_add_cells(&r->sums[i], &rollup_requests, cells);
+        r->stale = cells.n == 0;
     }
 }
 
@@ -55,18 +105,15 @@ int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t was_bytes,
     struct rollup r = {.store = s, .head = {.rollup_from = from, .oldest_us = UINT64_MAX}};
     int rv;
 
-    for (size_t i = 0; i < ARRAY_LEN(r.sums); i++) {
-        sums_init(&r.sums[i], rollup_by[i], QUERY_HOUR_US);
-    }
+    r.reads = was_bytes > 0 || s->running.stale;
+    rollup_begin(&r.read);
     buf_init(&r.block, STORE_PLAIN_BYTES);
     rv = shelf_heads(s->shelf, at, rollup_block, &r, err);
     buf_clear(&r.block);
-    for (size_t i = 0; i < ARRAY_LEN(r.sums); i++) {
-        if (!r.unreadable && r.head.n > 0) {
-            rollup_write(&r.sums[i], &r.block);
-        }
-        sums_deinit(&r.sums[i]);
+    if (!r.unreadable && r.head.n > 0) {
+        rollup_write(r.reads ? &r.read : &s->running, &r.block);
     }
+    rollup_end(&r.read);
     rv = rv != 0 ? rv : store_put(s, at, buf_slice(&r.block), &r.head, was_bytes, err);
     buf_deinit(&r.block);
     return rv;
@@ -84,14 +131,11 @@ static bool rollup_covers(uint64_t by, const struct query *q)
 
 struct slice rollup_sums(struct slice block, const struct query *q)
 {
-    uint64_t n;
-
-    for (size_t i = 0; i < ARRAY_LEN(rollup_by) && row_numbers(&block, &n, 1) && n <= block.n;
-         i++) {
-        if (n > 0 && rollup_covers(rollup_by[i], q)) {
-            return slice_of(block.p, n);
+    for (size_t i = 0; i < ROLLUP_KINDS; i++) {
+        struct slice cells = rollup_next(&block);
+        if (cells.n > 0 && rollup_covers(rollup_by[i], q)) {
+            return cells;
         }
-        block = slice_of(block.p + n, block.n - n);
     }
     return SLICE("");
 }

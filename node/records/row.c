@@ -62,13 +62,34 @@ bool row_varint(struct slice *s, uint64_t *ret)
     return false;
 }
 
-static inline bool read_varint(struct slice *s, uint64_t *ret)
+/* Most have one byte. Times have eight, which are gathered without a loop. */
+static inline __attribute__((always_inline)) bool read_varint(struct slice *s, uint64_t *ret)
 {
-    if (s->n == 0 || (uint8_t)s->p[0] >= 0x80) {
-        return row_varint(s, ret);
+    uint64_t v = UINT64_MAX, ends;
+    size_t n = 1;
+
+    if (s->n > 0 && (uint8_t)s->p[0] < 0x80) {
+        v = (uint8_t)s->p[0];
+    } else {
+        if (s->n >= sizeof v) {
+            memcpy(&v, s->p, sizeof v);
+        }
+        v = le64toh(v);
+        ends = ~v & 0x8080808080808080u;
+        if (ends == 0) {
+            struct slice rest = *s; /* So that the caller's stays in registers. */
+            bool good = row_varint(&rest, ret);
+            *s = rest;
+            return good;
+        }
+        n += (size_t)__builtin_ctzll(ends) / 8;
+        v &= ends ^ (ends - 1);
+        v = (v & 0x007f007f007f007fu) | (v & 0x7f007f007f007f00u) >> 1;
+        v = (v & 0x00003fff00003fffu) | (v & 0x3fff00003fff0000u) >> 2;
+        v = (v & 0x000000000fffffffu) | (v & 0x0fffffff00000000u) >> 4;
     }
-    *ret = (uint8_t)s->p[0];
-    *s = slice_of(s->p + 1, s->n - 1);
+    *ret = v;
+    *s = slice_of(s->p + n, s->n - n);
     return true;
 }
 
@@ -186,14 +207,16 @@ void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t s
 
 int row_next(struct slice *rows, struct slice *ret_row)
 {
-    size_t n = 0;
+    uint32_t length = 0;
+    size_t n;
 
     if (rows->n == 0) {
         return 0;
     }
-    for (unsigned i = 0; i < 4 && rows->n >= 4; i++) {
-        n |= (size_t)(uint8_t)rows->p[i] << (8 * i);
+    if (rows->n >= sizeof length) {
+        memcpy(&length, rows->p, sizeof length);
     }
+    n = le32toh(length);
     if (rows->n < 4 || n > rows->n - 4 || n > (size_t)32 * ROW_TEXT_BYTES_MAX) {
         return Q_EPROTO;
     }
@@ -249,9 +272,38 @@ static void row_set_num(struct row *r, unsigned tag, uint64_t v)
     }
 }
 
+/* The field with @tag, if it comes next and is well formed. */
+static inline __attribute__((always_inline)) uint64_t take_NUM(struct slice *s, unsigned tag)
+{
+    struct slice rest;
+    uint64_t v = 0;
+
+    if (s->n > 1 && (uint8_t)s->p[0] == tag << 1) {
+        rest = slice_of(s->p + 1, s->n - 1);
+        *s = read_varint(&rest, &v) ? rest : *s;
+    }
+    return v;
+}
+
+static inline __attribute__((always_inline)) struct slice take_TEXT(struct slice *s, unsigned tag)
+{
+    struct slice v = SLICE("");
+
+    if (s->n > 1 && (uint8_t)s->p[0] == (tag << 1 | 1) && (uint8_t)s->p[1] < 0x80 &&
+        (uint8_t)s->p[1] <= s->n - 2) {
+        v = slice_of(s->p + 2, (uint8_t)s->p[1]);
+        *s = slice_of(v.p + v.n, s->n - 2 - v.n);
+    }
+    return v;
+}
+
+/* Fields are expected in the order in which they are written. From the first that is long, unknown
+ * or out of order on, they are looked up. */
 int row_read(struct slice bytes, struct row *ret)
 {
-    *ret = (struct row){.id = SLICE("")};
+#define X(tag, type, member) ret->member = take_##type(&bytes, tag);
+#include "node/records/row.def"
+#undef X
     while (bytes.n > 0) {
         unsigned field = (uint8_t)bytes.p[0];
         uint64_t v;
@@ -267,6 +319,13 @@ int row_read(struct slice bytes, struct row *ret)
         bytes = slice_of(bytes.p + v, bytes.n - (size_t)v);
     }
     return 0;
+}
+
+bool row_may_be(struct slice bytes, struct slice id)
+{
+    struct slice own = take_TEXT(&bytes, 1);
+
+    return own.n == 0 || (own.n == id.n && own.p[own.n - 1] == id.p[id.n - 1] && slice_eq(own, id));
 }
 
 void row_fill(struct row *r, const struct row *before)

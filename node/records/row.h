@@ -67,6 +67,8 @@ bool row_numbers(struct slice *bytes, uint64_t *ret, size_t n);
 bool row_varint(struct slice *s, uint64_t *ret); /* Cuts a LEB128 number off @s. */
 /* Slices point into @bytes. Q_EPROTO. */
 int row_read(struct slice bytes, struct row *ret);
+/* False: it has another id. Much faster than reading it. */
+bool row_may_be(struct slice bytes, struct slice id);
 /* What @r does not say is taken from what was said of the same before. */
 void row_fill(struct row *r, const struct row *before);
 /* As the admin API shows it. @content: with input and output. */

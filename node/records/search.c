@@ -56,10 +56,11 @@ struct search *search_new(struct slice query, struct errmsg *err)
     return f;
 }
 
-void search_for_sums(struct search *f)
+void search_for_sums(struct search *f, uint64_t gap_us)
 {
     f->sums = arena_alloc(&f->arena, sizeof *f->sums);
     sums_init(f->sums, f->query.by | QUERY_BIT(node), f->query.bucket_us);
+    f->sums->has_gaps = f->query.since_us < gap_us;
     f->query.kind = f->query.has_kind ? f->query.kind : ROW_REQUEST;
     f->query.has_kind = true;
 }
@@ -155,20 +156,19 @@ static void search_hit(struct search *f, struct row *r)
     }
 }
 
-/* Bytes that every row which matches has, and few others; "" when there are none. */
-static struct slice search_needle(const struct query *q)
+static struct slice search_id(const struct query *q)
 {
     for (size_t i = 0; i < q->n_terms; i++) {
         if (q->terms[i].tag == QUERY_TAG_id) {
             return q->terms[i].value;
         }
     }
-    return q->text;
+    return SLICE("");
 }
 
 static void search_rows(struct search *f, struct slice rows)
 {
-    struct slice bytes, needle = search_needle(&f->query);
+    struct slice bytes, needle = f->query.text, id = search_id(&f->query);
     size_t left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n; /* From it on. */
     struct row r;
 
@@ -177,7 +177,7 @@ static void search_rows(struct search *f, struct slice rows)
         return;
     }
     while (left > 0 && row_next(&rows, &bytes) == 1) {
-        if (rows.n >= left) {
+        if (rows.n >= left || (id.n > 0 && !row_may_be(bytes, id))) {
             continue;
         }
         if (row_read(bytes, &r) == 0 && query_matches(&f->query, &r, bytes)) {

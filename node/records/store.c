@@ -71,12 +71,14 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
     s->followed_at = UINT64_MAX;
     buf_init(&s->open, STORE_OPEN_BYTES);
     strmap_init(&s->datasets);
+    rollup_begin(&s->running);
     rv = shelf_tail(s->shelf, store_seen, s, err);
     rv = rv != 0 ? rv : shelf_heads_old(s->shelf, 0, store_count_head, s, err);
     if (rv != 0) {
         store_close(s);
         return rv;
     }
+    s->running.stale = s->n_unrolled > 0;
     *ret = s;
     return 0;
 }
@@ -86,6 +88,7 @@ void store_close(struct store *s)
     (void)shelf_sync(s->shelf, NULL);
     shelf_close(s->shelf);
     buf_deinit(&s->open);
+    rollup_end(&s->running);
     strmap_deinit(&s->datasets);
     mem_free(s);
 }
@@ -107,26 +110,17 @@ struct store_packed {
     struct buf head, block;
 };
 
-static void store_pack(struct slice plain, struct head *rollup, struct store_packed *p)
+static void store_pack(struct store *s, struct slice plain, struct store_packed *p)
 {
     buf_init(&p->head, HEAD_BYTES_MAX);
     buf_init(&p->block, STORE_PLAIN_BYTES);
-    if (plain.n == 0) {
-        return;
-    }
-    shelf_pack(plain, &p->block);
-    if (rollup == NULL) {
-        head_make(plain, p->block.n, &p->head);
-    } else {
-        rollup->bytes = p->block.n;
-        head_write(rollup, &p->head);
+    if (plain.n > 0) {
+        shelf_pack(s->shelf, plain, &p->block);
     }
 }
 
-static void store_shelved(struct store *s, struct store_packed *p, uint64_t was_bytes)
+static void store_packed_deinit(struct store_packed *p)
 {
-    s->bytes += p->head.n + p->block.n;
-    s->bytes -= was_bytes < s->bytes ? was_bytes : s->bytes;
     buf_deinit(&p->head);
     buf_deinit(&p->block);
 }
@@ -137,30 +131,92 @@ int store_put(struct store *s, uint64_t at, struct slice plain, struct head *rol
     struct store_packed p;
     int rv;
 
-    store_pack(plain, rollup, &p);
+    store_pack(s, plain, &p);
+    if (plain.n > 0 && rollup == NULL) {
+        head_make(plain, p.block.n, NULL, NULL, &p.head);
+    } else if (plain.n > 0) {
+        rollup->bytes = p.block.n;
+        head_write(rollup, &p.head);
+    }
+    s->running.stale = s->running.stale || (s->n_unrolled > 0 && at >= s->rollup_from);
     rv = shelf_put(s->shelf, at, buf_slice(&p.head), buf_slice(&p.block), err);
-    store_shelved(s, &p, was_bytes);
+    s->bytes += p.head.n + p.block.n;
+    s->bytes -= was_bytes < s->bytes ? was_bytes : s->bytes;
+    store_packed_deinit(&p);
     s->edits += rollup == NULL;
+    return rv;
+}
+
+/* In place of the tail. The running sums have its rows. */
+static int store_append(struct store *s, struct slice head, struct slice block, struct errmsg *err)
+{
+    uint64_t now = (uint64_t)clock_wall_ms(s->cfg.clock) * 1000;
+    int rv;
+
+    s->last_at = now > s->last_at ? now : s->last_at + 1;
+    rv = s->n_open > 0 ? shelf_seal(s->shelf, s->next_no - 1, s->last_at, head, block, err)
+                       : shelf_put(s->shelf, s->last_at, head, block, err);
+    if (rv != 0) {
+        return rv;
+    }
+    s->bytes += head.n + block.n;
+    s->n_open = 0;
+    buf_clear(&s->open);
+    if (store_count_block(s)) {
+        rv = rollup_make(s, s->rollup_from, ++s->last_at, 0, err);
+        rollup_end(&s->running);
+        rollup_begin(&s->running);
+    }
     return rv;
 }
 
 int store_seal(struct store *s, struct errmsg *err)
 {
-    uint64_t now = (uint64_t)clock_wall_ms(s->cfg.clock) * 1000;
     struct store_packed p;
     int rv;
 
-    store_pack(buf_slice(&s->open), NULL, &p);
-    s->last_at = now > s->last_at ? now : s->last_at + 1;
-    rv = shelf_seal(s->shelf, s->next_no - 1, s->last_at, buf_slice(&p.head), buf_slice(&p.block),
-                    err);
-    store_shelved(s, &p, 0);
-    if (rv != 0) {
-        return rv;
+    store_pack(s, buf_slice(&s->open), &p);
+    head_make(buf_slice(&s->open), p.block.n, rollup_add, &s->running, &p.head);
+    rv = store_append(s, buf_slice(&p.head), buf_slice(&p.block), err);
+    store_packed_deinit(&p);
+    return rv;
+}
+
+/* The head and the block, each after its length as a row is; then the sums. */
+void store_make_block(struct store *s, struct slice rows, struct buf *out)
+{
+    struct rollup_running sums;
+    struct store_packed p;
+
+    rollup_begin(&sums);
+    store_pack(s, rows, &p);
+    head_make(rows, p.block.n, rollup_add, &sums, &p.head);
+    buf_add_u32le(out, (uint32_t)p.head.n);
+    buf_add_slice(out, buf_slice(&p.head));
+    buf_add_u32le(out, (uint32_t)p.block.n);
+    buf_add_slice(out, buf_slice(&p.block));
+    rollup_write(&sums, out);
+    rollup_end(&sums);
+    store_packed_deinit(&p);
+}
+
+int store_add_block(struct store *s, struct slice made, struct errmsg *err)
+{
+    struct slice head, block;
+    struct head h;
+    int rv;
+
+    if (row_next(&made, &head) != 1 || row_next(&made, &block) != 1 || !head_read(head, &h) ||
+        h.bytes != block.n || h.rollup_from != 0 || h.n > INT32_MAX) {
+        return Q_EPROTO;
     }
-    s->n_open = 0;
-    buf_clear(&s->open);
-    return store_count_block(s) ? rollup_make(s, s->rollup_from, ++s->last_at, 0, err) : 0;
+    rv = s->n_open > 0 ? store_seal(s, err)
+                       : 0; /* An archive expects the open rows in the next block. */
+    if (rv == 0) {
+        rollup_add_written(&s->running, made);
+        rv = store_append(s, head, block, err);
+    }
+    return rv != 0 ? rv : (int)h.n;
 }
 
 /* Rows that fill a block go straight into it; only the rest is written to the tail. */

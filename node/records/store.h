@@ -23,6 +23,11 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
 void store_close(struct store *s);
 /* @rows: made by row_add(). @sync: on the disk when this returns. */
 int store_add(struct store *s, struct slice rows, bool sync, struct errmsg *err);
+/* @rows as a block that any store takes without reading them: compressed, with its head and its
+ * sums. */
+void store_make_block(struct store *s, struct slice rows, struct buf *out);
+/* Gives how many rows it has, or an error. Q_EPROTO: nothing was written. */
+int store_add_block(struct store *s, struct slice made, struct errmsg *err);
 int store_sync(struct store *s, struct errmsg *err);
 /* Of datasets that are not among @names, a line each, nothing is kept any longer than of the rest;
  * before the first call everything that lasts is. */
@@ -50,7 +55,8 @@ void store_followed(struct store *s, uint64_t at);
 /* A search goes on in steps, so that writers need not wait for it. */
 struct search;
 struct search *search_new(struct slice query, struct errmsg *err); /* NULL: not understood. */
-void search_for_sums(struct search *f); /* Its answer is then for sums_merge(). */
+/* Its answer is then for sums_merge(). Rows from before @gap_us may be missing here. */
+void search_for_sums(struct search *f, uint64_t gap_us);
 /* How long it may go on before it answers with what it has. */
 uint64_t search_patience_ms(const struct search *f);
 void search_free(struct search *f);

@@ -5,6 +5,7 @@
 #include "base/strmap.h"
 #include "node/records/head.h"
 #include "node/records/store.h"
+#include "node/records/sums.h"
 #include "storage/shelf.h"
 
 /* A row may reach its block so much earlier than it says, by another node's clock. */
@@ -18,6 +19,11 @@ struct sweep {
         uint64_t at, from, bytes;
         uint64_t n, n_left; /* Rows that it was made of, and that are still there. */
     } rollup;
+};
+#define ROLLUP_KINDS 2
+struct rollup_running { /* The sums of the blocks that no rollup covers, made as each is sealed. */
+    struct sums sums[ROLLUP_KINDS];
+    bool stale; /* Some of the blocks were there at the start, or have changed since. */
 };
 struct store {
     struct store_cfg cfg;
@@ -34,6 +40,7 @@ struct store {
     size_t n_unrolled;      /* and how many there are. */
     uint64_t edits;         /* Changes when a block is rewritten. */
     uint64_t followed_at;
+    struct rollup_running running;
     struct sweep sweep;
 };
 
@@ -43,6 +50,11 @@ int store_seal(struct store *s, struct errmsg *err); /* The open rows become a b
 int store_put(struct store *s, uint64_t at, struct slice plain, struct head *rollup,
               uint64_t was_bytes, struct errmsg *err);
 
+void rollup_begin(struct rollup_running *r);
+void rollup_end(struct rollup_running *r);
+void rollup_add(void *running, const struct row *row);
+void rollup_write(const struct rollup_running *r, struct buf *out);
+void rollup_add_written(struct rollup_running *r, struct slice written);
 /* Writes the sums of the blocks from @from to @at, at @at. */
 int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t was_bytes,
                 struct errmsg *err);

@@ -8,6 +8,8 @@
 
 #define SUMS_VALUES_BYTES (SUMS_N_ * sizeof(uint64_t))
 #define SUMS_LENGTH_BYTES 4
+#define SUMS_PARTIAL      1
+#define SUMS_GAPS         2
 
 struct sums_cell {
     struct slice bytes; /* Of the key. */
@@ -62,19 +64,30 @@ void sums_add(struct sums *s, const struct row *key, const uint64_t v[SUMS_N_])
     }
 }
 
+void sums_add_row(struct sums *s, const struct row *r)
+{
+    const uint64_t v[SUMS_N_] = {1,
+                                 r->code.n > 0,
+                                 r->input_tokens,
+                                 r->output_tokens,
+                                 r->cached_tokens,
+                                 r->cost_pusd,
+                                 r->total_us};
+
+    if (r->kind == ROW_REQUEST && r->source.n == 0) {
+        sums_add(s, r, v);
+    }
+}
+
 void sums_add_rows(struct sums *s, size_t n_sums, const struct query *q, struct slice rows)
 {
     struct slice bytes;
     struct row r;
 
     while (row_next(&rows, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0 && r.kind == ROW_REQUEST && r.source.n == 0 &&
-            query_matches(q, &r, bytes)) {
-            const uint64_t v[SUMS_N_] = {
-                1,           r.code.n > 0, r.input_tokens, r.output_tokens, r.cached_tokens,
-                r.cost_pusd, r.total_us};
+        if (row_read(bytes, &r) == 0 && query_matches(q, &r, bytes)) {
             for (size_t i = 0; i < n_sums; i++) {
-                sums_add(&s[i], &r, v);
+                sums_add_row(&s[i], &r);
             }
         }
     }
@@ -86,7 +99,7 @@ void sums_write(const struct sums *s, struct buf *out)
 {
     const struct strmap_entry *e;
 
-    buf_add_u8(out, s->partial);
+    buf_add_u8(out, (s->partial ? SUMS_PARTIAL : 0) | (s->has_gaps ? SUMS_GAPS : 0));
     for (size_t at = 0; (e = strmap_next(&s->cells, &at)) != NULL;) {
         const uint64_t *v = e->value;
         buf_add_u32le(out, (uint32_t)(SUMS_VALUES_BYTES + e->key_n));
@@ -103,7 +116,7 @@ static struct slice sums_open(struct sums *s, struct slice written)
     if (written.n == 0) {
         return written;
     }
-    s->partial = s->partial || written.p[0] != 0;
+    s->partial = s->partial || (written.p[0] & SUMS_PARTIAL) != 0;
     return slice_of(written.p + 1, written.n - 1);
 }
 
@@ -163,7 +176,13 @@ void sums_merge(struct sums *s, const struct sums_answer *answers, size_t n, str
 
     sums_init(&own, s->by | QUERY_BIT(node), s->bucket_us);
     for (size_t i = 0; i < n; i++) {
-        sums_take_most(&own, answers[i].written, answers[i].node);
+        bool has_gaps = answers[i].written.n > 0 && (answers[i].written.p[0] & SUMS_GAPS) != 0;
+        for (size_t holder = 0; holder < n; holder++) {
+            if (holder == i || has_gaps) {
+                sums_take_most(&own, answers[holder].written, answers[i].node);
+            }
+        }
+        s->partial = s->partial || has_gaps; /* Its neighbours need not have all of them. */
     }
     own.partial = own.partial && archive.n == 0; /* The archive has what nodes did not reach. */
     sums_take_most(&own, archive, SLICE(""));

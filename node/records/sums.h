@@ -27,16 +27,18 @@ struct sums {
     struct strmap cells;    /* The bytes of a key -> its numbers. */
     size_t bytes;           /* As they would be written. */
     bool partial;           /* There were too many groups, or time ran out. */
+    bool has_gaps;          /* This node has dropped some of its rows. */
     struct buf key;
     struct arena arena;
 };
 void sums_init(struct sums *s, uint64_t by, uint64_t bucket_us);
 void sums_deinit(struct sums *s);
 void sums_add(struct sums *s, const struct row *key, const uint64_t v[SUMS_N_]);
+void sums_add_row(struct sums *s, const struct row *r);
 /* Of @rows, or of what sums_write() wrote, those that match. */
 void sums_add_rows(struct sums *s, size_t n_sums, const struct query *q, struct slice rows);
 void sums_add_cells(struct sums *s, const struct query *q, struct slice written);
-/* A byte that says whether they are partial, then the cells. */
+/* A byte that says whether they are partial or have gaps, then the cells. */
 void sums_write(const struct sums *s, struct buf *out);
 
 struct sums_answer {

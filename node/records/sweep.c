@@ -134,7 +134,7 @@ int sweep_begin(struct store *s, struct retention *rules, int64_t now_ms, struct
         ((struct retention_rule *)e->value)->bytes = 0;
     }
     buf_init(&open, HEAD_BYTES_MAX);
-    head_make(buf_slice(&s->open), 0, &open);
+    head_make(buf_slice(&s->open), 0, NULL, NULL, &open);
     due = head_read(buf_slice(&open), &h) && sweep_is_due(&p, &h);
     buf_deinit(&open);
     return due ? store_seal(s, err) : 0;

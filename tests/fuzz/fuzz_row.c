@@ -7,7 +7,7 @@
 #include "node/clickhouse/rowbinary.h"
 #include "node/clickhouse/sql.h"
 #include "node/records/head.h"
-#include "node/records/store.h"
+#include "node/records/store_i.h"
 #include "node/records/sums.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -16,6 +16,7 @@ static void as_answers(struct slice s, struct buf *out)
 {
     const struct query q = {
         .limit = 10, .by = QUERY_BIT(team), .bucket_us = QUERY_HOUR_US, .min_total_us = 1};
+    struct rollup_running running;
     struct sums sums;
     struct jsonw w;
     struct head h;
@@ -25,6 +26,9 @@ static void as_answers(struct slice s, struct buf *out)
     if (head_read(s, &h)) {
         (void)head_may_match(&h, &q);
     }
+    rollup_begin(&running);
+    rollup_add_written(&running, s);
+    rollup_end(&running);
     sums_init(&sums, q.by, q.bucket_us);
     sums_merge(&sums, &(struct sums_answer){SLICE("n"), s}, 1, SLICE(""));
     jsonw_init(&w, out);

@@ -284,7 +284,7 @@ static uint64_t sum_of(struct store *s, const char *query, enum sums_value which
     struct buf out;
     uint64_t sum;
 
-    search_for_sums(f);
+    search_for_sums(f, 0);
     for (*ret_steps = 0; !search_step(f, s, 0); ++*ret_steps) {
     }
     buf_init(&out, SUMS_BYTES_MAX);
@@ -400,6 +400,24 @@ static void test_bounds_of_teams(void **state)
     buf_deinit(&rows);
 }
 
+/* The sums that are kept for the next rollup forget what a sweep takes, and outlast a restart. */
+static void test_a_rollup_after_a_change(void **state)
+{
+    struct buf rows;
+    struct store *s = open_many(&rows);
+
+    (void)state;
+    sweep(s, "a", (struct retention_rule){.keep_ms = 1});
+    for (unsigned times = 1; times <= 2; times++) {
+        assert_int_equal(store_add(s, buf_slice(&rows), false, NULL), 0);
+        assert_int_equal(count_of(s, "team=a"), times * MANY / 3);
+        store_close(s);
+        s = open_store(UINT64_MAX / 2, 1u << 30);
+    }
+    store_close(s);
+    buf_deinit(&rows);
+}
+
 /* However writing and following take turns, the archive gets each row, and once. */
 static void test_followed(void **state)
 {
@@ -506,6 +524,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_few_expire_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_heads_and_rollups_agree_with_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bounds_of_teams, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_rollup_after_a_change, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_followed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_burst, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_write, set_up, tear_down),

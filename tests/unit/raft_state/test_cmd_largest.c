@@ -101,7 +101,8 @@ static void permits(struct cmd *c, bool short_names)
     c->permits.ops = times(c->permits.n, &op, sizeof op);
 }
 
-/* @other: the second way of being large, where there is one. A new type does not compile until it is here. */
+/* @other: the second way of being large, where there is one. A new type does not compile until it
+ * is here. */
 static void largest(struct cmd *c, bool other)
 {
     const struct cmd_resource_op put = {
@@ -115,7 +116,7 @@ static void largest(struct cmd *c, bool other)
     case CMD_CLUSTER:
     case CMD_GATE:
         break;          /* Nothing of them grows. */
-    case CMD_RESOURCES: /* Bounded by its bytes: more is refused with a message, or sent in parts. */
+    case CMD_RESOURCES: /* More is refused with a message, or sent in parts. */
         c->resources.n = (CMD_BYTES_MAX - 1024) / (put.name.n + put.spec.n + 20);
         c->resources.ops = times(c->resources.n, &put, sizeof put);
         break;
