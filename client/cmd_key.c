@@ -175,6 +175,7 @@ int cmd_key_revoke(struct cli *cli)
     rc = key_post(cli, "revoke", &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("key %s: revoked\n", cli->args.words[0]);
+        cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

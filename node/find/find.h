@@ -14,11 +14,13 @@
 #include "node/records/sums.h"
 #include "raft/cluster/consensus.h"
 
+struct confirmer;
 struct finder { /* Who can ask; one a node. */
     struct mailbox *raft_mailbox;
     struct consensus *consensus; /* Used on the raft loop only. */
     struct records *records;     /* NULL: none are kept, and nobody may ask. */
     const char *node;
+    struct confirmer *confirmer; /* For who writes resources; raft loop only. */
 };
 
 struct find;
