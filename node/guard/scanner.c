@@ -16,8 +16,8 @@
  * its code at run time has that for AVX2 as well. */
 extern __typeof__(hs_scan) avx2_hs_scan __attribute__((weak));
 
-int scanner_scan(const struct hs_database *db, struct slice text, struct hs_scratch *scratch,
-                 scanner_match_cb cb, void *arg)
+static int scanner_scan(const struct hs_database *db, struct slice text, struct hs_scratch *scratch,
+                        match_event_handler cb, void *arg)
 {
 #ifdef __x86_64__
     if (avx2_hs_scan != NULL && __builtin_cpu_supports("avx512f")) {
