@@ -126,7 +126,7 @@ static enum step_next spans_read(struct req *r, struct slice body, bool is_json)
                           &err);
     k->is_json = is_json;
     k->n_refused = spans.n_refused;
-    k->why = spans.why;
+    k->why = spans_problems(&spans, r->arena);
     spans_end(&spans);
     if (rv != 0) {
         req_keep_free(k);
