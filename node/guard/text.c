@@ -164,7 +164,7 @@ static enum quotes stage_quotes(struct guard_stage *s)
     return s->quotes;
 }
 
-static void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
+static inline void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
 {
     if (to > s->at && s->escapes.on) {
         escapes_copy(&s->escapes, s->at, to, out);
@@ -214,7 +214,7 @@ static bool text_found(struct guard_text *t, struct guard_stage *s, const struct
 }
 
 /* A whole text in which nothing was found changes hands without a copy. */
-static void text_go_on_last(struct guard_stage *s, size_t to, bool end, struct buf *out)
+static inline void text_go_on_last(struct guard_stage *s, size_t to, bool end, struct buf *out)
 {
     if (end && s->at == 0 && !s->escapes.on && out->n == 0 && !out->full &&
         out->cap == s->text.cap) {
@@ -422,7 +422,7 @@ static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, str
 }
 
 /* Outside JSON an escape of an invisible character is source code, which everybody sees. */
-static bool text_decodes(const struct guard_text *t, const struct guard_stage *s)
+static inline bool text_decodes(const struct guard_text *t, const struct guard_stage *s)
 {
     return t->has_escapes &&
            (s->kind == FIND_INVISIBLE ? t->begins == QUOTES_OUTSIDE
