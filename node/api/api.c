@@ -254,6 +254,12 @@ void call_tell_unconfirmed(const struct call *c, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
+/* Who has just been given a secret uses it next, at any node. */
+static bool call_gives_key(const struct call *c)
+{
+    return c->key_text[0] != 0 && fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_CALL;
+}
+
 static void call_change_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
@@ -263,7 +269,7 @@ static void call_change_done(struct submit *s)
         return;
     }
     c->revision = s->result.revision;
-    if (confirm_is_needed(c->ops, c->n_ops)) {
+    if (confirm_is_needed(c->ops, c->n_ops) || call_gives_key(c)) {
         confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
                       call_confirmed);
         return;

@@ -1,4 +1,4 @@
-// Once a purge, a prompt, a guardrail or a revocation has been answered, every worker of every node goes by it.
+// Once a purge, a prompt, a guardrail, a new key or a revocation has been answered, every worker of every node goes by it.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -84,6 +84,12 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     }, async (n, i) => assert.equal(await render(n, name), `v${i}`)));
   }
 
+  await t.test('a new key', () => {
+    let key;
+    return rounds(9, async (n) => (key = await cluster.admin('POST', 'keys', { team: 'a' }, n)),
+      async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 200));
+  });
+
   await t.test('a revocation', () => {
     let key;
     return rounds(6, async (n) => {
@@ -112,7 +118,8 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     assert.equal((await cluster.kill(away, 'SIGTERM')).code, 0);
     await named(() => sdks.langfuse(one, 'v0'));
     const key = await cluster.until('a key is made', () => cluster.key({ team: 'a' }));
-    assert.equal(key.unconfirmed, undefined);
+    const team = await cluster.until('a team is made', () => cluster.apply({ kind: 'team', name: 'b', spec: {} }));
+    assert.equal(team.unconfirmed, undefined);
     for (const command of [['cache', 'purge', 'kept'], ['prompt', 'label', 'moved', 'production=2'], ['key', 'revoke', key.id]]) {
       const { err } = await cluster.until(command.join(' '), async () => {
         const r = await cluster.ctl(...command);
