@@ -68,7 +68,13 @@ static void listen_add_value(struct buf *to, yyjson_val *v)
 
 static void listen_add_call(struct buf *to, yyjson_val *call, const char *arguments)
 {
-    listen_add_value(to, yyjson_obj_get(call, "name"));
+    yyjson_val *name = yyjson_obj_get(call, "name");
+
+    if (yyjson_get_len(name) > 0) { /* Each call has a line of its own. */
+        buf_add_str(to, to->n > 0 ? "\\n" : "");
+        listen_add_value(to, name);
+        buf_add_str(to, ": ");
+    }
     listen_add_value(to, yyjson_obj_get(call, arguments));
 }
 
@@ -110,12 +116,25 @@ static void listen_add_event(struct buf *to, const struct chunkq *bytes)
     buf_deinit(&event);
 }
 
+static void listen_add_text(struct buf *to, const struct chat_event *e)
+{
+    char key[sizeof "\"name\": " - 1];
+    size_t n = e->text_at > sizeof key
+                   ? chunkq_peek(e->bytes, e->text_at - sizeof key - 1, key, sizeof key)
+                   : 0;
+    bool names_tool = slice_ends(slice_trim(slice_of(key, n)), SLICE("\"name\":"));
+
+    buf_add_str(to, names_tool && to->n > 0 ? "\\n" : "");
+    listen_add(to, e->bytes, e->text_at, e->text_end);
+    buf_add_str(to, names_tool ? ": " : "");
+}
+
 static int listen_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct listener *l = CONTAINER_OF(o, struct listener, observer);
 
     if (e->text_end > e->text_at && !listen_is_aside(e)) {
-        listen_add(&l->text, e->bytes, e->text_at, e->text_end);
+        listen_add_text(&l->text, e);
     } else if ((e->found & CHAT_WHOLE) != 0) {
         listen_add(&l->whole, e->bytes, 0, e->bytes->n_bytes);
     } else if (l->text.n < l->text.cap) {
