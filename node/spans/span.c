@@ -486,14 +486,13 @@ void spans_add(struct spans *s, const struct span *span)
         span_spent(&f, &r); /* Else it repeats what other spans say themselves. */
     }
     r.meta = s->meta.n > 2 ? buf_slice(&s->meta) : SLICE("");
-    if (span->n_dropped > 0 || r.input.n > ROW_TEXT_BYTES_MAX || r.output.n > ROW_TEXT_BYTES_MAX ||
-        span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
+    if (span->n_dropped > 0 || row_is_long(&r) || span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
         s->is_cut = true;
         r.flags |= ROW_CUT;
     }
     if (s->is_cut) {
-        spans_note(s, "a span was shortened: it keeps 256 attributes, and 64 KiB each of input, "
-                      "output, tags and metadata");
+        spans_note(s, "a span was shortened: it keeps 256 attributes and 64 KiB of each text; "
+                      "longer tags or metadata are left out");
     }
     s->is_cut = false;
     row_add(s->rows, &r);

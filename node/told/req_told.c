@@ -109,6 +109,9 @@ enum step_next req_told(struct req *r)
     }
     if ((c->needs & TOLD_BODY) != 0) {
         req_body_flat(r, &body);
+        if (body.n > 0 && (body.p[0] == '{' || body.p[0] == '[')) {
+            json_mend_surrogates(body.p, body.n);
+        }
         t->body = arena_slice(r->arena, buf_slice(&body));
         buf_deinit(&body);
     }

@@ -113,6 +113,14 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await c.until('also of Langfuse', async () => /last batch +20[^]*expected a traceId/.test((await c.ctl('key', 'status', 'app')).out));
   });
 
+  await t.test('half an emoji costs no span, and a name that is cut is told of', async () => {
+    const traceId = hex(16), names = ['cut \ud83d', '\ude00\ud83d\ud83d\ude00', '\\ud83d'];
+    assert.deepEqual(await send(...names.map((name) => ({ traceId, spanId: hex(8), name }))), {});
+    await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 'half', traceId, name: '\ud83d' } }] });
+    assert.deepEqual((await rows(`trace=${traceId}`)).map((r) => r.name).sort(), ['\\ud83d', 'cut \ufffd', '\ufffd', '\ufffd\ufffd\ud83d\ude00']);
+    assert.match((await send({ traceId, spanId: hex(8), name: 'x'.repeat(70000) })).partialSuccess.errorMessage, /shortened/);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
