@@ -243,9 +243,8 @@ int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_i
         yyjson_arr_foreach(root, i, n, one)
         {
             const char *why = event_add(s, SLICE("score-create"), one);
-            if (why != NULL) {
-                spans_refuse(s, why);
-            }
+            s->n_refused += why != NULL;
+            s->why = s->why != NULL ? s->why : why;
         }
     } else {
         const char *why = event_add(s, SLICE("score-create"), root);

@@ -26,7 +26,6 @@ struct told {
     /* What it has waited for; for the length of `then`. */
     struct look *look;
     struct change *change;
-    struct slice unconfirmed; /* Of the last change. */
 };
 
 /* --- the request --- */
