@@ -191,6 +191,26 @@ static int json_parse_any(struct slice text, yyjson_read_flag flags, yyjson_doc 
     return 0;
 }
 
+/* Whether \ud and one of the digits @third stand at @at. */
+static bool json_is_surrogate(const char *text, size_t n, size_t at, const char *third)
+{
+    return at + 6 <= n && text[at] == '\\' && text[at + 1] == 'u' && (text[at + 2] | 0x20) == 'd' &&
+           strchr(third, text[at + 3] | 0x20) != NULL;
+}
+
+void json_mend_surrogates(char *text, size_t n)
+{
+    for (size_t at = 0; at < n; at += 2) {
+        at += slice_find(slice_of(text + at, n - at), '\\');
+        if (json_is_surrogate(text, n, at, "89ab") && json_is_surrogate(text, n, at + 6, "cdef")) {
+            at += 6;
+        } else if (json_is_surrogate(text, n, at, "89abcdef")) {
+            memset(text + at + 2, 'f', 3);
+            text[at + 5] = 'd';
+        }
+    }
+}
+
 int json_parse_loose(struct slice text, yyjson_doc **ret)
 {
     return json_parse_any(text, YYJSON_READ_NOFLAG, ret);

@@ -12,6 +12,9 @@
 /* Parses strict JSON; refuses depth over JSON_DEPTH_MAX and duplicate keys in any object.
  * Gives a document to free with yyjson_doc_free(). Q_EPROTO with line and column in @err. */
 int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
+/* Each escape of half a surrogate pair becomes \ufffd: JavaScript writes them when it has cut a
+ * text within an emoji. */
+void json_mend_surrogates(char *text, size_t n);
 /* For a part of what others wrote for others: also takes bytes that are no UTF-8, NaN, Infinity,
  * and keys given twice (yyjson_obj_get() finds the first). */
 int json_parse_loose(struct slice text, yyjson_doc **ret);

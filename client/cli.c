@@ -47,6 +47,13 @@ void cli_warn(yyjson_val *answer)
     {
         (void)cli_fail(CLI_OK, "warning: %s", yyjson_is_str(item) ? yyjson_get_str(item) : "");
     }
+    yyjson_arr_foreach(yyjson_obj_get(answer, "unconfirmed"), i, n, item)
+    {
+        (void)cli_fail(
+            CLI_OK,
+            "warning: node %s has not confirmed the change; it follows when it has caught up",
+            yyjson_is_str(item) ? yyjson_get_str(item) : "");
+    }
 }
 
 int cli_fail_err(int rc, const struct errmsg *err)

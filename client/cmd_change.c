@@ -27,6 +27,7 @@ static int change_purge(struct cli *cli, const char *route)
                    : cli_call(cli, "PATCH", path.p, &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("route %s: purged\n", route);
+        cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);
@@ -148,6 +149,7 @@ int cmd_prompt_label(struct cli *cli)
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : change_labels(cli, &body);
     if (rc == CLI_OK && changes) {
         rc = cli_call(cli, "PATCH", path.p, &body, &doc);
+        cli_warn(yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
         doc = NULL;
     }

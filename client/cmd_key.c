@@ -88,6 +88,7 @@ int cmd_key_create(struct cli *cli)
 int cmd_key_status(struct cli *cli)
 {
     static const struct table_column facts[] = {{"key", "key", false},
+                                                {"refused", "refused", false},
                                                 {"last_batch_at", "last batch", false},
                                                 {"last_problem_at", "last problem", false},
                                                 {"last_problem", "what", false}};
@@ -105,7 +106,8 @@ int cmd_key_status(struct cli *cli)
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, yyjson_doc_get_root(doc));
     } else if (rc == CLI_OK &&
-               yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at"))) {
+               yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at")) &&
+               table_at(yyjson_doc_get_root(doc), "refused") == NULL) {
         (void)puts("No batch has come with this key: check the SDK's address and key, and that it "
                    "flushes.");
     } else if (rc == CLI_OK) {
@@ -175,6 +177,7 @@ int cmd_key_revoke(struct cli *cli)
     rc = key_post(cli, "revoke", &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("key %s: revoked\n", cli->args.words[0]);
+        cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

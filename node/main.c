@@ -52,6 +52,7 @@ static void node_on_applied(void *arg)
 
     disk_rejoin_done(n);
     gov_on_applied(n->gov);
+    confirmer_on_applied(&n->confirmer);
     events_on_applied(&n->events);
     share_look(n);
     if (n->eval != NULL) {
@@ -92,6 +93,8 @@ static void node_on_called(void *arg, const struct consensus_called *q)
 {
     if (q->what == ASK_RENEW) {
         renew_called(&((struct node *)arg)->renew, q);
+    } else if (q->what == ASK_CONFIRM) {
+        confirmer_called(&((struct node *)arg)->confirmer, q);
     } else {
         share_called(arg, q);
     }
@@ -164,6 +167,7 @@ static void node_on_released(void *arg)
 void node_worker_done(struct node *n)
 {
     if (--n->workers_left == 0) {
+        confirmer_stop(&n->confirmer);
         gov_release(n->gov, n->leaves ? LEAVE_RELEASE_MS : RELEASE_MS, node_on_released, n);
     }
 }
@@ -354,7 +358,7 @@ static void node_start_records(struct node *n)
     n->tally = cfg.bytes_max > 0 ? tally_new() : NULL;
     crypto_derive(gov_seal_key(n->gov), "quorate records seal v1", cfg.key);
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
-    n->finder = (struct finder){n->mailbox, n->consensus, n->records, n->cfg.name};
+    n->finder = (struct finder){n->mailbox, n->consensus, n->records, n->cfg.name, &n->confirmer};
 }
 
 static void node_start_cache(struct node *n)
@@ -411,6 +415,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
         (struct view_keeper){keeper_add, n->keeper = keeper_new(n->loop, renew_turn, &n->renew)};
     gov.master_key = master;
     rv = gov_new(&gov, &n->gov, err);
+    confirmer_init(&n->confirmer, n->gov, n->mailbox);
     rv = rv != 0 ? rv : export_new(&n->cfg, n->loop, n->mailbox, &n->export, err);
     rv = rv != 0 ? rv : clickhouse_new(&n->cfg, &n->archive, err);
     rv = rv != 0 ? rv : node_start_consensus(n, master, err);

@@ -16,6 +16,7 @@
 #include "node/cred/keeper.h"
 #include "node/eval/eval.h"
 #include "node/find/find.h"
+#include "node/gov/confirm.h"
 #include "node/gov/renew.h"
 #include "node/notify/hooks.h"
 #include "node/records/records.h"
@@ -55,6 +56,7 @@ struct node {
     struct events events;
     struct poller *poller; /* Of jobs at providers. */
     struct renew renew;
+    struct confirmer confirmer;
     struct keeper *keeper; /* Of providers' credentials. */
     struct hooks *hooks;   /* NULL before the workers are there. */
     struct worker *workers;

@@ -7,6 +7,9 @@
 
 #include "base/check.h"
 
+#define FIELD_TOO_NEW \
+    "not before all nodes have said that they run this version, which takes a few seconds"
+
 #define FIELD_NAME_SHOWN 64
 
 /* --- places and messages --- */
@@ -303,7 +306,7 @@ void field_check_level(struct field_reader *r, const struct field_at *at,
                        const struct field_table *t, yyjson_val *obj, int level)
 {
     if (t->level > level) {
-        field_fail(r, at, "not before all nodes have said that they run this version");
+        field_fail(r, at, FIELD_TOO_NEW);
     }
     for (size_t i = 0; i < t->n && r->rv == 0; i++) {
         const struct field *f = &t->rows[i];
@@ -312,7 +315,7 @@ void field_check_level(struct field_reader *r, const struct field_at *at,
         size_t k, n;
         if (v != NULL && (f->level > level ||
                           (f->newer_level > level && field_is_word(f->newer, json_slice(v))))) {
-            field_fail(r, &here, "not before all nodes have said that they run this version");
+            field_fail(r, &here, FIELD_TOO_NEW);
         }
         if (f->table != NULL && yyjson_is_obj(v)) {
             field_check_level(r, &here, f->table, v, level);

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/api/ui.h"
+#include "node/find/find.h"
 #include "node/serve/inner.h"
 
 /* --- answers --- */
@@ -233,6 +234,32 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
     return 0;
 }
 
+static void call_confirmed(struct confirm *k)
+{
+    struct call *c = CONTAINER_OF(k, struct call, confirm);
+
+    c->run(c);
+}
+
+void call_tell_unconfirmed(const struct call *c, struct jsonw *w)
+{
+    if (c->confirm.n_missing == 0) {
+        return;
+    }
+    jsonw_key(w, "unconfirmed");
+    jsonw_arr(w);
+    for (size_t i = 0; i < c->confirm.n_missing; i++) {
+        jsonw_slice(w, c->confirm.missing[i]);
+    }
+    jsonw_arr_end(w);
+}
+
+/* Who has just been given a secret uses it next, at any node. */
+static bool call_gives_key(const struct call *c)
+{
+    return c->key_text[0] != 0 && fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_CALL;
+}
+
 static void call_change_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
@@ -242,6 +269,11 @@ static void call_change_done(struct submit *s)
         return;
     }
     c->revision = s->result.revision;
+    if (confirm_is_needed(c->ops, c->n_ops) || call_gives_key(c)) {
+        confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
+                      call_confirmed);
+        return;
+    }
     c->run(c);
 }
 

@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "node/api/api.h"
 #include "node/api/usage_found.h"
+#include "node/gov/confirm.h"
 #include "raft/state/usage_scan.h"
 #include "raft/table/snapshot_file.h"
 
@@ -61,6 +62,7 @@ struct call {
     void (*run)(struct call *c); /* After the barrier, for reads. */
     struct barrier barrier;
     struct submit submit;
+    struct confirm confirm;
     struct buf cmd;
     struct cmd_resource_op *ops;
     size_t n_ops;
@@ -128,8 +130,10 @@ void call_refuse(struct call *c, int status, const char *code, const char *fmt, 
 /* The value of a query parameter, decoded into the arena; "" when absent. */
 struct slice call_param(struct call *c, const char *name);
 struct slice call_decode(struct call *c, struct slice percent);
-/* Raft loop: submits c->ops as one atomic change; @then runs when it was applied well. */
+/* Raft loop: submits c->ops as one atomic change; @then runs when it was applied well, and
+ * confirmed where that is needed. */
 void call_change(struct call *c, void (*then)(struct call *c));
+void call_tell_unconfirmed(const struct call *c, struct jsonw *w); /* The member, if any are. */
 
 /* Worker: something came that the call was waiting for. Routes it once it is whole and it is known
  * who asks. */

@@ -16,6 +16,7 @@ struct batches_look {
 struct batches { /* In the call's arena. */
     struct call *call;
     struct batches_look kinds[BATCHES_KINDS], problem;
+    const char *refused;
     size_t left;
 };
 
@@ -50,6 +51,9 @@ static void batches_found(struct look *l)
     batches_time(&w, "last_batch_at", last_us);
     batches_time(&w, "last_problem_at", problem->n > 0 ? problem->rows[0].seen_us : 0);
     jsonw_kslice(&w, "last_problem", problem->n > 0 ? problem->rows[0].why : SLICE(""));
+    if (b->refused != NULL) {
+        jsonw_kstr(&w, "refused", b->refused);
+    }
     jsonw_obj_end(&w);
     look_end(problem);
     call_reply(b->call, 200);
@@ -68,15 +72,29 @@ static void batches_ask(struct batches *b, struct batches_look *l, const char *k
                1, c->api->mailbox, batches_found);
 }
 
+/* Such a key writes nothing, not even the reason. NULL: it may send. */
+static const char *batches_refused(const struct spec_key *k, const struct spec_team *team)
+{
+    bool expired = k->expires_ms != 0 && clock_wall_ms(clock_system()) >= k->expires_ms;
+
+    return k->revoked      ? "the key has been revoked"
+           : k->disabled   ? "the key is disabled"
+           : expired       ? "the key has expired"
+           : team->blocked ? "the key's team is blocked"
+                           : NULL;
+}
+
 static void batches_run(struct call *c)
 {
     struct batches *b = arena_zalloc(&c->arena, sizeof *b);
-    struct spec key;
+    struct spec key, team = {.team.blocked = false};
 
-    if (!datasets_spec(c, KIND_KEY, c->wanted, &key)) {
+    if (!datasets_spec(c, KIND_KEY, c->wanted, &key) ||
+        (key.key.team.n > 0 && !datasets_spec(c, KIND_TEAM, key.key.team, &team))) {
         return;
     }
     b->call = c;
+    b->refused = batches_refused(&key.key, &team.team);
     b->left = BATCHES_KINDS + 1;
     for (size_t i = 0; i < BATCHES_KINDS; i++) {
         batches_ask(b, &b->kinds[i], row_kind_text(ROW_SPAN + i));

@@ -37,6 +37,7 @@ static void key_made(struct call *c)
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
     }
+    call_tell_unconfirmed(c, &w);
     jsonw_obj_end(&w);
     call_answer(c, c->key_text[0] != 0 ? 201 : 200);
 }

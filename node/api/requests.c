@@ -9,7 +9,7 @@
 enum requests_form { REQUESTS_LIST, REQUESTS_ONE, REQUESTS_SUMS };
 
 struct requests { /* In the call's arena. */
-    struct find find;
+    struct find_all find;
     struct fold fold;
     struct sums sums;
     struct call *call;
@@ -50,7 +50,7 @@ static void requests_write(const struct requests *q, struct jsonw *w)
 static void requests_folded(struct fold *folded)
 {
     struct requests *q = CONTAINER_OF(folded, struct requests, fold);
-    struct find *f = &q->find;
+    struct find_all *f = &q->find;
     struct call *c = q->call;
     struct jsonw w;
 
@@ -73,7 +73,7 @@ static void requests_folded(struct fold *folded)
     call_reply(c, 200);
 }
 
-static void requests_done(struct find *f)
+static void requests_done(struct find_all *f)
 {
     struct requests *q = CONTAINER_OF(f, struct requests, find);
 
@@ -85,7 +85,7 @@ static void requests_done(struct find *f)
     fold_begin(&q->fold, f->query);
 }
 
-static void requests_summed(struct find *f)
+static void requests_summed(struct find_all *f)
 {
     struct requests *q = CONTAINER_OF(f, struct requests, find);
     struct jsonw w;

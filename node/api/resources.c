@@ -280,6 +280,7 @@ static void resource_written(struct call *c)
     jsonw_ku64(&w, "revision", c->revision);
     jsonw_ku64(&w, "applied", c->n_ops);
     declare_tell(c, &w);
+    call_tell_unconfirmed(c, &w);
     /* Advice names routes and providers, which a team admin does not see. */
     advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->within.n > 0 ? 0 : c->n_ops,
                  gov_secrets(c->api->cfg.gov), &w);

@@ -65,6 +65,19 @@ static int change_prepare(struct change *c, const struct fsm *f)
     return rv;
 }
 
+static void change_confirmed(struct confirm *k)
+{
+    struct change *c = CONTAINER_OF(k, struct change, confirm);
+
+    for (size_t i = 0; i < k->n_missing; i++) {
+        c->unconfirmed =
+            i == 0 ? k->missing[0]
+                   : slice_str(arena_printf(&c->arena, "%.*s, %.*s", SLICE_FMT(c->unconfirmed),
+                                            SLICE_FMT(k->missing[i])));
+    }
+    change_answer(c, 0);
+}
+
 static void change_run(struct change *c);
 
 static void change_submitted(struct submit *s)
@@ -77,6 +90,10 @@ static void change_submitted(struct submit *s)
     }
     if (s->result.status != 0) {
         c->err = s->result.err;
+    } else if (confirm_is_needed(&c->op, 1)) {
+        confirm_begin(&c->confirm, c->by->confirmer, s->result.revision, &c->arena,
+                      change_confirmed);
+        return;
     }
     change_answer(c, s->result.status);
 }

@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "node/find/find.h"
+#include "node/gov/confirm.h"
 
 struct change {
     /* Raft loop, perhaps several times. Reads @f; sets `op` and `writes` for a change. 0, or a
@@ -22,7 +23,9 @@ struct change {
     struct cmd_resource_op op;
     int status;
     struct errmsg err;
+    struct slice unconfirmed; /* "n2, n3": nodes that may not serve the new prompt yet. */
     /* internal */
+    struct confirm confirm;
     struct letter letter;
     const struct finder *by;
     struct mailbox *reply;

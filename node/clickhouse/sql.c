@@ -161,6 +161,10 @@ static void sql_where(const struct query *q, struct buf *out)
     sql_bound("total_us >=", q->min_total_us, out);
     sql_bound("cost_pusd >=", q->min_cost_pusd, out);
     sql_bound("status =", q->status, out);
+    for (size_t i = 0; i < q->n_input_tokens; i++) {
+        buf_printf(out, "%s%" PRIu64 "%s", i == 0 ? " AND input_tokens IN (" : ", ",
+                   q->input_tokens[i], i + 1 == q->n_input_tokens ? ")" : "");
+    }
     buf_add_str(out, q->errors ? " AND code != ''" : "");
     if (q->has_kind) {
         buf_printf(out, " AND kind = %u", (unsigned)q->kind);

@@ -104,7 +104,12 @@ struct slice sample_question(struct arena *a, struct slice recorded)
     size_t i, n;
 
     buf_init(&out, SAMPLE_BYTES_MAX);
-    if (!sample_is_chat(list)) {
+    if (yyjson_is_str(list) && sample_member(root, "model") != NULL) { /* The Responses API. */
+        if (system != NULL) {
+            buf_printf(&out, "system: %.*s\nuser: ", SLICE_FMT(json_slice(system)));
+        }
+        buf_add_slice(&out, json_slice(list));
+    } else if (!sample_is_chat(list)) {
         buf_add_slice(&out, yyjson_is_str(root) ? json_slice(root) : recorded);
         list = NULL;
     } else if (system != NULL) {

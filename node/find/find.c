@@ -7,12 +7,12 @@
 
 static void find_deliver(struct letter *l)
 {
-    struct find *f = CONTAINER_OF(l, struct find, letter);
+    struct find_all *f = CONTAINER_OF(l, struct find_all, letter);
 
     f->done(f);
 }
 
-static void find_look_missing(struct find *f)
+static void find_look_missing(struct find_all *f)
 {
     struct fsm *fsm = consensus_fsm(f->by->consensus);
 
@@ -31,7 +31,7 @@ static void find_look_missing(struct find *f)
     }
 }
 
-static void find_merge_page(struct find *f)
+static void find_merge_page(struct find_all *f)
 {
     struct slice answers[MEMBERS_MAX + 2] = {buf_slice(&f->own.answer),
                                              buf_slice(&f->archive.answer)};
@@ -42,7 +42,7 @@ static void find_merge_page(struct find *f)
     search_merge(answers, f->n + 2, f->limit, &f->arena, &f->page);
 }
 
-static void find_merge_sums(struct find *f)
+static void find_merge_sums(struct find_all *f)
 {
     struct sums_answer answers[MEMBERS_MAX + 1] = {
         {slice_str(f->by->node), buf_slice(&f->own.answer)}};
@@ -53,7 +53,7 @@ static void find_merge_sums(struct find *f)
     sums_merge(f->sums, answers, f->n + 1, buf_slice(&f->archive.answer));
 }
 
-static void find_one_less(struct find *f)
+static void find_one_less(struct find_all *f)
 {
     if (--f->left > 0) {
         return;
@@ -70,12 +70,12 @@ static void find_one_less(struct find *f)
 
 static void find_own(struct records_ask *a)
 {
-    find_one_less(CONTAINER_OF(a, struct find, own));
+    find_one_less(CONTAINER_OF(a, struct find_all, own));
 }
 
 static void find_archived(struct records_ask *a)
 {
-    struct find *f = CONTAINER_OF(a, struct find, archive);
+    struct find_all *f = CONTAINER_OF(a, struct find_all, archive);
 
     if (a->status != 0) {
         f->missing[f->n_missing++] = slice_str(records_archive_name(f->by->records));
@@ -96,7 +96,7 @@ static void find_answered(struct consensus_call *k, int status, struct slice ans
 
 static void find_on_raft(struct letter *l)
 {
-    struct find *f = CONTAINER_OF(l, struct find, letter);
+    struct find_all *f = CONTAINER_OF(l, struct find_all, letter);
     uint64_t others[MEMBERS_MAX];
 
     f->n = consensus_others(f->by->consensus, others, MEMBERS_MAX);
@@ -123,7 +123,7 @@ static void find_on_raft(struct letter *l)
     records_ask(f->by->records, &f->own);
 }
 
-static void find_send(struct find *f, struct slice query)
+static void find_send(struct find_all *f, struct slice query)
 {
     arena_init(&f->arena, NULL);
     f->query = arena_slice(&f->arena, query);
@@ -131,21 +131,21 @@ static void find_send(struct find *f, struct slice query)
     mailbox_send(f->by->raft_mailbox, &f->letter);
 }
 
-void find_begin(struct find *f, const struct finder *by, struct slice query, size_t limit,
-                struct mailbox *reply, void (*done)(struct find *f))
+void find_begin(struct find_all *f, const struct finder *by, struct slice query, size_t limit,
+                struct mailbox *reply, void (*done)(struct find_all *f))
 {
-    *f = (struct find){.by = by, .limit = limit, .reply = reply, .done = done};
+    *f = (struct find_all){.by = by, .limit = limit, .reply = reply, .done = done};
     find_send(f, query);
 }
 
-void find_sums(struct find *f, const struct finder *by, struct slice query, struct sums *sums,
-               struct mailbox *reply, void (*done)(struct find *f))
+void find_sums(struct find_all *f, const struct finder *by, struct slice query, struct sums *sums,
+               struct mailbox *reply, void (*done)(struct find_all *f))
 {
-    *f = (struct find){.by = by, .sums = sums, .reply = reply, .done = done};
+    *f = (struct find_all){.by = by, .sums = sums, .reply = reply, .done = done};
     find_send(f, query);
 }
 
-void find_end(struct find *f)
+void find_end(struct find_all *f)
 {
     for (size_t i = 0; i < f->n; i++) {
         buf_deinit(&f->nodes[i].answer);

@@ -14,26 +14,28 @@
 #include "node/records/sums.h"
 #include "raft/cluster/consensus.h"
 
+struct confirmer;
 struct finder { /* Who can ask; one a node. */
     struct mailbox *raft_mailbox;
     struct consensus *consensus; /* Used on the raft loop only. */
     struct records *records;     /* NULL: none are kept, and nobody may ask. */
     const char *node;
+    struct confirmer *confirmer; /* For who writes resources; raft loop only. */
 };
 
-struct find;
+struct find_all;
 struct find_node {
-    struct find *find;
+    struct find_all *find;
     struct consensus_call call;
     struct buf answer;
     struct slice name;
     bool answered;
 };
 /* The asker's from find_begin() to done(), and then until find_end(). */
-struct find {
+struct find_all {
     const struct finder *by;
     struct mailbox *reply;
-    void (*done)(struct find *f); /* On @reply's loop. */
+    void (*done)(struct find_all *f); /* On @reply's loop. */
     struct search_page page;
     struct slice missing[MEMBERS_MAX + 1]; /* Nodes, or the archive, that said nothing. */
     size_t n_missing;
@@ -48,11 +50,11 @@ struct find {
     size_t n, left;
 };
 /* @query: as query_read() has understood it, with its limit. */
-void find_begin(struct find *f, const struct finder *by, struct slice query, size_t limit,
-                struct mailbox *reply, void (*done)(struct find *f));
+void find_begin(struct find_all *f, const struct finder *by, struct slice query, size_t limit,
+                struct mailbox *reply, void (*done)(struct find_all *f));
 /* The same for sums, which are added to @sums. */
-void find_sums(struct find *f, const struct finder *by, struct slice query, struct sums *sums,
-               struct mailbox *reply, void (*done)(struct find *f));
-void find_end(struct find *f);
+void find_sums(struct find_all *f, const struct finder *by, struct slice query, struct sums *sums,
+               struct mailbox *reply, void (*done)(struct find_all *f));
+void find_end(struct find_all *f);
 
 #endif /* NODE_FIND_FIND_H_ */

@@ -6,7 +6,7 @@
 struct look_page {
     struct look_page *next;
     struct look *look;
-    struct find find;
+    struct find_all find;
 };
 
 static void look_page(struct look *l, struct slice query);
@@ -34,7 +34,7 @@ static void look_join(struct look *l)
     l->n = search_unique(l->rows, l->n_rows);
 }
 
-static void look_found(struct find *f)
+static void look_found(struct find_all *f)
 {
     struct look_page *p = CONTAINER_OF(f, struct look_page, find);
     struct look *l = p->look;

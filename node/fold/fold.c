@@ -30,6 +30,11 @@ static bool fold_needs(const struct fold *j, size_t i)
     if (j->step == FOLD_REQUESTS) {
         return twins_is_call(r) && other == NULL;
     }
+    if (j->step == FOLD_COUNTS) {
+        /* A busy team has more requests in that time than one lookup gives. */
+        return j->looks[FOLD_REQUESTS].look.more && twins_is_call(r) && other == NULL &&
+               r->input_tokens > 0 && r->input_tokens <= UINT32_MAX;
+    }
     if (j->step == FOLD_SPANS) {
         return r->kind == ROW_REQUEST && other == NULL && j->query.before_us > 0 &&
                r->seen_us + FOLD_BATCH_US > j->query.before_us;
@@ -86,6 +91,12 @@ static bool fold_query(const struct fold *j, struct buf *out)
                (unsigned long long)(from_us / 1000), (unsigned long long)(to_us / 1000));
     if (team.n > 0) {
         buf_printf(out, "&team=%.*s", SLICE_FMT(team));
+    }
+    for (size_t i = 0, n = 0; j->step == FOLD_COUNTS && i < j->n && n < QUERY_COUNTS_MAX; i++) {
+        if (fold_needs(j, i)) {
+            buf_printf(out, "%s%llu", n++ == 0 ? "&input_tokens=" : ",",
+                       (unsigned long long)j->twins.rows[i].input_tokens);
+        }
     }
     return true;
 }

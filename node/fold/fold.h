@@ -13,7 +13,7 @@
 #include "node/find/look.h"
 #include "node/spans/twins.h"
 
-enum fold_step { FOLD_REQUESTS, FOLD_SPANS, FOLD_SCORES, FOLD_STEP_N_ };
+enum fold_step { FOLD_REQUESTS, FOLD_COUNTS, FOLD_SPANS, FOLD_SCORES, FOLD_STEP_N_ };
 
 struct fold {
     /* Set by the caller; the rest is zero. */

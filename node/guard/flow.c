@@ -142,7 +142,9 @@ static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
         return false;
     }
     l->is = *t;
-    l->held = !t->ends && (l->held || out->n - was != t->text.n);
+    /* A replacement may be longer by just as much as is held. */
+    l->held = !t->ends && (l->held || out->n - was != t->text.n ||
+                           (out->n > was && memcmp(out->p + was, t->text.p, t->text.n) != 0));
     if (l->held && f->dialect == DIALECT_RESPONSES) {
         buf_clear(&l->event);
         buf_add_slice(&l->event, f->event);
@@ -475,6 +477,7 @@ int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
 
 static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out)
 {
+    guard_text_is_json(arg, flow_is_json(t));
     return guard_text_once(arg, t->text, out);
 }
 

@@ -21,4 +21,13 @@ static inline enum quotes quotes_after(enum quotes q, struct slice more)
     return q;
 }
 
+/* The same up to the first character that is no space: QUOTES_OUTSIDE, if it begins as JSON. */
+static inline enum quotes quotes_begin(enum quotes q, struct slice more)
+{
+    for (size_t i = 0; i < more.n && q == QUOTES_START; i++) {
+        q = quotes_after(q, slice_of(more.p + i, 1));
+    }
+    return q;
+}
+
 #endif /* NODE_GUARD_QUOTES_H_ */

@@ -2,23 +2,21 @@
 
 #include <hs.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/guard/escapes.h"
 #include "node/guard/find.h"
 #include "node/guard/mark.h"
 #include "node/guard/quotes.h"
+#include "node/guard/scanner.h"
 #include "node/guard/schema.h"
 #include "node/guard/seen.h"
-#include "node/guard/slow.h"
 
 #define TEXT_BYTES_MAX (256u << 20)
-#define TEXT_SPANS_MAX 100000 /* Of patterns, found in one text. */
-#define TEXT_SLOW_MAX  1000   /* Of those that PCRE2 looks for. */
-#define TEXT_SEEN_MIN  128    /* Bytes; a shorter one is looked at sooner than remembered. */
+#define TEXT_SEEN_MIN  128 /* Bytes; a shorter one is looked at sooner than remembered. */
 
 /* One check of one guardrail; what it lets go on is the next one's text. */
 struct guard_stage {
@@ -30,13 +28,17 @@ struct guard_stage {
     size_t at, back;
     enum quotes quotes; /* Of a text that is JSON, at: */
     size_t quotes_at;
+    struct escapes escapes;
 };
 struct guard_text {
     struct guard_case *owner;
     unsigned side;
     bool is_json, is_said;
-    uint64_t rules; /* All of them, in these versions. */
+    bool has_escapes;
+    enum quotes begins; /* After its first character that is no space. */
+    uint64_t rules;     /* All of them, in these versions. */
     size_t n;
+    struct buf written; /* What the next stage gets, before it is decoded. */
     struct guard_stage stages[];
 };
 
@@ -82,6 +84,7 @@ static struct guard_text *text_new(struct guard_case *c, unsigned side, size_t n
 
     t->owner = c;
     t->side = side;
+    buf_init(&t->written, TEXT_BYTES_MAX);
     return t;
 }
 
@@ -141,8 +144,12 @@ void guard_text_free(struct guard_text *t)
 {
     for (size_t i = 0; t != NULL && i < t->n; i++) {
         buf_deinit(&t->stages[i].text);
+        escapes_deinit(&t->stages[i].escapes);
     }
-    mem_free(t);
+    if (t != NULL) {
+        buf_deinit(&t->written);
+        mem_free(t);
+    }
 }
 
 /* --- one check --- */
@@ -155,6 +162,16 @@ static enum quotes stage_quotes(struct guard_stage *s)
         s->quotes_at = s->at;
     }
     return s->quotes;
+}
+
+static inline void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
+{
+    if (to > s->at && s->escapes.on) {
+        escapes_copy(&s->escapes, s->at, to, out);
+    } else if (to > s->at) {
+        buf_add(out, s->text.p + s->at, to - s->at);
+    }
+    s->at = to > s->at ? to : s->at;
 }
 
 /* False: it may not pass. */
@@ -177,7 +194,7 @@ static bool text_found(struct guard_text *t, struct guard_stage *s, const struct
         t->owner->what = f->what;
         return false;
     case SPEC_GUARD_LOG:
-        buf_add_slice(out, value);
+        text_go_on(s, f->to, out);
         return true;
     case SPEC_GUARD_REDACT:
         break;
@@ -196,18 +213,11 @@ static bool text_found(struct guard_text *t, struct guard_stage *s, const struct
     return true;
 }
 
-static void text_go_on(struct guard_stage *s, size_t to, struct buf *out)
-{
-    if (to > s->at) {
-        buf_add(out, s->text.p + s->at, to - s->at);
-        s->at = to;
-    }
-}
-
 /* A whole text in which nothing was found changes hands without a copy. */
-static void text_go_on_last(struct guard_stage *s, size_t to, bool end, struct buf *out)
+static inline void text_go_on_last(struct guard_stage *s, size_t to, bool end, struct buf *out)
 {
-    if (end && s->at == 0 && out->n == 0 && !out->full && out->cap == s->text.cap) {
+    if (end && s->at == 0 && !s->escapes.on && out->n == 0 && !out->full &&
+        out->cap == s->text.cap) {
         struct buf empty = *out;
         *out = s->text;
         s->text = empty;
@@ -287,57 +297,9 @@ static bool text_scan(struct guard_text *t, struct guard_stage *s, bool end, str
 
 /* --- patterns --- */
 
-struct text_spans {
-    struct text_span {
-        size_t from, to;
-    } * v;
-    size_t n, alloc, at;
-    struct slice words; /* The text, if only whole words count. */
-};
-
-/* Vectorscan's \b knows only ASCII. */
-static bool text_splits_word(struct slice text, size_t at)
-{
-    struct find f = {.text = text};
-
-    return (find_is(&f, at, FIND_ALNUM) || find_leads_letter(find_peek(&f, at))) &&
-           (find_follows(&f, at, FIND_ALNUM) ||
-            (at > 1 && find_leads_letter(find_peek(&f, at - 2))));
-}
-
-static int text_on_match(unsigned id, unsigned long long from, unsigned long long to,
-                         unsigned flags, void *arg)
-{
-    struct text_spans *s = arg;
-
-    (void)id;
-    (void)flags;
-    if (from < s->at || text_splits_word(s->words, from) || text_splits_word(s->words, to)) {
-        return 0;
-    }
-    if (s->n > 0 && s->v[s->n - 1].from == from) { /* The same, longer. */
-        s->v[s->n - 1].to = to > s->v[s->n - 1].to ? to : s->v[s->n - 1].to;
-        return 0;
-    }
-    if (s->n == s->alloc) {
-        s->alloc = s->alloc == 0 ? 16 : 2 * s->alloc;
-        s->v = mem_realloc(s->v, s->alloc * sizeof *s->v);
-    }
-    s->v[s->n++] = (struct text_span){from, to};
-    return s->n > TEXT_SPANS_MAX;
-}
-
-static int text_span_order(const void *a, const void *b)
-{
-    const struct text_span *x = a, *y = b;
-
-    return x->from != y->from ? (x->from > y->from) - (x->from < y->from)
-                              : (x->to < y->to) - (x->to > y->to);
-}
-
 /* The first ones, of those the longest. All that begin before @limit have been seen whole. */
-static bool text_replace(struct guard_text *t, struct guard_stage *s, const struct text_spans *all,
-                         size_t limit, struct buf *out)
+static bool text_replace(struct guard_text *t, struct guard_stage *s,
+                         const struct scanner_spans *all, size_t limit, struct buf *out)
 {
     struct find f = {.text = buf_slice(&s->text)};
     const char *what = s->check->type == SPEC_CHECK_LIST ? "word" : "text";
@@ -360,74 +322,29 @@ static bool text_replace(struct guard_text *t, struct guard_stage *s, const stru
     return true;
 }
 
-/* One pattern after the other; false: it takes too long. */
-static bool text_match_slow(const struct guard_stage *s, struct text_spans *all)
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < s->patterns->n_slow; i++) {
-        size_t at = s->at, from, to;
-        int rv;
-        while ((rv = slow_find(s->patterns->slow[i], buf_slice(&s->text), at, &from, &to)) == 0) {
-            if (to > from) {
-                (void)text_on_match(0, from, to, 0, all);
-            }
-            at = to > at ? to : at + 1;
-            if (++n > TEXT_SLOW_MAX) {
-                return false;
-            }
-            if (at > s->text.n) {
-                break;
-            }
-        }
-        if (rv == Q_ETOOBIG) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Vectorscan 5.4.9's code for AVX-512 misses matches near the end of a text. A library that chooses
- * its code at run time has that for AVX2 as well. */
-extern __typeof__(hs_scan) avx2_hs_scan __attribute__((weak));
-
-static __typeof__(hs_scan) *text_scanner(void)
-{
-#ifdef __x86_64__
-    if (avx2_hs_scan != NULL && __builtin_cpu_supports("avx512f")) {
-        return avx2_hs_scan;
-    }
-#endif
-    return hs_scan;
-}
-
 static bool text_match(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
 {
-    struct text_spans all = {
+    struct scanner_spans all = {
         .at = s->at, .words = s->check->type == SPEC_CHECK_LIST ? buf_slice(&s->text) : SLICE("")};
     size_t held = s->patterns->width + 1;
     size_t limit = end                       ? s->text.n
                    : s->patterns->n_slow > 0 ? 0
                    : s->text.n > held        ? s->text.n - held
                                              : 0;
-    hs_error_t rv = HS_SUCCESS;
     bool good;
 
+    while (limit > s->at && limit < s->text.n && (s->text.p[limit] & 0xc0) == 0x80) {
+        limit--; /* An event cannot hold half a character. */
+    }
     if (limit <= s->at || s->text.n > UINT32_MAX) {
         return s->text.n <= UINT32_MAX;
     }
-    if (s->patterns->db != NULL) {
-        rv = text_scanner()(s->patterns->db, s->text.p, (unsigned)s->text.n, 0, *t->owner->scratch,
-                            text_on_match, &all);
-    }
-    if (rv != HS_SUCCESS || !text_match_slow(s, &all)) { /* Too much of it to be told apart. */
+    if (!scanner_find(s->patterns, buf_slice(&s->text), *t->owner->scratch, &all)) {
+        /* Too much of it to be told apart. */
         t->owner->by = s->rules;
         t->owner->what = "text";
         good = false;
     } else {
-        if (all.n > 1) {
-            qsort(all.v, all.n, sizeof *all.v, text_span_order);
-        }
         good = text_replace(t, s, &all, limit, out);
     }
     mem_free(all.v);
@@ -504,9 +421,18 @@ static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, str
     return true;
 }
 
+/* Outside JSON an escape of an invisible character is source code, which everybody sees. */
+static inline bool text_decodes(const struct guard_text *t, const struct guard_stage *s)
+{
+    return t->has_escapes &&
+           (s->kind == FIND_INVISIBLE ? t->begins == QUOTES_OUTSIDE
+                                      : s->rules != NULL && (s->kind != 0 || stage_matches(s)));
+}
+
 static void stage_reset(struct guard_stage *s)
 {
     buf_clear(&s->text);
+    escapes_deinit(&s->escapes);
     s->at = s->quotes_at = 0;
     s->quotes = QUOTES_START;
 }
@@ -524,10 +450,16 @@ static bool text_stage(struct guard_text *t, struct guard_stage *s, bool end, st
         if (t->is_json) {
             (void)stage_quotes(s);
         }
+        escapes_shift(&s->escapes, s->at, s->back);
         buf_consume(&s->text, s->at - s->back);
         s->at = s->quotes_at = s->back;
     }
     return good;
+}
+
+static struct buf *text_inlet(struct guard_text *t, struct guard_stage *s)
+{
+    return text_decodes(t, s) ? &t->written : &s->text;
 }
 
 bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct buf *out)
@@ -535,13 +467,23 @@ bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct b
     bool good = true;
 
     metric_add(METRIC_guard_bytes_total, (int64_t)more.n);
-    buf_add_slice(&t->stages[0].text, more);
-    for (size_t i = 0; i < t->n; i++) {
-        good =
-            good && text_stage(t, &t->stages[i], end, i + 1 < t->n ? &t->stages[i + 1].text : out);
-        if (end) {
-            stage_reset(&t->stages[i]);
+    t->has_escapes = t->has_escapes || escapes_may_begin(more);
+    t->begins = quotes_begin(t->begins, more);
+    buf_add_slice(text_inlet(t, t->stages), more);
+    for (struct guard_stage *s = t->stages, *last = s + t->n - 1; s <= last; s++) {
+        if (text_decodes(t, s)) {
+            escapes_decode(&s->escapes, buf_slice(&t->written), end, &s->text, s->at);
+            good = good && !t->written.full;
+            buf_clear(&t->written);
         }
+        good = good && text_stage(t, s, end, s < last ? text_inlet(t, s + 1) : out);
+        if (end) {
+            stage_reset(s);
+        }
+    }
+    if (end) {
+        t->has_escapes = false;
+        t->begins = QUOTES_START;
     }
     return good;
 }

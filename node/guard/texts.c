@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/guard/escapes.h"
+#include "node/guard/quotes.h"
 
 #define TEXTS_BYTES_MAX (256u << 20)
 
@@ -68,6 +70,11 @@ static bool texts_on_read(void *arg, const struct doc_text *t, struct buf *out)
     return l != NULL;
 }
 
+static struct slice texts_now(const struct texts_walk *w, size_t i)
+{
+    return slice_eq(w->now[i], w->was->of[i]) ? w->was->raw[i] : w->now[i];
+}
+
 static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
 {
     struct texts_walk *w = arg;
@@ -75,13 +82,13 @@ static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
     uint64_t line = t->part ? t->line | 1 : 0;
 
     if (!w->events && t->text.n > 0 && w->at < was->n) {
-        buf_add_slice(out, w->now[w->at++]);
+        buf_add_slice(out, texts_now(w, w->at++));
         return true;
     }
     for (size_t i = 0; w->events && i < was->n && t->text.n > 0; i++) {
-        if (line != 0 ? was->lines[i] == line : slice_eq(was->of[i], t->text)) {
+        if (line != 0 ? was->lines[i] == line : slice_eq(was->raw[i], t->text)) {
             if (line == 0 || !w->v[i].told) {
-                buf_add_slice(out, w->now[i]);
+                buf_add_slice(out, texts_now(w, i));
             }
             w->v[i].told = true;
             return true;
@@ -152,6 +159,20 @@ static void texts_free(struct texts_walk *w)
     mem_free(w->v);
 }
 
+static struct slice texts_decoded(struct slice text, struct arena *a)
+{
+    struct buf b;
+
+    if (quotes_begin(QUOTES_START, text) != QUOTES_OUTSIDE || slice_find(text, '\\') == text.n) {
+        return text;
+    }
+    buf_init(&b, TEXTS_BYTES_MAX);
+    escapes_decode_json(text, &b);
+    text = arena_slice(a, buf_slice(&b));
+    buf_deinit(&b);
+    return text;
+}
+
 bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
                       struct guard_texts *ret)
 {
@@ -164,10 +185,12 @@ bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
     is = texts_edit(&e, doc, &same);
     buf_deinit(&same);
     ret->of = arena_zalloc(a, (w.n + 1) * sizeof *ret->of);
+    ret->raw = arena_zalloc(a, (w.n + 1) * sizeof *ret->raw);
     ret->lines = arena_zalloc(a, (w.n + 1) * sizeof *ret->lines);
     ret->n = w.n;
     for (size_t i = 0; i < w.n; i++) {
-        ret->of[i] = arena_slice(a, buf_slice(&w.v[i].text));
+        ret->raw[i] = arena_slice(a, buf_slice(&w.v[i].text));
+        ret->of[i] = texts_decoded(ret->raw[i], a);
         ret->lines[i] = w.v[i].line;
     }
     texts_free(&w);

@@ -9,8 +9,9 @@
 #define TEXTS_MAX 10000 /* More are refused. */
 
 struct guard_texts {
-    struct slice *of;
-    uint64_t *lines; /* Which text of a stream it is. */
+    struct slice *of;  /* Those that are JSON, with their escapes decoded (escapes.h). */
+    struct slice *raw; /* As they were written. */
+    uint64_t *lines;   /* Which text of a stream it is. */
     size_t n;
 };
 /* DOC_EVENT: @doc is a whole stream. What stands there twice is told once. False: nobody can read

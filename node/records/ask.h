@@ -7,6 +7,6 @@
 #define ASK_FIND  2 /* A query. */
 #define ASK_SUM   3 /* A query whose answer is that of sums_write(). */
 #define ASK_BLOCK 4 /* What store_make_block() has made, to be kept in copy. */
-/* 16 is ASK_RENEW of node/gov/renew.h. */
+/* 12 is ASK_CONFIRM of node/gov/confirm.h, 16 ASK_RENEW of node/gov/renew.h. */
 
 #endif /* NODE_RECORDS_ASK_H_ */

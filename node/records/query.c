@@ -147,21 +147,37 @@ static int query_by(struct slice v, struct query *q)
     return 0;
 }
 
-static int query_param(struct slice name, struct slice v, struct query *q)
+/* "12,345" */
+static int query_counts(struct slice v, struct arena *a, struct query *q)
 {
-    return slice_eq(name, SLICE("since"))      ? query_time(v, &q->since_us)
-           : slice_eq(name, SLICE("until"))    ? query_time(v, &q->until_us)
-           : slice_eq(name, SLICE("after"))    ? query_place(v, q)
-           : slice_eq(name, SLICE("limit"))    ? query_limit(v, q)
-           : slice_eq(name, SLICE("by"))       ? query_by(v, q)
-           : slice_eq(name, SLICE("kind"))     ? query_kind(v, q)
-           : slice_eq(name, SLICE("errors"))   ? query_yes(v, &q->errors)
-           : slice_eq(name, SLICE("content"))  ? query_yes(v, &q->content)
-           : slice_eq(name, SLICE("lasting"))  ? query_yes(v, &q->lasting)
-           : slice_eq(name, SLICE("status"))   ? scan_u64(v, 999, &q->status)
-           : slice_eq(name, SLICE("min_ms"))   ? query_ms(v, &q->min_total_us)
-           : slice_eq(name, SLICE("min_cost")) ? query_usd(v, &q->min_cost_pusd)
-                                               : query_term(name, v, q);
+    q->input_tokens = arena_alloc(a, (v.n / 2 + 1) * sizeof *q->input_tokens);
+    for (q->n_input_tokens = 0; v.n > 0; q->n_input_tokens++) {
+        struct slice one = slice_of(v.p, slice_find(v, ','));
+        v = one.n < v.n ? slice_of(v.p + one.n + 1, v.n - one.n - 1) : SLICE("");
+        if (q->n_input_tokens == QUERY_COUNTS_MAX ||
+            scan_u64(one, UINT32_MAX, &q->input_tokens[q->n_input_tokens]) != 0) {
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
+static int query_param(struct slice name, struct slice v, struct arena *a, struct query *q)
+{
+    return slice_eq(name, SLICE("since"))          ? query_time(v, &q->since_us)
+           : slice_eq(name, SLICE("until"))        ? query_time(v, &q->until_us)
+           : slice_eq(name, SLICE("after"))        ? query_place(v, q)
+           : slice_eq(name, SLICE("limit"))        ? query_limit(v, q)
+           : slice_eq(name, SLICE("by"))           ? query_by(v, q)
+           : slice_eq(name, SLICE("kind"))         ? query_kind(v, q)
+           : slice_eq(name, SLICE("errors"))       ? query_yes(v, &q->errors)
+           : slice_eq(name, SLICE("content"))      ? query_yes(v, &q->content)
+           : slice_eq(name, SLICE("lasting"))      ? query_yes(v, &q->lasting)
+           : slice_eq(name, SLICE("status"))       ? scan_u64(v, 999, &q->status)
+           : slice_eq(name, SLICE("min_ms"))       ? query_ms(v, &q->min_total_us)
+           : slice_eq(name, SLICE("min_cost"))     ? query_usd(v, &q->min_cost_pusd)
+           : slice_eq(name, SLICE("input_tokens")) ? query_counts(v, a, q)
+                                                   : query_term(name, v, q);
 }
 
 int query_read(struct slice text, struct arena *a, struct query *ret, struct errmsg *err)
@@ -183,7 +199,7 @@ int query_read(struct slice text, struct arena *a, struct query *ret, struct err
             ret->text = v;
             continue;
         }
-        rv = name.n > 0 ? query_param(name, v, ret) : 0;
+        rv = name.n > 0 ? query_param(name, v, a, ret) : 0;
         if (rv != 0) {
             errmsg_set(err,
                        rv == Q_ENOTFOUND ? "Requests are not filtered by %.*s."
@@ -230,12 +246,22 @@ static bool query_has_text(const struct row *r, struct slice text)
     return has;
 }
 
+static bool query_count_fits(const struct query *q, const struct row *r)
+{
+    bool fits = q->n_input_tokens == 0;
+
+    for (size_t i = 0; i < q->n_input_tokens && !fits; i++) {
+        fits = q->input_tokens[i] == r->input_tokens;
+    }
+    return fits;
+}
+
 bool query_matches(const struct query *q, const struct row *r, struct slice bytes)
 {
     if (!query_time_fits(q, r) || r->total_us < q->min_total_us ||
         r->cost_pusd < q->min_cost_pusd || (q->status != 0 && r->status != q->status) ||
         (q->has_kind && r->kind != (uint64_t)q->kind) || (q->errors && r->code.n == 0) ||
-        ROW_LASTS(r->kind) != q->lasting) {
+        ROW_LASTS(r->kind) != q->lasting || !query_count_fits(q, r)) {
         return false;
     }
     for (size_t i = 0; i < q->n_terms; i++) {

@@ -9,6 +9,7 @@
 #define QUERY_LIMIT_MAX   1000
 #define QUERY_LIMIT       100
 #define QUERY_TERMS_MAX   16
+#define QUERY_COUNTS_MAX  256
 #define QUERY_BYTES_MAX   4096
 #define QUERY_HOUR_US     3600000000ull
 #define QUERY_BIT(member) (1ull << QUERY_TAG_##member)
@@ -31,6 +32,8 @@ struct query {
     struct slice before_id;
     uint64_t min_total_us, min_cost_pusd;
     uint64_t status;
+    uint64_t *input_tokens; /* One of these, if there are any. */
+    size_t n_input_tokens;
     enum row_kind kind;
     bool has_kind, errors, content;
     bool lasting;      /* What datasets have, and nothing else; such a kind says so as well. */

@@ -145,5 +145,6 @@ bool rollup_answers(const struct store *s, const struct head *h, const struct qu
     return (rollup_covers(rollup_by[0], q) || rollup_covers(rollup_by[1], q)) &&
            h->rollup_from >= s->first_at && h->oldest_us >= q->since_us &&
            (q->until_us == 0 || h->newest_us < q->until_us) && q->before_us == 0 &&
-           q->text.n == 0 && q->min_total_us == 0 && q->min_cost_pusd == 0;
+           q->text.n == 0 && q->min_total_us == 0 && q->min_cost_pusd == 0 &&
+           q->n_input_tokens == 0;
 }

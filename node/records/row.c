@@ -178,6 +178,18 @@ void row_add(struct buf *out, const struct row *r)
     row_put(out, &bounded, texts);
 }
 
+bool row_is_long(const struct row *r)
+{
+    bool is = false;
+
+#define LONG_TEXT(member) is = is || r->member.n > ROW_TEXT_BYTES_MAX;
+#define LONG_NUM(member)
+#define X(tag, type, member) LONG_##type(member)
+#include "node/records/row.def"
+#undef X
+    return is;
+}
+
 void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us)
 {
     size_t room = (size_t)ROW_FIELDS * (VARINT_BYTES_MAX + 1);

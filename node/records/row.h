@@ -56,6 +56,7 @@ struct row { /* "" and 0: not known. */
 #undef X
 };
 
+bool row_is_long(const struct row *r); /* row_add() would cut one of its texts. */
 /* Appends the row with its length before it. */
 void row_add(struct buf *out, const struct row *r);
 /* Appends, without a length, the members whose tags are bits of @tags, and @seen_us. */

@@ -243,8 +243,9 @@ int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_i
         yyjson_arr_foreach(root, i, n, one)
         {
             const char *why = event_add(s, SLICE("score-create"), one);
-            s->n_refused += why != NULL;
-            s->why = s->why != NULL ? s->why : why;
+            if (why != NULL) {
+                spans_refuse(s, why);
+            }
         }
     } else {
         const char *why = event_add(s, SLICE("score-create"), root);

@@ -164,8 +164,8 @@ static void annotation_one(struct spans *s, yyjson_val *v)
     r.source = note.n > 0 ? SLICE("HUMAN") : r.source;
     if (r.name.n == 0 || r.name.n > PHOENIX_TEXT_MAX || r.output.n + r.why.n == 0 ||
         r.parent.n + r.trace.n + r.session.n == 0) {
-        s->why = "an annotation has a name, a result, and a span_id, trace_id or session_id";
-        s->n_refused++;
+        spans_refuse(s,
+                     "an annotation has a name, a result, and a span_id, trace_id or session_id");
         return;
     }
     if (yyjson_obj_size(meta) > 0) {

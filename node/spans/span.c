@@ -71,19 +71,35 @@ void spans_end(struct spans *s)
     arena_deinit(&s->arena);
 }
 
-void spans_refuse(struct spans *s, const char *why)
+static void spans_note(struct spans *s, const char *why)
 {
-    if (s->n_refused++ == 0) {
-        s->why = why;
+    for (size_t i = 0; i < SPANS_PROBLEMS_MAX; i++) {
+        if (s->problems[i].n == 0 || strcmp(s->problems[i].why, why) == 0) {
+            s->problems[i].why = why;
+            s->problems[i].n++;
+            return;
+        }
     }
 }
 
-static void spans_warn(struct spans *s)
+void spans_refuse(struct spans *s, const char *why)
 {
-    if (s->why == NULL) {
-        s->why = "a span was shortened: it keeps 256 attributes, and 64 KiB each of input, output, "
-                 "tags and metadata";
+    s->n_refused++;
+    spans_note(s, why);
+}
+
+const char *spans_problems(const struct spans *s, struct arena *a)
+{
+    const char *all = NULL;
+
+    for (size_t i = 0; i < SPANS_PROBLEMS_MAX && s->problems[i].n > 0; i++) {
+        const char *one = s->problems[i].why;
+        if (s->problems[i].n > 1) {
+            one = arena_printf(a, "%s (%zu times)", one, s->problems[i].n);
+        }
+        all = all == NULL ? one : arena_printf(a, "%s; %s", all, one);
     }
+    return all;
 }
 
 /* The attributes are set by who adds them. */
@@ -172,13 +188,13 @@ static void span_meta(struct spans *s, struct jsonw *w, const struct span_attr *
     uint64_t items = w->has_item;
 
     if (a->value.n > SPAN_META_BYTES / 2) {
-        spans_warn(s);
+        s->is_cut = true;
         return;
     }
     jsonw_key_slice(w, span_meta_key(a->key));
     span_meta_value(w, a);
     if (s->meta.full || s->meta.n > SPAN_META_BYTES - 2) {
-        spans_warn(s);
+        s->is_cut = true;
         s->meta.n = at;
         s->meta.full = false;
         w->has_item = items;
@@ -470,11 +486,15 @@ void spans_add(struct spans *s, const struct span *span)
         span_spent(&f, &r); /* Else it repeats what other spans say themselves. */
     }
     r.meta = s->meta.n > 2 ? buf_slice(&s->meta) : SLICE("");
-    if (span->n_dropped > 0 || r.input.n > ROW_TEXT_BYTES_MAX || r.output.n > ROW_TEXT_BYTES_MAX ||
-        span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
-        spans_warn(s);
+    if (span->n_dropped > 0 || row_is_long(&r) || span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
+        s->is_cut = true;
         r.flags |= ROW_CUT;
     }
+    if (s->is_cut) {
+        spans_note(s, "a span was shortened: it keeps 256 attributes and 64 KiB of each text; "
+                      "longer tags or metadata are left out");
+    }
+    s->is_cut = false;
     row_add(s->rows, &r);
     s->n++;
 }

@@ -9,8 +9,9 @@
 #include "base/arena.h"
 #include "node/records/row.h"
 
-#define SPAN_ATTRS_MAX 256
-#define SPAN_DEPTH_MAX 16 /* Of lists and maps in attributes. */
+#define SPAN_ATTRS_MAX     256
+#define SPANS_PROBLEMS_MAX 8
+#define SPAN_DEPTH_MAX     16 /* Of lists and maps in attributes. */
 
 struct span_attr {
     struct slice key;
@@ -36,13 +37,19 @@ struct spans {
     struct slice scope;
     struct buf meta;
     size_t n, n_refused;
-    const char *why; /* Of the first one refused, else of what was cut; NULL: all is whole. */
+    bool is_cut; /* The span that is being added. */
+    struct {
+        const char *why;
+        size_t n;
+    } problems[SPANS_PROBLEMS_MAX];
 };
 void spans_begin(struct spans *s, struct buf *rows, const struct row *like);
 void spans_end(struct spans *s);
 /* Adds a row, or refuses the span. */
 void spans_add(struct spans *s, const struct span *span);
 void spans_refuse(struct spans *s, const char *why); /* @why is static. */
+/* All that was refused or cut, for the sender; NULL: all is whole. */
+const char *spans_problems(const struct spans *s, struct arena *a);
 bool span_is_id(struct slice id);
 void span_init(struct span *span);
 void span_add_attr(struct span *span, struct slice key, struct slice value, bool is_json);

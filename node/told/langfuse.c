@@ -61,7 +61,7 @@ enum step_next langfuse_events(struct told *t)
     spans_begin(&s, &k->keep.rows, &like);
     k->http = 207;
     rv = langfuse_read_events(&s, t->body, &k->answer, &err);
-    k->why = s.why;
+    k->why = spans_problems(&s, t->req->arena);
     spans_end(&s);
     return langfuse_keep(t, k, rv, &err);
 }
@@ -81,7 +81,7 @@ static void langfuse_scores_say(const struct spans *s, struct slice id, struct r
         jsonw_key(&w, "errors");
         jsonw_arr(&w);
         jsonw_obj(&w);
-        jsonw_kstr(&w, "message", s->why);
+        jsonw_kstr(&w, "message", k->why);
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
     } else {
@@ -103,8 +103,8 @@ enum step_next langfuse_scores_new(struct told *t)
     like.id = slice_str(t->req->id); /* Of scores that have none. */
     spans_begin(&s, &k->keep.rows, &like);
     rv = langfuse_read_scores(&s, t->body, &id, &err);
+    k->why = spans_problems(&s, t->req->arena);
     langfuse_scores_say(&s, id, k);
-    k->why = s.why;
     spans_end(&s);
     return langfuse_keep(t, k, rv, &err);
 }

@@ -212,8 +212,9 @@ enum step_next phoenix_spans_new(struct told *t)
     rv = phoenix_read_spans(&s, t->body, phoenix_id_of(t, t->part[0], "Project"), &err);
     k->http = 202;
     buf_printf(&k->answer, "{\"total_received\":%zu,\"total_queued\":%zu}", s.n + s.n_refused, s.n);
-    if (s.n_refused > 0) {
-        req_keep_tell(t->req, s.why);
+    k->why = spans_problems(&s, t->req->arena);
+    if (k->why != NULL) {
+        req_keep_tell(t->req, k->why);
     }
     spans_end(&s);
     if (rv != 0) {
@@ -382,7 +383,7 @@ enum step_next phoenix_annotations_new(struct told *t)
     spans_begin(&s, &k->keep.rows, &r);
     rv = phoenix_read_annotations(&s, t->body, &err);
     if (rv == 0 && s.n_refused > 0) {
-        errmsg_set(&err, "%s", s.why);
+        errmsg_set(&err, "%s", s.problems[0].why);
         rv = Q_EPROTO;
     }
     spans_end(&s);

@@ -26,6 +26,18 @@ void req_keep_free(struct req_keep *k)
     mem_free(k);
 }
 
+/* Where this disk is full, the neighbour keeps the reason. */
+static enum step_next keep_failed(struct req *r, int status)
+{
+    const char *why = status == Q_ENOSPC ? "This node can record nothing at the moment."
+                                         : "No other node could take a copy yet.";
+
+    if (status == Q_ENOSPC) { /* Else the rows are here, and can be read. */
+        req_keep_tell(r, why);
+    }
+    return req_fail(r, 503, "overloaded", "%s", why);
+}
+
 static void keep_done(struct records_keep *done)
 {
     struct req_keep *k = CONTAINER_OF(done, struct req_keep, keep);
@@ -35,11 +47,7 @@ static void keep_done(struct records_keep *done)
 
     if (r != NULL) {
         r->keeps = NULL;
-        next = done->status == 0 ? k->kept(r, k)
-                                 : req_fail(r, 503, "overloaded",
-                                            done->status == Q_ENOSPC
-                                                ? "This node can record nothing at the moment."
-                                                : "No other node could take a copy yet.");
+        next = done->status == 0 ? k->kept(r, k) : keep_failed(r, done->status);
     }
     req_keep_free(k);
     w->n_away--;

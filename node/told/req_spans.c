@@ -126,7 +126,7 @@ static enum step_next spans_read(struct req *r, struct slice body, bool is_json)
                           &err);
     k->is_json = is_json;
     k->n_refused = spans.n_refused;
-    k->why = spans.why;
+    k->why = spans_problems(&spans, r->arena);
     spans_end(&spans);
     if (rv != 0) {
         req_keep_free(k);
@@ -171,6 +171,10 @@ static enum step_next spans_take(struct req *r, bool is_json)
     body = buf_slice(&whole);
     rv = spans_unwrap(r, &body, &packed);
     rv = rv == 0 && packed ? gunzip(body, &plain) : rv;
+    if (rv == 0 && is_json) {
+        struct buf *json = packed ? &plain : &whole;
+        json_mend_surrogates(json->p, json->n);
+    }
     next = rv == Q_ETOOBIG ? req_keep_refuse(r, 413, "A batch is at most 32 MiB when unpacked.")
            : rv != 0 ? req_keep_refuse(r, 400, "The body is not what its encoding says: gzip.")
                      : spans_read(r, packed ? buf_slice(&plain) : body, is_json);

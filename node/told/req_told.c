@@ -109,6 +109,9 @@ enum step_next req_told(struct req *r)
     }
     if ((c->needs & TOLD_BODY) != 0) {
         req_body_flat(r, &body);
+        if (body.n > 0 && (body.p[0] == '{' || body.p[0] == '[')) {
+            json_mend_surrogates(body.p, body.n);
+        }
         t->body = arena_slice(r->arena, buf_slice(&body));
         buf_deinit(&body);
     }
@@ -310,6 +313,9 @@ static void told_change_done(struct change *c)
 
     if (r != NULL) {
         w->told->change = c;
+        if (c->unconfirmed.n > 0) {
+            w->told->unconfirmed = arena_slice(r->arena, c->unconfirmed);
+        }
     }
     next = told_wait_then(w);
     change_end(c);
@@ -343,11 +349,19 @@ bool told_changed(struct told *t)
 
 /* --- the answer --- */
 
+static void told_headers(const struct told *t, struct headers *h)
+{
+    headers_init(h, t->req->arena);
+    if (t->unconfirmed.n > 0) {
+        headers_add_static(h, SLICE("x-quorate-unconfirmed"), t->unconfirmed);
+    }
+}
+
 enum step_next told_answer(struct told *t, int status, struct buf *json)
 {
     struct headers h;
 
-    headers_init(&h, t->req->arena);
+    told_headers(t, &h);
     return req_answer_json(t->req, status, &h, json);
 }
 
@@ -356,7 +370,7 @@ enum step_next told_say(struct told *t, int status, const char *type, struct sli
     struct headers h;
     struct chunkq q;
 
-    headers_init(&h, t->req->arena);
+    told_headers(t, &h);
     headers_add_str(&h, "content-type", type);
     chunkq_init(&q);
     chunkq_add_copy(&q, body.p, body.n);

@@ -26,6 +26,7 @@ struct told {
     /* What it has waited for; for the length of `then`. */
     struct look *look;
     struct change *change;
+    struct slice unconfirmed; /* Of the last change. */
 };
 
 /* --- the request --- */

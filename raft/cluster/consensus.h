@@ -112,6 +112,8 @@ struct submit {
 /* Calls @s->cb exactly once, never before returning. @s stays the caller's and must live until
  * then. */
 void consensus_submit(struct consensus *c, struct submit *s);
+/* A leader tells all now what it has applied, ahead of its next heartbeat; others do nothing. */
+void consensus_tell_commit(struct consensus *c);
 /* The number for cmd.reqno of a new command of this process life; (origin, origin_inc) come from
  * consensus_origin(). */
 uint64_t consensus_reqno(struct consensus *c);

@@ -352,6 +352,16 @@ static void submit_tell_commits(struct consensus *c)
     }
 }
 
+void consensus_tell_commit(struct consensus *c)
+{
+    if (c->engine == NULL || c->stopping) {
+        return;
+    }
+    LIST_EACH (it, &c->peers.all) {
+        engine_tell_commit(c->engine, LIST_ENTRY(it, struct peer, link)->id);
+    }
+}
+
 /* Those that the leader has answered and that our own state machine has reached. */
 void submit_applied_all(struct consensus *c)
 {

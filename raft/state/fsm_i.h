@@ -154,6 +154,8 @@ struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c);
 
 /* fsm_token.c */
 int fsm_token_bind(void *head, struct slice key, struct slice value);
+/* @c has deleted teams: their tokens go, or they would rule the next team of that name. */
+void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c);
 void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 
 /* breaker.c */

@@ -418,7 +418,7 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
                                 const bool *changed, const struct table *was)
 {
     char key[NAME_BYTES_MAX + 1];
-    bool any = false;
+    bool any = false, teams_gone = false;
 
     for (size_t i = 0; i < c->resources.n; i++) {
         const struct cmd_resource_op *op = &c->resources.ops[i];
@@ -436,6 +436,10 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         }
         f->s.kind_revision[op->kind] = f->s.revision + 1;
         fsm_resource_effect(f, op, &specs[i]);
+        teams_gone = teams_gone || (op->kind == KIND_TEAM && op->is_delete);
+    }
+    if (teams_gone) {
+        fsm_token_drop_orphans(f, c);
     }
     f->s.revision += any;
 }

@@ -143,6 +143,13 @@ static void token_put(struct fsm *f, const struct cmd *c)
     fsm_put(f, FSM_T_TOKEN);
 }
 
+/* Its name moves to @name, so that a walk goes on from it. */
+static void token_remove(struct fsm *f, struct token_view *t, char name[NAME_BYTES_MAX])
+{
+    t->name.p = memcpy(name, t->name.p, t->name.n);
+    (void)table_remove(&f->tables[FSM_T_TOKEN], t->name);
+}
+
 /* Forgets the logouts whose logins have expired; gives how many are left. */
 static size_t token_sweep(struct fsm *f)
 {
@@ -151,14 +158,28 @@ static size_t token_sweep(struct fsm *f)
 
     for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
         if (t.role == TOKEN_LOGOUT && t.expires_ms <= f->s.now_ms) {
-            memcpy(name, t.name.p, t.name.n); /* Its record goes. */
-            t.name.p = name;
-            (void)table_remove(&f->tables[FSM_T_TOKEN], t.name);
+            token_remove(f, &t, name);
         } else if (t.role == TOKEN_LOGOUT) {
             left++;
         }
     }
     return left;
+}
+
+void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c)
+{
+    char name[NAME_BYTES_MAX];
+    struct resource team;
+    struct fsm_note n;
+
+    for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
+        if (t.role == TOKEN_TEAM && !fsm_get(f, KIND_TEAM, t.team, &team)) {
+            token_remove(f, &t, name);
+            if (fsm_note_begin(f, &n, c, "delete", "token", t.name)) {
+                fsm_note_end(f, &n);
+            }
+        }
+    }
 }
 
 static bool token_is_person(struct slice name)

@@ -75,7 +75,7 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !python && '
   for (const id of last) await until('it is recorded', async () => (await allPages(`requests?id=${id}`)).length);
 
   const end = `until=${Date.now() + 1}`;
-  const queries = [...['team=dev&content=1', 'team=shop&limit=4', 'trace=many&limit=500', 'name=long&content=1&limit=1000', 'errors=1', 'status=200&node=n2',
+  const queries = [...['team=dev&content=1', 'team=shop&limit=4', 'trace=many&limit=500', 'name=long&content=1&limit=1000', 'errors=1', 'input_tokens=0,7&limit=1000', 'status=200&node=n2',
     'kind=score', 'text=question+3', 'since=1h&model=echo&user=', ...ODD.flatMap((x) => [`name=${encodeURIComponent(x)}`, `text=${encodeURIComponent(x)}`]).slice(1)].map((q) => `requests?${end}&${q}`),
   ...['', 'by=hour,team,status', 'by=day,key&model=echo'].map((q) => `requests/sums?${end}&${q}`)];
   const ofNodes = new Map();

@@ -17,7 +17,7 @@ async function parrot(t, dialect) {
     const bytes = Buffer.concat(parts).toString();
     const seen = dialect.asked(JSON.parse(bytes), req.url);
     asked.push({ bytes, ...seen });
-    const text = seen.text.split('\n').filter(Boolean).at(-1).replace('CARD', card);
+    const text = seen.text.split('\n').filter(Boolean).at(-1).replace('CARD', card).replace('ESCAPED', 'bob\\u0040example.com');
     const { type, body } = dialect.answer({ text: `You said: ${text}`, calls: seen.tools ? [{ name: 'weather', args: { city: text } }] : undefined, end: seen.tools ? 'calls' : 'stop', usage }, seen.stream);
     res.writeHead(200, { 'content-type': type }).end(body);
   });
@@ -77,6 +77,19 @@ test('guardrails', { timeout: 60000 }, async (t) => {
       const heard = await ask(d, 'chat/m', { text, tools: true }, stream);
       assert.match(chat.asked.at(-1).bytes, /Say <TEXT_[0-9a-f]{8}> twice/);
       assert.deepEqual(heard.calls, [{ name: 'weather', args: { city: text } }]);
+    }
+  });
+
+  await t.test('escapes in JSON within a text hide nothing, and the others stay', async () => {
+    const json = '{"to":"anna\\u0040example.com","from":"J\\u00FCrgen"}';
+    const messages = [{ role: 'user', content: 'x' }, { role: 'assistant', tool_calls: [{ id: 'c', type: 'function', function: { name: 'f', arguments: json } }] },
+      { role: 'tool', tool_call_id: 'c', content: json }];
+    const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${agent}` }, body: JSON.stringify({ model: 'chat/m', messages }) });
+    assert.equal(r.status, 200, await r.text());
+    const [, call, result] = JSON.parse(chat.asked.at(-1).bytes).messages;
+    for (const sent of [call.tool_calls[0].function.arguments, result.content]) assert.match(sent, /^\{"to":"<EMAIL_\w{8}>","from":"J\\u00FCrgen"\}$/);
+    for (const d of clients) for (const stream of [false, true]) {
+      assert.match((await ask(d, 'chat/m', { text: 'ESCAPED \\u00fc' }, stream)).text, /^You said: <EMAIL_\w{8}> \\u00fc$/);
     }
   });
 

@@ -221,8 +221,21 @@ test('--follow prints each row once: more than a page of them, and one that is s
   assert.equal(expected.length, 0);
 });
 
+const sse = (...events) => events.map((e) => `${e.type ? `event: ${e.type}\n` : ''}data: ${JSON.stringify(e)}\n\n`).join('');
+
+async function assertStreamed(t, p, dialects, output) {
+  const { cluster: c } = await world(t, Object.fromEntries(dialects.map((dialect) => [`own-${dialect}`, { dialect, base_url: `${p.url}/v1` }])));
+  const { wordy } = await teamsWithKeys(c, { wordy: { record_content: true } });
+  for (const dialect of dialects) {
+    for (const path of ['/v1/chat/completions', '/v1/messages']) {
+      const id = await post(c, c.nodes[0], wordy, path, { model: `own-${dialect}/m`, stream: true, max_tokens: 9, messages: [{ role: 'user', content: 'well?' }] });
+      const row = await c.until('it is recorded', async () => (await c.admin('GET', `requests?id=${id}&content=1`)).items[0]);
+      assert.equal(row.output, output, `${dialect} by ${path}: ${row.why}`);
+    }
+  }
+}
+
 test('the record of a stream has the answer, without reasoning or the reason to stop', { timeout: 120000 }, async (t) => {
-  const sse = (...events) => events.map((e) => `${e.type ? `event: ${e.type}\n` : ''}data: ${JSON.stringify(e)}\n\n`).join('');
   const choice = (delta, reason = null) => ({ choices: [{ index: 0, delta, finish_reason: reason }] });
   const part = (one, finishReason) => ({ candidates: [{ content: { parts: [one] }, finishReason }] });
   const block = (delta) => ({ type: 'content_block_delta', index: 0, delta });
@@ -231,14 +244,18 @@ test('the record of a stream has the answer, without reasoning or the reason to 
     '/messages': () => sse({ type: 'message_start', message: {} }, block({ type: 'thinking_delta', thinking: 'hm' }), block({ type: 'text_delta', text: 'yes' }),
       { type: 'message_delta', delta: { stop_reason: 'end_turn' } }, { type: 'message_stop' }),
     ':streamGenerateContent': () => sse(part({ text: 'hm', thought: true }), part({ text: 'yes' }, 'STOP')) });
-  const dialects = ['openai', 'anthropic', 'gemini'];
-  const { cluster: c } = await world(t, Object.fromEntries(dialects.map((dialect) => [`own-${dialect}`, { dialect, base_url: `${p.url}/v1` }])));
-  const { wordy } = await teamsWithKeys(c, { wordy: { record_content: true } });
-  for (const dialect of dialects) {
-    for (const path of ['/v1/chat/completions', '/v1/messages']) {
-      const id = await post(c, c.nodes[0], wordy, path, { model: `own-${dialect}/m`, stream: true, max_tokens: 9, messages: [{ role: 'user', content: 'well?' }] });
-      const row = await c.until('it is recorded', async () => (await c.admin('GET', `requests?id=${id}&content=1`)).items[0]);
-      assert.equal(row.output, 'yes', `${dialect} by ${path}: ${row.why}`);
-    }
-  }
+  await assertStreamed(t, p, ['openai', 'anthropic', 'gemini'], 'yes');
+});
+
+test('the record of a stream has a line for each call of a tool', { timeout: 120000 }, async (t) => {
+  const p = await provider(t, {
+    '/chat/completions': () => `data: ${JSON.stringify({ choices: [{ index: 0, finish_reason: 'tool_calls', delta: { reasoning: 'hm', content: 'so: ',
+      tool_calls: [{ index: 0, id: 'c1', type: 'function', function: { name: 'add', arguments: '{"a":1}' } }] } }] })}\n\ndata: [DONE]\n\n`,
+    '/messages': () => sse({ type: 'message_start', message: {} }, { type: 'content_block_delta', index: 0, delta: { type: 'text_delta', text: 'so: ' } },
+      { type: 'content_block_start', index: 1, content_block: { type: 'tool_use', id: 'c1', name: 'add', input: {} } },
+      { type: 'content_block_delta', index: 1, delta: { type: 'input_json_delta', partial_json: '{"a":1}' } },
+      { type: 'message_delta', delta: { stop_reason: 'tool_use' } }, { type: 'message_stop' }),
+    ':streamGenerateContent': () => [[{ text: 'hm', thought: true }, { text: 'so: ' }], [{ functionCall: { name: 'add', args: { a: 1 } } }]]
+      .map((parts, last) => `data: ${JSON.stringify({ candidates: [{ content: { parts }, finishReason: last ? 'STOP' : undefined }] })}\n\n`).join('') });
+  await assertStreamed(t, p, ['openai', 'anthropic', 'gemini'], 'so: \nadd: {"a":1}');
 });

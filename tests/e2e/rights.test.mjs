@@ -179,3 +179,14 @@ test('a token has a role or a team that exists, also after a restart', async () 
   await cluster.ready();
   assert.deepEqual(JSON.parse((await ask(lead, 'GET', 'whoami')).text), { name: 'lead', role: 'team', team: 'ours', teams: ['ours'] });
 });
+
+test('a token goes with its team, and does not rule the next team of that name', async () => {
+  const team = { kind: 'team', name: 'brief', spec: {} };
+  await cluster.apply(team);
+  const { secret } = await cluster.admin('POST', 'tokens', { name: 'brief', team: 'brief' });
+  assert.equal((await ask(secret, 'GET', 'whoami')).status, 200);
+  await cluster.admin('DELETE', 'teams/brief');
+  await cluster.apply(team);
+  assert.equal((await ask(secret, 'GET', 'whoami')).status, 401);
+  assert.equal((await ask(lead, 'GET', 'whoami')).status, 200);
+});

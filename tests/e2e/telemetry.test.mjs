@@ -45,6 +45,23 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     });
   }
 
+  await t.test('a span finds its request among more than a page of others', async () => {
+    const traceId = hex(16), asked = async (content) => {
+      const a = await call('/v1/chat/completions', chat('sim/echo', content)), { usage } = await a.json();
+      return { usage, id: a.headers.get('x-request-id') };
+    };
+    const first = await asked('one two three '.repeat(10));
+    await Promise.all(Array.from({ length: 10 }, async () => { for (let i = 0; i < 110; i++) await asked('Hi'); }));
+    const spans = [];
+    for (const { id, usage } of [first, await asked('one two three '.repeat(20))]) {
+      const r = await c.until('it is recorded', async () => (await rows(`id=${id}`))[0]);
+      spans.push({ traceId, spanId: hex(8), name: 'ask', startTimeUnixNano: `${r.at_us}000`, endTimeUnixNano: `${r.at_us + r.total_us + 1000}000`, attributes: attrs({
+        'gen_ai.request.model': 'sim/echo', 'gen_ai.usage.input_tokens': usage.prompt_tokens, 'gen_ai.usage.output_tokens': usage.completion_tokens }) });
+    }
+    await send(...spans);
+    assert.deepEqual((await rows(`trace=${traceId}`)).map((r) => r.provider), ['sim', 'sim']);
+  });
+
   await t.test('logs and metrics of coding agents, sent twice', async () => {
     const log = (body, o) => ({ timeUnixNano: now(), body: value(body), attributes: attrs(o) }), turn = { 'session.id': 'cc', 'prompt.id': 'p1' };
     const logRecords = [
@@ -82,7 +99,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     const spans = [span('huge', { 'input.value': 'x'.repeat(10 << 20) }), span('tags', { 'tag.tags': JSON.stringify(Array.from({ length: 1e6 }, (_, i) => `${i}`)) }),
       span('orphan', {}, { parentSpanId: hex(8) }), span('future', { 'gen_ai.request.model': 'm' }, { startTimeUnixNano: '18000000000000000000' }), span('=SUM(A1) <img src=x> مرحبا 你好'),
       span('no dataset item', { 'langfuse.observation.type': 'item' })];
-    assert.match((await send(...spans, spans[2])).partialSuccess.errorMessage, /shortened/);
+    assert.match((await send(...spans, spans[2], { name: 'no ids' })).partialSuccess.errorMessage, /shortened.*\(2 times\); a span has no trace id/);
     const kept = await rows(`trace=${traceId}`);
     assert.deepEqual(kept.map((r) => r.name).sort(), spans.map((s) => s.name).sort());
     assert.deepEqual(kept.filter((r) => r.cut).map((r) => r.name).sort(), ['huge', 'tags']);
@@ -94,6 +111,20 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await c.until('the key knows', async () => /shortened/.test((await c.admin('GET', 'keys/app/status')).last_problem));
     await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 's' } }] });
     await c.until('also of Langfuse', async () => /last batch +20[^]*expected a traceId/.test((await c.ctl('key', 'status', 'app')).out));
+  });
+
+  await t.test('half an emoji costs no span, and a name that is cut is told of', async () => {
+    const traceId = hex(16), names = ['cut \ud83d', '\ude00\ud83d\ud83d\ude00', '\\ud83d'];
+    assert.deepEqual(await send(...names.map((name) => ({ traceId, spanId: hex(8), name }))), {});
+    await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 'half', traceId, name: '\ud83d' } }] });
+    assert.deepEqual((await rows(`trace=${traceId}`)).map((r) => r.name).sort(), ['\\ud83d', 'cut \ufffd', '\ufffd', '\ufffd\ufffd\ud83d\ude00']);
+    assert.match((await send({ traceId, spanId: hex(8), name: 'x'.repeat(70000) })).partialSuccess.errorMessage, /shortened/);
+  });
+
+  await t.test('the status of a key says that it is refused', async () => {
+    const { id } = await c.key({ team: 'a' });
+    await c.admin('POST', `keys/${id}/revoke`, {});
+    assert.match((await c.ctl('key', 'status', id)).out, /refused.*revoked/);
   });
 });
 

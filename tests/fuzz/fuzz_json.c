@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/mem.h"
 #include "base/yaml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -23,9 +24,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice s = slice_of((const char *)data, n);
     struct errmsg err = {{0}};
+    char *mended = mem_strndup(s.p, n);
     yyjson_doc *doc;
 
+    json_mend_surrogates(mended, n);
     if (json_parse(s, &doc, &err) == 0) {
+        ASSERT(slice_eq(s, slice_of(mended, n))); /* What is valid stays as it is. */
         yyjson_doc_free(doc);
         ASSERT(json_parse_loose(s, &doc) == 0); /* It takes more, never less. */
         yyjson_doc_free(doc);
@@ -37,5 +41,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     (void)yaml_to_json(s, fuzz_document, NULL, &err);
     (void)yaml_line_of(s, 0, "a.b");
+    mem_free(mended);
     return 0;
 }

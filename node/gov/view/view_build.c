@@ -30,7 +30,8 @@ struct view_builder {
     const uint8_t *seal_key, *pepper;
     struct view *last;
     uint64_t epoch;
-    uint64_t revision; /* view_revision() of what @scope is of. */
+    uint64_t revision;  /* view_revision() of what @scope is of. */
+    uint64_t published; /* fsm_revision() that @last is good for. */
     struct view_follow scope;
     struct fsm *to;   /* The moment that @scope goes to; NULL: it stands still. */
     struct fsm *gone; /* What is left of the last one, and of the state before; NULL: nothing. */
@@ -503,6 +504,7 @@ static bool view_go(struct view_builder *b, const struct fsm *f, size_t steps, s
     there = b->revision == view_revision(f);
     if (there || b->passed) {
         *ret = view_make(b, b->to);
+        b->published = fsm_revision(b->to);
     }
     b->passed = !there && !b->passed;
     view_follow_end(&b->scope);
@@ -525,6 +527,11 @@ bool view_build_some(struct view_builder *b, const struct fsm *f, size_t steps, 
         b->gone = NULL;
     }
     return !view_is_behind(b, f);
+}
+
+uint64_t view_builder_published(const struct view_builder *b)
+{
+    return b->published;
 }
 
 struct view *view_build(struct view_builder *b, const struct fsm *f)

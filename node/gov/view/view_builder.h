@@ -51,6 +51,8 @@ void view_builder_keeper(struct view_builder *b, struct view_keeper k);
 bool view_build_some(struct view_builder *b, const struct fsm *f, size_t steps, struct view **ret);
 /* The same to the end, from a present to the next. NULL: nothing has changed. */
 struct view *view_build(struct view_builder *b, const struct fsm *f);
+/* The last view holds all changes up to this fsm_revision(). */
+uint64_t view_builder_published(const struct view_builder *b);
 /* The account objects of live budgets, for the manager. */
 struct gacct *view_builder_acct(struct view_builder *b, uint64_t id);
 /* Lets go of accounts and rate limits that nobody points at any more; of some at a time. */

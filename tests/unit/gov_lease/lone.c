@@ -447,6 +447,21 @@ void consensus_call(struct consensus *c, struct consensus_call *k)
     fail_msg("a node that is alone asks nobody");
 }
 
+void consensus_answer(struct consensus *c, const struct consensus_called *q, int status,
+                      struct slice answer)
+{
+    (void)c;
+    (void)q;
+    (void)status;
+    (void)answer;
+    fail_msg("nobody asks a node that is alone");
+}
+
+void consensus_tell_commit(struct consensus *c)
+{
+    (void)c;
+}
+
 void consensus_barrier(struct consensus *c, struct barrier *b)
 {
     (void)c;

@@ -28,6 +28,8 @@ static void test_answers(void **state)
         assert_string_equal(arena_strdup(&arena, sample_answer(&arena, slice_str(answers[i]))),
                             "plain");
     }
+    assert_true(slice_eq(sample_question(&arena, SLICE("{\"model\":\"m\",\"input\":\"well?\"}")),
+                         SLICE("well?")));
 }
 
 static void test_scores(void **state)

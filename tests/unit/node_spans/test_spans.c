@@ -69,7 +69,7 @@ static void read_span(struct read_one *o, const char *const *attrs)
     buf_deinit(&json);
     assert_int_equal(o->spans.n, 1);
     assert_int_equal(o->spans.n_refused, 1);
-    assert_non_null(strstr(o->spans.why, "trace id"));
+    assert_non_null(strstr(o->spans.problems[0].why, "trace id"));
     rest = buf_slice(&o->rows);
     assert_int_equal(row_next(&rest, &bytes), 1);
     assert_int_equal(row_read(bytes, &o->row), 0);

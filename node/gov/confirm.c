@@ -1,0 +1,239 @@
+#include "node/gov/confirm.h"
+
+#include "base/check.h"
+#include "base/json.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/gov/lease/manager.h"
+
+#define CONFIRM_LOOK_MS 10 /* A large view is built in slices, and nobody tells of their end. */
+
+struct confirm_member {
+    struct confirm *all;
+    struct slice name;
+    struct consensus_call call;
+};
+/* One question to the workers of this node. */
+struct confirm_wait {
+    struct confirmer *by;
+    uint64_t revision, until_ms;
+    struct confirm_member *own; /* Who asks: this node, or if NULL, */
+    struct consensus_called from;
+    struct list link; /* In by->waits until the view is there. */
+    struct timer timer;
+    size_t n_letters; /* Under way; they may outlast the answer. */
+    bool answered;
+};
+struct confirm_letter {
+    struct letter letter;
+    struct confirm_wait *wait;
+    struct mailbox *reply;
+};
+
+static void confirm_count(struct confirm_member *m, int status)
+{
+    struct confirm *c = m->all;
+
+    if (status != 0) {
+        c->missing[c->n_missing++] = m->name;
+    }
+    if (--c->left == 0) {
+        c->done(c);
+    }
+}
+
+/* --- the workers of this node --- */
+
+static void confirm_finish(struct confirm_wait *w, int status)
+{
+    list_remove(&w->link);
+    timer_stop(&w->timer);
+    if (!w->answered && w->own != NULL) {
+        confirm_count(w->own, status);
+    } else if (!w->answered) {
+        consensus_answer(w->by->gov->consensus, &w->from, status, SLICE(""));
+    }
+    w->answered = true;
+    if (w->n_letters == 0) {
+        mem_free(w);
+    }
+}
+
+static void confirm_on_return(struct letter *letter)
+{
+    struct confirm_letter *l = CONTAINER_OF(letter, struct confirm_letter, letter);
+    struct confirm_wait *w = l->wait;
+
+    mem_free(l);
+    if (--w->n_letters == 0) {
+        confirm_finish(w, 0);
+    }
+}
+
+/* Thread: worker. */
+static void confirm_on_worker(struct letter *letter)
+{
+    letter->deliver = confirm_on_return;
+    mailbox_send(CONTAINER_OF(letter, struct confirm_letter, letter)->reply, letter);
+}
+
+static void confirm_look(struct confirm_wait *w)
+{
+    struct gov *g = w->by->gov;
+
+    if (view_builder_published(g->builder) < w->revision) {
+        return;
+    }
+    list_remove(&w->link);
+    LIST_EACH (it, &g->workers) {
+        struct confirm_letter *l = mem_alloc(sizeof *l);
+        *l = (struct confirm_letter){{.deliver = confirm_on_worker}, w, w->by->mailbox};
+        w->n_letters++;
+        mailbox_send(LIST_ENTRY(it, struct gov_worker, link)->mailbox, &l->letter);
+    }
+    if (w->n_letters == 0) {
+        confirm_finish(w, 0);
+    }
+}
+
+static void confirm_on_timer(struct timer *t)
+{
+    struct confirm_wait *w = CONTAINER_OF(t, struct confirm_wait, timer);
+
+    if (loop_now_ms(w->by->gov->loop) >= w->until_ms) {
+        confirm_finish(w, Q_EBUSY);
+        return;
+    }
+    timer_start(t, CONFIRM_LOOK_MS);
+    if (w->n_letters == 0) {
+        confirm_look(w);
+    }
+}
+
+static struct confirm_wait *confirm_wait_start(struct confirmer *by, uint64_t revision)
+{
+    struct confirm_wait *w = mem_zalloc(sizeof *w);
+
+    w->by = by;
+    w->revision = revision;
+    w->until_ms = loop_now_ms(by->gov->loop) + CONFIRM_MS;
+    list_push_back(&by->waits, &w->link);
+    timer_init(&w->timer, by->gov->loop, confirm_on_timer);
+    timer_start(&w->timer, 0);
+    consensus_tell_commit(by->gov->consensus); /* The leader is among those who are asked. */
+    return w;
+}
+
+void confirmer_init(struct confirmer *by, struct gov *g, struct mailbox *raft_mailbox)
+{
+    *by = (struct confirmer){.gov = g, .mailbox = raft_mailbox};
+    list_init(&by->waits);
+}
+
+void confirmer_called(struct confirmer *by, const struct consensus_called *q)
+{
+    uint64_t revision;
+
+    if (scan_u64(q->body, INT64_MAX, &revision) != 0) {
+        consensus_answer(by->gov->consensus, q, Q_EPROTO, SLICE(""));
+    } else if (by->stopped) {
+        consensus_answer(by->gov->consensus, q, Q_ECANCELED, SLICE(""));
+    } else {
+        confirm_wait_start(by, revision)->from = *q;
+    }
+}
+
+void confirmer_on_applied(struct confirmer *by)
+{
+    LIST_EACH_SAFE (it, &by->waits) {
+        confirm_look(LIST_ENTRY(it, struct confirm_wait, link));
+    }
+}
+
+void confirmer_stop(struct confirmer *by)
+{
+    by->stopped = true;
+    LIST_EACH_SAFE (it, &by->waits) {
+        confirm_finish(LIST_ENTRY(it, struct confirm_wait, link), Q_ECANCELED);
+    }
+}
+
+/* --- all nodes --- */
+
+static bool confirm_spec_has(const struct cmd_resource_op *op, const char *field)
+{
+    yyjson_doc *doc;
+    yyjson_val *v;
+    bool has;
+
+    if (op->is_delete || slice_search(op->spec, slice_str(field)) == op->spec.n ||
+        json_parse_raw_numbers(op->spec, &doc, NULL) != 0) {
+        return false;
+    }
+    v = yyjson_obj_get(yyjson_doc_get_root(doc), field);
+    has = yyjson_is_true(v) || yyjson_is_obj(v);
+    yyjson_doc_free(doc);
+    return has;
+}
+
+bool confirm_is_needed(const struct cmd_resource_op *ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        enum kind k = ops[i].kind;
+        if (k == KIND_PROMPT || k == KIND_GUARDRAIL ||
+            (k == KIND_ROUTE && confirm_spec_has(&ops[i], "cache")) ||
+            (k == KIND_KEY && confirm_spec_has(&ops[i], "revoked"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void confirm_on_answer(struct consensus_call *k, int status, struct slice answer)
+{
+    (void)answer;
+    confirm_count(CONTAINER_OF(k, struct confirm_member, call), status);
+}
+
+static struct confirm_member *confirm_member_add(struct confirm *c, struct slice name,
+                                                 struct arena *a)
+{
+    struct confirm_member *m = arena_zalloc(a, sizeof *m);
+
+    m->all = c;
+    m->name = arena_slice(a, name);
+    c->left++;
+    return m;
+}
+
+void confirm_begin(struct confirm *c, struct confirmer *by, uint64_t revision, struct arena *a,
+                   void (*done)(struct confirm *c))
+{
+    struct consensus *k = by->gov->consensus;
+    const struct fsm *f = consensus_fsm(k);
+    struct slice me = slice_str(by->gov->name);
+    char space[SLICE_U64_BYTES];
+    uint64_t linked[MEMBERS_MAX];
+    size_t n = consensus_others(k, linked, MEMBERS_MAX);
+
+    *c = (struct confirm){.missing = arena_zalloc(a, (MEMBERS_MAX + 1) * sizeof *c->missing),
+                          .done = done};
+    confirm_wait_start(by, revision)->own = confirm_member_add(c, me, a);
+    for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
+        size_t i = 0;
+        while (i < n && linked[i] != m->raft_id) {
+            i++;
+        }
+        if (i < n) {
+            struct confirm_member *other = confirm_member_add(c, m->name, a);
+            other->call = (struct consensus_call){.to = m->raft_id,
+                                                  .what = ASK_CONFIRM,
+                                                  .body = slice_u64(revision, space),
+                                                  .wait_ms = CONFIRM_MS,
+                                                  .cb = confirm_on_answer};
+            consensus_call(k, &other->call);
+        } else if (!slice_eq(m->name, me)) {
+            c->missing[c->n_missing++] = arena_slice(a, m->name);
+        }
+    }
+}

@@ -1,0 +1,41 @@
+/* Waits until every worker of every node serves with a revision of the resources.
+ *
+ *   the node that wrote ─► each linked member, and itself: the view is built ─► a letter to each
+ *                       ◄─ all have answered, or CONFIRM_MS are over            worker, and back
+ *
+ * A worker gets that letter after the view, so requests take no part in it. It never fails: a
+ * member that is down, slow or of an older version is named. Thread: raft. */
+#ifndef NODE_GOV_CONFIRM_H_
+#define NODE_GOV_CONFIRM_H_
+
+#include "base/arena.h"
+#include "node/gov/gov.h"
+
+#define ASK_CONFIRM 12 /* consensus_call.what; the body is the revision, in decimal. */
+#define CONFIRM_MS  1000
+
+struct confirmer { /* One a node. */
+    struct gov *gov;
+    struct mailbox *mailbox; /* Of the raft loop. */
+    struct list waits;       /* For a view. */
+    bool stopped;
+};
+void confirmer_init(struct confirmer *by, struct gov *g, struct mailbox *raft_mailbox);
+void confirmer_called(struct confirmer *by, const struct consensus_called *q); /* ASK_CONFIRM */
+void confirmer_on_applied(struct confirmer *by); /* After gov_on_applied(). */
+void confirmer_stop(struct confirmer *by);       /* The workers have ended. */
+
+struct confirm {
+    struct slice *missing; /* For done(): the names of members that have not confirmed. */
+    size_t n_missing;
+    /* internal */
+    void (*done)(struct confirm *c);
+    size_t left;
+};
+/* Whether it is worth the wait: prompts, guardrails, routes with a cache, revoked keys. */
+bool confirm_is_needed(const struct cmd_resource_op *ops, size_t n);
+/* Calls @done once, never before returning; @c and @a live until then. */
+void confirm_begin(struct confirm *c, struct confirmer *by, uint64_t revision, struct arena *a,
+                   void (*done)(struct confirm *c));
+
+#endif /* NODE_GOV_CONFIRM_H_ */
