@@ -9,7 +9,7 @@ import test from 'node:test';
 import { promisify } from 'node:util';
 
 const { QUORATED: quorated, QUORATECTL: quoratectl } = process.env;
-const exec = promisify(execFile);
+const exec = (file, args, options) => promisify(execFile)(file, args, { timeout: 50000, killSignal: 'SIGKILL', ...options });
 
 // The first of three ports that nobody listens on.
 async function freeBase() {
@@ -25,17 +25,24 @@ async function freeBase() {
   }
 }
 
+const running = new Set(); // Of functions that kill a node and wait for its end.
+
+// Its nodes end first: a folder that is written to cannot be removed, and a hook that fails is the last one to run.
 function folder(t) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), "quorate dev's $-"));
-  t.after(() => fs.rmSync(dir, { recursive: true, force: true }));
+  t.after(async () => {
+    await Promise.all([...running].map((kill) => kill()));
+    running.clear();
+    fs.rmSync(dir, { recursive: true, force: true });
+  });
   return dir;
 }
 
 // Until it has said everything; .stop() is Ctrl-C and gives the exit code.
-async function start(t, args, env = {}) {
+async function start(args, env = {}) {
   const p = spawn(quorated, ['--dev', ...args], { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
   const ended = new Promise((ok) => p.once('exit', (code, signal) => ok(code ?? signal)));
-  t.after(() => p.kill('SIGKILL'));
+  running.add(() => { p.kill('SIGKILL'); return ended; });
   let out = '', err = '';
   p.stderr.on('data', (d) => { err += d; });
   await Promise.race([
@@ -57,7 +64,7 @@ const refused = (...args) => exec(quorated, args).then(() => assert.fail('it was
 
 test('it answers by the line that it prints, keeps a budget, and goes on where it was', { timeout: 120000 }, async (t) => {
   const dir = path.join(folder(t), 'a/b'), base = await freeBase();
-  const first = await start(t, ['--dir', dir, '--base-port', `${base}`]);
+  const first = await start(['--dir', dir, '--base-port', `${base}`]);
   const s = await settings(dir);
 
   assert.equal(s.QUORATE_GATEWAYS, `http://127.0.0.1:${base}`);
@@ -76,7 +83,7 @@ test('it answers by the line that it prints, keeps a budget, and goes on where i
 
   assert.equal(await first.stop(), 0);
   assert.equal(first.err(), '', 'it had nothing to complain about');
-  const second = await start(t, ['--dir', dir]);
+  const second = await start(['--dir', dir]);
   assert.equal(second.out, first.out);
   assert.equal((await chat(s, s.QUORATE_KEY)).status, 200);
   assert.equal((await chat(s, secret)).status, 200);
@@ -87,7 +94,7 @@ test('it answers by the line that it prints, keeps a budget, and goes on where i
   assert.match((await refused('--dev', '--dir', dir, '--base-port', `${base + 3}`)).stderr, new RegExp(`made with --base-port ${base};`));
   await exec(quoratectl, ['key', 'revoke', s.QUORATE_KEY.split('-')[1]], { env: { ...process.env, ...s } });
   assert.equal(await second.stop(), 0);
-  await start(t, ['--dir', dir]);
+  await start(['--dir', dir]);
   const fresh = (await settings(dir)).QUORATE_KEY;
   assert.notEqual(fresh, s.QUORATE_KEY);
   assert.equal((await chat(s, fresh)).status, 200);
@@ -102,7 +109,7 @@ test('without --dir its state is among the user\'s; a port in use is said, and a
   assert.equal(busy.code, 1);
   assert.match(busy.stderr, /port in use; --base-port/);
 
-  const p = await start(t, ['--base-port', `${await freeBase()}`], env);
+  const p = await start(['--base-port', `${await freeBase()}`], env);
   assert.ok(p.out.includes(path.join(home, '.local/state/quorate/dev')));
   assert.equal(await p.stop(), 0);
 });

@@ -21,9 +21,9 @@ need_packages() {
 run_node_tests() { # FILE...
     local out passed failed skipped rc
     out=$(mktemp)
-    (cd "$QUORATE_ROOT/tests/e2e" && "${NODE:-node}" --test --test-reporter=tap "$@") >"$out" 2>&1
-    rc=$?
-    cat "$out"
+    # Printed as it comes: a suite that is ended for its time still tells how far it came.
+    (cd "$QUORATE_ROOT/tests/e2e" && "${NODE:-node}" --test --test-reporter=tap "$@") 2>&1 | tee "$out"
+    rc=${PIPESTATUS[0]}
     passed=$(sed -n 's/^# pass \([0-9]*\)$/\1/p' "$out" | tail -n 1)
     failed=$(sed -n 's/^# fail \([0-9]*\)$/\1/p' "$out" | tail -n 1)
     skipped=$(sed -n 's/^# skipped \([0-9]*\)$/\1/p' "$out" | tail -n 1)
