@@ -27,6 +27,7 @@ struct spec_prompt {
     size_t n_labels;
     struct slice *aliases, *tags;
     size_t n_aliases, n_tags;
+    struct slice team; /* "": it is everybody's. */
     int64_t keep;
 };
 
@@ -250,6 +251,8 @@ static const struct field prompt_alias = {"", FIELD_TEXT,     FIELD_FILLED,
 static const struct field prompt_tag = {"", FIELD_TEXT, FIELD_FILLED, 0, 100, .values = "a word"};
 static const struct field prompt_rows[] = {
     PROMPT_ROWS(spec_prompt, newest.),
+    {"team", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_prompt, team), NAME_BYTES_MAX,
+     .doc = "Only this team's keys read, use and change it. Without one it is shared by all."},
     {"labels", FIELD_MAP, .read = prompt_read_labels,
      .values = "an object of at most 64 names and the versions that they mean",
      .doc = "Names of versions, such as production: 3; who names no version gets production, "

@@ -272,18 +272,20 @@ static void advice_asks(struct advice *a, const char *who, struct slice model)
     }
 }
 
-/* Another prompt that is called so, too; "": none. */
-static struct slice advice_namesake(struct advice *a, struct slice prompt, struct slice alias)
+/* Another prompt of that team (or of none) that is called so, too; "": none. */
+static struct slice advice_namesake(struct advice *a, struct slice prompt, struct slice team,
+                                    struct slice alias)
 {
     struct slice text = slice_str(arena_printf(&a->arena, "\"%.*s\"", SLICE_FMT(alias)));
     struct spec s;
 
-    if (!slice_eq(alias, prompt) && fsm_get(a->f, KIND_PROMPT, alias, NULL)) {
+    if (!slice_eq(alias, prompt) && advice_read(a, KIND_PROMPT, alias, &s) &&
+        slice_eq(s.prompt.team, team)) {
         return alias;
     }
     for (struct resource r = {0}; fsm_next(a->f, KIND_PROMPT, &r) && advice_may_look(a);) {
         if (slice_eq(r.name, prompt) || slice_search(r.spec, text) == r.spec.n ||
-            !advice_read(a, KIND_PROMPT, r.name, &s)) {
+            !advice_read(a, KIND_PROMPT, r.name, &s) || !slice_eq(s.prompt.team, team)) {
             continue;
         }
         for (size_t i = 0; i < s.prompt.n_aliases; i++) {
@@ -304,8 +306,13 @@ static void advice_prompt(struct advice *a, struct slice name)
         return;
     }
     advice_asks(a, who, s.prompt.newest.model);
+    if (s.prompt.team.n > 0 && !fsm_get(a->f, KIND_TEAM, s.prompt.team, NULL)) {
+        advice_say(a,
+                   slice_str(arena_printf(&a->arena, "%sno key can use it: there is no team %.*s",
+                                          who, SLICE_FMT(s.prompt.team))));
+    }
     for (size_t i = 0; i < s.prompt.n_aliases; i++) {
-        struct slice other = advice_namesake(a, name, s.prompt.aliases[i]);
+        struct slice other = advice_namesake(a, name, s.prompt.team, s.prompt.aliases[i]);
         if (other.n > 0) {
             advice_say(
                 a, slice_str(arena_printf(&a->arena,

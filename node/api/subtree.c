@@ -1,7 +1,7 @@
 /* What a team admin may see and change. A kind that is not named here is neither.
  *
  *   seen:    the team; its users, keys and datasets; budgets and limits that match it or one of its
- *            keys; prompts, which every key may read
+ *            keys; its prompts, and the shared ones
  *   changed: users and keys; budgets and limits for a part of the team
  *
  * The team itself, and what holds for all of it, is set from above. Thread: raft. */
@@ -28,6 +28,7 @@ static struct slice subtree_team(const struct spec *s)
            : s->kind == KIND_KEY     ? s->key.team
            : s->kind == KIND_USER    ? s->user.team
            : s->kind == KIND_DATASET ? s->dataset.team
+           : s->kind == KIND_PROMPT  ? s->prompt.team
                                      : SLICE("");
 }
 
@@ -51,6 +52,7 @@ static bool subtree_is_own(const struct call *c, const struct spec *s)
     const struct spec_match *m = subtree_match(s);
 
     return slice_eq(subtree_team(s), c->within) ||
+           (s->kind == KIND_PROMPT && s->prompt.team.n == 0) ||
            (m != NULL && m->team.n == 0 && subtree_shows(c, KIND_KEY, m->key));
 }
 
@@ -58,7 +60,7 @@ bool subtree_shows(const struct call *c, enum kind k, struct slice name)
 {
     struct resource r;
 
-    if (c->within.n == 0 || k == KIND_PROMPT) {
+    if (c->within.n == 0) {
         return true;
     }
     if (k == KIND_TEAM) {
@@ -94,7 +96,7 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
     return s->kind == KIND_KEY || s->kind == KIND_USER;
 }
 
-/* Some rights of a key reach beyond its team: to everybody's prompts, the sums of the organisation,
+/* Some rights of a key reach beyond its team: to the shared prompts, the sums of the organisation,
  * the logins of a group, a vendor without a budget. Such a key can only be revoked or deleted. */
 static bool subtree_may_write(const struct call *c, const struct spec *s)
 {

@@ -29,7 +29,8 @@ enum step_next req_habit(struct req *r)
 static bool habit_is_ours(const struct req *r, yyjson_val *body)
 {
     yyjson_val *one, *guards = yyjson_obj_get(body, "guardrails");
-    bool ours = view_prompt_find(r->view, json_slice(yyjson_obj_get(body, "prompt_id"))) != NULL;
+    bool ours =
+        view_prompt_find(r->view, r->key, json_slice(yyjson_obj_get(body, "prompt_id"))) != NULL;
     size_t i, n;
 
     yyjson_arr_foreach(guards, i, n, one)

@@ -182,7 +182,7 @@ static enum step_next prompt_show(struct req *r, struct slice request)
 
 static const struct spec_prompt_text *prompt_find(struct req *r, const struct prompt_ask *q)
 {
-    const struct view_prompt *p = view_prompt_find(r->view, q->id);
+    const struct view_prompt *p = view_prompt_find(r->view, r->key, q->id);
     const struct spec_prompt_text *text = p != NULL ? prompt_version(&p->spec, q->version) : NULL;
 
     if (p == NULL) {
@@ -255,7 +255,7 @@ enum step_next req_prompt(struct req *r)
         return req_fail(r, 400, "invalid_request", "The request body must be a JSON object.");
     }
     prompt_find_out(r, yyjson_doc_get_root(doc), &q);
-    if (q.id.n > 0 && (!q.theirs || view_prompt_find(r->view, q.id) != NULL)) {
+    if (q.id.n > 0 && (!q.theirs || view_prompt_find(r->view, r->key, q.id) != NULL)) {
         next = prompt_ask(r, &q, yyjson_doc_get_root(doc));
     } else if (r->prompts || r->facts->model[0] == 0) {
         next = req_fail(r, 404, "invalid_request",

@@ -7,6 +7,7 @@ q_library(node_told
     langfuse.c
     langfuse_data.c
     langfuse_prompt.c
+    name.c
     phoenix.c
     phoenix_data.c
     phoenix_prompt.c

@@ -5,10 +5,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/crypto.h"
+#include "node/told/name.h"
 
 #define DATA_SLUG_CHARS 40
-#define DATA_HASH_CHARS 12
 #define DATA_LIST_MAX   10000
 
 struct data_ask { /* In the change's arena. */
@@ -19,27 +18,6 @@ struct data_ask { /* In the change's arena. */
     size_t n;
     uint64_t now_us;
 };
-
-/* Two teams may have datasets of one title. */
-static struct slice data_name(struct arena *a, struct slice team, struct slice title)
-{
-    char hex[2 * SHA256_BYTES + 1], slug[DATA_SLUG_CHARS + 1];
-    uint8_t digest[SHA256_BYTES];
-    size_t n = 0;
-
-    for (; n < title.n && n < DATA_SLUG_CHARS; n++) {
-        char c = title.p[n];
-        bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                     c == '_' || c == '.';
-        slug[n] = plain ? c : '-';
-    }
-    slug[n] = 0;
-    crypto_sha256(slice_str(arena_printf(a, "%.*s\n%.*s", SLICE_FMT(team), SLICE_FMT(title))),
-                  digest);
-    hex_encode(digest, sizeof digest, hex);
-    hex[DATA_HASH_CHARS] = 0;
-    return slice_str(arena_printf(a, "%s-%s", slug, hex));
-}
 
 /* --- raft loop --- */
 
@@ -169,8 +147,8 @@ static enum step_next data_begin(struct told *t, const struct data_ask *ask, tol
         *texts[i] = arena_slice(&c->arena, *texts[i]);
     }
     q->team = arena_slice(&c->arena, slice_str(t->req->record->team));
-    q->id =
-        q->id.n > 0 ? arena_slice(&c->arena, q->id) : data_name(&c->arena, q->team, q->spec.title);
+    q->id = q->id.n > 0 ? arena_slice(&c->arena, q->id)
+                        : told_name_apart(&c->arena, q->team, q->spec.title, DATA_SLUG_CHARS);
     q->now_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
     c->arg = q;
     c->make = data_make;

@@ -127,8 +127,8 @@ enum step_next langfuse_prompts(struct told *t)
     struct buf out;
 
     told_list(&w, &out, "data");
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, &at)) != NULL;) {
-        if (name.n > 0 && view_prompt_find(t->req->view, name) != p) {
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
+        if (name.n > 0 && view_prompt_find(t->req->view, t->req->key, name) != p) {
             continue;
         }
         if (n >= (page - 1) * limit && n < page * limit) {

@@ -147,7 +147,7 @@ enum step_next phoenix_prompts(struct told *t)
 
     phoenix_open_data(&w, &out);
     jsonw_arr(&w);
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, &at)) != NULL;) {
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
         jsonw_obj(&w);
         phoenix_write_id(&w, "id", "Prompt", p->name);
         jsonw_kslice(&w, "name", p->spec.n_aliases > 0 ? p->spec.aliases[0] : p->name);

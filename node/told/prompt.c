@@ -1,19 +1,22 @@
-/* A name that no resource may have, such as "team/Greet", gets one that may, and is its alias. */
+/* A new prompt belongs to the team of the key that writes it. If its name is another team's, or one
+ * that no resource may have, such as "team/Greet", it gets another, and that one as its alias. */
 #include "node/told/prompt.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/crypto.h"
+#include "base/check.h"
 #include "node/change/prompts.h"
+#include "node/told/name.h"
 
 #define PROMPT_SLUG_CHARS 60
-#define PROMPT_HASH_CHARS 12
 
 struct prompt_ask { /* In the change's arena: the request may leave. */
     struct prompt_said said;
     struct slice known; /* The resource that this node knows by that name; "" none. */
-    struct slice fit;   /* The name that a new one gets. */
+    struct slice plain; /* That name, if a resource may have it; else "". */
+    struct slice apart; /* What stands for it in this team alone. */
+    struct slice team;
     enum { PROMPT_FIND, PROMPT_ADD, PROMPT_MARK } what;
     uint64_t no;
     uint64_t changed_us;
@@ -21,33 +24,51 @@ struct prompt_ask { /* In the change's arena: the request may leave. */
 
 /* --- names --- */
 
-static struct slice prompt_fit(struct arena *a, struct slice name)
-{
-    char hex[2 * SHA256_BYTES + 1], slug[PROMPT_SLUG_CHARS + 1];
-    uint8_t digest[SHA256_BYTES];
-    struct errmsg ignored;
-    size_t n = 0;
+enum prompt_whose { PROMPT_NONE, PROMPT_OURS, PROMPT_SHARED, PROMPT_THEIRS };
 
-    if (spec_check_name(KIND_PROMPT, name, &ignored) == 0) {
-        return arena_slice(a, name);
+static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_ask *q,
+                                      struct slice name, struct resource *ret)
+{
+    enum prompt_whose whose = PROMPT_THEIRS;
+    yyjson_doc *doc;
+
+    if (name.n == 0 || !fsm_get(f, KIND_PROMPT, name, ret)) {
+        return PROMPT_NONE;
     }
-    for (; n < name.n && n < PROMPT_SLUG_CHARS; n++) {
-        char c = name.p[n];
-        bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                     c == '_' || c == '.';
-        slug[n] = plain ? c : '-';
+    if (json_parse_raw_numbers(ret->spec, &doc, NULL) == 0) {
+        struct slice team = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "team"));
+        whose = team.n == 0 ? PROMPT_SHARED : slice_eq(team, q->team) ? PROMPT_OURS : PROMPT_THEIRS;
+        yyjson_doc_free(doc);
     }
-    slug[n] = 0;
-    crypto_sha256(name, digest);
-    hex_encode(digest, sizeof digest, hex);
-    hex[PROMPT_HASH_CHARS] = 0;
-    return slice_str(arena_printf(a, "%s-%s", slug, hex));
+    return whose;
 }
 
+/* The team's own before a shared one. */
 static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct resource *ret)
 {
-    return fsm_get(f, KIND_PROMPT, q->fit, ret) ||
-           (q->known.n > 0 && fsm_get(f, KIND_PROMPT, q->known, ret));
+    const struct slice names[] = {q->plain, q->apart, q->known};
+    bool found = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct resource r;
+        enum prompt_whose whose = prompt_whose(f, q, names[i], &r);
+        if (whose == PROMPT_OURS || (whose == PROMPT_SHARED && !found)) {
+            *ret = r;
+            found = true;
+        }
+        if (whose == PROMPT_OURS) {
+            break;
+        }
+    }
+    return found;
+}
+
+/* "": both are taken. */
+static struct slice prompt_free_name(const struct fsm *f, const struct prompt_ask *q)
+{
+    return q->plain.n > 0 && !fsm_get(f, KIND_PROMPT, q->plain, NULL) ? q->plain
+           : !fsm_get(f, KIND_PROMPT, q->apart, NULL)                 ? q->apart
+                                                                      : SLICE("");
 }
 
 /* --- the new spec: raft loop --- */
@@ -187,12 +208,17 @@ static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct sli
         prompt_copy(w, old, "tags");
     }
     prompt_copy(w, old, "keep");
+    if (old != NULL) {
+        prompt_copy(w, old, "team");
+    } else if (q->team.n > 0) {
+        jsonw_kslice(w, "team", q->team);
+    }
     jsonw_obj_end(w);
 }
 
-static int prompt_change(struct change *c, const struct prompt_ask *q, const struct resource *old)
+static int prompt_change(struct change *c, const struct prompt_ask *q, struct slice own,
+                         const struct resource *old)
 {
-    struct slice own = old != NULL ? old->name : q->fit;
     yyjson_doc *was = NULL, *labels = NULL;
     struct jsonw w;
     struct buf out;
@@ -227,13 +253,18 @@ static int prompt_make(struct change *c, const struct fsm *f)
     struct prompt_ask *q = c->arg;
     struct resource r;
     bool found = prompt_look(f, q, &r);
+    struct slice own = found ? r.name : prompt_free_name(f, q);
 
     if (!found && q->what != PROMPT_ADD) {
         errmsg_set(&c->err, "There is no prompt %.*s.", SLICE_FMT(q->said.name));
         return Q_ENOTFOUND;
     }
+    if (own.n == 0) {
+        errmsg_set(&c->err, "name: %.*s is taken; choose another.", SLICE_FMT(q->said.name));
+        return Q_EINVAL;
+    }
     if (q->what != PROMPT_FIND) {
-        return prompt_change(c, q, found ? &r : NULL);
+        return prompt_change(c, q, own, found ? &r : NULL);
     }
     c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
                                      .name = arena_slice(&c->arena, r.name),
@@ -246,17 +277,20 @@ static int prompt_make(struct change *c, const struct fsm *f)
 
 static enum step_next prompt_begin(struct told *t, const struct prompt_ask *ask, told_fn then)
 {
-    const struct view_prompt *known = view_prompt_find(t->req->view, ask->said.name);
+    const struct view_prompt *known = view_prompt_find(t->req->view, t->req->key, ask->said.name);
     struct change *c = told_change_new(t);
     struct prompt_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
     struct slice *const texts[] = {&q->said.name,   &q->said.messages, &q->said.model,
                                    &q->said.params, &q->said.config,   &q->said.note,
                                    &q->said.labels, &q->said.tags};
+    struct errmsg ignored;
 
-    for (size_t i = 0; i < 8; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = arena_slice(&c->arena, *texts[i]);
     }
-    q->fit = prompt_fit(&c->arena, q->said.name);
+    q->team = arena_slice(&c->arena, t->req->key->spec.team);
+    q->plain = spec_check_name(KIND_PROMPT, q->said.name, &ignored) == 0 ? q->said.name : SLICE("");
+    q->apart = told_name_apart(&c->arena, q->team, q->said.name, PROMPT_SLUG_CHARS);
     q->known = known != NULL ? arena_slice(&c->arena, known->name) : SLICE("");
     q->changed_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
     c->arg = q;

@@ -136,7 +136,7 @@ enum step_next traceloop_prompts(struct told *t)
     struct buf out;
 
     told_list(&w, &out, "prompts");
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, &at)) != NULL;) {
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
         tprompt_write(&w, p, p->name);
         for (size_t i = 0; i < p->spec.n_aliases; i++) { /* The SDK looks names up itself. */
             tprompt_write(&w, p, p->spec.aliases[i]);

@@ -49,6 +49,7 @@ before(async () => {
       { kind: 'team', name: team, spec: { record_content: true } },
       { kind: 'user', name: team, spec: { team } },
       { kind: 'dataset', name: team, spec: { team, title: text } },
+      { kind: 'prompt', name: team, spec: { team, model: 'sim/echo', note: text } },
       { kind: 'budget', name: team, spec: budget({ team }) },
       { kind: 'budget', name: `${team}-each`, spec: budget({ team }, { each: 'key' }) },
       { kind: 'limit', name: team, spec: { match: { team }, requests_per_minute: 6000 } });
@@ -88,7 +89,7 @@ test('a team admin gets nothing of another team from any call', async () => {
     assert.equal(status, 200, where);
     assert.doesNotMatch(text, /theirs|private/, where);
   }
-  for (const where of ['teams', 'keys', 'users', 'datasets', 'status/budgets', 'status/limits', 'usage', 'requests', 'budgets/ours-each%2Fours/status']) {
+  for (const where of ['teams', 'keys', 'users', 'datasets', 'prompts', 'status/budgets', 'status/limits', 'usage', 'requests', 'budgets/ours-each%2Fours/status']) {
     assert.match((await ask(lead, 'GET', where)).text, /"(name|team)":"ours/, where);
   }
   assert.equal(JSON.parse((await ask(lead, 'GET', 'status/budgets?limit=3')).text).next, undefined, 'pages count what is shown');

@@ -73,6 +73,38 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.deepEqual(many.map((x) => x.json.version).sort((x, y) => x - y), [1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
+  await t.test('a team\'s prompts are its own, by every way of asking; shared ones are everybody\'s', async () => {
+    const add = (key, name, prompt) => lf('POST', 'v2/prompts', { name, prompt, labels: ['production'], config: { model: 'sim/echo' } }, key);
+    const render = (key, name) => call(key, 'POST', `/v1/prompts/${name}/render`, {});
+    const lists = async (key) => JSON.stringify(await Promise.all(['/api/public/v2/prompts', '/v1/prompts', '/v1/traceloop/prompts'].map((at) => call(key, 'GET', at))));
+    assert.equal((await add(other, 'offer', 'of the shop')).status, 201);
+    assert.equal((await c.admin('GET', 'prompts/offer')).spec.team, 'shop');
+    const version = encodeURIComponent(btoa('PromptVersion:1:offer'));
+    for (const [method, where, body] of [
+      ['GET', '/api/public/v2/prompts/offer'], ['PATCH', '/api/public/v2/prompts/offer/versions/1', { newLabels: ['x'] }],
+      ['GET', '/v1/prompts/offer/latest'], ['GET', `/v1/prompt_versions/${version}`], ['POST', `/v1/prompt_versions/${version}/tags`, { name: 'x' }],
+      ['POST', '/v1/prompts/offer/completions', {}], ['POST', '/v1/chat/completions', { model: '@preset/offer', messages: [] }],
+      ['POST', '/v1/prompt-2025/query/production-version', { promptId: 'offer' }],
+    ]) {
+      assert.equal((await call(secret, method, where, body)).status, 404, where);
+      assert.ok((await call(other, method, where, body)).status < 300, where);
+    }
+    assert.doesNotMatch(await lists(secret), /offer/);
+    assert.equal((await lists(other)).match(/"(name|key)":"offer"/g).length, 3);
+
+    // The same name is another prompt there, with versions of its own.
+    for (const no of [1, 2]) assert.equal((await add(secret, 'offer', `of dev ${no}`)).json.version, no);
+    assert.equal((await render(reader, 'offer')).json.data.messages[0].content, 'of dev 2');
+    assert.equal((await render(other, 'offer')).json.data.messages[0].content, 'of the shop');
+    assert.equal((await lf('GET', 'v2/prompts/offer', undefined, other)).json.version, 1);
+
+    await c.apply({ kind: 'prompt', name: 'common', spec: { model: 'sim/echo', messages: [{ role: 'user', content: 'for all' }] } });
+    assert.equal((await add(other, 'common', 'still for all')).json.version, 2);
+    assert.equal((await render(reader, 'common')).json.data.messages[0].content, 'still for all');
+    const { warnings } = await c.apply({ kind: 'prompt', name: 'lost', spec: { team: 'shpo', model: 'sim/echo' } });
+    assert.deepEqual(warnings, ['prompt lost: no key can use it: there is no team shpo']);
+  });
+
   await t.test('Langfuse: datasets, items that change and go, runs', async () => {
     assert.equal((await lf('POST', 'v2/datasets', { name: 'q a', metadata: { k: 1 } })).json.name, 'q a');
     for (let i = 0; i < 3; i++) assert.equal((await lf('POST', 'dataset-items', { datasetName: 'q a', id: `i${i}`, input: { q: i }, expectedOutput: i === 0 ? '7' : 7 })).status, 200);

@@ -62,4 +62,4 @@ export interface RequestPage { items: Request[]; next?: string; missing?: string
 export interface Happening { id: string; type: string; at: string; budget?: string; unit?: string; spent?: string; limit?: string; percent?: number }
 
 export interface PromptText { model?: string; params?: Record<string, unknown>; messages?: { role: string; content: unknown }[] }
-export interface Prompt extends PromptText { version?: number; versions?: Record<string, PromptText>; labels?: Record<string, number>; aliases?: string[] }
+export interface Prompt extends PromptText { team?: string; version?: number; versions?: Record<string, PromptText>; labels?: Record<string, number>; aliases?: string[] }

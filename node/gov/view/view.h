@@ -145,15 +145,17 @@ struct guard_rules;
 bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                       struct guard_rules **ret, size_t max, size_t *ret_n);
 bool view_guard_exists(const struct view *v, struct slice name);
-/* By its name, or by another that it has. NULL: there is none. */
 struct view_prompt {
     struct slice name;
     struct spec_prompt spec;
     uint64_t changed_us;
 };
-const struct view_prompt *view_prompt_find(const struct view *v, struct slice name);
-/* for (size_t at = 0; (p = view_prompt_next(v, &at)) != NULL;): each once, by name. */
-const struct view_prompt *view_prompt_next(const struct view *v, size_t *at);
+/* By its name, or by another that it has: of the key's team, else a shared one. NULL: none. */
+const struct view_prompt *view_prompt_find(const struct view *v, const struct view_key *k,
+                                           struct slice name);
+/* for (size_t at = 0; (p = view_prompt_next(v, k, &at)) != NULL;): each of those once. */
+const struct view_prompt *view_prompt_next(const struct view *v, const struct view_key *k,
+                                           size_t *at);
 /* Of an org, or of a team without one: placeholders for values are made with it. */
 void view_mark_key(const struct view *v, const struct view_key *k, uint8_t ret[32]);
 

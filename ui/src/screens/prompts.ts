@@ -27,6 +27,7 @@ function written(t: PromptText): string {
 
 const COLUMNS: Column<One>[] = [
   { name: 'name', label: 'Prompt', value: (p) => p.name, view: (p) => m('a', { href: link(['prompts', p.name]) }, p.name) },
+  { name: 'team', label: 'Team', value: (p) => p.spec.team ?? 'shared' },
   { name: 'version', label: 'Newest version', number: true, value: newest },
   { name: 'labels', label: 'Labels', value: (p) => Object.entries(p.spec.labels ?? {}).map(([name, no]) => `${name}: ${no}`).join(', ') || '–' },
   { name: 'model', label: 'Model', value: (p) => p.spec.model ?? 'as the request says' },
