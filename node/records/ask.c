@@ -52,6 +52,8 @@ static void records_on_ask(struct letter *l)
         if (a->sums) {
             search_for_sums(a->search, r->gap_us);
         }
+        search_rows(a->search,
+                    buf_slice(&r->gather.rows)); /* They go on waiting for their block. */
     }
     if (search_step(a->search, r->store, clock_mono_us(clock_system()) + RECORDS_STEP_US) ||
         r->closing || loop_now_ms(r->loop) >= a->began_ms + search_patience_ms(a->search)) {

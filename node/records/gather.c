@@ -2,14 +2,26 @@
  * whole block first: then they never pass through the tail, and are compressed and indexed once,
  * here, for the neighbour too. */
 #include "base/check.h"
+#include "base/metrics.h"
 #include "node/records/records_i.h"
 
 #define GATHER_MS 800 /* With a worker's own wait, under the second that a crash may cost. */
 
+/* Whether @bytes, which are @rows in some form, go into @queue for the neighbour. */
+static bool gather_may_copy(const struct records *r, const struct buf *queue, size_t bytes,
+                            struct slice rows)
+{
+    if (r->cfg.copy != NULL && queue->n + bytes > RECORDS_COPIES_BYTES) {
+        metric_add(METRIC_records_uncopied_total, records_count(rows));
+        return false;
+    }
+    return r->cfg.copy != NULL;
+}
+
 static void gather_pass_rows(struct records *r, struct slice rows)
 {
     buf_add_slice(&r->news, rows);
-    if (r->cfg.copy != NULL && r->copies.n + rows.n <= RECORDS_COPIES_BYTES) {
+    if (gather_may_copy(r, &r->copies, rows.n, rows)) {
         buf_add_slice(&r->copies, rows);
     }
     loop_at_turn_end(r->loop, &r->flush);
@@ -27,8 +39,7 @@ static bool gather_pass_block(struct records *r, struct slice rows)
     buf_init(&made, 2 * STORE_BLOCK_BYTES);
     store_make_block(r->store, rows, &made);
     written = !made.full && records_write_block(r, buf_slice(&made)) == 0;
-    if (written && r->cfg.copy != NULL &&
-        r->blocks.n + sizeof(uint32_t) + made.n <= RECORDS_COPIES_BYTES) {
+    if (written && gather_may_copy(r, &r->blocks, sizeof(uint32_t) + made.n, rows)) {
         buf_add_u32le(&r->blocks, (uint32_t)made.n);
         buf_add_slice(&r->blocks, buf_slice(&made));
     }

@@ -351,7 +351,6 @@ static void records_on_flush(struct loop_task *t)
 
 void records_flush(struct records *r)
 {
-    gather_flush(r);
     records_on_flush(&r->flush);
 }
 

@@ -51,7 +51,7 @@ unsigned records_count(struct slice rows);
 bool records_has_room(const struct records *r, size_t bytes);
 /* Of store_make_block(); ask for room first. It is synced within a second. */
 int records_write_block(struct records *r, struct slice made);
-void records_flush(struct records *r); /* All that has come can be searched. */
+void records_flush(struct records *r); /* All that has come is in the store, or gathered. */
 
 void gather_init(struct records *r);
 void gather_add(struct records *r, struct slice rows);

@@ -166,7 +166,7 @@ static struct slice search_id(const struct query *q)
     return SLICE("");
 }
 
-static void search_rows(struct search *f, struct slice rows)
+void search_rows(struct search *f, struct slice rows)
 {
     struct slice bytes, needle = f->query.text, id = search_id(&f->query);
     size_t left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n; /* From it on. */

@@ -57,6 +57,8 @@ struct search;
 struct search *search_new(struct slice query, struct errmsg *err); /* NULL: not understood. */
 /* Its answer is then for sums_merge(). Rows from before @gap_us may be missing here. */
 void search_for_sums(struct search *f, uint64_t gap_us);
+/* Rows that are in no store yet; right before the first step. */
+void search_rows(struct search *f, struct slice rows);
 /* How long it may go on before it answers with what it has. */
 uint64_t search_patience_ms(const struct search *f);
 void search_free(struct search *f);

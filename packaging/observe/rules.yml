@@ -37,3 +37,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests are served and not recorded. The disk is full, or cannot follow.
+      - alert: QuorateRecordsUncopied
+        expr: sum(rate(quorate_records_uncopied_total[10m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Records are on one node only. The other nodes are away, or their disks are full.

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "base/metrics.h"
 #include "node/records/records.h"
 #include "node/records/store.h"
 #include "node/records/sums.h"
@@ -19,6 +20,7 @@ struct pair {
     struct mailbox *mailbox;
     struct records *nodes[2];
     _Atomic bool disk_low;     /* Of the first. */
+    _Atomic bool is_away;      /* The second. */
     struct records_copy *copy; /* One is under way at a time. */
     struct records_keep keep;
     unsigned n_added, n_copies, n_blocks, n_answers;
@@ -38,6 +40,10 @@ static void on_kept(struct records_keep *k)
 static void on_copy(void *arg, struct records_copy *c)
 {
     (void)arg;
+    if (atomic_load(&w.is_away)) {
+        records_copied(c, Q_ENOQUORUM);
+        return;
+    }
     w.copy = c;
     w.keep = (struct records_keep){.rows = c->rows,
                                    .is_copy = true,
@@ -101,19 +107,26 @@ static int tear_down(void **state)
     return system(command);
 }
 
-/* Returns when the neighbour has them. */
-static void add(unsigned n)
+static void send_rows(unsigned n, struct slice input)
 {
-    struct row r = {.node = SLICE("n1"), .seen_us = (uint64_t)clock_wall_ms(clock_system()) * 1000};
+    struct row r = {.node = SLICE("n1"),
+                    .input = input,
+                    .seen_us = (uint64_t)clock_wall_ms(clock_system()) * 1000};
     char id[SLICE_U64_BYTES];
     struct buf rows;
 
-    buf_init(&rows, RECORDS_PART_BYTES);
+    buf_init(&rows, 4 * RECORDS_PART_BYTES);
     while (n-- > 0) {
         r.id = slice_u64(++w.n_added, id);
         row_add(&rows, &r);
     }
     records_add(w.nodes[0], &rows);
+}
+
+/* Returns when the neighbour has them. */
+static void add(unsigned n)
+{
+    send_rows(n, SLICE(""));
     until_more(&w.n_copies);
 }
 
@@ -173,12 +186,40 @@ static void test_what_a_full_disk_dropped_is_counted_by_the_neighbour(void **sta
     assert_int_equal(count(0, 1, "since=9000000000000", false), 0);
 }
 
+static void test_a_search_finds_what_waits_for_its_block(void **state)
+{
+    (void)state;
+    add(STORE_BLOCK_ROWS);
+    send_rows(7, SLICE(""));
+    assert_int_equal(count(0, 0, "", false), w.n_added);
+    assert_int_equal(count(0, 0, "id=1003", false), 1);
+    until_more(&w.n_copies);
+    assert_int_equal(count(0, 1, "", false), w.n_added);
+}
+
+static void test_copies_that_cannot_wait_are_counted(void **state)
+{
+    static const char text[32u << 10];
+    const int64_t before = metric_read(METRIC_records_uncopied_total);
+
+    (void)state;
+    atomic_store(&w.is_away, true);
+    for (int i = 0; i < 24; i++) { /* 12 MiB, of which 8 can wait. */
+        send_rows(16, slice_of(text, sizeof text));
+    }
+    assert_int_equal(count(0, 0, "", false), w.n_added);
+    assert_in_range(metric_read(METRIC_records_uncopied_total) - before, 7 * 16, 9 * 16);
+}
+
+#define PAIR_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_busy_node_sends_blocks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_what_a_full_disk_dropped_is_counted_by_the_neighbour,
-                                        set_up, tear_down),
+        PAIR_TEST(test_a_busy_node_sends_blocks),
+        PAIR_TEST(test_what_a_full_disk_dropped_is_counted_by_the_neighbour),
+        PAIR_TEST(test_a_search_finds_what_waits_for_its_block),
+        PAIR_TEST(test_copies_that_cannot_wait_are_counted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
