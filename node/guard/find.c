@@ -17,9 +17,6 @@ const unsigned char find_class[256] = {
 typedef unsigned char find_bytes __attribute__((vector_size(16)));
 typedef char find_marks __attribute__((vector_size(16))); /* All ones, or 0. */
 
-/* Each kind gets a loop of its own. */
-#define FIND_INLINE static inline __attribute__((always_inline))
-
 /* A bit for each byte, the lowest for the first. */
 FIND_INLINE unsigned find_bits(find_marks is)
 {
@@ -168,21 +165,21 @@ FIND_INLINE size_t find_word(struct find *f, size_t at, enum find_kind kind)
     return n;
 }
 
-size_t find_start(struct find *f, size_t at, enum find_kind kind)
+size_t find_start_pii(struct find *f, size_t at)
 {
-    switch (kind) {
-    case FIND_PII:
-        return find_word(f, at, FIND_PII);
-    case FIND_SECRET:
-        return find_word(f, at, FIND_SECRET);
-    case FIND_URL:
-        return find_hint(f->text, at, FIND_URL);
-    case FIND_INVISIBLE:
-        return find_hint(f->text, at, FIND_INVISIBLE);
-    case FIND_MARK:
-        break;
-    }
-    return find_hint(f->text, at, FIND_MARK);
+    return find_word(f, at, FIND_PII);
+}
+
+size_t find_start_secret(struct find *f, size_t at)
+{
+    return find_word(f, at, FIND_SECRET);
+}
+
+size_t find_start_other(struct find *f, size_t at, enum find_kind kind)
+{
+    return kind == FIND_URL         ? find_hint(f->text, at, FIND_URL)
+           : kind == FIND_INVISIBLE ? find_hint(f->text, at, FIND_INVISIBLE)
+                                    : find_hint(f->text, at, FIND_MARK);
 }
 
 bool find_text(struct find *f, size_t at, const char *text)

@@ -10,6 +10,9 @@
 
 #define FIND_BACK 32 /* Bytes before a place that may tell what stands there. */
 
+/* Each kind gets a loop of its own. */
+#define FIND_INLINE static inline __attribute__((always_inline))
+
 struct find {
     struct slice text;
     bool more;   /* The end of the text was seen: what follows may change the result. */
@@ -21,7 +24,15 @@ struct find {
 
 /* The next place from @at on where something of the kind may begin. */
 enum find_kind { FIND_PII = 1, FIND_SECRET = 2, FIND_URL = 4, FIND_INVISIBLE = 8, FIND_MARK = 16 };
-size_t find_start(struct find *f, size_t at, enum find_kind kind);
+size_t find_start_pii(struct find *f, size_t at);
+size_t find_start_secret(struct find *f, size_t at);
+size_t find_start_other(struct find *f, size_t at, enum find_kind kind);
+FIND_INLINE size_t find_start(struct find *f, size_t at, enum find_kind kind)
+{
+    return kind == FIND_PII      ? find_start_pii(f, at)
+           : kind == FIND_SECRET ? find_start_secret(f, at)
+                                 : find_start_other(f, at, kind);
+}
 
 /* True: it is [f->from, f->to), which does not begin before @at. */
 bool find_pii(struct find *f, size_t at, unsigned entities);

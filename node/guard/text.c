@@ -226,25 +226,27 @@ static inline void text_go_on_last(struct guard_stage *s, size_t to, bool end, s
     }
 }
 
-static bool text_find(const struct guard_stage *s, struct find *f, size_t at)
+FIND_INLINE bool text_find(const struct guard_stage *s, enum find_kind kind, struct find *f,
+                           size_t at)
 {
     const struct spec_check *c = s->check;
+    unsigned entities = c->entities != 0 ? c->entities : ~0u;
 
-    switch (c->type) {
-    case SPEC_CHECK_PII:
-        return find_pii(f, at, c->entities != 0 ? c->entities : ~0u);
-    case SPEC_CHECK_SECRETS:
+    switch (kind) {
+    case FIND_PII:
+        if (f->hint == f->text.n && f->text.n - at <= FIND_LOCAL_MAX &&
+            (entities & 1u << GUARD_EMAIL) != 0) {
+            f->more = true; /* The last word: nothing yet, but it may become an e-mail address. */
+            return false;
+        }
+        return find_pii(f, at, entities);
+    case FIND_SECRET:
         return find_secret(f, at);
-    case SPEC_CHECK_URLS:
+    case FIND_URL:
         return find_url(f, at, c->texts, c->n_texts);
-    case SPEC_CHECK_INVISIBLE:
+    case FIND_INVISIBLE:
         return find_invisible(f, at);
-    case SPEC_CHECK_REGEX:
-    case SPEC_CHECK_LIST:
-    case SPEC_CHECK_CHARS:
-    case SPEC_CHECK_JSON_SCHEMA:
-    case SPEC_CHECK_WEBHOOK:
-    case SPEC_CHECK_JUDGE:
+    case FIND_MARK:
         break;
     }
     UNREACHABLE();
@@ -266,16 +268,17 @@ static void text_put_back(const struct guard_text *t, struct slice value, struct
     buf_deinit(&b);
 }
 
-static bool text_scan(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
+FIND_INLINE bool text_scan(struct guard_text *t, struct guard_stage *s, enum find_kind kind,
+                           bool end, struct buf *out)
 {
     struct guard_mark *mark = NULL;
     size_t i = s->at;
     struct find f = {.text = buf_slice(&s->text)};
 
-    while ((i = find_start(&f, i, s->kind)) < f.text.n) {
+    while ((i = find_start(&f, i, kind)) < f.text.n) {
         bool hit;
         f.more = false;
-        hit = s->rules == NULL ? find_mark(t->owner, &f, i, &mark) : text_find(s, &f, i);
+        hit = kind == FIND_MARK ? find_mark(t->owner, &f, i, &mark) : text_find(s, kind, &f, i);
         if (f.more && !end && f.text.n - i < GUARD_HELD_MAX) {
             break; /* What follows may change that. */
         }
@@ -440,7 +443,9 @@ static void stage_reset(struct guard_stage *s)
 static bool text_stage(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
 {
     bool good = s->text.full                               ? false
-                : s->kind != 0                             ? text_scan(t, s, end, out)
+                : s->kind == FIND_PII                      ? text_scan(t, s, FIND_PII, end, out)
+                : s->kind == FIND_SECRET                   ? text_scan(t, s, FIND_SECRET, end, out)
+                : s->kind != 0                             ? text_scan(t, s, s->kind, end, out)
                 : stage_matches(s)                         ? text_match(t, s, end, out)
                 : s->check->type == SPEC_CHECK_JSON_SCHEMA ? text_fits(t, s, end, out)
                                                            : text_count_new(t, s, out);
