@@ -17,7 +17,6 @@ q_library(node_api
     guards.c
     health.c
     keys.c
-    level.c
     limits.c
     login.c
     members.c

@@ -217,6 +217,19 @@ void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable
     mailbox_send(c->api->cfg.raft_mailbox, &c->letter);
 }
 
+static void call_on_level(struct level_wait *w)
+{
+    struct call *c = CONTAINER_OF(w, struct call, level);
+
+    c->run(c);
+}
+
+bool call_awaits_level(struct call *c, void (*again)(struct call *c))
+{
+    c->run = again;
+    return level_wait(&c->level, c->api->cfg.gov, call_on_level);
+}
+
 int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
 {
     struct consensus *k = c->api->cfg.consensus;

@@ -12,6 +12,7 @@
 #include "node/api/api.h"
 #include "node/api/usage_found.h"
 #include "node/gov/confirm.h"
+#include "node/gov/level.h"
 #include "raft/state/usage_scan.h"
 #include "raft/table/snapshot_file.h"
 
@@ -63,6 +64,7 @@ struct call {
     struct barrier barrier;
     struct submit submit;
     struct confirm confirm;
+    struct level_wait level;
     struct buf cmd;
     struct cmd_resource_op *ops;
     size_t n_ops;
@@ -107,6 +109,9 @@ struct call {
 };
 
 void call_free(struct call *c);
+/* Raft loop, for a call that needs a higher feature level. True: it is about to come, and @again
+ * runs then. */
+bool call_awaits_level(struct call *c, void (*again)(struct call *c));
 void api_call_ended(struct api *a); /* One less; the last one ends an api that is closing. */
 /* Worker: hands the call to the raft loop; @linearizable waits for a barrier first. */
 void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable);

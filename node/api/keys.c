@@ -8,7 +8,6 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/api/api_i.h"
-#include "node/api/level.h"
 
 #define KEY_OVERLAP_MS 86400000 /* A rotated secret works on for a day. */
 

@@ -131,6 +131,9 @@ static void resource_run_moved(struct call *c)
     struct cmd cmd = {.type = CMD_NOTE};
 
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < CMD_LEVEL_AUDIT) {
+        if (call_awaits_level(c, resource_run_moved)) {
+            return;
+        }
         call_error(c, 409, "conflict",
                    "Secrets can be exported when all nodes have said that they run this version.");
         return;
@@ -290,6 +293,10 @@ static void resource_written(struct call *c)
 
 static void resource_run_write(struct call *c)
 {
+    if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) &&
+        call_awaits_level(c, resource_run_write)) {
+        return;
+    }
     for (size_t i = 0; i < c->n_ops; i++) {
         struct cmd_resource_op *op = &c->ops[i];
         if (!subtree_may_touch(c, op->kind, op->name) ||

@@ -106,6 +106,9 @@ static void token_run(struct call *c)
     uint32_t level = e->role > TOKEN_READ ? CMD_LEVEL_ROLES : CMD_LEVEL_AUDIT;
 
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < level) {
+        if (call_awaits_level(c, token_run)) {
+            return;
+        }
         call_error(c, 409, "conflict",
                    "Tokens can be made when all nodes have said that they run this version.");
         return;

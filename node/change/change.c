@@ -98,6 +98,11 @@ static void change_submitted(struct submit *s)
     change_answer(c, s->result.status);
 }
 
+static void change_on_level(struct level_wait *w)
+{
+    change_run(CONTAINER_OF(w, struct change, level));
+}
+
 static void change_run(struct change *c)
 {
     struct consensus *k = c->by->consensus;
@@ -109,6 +114,10 @@ static void change_run(struct change *c)
     rv = c->make(c, f);
     if (rv != 0 || !c->writes) {
         change_answer(c, rv);
+        return;
+    }
+    if (level_is_lacking(f, &c->op, 1) &&
+        level_wait(&c->level, c->by->confirmer->gov, change_on_level)) {
         return;
     }
     rv = change_prepare(c, f);

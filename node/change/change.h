@@ -10,6 +10,7 @@
 #include "base/arena.h"
 #include "node/find/find.h"
 #include "node/gov/confirm.h"
+#include "node/gov/level.h"
 
 struct change {
     /* Raft loop, perhaps several times. Reads @f; sets `op` and `writes` for a change. 0, or a
@@ -26,6 +27,7 @@ struct change {
     struct slice unconfirmed; /* "n2, n3": nodes that may not serve the new prompt yet. */
     /* internal */
     struct confirm confirm;
+    struct level_wait level;
     struct letter letter;
     const struct finder *by;
     struct mailbox *reply;

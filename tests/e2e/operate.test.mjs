@@ -288,3 +288,25 @@ test('a peer of another authority is refused and harms nobody', { timeout: 12000
   const members = (await c.admin('GET', 'cluster')).members;
   assert.deepEqual(members.map((m) => m.name), ['n1']);
 });
+
+test('a new cluster takes everything that its program knows as soon as it is ready', { timeout: 120000 }, async (t) => {
+  const c = await Cluster.start();
+  t.after(() => c.stop());
+  await c.apply({ kind: 'team', name: 'a', spec: {} });
+  const { secret } = await c.key({ team: 'a', can: ['prompts'] });
+  const written = async () => {
+    await c.until('the key is known', async () => (await chat(c.gatewayUrl(c.nodes[0]), secret, hello)).status === 200);
+    const r = await fetch(`${c.gatewayUrl(c.nodes[0])}/api/public/v2/prompts`, {
+      method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ name: 'first', prompt: 'Hello' }) });
+    assert.equal(r.status, 201, await r.text());
+  };
+  const budget = { match: { team: 'a' }, unit: 'requests', limit: 1000, window: { every: 'day' } };
+  await Promise.all([
+    c.admin('PUT', 'guardrails/pii', { checks: [{ type: 'pii', action: 'redact' }] }, c.nodes[1]),
+    c.admin('PUT', 'budgets/count', budget, c.nodes[2]),
+    c.apply({ kind: 'budget', name: 'each', spec: { ...budget, each: 'user' } }),
+    c.admin('POST', 'tokens', { name: 'oncall', role: 'operator' }),
+    written(),
+  ]);
+  assert.equal((await c.admin('GET', 'prompts/first')).spec.version, 1);
+});

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "node/api/level.h"
+#include "node/gov/level.h"
 #include "tests/unit/raft_state/kit.h"
 
 static void announce(struct kit *k, uint32_t level)

@@ -1,0 +1,68 @@
+#include "node/gov/level.h"
+
+#include "base/check.h"
+#include "node/gov/lease/manager.h"
+
+#define LEVEL_LOOK_MS 20
+#define LEVEL_WAIT_MS 8000 /* Members announce themselves, and the leader looks, every 2 s. */
+
+/* A member that has not spoken yet counts as one of this version. */
+static uint32_t level_expected(const struct fsm *f)
+{
+    uint32_t level = CMD_LEVEL;
+
+    for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
+        level = m->level > 0 && m->level < level ? m->level : level;
+    }
+    return level > fsm_level(f) ? level : fsm_level(f);
+}
+
+int level_check_key(const struct fsm *f, struct slice id, struct slice spec, struct errmsg *err)
+{
+    uint32_t level = level_expected(f);
+
+    return level < CMD_LEVEL ? spec_check_level(KIND_KEY, id, spec, (int)level, err) : 0;
+}
+
+/* It is lower than this program's, and no member is known to hold it back. */
+static bool level_is_rising(const struct fsm *f)
+{
+    return fsm_level(f) < CMD_LEVEL && level_expected(f) >= CMD_LEVEL;
+}
+
+bool level_is_lacking(const struct fsm *f, const struct cmd_resource_op *ops, size_t n)
+{
+    struct errmsg ignored;
+
+    for (size_t i = 0; i < n && fsm_level(f) < CMD_LEVEL; i++) {
+        if (!ops[i].is_delete && spec_check_level(ops[i].kind, ops[i].name, ops[i].spec,
+                                                  (int)fsm_level(f), &ignored) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void level_on_timer(struct timer *t)
+{
+    struct level_wait *w = CONTAINER_OF(t, struct level_wait, timer);
+
+    if (level_is_rising(consensus_fsm(w->gov->consensus)) &&
+        loop_now_ms(w->gov->loop) < w->until_ms) {
+        timer_start(t, LEVEL_LOOK_MS);
+    } else {
+        w->then(w);
+    }
+}
+
+bool level_wait(struct level_wait *w, struct gov *g, void (*then)(struct level_wait *w))
+{
+    if (w->then != NULL || !level_is_rising(consensus_fsm(g->consensus))) {
+        return false;
+    }
+    *w = (struct level_wait){
+        .gov = g, .until_ms = loop_now_ms(g->loop) + LEVEL_WAIT_MS, .then = then};
+    timer_init(&w->timer, g->loop, level_on_timer);
+    timer_start(&w->timer, LEVEL_LOOK_MS);
+    return true;
+}
