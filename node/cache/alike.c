@@ -152,18 +152,39 @@ static bool alike_is_word(unsigned char c)
     return isalnum(c) || c >= 0x80;
 }
 
+/* Phones and word processors write U+2019 for an apostrophe. */
+static bool alike_is_apostrophe(struct slice s, size_t at)
+{
+    return slice_starts(slice_of(s.p + at, s.n - at), SLICE("\xe2\x80\x99"));
+}
+
+/* "-5", "5 - 3", "C++"; not the hyphen of "GPT-4". */
+static bool alike_is_sign(struct slice s, size_t at)
+{
+    size_t next = at + 1 + (at + 1 < s.n && s.p[at + 1] == ' ');
+
+    if (s.p[at] != '-' && s.p[at] != '/') {
+        return strchr("$%#+*^", s.p[at]) != NULL;
+    }
+    return next < s.n && isdigit((unsigned char)s.p[next]) &&
+           (at == 0 || !isalpha((unsigned char)s.p[at - 1]));
+}
+
 /* "2,000" and "2.5" are one each; so are "$" and "%". */
 static size_t alike_word_end(struct slice s, size_t at)
 {
     size_t end = at;
 
-    while (end < s.n &&
+    if (alike_is_sign(s, at)) {
+        return at + 1;
+    }
+    while (end < s.n && !alike_is_apostrophe(s, end) &&
            (alike_is_word((unsigned char)s.p[end]) ||
             (end > at && end + 1 < s.n && strchr(".,:/", s.p[end]) != NULL &&
              isdigit((unsigned char)s.p[end - 1]) && isdigit((unsigned char)s.p[end + 1])))) {
         end++;
     }
-    return end > at ? end : at + 1;
+    return end;
 }
 
 static void alike_add(struct alike_text *t, struct slice word, bool first)
@@ -191,7 +212,7 @@ static void alike_add(struct alike_text *t, struct slice word, bool first)
         w->number = w->number || isdigit((unsigned char)w->text[i]) != 0;
     }
     w->number =
-        w->number || strchr("$%#", w->text[0]) != NULL || isdigit((unsigned char)w->text[0]);
+        w->number || strchr("$%#+*^-/", w->text[0]) != NULL || isdigit((unsigned char)w->text[0]);
     t->n++;
 }
 
@@ -202,7 +223,11 @@ static void alike_read(struct slice s, struct alike_text *t)
     *t = (struct alike_text){.n = 0};
     for (size_t i = 0; i < s.n;) {
         unsigned char c = (unsigned char)s.p[i];
-        if (alike_is_word(c) || strchr("$%#", c) != NULL) {
+        if (alike_is_apostrophe(s, i)) {
+            i += 3;
+            continue;
+        }
+        if (alike_is_word(c) || alike_is_sign(s, i)) {
             size_t end = alike_word_end(s, i);
             alike_add(t, slice_of(s.p + i, end - i), first);
             first = false;
@@ -258,10 +283,12 @@ static bool alike_same_facts(const struct alike_text *a, const struct alike_text
 static unsigned alike_negations(const struct alike_text *t)
 {
     static const char *const words[] = {
-        "not",    "no",      "never",   "without", "cannot", "none",    "nothing",
-        "except", "avoid",   "prevent", "nobody",  "unless", "neither", "nor",
-        "isn",    "don",     "doesn",   "didn",    "won",    "can",     "aren",
-        "wasn",   "shouldn", "couldn",  "wouldn",  "hasn",   "haven",   "instead"};
+        "not",     "no",      "never",  "without", "cannot",  "none",  "nothing", "except",
+        "avoid",   "prevent", "nobody", "unless",  "neither", "nor",   "isn",     "don",
+        "doesn",   "didn",    "won",    "can",     "aren",    "wasn",  "shouldn", "couldn",
+        "wouldn",  "hasn",    "haven",  "instead", "weren",   "hadn",  "mustn",   "cant",
+        "dont",    "doesnt",  "didnt",  "wont",    "isnt",    "arent", "wasnt",   "shouldnt",
+        "couldnt", "wouldnt", "hasnt",  "havent"};
     unsigned n = 0;
 
     for (size_t i = 0; i < t->n; i++) {

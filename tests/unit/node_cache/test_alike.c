@@ -25,6 +25,7 @@ static void test_the_same_in_other_words(void **state)
     assert_true(may("How do I reset my password?", "What are the steps to reset my password?"));
     assert_true(may("Do you ship to Canada?", "Is shipping to Canada possible?"));
     assert_true(may("How long do two eggs take to cook?", "For how long do I cook 2 eggs?"));
+    assert_true(may("Why can’t I use GPT-4?", "Why can't I use GPT 4?"));
 }
 
 static void test_what_changes_the_answer(void **state)
@@ -37,6 +38,13 @@ static void test_what_changes_the_answer(void **state)
         {"How do I enable sync?", "How do I disable sync?"},
         {"Convert celsius to kelvin", "Convert kelvin to celsius"},
         {"Can I eat hazelnuts?", "Can I eat peanuts?"},
+        {"Why can I log in?", "Why can’t I log in?"},
+        {"Why does it start?", "Why doesn’t it start?"},
+        {"Why can I log in?", "Why cant I log in?"},
+        {"What is 5+3?", "What is 5-3?"},
+        {"What is 5 * 3?", "What is 5 / 3?"},
+        {"Is -5 cold?", "Is 5 cold?"},
+        {"How do I sort in C++?", "How do I sort in C?"},
         {"Is 5 km far?", "Is 5 miles far?"},
         {"What does a = b do?", "What does a == b do?"},
         {"Do you ship to Canada?", "Do you ship from Canada?"},
