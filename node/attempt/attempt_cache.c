@@ -135,8 +135,7 @@ static bool cache_is_fit(const struct req *r)
     const struct chat_facts *f = r->facts;
 
     return r->pass == NULL && !r->include_cost && !r->as_list && !f->refers && !f->state &&
-           !f->hosted_tools && !f->media &&
-           (f->n_tools == 0 || !chat_tools_hosted(r->scan, &r->body));
+           !f->hosted_tools && !f->media && !chat_tools_hosted(r->scan, &r->body);
 }
 
 /* --- reading --- */
@@ -429,7 +428,7 @@ void attempt_cache_fill(struct attempt *a)
         a->similar = a->fill != NULL && a->req->cache->similar != NULL
                          ? attempt_similar_dup(a, a->req->cache->similar)
                          : NULL;
-        a->fill_tools = a->req->cache->spec->tools || a->req->facts->n_tools == 0;
+        a->fill_tools = a->req->cache->spec->tools;
     }
 }
 
@@ -451,24 +450,23 @@ void attempt_cache_add(struct attempt *a, const struct chunkq *q)
     }
 }
 
-/* An answer that calls tools, or that was made shorter than its client wanted, is for this one. */
+/* An answer that calls tools, ends in a failure, or was made shorter than its client wanted, is for
+ * this one. */
 static bool cache_may_keep(struct attempt *a)
 {
     struct chunkq q;
-    bool calls;
+    struct slice answer;
     char *text;
-    size_t n;
 
-    if (a->clamps > 0 || a->fill_tools) {
-        return a->clamps == 0;
+    if (a->clamps > 0) {
+        return false;
     }
     chunkq_init(&q);
     cache_copy(a->fill, &q);
-    n = q.n_bytes;
-    text = arena_alloc(&a->arena, n + 1);
-    calls = cache_calls_tools(slice_of(text, chunkq_peek(&q, 0, text, n)));
+    text = arena_alloc(&a->arena, q.n_bytes + 1);
+    answer = slice_of(text, chunkq_peek(&q, 0, text, q.n_bytes));
     chunkq_deinit(&q);
-    return !calls;
+    return !cache_has_failed(answer) && (a->fill_tools || !cache_calls_tools(answer));
 }
 
 void attempt_cache_whole(struct attempt *a)

@@ -225,3 +225,32 @@ bool cache_calls_tools(struct slice answer)
            key_holds(answer, SLICE("\"function_call\"")) ||
            key_holds(answer, SLICE("\"functionCall\""));
 }
+
+static bool key_says(struct slice s, struct slice member, const char *const *values, size_t n)
+{
+    size_t at;
+
+    while ((at = slice_search(s, member)) < s.n) {
+        size_t i = key_spaces(s, at + member.n);
+        if (i < s.n && s.p[i] == ':') {
+            i = key_spaces(s, i + 1);
+            if (i < s.n && s.p[i] == '"' &&
+                key_in(slice_of(s.p + i + 1, key_string(s, i + 1) - i - 1), values, n)) {
+                return true;
+            }
+        }
+        s = slice_of(s.p + at + member.n, s.n - at - member.n);
+    }
+    return false;
+}
+
+bool cache_has_failed(struct slice answer)
+{
+    static const char *const chat[] = {"error", "abort", "insufficient_system_resource"};
+    static const char *const google[] = {"MALFORMED_FUNCTION_CALL",   "MALFORMED_RESPONSE",
+                                         "UNEXPECTED_TOOL_CALL",      "TOO_MANY_TOOL_CALLS",
+                                         "MISSING_THOUGHT_SIGNATURE", "OTHER"};
+
+    return key_says(answer, SLICE("\"finish_reason\""), chat, ARRAY_LEN(chat)) ||
+           key_says(answer, SLICE("\"finishReason\""), google, ARRAY_LEN(google));
+}

@@ -21,5 +21,7 @@ void cache_key_headers(struct buf *b, const struct headers *h);
 
 /* Whether the answer asks its client to call a tool. May say yes of one that only looks like it. */
 bool cache_calls_tools(struct slice answer);
+/* Whether its reason to end is a failure, which came with the status 200. */
+bool cache_has_failed(struct slice answer);
 
 #endif /* NODE_CACHE_KEY_H_ */

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
-import { world } from './lib/provider.mjs';
+import { provider, world } from './lib/provider.mjs';
 
 const chunk = (delta, finish = null) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', model: 'm', choices: [{ index: 0, delta, finish_reason: finish }] })}\n\n`;
 const usage = { prompt_tokens: 7, completion_tokens: 3, total_tokens: 10 };
@@ -158,5 +158,49 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
       assert.match(texts[0], stream ? /\[DONE\]\n\n$/ : /answer/);
     }
     assert.equal(p.seen.n, before + 3); // The whole one had said nothing: it is asked for again.
+  });
+});
+
+test('what is never kept, however it is said', { timeout: 60000 }, async (t) => {
+  let answer;
+  const p = await provider(t, { '/': () => answer });
+  const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
+  await cluster.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
+    return on === known;
+  });
+  await cluster.apply(...['chat', 'google'].map((name) => ({ kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], cache: {} } })));
+  let seed = 0;
+  const again = async (said, path, body) => {
+    answer = said;
+    const ask = () => fetch(`${url}${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify(body) });
+    await (await ask()).text();
+    const r = await ask();
+    assert.equal(r.status, 200, await r.text());
+    return r.headers.get('x-quorate-cache');
+  };
+  const chat = (said) => again(said, '/v1/chat/completions', { model: 'chat', stream: typeof said === 'string', messages: [{ role: 'user', content: `${seed++}` }] });
+  const google = (finishReason, more) => again({ candidates: [{ content: { role: 'model', parts: [{ text: 'a' }] }, finishReason }], usageMetadata: { promptTokenCount: 1 } },
+    '/v1beta/models/google:generateContent', { contents: [{ parts: [{ text: `${seed++}` }] }], ...more });
+  const whole = (reason, more) => ({ choices: [{ index: 0, message: { role: 'assistant', content: '{"finish_reason":"error"}', ...more }, finish_reason: reason }], usage });
+
+  await t.test('embeddings are kept', async () => {
+    assert.equal(await again({ data: [{ index: 0, embedding: [1] }], usage }, '/v1/embeddings', { model: 'chat', input: 'a' }), 'hit');
+  });
+
+  await t.test('a search of Google', async () => {
+    assert.equal(await google('STOP', { tools: [{ functionDeclarations: [{ name: 'f' }] }] }), 'hit');
+    for (const tool of ['googleSearch', 'codeExecution', 'url_context']) assert.equal(await google('STOP', { tools: [{ [tool]: {} }] }), 'bypass');
+  });
+
+  await t.test('a failure as the reason to end', async () => {
+    assert.equal(await chat(whole('stop')), 'hit');
+    assert.equal(await chat(whole('error')), 'miss');
+    assert.equal(await chat(`${chunk({ content: 'a' })}${chunk({}, 'error')}data: [DONE]\n\n`), 'miss');
+    assert.equal(await google('MALFORMED_FUNCTION_CALL'), 'miss');
+  });
+
+  await t.test('a call of a tool that the request does not list', async () => {
+    assert.equal(await chat(whole('tool_calls', { tool_calls: [{ id: 'x', type: 'function', function: { name: 'f', arguments: '{}' } }] })), 'miss');
   });
 });

@@ -73,6 +73,7 @@ static void fuzz_cache(struct slice s)
     buf_init(&b, 64u << 20);
     (void)cache_key_body(&b, s);
     (void)cache_calls_tools(s);
+    (void)cache_has_failed(s);
     buf_deinit(&b);
 }
 
