@@ -8,14 +8,16 @@
 #define SECRET_MAX 16384 /* Bytes of one. */
 
 static const struct {
-    char begin[12];
+    char begin[17];
     unsigned kinds;
     size_t min, max;
     bool digit; /* One must be there: else it is a name. */
 } secret_forms[] = {
     {"AKIA", FIND_DIGIT | FIND_UPPER, 16, 16, false},
     {"ASIA", FIND_DIGIT | FIND_UPPER, 16, 16, false},
+    {"AGE-SECRET-KEY-1", FIND_DIGIT | FIND_UPPER, 58, SECRET_MAX, false},
     {"AIza", FIND_TOKEN, 35, SECRET_MAX, false},
+    {"dop_v1_", FIND_ALNUM, 64, SECRET_MAX, false},
     {"GOCSPX-", FIND_TOKEN, 28, SECRET_MAX, false},
     {"ghp_", FIND_ALNUM, 36, SECRET_MAX, false},
     {"gho_", FIND_ALNUM, 36, SECRET_MAX, false},
@@ -329,9 +331,9 @@ static bool secret_said(struct find *f, size_t at)
 static bool secret_may_begin(struct find *f, size_t at)
 {
     static const char second[26][6] = {
-        ['a' - 'a'] = "kis", ['e' - 'a'] = "y",   ['g' - 'a'] = "hilos", ['h' - 'a'] = "f",
-        ['n' - 'a'] = "p",   ['p' - 'a'] = "apy", ['q' - 'a'] = "k",     ['r' - 'a'] = "k",
-        ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",   ['x' - 'a'] = "ao"};
+        ['a' - 'a'] = "gkis", ['d' - 'a'] = "o",   ['e' - 'a'] = "y",   ['g' - 'a'] = "hilos",
+        ['h' - 'a'] = "f",    ['n' - 'a'] = "p",   ['p' - 'a'] = "apy", ['q' - 'a'] = "k",
+        ['r' - 'a'] = "k",    ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",   ['x' - 'a'] = "ao"};
     unsigned first = (unsigned char)(f->text.p[at] | 0x20) - 'a';
     const char *s = first < 26 ? second[first] : "";
     int next;
