@@ -1,5 +1,6 @@
 #include "node/guard/doc.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +14,6 @@
 struct doc_place {
     struct slice key;
     struct doc_text text; /* As it will be told. */
-    bool data;            /* Of a call: every text is one. */
     bool hidden, in_delta;
     unsigned depth;
 };
@@ -89,6 +89,41 @@ static bool doc_is_setting(struct slice key)
     return doc_in(key, settings, ARRAY_LEN(settings));
 }
 
+/* Of an answer, what no model has said: padding, who answered, and the request once more. */
+static bool doc_is_beside(const struct doc_walk *w, yyjson_val *o, struct slice key, unsigned depth)
+{
+    static const char *const notes[] = {"obfuscation", "provider"};
+
+    if (depth == 1 && doc_in(key, notes, ARRAY_LEN(notes))) {
+        return true;
+    }
+    return depth <= 2 && !w->edit->echoes &&
+           yyjson_equals_str(yyjson_obj_get(o, "object"), "response") &&
+           (doc_is_setting(key) || slice_eq(key, SLICE("instructions")) ||
+            slice_eq(key, SLICE("text")));
+}
+
+/* A file as a `data:` address. Where no address is expected, a text may only begin like one. */
+static bool doc_is_file(struct slice key, struct slice text)
+{
+    size_t comma;
+
+    if (!slice_starts(text, SLICE("data:"))) {
+        return false;
+    }
+    if (slice_ends(key, SLICE("url")) || slice_eq(key, SLICE("file_data"))) {
+        return true;
+    }
+    comma = slice_find(text, ',');
+    for (size_t i = 0; i < text.n; i++) {
+        unsigned char c = (unsigned char)text.p[i];
+        if (!isalnum(c) && c != '+' && c != '/' && c != '=' && (i > comma || c <= ' ')) {
+            return false;
+        }
+    }
+    return slice_ends(slice_of(text.p, comma), SLICE(";base64"));
+}
+
 /* [@from, @to) of the document has become @text. */
 static void doc_put(struct doc_walk *w, size_t from, size_t to, struct slice text)
 {
@@ -106,7 +141,8 @@ static size_t doc_string_end(struct slice s, size_t i)
     return i;
 }
 
-static void doc_replace(struct doc_walk *w, size_t at, struct slice text)
+/* [@from, @to) becomes @text as a string. */
+static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice text)
 {
     struct jsonw j;
     struct buf b;
@@ -115,7 +151,7 @@ static void doc_replace(struct doc_walk *w, size_t at, struct slice text)
     jsonw_init(&j, &b);
     jsonw_slice(&j, text);
     w->refused = w->refused || b.full;
-    doc_put(w, at, doc_string_end(w->json, at), slice_of(b.p + 1, b.n - 2)); /* No quotes. */
+    doc_put(w, from, to, buf_slice(&b));
     buf_deinit(&b);
 }
 
@@ -123,20 +159,23 @@ static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *
 {
     struct doc_text t = p->text;
 
-    t.text = json_slice(v);
+    t.text = doc_raw(v);
     t.at = (size_t)(t.text.p - w->copy);
     if (p->hidden) {
-        doc_replace(w, t.at, SLICE(""));
+        doc_put(w, t.at, doc_string_end(w->json, t.at), SLICE(""));
         return;
     }
-    if (!p->data && (doc_is_name(p->key) || slice_starts(t.text, SLICE("data:")))) {
+    if (!t.data && !t.part && (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
         return;
     }
     buf_clear(&w->piece);
     if (!w->edit->on_text(w->edit->arg, &t, &w->piece)) {
         w->refused = true;
     } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
-        doc_replace(w, t.at, buf_slice(&w->piece));
+        bool number = yyjson_is_raw(v);
+        doc_replace(w, number ? t.at : t.at - 1,
+                    number ? t.at + t.text.n : doc_string_end(w->json, t.at) + 1,
+                    buf_slice(&w->piece));
     }
 }
 
@@ -149,6 +188,8 @@ static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_place
 
     if (p->hidden) {
         doc_put(w, at, at + raw.n, SLICE("0"));
+    } else if (p->text.data && w->edit->members) {
+        doc_text(w, v, p);
     } else if (w->edit->number != 0 && slice_eq(p->key, SLICE("sequence_number")) &&
                scan_u64(raw, INT64_MAX, &n) == 0) {
         doc_put(w, at, at + raw.n, slice_u64(n + (uint64_t)w->edit->number, space));
@@ -165,6 +206,15 @@ static uint64_t doc_mix(uint64_t line, struct slice s)
 struct slice doc_raw(yyjson_val *v)
 {
     return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
+}
+
+/* Some providers give an empty reason with every event. */
+static bool doc_ends(yyjson_val *o)
+{
+    struct slice google = json_slice(yyjson_obj_get(o, "finishReason"));
+
+    return json_slice(yyjson_obj_get(o, "finish_reason")).n > 0 ||
+           (google.n > 0 && !slice_eq(google, SLICE("FINISH_REASON_UNSPECIFIED")));
 }
 
 /* What an object says of all below it. */
@@ -186,7 +236,7 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
         t->thought = t->thought || yyjson_is_true(yyjson_obj_get(o, "thought"));
         return;
     }
-    if (slice_eq(p->key, SLICE("tool_calls"))) {
+    if (slice_eq(p->key, SLICE("tool_calls")) || slice_eq(p->key, SLICE("reasoning_details"))) {
         (void)slice_copy_str(doc_raw(index), t->tool, sizeof t->tool);
     } else if (index != NULL) {
         (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
@@ -195,8 +245,7 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
         t->thought = true;
         t->line++;
     }
-    if (yyjson_is_str(yyjson_obj_get(o, "finish_reason")) ||
-        yyjson_is_str(yyjson_obj_get(o, "finishReason"))) {
+    if (doc_ends(o)) {
         t->ends = true;
         if (w->edit->on_end != NULL) {
             w->edit->on_end(w->edit->arg, t->index);
@@ -207,31 +256,74 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
 /* Texts that come in parts, by the names that they have in events. */
 static bool doc_is_part(const struct doc_place *p, struct slice key)
 {
-    static const char *const parts[] = {"content",   "text",        "reasoning_content",
-                                        "reasoning", "refusal",     "arguments",
-                                        "thinking",  "partial_json"};
+    static const char *const parts[] = {"content", "text",      "reasoning_content", "reasoning",
+                                        "refusal", "arguments", "thinking",          "partial_json",
+                                        "input",   "summary",   "transcript"};
 
     return slice_eq(key, SLICE("delta")) || (p->in_delta && doc_in(key, parts, ARRAY_LEN(parts))) ||
            (slice_eq(key, SLICE("text")) &&
             (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
 }
 
+/* As a text that outlives the event. */
+static const char *doc_within(struct slice key)
+{
+    static const char *const holders[] = {
+        "delta", "choices",           "function", "custom",  "function_call",
+        "audio", "reasoning_details", "content",  "thinking"};
+
+    for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
+        if (slice_eq(key, slice_str(holders[i]))) {
+            return holders[i];
+        }
+    }
+    return "";
+}
+
 /* --- all of it --- */
 
 static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p);
+
+/* Its names are a tool's or a user's own: none of them means anything here. */
+static bool doc_is_data(const struct doc_place *p, struct slice type, struct slice key,
+                        yyjson_val *value)
+{
+    return slice_eq(key, SLICE("args")) ||
+           (slice_eq(key, SLICE("input")) && type.n > 0 && yyjson_is_obj(value)) ||
+           (slice_eq(key, SLICE("response")) && (slice_eq(p->key, SLICE("functionResponse")) ||
+                                                 slice_eq(p->key, SLICE("function_response")))) ||
+           (slice_eq(p->key, SLICE("variables")) && yyjson_is_str(value));
+}
+
+static void doc_data_member(struct doc_walk *w, yyjson_val *key, yyjson_val *value,
+                            const struct doc_place *p)
+{
+    struct doc_place below = *p;
+
+    below.key = json_slice(key);
+    below.text.key[0] = 0;
+    below.text.name = SLICE("");
+    if (w->edit->members && !w->refused) {
+        doc_text(w, key, &below);
+    }
+    below.text.name = below.key;
+    (void)slice_copy_str(below.key, below.text.key, sizeof below.text.key);
+    doc_value(w, value, &below);
+}
 
 static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjson_val *value,
                        const struct doc_place *p)
 {
     struct doc_place below = *p;
     struct slice type = json_slice(yyjson_obj_get(o, "type"));
-    bool call = slice_eq(key, SLICE("input")) && type.n > 0;
 
-    if (p->depth == 1 && w->edit->kind == DOC_REQUEST && doc_is_setting(key)) {
+    if (w->edit->kind == DOC_REQUEST ? p->depth == 1 && doc_is_setting(key)
+                                     : doc_is_beside(w, o, key, p->depth)) {
         return;
     }
+    below.text.data = doc_is_data(p, type, key, value);
     /* Bytes of pictures and sound; a document may be a plain text. */
-    if (slice_eq(key, SLICE("data")) && !p->data && !slice_eq(type, SLICE("text"))) {
+    if (slice_eq(key, SLICE("data")) && !below.text.data && !slice_eq(type, SLICE("text"))) {
         return;
     }
     if (slice_eq(key, SLICE("logprobs")) && w->edit->kind != DOC_REQUEST) {
@@ -240,9 +332,8 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
         }
         below.hidden = true;
     }
-    below.data = p->data || slice_eq(key, SLICE("args")) || (call && yyjson_is_obj(value)) ||
-                 (slice_eq(key, SLICE("response")) && slice_eq(p->key, SLICE("functionResponse")));
     below.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
+    below.text.within = below.text.part ? doc_within(p->key) : "";
     below.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
     below.text.line = doc_mix(p->text.line, key);
     (void)slice_copy_str(key, below.text.key, sizeof below.text.key);
@@ -276,6 +367,11 @@ static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
         doc_text(w, v, p);
     } else if (yyjson_is_raw(v)) {
         doc_number(w, v, p);
+    } else if (yyjson_is_obj(v) && p->text.data) {
+        yyjson_obj_foreach(v, i, n, key, value)
+        {
+            doc_data_member(w, key, value, p);
+        }
     } else if (yyjson_is_obj(v)) {
         doc_object(w, v, p);
         yyjson_obj_foreach(v, i, n, key, value)

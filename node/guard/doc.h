@@ -20,13 +20,18 @@ struct doc_text {
     uint64_t line;   /* The same for all parts of a text. */
     /* Of a part: what it takes to write another one. */
     char key[DOC_WORD_BYTES], type[DOC_WORD_BYTES]; /* "arguments"; Anthropic: "text_delta". */
-    char index[8], tool[8]; /* Of the choice or block; of the call, "" none. */
+    char index[8], tool[8]; /* Of the choice or block; of the call or thought, "" none. */
+    const char *within;     /* The member that holds it: "delta", "function"; "" another one. */
     bool thought;
-    size_t at; /* In the document. */
+    bool data;         /* Within arguments or a result that are an object. */
+    struct slice name; /* Of its member, if it is a value there. */
+    size_t at;         /* In the document. */
 };
 struct doc_edit {
     enum doc_kind kind;
     bool hide_tokens; /* Lists of single tokens tell what their text does not. */
+    bool members;     /* Of data: names of members and numbers are texts, too. */
+    bool echoes;      /* What an answer repeats of its request is told, too. */
     int64_t number;   /* What is added to each `sequence_number`. */
     /* Appends what takes its place. False: the document may not pass. */
     bool (*on_text)(void *arg, const struct doc_text *t, struct buf *out);

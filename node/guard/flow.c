@@ -10,6 +10,7 @@
 
 #define FLOW_BYTES_MAX (64u << 20)
 #define FLOW_LINES_MAX 4096 /* Texts of an answer that are open at once. */
+#define FLOW_NAMED_MAX 4096 /* Bytes of a value that its name may tell something about. */
 
 /* A text that comes in parts. */
 struct flow_line {
@@ -85,7 +86,8 @@ static bool flow_is_json(const struct doc_text *t)
 /* Not thoughts, and not what is for tools. */
 static bool flow_is_said(const struct doc_text *t)
 {
-    return !t->thought && strcmp(t->type, "summary_text") != 0 &&
+    return !t->thought && !t->data && strcmp(t->type, "summary_text") != 0 &&
+           strstr(t->type, "reasoning") == NULL &&
            (strcmp(t->key, "content") == 0 || strcmp(t->key, "text") == 0 ||
             (strcmp(t->key, "delta") == 0 && strstr(t->type, "output_text") != NULL));
 }
@@ -110,10 +112,42 @@ static struct flow_line *flow_line(struct guard_flow *f, const struct doc_text *
     return l;
 }
 
+/* {"password": "x"}: some values are known only by their names. One that has passed by itself, and
+ * is the end of @out, is looked at once more behind its name. */
+static bool flow_named(struct guard_case *c, struct guard_text *text, const struct doc_text *t,
+                       struct buf *out)
+{
+    uint64_t chars[2] = {c->chars[0], c->chars[1]};
+    struct buf both, left;
+    size_t head;
+    bool good;
+
+    if (t->name.n == 0 || t->name.n + t->text.n > FLOW_NAMED_MAX) {
+        return true;
+    }
+    buf_init(&both, FLOW_BYTES_MAX);
+    buf_init(&left, FLOW_BYTES_MAX);
+    buf_add_slice(&both, t->name);
+    buf_add_str(&both, ":\"");
+    head = both.n;
+    buf_add_slice(&both, t->text);
+    memset(c->chars, 0, sizeof chars); /* It has been counted. */
+    good = guard_text_once(text, buf_slice(&both), &left);
+    memcpy(c->chars, chars, sizeof chars);
+    if (good && slice_starts(buf_slice(&left), slice_of(both.p, head))) {
+        out->n -= t->text.n;
+        buf_add(out, left.p + head, left.n - head);
+    }
+    buf_deinit(&both);
+    buf_deinit(&left);
+    return good;
+}
+
 /* In one piece: it has been counted where it came in parts, or is counted now. */
 static bool flow_whole(struct guard_flow *f, const struct doc_text *t, struct buf *out)
 {
     uint64_t chars = f->owner->chars[1];
+    unsigned found = f->owner->n_found;
     bool good;
 
     if (f->lines != NULL) {
@@ -125,7 +159,8 @@ static bool flow_whole(struct guard_flow *f, const struct doc_text *t, struct bu
     if (f->lines != NULL) {
         f->owner->chars[1] = chars;
     }
-    return good;
+    return good &&
+           (f->undo || f->owner->n_found != found || flow_named(f->owner, f->whole, t, out));
 }
 
 static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
@@ -191,29 +226,52 @@ static void flow_write_again(struct guard_flow *f, struct flow_line *l, struct s
     f->added++;
 }
 
+/* From a choice down to the object that holds the text. Gives what closes all that. */
+static const char *flow_write_holders(const struct doc_text *t, struct buf *out)
+{
+    if (strcmp(t->within, "choices") == 0) {
+        return "";
+    }
+    buf_add_str(out, "\"delta\":{");
+    if (strcmp(t->within, "function") == 0 || strcmp(t->within, "custom") == 0) {
+        buf_printf(out, "\"tool_calls\":[{\"index\":%s,\"%s\":{", t->tool[0] != 0 ? t->tool : "0",
+                   t->within);
+        return "}}]}";
+    }
+    if (strcmp(t->within, "function_call") == 0 || strcmp(t->within, "audio") == 0) {
+        buf_printf(out, "\"%s\":{", t->within);
+        return "}}";
+    }
+    if (strcmp(t->within, "reasoning_details") == 0) {
+        buf_printf(out, "\"reasoning_details\":[{\"type\":\"reasoning.%s\",", t->key);
+        if (t->tool[0] != 0) {
+            buf_printf(out, "\"index\":%s,", t->tool);
+        }
+        return "}]}";
+    }
+    if (strcmp(t->within, "content") == 0) {
+        buf_printf(out, "\"content\":[{\"type\":\"%s\",", t->key);
+        return "}]}";
+    }
+    if (strcmp(t->within, "thinking") == 0) { /* Mistral's. */
+        buf_add_str(out, "\"content\":[{\"type\":\"thinking\",\"thinking\":[{\"type\":\"text\",");
+        return "}]}]}";
+    }
+    return "}";
+}
+
 static void flow_write_openai(struct guard_flow *f, const struct doc_text *t, struct jsonw *w,
                               struct slice rest)
 {
-    bool legacy = strcmp(t->key, "text") == 0;
+    const char *close;
 
     buf_printf(w->out, "data: {%s\"object\":\"%s\",\"choices\":[{\"index\":%s,", f->head,
-               legacy ? "text_completion" : "chat.completion.chunk",
+               strcmp(t->within, "choices") == 0 ? "text_completion" : "chat.completion.chunk",
                t->index[0] != 0 ? t->index : "0");
-    if (legacy) {
-        buf_add_str(w->out, "\"text\":");
-        jsonw_slice(w, rest);
-    } else if (t->tool[0] != 0) {
-        buf_printf(w->out,
-                   "\"delta\":{\"tool_calls\":[{\"index\":%s,\"function\":{\"%s\":", t->tool,
-                   t->key);
-        jsonw_slice(w, rest);
-        buf_add_str(w->out, "}}]}");
-    } else {
-        buf_printf(w->out, "\"delta\":{\"%s\":", t->key);
-        jsonw_slice(w, rest);
-        buf_add_str(w->out, "}");
-    }
-    buf_add_str(w->out, ",\"finish_reason\":null}]}\n\n");
+    close = flow_write_holders(t, w->out);
+    buf_printf(w->out, "\"%s\":", t->key);
+    jsonw_slice(w, rest);
+    buf_printf(w->out, "%s,\"finish_reason\":null}]}\n\n", close);
 }
 
 static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice rest)
@@ -357,6 +415,8 @@ static int flow_event(struct guard_flow *f, char *event, size_t n)
 {
     struct doc_edit e = {.kind = DOC_EVENT,
                          .hide_tokens = !f->undo,
+                         .members = true,
+                         .echoes = f->undo,
                          .number = f->added,
                          .on_text = flow_on_text,
                          .on_end = flow_on_end,
@@ -456,8 +516,12 @@ int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
 
 int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
 {
-    struct doc_edit e = {
-        .kind = DOC_ANSWER, .hide_tokens = !f->undo, .on_text = flow_on_text, .arg = f};
+    struct doc_edit e = {.kind = DOC_ANSWER,
+                         .hide_tokens = !f->undo,
+                         .members = true,
+                         .echoes = f->undo,
+                         .on_text = flow_on_text,
+                         .arg = f};
     size_t n = doc->n_bytes;
     char *text = mem_alloc(n + 1);
     enum doc_is is;
@@ -475,16 +539,27 @@ int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
 
 /* --- requests --- */
 
+struct request_look {
+    struct guard_case *owner;
+    struct guard_text *text;
+};
+
 static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out)
 {
-    guard_text_is_json(arg, flow_is_json(t));
-    return guard_text_once(arg, t->text, out);
+    const struct request_look *l = arg;
+    unsigned found = l->owner->n_found;
+
+    guard_text_is_json(l->text, flow_is_json(t));
+    return guard_text_once(l->text, t->text, out) &&
+           (l->owner->n_found != found || flow_named(l->owner, l->text, t, out));
 }
 
 int guard_request(struct guard_case *c, struct slice body, struct buf *out, char where[64])
 {
     struct guard_text *text = guard_text_new(c, SPEC_ON_INPUT);
-    struct doc_edit e = {.kind = DOC_REQUEST, .on_text = request_on_text, .arg = text};
+    struct request_look look = {c, text};
+    struct doc_edit e = {
+        .kind = DOC_REQUEST, .members = true, .on_text = request_on_text, .arg = &look};
     enum doc_is is;
 
     if (text == NULL) {

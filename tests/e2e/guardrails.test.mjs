@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { dialects } from './lib/dialects.mjs';
-import { world } from './lib/provider.mjs';
+import { provider, world } from './lib/provider.mjs';
 
 const usage = { input: 12, cached: 0, output: 5 };
 const card = '4111 1111 1111 1111';
@@ -145,5 +145,117 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     await refused([{ type: 'secrets' }, { type: 'regex', deny: ['a.*b'] }], { on }, /spec\.checks\.1: a\.\*b: may find more than/);
     await refused([{ type: 'regex' }], {}, /needs deny/);
     await refused([{ type: 'secrets' }], { match: { provider: 'chat' } }, /match\.provider/);
+  });
+});
+
+test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
+  let answer;
+  const p = await provider(t, { '/': () => answer });
+  const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: p.url, responses: true }, claude: { dialect: 'anthropic', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
+  await cluster.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
+    return on === known;
+  });
+  const guard = (name, on, ...checks) => ({ kind: 'guardrail', name, spec: { on, checks, asked: true } });
+  await cluster.apply(
+    guard('both', ['input', 'output'], { type: 'secrets', action: 'redact' }, { type: 'pii', action: 'redact', restore: true }),
+    guard('words', ['output'], { type: 'list', words: ['acme'] }),
+    guard('form', ['output'], { type: 'json_schema', schema: { type: 'object' } }));
+  const post = async (path, body, name = 'both') => {
+    const r = await fetch(`${url}${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'anthropic-version': '2023-06-01', 'x-quorate-guardrails': name }, body: JSON.stringify(body) });
+    return { status: r.status, text: await r.text() };
+  };
+  const user = (content) => ({ role: 'user', content });
+  const chat = (more, name) => post('/v1/chat/completions', { model: 'chat/m', messages: [user('x')], ...more }, name);
+  const claude = (messages, name) => post('/v1/messages', { model: 'claude/m', max_tokens: 9, messages }, name);
+  const google = (part, how = 'generateContent') => post(`/v1beta/models/google/m:${how}`, { contents: [{ role: 'user', parts: [part] }] });
+  const says = (d, a, stream = false) => {
+    const { body } = d.answer({ text: 'ok', end: 'stop', usage, ...a }, stream);
+    answer = stream ? body : { body: JSON.parse(body) };
+  };
+  const chunk = (delta, reason = null) => `data: ${JSON.stringify({ id: 'c', choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
+  const streamed = async (deltas, reason) => {
+    answer = `${deltas.map((d) => chunk(d, reason)).join('')}${chunk({}, 'stop')}data: [DONE]\n\n`;
+    const { text } = await chat({ stream: true });
+    return text.split('\n').filter((l) => l.startsWith('data: {')).flatMap((l) => JSON.parse(l.slice(6)).choices).map((c) => c.delta);
+  };
+  const plain = (v) => JSON.stringify(v).replace(/_[0-9a-f]{8}>/g, '>');
+  const mail = 'anna@example.com';
+
+  await t.test('a text that begins with "data:" is a text, and a file is none', async () => {
+    const file = 'data:image/png;base64,AAAA/4111111111111111/AAAA';
+    says(dialects.chat);
+    for (const text of [`data: {"to": "${mail}"}`, `data:image/png;base64,AAAA is from ${mail}`]) {
+      await chat({ messages: [user(text)] });
+      assert.equal(plain(p.asked.at(-1).body.messages), plain([user(text.replace(mail, '<EMAIL>'))]));
+    }
+    const messages = [user(file), user([{ type: 'image_url', image_url: { url: file } }])];
+    await chat({ messages });
+    assert.deepEqual(p.asked.at(-1).body.messages, messages);
+    const heard = await streamed(['The meta', `data: ${mail}`, ' it is'].map((content) => ({ content })));
+    assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"The metadata: <EMAIL> it is"');
+  });
+
+  await t.test('arguments and results that are objects: names, numbers, and values known by their names', async () => {
+    const data = { name: mail, [mail]: [4111111111111111, 7.5], db: { password: 'Xk29fjq8Lp', port: 5432 }, ssn: '536904399', phones: ['4155552671'], order: '4155552671' };
+    const left = JSON.stringify({ name: '<EMAIL>', '<EMAIL>': ['<CARD>', 7.5], db: { password: '<SECRET>', port: 5432 }, ssn: '<US_SSN>', phones: ['<PHONE>'], order: '4155552671' });
+    const calls = { calls: [{ name: 'f', args: data }], end: 'calls' };
+    says(dialects.messages, calls);
+    assert.equal(plain(dialects.messages.hear((await claude([user('x')])).text, false).calls[0].args), left);
+    const back = await claude([user('x'), { role: 'assistant', content: [{ type: 'tool_use', id: 't', name: 'f', input: data }] }]);
+    assert.equal(plain(p.asked.at(-1).body.messages[1].content[0].input), left);
+    assert.deepEqual(dialects.messages.hear(back.text, false).calls[0].args[mail], ['4111111111111111', 7.5]);
+    says(dialects.gemini, calls);
+    for (const spelled of ['functionResponse', 'function_response']) {
+      await google({ [spelled]: { name: 'f', response: data } });
+      assert.equal(plain(p.asked.at(-1).body.contents[0].parts[0][spelled].response), left);
+    }
+    says(dialects.responses);
+    await post('/v1/responses', { model: 'chat/m', prompt: { id: 'pmpt_theirs', variables: { name: mail } } });
+    assert.equal(plain(p.asked.at(-1).body.prompt.variables), '{"name":"<EMAIL>"}');
+  });
+
+  await t.test('names in arguments mean nothing to the gateway', async () => {
+    const args = { delta: 'one two', logprobs: ['a', 1], content: 'no JSON' }, calls = { text: '', calls: [{ name: 'f', args }], end: 'calls' };
+    says(dialects.gemini, calls, true);
+    assert.deepEqual(dialects.gemini.hear((await google({ text: 'x' }, 'streamGenerateContent?alt=sse')).text, true).calls[0].args, args);
+    says(dialects.messages, calls);
+    assert.equal((await claude([user('x')], 'form')).status, 200);
+  });
+
+  await t.test('the held end of a text goes on where its other parts stood', async () => {
+    const shapes = [
+      [(x) => ({ tool_calls: [{ index: 1, custom: { input: x } }] }), (d) => d.tool_calls?.[0].index === 1 && d.tool_calls[0].custom.input],
+      [(x) => ({ function_call: { arguments: x } }), (d) => d.function_call?.arguments],
+      [(x) => ({ audio: { transcript: x } }), (d) => d.audio?.transcript],
+      ...['text', 'summary'].map((k) => [(x) => ({ reasoning_details: [{ type: `reasoning.${k}`, index: 1, [k]: x }] }), (d) => d.reasoning_details?.[0].index === 1 && d.reasoning_details[0][k]]),
+      [(x) => ({ content: [{ type: 'text', text: x }] }), (d) => d.content?.[0].text],
+      [(x) => ({ content: [{ type: 'thinking', thinking: [{ type: 'text', text: x }] }] }), (d) => d.content?.[0].thinking[0].text]];
+    for (const [write, read] of shapes) {
+      const heard = await streamed(['To anna@exa', 'mple.com today'].map(write));
+      assert.equal(plain(heard.map((d) => read(d ?? {}) || '').join('')), '"To <EMAIL> today"', JSON.stringify(heard));
+    }
+  });
+
+  await t.test('an empty reason to end is none', async () => {
+    const heard = await streamed([{ content: 'anna@exa' }, { content: 'mple.com' }], '');
+    assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"<EMAIL>"');
+  });
+
+  await t.test('only what the model says is its answer', async () => {
+    const ask = (more) => post('/v1/responses', { model: 'chat/m', input: 'x', ...more }, 'words');
+    const echo = { object: 'response', instructions: 'Never name Acme.', tools: [{ type: 'function', name: 'f', description: 'Asks Acme.' }] };
+    for (const [text, status] of [['ok', 200], ['Acme', 403]]) {
+      says(dialects.responses, { text });
+      Object.assign(answer.body, echo);
+      assert.equal((await ask()).status, status);
+    }
+    says(dialects.responses, {}, true);
+    answer = answer.replaceAll('"object":"response"', JSON.stringify(echo).slice(1, -1));
+    assert.match((await ask({ stream: true })).text, /response\.completed.*Never name Acme/);
+    says(dialects.chat, { text: '{}' });
+    answer.body.provider = 'Acme';
+    answer.body.choices[0].message.reasoning_details = [{ type: 'reasoning.text', text: 'I think.' }];
+    assert.equal((await chat({}, 'words, form')).status, 200);
   });
 });
