@@ -390,13 +390,16 @@ struct outside *outside_start(const struct outside_ask *q)
     }
     for (size_t i = 0; i < q->guard->n_rules && q->guard->by == NULL; i++) {
         const struct spec_guardrail *g = guard_rules_spec(q->guard->rules[i]);
-        for (size_t k = 0; (g->on & q->side) != 0 && k < g->n_checks && o->n < CALLS_MAX; k++) {
-            if (spec_check_is_outside(&g->checks[k])) {
+        for (size_t k = 0; (g->on & q->side) != 0 && k < g->n_checks; k++) {
+            if (spec_check_is_outside(&g->checks[k]) && o->n == CALLS_MAX) {
+                q->guard->by = q->guard->rules[i]; /* None may be left out. */
+                q->guard->what = "too many checks that ask others";
+            } else if (spec_check_is_outside(&g->checks[k])) {
                 outside_add(o, q->guard->rules[i], k);
             }
         }
     }
-    if (o->n == 0) {
+    if (o->n == 0 || q->guard->by != NULL) {
         mem_free(o);
         return NULL;
     }

@@ -127,6 +127,13 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     }
   });
 
+  await t.test('no check is left out for the number of others', async () => {
+    const many = Array.from({ length: 32 }, () => webhook({ action: 'log' }));
+    await cluster.apply(asked('a-many', many), asked('b-many', many));
+    assert.equal((await ask('a bad one of many', { guards: 'a-many, b-many' })).status, 200);
+    assert.match((await ask('a bad one of more', { guards: 'a-many, b-many, lite' })).error, /too many checks that ask others/);
+  });
+
   await t.test('JSON Schema, look-around', async () => {
     const schema = { type: 'object', required: ['n'], properties: { n: { type: 'integer', minimum: 1 } }, additionalProperties: false };
     await cluster.apply(asked('form', [{ type: 'json_schema', schema }], ['output']), asked('around', [{ type: 'regex', deny: ['(\\w)\\1\\1', 'pass(?!age)'], action: 'redact' }], ['input', 'output']));
