@@ -282,7 +282,8 @@ static void call_change_done(struct submit *s)
         return;
     }
     c->revision = s->result.revision;
-    if (confirm_is_needed(c->ops, c->n_ops) || call_gives_key(c)) {
+    if (confirm_is_needed(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) ||
+        call_gives_key(c)) {
         confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
                       call_confirmed);
         return;

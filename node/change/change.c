@@ -90,7 +90,7 @@ static void change_submitted(struct submit *s)
     }
     if (s->result.status != 0) {
         c->err = s->result.err;
-    } else if (confirm_is_needed(&c->op, 1)) {
+    } else if (confirm_is_needed(consensus_fsm(c->by->consensus), &c->op, 1)) {
         confirm_begin(&c->confirm, c->by->confirmer, s->result.revision, &c->arena,
                       change_confirmed);
         return;

@@ -160,29 +160,29 @@ void confirmer_stop(struct confirmer *by)
 
 /* --- all nodes --- */
 
-static bool confirm_spec_has(const struct cmd_resource_op *op, const char *field)
+static bool confirm_revokes(const struct cmd_resource_op *op)
 {
     yyjson_doc *doc;
-    yyjson_val *v;
-    bool has;
+    bool revokes;
 
-    if (op->is_delete || slice_search(op->spec, slice_str(field)) == op->spec.n ||
+    if (op->is_delete) {
+        return true;
+    }
+    if (slice_search(op->spec, SLICE("revoked")) == op->spec.n ||
         json_parse_raw_numbers(op->spec, &doc, NULL) != 0) {
         return false;
     }
-    v = yyjson_obj_get(yyjson_doc_get_root(doc), field);
-    has = yyjson_is_true(v) || yyjson_is_obj(v);
+    revokes = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "revoked"));
     yyjson_doc_free(doc);
-    return has;
+    return revokes;
 }
 
-bool confirm_is_needed(const struct cmd_resource_op *ops, size_t n)
+bool confirm_is_needed(const struct fsm *f, const struct cmd_resource_op *ops, size_t n)
 {
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && fsm_level(f) >= CMD_LEVEL_CALL; i++) { /* Else none can be asked. */
         enum kind k = ops[i].kind;
-        if (k == KIND_PROMPT || k == KIND_GUARDRAIL ||
-            (k == KIND_ROUTE && confirm_spec_has(&ops[i], "cache")) ||
-            (k == KIND_KEY && confirm_spec_has(&ops[i], "revoked"))) {
+        if (k == KIND_PROMPT || k == KIND_GUARDRAIL || k == KIND_ROUTE || k == KIND_PROVIDER ||
+            (k == KIND_KEY && confirm_revokes(&ops[i]))) {
             return true;
         }
     }

@@ -32,8 +32,8 @@ struct confirm {
     void (*done)(struct confirm *c);
     size_t left;
 };
-/* Whether it is worth the wait: prompts, guardrails, routes with a cache, revoked keys. */
-bool confirm_is_needed(const struct cmd_resource_op *ops, size_t n);
+/* Whether it is worth the wait: prompts, guardrails, routes, providers, keys that end. */
+bool confirm_is_needed(const struct fsm *f, const struct cmd_resource_op *ops, size_t n);
 /* Calls @done once, never before returning; @c and @a live until then. */
 void confirm_begin(struct confirm *c, struct confirmer *by, uint64_t revision, struct arena *a,
                    void (*done)(struct confirm *c));

@@ -1,4 +1,4 @@
-// Once a purge, a prompt, a guardrail, a new key or a revocation has been answered, every worker of every node goes by it.
+// Once a purge, a prompt, a guardrail, a route, a new key or a revocation has been answered, every worker of every node goes by it.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -96,6 +96,19 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
       key = await cluster.key({ team: 'a' });
       await known(key.secret);
       return cluster.admin('POST', `keys/${key.id}/revoke`, {}, n);
+    }, async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 401));
+  });
+
+  await t.test('a new route', () => rounds(9,
+    (n, i) => cluster.admin('PUT', `routes/new${i}`, { targets: [{ provider: 'sim', model: 'echo' }] }, n),
+    async (n, i) => assert.equal((await ask(n, `new${i}`, 'q')).status, 200)));
+
+  await t.test('a key that is deleted', () => {
+    let key;
+    return rounds(6, async (n) => {
+      key = await cluster.key({ team: 'a' });
+      await known(key.secret);
+      return cluster.admin('DELETE', `keys/${key.id}`, undefined, n);
     }, async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 401));
   });
 
