@@ -121,6 +121,9 @@ static int cred_read_object(yyjson_val *obj, struct arena *a, struct cred *ret, 
     if (type.n > 0) {
         return cred_read_google(obj, type, a, ret, err);
     }
+    if (yyjson_is_obj(yyjson_obj_get(obj, "Credentials"))) { /* As `aws sts` prints them. */
+        obj = yyjson_obj_get(obj, "Credentials");
+    }
     ret->aws.id = MEMBERS(obj, a, "AccessKeyId", "aws_access_key_id");
     ret->aws.secret = MEMBERS(obj, a, "SecretAccessKey", "aws_secret_access_key");
     ret->aws.session = MEMBERS(obj, a, "SessionToken", "aws_session_token");

@@ -183,8 +183,64 @@ static bool provider_says_quota(struct slice body)
     return provider_says(body, words, ARRAY_LEN(words));
 }
 
-/* And that they have no such model, where they do not answer 404; or that what the request goes on
- * from lies with another account. */
+/* The text of the first member @quoted, up to a quote. @body may be cut: it is not parsed. */
+static struct slice provider_member(struct slice body, const char *quoted)
+{
+    size_t at = slice_search(body, slice_str(quoted)), n = strlen(quoted);
+
+    if (at == body.n) {
+        return SLICE("");
+    }
+    body = slice_trim(slice_of(body.p + at + n, body.n - at - n));
+    if (!slice_starts(body, SLICE(":"))) {
+        return SLICE("");
+    }
+    body = slice_trim(slice_of(body.p + 1, body.n - 1));
+    if (!slice_starts(body, SLICE("\""))) {
+        return SLICE("");
+    }
+    body = slice_of(body.p + 1, body.n - 1);
+    return slice_of(body.p, slice_find(body, '"'));
+}
+
+/* A 400 repeats what the client sent ("Unknown parameter: spend_limit"), and no client may make a
+ * key rest: only codes count, and how the vendor's own sentence begins. */
+static enum provider_verdict provider_blames_account(struct slice body)
+{
+    static const struct {
+        const char *begins;
+        enum provider_verdict verdict;
+    } sentences[] = {
+        {"Your credit balance is too low", PROVIDER_QUOTA},
+        {"You have reached your specified API usage limits", PROVIDER_QUOTA},
+        {"You have reached your specified workspace API usage limits", PROVIDER_QUOTA},
+        {"You exceeded your current quota", PROVIDER_QUOTA},
+        {"Incorrect API key provided", PROVIDER_AUTH}, /* xAI */
+        {"API key not valid", PROVIDER_AUTH},          /* Gemini, also in OpenAI's format. */
+    };
+    struct slice said = provider_member(body, "\"message\"");
+
+    if (slice_eq(provider_member(body, "\"reason\""), SLICE("API_KEY_INVALID"))) {
+        return PROVIDER_AUTH;
+    }
+    if (provider_says_quota(provider_member(body, "\"code\"")) ||
+        provider_says_quota(provider_member(body, "\"type\""))) {
+        return PROVIDER_QUOTA;
+    }
+    said = said.n > 0 ? said : provider_member(body, "\"error\"");
+    if (slice_search(body, SLICE(": Extra inputs")) < body.n) {
+        return PROVIDER_CLIENT_ERROR; /* Anthropic begins this one with the client's field. */
+    }
+    for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {
+        if (slice_starts(said, slice_str(sentences[i].begins))) {
+            return sentences[i].verdict;
+        }
+    }
+    return PROVIDER_CLIENT_ERROR;
+}
+
+/* Words by which they say that they have no such model, where they do not answer 404; or that what
+ * the request goes on from lies with another account. */
 static bool provider_says_no_model(struct slice body)
 {
     static const char *const words[] = {"model_not_found", "invalid_model", "Model Not Exist",
@@ -217,6 +273,8 @@ static bool provider_says_filtered(struct slice body)
 enum provider_verdict provider_classify(const struct provider *p, int status,
                                         const struct headers *h, struct slice body)
 {
+    enum provider_verdict blamed;
+
     (void)h;
     if (status >= 200 && status < 300) {
         return PROVIDER_OK;
@@ -248,12 +306,9 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     default:
         break;
     }
-    if (status == 400 && p->dialect == DIALECT_GEMINI &&
-        slice_search(body, SLICE("API_KEY_INVALID")) < body.n) {
-        return PROVIDER_AUTH;
-    }
-    if (status == 400 && provider_says_quota(body)) {
-        return PROVIDER_QUOTA;
+    blamed = status == 400 ? provider_blames_account(body) : PROVIDER_CLIENT_ERROR;
+    if (blamed != PROVIDER_CLIENT_ERROR) {
+        return blamed;
     }
     if (status == 400 && provider_says_no_model(body)) {
         return PROVIDER_NO_MODEL;

@@ -40,6 +40,12 @@ test('credentials', { timeout: 120000 }, async (t) => {
 
   const refusals = { 'bad-1': 401, poor: 429, odd: 403 };
   const p = await provider(t, {
+    '/picky/': ({ headers, body }) => {
+      if (headers.authorization === 'Bearer of-xai') return { status: 400, body: { code: 'Client specified an invalid argument', error: 'Incorrect API key provided: of***ai.' } };
+      if (headers.authorization === 'Bearer of-google') return { status: 400, body: [{ error: { code: 400, message: 'API key expired.', details: [{ reason: 'API_KEY_INVALID' }] } }] };
+      if (headers.authorization === 'Bearer at-its-limit') return { status: 400, body: { error: { message: 'Billing hard limit has been reached', code: 'billing_hard_limit_reached' } } };
+      return body.model === 'm' ? openai : { status: 400, body: { error: { message: body.model, type: 'invalid_request_error', param: 'spend_limit', code: null } } };
+    },
     '/chat/completions': ({ headers }) => {
       const status = refusals[headers.authorization?.replace('Bearer ', '')];
       return status ? { status, body: { error: { message: 'no', code: status === 429 ? 'insufficient_quota' : 'x' } } } : openai;
@@ -49,6 +55,8 @@ test('credentials', { timeout: 120000 }, async (t) => {
   });
   const w = await world(t, {
     turns: { dialect: 'openai', base_url: `${p.url}/v1`, api_keys: [{ value: 'bad-1' }, { env: 'ROTATED_API_KEY' }, { value: 'poor' }, { value: 'odd' }, { env: 'LACKING_API_KEY' }] },
+    picky: { dialect: 'openai', base_url: `${p.url}/picky`, api_keys: ['of-xai', 'of-google', 'at-its-limit', 'good-1', 'good-2'].map((value) => ({ value })) },
+    role: { dialect: 'bedrock', base_url: p.url, aws_region: 'eu-west-1', api_key: { value: JSON.stringify({ Credentials: { AccessKeyId: 'ASIAROLE', SecretAccessKey: 'role-secret', SessionToken: 'role-session' }, AssumedRoleUser: { Arn: 'arn' } }, null, 4) } },
     aws: { dialect: 'bedrock', base_url: p.url, aws_region: 'eu-west-1', api_key: { value: 'AKIDEXAMPLE:wJalrXUtnFEMI/K7MDENG' } },
     host: { dialect: 'bedrock', base_url: p.url, aws_region: 'us-west-2', identity: 'aws' },
     vertex: { dialect: 'gemini', base_url: `${p.url}/v1/projects/p/locations/l/publishers/google`, api_key: { value: account('one') } },
@@ -69,6 +77,16 @@ test('credentials', { timeout: 120000 }, async (t) => {
     assert.deepEqual(told.map((i) => i.state), ['refused', 'ok', 'refused', 'refused', 'unusable']);
     assert.equal(told[1].credential, 'env ROTATED_API_KEY');
     assert.doesNotMatch(JSON.stringify(told), /bad-1|good-2|poor/);
+  });
+  await t.test('a 400 makes a key rest when it is about the account, not when it repeats the client', async () => {
+    for (let i = 0; i < 5; i++) await good('picky/m');
+    for (const repeated of ['Unknown:spend_limit', 'Unknown:"code":"insufficient_quota"']) assert.equal((await ask(`picky/${repeated}`)).status, 400, repeated);
+    assert.deepEqual((await status('picky')).map((i) => i.state), ['refused', 'refused', 'refused', 'ok', 'ok']);
+  });
+  await t.test('AWS: what `aws sts assume-role` prints', async () => {
+    await good('role/anthropic.claude-x-v1:0');
+    assert.equal(p.asked.at(-1).headers['x-amz-security-token'], 'role-session');
+    assert.ok(signedWell(p.asked.at(-1), { secret: 'role-secret', region: 'eu-west-1', service: 'bedrock' }));
   });
   await t.test('AWS: signed with a key, and with that of the machine', async () => {
     await good('aws/anthropic.claude-x-v1:0');
