@@ -68,7 +68,7 @@ void cli_show(struct cli *cli, yyjson_val *rows, const struct table_column *colu
               unsigned n_columns);
 /* Appends @val as JSON. */
 void cli_add_json(struct buf *out, const yyjson_val *val);
-/* The whole file, "-" being stdin; @max bytes at most. The exit code. */
+/* The whole file as UTF-8, "-" being stdin; @max bytes at most. The exit code. */
 int cli_read_file(const char *name, size_t max, struct buf *ret);
 
 /* cmd_*.c: one function a command, named in the table of main.c. */

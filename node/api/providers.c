@@ -221,6 +221,11 @@ static const char *providers_listed(struct call *c, const struct post *p, struct
     bool found;
     size_t n = providers_count(buf_slice(&p->answer), model, &found);
 
+    if (slice_starts(slice_trim(buf_slice(&p->answer)), SLICE("<"))) {
+        *ret_good = false; /* Servers of web pages say 200 to any path and any credential. */
+        return "it answers with a web page: base_url may lack a part, such as /v1, or lead to a "
+               "login";
+    }
     *ret_good = found;
     if (!found) {
         return arena_printf(&c->arena, "it answers, and has no model %.*s among its %zu",

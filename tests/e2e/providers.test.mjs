@@ -1,5 +1,7 @@
 // `quoratectl provider`: a vendor by its name, any server by its address; what a test of one says.
 import assert from 'node:assert';
+import fs from 'node:fs';
+import path from 'node:path';
 import test from 'node:test';
 import { freePorts } from './lib/cluster.mjs';
 import { provider, world } from './lib/provider.mjs';
@@ -9,6 +11,7 @@ const chat = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choic
 test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   const good = ({ headers }) => headers.authorization === 'Bearer sk-good' || headers['x-api-key'] === 'sk-good';
   const p = await provider(t, {
+    '/page/': () => '<!doctype html><title>Sign in</title>',
     '/v1/models': (q) => (good(q) ? { object: 'list', data: [{ id: 'gpt-a' }, { id: 'gpt-b' }] } : { status: 401, body: { error: { message: 'Incorrect API key provided: sk-bad', code: 'invalid_api_key' } } }),
     '/v1/chat/completions': (q) => (good(q) ? chat : { status: 401, body: { error: { message: 'no' } } }),
   });
@@ -51,6 +54,21 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   await t.test('status tells of each credential', async () => {
     const r = await run('provider', 'status', '-o', 'json');
     assert.deepEqual(JSON.parse(r.out).filter((i) => i.provider === 'two').map((i) => i.state), ['ok', 'ok']);
+  });
+  await t.test('test: a web page is no provider', async () => {
+    assert.equal((await run('provider', 'add', 'page', '--url', `${p.url}/page`)).code, 0);
+    const r = await w.cluster.until('it is known', async () => { const x = await run('provider', 'test', 'page'); return x.out !== '' && x; });
+    assert.match(`${r.code} ${r.out}`, /^1 .*it answers with a web page/s);
+  });
+  await t.test('add: a file as Windows writes it', async () => {
+    const text = '\ufeffsk-good\r\n';
+    for (const [name, bytes] of Object.entries({ marked: Buffer.from(text), little: Buffer.from(text, 'utf16le'), big: Buffer.from(text, 'utf16le').swap16() })) {
+      const file = path.join(w.cluster.dir, name);
+      fs.writeFileSync(file, bytes);
+      assert.equal((await run('provider', 'add', name, '--url', `${p.url}/v1`, '--key-file', file)).code, 0, name);
+      const r = await w.cluster.until('it is known', async () => { const x = await run('provider', 'test', name); return x.out !== '' && x; });
+      assert.equal(r.code, 0, r.out);
+    }
   });
   await t.test('what is missing is said', async () => {
     const says = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
