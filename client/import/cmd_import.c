@@ -2,6 +2,7 @@
  * or nowhere, on stderr. No node is asked: `diff` and `apply` do that. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/spec/spec.h"
 #include "base/yaml.h"
@@ -32,7 +33,10 @@ static int import_read_config(const char *name, struct buf *ret_json)
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
 
     if (rc == CLI_OK && yaml_to_json(buf_slice(&text), import_on_doc, ret_json, &err) != 0) {
-        rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
+        rc = cli_fail(CLI_REFUSED, "%s: %s%s", name, err.text,
+                      strstr(err.text, "anchors") != NULL
+                          ? "; this writes them out: yq 'explode(.)' FILE > plain.yaml"
+                          : "");
     }
     buf_deinit(&text);
     return rc;
@@ -77,6 +81,9 @@ int cmd_import_litellm(struct cli *cli)
     rc = import_read_config(cli->args.words[0], &config);
     if (rc == CLI_OK && cli_opt(cli, OPT_DB) != NULL) {
         rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, &dump);
+        if (rc == CLI_OK && dump.n == 0) {
+            rc = cli_fail(CLI_REFUSED, "%s is empty: has pg_dump failed?", cli_opt(cli, OPT_DB));
+        }
     }
     if (rc == CLI_OK) {
         const struct litellm_source from = {.config = buf_slice(&config),

@@ -210,6 +210,25 @@ static void litellm_budget(struct litellm *l, struct slice owner, const struct l
     }
 }
 
+/* As LiteLLM reads a number: also 1_000_000, 600.0, and from a variable. */
+static bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret)
+{
+    struct slice unset, value = litellm_resolve(l, text, &unset);
+    char *digits = arena_alloc(&l->arena, value.n + 1);
+    size_t n = 0;
+    i128 v;
+
+    for (size_t i = 0; i < value.n; i++) {
+        digits[n] = value.p[i];
+        n += value.p[i] != '_';
+    }
+    if (amount_parse_number(slice_of(digits, n), 0, &v) != 0 || v < 0 || v > RATES_MAX) {
+        return false;
+    }
+    *ret = (uint64_t)v;
+    return true;
+}
+
 void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_match *m,
                    const struct litellm_bounds *b)
 {
@@ -226,7 +245,12 @@ void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_m
         litellm_budget(l, owner, m, b);
     }
     for (size_t i = 0; i < ARRAY_LEN(rates); i++) {
-        if (scan_u64(rates[i].value, RATES_MAX, &n) != 0) {
+        if (rates[i].value.n == 0) {
+            continue;
+        }
+        if (!litellm_rate(l, rates[i].value, &n)) {
+            litellm_note(l, "%.*s: a limit of \"%.*s\" is not understood: left out",
+                         SLICE_FMT(owner), SLICE_FMT(rates[i].value));
             continue;
         }
         if (w == NULL) {

@@ -1,5 +1,6 @@
 /* model_list: deployments of one name are a route of that name. */
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/money.h"
 #include "client/litellm/litellm_i.h"
 
@@ -23,6 +24,13 @@ static struct deployments models_read(struct litellm *l)
     struct deployments all = {NULL, 0};
     size_t i, n;
 
+    yyjson_arr_foreach(list, i, n, item)
+    { /* Wildcards first: their clients name the provider, which must not become openai-2. */
+        struct slice model;
+        if (slice_ends(litellm_text(item, "model_name"), SLICE("/*"))) {
+            (void)litellm_provider_of(l, litellm_at(item, "litellm_params"), &model);
+        }
+    }
     all.of = arena_zalloc(&l->arena, (yyjson_arr_size(list) + 1) * sizeof *all.of);
     yyjson_arr_foreach(list, i, n, item)
     {
@@ -126,7 +134,7 @@ static void models_price(struct litellm *l, const struct deployment *d)
 
 /* --- routes --- */
 
-struct slice litellm_route_name(struct litellm *l, struct slice model)
+static struct slice models_plain_name(struct litellm *l, struct slice model)
 {
     char *text = arena_strdup(&l->arena, model);
 
@@ -136,6 +144,30 @@ struct slice litellm_route_name(struct litellm *l, struct slice model)
         *c = plain ? *c : '-';
     }
     return slice_of(text, model.n < NAME_BYTES_MAX ? model.n : NAME_BYTES_MAX);
+}
+
+struct slice litellm_route_name(struct litellm *l, struct slice model)
+{
+    struct slice name = models_plain_name(l, model);
+    uint8_t hash[SHA256_BYTES];
+    char hex[2 * SHA256_BYTES + 1];
+    yyjson_val *item;
+    size_t i, n;
+
+    if (slice_eq(name, model)) {
+        return name;
+    }
+    yyjson_arr_foreach(litellm_at(l->config, "model_list"), i, n, item)
+    { /* "GPT 4" beside "GPT-4", or two names in another script. */
+        struct slice other = litellm_text(item, "model_name");
+        if (!slice_eq(other, model) && slice_eq(models_plain_name(l, other), name)) {
+            crypto_sha256(model, hash);
+            hex_encode(hash, sizeof hash, hex);
+            name.n = name.n < NAME_BYTES_MAX - 7 ? name.n : NAME_BYTES_MAX - 7;
+            return slice_str(arena_printf(&l->arena, "%.*s-%.6s", SLICE_FMT(name), hex));
+        }
+    }
+    return name;
 }
 
 /* A setting of the router, wherever it stands. */
@@ -162,15 +194,34 @@ static yyjson_val *models_fallbacks(struct litellm *l, struct slice name)
     return models_setting(l, "default_fallbacks");
 }
 
-static void models_add_target(struct jsonw *w, const struct deployment *d, struct slice weight)
+/* In thousandths; 1000 unless it says one. */
+static uint64_t models_weight(const struct deployment *d)
 {
-    uint64_t n;
+    i128 v;
 
+    if (amount_parse_number(litellm_text(d->params, "weight"), 3, &v) != 0 || v < 0) {
+        return 1000;
+    }
+    return v < 1000000000 ? (uint64_t)v : 1000000000;
+}
+
+/* Weights are whole here: beside a 0.25, all of its name are in thousandths. */
+static void models_add_target(struct jsonw *w, const struct deployments *all,
+                              const struct deployment *d)
+{
+    uint64_t weight = models_weight(d);
+    bool whole = true;
+
+    for (size_t i = 0; i < all->n; i++) {
+        whole = whole &&
+                (!slice_eq(all->of[i].name, d->name) || models_weight(&all->of[i]) % 1000 == 0);
+    }
+    weight = whole ? weight / 1000 : weight < 1000000 ? weight : 1000000;
     jsonw_obj(w);
     jsonw_kslice(w, "provider", d->provider->name);
     jsonw_kslice(w, "model", d->model);
-    if (weight.n > 0 && scan_u64(weight, 1000000, &n) == 0) {
-        jsonw_ku64(w, "weight", n);
+    if (weight != 1) {
+        jsonw_ku64(w, "weight", weight);
     }
     jsonw_obj_end(w);
 }
@@ -194,7 +245,7 @@ static size_t models_add_targets(struct jsonw *w, const struct deployments *all,
                 order = 1001;
             }
             if (order == at && n < room) {
-                models_add_target(w, d, litellm_text(d->params, "weight"));
+                models_add_target(w, all, d);
                 n++;
             } else if (order > at && order < next) {
                 next = order;
@@ -347,8 +398,8 @@ static void models_route(struct litellm *l, const struct deployments *all, size_
     }
     if (slice_find(d->name, '*') < d->name.n) {
         if (d->provider == NULL || !models_is_direct(d)) {
-            litellm_note(l, "model_name %.*s: clients ask for provider/model here",
-                         SLICE_FMT(d->name));
+            litellm_note(l, "model_name %.*s: clients ask for %.*s/MODEL here", SLICE_FMT(d->name),
+                         SLICE_FMT(d->provider != NULL ? d->provider->name : SLICE("PROVIDER")));
         }
         return;
     }

@@ -7,12 +7,14 @@
 #include "client/litellm/litellm_i.h"
 
 #define PEOPLE_ELEMENT_BYTES_MAX (64u << 10)
-#define PEOPLE_OTHERS            "litellm" /* The team of keys that have none there. */
+#define PEOPLE_MODELS_BYTES_MAX  (1u << 20)
+#define PEOPLE_NO_MODEL          "no-default-models" /* Matches none; an empty list is all. */
+#define PEOPLE_OTHERS            "litellm"           /* The team of keys that have none there. */
 
 struct people {
     struct litellm *l;
-    struct strmap orgs, teams; /* Their id -> its name here, as C text in the arena. */
-    struct strmap models;      /* A team's id -> its `models`, likewise. */
+    struct strmap orgs, teams;              /* Their id -> its name here, as C text in the arena. */
+    struct strmap team_models, user_models; /* Their id -> their `models`, likewise. */
     bool has_others;
 };
 
@@ -31,6 +33,12 @@ static struct slice people_name(const struct strmap *names, struct slice id)
 static void people_keep(struct people *p, struct strmap *names, struct slice id, struct slice text)
 {
     (void)strmap_put(names, id, arena_strdup(&p->l->arena, text));
+}
+
+static bool people_is_all(struct slice models)
+{
+    return slice_eq(models, SLICE("")) || slice_eq(models, SLICE("{}")) ||
+           slice_search(models, SLICE("all-proxy-models")) < models.n;
 }
 
 /* --- budgets --- */
@@ -97,6 +105,36 @@ static void people_model_budgets(struct people *p, yyjson_val *row, const char *
     yyjson_doc_free(doc);
 }
 
+/* What restricts a key, team or organisation there, and does not here. */
+static void people_note_rest(struct litellm *l, yyjson_val *row, const char *what,
+                             struct slice name)
+{
+    static const char *const columns[] = {"aliases", "allowed_routes", "soft_budget"};
+    static const char *const members[] = {"guardrails", "model_rpm_limit", "model_tpm_limit",
+                                          "enforced_params"};
+    struct slice models = litellm_text(row, "models");
+    yyjson_doc *doc = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
+        struct slice text = litellm_text(row, columns[i]);
+        if (text.n > 0 && !slice_eq(text, SLICE("{}")) && !slice_eq(text, SLICE("\"{}\""))) {
+            litellm_note(l, "%s %.*s: %s: not brought over", what, SLICE_FMT(name), columns[i]);
+        }
+    }
+    if (strcmp(what, "org") == 0 && !people_is_all(models)) {
+        litellm_note(l, "org %.*s: models: not brought over", SLICE_FMT(name));
+    }
+    if (json_parse_loose_raw(litellm_text(row, "metadata"), &doc) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        if (yyjson_get_len(yyjson_obj_get(yyjson_doc_get_root(doc), members[i])) > 0) {
+            litellm_note(l, "%s %.*s: %s: not brought over", what, SLICE_FMT(name), members[i]);
+        }
+    }
+    yyjson_doc_free(doc);
+}
+
 static void people_bound(struct people *p, yyjson_val *row, const char *what, struct slice name)
 {
     const struct litellm_match m = {{{what, name}, {"", {"", 0}}}};
@@ -104,6 +142,7 @@ static void people_bound(struct people *p, yyjson_val *row, const char *what, st
 
     litellm_bound(p->l, name, &m, &b);
     people_model_budgets(p, row, what, name);
+    people_note_rest(p->l, row, what, name);
 }
 
 /* --- organisations, teams, users --- */
@@ -141,7 +180,7 @@ static void people_teams(struct people *p)
         }
         litellm_close(p->l);
         people_keep(p, &p->teams, id, name);
-        people_keep(p, &p->models, id, litellm_text(row, "models"));
+        people_keep(p, &p->team_models, id, litellm_text(row, "models"));
         people_bound(p, row, "team", name);
     }
 }
@@ -167,56 +206,110 @@ static void people_users(struct people *p, const char *table)
     }
 }
 
+/* What one person may spend of a team's. */
+static void people_members(struct people *p)
+{
+    yyjson_val *row;
+    size_t i, n;
+
+    yyjson_arr_foreach(people_table(p->l, "LiteLLM_TeamMembership"), i, n, row)
+    {
+        struct slice team = people_name(&p->teams, litellm_text(row, "team_id"));
+        struct slice user = litellm_text(row, "user_id");
+        const struct litellm_match m = {{{"team", team}, {"user", user}}};
+        const struct litellm_bounds b = people_bounds(p->l, row);
+        if (team.n > 0 && user.n > 0 && user.n <= NAME_BYTES_MAX) {
+            litellm_bound(p->l,
+                          slice_str(arena_printf(&p->l->arena, "%.*s-%.*s", SLICE_FMT(team),
+                                                 SLICE_FMT(user))),
+                          &m, &b);
+        }
+    }
+}
+
 /* --- keys --- */
 
-/* A group of models ("beta") stands for those that are in it. */
-static void people_add_model(struct people *p, struct jsonw *w, struct slice name)
+static void people_add_name(struct people *p, struct buf *names, struct slice name)
+{
+    name = slice_find(name, '*') < name.n ? name : litellm_route_name(p->l, name);
+    buf_add_slice(names, name);
+    buf_add_u8(names, '\n');
+}
+
+/* The patterns of @models as they are called here, a line each. A group of models ("beta") stands
+ * for those that are in it. */
+static void people_expand(struct people *p, struct slice models, struct buf *ret)
 {
     yyjson_val *item, *group;
     size_t i, n, k, m;
-    bool found = false;
-
-    yyjson_arr_foreach(litellm_at(p->l->config, "model_list"), i, n, item)
-    {
-        yyjson_arr_foreach(litellm_at(item, "model_info.access_groups"), k, m, group)
-        {
-            if (slice_eq(json_slice(group), name)) {
-                jsonw_slice(w, litellm_route_name(p->l, litellm_text(item, "model_name")));
-                found = true;
-            }
-        }
-    }
-    if (!found) {
-        jsonw_slice(w, slice_find(name, '*') < name.n ? name : litellm_route_name(p->l, name));
-    }
-}
-
-static bool people_is_all(struct slice models)
-{
-    return slice_eq(models, SLICE("")) || slice_eq(models, SLICE("{}")) ||
-           slice_search(models, SLICE("all-proxy-models")) < models.n;
-}
-
-/* A key without models of its own has its team's. */
-static void people_add_models(struct people *p, struct jsonw *w, yyjson_val *row)
-{
-    struct slice models = litellm_text(row, "models");
     struct buf one;
 
-    if (models.n <= 2 || slice_search(models, SLICE("all-team-models")) < models.n) {
-        models = people_name(&p->models, litellm_text(row, "team_id"));
-    }
+    buf_init(ret, PEOPLE_MODELS_BYTES_MAX);
     if (people_is_all(models)) {
+        buf_add_str(ret, "*\n");
         return;
     }
     buf_init(&one, PEOPLE_ELEMENT_BYTES_MAX);
+    while (dump_next_element(&models, &one)) {
+        size_t before = ret->n;
+        yyjson_arr_foreach(litellm_at(p->l->config, "model_list"), i, n, item)
+        {
+            yyjson_arr_foreach(litellm_at(item, "model_info.access_groups"), k, m, group)
+            {
+                if (slice_eq(json_slice(group), buf_slice(&one))) {
+                    people_add_name(p, ret, litellm_text(item, "model_name"));
+                }
+            }
+        }
+        if (ret->n == before && one.n > 0) {
+            people_add_name(p, ret, buf_slice(&one));
+        }
+    }
+    buf_deinit(&one);
+}
+
+/* Those of @names that one of @patterns covers, and that are not in @told yet. */
+static void people_add_covered(struct jsonw *w, struct slice names, struct slice patterns,
+                               struct strmap *told)
+{
+    struct slice name, pattern;
+
+    while (scan_token(&names, '\n', names.n, &name) == 0) {
+        for (struct slice rest = patterns; scan_token(&rest, '\n', rest.n, &pattern) == 0;) {
+            if (slice_glob(pattern, name) && strmap_put(told, name, w) == NULL) {
+                jsonw_slice(w, name);
+            }
+        }
+    }
+}
+
+/* LiteLLM asks the key's list and its team's; of a key without a team, its user's. */
+static void people_add_models(struct people *p, struct jsonw *w, yyjson_val *row)
+{
+    struct slice own = litellm_text(row, "models"), team = litellm_text(row, "team_id");
+    struct slice above = team.n > 0 ? people_name(&p->team_models, team)
+                                    : people_name(&p->user_models, litellm_text(row, "user_id"));
+    struct buf owns, aboves;
+    struct strmap told;
+
+    own = slice_search(own, SLICE("all-team-models")) < own.n ? SLICE("") : own;
+    if (people_is_all(own) && people_is_all(above)) {
+        return;
+    }
+    people_expand(p, own, &owns);
+    people_expand(p, above, &aboves);
+    strmap_init(&told);
     jsonw_key(w, "models");
     jsonw_arr(w);
-    while (dump_next_element(&models, &one)) {
-        people_add_model(p, w, buf_slice(&one));
+    people_add_covered(w, buf_slice(&owns), buf_slice(&aboves), &told);
+    people_add_covered(w, buf_slice(&aboves), buf_slice(&owns), &told);
+    if (told.n_live == 0) {
+        jsonw_str(w, PEOPLE_NO_MODEL);
     }
     jsonw_arr_end(w);
-    buf_deinit(&one);
+    strmap_deinit(&told);
+    buf_deinit(&owns);
+    buf_deinit(&aboves);
 }
 
 /* "2026-12-31 00:00:00" -> "2026-12-31T00:00:00Z" */
@@ -310,7 +403,12 @@ void litellm_people(struct litellm *l)
 
     strmap_init(&p.orgs);
     strmap_init(&p.teams);
-    strmap_init(&p.models);
+    strmap_init(&p.team_models);
+    strmap_init(&p.user_models);
+    yyjson_arr_foreach(people_table(l, "LiteLLM_UserTable"), i, n, row)
+    {
+        people_keep(&p, &p.user_models, litellm_text(row, "user_id"), litellm_text(row, "models"));
+    }
     people_orgs(&p);
     people_teams(&p);
     people_master_key(&p);
@@ -320,7 +418,12 @@ void litellm_people(struct litellm *l)
     }
     people_users(&p, "LiteLLM_UserTable");
     people_users(&p, "LiteLLM_EndUserTable");
+    people_members(&p);
+    if (yyjson_arr_size(people_table(l, "LiteLLM_ProxyModelTable")) > 0) {
+        litellm_note(l, "the database has models that were added in the dashboard: add them");
+    }
     strmap_deinit(&p.orgs);
     strmap_deinit(&p.teams);
-    strmap_deinit(&p.models);
+    strmap_deinit(&p.team_models);
+    strmap_deinit(&p.user_models);
 }

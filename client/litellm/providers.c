@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "client/litellm/litellm_i.h"
 
+#define PROVIDER_HEADERS_BYTES_MAX (1u << 20)
+
 /* LiteLLM's names where they are not ours, and the variable that it reads when no api_key is
  * given; without a row the name is ours and the variable NAME_API_KEY. */
 static const struct {
@@ -16,6 +18,7 @@ static const struct {
     {"perplexity", "perplexity", "PERPLEXITYAI_API_KEY"},
     {"text-completion-openai", "openai", "OPENAI_API_KEY"},
     {"together_ai", "together", "TOGETHERAI_API_KEY"},
+    {"vertex_ai_beta", "vertex", ""},
     /* Servers of one's own, of OpenAI's format: */
     {"custom_openai", "", ""},
     {"hosted_vllm", "", "HOSTED_VLLM_API_KEY"},
@@ -34,10 +37,11 @@ struct provider_ask {     /* What a deployment says of who answers. */
     const char *ours;     /* A vendor of vendor.def; "": a server of one's own. */
     const char *variable; /* With its credential, if nothing else says. */
     struct slice model;
-    struct slice base; /* "" by its vendor. */
-    struct slice key;  /* As written. */
-    struct slice organization, region;
-    yyjson_val *headers;
+    struct slice base;    /* "" by its vendor. */
+    struct slice key;     /* As written. */
+    struct slice region;  /* Of AWS. */
+    const char *identity; /* The cloud whose own ways find the credential; "": none. */
+    struct slice headers; /* A JSON object; "": none. */
 };
 
 static bool provider_row(struct slice theirs, struct provider_ask *a)
@@ -52,8 +56,7 @@ static bool provider_row(struct slice theirs, struct provider_ask *a)
         }
     }
     v = vendor_find(theirs);
-    /* Where each customer has an address, the name alone says nothing. */
-    a->ours = v != NULL && (v->base_url != NULL || strcmp(v->name, "azure") == 0) ? v->name : "";
+    a->ours = v != NULL ? v->name : "";
     a->variable = NULL;
     return v != NULL;
 }
@@ -123,45 +126,186 @@ static struct slice provider_cut(struct slice url, const char *const *tails, siz
     return url;
 }
 
-/* "together_ai" -> TOGETHER_AI_API_KEY */
-static struct slice provider_variable(struct litellm *l, const struct provider_ask *a)
+static bool provider_is(const struct provider_ask *a, const char *vendor)
 {
-    char *text;
+    return strcmp(a->ours, vendor) == 0;
+}
 
-    if (a->variable != NULL && a->variable[0] != 0) {
-        return slice_str(a->variable);
+/* What @text stands for; "" when it names a variable that is not set, which is noted. */
+static struct slice provider_value(struct litellm *l, struct slice text)
+{
+    struct slice unset, value = litellm_resolve(l, text, &unset);
+
+    if (unset.n > 0 && value.n == 0 && litellm_note_first(l, text)) {
+        litellm_note(l, "the variable %.*s is not set here: what it would say is missing",
+                     SLICE_FMT(unset));
     }
-    text = arena_printf(&l->arena, "%.*s_API_KEY", SLICE_FMT(a->theirs));
+    return value;
+}
+
+/* A member of the deployment, or else the variable that LiteLLM reads in its place. */
+static struct slice provider_setting(struct litellm *l, yyjson_val *params, const char *key,
+                                     const char *variable)
+{
+    struct slice text = provider_text(l, params, key), unset;
+
+    if (text.n > 0 || variable == NULL) {
+        return provider_value(l, text);
+    }
+    return litellm_resolve(l, slice_str(arena_printf(&l->arena, "os.environ/%s", variable)),
+                           &unset);
+}
+
+/* "together_ai", "_API_KEY" -> TOGETHER_AI_API_KEY */
+static const char *provider_variable(struct litellm *l, struct slice theirs, const char *tail)
+{
+    char *text = arena_printf(&l->arena, "%.*s%s", SLICE_FMT(theirs), tail);
+
     for (char *c = text; *c != 0; c++) {
         *c = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c == '-' ? '_' : *c);
     }
-    return slice_str(text);
+    return text;
+}
+
+/* Whoever has set OPENAI_API_BASE does not mean the vendor's own address. */
+static struct slice provider_usual_base(struct litellm *l, const struct provider_ask *a)
+{
+    struct slice theirs = slice_eq(a->theirs, SLICE("ollama_chat")) ? SLICE("ollama") : a->theirs;
+    struct slice base = provider_setting(l, NULL, "", provider_variable(l, theirs, "_API_BASE"));
+
+    if (base.n == 0 && (provider_is(a, "openai") || provider_is(a, "anthropic"))) {
+        base = provider_setting(l, NULL, "", provider_variable(l, slice_str(a->ours), "_BASE_URL"));
+    }
+    return base;
+}
+
+static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+{
+    struct slice id = provider_text(l, params, "aws_access_key_id");
+    struct slice endpoint =
+        provider_setting(l, params, "aws_bedrock_runtime_endpoint", "AWS_BEDROCK_RUNTIME_ENDPOINT");
+
+    a->region = provider_setting(l, params, "aws_region_name", "AWS_REGION_NAME");
+    a->region = a->region.n > 0 ? a->region : provider_setting(l, NULL, "", "AWS_REGION");
+    if (a->region.n == 0) {
+        a->region = SLICE("us-east-1");
+        if (litellm_note_first(l, SLICE("aws region"))) {
+            litellm_note(l, "provider bedrock: no region is said: us-east-1 is taken");
+        }
+    }
+    a->base = a->base.n > 0 ? a->base : endpoint;
+    if (a->base.n == 0) {
+        a->base = slice_str(arena_printf(&l->arena, "https://bedrock-runtime.%.*s.amazonaws.com",
+                                         SLICE_FMT(a->region)));
+    }
+    if (a->key.n == 0 && id.n > 0 && !slice_eq(id, SLICE("os.environ/AWS_ACCESS_KEY_ID"))) {
+        struct slice secret = provider_setting(l, params, "aws_secret_access_key", NULL);
+        struct slice session = provider_setting(l, params, "aws_session_token", NULL);
+        id = provider_value(l, id);
+        if (id.n > 0 && secret.n > 0) {
+            a->key = slice_str(arena_printf(&l->arena, "%.*s:%.*s%s%.*s", SLICE_FMT(id),
+                                            SLICE_FMT(secret), session.n > 0 ? ":" : "",
+                                            SLICE_FMT(session)));
+        }
+    }
+    if (a->key.n == 0 && provider_setting(l, NULL, "", "AWS_BEARER_TOKEN_BEDROCK").n > 0) {
+        a->key = SLICE("os.environ/AWS_BEARER_TOKEN_BEDROCK");
+    }
+    a->identity = a->key.n == 0 ? "aws" : "";
+}
+
+/* Gemini and Claude. The address stays "" for other models, and without a project. */
+static void provider_vertex(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+{
+    struct slice project = provider_setting(l, params, "vertex_ai_project", NULL);
+    struct slice place = provider_setting(l, params, "vertex_ai_location", NULL), host = a->base;
+    struct slice account = provider_setting(l, params, "vertex_credentials", NULL);
+    bool claude = slice_starts(a->model, SLICE("claude"));
+
+    project =
+        project.n > 0 ? project : provider_setting(l, params, "vertex_project", "VERTEXAI_PROJECT");
+    place =
+        place.n > 0 ? place : provider_setting(l, params, "vertex_location", "VERTEXAI_LOCATION");
+    place = place.n > 0 ? place : SLICE("us-central1");
+    if (host.n == 0) {
+        host = slice_eq(place, SLICE("global"))
+                   ? SLICE("https://aiplatform.googleapis.com")
+                   : slice_str(arena_printf(&l->arena, "https://%.*s-aiplatform.googleapis.com",
+                                            SLICE_FMT(place)));
+    }
+    if (slice_search(host, SLICE("/publishers/")) < host.n) {
+        a->base = slice_of(host.p, slice_search(host, SLICE("/models/")));
+    } else if (project.n > 0 && (claude || slice_starts(a->model, SLICE("gemini")))) {
+        host.n -= slice_ends(host, SLICE("/v1")) ? 3 : 0;
+        a->base = slice_str(arena_printf(
+            &l->arena, "%.*s/v1/projects/%.*s/locations/%.*s/publishers/%s", SLICE_FMT(host),
+            SLICE_FMT(project), SLICE_FMT(place), claude ? "anthropic" : "google"));
+    } else {
+        a->base = SLICE("");
+    }
+    if (slice_starts(slice_trim(account), SLICE("{"))) {
+        a->key = slice_trim(account);
+    } else if (account.n > 0 && litellm_note_first(l, SLICE("vertex file"))) {
+        litellm_note(
+            l, "vertex_credentials: name its file in GOOGLE_APPLICATION_CREDENTIALS of each node");
+    }
+    a->identity = a->key.n == 0 ? "google" : "";
+}
+
+static struct slice provider_headers(struct litellm *l, yyjson_val *params)
+{
+    struct slice organization = provider_setting(l, params, "organization", NULL), text;
+    yyjson_val *key, *value;
+    struct jsonw w;
+    struct buf out;
+    size_t i, n;
+
+    buf_init(&out, PROVIDER_HEADERS_BYTES_MAX);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    litellm_put(&w, "OpenAI-Organization", organization);
+    yyjson_obj_foreach(litellm_at(params, "extra_headers"), i, n, key, value)
+    {
+        jsonw_key_slice(&w, json_slice(key));
+        jsonw_slice(&w, provider_value(l, field_text(value)));
+    }
+    jsonw_obj_end(&w);
+    text = out.n > 2 && !out.full ? arena_slice(&l->arena, buf_slice(&out)) : SLICE("");
+    buf_deinit(&out);
+    return text;
 }
 
 /* What is not said, as LiteLLM would have it: so that the same is one provider. */
-static void provider_complete(struct litellm *l, struct provider_ask *a)
+static void provider_complete(struct litellm *l, yyjson_val *params, struct provider_ask *a)
 {
     static const char *const tails[] = {"/chat/completions", "/v1/messages", "/v1"};
+    const char *variable = a->variable != NULL && a->variable[0] != 0
+                               ? a->variable
+                               : provider_variable(l, a->theirs, "_API_KEY");
 
-    a->base = provider_cut(a->base, tails, strcmp(a->ours, "anthropic") == 0 ? 3 : 1);
-    if (a->key.n == 0 && (a->base.n == 0 || a->ours[0] != 0)) {
-        a->key = slice_str(
-            arena_printf(&l->arena, "os.environ/%.*s", SLICE_FMT(provider_variable(l, a))));
+    a->base = a->base.n > 0 ? a->base : provider_usual_base(l, a);
+    a->base = provider_cut(a->base, tails, provider_is(a, "anthropic") ? 3 : 1);
+    a->headers = provider_headers(l, params);
+    if (provider_is(a, "bedrock")) {
+        provider_bedrock(l, params, a);
+    } else if (provider_is(a, "vertex")) {
+        provider_vertex(l, params, a);
+    } else if (a->key.n == 0 && /* A server of one's own may want none. */
+               (a->ours[0] != 0 || provider_setting(l, NULL, "", variable).n > 0)) {
+        a->key = slice_str(arena_printf(&l->arena, "os.environ/%s", variable));
     }
 }
 
 /* False: whose model it is, nobody knows. */
 static bool provider_read(struct litellm *l, yyjson_val *params, struct provider_ask *a)
 {
-    struct slice model = litellm_text(params, "model"), said, unset;
+    struct slice model = provider_value(l, litellm_text(params, "model")), said, unset;
     size_t slash = slice_find(model, '/');
 
-    *a = (struct provider_ask){.ours = "", .headers = litellm_at(params, "extra_headers")};
+    *a = (struct provider_ask){.ours = "", .identity = ""};
     a->base = provider_text(l, params, "api_base");
     a->base = a->base.n > 0 ? a->base : provider_text(l, params, "base_url");
     a->key = provider_text(l, params, "api_key");
-    a->organization = provider_text(l, params, "organization");
-    a->region = provider_text(l, params, "aws_region_name");
     said = litellm_text(params, "custom_llm_provider");
     if (slash < model.n && provider_row(slice_of(model.p, slash), a)) {
         a->theirs = slice_of(model.p, slash);
@@ -190,7 +334,7 @@ static bool provider_read(struct litellm *l, yyjson_val *params, struct provider
         }
         a->ours = ""; /* A server at an address: of OpenAI's format, as most are. */
     }
-    provider_complete(l, a);
+    provider_complete(l, params, a);
     return a->model.n > 0;
 }
 
@@ -213,28 +357,47 @@ static const struct vendor *provider_vendor_at(struct slice url)
     return at < host.n ? vendor_of_host(slice_of(host.p + at + 3, host.n - at - 3)) : NULL;
 }
 
+/* What stands before @own, which the vendor's API begins with: a proxy's path is kept. */
+static struct slice provider_before(struct litellm *l, struct slice url, const char *own)
+{
+    size_t host = provider_host(url).n;
+    struct slice path;
+
+    url.n = slice_find(url, '?');
+    host = host < url.n ? host : url.n;
+    path = slice_str(arena_printf(&l->arena, "%.*s/", (int)(url.n - host), url.p + host));
+    host += slice_search(path, slice_str(own));
+    return slice_of(url.p, host < url.n ? host : url.n);
+}
+
+static const char *provider_dialect(const struct provider_ask *a)
+{
+    if (provider_is(a, "vertex")) {
+        return slice_ends(a->base, SLICE("/anthropic")) ? "anthropic" : "gemini";
+    }
+    return provider_is(a, "anthropic") || provider_is(a, "bedrock") || provider_is(a, "gemini")
+               ? a->ours
+               : "openai";
+}
+
 /* dialect and base_url, or vendor. */
 static void provider_add_address(struct litellm *l, struct jsonw *w, const struct provider_ask *a)
 {
-    bool anthropic = strcmp(a->ours, "anthropic") == 0, azure = strcmp(a->ours, "azure") == 0;
-    const char *dialect = anthropic ? "anthropic" : "openai";
+    const char *dialect = provider_dialect(a);
     struct slice base = a->base;
 
-    if (slice_eq(a->theirs, SLICE("bedrock"))) {
-        struct slice region = a->region.n > 0 ? a->region : SLICE("us-east-1");
-        dialect = "bedrock";
-        base = slice_str(arena_printf(&l->arena, "https://bedrock-runtime.%.*s.amazonaws.com",
-                                      SLICE_FMT(region)));
-    } else if (azure) {
-        base = provider_host(base);
+    if (provider_is(a, "azure")) {
+        base = slice_eq(a->theirs, SLICE("azure_ai")) ? provider_host(base)
+                                                      : provider_before(l, base, "/openai/");
         base = slice_str(arena_printf(&l->arena, "%.*s/openai/v1", SLICE_FMT(base)));
     } else if (slice_starts(a->theirs, SLICE("ollama"))) {
-        base = provider_host(base.n > 0 ? base : SLICE("http://localhost:11434"));
+        base = base.n > 0 ? base : SLICE("http://localhost:11434");
+        base = provider_before(l, provider_before(l, base, "/api/"), "/v1/");
         base = slice_str(arena_printf(&l->arena, "%.*s/v1", SLICE_FMT(base)));
     } else if (base.n == 0) {
         jsonw_kstr(w, "vendor", a->ours);
-        if (strcmp(a->ours, "gemini") == 0) {
-            jsonw_kstr(w, "dialect", "gemini");
+        if (provider_is(a, "gemini")) {
+            jsonw_kstr(w, "dialect", dialect);
         }
         return;
     }
@@ -242,6 +405,7 @@ static void provider_add_address(struct litellm *l, struct jsonw *w, const struc
     jsonw_kslice(w, "base_url", base);
     if (a->ours[0] != 0 && provider_vendor_at(base) == NULL) {
         jsonw_kstr(w, "prices", a->ours); /* Budgets of dollars need to know. */
+        litellm_put(w, "aws_region", a->region);
     }
 }
 
@@ -249,6 +413,7 @@ static void provider_add_key(struct litellm *l, struct jsonw *w, const struct pr
 {
     struct slice unset = SLICE(""), key = a->key, name = SLICE("");
 
+    litellm_put(w, "identity", slice_str(a->identity));
     if (slice_starts(key, SLICE("os.environ/"))) {
         struct slice value = litellm_resolve(l, key, &unset);
         name = unset;
@@ -272,31 +437,13 @@ static void provider_add_key(struct litellm *l, struct jsonw *w, const struct pr
     }
 }
 
-static void provider_add_headers(struct jsonw *w, const struct provider_ask *a)
-{
-    yyjson_val *key, *value;
-    size_t i, n;
-
-    if (a->organization.n == 0 && yyjson_obj_size(a->headers) == 0) {
-        return;
-    }
-    jsonw_key(w, "headers");
-    jsonw_obj(w);
-    litellm_put(w, "OpenAI-Organization", a->organization);
-    yyjson_obj_foreach(a->headers, i, n, key, value)
-    {
-        jsonw_key_slice(w, json_slice(key));
-        jsonw_slice(w, field_text(value));
-    }
-    jsonw_obj_end(w);
-}
-
 static struct slice provider_write(struct litellm *l, const struct provider_ask *a)
 {
+    const struct vendor *v = vendor_find(slice_str(a->ours));
     struct slice name;
     struct jsonw *w;
 
-    if (a->ours[0] == 0 && a->base.n == 0 && !slice_eq(a->theirs, SLICE("bedrock")) &&
+    if (a->base.n == 0 && (v == NULL || v->base_url == NULL) &&
         !slice_starts(a->theirs, SLICE("ollama"))) {
         litellm_note(l,
                      "provider %.*s: its address is not in the configuration: its models are "
@@ -304,14 +451,18 @@ static struct slice provider_write(struct litellm *l, const struct provider_ask 
                      SLICE_FMT(a->theirs));
         return SLICE("");
     }
-    if (slice_eq(a->theirs, SLICE("bedrock")) && litellm_note_first(l, a->theirs)) {
-        litellm_note(l, "provider bedrock: needs an API key of Bedrock in BEDROCK_API_KEY");
+    if (a->identity[0] != 0 && litellm_note_first(l, a->theirs)) {
+        litellm_note(l, "provider %.*s: each node needs credentials where that cloud's SDKs look",
+                     SLICE_FMT(a->theirs));
     }
     name = litellm_name(l, KIND_PROVIDER, a->theirs);
     w = litellm_open(l, KIND_PROVIDER, name);
     provider_add_address(l, w, a);
     provider_add_key(l, w, a);
-    provider_add_headers(w, a);
+    if (a->headers.n > 0) {
+        jsonw_key(w, "headers");
+        jsonw_raw(w, a->headers);
+    }
     litellm_close(l);
     return name;
 }
@@ -327,7 +478,7 @@ struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *para
         return NULL;
     }
     id = slice_str(arena_printf(&l->arena, "%.*s %.*s %.*s %.*s %.*s", SLICE_FMT(a.theirs),
-                                SLICE_FMT(a.base), SLICE_FMT(a.key), SLICE_FMT(a.organization),
+                                SLICE_FMT(a.base), SLICE_FMT(a.key), SLICE_FMT(a.headers),
                                 SLICE_FMT(a.region)));
     *ret_model = a.model;
     for (p = l->providers; p != NULL; p = p->next) {

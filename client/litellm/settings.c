@@ -78,6 +78,8 @@ static void settings_params(struct litellm *l)
         "extra_headers litellm_credential_name aws_region_name rpm tpm weight order "
         "max_parallel_requests max_budget budget_duration input_cost_per_token "
         "output_cost_per_token cache_read_input_token_cost cache_creation_input_token_cost "
+        "aws_access_key_id aws_secret_access_key aws_session_token aws_bedrock_runtime_endpoint "
+        "vertex_project vertex_location vertex_ai_project vertex_ai_location vertex_credentials "
         "max_input_tokens max_output_tokens drop_params use_in_pass_through ";
     yyjson_val *item, *key, *value;
     size_t i, n, k, m;

@@ -1,6 +1,9 @@
 // A LiteLLM proxy is brought over: 30 deployments, its keys and budgets. Its clients change the base URL and nothing else.
 import assert from 'node:assert';
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
@@ -13,6 +16,103 @@ const usage = { prompt_tokens: 5, completion_tokens: 5, total_tokens: 10 };
 const chat = ({ body, headers }) => (body.model === 'broken' ? { status: 500, body: { error: { message: 'out of order' } } }
   : { id: 'c1', object: 'chat.completion', created: 1, model: body.model, choices: [{ index: 0, message: { role: 'assistant', content: `${body.model} for ${headers.authorization ?? headers['api-key']}` }, finish_reason: 'stop' }], usage });
 const message = ({ body }) => ({ id: 'm1', type: 'message', role: 'assistant', model: body.model, content: [{ type: 'text', text: body.model }], stop_reason: 'end_turn', stop_sequence: null, usage: { input_tokens: 5, output_tokens: 5 } });
+
+// The importer alone, which asks nobody, with no variables but @env. @tables: name -> rows.
+function bring(t, config, { tables = null, dump = null, env = {} } = {}) {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-import-'));
+  t.after(() => fs.rmSync(dir, { recursive: true }));
+  const table = ([name, rows]) => {
+    const columns = [...new Set(rows.flatMap(Object.keys))];
+    return `COPY public."LiteLLM_${name}" (${columns.join(', ')}) FROM stdin;\n${rows.map((r) => `${columns.map((c) => r[c] ?? '\\N').join('\t')}\n`).join('')}\\.\n`;
+  };
+  const text = tables ? Object.entries(tables).map(table).join('') : dump;
+  fs.writeFileSync(path.join(dir, 'config.yaml'), typeof config === 'string' ? config : JSON.stringify({ model_list: config.map(([name, params, info]) => ({ model_name: name, litellm_params: params, model_info: info })) }));
+  fs.writeFileSync(path.join(dir, 'dump.sql'), text ?? '');
+  const ctl = process.env.QUORATECTL ?? path.resolve(import.meta.dirname, '../../build/dev/bin/quoratectl');
+  const r = spawnSync(ctl, ['import', 'litellm', path.join(dir, 'config.yaml'), ...(text === null ? [] : ['--db', path.join(dir, 'dump.sql')])], { encoding: 'utf8', env });
+  const docs = r.stdout.split('---\n').map((d) => d.replaceAll('"', '').replace(/\s+/g, ' ').trim());
+  const spec = (kind, name) => docs.find((d) => d.startsWith(`kind: ${kind} name: ${name} `))?.split(' spec: ')[1];
+  return { code: r.status, out: r.stdout, err: r.stderr, spec };
+}
+const key = (alias, more) => ({ token: createHash('sha256').update(`sk-${alias}`).digest('hex'), key_alias: alias, ...more });
+
+test('imported providers are where LiteLLM asked, with its credentials', (t) => {
+  const at = 'http://127.0.0.1:1';
+  const { spec, out, err } = bring(t, [
+    ['a', { model: 'openai/gpt-4o', api_key: 'k', extra_headers: { 'x-unit': 'a' } }],
+    ['b', { model: 'openai/gpt-4o', api_key: 'k', extra_headers: { 'x-unit': 'os.environ/UNIT' } }],
+    ['openai/*', { model: 'openai/*', api_key: 'for-all' }],
+    ['c', { model: 'azure/x', api_base: `${at}/unit-a/`, api_key: 'k' }],
+    ['d', { model: 'azure/y', api_base: `${at}/openai/deployments/y/chat/completions?api-version=1`, api_key: 'k' }],
+    ['e', { model: 'azure/z', api_key: 'k' }],
+    ['f', { model: 'gemini/gemini-2.5-pro', api_base: `${at}/v1beta`, api_key: 'k' }],
+    ['g', { model: 'ollama/llama3' }],
+    ['h', { model: 'bedrock/us.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'os.environ/WHERE' }],
+    ['i', { model: 'bedrock/x', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: at, aws_access_key_id: 'os.environ/ID', aws_secret_access_key: 'hush' }],
+    ['j', { model: 'vertex_ai/gemini-2.5-pro', vertex_project: 'p', vertex_location: 'global' }],
+    ['k', { model: 'vertex_ai/claude-sonnet-4-5@20250929', vertex_ai_project: 'p', vertex_ai_location: 'us-east5' }],
+  ], { env: { OPENAI_API_BASE: `${at}/v1`, UNIT: 'b', WHERE: 'eu-west-1', ID: 'AKIAEXAMPLE123' } });
+  assert.equal(spec('provider', 'openai'), `dialect: openai base_url: ${at}/v1 prices: openai api_key: value: for-all`);
+  assert.match(spec('provider', 'openai-2'), /headers: x-unit: a$/);
+  assert.match(spec('provider', 'openai-3'), /headers: x-unit: b$/);
+  assert.match(spec('provider', 'azure'), /:1\/unit-a\/openai\/v1 /);
+  assert.match(spec('provider', 'azure-2'), /:1\/openai\/v1 /);
+  assert.match(err, /provider azure: its address is not in the configuration/);
+  assert.match(spec('provider', 'gemini'), /^dialect: gemini /);
+  assert.equal(spec('provider', 'ollama'), 'dialect: openai base_url: http://localhost:11434/v1');
+  assert.equal(spec('provider', 'bedrock'), 'dialect: bedrock base_url: https://bedrock-runtime.eu-west-1.amazonaws.com identity: aws');
+  assert.equal(spec('provider', 'bedrock-2'), `dialect: bedrock base_url: ${at} prices: bedrock aws_region: us-west-2 api_key: value: AKIAEXAMPLE123:hush`);
+  assert.equal(spec('provider', 'vertex_ai'), 'dialect: gemini base_url: https://aiplatform.googleapis.com/v1/projects/p/locations/global/publishers/google identity: google');
+  assert.equal(spec('provider', 'vertex_ai-2'), 'dialect: anthropic base_url: https://us-east5-aiplatform.googleapis.com/v1/projects/p/locations/us-east5/publishers/anthropic identity: google');
+  assert.equal(out.match(/kind: model/g).length, 1, 'Ollama alone costs nothing');
+});
+
+test('imported keys may do no more than they might', (t) => {
+  const { spec, err } = bring(t, [['a', { model: 'openai/a', tpm: '1_000_000', rpm: 'many' }], ['groq/*', { model: 'groq/*' }, { access_groups: ['open'] }]], { tables: {
+    BudgetTable: [{ budget_id: 'b', max_budget: 3 }],
+    TeamTable: [{ team_id: 't', team_alias: 'team', models: '{a,open}', metadata: '{"guardrails": ["pii"]}' }],
+    TeamMembership: [{ user_id: 'ann', team_id: 't', budget_id: 'b' }],
+    UserTable: [{ user_id: 'ann', models: '{b}' }],
+    VerificationToken: [key('wider', { team_id: 't', user_id: 'ann', models: '{a,b,groq/x}' }), key('all', { team_id: 't', models: '{all-proxy-models}' }), key('apart', { team_id: 't', models: '{b}' }),
+      key('personal', { user_id: 'ann', models: '{}', allowed_routes: '{/key/info}' })],
+  } });
+  const models = (name) => spec('key', name).split('models: ')[1];
+  assert.deepEqual(['wider', 'all', 'apart', 'personal'].map(models), ['- a - groq/x', '- a - groq/*', '- no-default-models', '- b']);
+  assert.match(spec('budget', 'team-ann-once'), /^match: team: team user: ann unit: usd limit: 3 /);
+  assert.match(spec('limit', 'openai-a-rate'), /tokens_per_minute: 1000000$/);
+  for (const told of [/team team: guardrails: not brought over/, /key personal: allowed_routes: not/, /a limit of "many" is not understood/]) assert.match(err, told);
+});
+
+test('files that cannot be imported say why', (t) => {
+  assert.match(bring(t, [], { dump: '' }).err, /dump.sql is empty/);
+  assert.match(bring(t, 'model_list: &all []').err, /anchors.*explode/);
+  const dump = Buffer.from('\ufeffCOPY public."LiteLLM_UserTable" (user_id, rpm_limit) FROM stdin;\r\né研😀\t1\r\n\\.\r\n', 'utf16le');
+  assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
+});
+
+test('an imported file is taken, and Bedrock has its price', async (t) => {
+  const vendor = await provider(t, { '/chat/completions': chat, '/converse': () => ({ output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1000, outputTokens: 0, totalTokens: 1000 } }) });
+  const own = (model, more) => ({ model: `hosted_vllm/${model}`, api_base: `${vendor.url}/v1`, ...more });
+  const { out, spec } = bring(t, [['GPT 4', own('a')], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
+    ['claude', { model: 'bedrock/global.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: vendor.url, aws_access_key_id: 'AKIAEXAMPLE123', aws_secret_access_key: 'hush' }],
+  ], { tables: { VerificationToken: [key('one')] } });
+  assert.doesNotMatch(out, /https:/);
+  assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250$/);
+  const cluster = await Cluster.start({ nodes: 1 });
+  t.after(() => cluster.stop());
+  fs.writeFileSync(path.join(cluster.dir, 'cluster.yaml'), out);
+  const applied = await cluster.until('all features are on', async () => {
+    const r = await cluster.ctl('apply', '-f', path.join(cluster.dir, 'cluster.yaml'));
+    return !/once all nodes|not before all nodes/.test(r.err) && r;
+  });
+  assert.equal(applied.code, 0, applied.err);
+  const answer = await cluster.until('it answers', async () => {
+    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, { method: 'POST', headers: { authorization: 'Bearer sk-one', 'x-quorate-include-cost': '1' }, body: JSON.stringify({ model: 'claude', messages: [{ role: 'user', content: 'hi' }] }) });
+    return r.ok && r.json();
+  });
+  assert.equal(answer.usage.cost, 0.003);
+  assert.match(vendor.asked.at(-1).headers.authorization, /^AWS4-HMAC-SHA256 Credential=AKIAEXAMPLE123\/\d+\/us-west-2\//);
+});
 
 test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/messages': message });
