@@ -7,7 +7,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define EVENT_TEXT_MAX 64 /* Of ids. */
+#define EVENT_TEXT_MAX  64    /* Of ids. */
+#define EVENT_AHEAD_MAX 10000 /* Keeps the rows of a batch near the time at which it came. */
 
 static struct slice member_text(struct spans *s, yyjson_val *body, const char *key)
 {
@@ -123,8 +124,17 @@ static bool event_score(struct spans *s, yyjson_val *body, struct row *r)
     return r->name.n > 0 && r->output.n > 0 && r->trace.n + r->session.n + r->parent.n > 0;
 }
 
+/* Of rows with one id the last to come in wins, so those of a batch each get a microsecond of their
+ * own. Updates stand behind all else: some SDKs send them before what they update. */
+static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n_batch)
+{
+    size_t ahead = n_batch < EVENT_AHEAD_MAX ? n_batch : EVENT_AHEAD_MAX;
+
+    return s->like.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
+}
+
 /* NULL, or why it is not taken. */
-static const char *event_add(struct spans *s, struct slice type, yyjson_val *body)
+static const char *event_add(struct spans *s, struct slice type, yyjson_val *body, size_t n_batch)
 {
     static const struct {
         const char *type;
@@ -162,6 +172,7 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
             }
         }
         r.at_us = r.at_us > 0 || slice_ends(type, SLICE("-update")) ? r.at_us : r.seen_us;
+        r.seen_us = event_seen_us(s, type, n_batch);
         row_add(s->rows, &r);
         s->n++;
         return NULL;
@@ -208,7 +219,7 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
     yyjson_arr_foreach(batch, i, n, one)
     {
         struct slice type = json_slice(yyjson_obj_get(one, "type"));
-        const char *why = event_add(s, type, yyjson_obj_get(one, "body"));
+        const char *why = event_add(s, type, yyjson_obj_get(one, "body"), n);
         if (why != NULL) {
             spans_refuse(s, why);
         }
@@ -242,13 +253,13 @@ int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_i
     if (yyjson_is_arr(root)) {
         yyjson_arr_foreach(root, i, n, one)
         {
-            const char *why = event_add(s, SLICE("score-create"), one);
+            const char *why = event_add(s, SLICE("score-create"), one, n);
             if (why != NULL) {
                 spans_refuse(s, why);
             }
         }
     } else {
-        const char *why = event_add(s, SLICE("score-create"), root);
+        const char *why = event_add(s, SLICE("score-create"), root, 1);
         *ret_id = arena_slice(&s->arena, json_slice(yyjson_obj_get(root, "id")));
         if (ret_id->n == 0 && why == NULL) {
             *ret_id = slice_str(arena_printf(&s->arena, "%.*s-0", SLICE_FMT(s->like.id)));

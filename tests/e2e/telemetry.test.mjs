@@ -21,6 +21,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
   await c.until('the key is known', () => json('/v1/models'));
   const send = (...spans) => json('/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
   const rows = async (query) => (await c.admin('GET', `requests?content=1&${query}`)).items;
+  const ingest = (...events) => json('/api/public/ingestion', { batch: events.map(([type, body]) => ({ id: hex(4), type, body })) });
   assert.match((await c.ctl('key', 'status', 'app')).out, /^No batch has come/);
 
   for (const linked of [true, false]) {
@@ -119,6 +120,15 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 'half', traceId, name: '\ud83d' } }] });
     assert.deepEqual((await rows(`trace=${traceId}`)).map((r) => r.name).sort(), ['\\ud83d', 'cut \ufffd', '\ufffd', '\ufffd\ufffd\ud83d\ude00']);
     assert.match((await send({ traceId, spanId: hex(8), name: 'x'.repeat(70000) })).partialSuccess.errorMessage, /shortened/);
+  });
+
+  await t.test('within a batch of Langfuse the last update wins', async () => {
+    const traceId = hex(16), of = (id, output) => ({ id, traceId, output });
+    await ingest(['trace-create', { id: traceId, name: 'first' }], ['span-update', of('early', 'final')], ['span-create', of('early', 'draft')],
+      ['span-create', of('late', 'draft')], ['span-update', of('late', 'second')], ['span-update', of('late', 'final')], ['trace-create', { id: traceId, name: 'last' }]);
+    await json('/api/public/scores', [1, 2].map((value) => ({ id: 'twice', traceId, name: 'good', value })));
+    const trace = await json(`/api/public/traces/${traceId}`);
+    assert.deepEqual([trace.name, trace.observations.map((o) => o.output), trace.scores.map((s) => s.value)], ['last', ['final', 'final'], [2]]);
   });
 
   await t.test('the status of a key says that it is refused', async () => {
