@@ -30,6 +30,12 @@ static void write_json(struct jsonw *w, const char *key, struct slice v, const c
     }
 }
 
+static void write_tags(struct jsonw *w, struct slice tags)
+{
+    jsonw_key(w, "tags");
+    span_write_tags(w, tags);
+}
+
 static void write_usage(struct jsonw *w, const struct row *r)
 {
     uint64_t fresh = r->input_tokens > r->cached_tokens ? r->input_tokens - r->cached_tokens : 0;
@@ -110,7 +116,7 @@ void langfuse_write_observation(struct jsonw *w, const struct row *r)
     write_text(w, "userId", r->user);
     write_text(w, "sessionId", r->session);
     write_text(w, "traceName", r->trace_name);
-    write_json(w, "tags", r->tags, "[]");
+    write_tags(w, r->tags);
     write_prompt(w, r);
     jsonw_kslice(w, "environment", r->environment.n > 0 ? r->environment : SLICE("default"));
     write_text(w, "release", r->release);
@@ -125,11 +131,9 @@ static void write_score_value(struct jsonw *w, const struct row *r, bool typed)
                slice_eq(r->output, SLICE("1.0"));
     bool is_bool = slice_eq(r->model_asked, SLICE("BOOLEAN"));
     struct slice text = is_bool ? (yes ? SLICE("True") : SLICE("False")) : r->output;
-    i128 number;
 
     jsonw_key(w, "value");
-    if (slice_eq(r->model_asked, SLICE("NUMERIC")) &&
-        amount_parse_number(r->output, 12, &number) == 0) {
+    if (slice_eq(r->model_asked, SLICE("NUMERIC")) && span_is_json(r->output, YYJSON_TYPE_RAW)) {
         jsonw_raw(w, r->output);
     } else if (!typed) {
         jsonw_i64(w, is_bool && yes);
@@ -238,7 +242,7 @@ void langfuse_write_trace(struct jsonw *w, struct slice id, const struct row *ro
     write_text(w, "name", t.trace_name.n > 0 ? t.trace_name : t.name);
     write_text(w, "userId", t.user);
     write_text(w, "sessionId", t.session);
-    write_json(w, "tags", t.tags, "[]");
+    write_tags(w, t.tags);
     write_json(w, "input", t.input, "null");
     write_json(w, "output", t.output, "null");
     write_json(w, "metadata", t.meta, "{}");

@@ -103,7 +103,7 @@ static void pattrs_write(struct jsonw *w, const struct row *r)
     }
     if (r->tags.n > 0) {
         jsonw_key(w, "tag.tags");
-        jsonw_raw(w, r->tags);
+        span_write_tags(w, r->tags);
     }
     if (r->meta.n > 0 && json_parse_raw_numbers(r->meta, &doc, NULL) == 0) {
         yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, v)
@@ -146,7 +146,8 @@ void phoenix_write_span(struct jsonw *w, const struct row *r)
 
 void phoenix_write_result(struct jsonw *w, const struct row *r)
 {
-    bool number = slice_eq(r->model_asked, SLICE("NUMERIC"));
+    bool number =
+        slice_eq(r->model_asked, SLICE("NUMERIC")) && span_is_json(r->output, YYJSON_TYPE_RAW);
     yyjson_doc *doc = NULL;
     struct slice label = SLICE("");
 
@@ -180,7 +181,7 @@ void phoenix_write_annotation(struct jsonw *w, const struct row *r)
     phoenix_write_result(w, r);
     jsonw_obj_end(w);
     jsonw_key(w, "metadata");
-    jsonw_raw(w, r->meta.n > 0 && r->meta.p[0] == '{' ? r->meta : SLICE("{}"));
+    jsonw_raw(w, span_is_json(r->meta, YYJSON_TYPE_OBJ) ? r->meta : SLICE("{}"));
     jsonw_kstr(w, "identifier", "");
     phoenix_write_text(w, "span_id", r->parent);
     phoenix_write_text(w, "trace_id", r->trace);

@@ -268,6 +268,32 @@ struct slice span_number(yyjson_val *v)
     return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : SLICE("");
 }
 
+bool span_is_json(struct slice text, yyjson_type type)
+{
+    yyjson_doc *doc;
+    bool is;
+
+    if (text.n == 0 || json_parse_raw_numbers(text, &doc, NULL) != 0) {
+        return false;
+    }
+    is = yyjson_get_type(yyjson_doc_get_root(doc)) == type;
+    yyjson_doc_free(doc);
+    return is;
+}
+
+void span_write_tags(struct jsonw *w, struct slice tags)
+{
+    if (span_is_json(tags, YYJSON_TYPE_ARR)) {
+        jsonw_raw(w, tags);
+        return;
+    }
+    jsonw_arr(w);
+    if (tags.n > 0) {
+        jsonw_slice(w, tags);
+    }
+    jsonw_arr_end(w);
+}
+
 static uint64_t span_member_count(yyjson_val *obj, const char *a, const char *b)
 {
     yyjson_val *v = yyjson_obj_get(obj, a);

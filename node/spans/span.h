@@ -56,6 +56,11 @@ void span_add_attr(struct span *span, struct slice key, struct slice value, bool
 
 /* The text of a number that was kept raw; "" of anything else. */
 struct slice span_number(yyjson_val *v);
+/* Whether what a sender wrote may stand in an answer as it is: it is whole JSON of @type, which is
+ * YYJSON_TYPE_RAW for a number. */
+bool span_is_json(struct slice text, yyjson_type type);
+/* SDKs read nothing but a list: what is none is one tag. */
+void span_write_tags(struct jsonw *w, struct slice tags);
 /* Langfuse's usageDetails and costDetails. */
 void span_usage(struct slice json, struct row *r);
 uint64_t span_cost(struct slice json); /* Picodollars. */

@@ -131,6 +131,17 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual([trace.name, trace.observations.map((o) => o.output), trace.scores.map((s) => s.value)], ['last', ['final', 'final'], [2]]);
   });
 
+  await t.test('odd tags and scores leave the lists of SDKs readable', async () => {
+    const traceId = hex(16), spanId = hex(8), score = (value, more) => ({ traceId, observationId: spanId, name: 'odd', dataType: 'NUMERIC', value, ...more });
+    await send({ traceId, spanId, name: 'odd', attributes: attrs({ 'tag.tags': "['a', 'b']" }) });
+    await json('/api/public/scores', [score('x'), score('007'), score(1, { metadata: { long: 'x'.repeat(70000) } })]);
+    assert.deepEqual((await json(`/v1/projects/default/spans?trace_id=${traceId}`)).data[0].attributes['tag.tags'], ["['a', 'b']"]);
+    const notes = (await json(`/v1/projects/default/span_annotations?span_ids=${spanId}`)).data;
+    assert.deepEqual(notes.map((a) => [a.result.score, a.result.label]), [[1, null], [null, '007'], [null, 'x']]);
+    const trace = await json(`/api/public/traces/${traceId}`);
+    assert.deepEqual([trace.tags, trace.scores.map((s) => s.stringValue ?? s.value)], [["['a', 'b']"], ['x', '007', 1]]);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
