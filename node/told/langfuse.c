@@ -139,28 +139,53 @@ static void langfuse_query(struct slice query, struct buf *out)
     }
 }
 
+static bool langfuse_path_ends(const struct told *t, const char *end)
+{
+    return slice_ends(exchange_request(t->req->exchange)->path, slice_str(end));
+}
+
+/* The older lists go by the number of a page, the newest first. They are made of one lookup; their
+ * last page has a cursor for who wants what is older still. */
+static bool langfuse_is_numbered(const struct told *t)
+{
+    return !langfuse_path_ends(t, "/v2/observations") && !langfuse_path_ends(t, "/v3/scores") &&
+           told_param(t, "cursor").n == 0;
+}
+
 static enum step_next langfuse_list(struct told *t, bool scores)
 {
-    bool typed = slice_search(exchange_request(t->req->exchange)->path, SLICE("/v3/")) <
-                 exchange_request(t->req->exchange)->path.n;
+    bool typed = langfuse_path_ends(t, "/v3/scores"), numbered = langfuse_is_numbered(t);
+    uint64_t limit = told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX), n = 0;
+    uint64_t page = numbered ? told_param_u64(t, "page", 1, UINT32_MAX) : 1;
     const struct look *l = t->look;
     struct jsonw w;
     struct buf out;
 
     told_list(&w, &out, "data");
-    for (size_t i = l->n; i > 0; i--) {
-        const struct row *r = &l->rows[i - 1];
-        if (scores && r->kind == ROW_SCORE) {
+    for (size_t i = 0; i < l->n; i++) {
+        const struct row *r = &l->rows[numbered ? i : l->n - 1 - i];
+        if ((r->kind == ROW_SCORE) != scores || r->kind == ROW_TRACE) {
+            continue;
+        }
+        if (numbered && n++ / limit != page - 1) {
+            continue;
+        }
+        if (scores) {
             langfuse_write_score(&w, r, typed);
-        } else if (!scores && r->kind != ROW_SCORE && r->kind != ROW_TRACE) {
+        } else {
             langfuse_write_observation(&w, r);
         }
     }
     jsonw_arr_end(&w);
     jsonw_key(&w, "meta");
     jsonw_obj(&w);
-    jsonw_ku64(&w, "limit", told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX));
-    if (l->next_us > 0) {
+    jsonw_ku64(&w, "limit", limit);
+    if (numbered) {
+        jsonw_ku64(&w, "page", page);
+        jsonw_ku64(&w, "totalItems", n);
+        jsonw_ku64(&w, "totalPages", (n + limit - 1) / limit);
+    }
+    if (l->next_us > 0 && page * limit >= n) {
         jsonw_kstr(&w, "cursor",
                    arena_printf(t->req->arena, "%llu:%.*s", (unsigned long long)l->next_us,
                                 SLICE_FMT(l->next_id)));
@@ -182,13 +207,14 @@ static enum step_next langfuse_scores_found(struct told *t)
 
 static enum step_next langfuse_page(struct told *t, const char *kind, told_fn then)
 {
+    uint64_t limit = told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX);
     enum step_next next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, kind);
     langfuse_query(exchange_request(t->req->exchange)->query, &query);
-    next = told_look(t, &query, told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX), then);
+    next = told_look(t, &query, langfuse_is_numbered(t) ? QUERY_LIMIT_MAX : limit, then);
     buf_deinit(&query);
     return next;
 }

@@ -142,6 +142,19 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual([trace.tags, trace.scores.map((s) => s.stringValue ?? s.value)], [["['a', 'b']"], ['x', '007', 1]]);
   });
 
+  await t.test('the older lists of Langfuse have numbered pages, then a cursor', async () => {
+    const traceId = hex(16);
+    await ingest(...['a', 'b', 'c'].map((id) => ['span-create', { id, traceId }]));
+    const second = await json(`/api/public/observations?traceId=${traceId}&limit=2&page=2`);
+    assert.deepEqual([second.data.map((o) => o.id), second.meta], [['a'], { page: 2, limit: 2, totalItems: 3, totalPages: 2 }]);
+    await json('/api/public/scores', Array.from({ length: 1005 }, (_, value) => ({ traceId, name: 'many', value })));
+    const scores = (more) => json(`/api/public/v2/scores?traceId=${traceId}&limit=600&${more}`);
+    const pages = [await scores('page=1'), await scores('page=2')];
+    assert.deepEqual(pages.map((p) => [p.data.length, p.meta.totalPages, 'cursor' in p.meta]), [[600, 2, false], [400, 2, true]]);
+    pages.push(await scores(`cursor=${pages[1].meta.cursor}`));
+    assert.equal(new Set(pages.flatMap((p) => p.data.map((s) => s.value))).size, 1005);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
