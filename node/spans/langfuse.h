@@ -15,6 +15,14 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
 int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_id,
                          struct errmsg *err);
 
+/* What a row is called there. */
+#define LANGFUSE_TYPE_BYTES 32
+struct slice langfuse_type(const struct row *r, char text[LANGFUSE_TYPE_BYTES]);
+struct slice langfuse_level(const struct row *r);
+struct slice langfuse_source(const struct row *score);
+/* Whether the trace of @rows has all of @tags. */
+bool langfuse_has_tags(const struct row *rows, size_t n, const struct slice *tags, size_t n_tags);
+
 void langfuse_write_observation(struct jsonw *w, const struct row *r);
 /* @typed: as version 3 of its API has the value. */
 void langfuse_write_score(struct jsonw *w, const struct row *r, bool typed);

@@ -66,17 +66,27 @@ static void write_usage(struct jsonw *w, const struct row *r)
     jsonw_obj_end(w);
 }
 
-static void write_type(struct jsonw *w, const struct row *r)
+struct slice langfuse_type(const struct row *r, char text[LANGFUSE_TYPE_BYTES])
 {
     const char *kind = row_kind_text(r->kind == ROW_REQUEST ? ROW_GENERATION : r->kind);
-    char text[32];
     size_t n = 0;
 
-    for (; kind[n] != 0 && n + 1 < sizeof text; n++) {
+    for (; kind[n] != 0 && n < LANGFUSE_TYPE_BYTES; n++) {
         text[n] = (char)(kind[n] >= 'a' && kind[n] <= 'z' ? kind[n] - 'a' + 'A' : kind[n]);
     }
-    text[n] = 0;
-    jsonw_kstr(w, "type", text);
+    return slice_of(text, n);
+}
+
+struct slice langfuse_level(const struct row *r)
+{
+    return slice_eq(r->code, SLICE("warning")) ? SLICE("WARNING")
+           : r->code.n > 0                     ? SLICE("ERROR")
+                                               : SLICE("DEFAULT");
+}
+
+struct slice langfuse_source(const struct row *score)
+{
+    return slice_eq(score->source, SLICE("LLM")) ? SLICE("EVAL") : SLICE("API");
 }
 
 static void write_prompt(struct jsonw *w, const struct row *r)
@@ -92,17 +102,15 @@ static void write_prompt(struct jsonw *w, const struct row *r)
 
 void langfuse_write_observation(struct jsonw *w, const struct row *r)
 {
-    struct slice level = slice_eq(r->code, SLICE("warning")) ? SLICE("WARNING")
-                         : r->code.n > 0                     ? SLICE("ERROR")
-                                                             : SLICE("DEFAULT");
+    char type[LANGFUSE_TYPE_BYTES];
 
     jsonw_obj(w);
     jsonw_kslice(w, "id", r->id);
     jsonw_kslice(w, "traceId", r->trace);
     write_text(w, "parentObservationId", r->parent);
     write_text(w, "name", r->name.n > 0 ? r->name : r->model_asked);
-    write_type(w, r);
-    jsonw_kslice(w, "level", level);
+    jsonw_kslice(w, "type", langfuse_type(r, type));
+    jsonw_kslice(w, "level", langfuse_level(r));
     write_text(w, "statusMessage", r->why);
     row_json_time(w, "startTime", r->at_us);
     row_json_time(w, "endTime", r->at_us + r->total_us);
@@ -155,7 +163,7 @@ void langfuse_write_score(struct jsonw *w, const struct row *r, bool typed)
     write_text(w, "sessionId", r->session);
     write_text(w, "datasetRunId", r->ran);
     jsonw_kslice(w, "name", r->name);
-    jsonw_kstr(w, "source", slice_eq(r->source, SLICE("LLM")) ? "EVAL" : "API");
+    jsonw_kslice(w, "source", langfuse_source(r));
     write_text(w, "comment", r->why);
     jsonw_kslice(w, "dataType", r->model_asked);
     write_score_value(w, r, typed);
@@ -207,6 +215,28 @@ static struct row trace_sum(struct slice id, const struct row *rows, size_t n)
     t.total_us = end_us > t.at_us ? end_us - t.at_us : 0;
     t.cost_pusd = cost;
     return t;
+}
+
+bool langfuse_has_tags(const struct row *rows, size_t n, const struct slice *tags, size_t n_tags)
+{
+    yyjson_doc *doc;
+    bool has = true;
+
+    if (n_tags == 0 || json_parse(trace_sum(SLICE(""), rows, n).tags, &doc, NULL) != 0) {
+        return n_tags == 0;
+    }
+    for (size_t k = 0; k < n_tags && has; k++) {
+        yyjson_val *tag;
+        size_t i, n_has;
+
+        has = false;
+        yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n_has, tag)
+        {
+            has = has || slice_eq(json_slice(tag), tags[k]);
+        }
+    }
+    yyjson_doc_free(doc);
+    return has;
 }
 
 static void write_rows(struct jsonw *w, const char *key, const struct row *rows, size_t n,

@@ -26,5 +26,6 @@ void phoenix_write_table(struct jsonw *w, const struct row *rows, size_t n);
 void phoenix_write_result(struct jsonw *w, const struct row *r);
 void phoenix_read_result(struct spans *s, yyjson_val *of, struct row *r);
 bool phoenix_is_span(const struct row *r);
+const char *phoenix_kind(const struct row *r);
 
 #endif /* NODE_SPANS_PHOENIX_H_ */

@@ -36,7 +36,7 @@ bool phoenix_is_span(const struct row *r)
     return r->kind != ROW_SCORE && r->kind != ROW_TRACE && !ROW_LASTS(r->kind);
 }
 
-static const char *phoenix_kind(const struct row *r)
+const char *phoenix_kind(const struct row *r)
 {
     switch (r->kind) {
     case ROW_REQUEST:

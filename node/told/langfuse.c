@@ -126,6 +126,8 @@ static void langfuse_query(struct slice query, struct buf *out)
         {"fromTimestamp", "since"},
         {"toTimestamp", "until"},
         {"parentObservationId", "parent"},
+        {"observationId", "parent"},
+        {"release", "release"},
     };
 
     while (query.n > 0) {
@@ -157,14 +159,19 @@ static enum step_next langfuse_list(struct told *t, bool scores)
     bool typed = langfuse_path_ends(t, "/v3/scores"), numbered = langfuse_is_numbered(t);
     uint64_t limit = told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX), n = 0;
     uint64_t page = numbered ? told_param_u64(t, "page", 1, UINT32_MAX) : 1;
+    struct told_filter types = told_filter(t, scores ? "dataType" : "type");
+    struct told_filter others = told_filter(t, scores ? "source" : "level");
     const struct look *l = t->look;
+    char type[LANGFUSE_TYPE_BYTES];
     struct jsonw w;
     struct buf out;
 
     told_list(&w, &out, "data");
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[numbered ? i : l->n - 1 - i];
-        if ((r->kind == ROW_SCORE) != scores || r->kind == ROW_TRACE) {
+        if ((r->kind == ROW_SCORE) != scores || r->kind == ROW_TRACE ||
+            !told_passes(types, scores ? r->model_asked : langfuse_type(r, type)) ||
+            !told_passes(others, scores ? langfuse_source(r) : langfuse_level(r))) {
             continue;
         }
         if (numbered && n++ / limit != page - 1) {
@@ -262,16 +269,19 @@ static enum step_next langfuse_groups(struct told *t, size_t by,
                                       void (*write)(struct jsonw *w, const struct group *g))
 {
     uint64_t page = told_param_u64(t, "page", 1, UINT32_MAX);
-    uint64_t limit = told_param_u64(t, "limit", 50, 100), n;
+    uint64_t limit = told_param_u64(t, "limit", 50, 100), n = 0;
+    struct told_filter tags = told_filter(t, "tags");
     struct groups groups;
     struct jsonw w;
     struct buf out;
 
     groups_init(&groups, t->look->rows, t->look->n, by, GROUPS_ANY);
-    n = groups.n;
     told_list(&w, &out, "data");
-    for (uint64_t i = (page - 1) * limit; i < n && i < page * limit; i++) {
-        write(&w, &groups.v[i]);
+    for (size_t i = 0; i < groups.n; i++) {
+        const struct group *g = &groups.v[i];
+        if (langfuse_has_tags(g->rows, g->n, tags.v, tags.n) && n++ / limit == page - 1) {
+            write(&w, g);
+        }
     }
     groups_deinit(&groups);
     return told_list_end(t, &w, &out, page, limit, n);

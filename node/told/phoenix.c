@@ -57,13 +57,21 @@ enum step_next phoenix_version(struct told *t)
     return told_say(t, 200, "text/plain", SLICE(PHOENIX_VERSION));
 }
 
+/* A lookup takes one value; among several, spans_found() chooses. */
+static void phoenix_narrow(const struct told *t, const char *theirs, const char *ours,
+                           struct buf *query)
+{
+    struct told_filter f = told_filter(t, theirs);
+
+    if (f.n == 1) {
+        told_escape(query, ours, f.v[0]);
+    }
+}
+
 static enum step_next phoenix_look(struct told *t, struct slice project, size_t limit, told_fn then)
 {
-    static const char *const names[][2] = {{"cursor", "after"},
-                                           {"start_time", "since"},
-                                           {"end_time", "until"},
-                                           {"trace_id", "trace"},
-                                           {"name", "name"}};
+    static const char *const names[][2] = {
+        {"cursor", "after"}, {"start_time", "since"}, {"end_time", "until"}};
     enum step_next next;
     struct buf query;
 
@@ -76,6 +84,8 @@ static enum step_next phoenix_look(struct told *t, struct slice project, size_t 
             told_escape(&query, names[i][1], v);
         }
     }
+    phoenix_narrow(t, "trace_id", "trace", &query);
+    phoenix_narrow(t, "name", "name", &query);
     next = told_look(t, &query, limit, then);
     buf_deinit(&query);
     return next;
@@ -142,29 +152,74 @@ static enum step_next phoenix_none(struct told *t)
                     SLICE_FMT(t->part[0]));
 }
 
+static const char *const spans_filters[] = {"trace_id", "span_id",   "parent_id",
+                                            "name",     "span_kind", "status_code"};
+#define SPANS_FILTERS ARRAY_LEN(spans_filters)
+
+/* True: one of them is given. */
+static bool spans_filters_read(const struct told *t, struct told_filter ret[SPANS_FILTERS])
+{
+    bool any = false;
+
+    for (size_t i = 0; i < SPANS_FILTERS; i++) {
+        ret[i] = told_filter(t, spans_filters[i]);
+        any = any || ret[i].n > 0;
+    }
+    return any;
+}
+
+static bool spans_passes(const struct told_filter filters[SPANS_FILTERS], const struct row *r)
+{
+    const struct slice has[SPANS_FILTERS] = {r->trace,
+                                             r->id,
+                                             r->parent.n > 0 ? r->parent : SLICE("null"),
+                                             r->name,
+                                             slice_str(phoenix_kind(r)),
+                                             r->code.n > 0 ? SLICE("ERROR") : SLICE("OK")};
+    bool passes = phoenix_is_span(r);
+
+    for (size_t i = 0; i < SPANS_FILTERS; i++) {
+        passes = passes && told_passes(filters[i], has[i]);
+    }
+    return passes;
+}
+
 static enum step_next spans_found(struct told *t)
 {
-    const struct look *l = t->look;
+    uint64_t limit = told_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX), n = 0;
+    struct told_filter filters[SPANS_FILTERS];
+    bool filtered = spans_filters_read(t, filters);
+    struct look *l = t->look;
     struct jsonw w;
     struct buf out;
 
-    if (l->n == 0 && told_param(t, "cursor").n == 0) {
+    if (l->n == 0 && !filtered && told_param(t, "cursor").n == 0) {
         return phoenix_none(t);
     }
     phoenix_open_data(&w, &out);
     jsonw_arr(&w);
-    for (size_t i = 0; i < l->n; i++) {
-        if (phoenix_is_span(&l->rows[i])) {
-            phoenix_write_span(&w, &l->rows[i]);
+    for (size_t i = 0; i < l->n && n < limit; i++) {
+        const struct row *r = &l->rows[i];
+        if (!spans_passes(filters, r)) {
+            continue;
+        }
+        phoenix_write_span(&w, r);
+        if (++n == limit && i + 1 < l->n) { /* The page ends before the lookup does. */
+            l->next_us = r->seen_us;
+            l->next_id = r->id;
         }
     }
     return phoenix_close_list(t, &w, l);
 }
 
+/* Its client stops at an empty page, so a filter gets as many rows to choose from as it can. */
 enum step_next phoenix_spans(struct told *t)
 {
+    uint64_t limit = told_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX);
+    struct told_filter filters[SPANS_FILTERS];
+
     return phoenix_look(t, phoenix_id_of(t, t->part[0], "Project"),
-                        told_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX), spans_found);
+                        spans_filters_read(t, filters) ? QUERY_LIMIT_MAX : limit, spans_found);
 }
 
 static enum step_next table_found(struct told *t)

@@ -143,6 +143,36 @@ uint64_t told_param_u64(const struct told *t, const char *name, uint64_t otherwi
                                                                       : otherwise;
 }
 
+struct told_filter told_filter(const struct told *t, const char *name)
+{
+    struct slice query = exchange_request(t->req->exchange)->query;
+    struct told_filter f = {
+        arena_alloc(t->req->arena, (query.n / (strlen(name) + 2) + 1) * sizeof *f.v), 0};
+
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&'), eq = slice_find(slice_of(query.p, end), '=');
+        if (slice_eq(slice_of(query.p, eq), slice_str(name)) && eq + 1 < end) {
+            char *text = arena_dup(t->req->arena, query.p + eq + 1, end - eq - 1);
+            for (size_t i = 0; i < end - eq - 1; i++) {
+                text[i] = text[i] == '+' ? ' ' : text[i]; /* As forms write a space. */
+            }
+            f.v[f.n++] = req_unescape(t->req->arena, slice_of(text, end - eq - 1));
+        }
+        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
+    }
+    return f;
+}
+
+bool told_passes(struct told_filter f, struct slice value)
+{
+    for (size_t i = 0; i < f.n; i++) {
+        if (slice_eq(f.v[i], value)) {
+            return true;
+        }
+    }
+    return f.n == 0;
+}
+
 bool told_json(struct told *t, yyjson_doc **ret)
 {
     struct errmsg err = {{0}};

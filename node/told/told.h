@@ -33,6 +33,13 @@ struct told {
 /* Of the query, decoded; "" none. */
 struct slice told_param(const struct told *t, const char *name);
 uint64_t told_param_u64(const struct told *t, const char *name, uint64_t otherwise, uint64_t max);
+/* A filter that records cannot apply: all values of a parameter that may be repeated. */
+struct told_filter {
+    struct slice *v;
+    size_t n;
+};
+struct told_filter told_filter(const struct told *t, const char *name);
+bool told_passes(struct told_filter f, struct slice value); /* It has no values, or this one. */
 /* An object, or a list; to be freed. False: refused. */
 bool told_json(struct told *t, yyjson_doc **ret);
 /* The value as JSON, in the request's arena; "" for none and for null. */

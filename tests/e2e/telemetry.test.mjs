@@ -155,6 +155,29 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.equal(new Set(pages.flatMap((p) => p.data.map((s) => s.value))).size, 1005);
   });
 
+  await t.test('the filters of Langfuse and Phoenix choose', async () => {
+    const [one, two, user] = [hex(16), hex(16), hex(4)], [root, llm, tool] = [hex(8), hex(8), hex(8)];
+    const span = (traceId, spanId, name, o, more) => ({ traceId, spanId, name, attributes: attrs({ 'user.id': user, 'openinference.project.name': user, ...o }), ...more });
+    await send(span(one, root, 'a b', { 'tag.tags': ['eu', 'x y'] }), span(one, llm, 'llm', { 'llm.model_name': 'm' }, { parentSpanId: root }),
+      span(two, tool, 'tool', { 'openinference.span.kind': 'TOOL', 'tag.tags': ['eu'] }, { status: { code: 2 } }));
+    await json('/api/public/scores', [{ id: 'word', traceId: one, observationId: llm, name: 's', value: 'good' }, { id: 'number', traceId: one, name: 's', value: 1 }]);
+    for (const [query, ids] of Object.entries({ [`traces?userId=${user}&tags=eu&tags=x+y`]: [one], [`traces?userId=${user}&tags=none`]: [],
+      [`observations?userId=${user}&type=GENERATION`]: [llm], [`v2/observations?userId=${user}&level=ERROR`]: [tool],
+      [`v2/scores?traceId=${one}&dataType=NUMERIC`]: ['number'], [`v3/scores?traceId=${one}&source=EVAL`]: [], [`scores?observationId=${llm}`]: ['word'] })) {
+      assert.deepEqual((await json(`/api/public/${query}`)).data.map((x) => x.id), ids, query);
+    }
+    for (const [query, names] of Object.entries({ 'span_kind=LLM&span_kind=TOOL': ['llm', 'tool'], 'status_code=ERROR': ['tool'], 'parent_id=null': ['a b', 'tool'],
+      [`span_id=${llm}`]: ['llm'], [`trace_id=${one}&trace_id=${two}`]: ['a b', 'llm', 'tool'], 'name=a+b': ['a b'], 'name=none': [] })) {
+      const seen = [];
+      for (let cursor = '', i = 0; cursor !== null && i < 5; i++) {
+        const page = await json(`/v1/projects/${user}/spans?${query}&limit=1&cursor=${cursor}`);
+        seen.push(...page.data.map((s) => s.name));
+        cursor = page.next_cursor;
+      }
+      assert.deepEqual(seen.sort(), names, query);
+    }
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
