@@ -48,16 +48,50 @@ static bool told_match(const char *pattern, struct slice path, struct slice *ret
     return at == path.n;
 }
 
+/* Where batches end up when an SDK's URL has a part too many or too few. Other beginnings may be
+ * names of providers. */
+static bool told_is_astray(struct slice path)
+{
+    static const char *const bare[] = {"/", "/v1", "/traces", "/api/public/otel"};
+    static const char *const ends[] = {"/traces",           "/v1/logs",       "/v1/metrics",
+                                       "/public/ingestion", "/public/scores", "/v1/log"};
+    bool ours = slice_starts(path, SLICE("/v1/")) || slice_starts(path, SLICE("/api/public/"));
+    bool is = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(bare); i++) {
+        is = is || slice_eq(path, slice_str(bare[i]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        is = is || (ours && slice_ends(path, slice_str(ends[i])));
+    }
+    return is && !req_is_spans(path);
+}
+
+/* It is a call so that its key is known, whose status then names the path. */
+static enum step_next told_astray(struct told *t)
+{
+    struct slice path = exchange_request(t->req->exchange)->path;
+
+    return req_keep_refuse(
+        t->req, 404,
+        arena_printf(
+            t->req->arena,
+            "There is nothing at %.*s. OTLP goes to /v1/traces; Langfuse's URL has no path.",
+            SLICE_FMT(path)));
+}
+
 static const struct told_call *told_find(struct slice method, struct slice path,
                                          struct slice *ret_parts)
 {
+    static const struct told_call astray = {"POST", "", told_astray, TOLD_ROWS};
+
     for (size_t i = 0; i < ARRAY_LEN(told_calls); i++) {
         if (told_match(told_calls[i].path, path, ret_parts) &&
             slice_eq(method, slice_str(told_calls[i].method))) {
             return &told_calls[i];
         }
     }
-    return NULL;
+    return slice_eq(method, SLICE("POST")) && told_is_astray(path) ? &astray : NULL;
 }
 
 bool req_is_told(struct slice method, struct slice path)

@@ -178,6 +178,17 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     }
   });
 
+  await t.test('the status of a key names the wrong path of a batch', async () => {
+    const basic = { authorization: `Basic ${Buffer.from(`pk:${secret}`).toString('base64')}` };
+    for (const where of ['/', '/v1/traces/v1/traces', '/v1/v1/traces', '/api/public/otel', '/v1/api/public/ingestion']) {
+      const a = await call(where, {}, where.includes('public') ? basic : {}), { error } = await a.json();
+      assert.equal(a.status, 404);
+      assert.match(error.message, /OTLP goes to/);
+      await c.until(`the key knows of ${where}`, async () => (await c.admin('GET', 'keys/app/status')).last_problem.includes(`at ${where}. `));
+    }
+    assert.equal((await fetch(`${url}/`)).status, 404);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
