@@ -124,8 +124,7 @@ int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
     r.end_us = hlog_time(timing, "endTime");
     r.total_us = r.end_us > r.at_us && r.at_us > 0 ? r.end_us - r.at_us : 0;
     r.at_us = r.at_us > 0 ? r.at_us : r.seen_us;
-    row_add(s->rows, &r);
-    s->n++;
+    spans_put(s, &r);
     yyjson_doc_free(doc);
     return 0;
 }

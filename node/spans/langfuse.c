@@ -173,20 +173,19 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
         }
         r.at_us = r.at_us > 0 || slice_ends(type, SLICE("-update")) ? r.at_us : r.seen_us;
         r.seen_us = event_seen_us(s, type, n_batch);
-        row_add(s->rows, &r);
-        s->n++;
+        spans_put(s, &r);
         return NULL;
     }
     return "this type of event is not known";
 }
 
-static void events_answer(struct jsonw *w, struct slice id, const char *why)
+static void events_answer(struct jsonw *w, struct slice id, const char *why, bool cut)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "id", id);
     jsonw_ki64(w, "status", why != NULL ? 400 : 201);
-    if (why != NULL) {
-        jsonw_kstr(w, "message", why);
+    if (why != NULL || cut) {
+        jsonw_kstr(w, "message", why != NULL ? why : SPAN_CUT);
     }
     jsonw_obj_end(w);
 }
@@ -219,11 +218,13 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
     yyjson_arr_foreach(batch, i, n, one)
     {
         struct slice type = json_slice(yyjson_obj_get(one, "type"));
+        size_t n_cut = s->n_cut;
         const char *why = event_add(s, type, yyjson_obj_get(one, "body"), n);
         if (why != NULL) {
             spans_refuse(s, why);
         }
-        events_answer(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why);
+        events_answer(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why,
+                      s->n_cut > n_cut);
     }
     jsonw_arr_end(&w);
     jsonw_arr_end(&bad);

@@ -82,6 +82,17 @@ static void spans_note(struct spans *s, const char *why)
     }
 }
 
+void spans_put(struct spans *s, const struct row *r)
+{
+    if (s->is_cut || row_is_long(r)) {
+        s->n_cut++;
+        spans_note(s, SPAN_CUT);
+    }
+    s->is_cut = false;
+    row_add(s->rows, r);
+    s->n++;
+}
+
 void spans_refuse(struct spans *s, const char *why)
 {
     s->n_refused++;
@@ -512,15 +523,9 @@ void spans_add(struct spans *s, const struct span *span)
         span_spent(&f, &r); /* Else it repeats what other spans say themselves. */
     }
     r.meta = s->meta.n > 2 ? buf_slice(&s->meta) : SLICE("");
-    if (span->n_dropped > 0 || row_is_long(&r) || span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
+    if (span->n_dropped > 0 || span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {
         s->is_cut = true;
         r.flags |= ROW_CUT;
     }
-    if (s->is_cut) {
-        spans_note(s, "a span was shortened: it keeps 256 attributes and 64 KiB of each text; "
-                      "longer tags or metadata are left out");
-    }
-    s->is_cut = false;
-    row_add(s->rows, &r);
-    s->n++;
+    spans_put(s, &r);
 }

@@ -12,6 +12,9 @@
 #define SPAN_ATTRS_MAX     256
 #define SPANS_PROBLEMS_MAX 8
 #define SPAN_DEPTH_MAX     16 /* Of lists and maps in attributes. */
+#define SPAN_CUT                                                              \
+    "a span was shortened: it keeps 256 attributes and 64 KiB of each text; " \
+    "longer tags or metadata are left out"
 
 struct span_attr {
     struct slice key;
@@ -36,7 +39,7 @@ struct spans {
     struct span *all;  /* Attributes of the application itself. */
     struct slice scope;
     struct buf meta;
-    size_t n, n_refused;
+    size_t n, n_refused, n_cut;
     bool is_cut; /* The span that is being added. */
     struct {
         const char *why;
@@ -47,7 +50,8 @@ void spans_begin(struct spans *s, struct buf *rows, const struct row *like);
 void spans_end(struct spans *s);
 /* Adds a row, or refuses the span. */
 void spans_add(struct spans *s, const struct span *span);
-void spans_refuse(struct spans *s, const char *why); /* @why is static. */
+void spans_put(struct spans *s, const struct row *r); /* Notes it if a text is cut. */
+void spans_refuse(struct spans *s, const char *why);  /* @why is static. */
 /* All that was refused or cut, for the sender; NULL: all is whole. */
 const char *spans_problems(const struct spans *s, struct arena *a);
 bool span_is_id(struct slice id);

@@ -51,6 +51,9 @@ enum step_next helicone_log(struct told *t)
     like.meta = hlog_meta(t);
     spans_begin(&s, &k->keep.rows, &like);
     rv = helicone_read(&s, t->body, &err);
+    if (s.n_cut > 0) {
+        req_keep_tell(t->req, SPAN_CUT);
+    }
     spans_end(&s);
     if (rv != 0) {
         req_keep_free(k);

@@ -189,6 +189,14 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.equal((await fetch(`${url}/`)).status, 404);
   });
 
+  await t.test('texts of Langfuse and Helicone that are cut are told of', async () => {
+    const long = 'x'.repeat(70000), told = (a) => c.until('the key knows', async () => /shortened/.test((await rows(`id=${a.headers.get('x-request-id')}&kind=event`))[0].why));
+    const a = await call('/api/public/ingestion', { batch: ['short', long].map((input) => ({ id: 'e', type: 'span-create', body: { id: hex(8), traceId: 'long', input } })) });
+    assert.deepEqual((await a.json()).successes.map((e) => [e.status, /shortened/.test(e.message)]), [[201, false], [201, true]]);
+    await told(a);
+    await told(await call('/custom/v1/log', { providerRequest: { json: chat('m', long) }, providerResponse: {} }));
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
