@@ -152,6 +152,20 @@ static void otlp_status(struct span *span, struct slice bytes)
     }
 }
 
+/* Of a span's events only exceptions are kept, as attributes: the last one that it recorded. */
+static bool otlp_is_exception(struct slice event)
+{
+    struct proto p = proto_of(event);
+    struct proto_field f;
+
+    while (proto_next(&p, &f)) {
+        if (f.no == 2) {
+            return slice_eq(f.bytes, SLICE("exception"));
+        }
+    }
+    return false;
+}
+
 static void otlp_field(struct spans *s, struct span *span, const struct proto_field *f)
 {
     switch (f->no) {
@@ -187,12 +201,20 @@ static void otlp_field(struct spans *s, struct span *span, const struct proto_fi
 bool otlp_span(struct spans *s, struct slice bytes)
 {
     struct span *span = s->span;
-    struct proto p = proto_of(bytes);
+    struct proto p = proto_of(bytes), exception = proto_of(SLICE(""));
     struct proto_field f;
 
     span_init(span);
     while (proto_next(&p, &f)) {
         otlp_field(s, span, &f);
+        if (f.no == 11 && otlp_is_exception(f.bytes)) {
+            exception = proto_of(f.bytes);
+        }
+    }
+    while (proto_next(&exception, &f)) {
+        if (f.no == 3) {
+            otlp_attr(s, span, f.bytes);
+        }
     }
     if (!p.bad) {
         spans_add(s, span);

@@ -1,5 +1,7 @@
 /* The same as JSON: names in camel case, ids as hexadecimal digits, 64-bit numbers as texts or as
  * numbers. */
+#include <string.h>
+
 #include "base/json.h"
 #include "node/spans/span.h"
 
@@ -103,6 +105,34 @@ static void otlp_attrs(struct spans *s, struct span *span, yyjson_val *attrs)
     }
 }
 
+static yyjson_val *otlp_last_exception(yyjson_val *events)
+{
+    yyjson_val *one, *last = NULL;
+    size_t i, n;
+
+    yyjson_arr_foreach(events, i, n, one)
+    {
+        last = yyjson_equals_str(yyjson_obj_get(one, "name"), "exception") ? one : last;
+    }
+    return last;
+}
+
+/* Its digits may be capitals; those of protobuf and of a traceparent never are. */
+static struct slice otlp_hex(struct spans *s, yyjson_val *span, const char *key)
+{
+    struct slice id = json_slice(yyjson_obj_get(span, key));
+    char *small;
+
+    if (id.n == 0 || strspn(id.p, "0123456789abcdefABCDEF") != id.n) {
+        return id;
+    }
+    small = arena_dup(&s->arena, id.p, id.n);
+    for (size_t i = 0; i < id.n; i++) {
+        small[i] = (char)(small[i] | 0x20);
+    }
+    return slice_of(small, id.n);
+}
+
 static void otlp_one(struct spans *s, yyjson_val *v)
 {
     struct span *span = s->span;
@@ -110,15 +140,17 @@ static void otlp_one(struct spans *s, yyjson_val *v)
     yyjson_val *code = yyjson_obj_get(status, "code");
 
     span_init(span);
-    span->trace = json_slice(yyjson_obj_get(v, "traceId"));
-    span->id = json_slice(yyjson_obj_get(v, "spanId"));
-    span->parent = json_slice(yyjson_obj_get(v, "parentSpanId"));
+    span->trace = otlp_hex(s, v, "traceId");
+    span->id = otlp_hex(s, v, "spanId");
+    span->parent = otlp_hex(s, v, "parentSpanId");
     span->name = json_slice(yyjson_obj_get(v, "name"));
     span->begin_ns = otlp_u64(yyjson_obj_get(v, "startTimeUnixNano"));
     span->end_ns = otlp_u64(yyjson_obj_get(v, "endTimeUnixNano"));
     span->message = json_slice(yyjson_obj_get(status, "message"));
     span->failed = otlp_u64(code) == 2 || slice_eq(json_slice(code), SLICE("STATUS_CODE_ERROR"));
     otlp_attrs(s, span, yyjson_obj_get(v, "attributes"));
+    otlp_attrs(s, span,
+               yyjson_obj_get(otlp_last_exception(yyjson_obj_get(v, "events")), "attributes"));
     spans_add(s, span);
 }
 

@@ -58,6 +58,15 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   assert.equal(r.status, 200);
   for (const n of c.nodes) assert.equal((await found(n, `trace=${big.toString('hex')}`)).length, 110);
 
+  // The last exception is kept, and ids in capitals are of the same trace.
+  const failed = randomBytes(16), event = (name, message) => bytes(11, Buffer.concat([text(2, name), bytes(3, Buffer.concat([text(1, 'exception.message'), bytes(2, text(1, message))]))]));
+  const events = [['exception', 'first'], ['exception', 'last'], ['other', 'none']];
+  await send(c.nodes[0], protoBatch([Buffer.concat([protoSpan(failed, 'proto', {}), ...events.map((e) => event(...e))])]));
+  const capitals = { traceId: failed.toString('hex').toUpperCase(), spanId: '00000000000000AB', name: 'json',
+    events: events.map(([name, stringValue]) => ({ name, attributes: [{ key: 'exception.message', value: { stringValue } }] })) };
+  await send(c.nodes[0], JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans: [capitals] }] }] }), { 'content-type': 'application/json' });
+  assert.deepEqual((await found(c.nodes[0], `trace=${failed.toString('hex')}`)).map((x) => x.metadata), Array(2).fill({ 'exception.message': 'last' }));
+
   // A key speaks for its own team.
   await send(c.nodes[0], protoBatch([protoSpan(trace, 'foreign', {})]), { authorization: `Bearer ${other}` });
   assert.deepEqual((await found(c.nodes[0], 'team=shop&kind=span')).map((x) => x.name), ['foreign']);
