@@ -311,13 +311,14 @@ static size_t psum_all(struct told *t, bool sessions, struct psum **ret)
 
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[i];
+        bool counts = r->kind != ROW_AGENT; /* An agent repeats the tokens of its calls. */
         if (phoenix_is_span(r) && r->trace.n > 0 && (!sessions || r->session.n > 0)) {
             v[n++] = (struct psum){sessions ? r->session : SLICE(""),
                                    r->trace,
                                    r->at_us,
                                    r->at_us + r->total_us,
-                                   r->input_tokens,
-                                   r->output_tokens};
+                                   counts ? r->input_tokens : 0,
+                                   counts ? r->output_tokens : 0};
         }
     }
     if (n > 0) {

@@ -197,6 +197,12 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await told(await call('/custom/v1/log', { providerRequest: { json: chat('m', long) }, providerResponse: {} }));
   });
 
+  await t.test('an agent and its call count their tokens once', async () => {
+    const traceId = hex(16);
+    await send(...['invoke_agent', 'chat'].map((name) => ({ traceId, spanId: hex(8), name, attributes: attrs({ 'gen_ai.operation.name': name, 'gen_ai.usage.input_tokens': 12, 'openinference.project.name': 'agents' }) })));
+    assert.deepEqual((await json('/v1/projects/agents/traces')).data.map((x) => x.token_count_total), [12]);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
