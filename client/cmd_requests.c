@@ -3,14 +3,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/arena.h"
 #include "base/check.h"
 #include "base/strmap.h"
 #include "client/cli.h"
 #include "client/output.h"
 
-#define REQUESTS_FOLLOW_MS 1000
-#define REQUESTS_PAGES_MAX 200
-#define REQUESTS_LATE_MS   3000 /* A row may be stored so much later than a newer one. */
+#define REQUESTS_FOLLOW_MS  1000
+#define REQUESTS_PAGES_MAX  200
+#define REQUESTS_LATE_MS    3000 /* A row may be stored so much later than a newer one. */
+#define REQUESTS_CELL_BYTES 100  /* One long name would widen its column in every line. */
 
 static const struct table_column requests_columns[] = {
     {"at", "AT", false},
@@ -290,9 +292,34 @@ int cmd_requests_export(struct cli *cli)
     return rc;
 }
 
+/* The short texts are in @a. */
+static void requests_shorten(yyjson_val *items, struct arena *a)
+{
+    yyjson_val *row;
+    size_t i, n;
+
+    yyjson_arr_foreach(items, i, n, row)
+    {
+        for (size_t k = 0; k < ARRAY_LEN(requests_columns); k++) {
+            yyjson_val *cell = yyjson_obj_get(row, requests_columns[k].key);
+            struct slice text = json_slice(cell);
+            size_t end = REQUESTS_CELL_BYTES;
+
+            if (text.n <= end + 3) {
+                continue;
+            }
+            while (((unsigned char)text.p[end] & 0xc0) == 0x80) {
+                end--;
+            }
+            (void)yyjson_set_str(cell, arena_printf(a, "%.*s...", (int)end, text.p));
+        }
+    }
+}
+
 int cmd_requests(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
+    struct arena arena;
     yyjson_val *root;
     int rc;
 
@@ -308,7 +335,12 @@ int cmd_requests(struct cli *cli)
     rc = requests_ask(cli, cli_opt(cli, OPT_SINCE), NULL, &doc);
     if (rc == CLI_OK) {
         root = yyjson_doc_get_root(doc);
+        arena_init(&arena, NULL);
+        if (cli->args.output == OUTPUT_TABLE) {
+            requests_shorten(yyjson_obj_get(root, "items"), &arena);
+        }
         cli_show(cli, yyjson_obj_get(root, "items"), requests_columns, ARRAY_LEN(requests_columns));
+        arena_deinit(&arena);
         (void)requests_warn_missing(doc);
     }
     yyjson_doc_free(doc);

@@ -203,6 +203,13 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual((await json('/v1/projects/agents/traces')).data.map((x) => x.token_count_total), [12]);
   });
 
+  await t.test('a long name is cut in the table, and whole in JSON', async () => {
+    const traceId = hex(16), user = '語'.repeat(5000), list = async (...args) => (await c.ctl('requests', '--filter', `trace=${traceId}`, ...args)).out;
+    await send({ traceId, spanId: hex(8), name: 'wide', attributes: attrs({ 'user.id': user }) });
+    assert.match(await list(), / 語{33}\.\.\. /);
+    assert.equal(JSON.parse(await list('-o', 'json'))[0].user, user);
+  });
+
   await t.test('the status of a key says that it is refused', async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
