@@ -325,13 +325,23 @@ static size_t search_count(const struct slice *answers, size_t n)
     return rows;
 }
 
-/* By what a row is about, the newest first. */
+/* By what a row is about. Clients choose ids, so these reach neither into another team nor into the
+ * gateway's own records. */
+static int page_cmp_about(const struct row *x, const struct row *y)
+{
+    int by = slice_cmp(x->id, y->id);
+
+    by = by != 0 ? by : slice_cmp(x->trace, y->trace);
+    by = by != 0 ? by : slice_cmp(x->team, y->team);
+    return by != 0 ? by : (x->kind == ROW_REQUEST) - (y->kind == ROW_REQUEST);
+}
+
+/* Then the newest first. */
 static int page_cmp_id(const void *a, const void *b)
 {
-    const struct row *x = a, *y = b;
-    int by_trace = slice_cmp(x->trace, y->trace), by_id = slice_cmp(x->id, y->id);
+    int by = page_cmp_about(a, b);
 
-    return by_trace != 0 ? by_trace : by_id != 0 ? by_id : page_cmp(a, b);
+    return by != 0 ? by : page_cmp(a, b);
 }
 
 /* The same row from a node and from its neighbour is one; so is a batch that was sent twice. */
@@ -343,8 +353,7 @@ size_t search_unique(struct row *v, size_t n)
         qsort(v, n, sizeof *v, page_cmp_id);
     }
     for (size_t i = 0; i < n; i++) {
-        if (kept == 0 || !slice_eq(v[i].id, v[kept - 1].id) ||
-            !slice_eq(v[i].trace, v[kept - 1].trace)) {
+        if (kept == 0 || page_cmp_about(&v[i], &v[kept - 1]) != 0) {
             v[kept++] = v[i];
         } else {
             row_fill(&v[kept - 1], &v[i]);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "node/records/sieve.h"
+#include "node/records/store.h"
 
 #define ROUNDS 500
 
@@ -195,6 +196,26 @@ static void test_sieve(void **state)
     arena_deinit(&a);
 }
 
+/* Clients choose their ids: those of another team, or of a request of the gateway. */
+static void test_only_a_teams_own_spans_merge(void **state)
+{
+    const struct row span = {
+        .kind = ROW_SPAN, .team = SLICE("a"), .trace = SLICE("t"), .id = SLICE("1")};
+    struct row rows[] = {span, span, span, span};
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        rows[i].seen_us = 1 + i;
+    }
+    rows[0].kind = ROW_REQUEST;
+    rows[1].input = SLICE("of a");
+    rows[2].team = SLICE("b");
+    assert_int_equal(search_unique(rows, 4), 3);
+    assert_true(slice_eq(rows[0].team, SLICE("a")) && slice_eq(rows[0].input, SLICE("of a")));
+    assert_true(slice_eq(rows[1].team, SLICE("b")) && rows[1].input.n == 0);
+    assert_true(rows[2].kind == ROW_REQUEST && rows[2].input.n == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,6 +223,7 @@ int main(void)
         cmocka_unit_test(test_long_text),
         cmocka_unit_test(test_queries),
         cmocka_unit_test(test_sieve),
+        cmocka_unit_test(test_only_a_teams_own_spans_merge),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
