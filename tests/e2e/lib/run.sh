@@ -8,7 +8,7 @@ need_packages() {
     local lock=package-lock.json stamp=node_modules/.installed-lock
     cd "$QUORATE_ROOT/tests/e2e" || exit 1
     if ! cmp -s "$lock" "$stamp"; then
-        if ! npm ci --no-audit --no-fund --loglevel=error; then
+        if ! timeout 300 npm ci --no-audit --no-fund --loglevel=error; then
             echo "the SDKs cannot be installed from npm: skipped"
             echo "0 passed, 0 failed, 1 skipped"
             exit 0
