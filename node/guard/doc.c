@@ -10,10 +10,19 @@
 #define DOC_DEPTH_MAX 256
 #define DOC_BYTES_MAX (256u << 20)
 
+/* Parts that follow one another, whose texts a client of Gemini reads as one. */
+struct doc_run {
+    yyjson_arr_iter parts; /* From the one that is looked at. */
+    bool told;
+    struct buf was, now; /* All of their texts, before and after it was told. */
+    size_t head, tail;   /* Bytes at both ends that have stayed the same. */
+    size_t at;           /* In `was`: where the next part begins. */
+};
 /* What is known of a value from where it stands. */
 struct doc_place {
     struct slice key;
     struct doc_text text; /* As it will be told. */
+    struct doc_run *run;  /* Of a part among several, and its text. */
     bool hidden, in_delta;
     unsigned depth;
 };
@@ -155,6 +164,74 @@ static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice
     buf_deinit(&b);
 }
 
+/* --- a text in several parts --- */
+
+static bool doc_is_thought(yyjson_val *o)
+{
+    return yyjson_is_true(yyjson_obj_get(o, "thought"));
+}
+
+/* Tells the texts of all its parts as one. False: it may not pass. */
+static bool doc_run_tell(struct doc_walk *w, struct doc_run *r, struct doc_text t)
+{
+    yyjson_val *part = yyjson_arr_iter_next(&r->parts), *text;
+    bool thought = doc_is_thought(part);
+    size_t most;
+
+    buf_clear(&r->was);
+    buf_clear(&r->now);
+    r->told = true;
+    r->head = r->tail = r->at = 0;
+    while (yyjson_is_str(text = yyjson_obj_get(part, "text"))) {
+        buf_add_slice(&r->was, doc_is_thought(part) == thought ? json_slice(text) : SLICE(""));
+        part = yyjson_arr_iter_next(&r->parts);
+    }
+    t.text = buf_slice(&r->was);
+    if (r->was.full || !w->edit->on_text(w->edit->arg, &t, &r->now) || r->now.full) {
+        return false;
+    }
+    most = r->was.n < r->now.n ? r->was.n : r->now.n;
+    while (r->head < most && r->was.p[r->head] == r->now.p[r->head]) {
+        r->head++;
+    }
+    for (size_t n = 1; r->head + n <= most && r->was.p[r->was.n - n] == r->now.p[r->now.n - n];
+         n++) {
+        r->tail = (r->now.p[r->now.n - n] & 0xc0) != 0x80 ? n : r->tail; /* Whole characters. */
+    }
+    return true;
+}
+
+/* Where @at of the old text is in the new one: what has changed is in the part where it begins. */
+static size_t doc_run_moved(const struct doc_run *r, size_t at)
+{
+    size_t left = r->was.n - at;
+
+    return at <= r->head && left > 0 ? at : r->now.n - (left < r->tail ? left : r->tail);
+}
+
+/* Puts what takes the place of @t into w->piece. False: it may not pass. */
+static bool doc_tell(struct doc_walk *w, struct doc_run *r, const struct doc_text *t)
+{
+    size_t from, to;
+
+    buf_clear(&w->piece);
+    if (r == NULL) {
+        return w->edit->on_text(w->edit->arg, t, &w->piece);
+    }
+    if (!r->told && !doc_run_tell(w, r, *t)) {
+        return false;
+    }
+    from = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    r->at += t->text.n;
+    to = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    if (to > from) {
+        buf_add(&w->piece, r->now.p + from, to - from);
+    }
+    return true;
+}
+
+/* --- values --- */
+
 static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
 {
     struct doc_text t = p->text;
@@ -165,11 +242,11 @@ static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *
         doc_put(w, t.at, doc_string_end(w->json, t.at), SLICE(""));
         return;
     }
-    if (!t.data && !t.part && (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
+    if (!t.data && !t.part && p->run == NULL &&
+        (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
         return;
     }
-    buf_clear(&w->piece);
-    if (!w->edit->on_text(w->edit->arg, &t, &w->piece)) {
+    if (!doc_tell(w, p->run, &t)) {
         w->refused = true;
     } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
         bool number = yyjson_is_raw(v);
@@ -233,7 +310,7 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
         (void)slice_copy_str(type, t->type, sizeof t->type);
     }
     if (w->edit->kind != DOC_EVENT) {
-        t->thought = t->thought || yyjson_is_true(yyjson_obj_get(o, "thought"));
+        t->thought = t->thought || doc_is_thought(o);
         return;
     }
     if (slice_eq(p->key, SLICE("tool_calls")) || slice_eq(p->key, SLICE("reasoning_details"))) {
@@ -241,7 +318,7 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
     } else if (index != NULL) {
         (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
     }
-    if (yyjson_is_true(yyjson_obj_get(o, "thought"))) {
+    if (doc_is_thought(o)) {
         t->thought = true;
         t->line++;
     }
@@ -253,6 +330,11 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
     }
 }
 
+static bool doc_opens(struct slice key)
+{
+    return slice_eq(key, SLICE("content_block"));
+}
+
 /* Texts that come in parts, by the names that they have in events. */
 static bool doc_is_part(const struct doc_place *p, struct slice key)
 {
@@ -261,6 +343,8 @@ static bool doc_is_part(const struct doc_place *p, struct slice key)
                                         "input",   "summary",   "transcript"};
 
     return slice_eq(key, SLICE("delta")) || (p->in_delta && doc_in(key, parts, ARRAY_LEN(parts))) ||
+           (doc_opens(p->key) &&
+            (slice_eq(key, SLICE("text")) || slice_eq(key, SLICE("thinking")))) ||
            (slice_eq(key, SLICE("text")) &&
             (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
 }
@@ -335,10 +419,38 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
     below.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
     below.text.within = below.text.part ? doc_within(p->key) : "";
     below.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
-    below.text.line = doc_mix(p->text.line, key);
+    /* Anthropic: the deltas of a block go on with what it was opened with. */
+    below.text.line = doc_mix(p->text.line, doc_opens(key) ? SLICE("delta") : key);
+    below.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
     (void)slice_copy_str(key, below.text.key, sizeof below.text.key);
     below.key = key;
     doc_value(w, value, &below);
+}
+
+/* Thoughts are one text and what is said another, up to a part that has none. */
+static void doc_parts(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct doc_run runs[2] = {{.told = false}};
+    yyjson_arr_iter next = yyjson_arr_iter_with(v), here = next;
+
+    for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
+        buf_init(&runs[i].was, DOC_BYTES_MAX);
+        buf_init(&runs[i].now, DOC_BYTES_MAX);
+    }
+    for (yyjson_val *part; (part = yyjson_arr_iter_next(&next)) != NULL; here = next) {
+        struct doc_place below = *p;
+        if (yyjson_is_str(yyjson_obj_get(part, "text"))) {
+            below.run = &runs[doc_is_thought(part)];
+            below.run->parts = here;
+        } else {
+            runs[0].told = runs[1].told = false;
+        }
+        doc_value(w, part, &below);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
+        buf_deinit(&runs[i].was);
+        buf_deinit(&runs[i].now);
+    }
 }
 
 static void doc_where(struct doc_walk *w, struct slice key, size_t index)
@@ -378,6 +490,9 @@ static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
         {
             doc_member(w, v, json_slice(key), value, p);
         }
+    } else if (yyjson_arr_size(v) > 1 && slice_eq(p->key, SLICE("parts")) && !p->text.data &&
+               w->edit->kind != DOC_REQUEST) {
+        doc_parts(w, v, p);
     } else if (yyjson_is_arr(v)) {
         yyjson_arr_foreach(v, i, n, value)
         {

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "node/guard/doc.h"
+#include "node/guard/events.h"
 
 #define FLOW_BYTES_MAX (64u << 20)
 #define FLOW_LINES_MAX 4096 /* Texts of an answer that are open at once. */
@@ -287,8 +288,10 @@ static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice r
     case DIALECT_ANTHROPIC:
         buf_printf(&f->out,
                    "event: content_block_delta\ndata: {\"type\":\"content_block_delta\","
-                   "\"index\":%s,\"delta\":{\"type\":\"%s\",\"%s\":",
-                   t->index[0] != 0 ? t->index : "0", t->type, t->key);
+                   "\"index\":%s,\"delta\":{\"type\":\"%s%s\",\"%s\":",
+                   t->index[0] != 0 ? t->index : "0", t->type,
+                   strcmp(t->type, t->key) == 0 ? "_delta" : "", /* It has only been opened. */
+                   t->key);
         jsonw_slice(&w, rest);
         buf_add_str(&f->out, "}}\n\n");
         return;
@@ -333,29 +336,6 @@ static int flow_end_lines(struct guard_flow *f, bool all)
 }
 
 /* --- events --- */
-
-/* Where the JSON of an event stands; "" it has none. @ret_lines: more than one become one. */
-static struct slice flow_data(char *event, size_t n, unsigned *ret_lines)
-{
-    char *at = NULL, *to = NULL;
-    size_t i = 0;
-
-    while (i < n) {
-        const char *lf = memchr(event + i, '\n', n - i);
-        size_t end = lf != NULL ? (size_t)(lf - event) : n, from = i + 5;
-        if (end - i >= 5 && memcmp(event + i, "data:", 5) == 0) {
-            from += from < end && event[from] == ' ';
-            if (at == NULL) {
-                at = to = event + from;
-            }
-            ++*ret_lines;
-            memmove(to, event + from, end - from);
-            to += end - from;
-        }
-        i = end + 1;
-    }
-    return at != NULL ? slice_trim(slice_of(at, (size_t)(to - at))) : SLICE("");
-}
 
 static bool flow_closes(const struct guard_flow *f, struct slice event)
 {
@@ -431,7 +411,7 @@ static int flow_event(struct guard_flow *f, char *event, size_t n)
         rv = flow_end_lines(f, true);
         e.number = f->added;
     }
-    f->event = flow_data(event, n, &lines);
+    f->event = events_data(event, n, &lines);
     if (rv != 0 || f->event.n == 0 || f->event.p[0] != '{') {
         rv = rv != 0 || f->event.n == 0 ? rv : flow_end_lines(f, true); /* [DONE] */
         buf_add_slice(&f->out, all);
@@ -468,41 +448,44 @@ static int flow_event(struct guard_flow *f, char *event, size_t n)
     return rv;
 }
 
-/* Behind the empty line that ends the first event; 0: it has not come. */
-static size_t flow_event_end(const char *p, size_t n)
+/* All that have come whole. */
+static int flow_events(struct guard_flow *f)
 {
-    for (size_t i = 0; i + 1 < n; i++) {
-        const char *lf = memchr(p + i, '\n', n - i - 1);
-        if (lf == NULL) {
-            return 0;
-        }
-        i = (size_t)(lf - p);
-        if (p[i + 1] == '\n') {
-            return i + 2;
-        }
-        if (p[i + 1] == '\r' && i + 2 < n && p[i + 2] == '\n') {
-            return i + 3;
-        }
+    size_t at = 0, n;
+    int rv = 0;
+
+    while (rv == 0 && (n = events_end(f->in.p + at, f->in.n - at)) > 0) {
+        rv = flow_event(f, f->in.p + at, n);
+        at += n;
     }
-    return 0;
+    buf_consume(&f->in, at);
+    return rv;
+}
+
+/* Some clients read a last event that lacks its empty line. */
+static int flow_last_event(struct guard_flow *f)
+{
+    if (f->undo || slice_search(buf_slice(&f->in), SLICE("data:")) == f->in.n) {
+        return 0;
+    }
+    buf_add_str(&f->in, "\n\n");
+    return f->in.full ? Q_EPROTO : flow_events(f);
 }
 
 int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
 {
-    size_t at = 0, n;
+    size_t from = f->in.n > 0 ? f->in.n - 1 : 0;
     char *room = buf_reserve(&f->in, q->n_bytes);
     int rv = room != NULL ? 0 : Q_EPROTO;
 
     if (room != NULL) {
         f->in.n += chunkq_peek(q, 0, room, q->n_bytes);
+        events_mend(f->in.p + from, f->in.n - from, end);
     }
     chunkq_consume(q, q->n_bytes);
     buf_clear(&f->out);
-    while (rv == 0 && (n = flow_event_end(f->in.p + at, f->in.n - at)) > 0) {
-        rv = flow_event(f, f->in.p + at, n);
-        at += n;
-    }
-    buf_consume(&f->in, at);
+    rv = rv != 0 ? rv : flow_events(f);
+    rv = rv != 0 || !end ? rv : flow_last_event(f);
     if (rv == 0 && end) {
         rv = flow_end_lines(f, true);
         buf_add_slice(&f->out, buf_slice(&f->in));

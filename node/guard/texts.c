@@ -1,8 +1,11 @@
 #include "node/guard/texts.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/guard/escapes.h"
+#include "node/guard/events.h"
 #include "node/guard/quotes.h"
 
 #define TEXTS_BYTES_MAX (256u << 20)
@@ -101,29 +104,24 @@ static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
 /* --- a stream --- */
 
 /* One event with its empty line; @out gets it. */
-static enum doc_is texts_event(struct doc_edit *e, struct slice event, struct buf *out)
+static enum doc_is texts_event(struct doc_edit *e, char *event, size_t n, struct buf *out)
 {
-    size_t at = slice_starts(event, SLICE("data:")) ? 0 : slice_search(event, SLICE("\ndata:")) + 1;
-    struct slice json;
+    unsigned lines = 0;
+    struct slice json = events_data(event, n, &lines), rest;
     enum doc_is is;
     struct buf b;
 
-    if (at >= event.n) {
-        buf_add_slice(out, event);
-        return DOC_SAME;
-    }
-    at += 5;
-    json = slice_of(event.p + at, slice_find(slice_of(event.p + at, event.n - at), '\n'));
-    json = slice_trim(json);
     if (json.n == 0 || json.p[0] != '{') {
-        buf_add_slice(out, event);
+        buf_add(out, event, n);
         return DOC_SAME;
     }
+    rest = lines > 1 ? SLICE("\n\n")
+                     : slice_of(json.p + json.n, (size_t)(event + n - json.p) - json.n);
     buf_init(&b, TEXTS_BYTES_MAX);
     is = doc_edit(e, json, &b);
-    buf_add(out, event.p, (size_t)(json.p - event.p));
+    buf_add(out, event, (size_t)(json.p - event));
     buf_add_slice(out, is == DOC_CHANGED ? buf_slice(&b) : json);
-    buf_add(out, json.p + json.n, (size_t)(event.p + event.n - json.p) - json.n);
+    buf_add_slice(out, rest);
     buf_deinit(&b);
     return is;
 }
@@ -131,21 +129,21 @@ static enum doc_is texts_event(struct doc_edit *e, struct slice event, struct bu
 static enum doc_is texts_edit(struct doc_edit *e, struct slice doc, struct buf *out)
 {
     enum doc_is is, all = DOC_SAME;
+    char *copy;
 
     if (e->kind != DOC_EVENT) {
         return doc_edit(e, doc, out);
     }
-    while (doc.n > 0) {
-        size_t lf = slice_search(doc, SLICE("\n\n")), cr = slice_search(doc, SLICE("\n\r\n"));
-        size_t n = lf < cr ? lf + 2 : cr < doc.n ? cr + 3 : doc.n;
-        n = n > doc.n ? doc.n : n;
-        is = texts_event(e, slice_of(doc.p, n), out);
-        if (is == DOC_REFUSED || is == DOC_ODD) {
-            return is;
-        }
-        all = is == DOC_CHANGED ? is : all;
-        doc = slice_of(doc.p + n, doc.n - n);
+    copy = mem_alloc(doc.n + 1);
+    memcpy(copy, doc.p, doc.n);
+    events_mend(copy, doc.n, true);
+    for (size_t at = 0, n; at < doc.n && all != DOC_REFUSED && all != DOC_ODD; at += n) {
+        n = events_end(copy + at, doc.n - at);
+        n = n > 0 ? n : doc.n - at;
+        is = texts_event(e, copy + at, n, out);
+        all = is != DOC_SAME ? is : all;
     }
+    mem_free(copy);
     return all;
 }
 

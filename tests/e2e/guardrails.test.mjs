@@ -150,8 +150,9 @@ test('guardrails', { timeout: 60000 }, async (t) => {
 
 test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
   let answer;
-  const p = await provider(t, { '/': () => answer });
-  const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: p.url, responses: true }, claude: { dialect: 'anthropic', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
+  const hook = () => ({ body: { action: 'GUARDRAIL_INTERVENED', texts: p.asked.at(-1).body.texts.map((x) => x.replace('anna@example.com', '<EMAIL>')) } });
+  const p = await provider(t, { '/hook': hook, '/': () => answer });
+  const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: p.url, responses: true }, plain: { dialect: 'openai', base_url: p.url }, claude: { dialect: 'anthropic', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return on === known;
@@ -160,6 +161,8 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
   await cluster.apply(
     guard('both', ['input', 'output'], { type: 'secrets', action: 'redact' }, { type: 'pii', action: 'redact', restore: true }),
     guard('words', ['output'], { type: 'list', words: ['acme'] }),
+    guard('others', ['output'], { type: 'webhook', url: `${p.url}/hook`, action: 'redact', timeout: '20s' }),
+    { kind: 'route', name: 'kept', spec: { targets: [{ provider: 'plain', model: 'm' }], cache: {} } },
     guard('form', ['output'], { type: 'json_schema', schema: { type: 'object' } }));
   const post = async (path, body, name = 'both') => {
     const r = await fetch(`${url}${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'anthropic-version': '2023-06-01', 'x-quorate-guardrails': name }, body: JSON.stringify(body) });
@@ -240,6 +243,45 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
   await t.test('an empty reason to end is none', async () => {
     const heard = await streamed([{ content: 'anna@exa' }, { content: 'mple.com' }], '');
     assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"<EMAIL>"');
+  });
+
+  const gemini = (parts, finishReason) => ({ candidates: [{ index: 0, content: { role: 'model', parts }, finishReason }] });
+  const askGoogle = (stream, name) => post(`/v1beta/models/google/m:${stream ? 'streamGenerateContent?alt=sse' : 'generateContent'}`, { contents: [{ role: 'user', parts: [{ text: 'x' }] }] }, name);
+  const saidIn = (text) => plain([...text.matchAll(/"(?:text|thinking|content)":"([^"]*)"/g)].map((m) => m[1]).join(''));
+
+  await t.test('events are checked however their lines begin and end', async () => {
+    const events = [gemini([{ text: 'To anna@exa' }]), gemini([{ text: 'mple.com today' }], 'STOP')].map((e) => `data: ${JSON.stringify(e)}`);
+    for (const name of ['both', 'others']) for (const bom of ['', '\ufeff']) for (const end of ['\n\n', '\r\n\r\n', '\r\r', '\n\r']) {
+      answer = `${bom}${events.join(end)}${end}`;
+      assert.equal(saidIn((await askGoogle(true, name)).text), '"To <EMAIL> today"', JSON.stringify([name, answer]));
+    }
+  });
+
+  await t.test('the parts of an answer of Gemini are one text', async () => {
+    const thought = { text: 'Hm', thought: true }, clean = [{ text: 'One wo' }, { text: 'rd' }];
+    for (const name of ['both', 'others']) for (const stream of [false, true]) {
+      const heard = async (parts) => {
+        answer = stream ? `data: ${JSON.stringify(gemini(parts, 'STOP'))}\r\n\r\n` : { body: gemini(parts, 'STOP') };
+        return plain(JSON.parse((await askGoogle(stream, name)).text.replace(/^data: /, '')).candidates[0].content.parts);
+      };
+      assert.equal(await heard([{ text: 'Tö ' }, { text: 'anna@' }, thought, { text: 'exa' }, { text: 'mple.com ü' }]), plain([{ text: 'Tö ' }, { text: '<EMAIL>' }, thought, { text: '' }, { text: ' ü' }]));
+      assert.equal(await heard(clean), plain(clean));
+    }
+    answer = { body: gemini([{ text: '{"a"' }, { text: ':1}' }], 'STOP') };
+    assert.equal((await askGoogle(false, 'form')).status, 200);
+  });
+
+  await t.test('a text begins in the event that opens its block', async () => {
+    const event = (type, more) => `event: ${type}\ndata: ${JSON.stringify({ type, ...more })}\n\n`;
+    for (const name of ['both', 'others']) for (const type of ['text', 'thinking']) for (const [first, ...rest] of [['To anna@exa', 'mple.com today'], [`To ${mail} today`]]) {
+      answer = [event('message_start', { message: { id: 'm', content: [], usage: { input_tokens: 1, output_tokens: 1 } } }),
+        event('content_block_start', { index: 0, content_block: { type, [type]: first } }),
+        ...rest.map((x) => event('content_block_delta', { index: 0, delta: { type: `${type}_delta`, [type]: x } })),
+        event('content_block_stop', { index: 0 }), event('message_delta', { delta: { stop_reason: 'end_turn' }, usage: { output_tokens: 1 } }), event('message_stop')].join('');
+      const { text } = await post('/v1/messages', { model: 'claude/m', max_tokens: 9, messages: [user('x')], stream: true }, name);
+      assert.equal(saidIn(text), '"To <EMAIL> today"');
+      assert.doesNotMatch(text, /"delta":\{"type":"(text|thinking)"/);
+    }
   });
 
   await t.test('only what the model says is its answer', async () => {

@@ -151,6 +151,35 @@ static void test_the_held_end_of_a_stream_is_never_lost(void **state)
     desk_deinit(&d);
 }
 
+/* After a BOM, with any line ends, cut anywhere, and without its empty line. */
+static void test_every_event_is_checked(void **state)
+{
+#define EVENT "data: {\"choices\":[{\"delta\":{\"content\":\"al@bo.org \"}}]}"
+    static const char *const streams[] = {"\xef\xbb\xbf" EVENT "\n\n", EVENT "\r\r" EVENT "\r\r",
+                                          ": hi\r" EVENT "\r\n\r\n", EVENT "\n", EVENT};
+#undef EVENT
+    struct desk d;
+
+    (void)state;
+    desk_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\"}]}", SPEC_ON_OUTPUT);
+    for (size_t i = 0; i < ARRAY_LEN(streams); i++) {
+        for (size_t cut = 1, n = strlen(streams[i]); cut < n; cut++) {
+            struct guard_flow *f = guard_flow_new(&d.c, DIALECT_OPENAI, false);
+            struct chunkq q;
+            int rv;
+            chunkq_init(&q);
+            chunkq_add_copy(&q, streams[i], cut);
+            rv = guard_flow_feed(f, &q, false);
+            assert_int_equal(q.n_bytes, 0);
+            chunkq_add_copy(&q, streams[i] + cut, n - cut);
+            assert_int_equal(rv != 0 ? rv : guard_flow_feed(f, &q, true), Q_EPERM);
+            chunkq_deinit(&q);
+            guard_flow_free(f);
+        }
+    }
+    desk_deinit(&d);
+}
+
 static void test_arguments_of_a_request_stay_json(void **state)
 {
     char where[64];
@@ -192,6 +221,7 @@ int main(void)
         cmocka_unit_test(test_a_long_text),
         cmocka_unit_test(test_a_stream_is_cut_between_characters),
         cmocka_unit_test(test_the_held_end_of_a_stream_is_never_lost),
+        cmocka_unit_test(test_every_event_is_checked),
         cmocka_unit_test(test_arguments_of_a_request_stay_json),
         cmocka_unit_test(test_other_services_get_it_decoded),
     };
