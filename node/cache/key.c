@@ -250,7 +250,10 @@ bool cache_has_failed(struct slice answer)
     static const char *const google[] = {"MALFORMED_FUNCTION_CALL",   "MALFORMED_RESPONSE",
                                          "UNEXPECTED_TOOL_CALL",      "TOO_MANY_TOOL_CALLS",
                                          "MISSING_THOUGHT_SIGNATURE", "OTHER"};
+    static const char *const translated[] = {"upstream_bad_response"}; /* See say_error(). */
 
     return key_says(answer, SLICE("\"finish_reason\""), chat, ARRAY_LEN(chat)) ||
-           key_says(answer, SLICE("\"finishReason\""), google, ARRAY_LEN(google));
+           key_says(answer, SLICE("\"finishReason\""), google, ARRAY_LEN(google)) ||
+           key_says(answer, SLICE("\"code\""), translated, ARRAY_LEN(translated)) ||
+           key_says(answer, SLICE("\"reason\""), translated, ARRAY_LEN(translated));
 }

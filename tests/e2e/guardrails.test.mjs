@@ -284,6 +284,18 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
+  await t.test('a failure that is told as a reason to end is one in every dialect, and is not kept', async () => {
+    for (const d of [dialects.messages, dialects.gemini, dialects.responses]) for (const reason of ['error', 'abort', 'insufficient_system_resource']) for (const stream of [false, true]) {
+      answer = stream ? `${chunk({ content: 'Half' })}${chunk({}, reason)}data: [DONE]\n\n` : { body: { choices: [{ index: 0, message: { content: 'Half' }, finish_reason: reason }] } };
+      const ask = () => post(d.pathOf ? d.pathOf('kept', stream) : d.path, d.ask('kept', { text: reason }, stream));
+      const { text } = await ask();
+      assert.match(text, /failed/);
+      assert.doesNotMatch(text, /end_turn|STOP|response\.completed/);
+      says(dialects.chat, { text: 'Whole ' }, stream);
+      assert.doesNotMatch((await ask()).text, /Half|failed/);
+    }
+  });
+
   await t.test('only what the model says is its answer', async () => {
     const ask = (more) => post('/v1/responses', { model: 'chat/m', input: 'x', ...more }, 'words');
     const echo = { object: 'response', instructions: 'Never name Acme.', tools: [{ type: 'function', name: 'f', description: 'Asks Acme.' }] };

@@ -22,6 +22,13 @@ static enum say_end openai_end_of(struct slice reason)
     return SAY_END_STOP;
 }
 
+/* To end as if all were well would make half an answer a whole one, which may be kept. */
+static bool openai_has_failed(struct slice reason)
+{
+    return slice_eq(reason, SLICE("error")) || slice_eq(reason, SLICE("abort")) ||
+           slice_eq(reason, SLICE("insufficient_system_resource"));
+}
+
 /* --- thoughts --- */
 
 static void openai_hear_details(struct translate *t, unsigned choice, yyjson_val *details)
@@ -155,7 +162,8 @@ static void openai_hear_message(struct translate *t, unsigned choice, yyjson_val
     }
 }
 
-static void openai_hear_choices(struct translate *t, yyjson_val *root, const char *message)
+/* Q_EPROTO: it has failed before anything was said, so that another provider may be asked. */
+static int openai_hear_choices(struct translate *t, yyjson_val *root, const char *message)
 {
     yyjson_val *choice, *reason;
     size_t i, n;
@@ -169,11 +177,21 @@ static void openai_hear_choices(struct translate *t, yyjson_val *root, const cha
         }
         openai_hear_message(t, at, yyjson_obj_get(choice, message));
         reason = yyjson_obj_get(choice, "finish_reason");
+        if (openai_has_failed(json_slice(reason))) {
+            struct slice why =
+                json_slice(yyjson_obj_get(yyjson_obj_get(choice, "error"), "message"));
+            if (t->n_parts == 0) {
+                return Q_EPROTO;
+            }
+            say_error(t, 502, why.n > 0 ? why : json_slice(reason));
+            return 0;
+        }
         if (json_slice(reason).n > 0) {
             openai_hear_results(t, at, root);
             say_finish(t, at, openai_end_of(json_slice(reason)), SLICE(""));
         }
     }
+    return 0;
 }
 
 static void openai_hear_cost(struct translate *t, yyjson_val *root)
@@ -188,6 +206,7 @@ static void openai_hear_cost(struct translate *t, yyjson_val *root)
 int openai_hear(struct translate *t, struct slice event, yyjson_val *data)
 {
     yyjson_val *error = yyjson_obj_get(data, "error");
+    int rv;
 
     (void)event;
     if (error != NULL && !yyjson_is_null(error)) {
@@ -196,18 +215,20 @@ int openai_hear(struct translate *t, struct slice event, yyjson_val *data)
         return 0;
     }
     say_start(t, json_slice(yyjson_obj_get(data, "model")));
-    openai_hear_choices(t, data, "delta");
+    rv = openai_hear_choices(t, data, "delta");
     openai_hear_cost(t, data);
-    return 0;
+    return rv;
 }
 
 int openai_hear_whole(struct translate *t, yyjson_val *doc)
 {
+    int rv;
+
     if (!yyjson_is_arr(yyjson_obj_get(doc, "choices"))) {
         return Q_EPROTO;
     }
     say_start(t, json_slice(yyjson_obj_get(doc, "model")));
-    openai_hear_choices(t, doc, "message");
+    rv = openai_hear_choices(t, doc, "message");
     openai_hear_cost(t, doc);
-    return 0;
+    return rv;
 }
