@@ -70,6 +70,16 @@ struct spec_guardrail {
 };
 
 #ifdef SPEC_TABLES
+static bool guard_is_blank(struct slice s)
+{
+    size_t i = 0;
+
+    while (i < s.n && (unsigned char)s.p[i] <= ' ') {
+        i++;
+    }
+    return i == s.n;
+}
+
 /* Texts that are not empty; the member is `texts`. */
 static void guard_read_texts(struct field_reader *r, const struct field_at *at,
                              const struct field *f, yyjson_val *v, void *to)
@@ -91,6 +101,9 @@ static void guard_read_texts(struct field_reader *r, const struct field_at *at,
             (slice_find(c->texts[i], '/') < c->texts[i].n ||
              slice_find(c->texts[i], ':') < c->texts[i].n)) {
             field_fail(r, &here, "expected a host without scheme, port or path");
+        }
+        if (r->is_new && c->type == SPEC_CHECK_LIST && r->rv == 0 && guard_is_blank(c->texts[i])) {
+            field_fail(r, &here, "expected a word, not only spaces");
         }
     }
 }
@@ -159,8 +172,16 @@ static bool guard_has(yyjson_val *obj, const char *name)
 static void guard_check_outside(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                                 struct spec_check *c)
 {
+    static const char *const moderation[] = {"score", "model"};
     struct field_at action = {at, "action", 0};
 
+    for (size_t i = 0; r->is_new && i < sizeof moderation / sizeof *moderation; i++) {
+        struct field_at here = {at, moderation[i], 0};
+        if (c->type == SPEC_CHECK_WEBHOOK && c->format != SPEC_FORMAT_OPENAI &&
+            guard_has(obj, moderation[i])) {
+            field_fail(r, &here, "only for format openai");
+        }
+    }
     if (c->timeout_ms == 0) {
         c->timeout_ms = c->type == SPEC_CHECK_JUDGE ? 10000 : 300;
     }

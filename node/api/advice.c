@@ -347,7 +347,9 @@ static void advice_guardrail(struct advice *a, struct slice name)
         return;
     }
     for (size_t i = 0; i < s.guardrail.n_checks; i++) {
-        advice_asks(a, who, s.guardrail.checks[i].model);
+        if (s.guardrail.checks[i].type == SPEC_CHECK_JUDGE) { /* A webhook's is none of ours. */
+            advice_asks(a, who, s.guardrail.checks[i].model);
+        }
     }
 }
 

@@ -274,6 +274,11 @@ int guard_rules_try(const struct spec_guardrail *spec, struct errmsg *err)
     struct guard_patterns made[GUARD_CHECKS_MAX] = {{0}};
     int rv = rules_compile_checks(spec, made, err);
 
+    for (size_t i = 0; i < spec->n_checks && rv == 0; i++) {
+        if (made[i].schema != NULL && (rv = schema_try(spec->checks[i].schema, err)) != 0) {
+            errmsg_wrap(err, "spec.checks.%zu: schema", i);
+        }
+    }
     rules_free_patterns(made);
     return rv;
 }

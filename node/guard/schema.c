@@ -21,6 +21,8 @@ struct schema {
         struct slow *slow;
     } patterns[SCHEMA_PATTERNS_MAX];
     size_t n_patterns;
+    bool is_new;    /* It is being written; one that is stored must go on to load. */
+    unsigned steps; /* Of the search for circles. */
 };
 
 /* --- which words there are --- */
@@ -152,6 +154,43 @@ static int schema_add_pattern(struct schema *s, yyjson_val *v, struct errmsg *er
     return rv;
 }
 
+/* It leads on and on without going into the value: no text would ever be allowed by it. */
+static bool schema_circles(struct schema *s, yyjson_val *v, unsigned depth)
+{
+    static const char *const lists[] = {"anyOf", "oneOf", "allOf"};
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_obj(v) || ++s->steps > SCHEMA_STEPS_MAX) {
+        return false;
+    }
+    if (depth > SCHEMA_DEPTH_MAX * 2) {
+        return true;
+    }
+    for (size_t k = 0; k < ARRAY_LEN(lists); k++) {
+        yyjson_arr_foreach(yyjson_obj_get(v, lists[k]), i, n, one)
+        {
+            if (schema_circles(s, one, depth + 1)) {
+                return true;
+            }
+        }
+    }
+    one = schema_resolve(yyjson_doc_get_root(s->doc), yyjson_obj_get(v, "$ref"));
+    return schema_circles(s, one, depth + 1) ||
+           schema_circles(s, yyjson_obj_get(v, "not"), depth + 1);
+}
+
+/* What is expected in place of @ref; NULL: it is good. */
+static const char *schema_look_ref(struct schema *s, yyjson_val *ref)
+{
+    yyjson_val *to = schema_resolve(yyjson_doc_get_root(s->doc), ref);
+
+    if (to == NULL || (s->is_new && !yyjson_is_obj(to) && !yyjson_is_bool(to))) {
+        return "a place in this schema, like #/$defs/name";
+    }
+    return s->is_new && schema_circles(s, to, 0) ? "a place that does not lead in a circle" : NULL;
+}
+
 static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err);
 
 static int schema_look_all(struct schema *s, yyjson_val *v, bool map, unsigned depth,
@@ -198,9 +237,7 @@ static int schema_look_word(struct schema *s, enum schema_word is, yyjson_val *v
                    : "object, array, string, number, integer, boolean or null, or a list of them";
         break;
     case WORD_REF:
-        want = schema_resolve(yyjson_doc_get_root(s->doc), v) != NULL
-                   ? NULL
-                   : "a place in this schema, like #/$defs/name";
+        want = schema_look_ref(s, v);
         break;
     case WORD_NUMBER:
         want = yyjson_is_num(v) ? NULL : "a number";
@@ -261,11 +298,12 @@ static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct e
     return rv;
 }
 
-int schema_new(struct slice text, struct schema **ret, struct errmsg *err)
+static int schema_make(struct slice text, bool is_new, struct schema **ret, struct errmsg *err)
 {
     struct schema *s = mem_zalloc(sizeof *s);
     int rv = json_parse(text, &s->doc, err);
 
+    s->is_new = is_new;
     rv = rv != 0 ? rv : schema_look(s, yyjson_doc_get_root(s->doc), 1, err);
     if (rv != 0) {
         schema_free(s);
@@ -273,6 +311,20 @@ int schema_new(struct slice text, struct schema **ret, struct errmsg *err)
     }
     *ret = s;
     return 0;
+}
+
+int schema_new(struct slice text, struct schema **ret, struct errmsg *err)
+{
+    return schema_make(text, false, ret, err);
+}
+
+int schema_try(struct slice text, struct errmsg *err)
+{
+    struct schema *s = NULL;
+    int rv = schema_make(text, true, &s, err);
+
+    schema_free(s);
+    return rv;
 }
 
 void schema_free(struct schema *s)
@@ -362,13 +414,16 @@ static bool schema_unique(struct schema_walk *w, yyjson_val *list)
 
 static bool schema_matches(struct schema_walk *w, const yyjson_val *pattern, struct slice text)
 {
-    const struct schema_pattern *p = w->schema->patterns;
+    const struct schema_pattern *p = w->schema->patterns, *end = p + w->schema->n_patterns;
     uint64_t from_us = clock_mono_us(clock_system());
     size_t from, to;
     int rv;
 
-    while (p->at != pattern) {
+    while (p < end && p->at != pattern) {
         p++;
+    }
+    if (p == end) { /* A $ref has led to what was never read as a schema, such as a default. */
+        return schema_give_up(w);
     }
     rv = slow_find(p->slow, text, 0, &from, &to);
     w->patterns_us += clock_mono_us(clock_system()) - from_us;
@@ -398,7 +453,8 @@ static bool schema_text_ok(struct schema_walk *w, yyjson_val *s, struct slice v)
     yyjson_val *pattern = yyjson_obj_get(s, "pattern"), *form = yyjson_obj_get(s, "format");
 
     return schema_size_ok(s, "minLength", "maxLength", schema_chars(v)) &&
-           (form == NULL || form_find(json_slice(form))(v)) &&
+           (form == NULL ||
+            (form_find(json_slice(form)) != NULL && form_find(json_slice(form))(v))) &&
            (pattern == NULL || schema_matches(w, pattern, v));
 }
 

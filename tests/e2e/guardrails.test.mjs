@@ -144,6 +144,12 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     await refused([{ type: 'regex', deny: ['a(b'] }], {}, /guardrail bad: spec\.checks\.0: a\(b: /);
     await refused([{ type: 'secrets' }, { type: 'regex', deny: ['a.*b'] }], { on }, /spec\.checks\.1: a\.\*b: may find more than/);
     await refused([{ type: 'regex' }], {}, /needs deny/);
+    for (const format of [undefined, 'portkey']) await refused([{ type: 'webhook', url: chat.url, format, score: 0.5 }], {}, /checks\.0\.score: only for format openai/);
+    for (const word of [' ', '\t\n']) await refused([{ type: 'list', words: ['a', word] }], {}, /words.1.*expected a word/);
+    for (const schema of [{ $ref: '#' }, { anyOf: [{ type: 'null' }, { not: { $ref: '#' } }] }, { items: { $ref: '#/$defs/a' }, $defs: { a: { $ref: '#/$defs/b' }, b: { allOf: [{ $ref: '#/$defs/a' }] } } }]) {
+      await refused([{ type: 'json_schema', schema }], { on: ['output'] }, /\$ref: .*circle/);
+    }
+    await cluster.apply(guard('tree', [{ type: 'json_schema', schema: { items: { $ref: '#' } } }], { on: ['output'], asked: true }));
     await refused([{ type: 'secrets' }], { match: { provider: 'chat' } }, /match\.provider/);
   });
 });

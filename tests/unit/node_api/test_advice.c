@@ -92,11 +92,30 @@ static void test_all_that_a_model_lacks_at_once(void **state)
     kit_finish(&k);
 }
 
+static void test_models_that_checks_and_caches_ask(void **state)
+{
+    struct kit k;
+
+    (void)state;
+    kit_start(&k);
+    put(&k, KIND_ROUTE, "r",
+        "{\"targets\":[{\"provider\":\"sim\",\"model\":\"echo\"}],\"cache\":{\"similar\":"
+        "{\"embeddings\":\"gone/e\",\"min_similarity\":0.9,\"verify\":\"lost\"}}}");
+    advises(&k, KIND_ROUTE, "r", "route r: there is no model gone/e");
+    advises(&k, KIND_ROUTE, "r", "route r: there is no model lost");
+    put(&k, KIND_GUARDRAIL, "g",
+        "{\"checks\":[{\"type\":\"webhook\",\"format\":\"openai\",\"provider\":\"sim\","
+        "\"model\":\"omni-moderation-latest\"}]}");
+    advises(&k, KIND_GUARDRAIL, "g", "");
+    kit_finish(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_target_that_cannot_be_asked),
         cmocka_unit_test(test_all_that_a_model_lacks_at_once),
+        cmocka_unit_test(test_models_that_checks_and_caches_ask),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -125,6 +125,21 @@ static void test_what_would_not_be_held(void **state)
     }
 }
 
+/* Such schemas may be stored: they load, and allow nothing. */
+static void test_a_ref_that_leads_to_no_schema(void **state)
+{
+    static const char *const cases[] = {"{\"$ref\":\"#\"}",
+                                        "{\"$ref\":\"#/default\",\"default\":{\"pattern\":\"a\"}}",
+                                        "{\"$ref\":\"#/default\",\"default\":{\"format\":\"a\"}}"};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct schema *s = make(cases[i]);
+        assert_false(schema_allows(s, SLICE("\"a\"")));
+        schema_free(s);
+    }
+}
+
 /* Long lists stay quick; what is deep, or takes a pattern too long, is not allowed. */
 static void test_limits(void **state)
 {
@@ -165,6 +180,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_words),
         cmocka_unit_test(test_what_would_not_be_held),
+        cmocka_unit_test(test_a_ref_that_leads_to_no_schema),
         cmocka_unit_test(test_limits),
     };
 
