@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/guard/silence.h"
 
 #define DOC_DEPTH_MAX 256
 #define DOC_BYTES_MAX (256u << 20)
@@ -305,6 +306,9 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
 
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
         t->line = doc_mix(t->line, doc_raw(yyjson_obj_get(o, places[i])));
+    }
+    if (w->edit->silence != NULL) {
+        silence_hear(w->edit->silence, o);
     }
     if (type.n > 0) {
         (void)slice_copy_str(type, t->type, sizeof t->type);

@@ -6,6 +6,8 @@
 #include "base/buf.h"
 #include "base/json.h"
 
+struct silence;
+
 enum doc_kind {
     DOC_REQUEST,
     DOC_ANSWER,
@@ -37,6 +39,7 @@ struct doc_edit {
     bool (*on_text)(void *arg, const struct doc_text *t, struct buf *out);
     /* The choice of that index has a reason to end; told before its texts. May be NULL. */
     void (*on_end)(void *arg, const char *index);
+    struct silence *silence; /* Hears of all objects. May be NULL. */
     void *arg;
     /* Where it was refused: "messages.3". */
     char where[64];

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "node/guard/doc.h"
 #include "node/guard/events.h"
+#include "node/guard/silence.h"
 
 #define FLOW_BYTES_MAX (64u << 20)
 #define FLOW_LINES_MAX 4096 /* Texts of an answer that are open at once. */
@@ -33,6 +34,7 @@ struct guard_flow {
     int64_t added;      /* Events of our own, of a stream that numbers them. */
     char head[512];     /* OpenAI: "id":..,"created":..,"model":.. */
     bool opened;
+    struct silence silence; /* Broken from the start where no schema minds it. */
 };
 
 static struct guard_text *flow_text(const struct guard_flow *f)
@@ -52,6 +54,7 @@ struct guard_flow *guard_flow_new(struct guard_case *c, enum dialect d, bool und
         mem_free(f);
         return NULL;
     }
+    f->silence.broken = !guard_text_has_schema(f->whole);
     buf_init(&f->in, FLOW_BYTES_MAX);
     buf_init(&f->out, FLOW_BYTES_MAX);
     return f;
@@ -170,6 +173,7 @@ static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
     struct flow_line *l;
     size_t was = out->n;
 
+    f->silence.broken = f->silence.broken || (t->text.n > 0 && flow_is_said(t));
     if (!t->part) {
         return flow_whole(f, t, out);
     }
@@ -195,6 +199,21 @@ static void flow_on_end(void *arg, const char *index)
     for (struct flow_line *l = f->lines; l != NULL; l = l->next) {
         l->ends = l->ends || strcmp(l->is.index, index) == 0;
     }
+}
+
+/* An empty answer is refused before its client hears that it has ended well. */
+static enum doc_is flow_edit(struct guard_flow *f, struct doc_edit *e, struct slice json,
+                             struct buf *out)
+{
+    enum doc_is is;
+
+    e->silence = f->silence.broken ? NULL : &f->silence;
+    is = doc_edit(e, json, out);
+    if ((is == DOC_SAME || is == DOC_CHANGED) && f->silence.over && !f->silence.broken) {
+        f->silence.broken = true; /* It is counted once. */
+        return guard_text_nothing(f->whole) ? is : DOC_REFUSED;
+    }
+    return is;
 }
 
 /* --- events of our own --- */
@@ -421,7 +440,7 @@ static int flow_event(struct guard_flow *f, char *event, size_t n)
         flow_open(f, f->event);
     }
     buf_init(&json, FLOW_BYTES_MAX);
-    is = doc_edit(&e, f->event, &json);
+    is = flow_edit(f, &e, f->event, &json);
     if (is == DOC_SAME && lines > 1) {
         buf_add_slice(&json, f->event);
         is = DOC_CHANGED;
@@ -511,7 +530,7 @@ int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
 
     (void)chunkq_peek(doc, 0, text, n);
     buf_clear(&f->out);
-    is = doc_edit(&e, slice_of(text, n), &f->out);
+    is = flow_edit(f, &e, slice_of(text, n), &f->out);
     mem_free(text);
     if (is == DOC_CHANGED) {
         chunkq_consume(doc, n);

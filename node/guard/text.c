@@ -405,6 +405,17 @@ static bool text_is_allowed(const struct guard_text *t, const struct schema *sch
     return allowed;
 }
 
+/* False: it may not pass. */
+static bool text_misfits(struct guard_text *t, const struct guard_stage *s)
+{
+    t->owner->n_found++;
+    if (s->check->action == SPEC_GUARD_BLOCK) {
+        t->owner->by = s->rules;
+        t->owner->what = "not what its JSON Schema allows";
+    }
+    return s->check->action != SPEC_GUARD_BLOCK;
+}
+
 /* All of what a model says must be what the schema allows. */
 static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, struct buf *out)
 {
@@ -412,15 +423,35 @@ static bool text_fits(struct guard_text *t, struct guard_stage *s, bool end, str
         return true;
     }
     if (t->is_said && s->text.n > 0 &&
-        !text_is_allowed(t, s->patterns->schema, buf_slice(&s->text))) {
-        t->owner->n_found++;
-        if (s->check->action == SPEC_GUARD_BLOCK) {
-            t->owner->by = s->rules;
-            t->owner->what = "not what its JSON Schema allows";
+        !text_is_allowed(t, s->patterns->schema, buf_slice(&s->text)) && !text_misfits(t, s)) {
+        return false;
+    }
+    text_go_on(s, s->text.n, out);
+    return true;
+}
+
+static bool stage_is_schema(const struct guard_stage *s)
+{
+    return s->check != NULL && s->check->type == SPEC_CHECK_JSON_SCHEMA;
+}
+
+bool guard_text_has_schema(const struct guard_text *t)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        if (stage_is_schema(&t->stages[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool guard_text_nothing(struct guard_text *t)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        if (stage_is_schema(&t->stages[i]) && !text_misfits(t, &t->stages[i])) {
             return false;
         }
     }
-    text_go_on(s, s->text.n, out);
     return true;
 }
 

@@ -46,6 +46,10 @@ void guard_text_free(struct guard_text *t); /* NULL is fine. */
  * may not pass, c->by says why. */
 bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct buf *out);
 
+bool guard_text_has_schema(const struct guard_text *t);
+/* An answer has ended without a text, which no schema allows. False: it may not pass. */
+bool guard_text_nothing(struct guard_text *t);
+
 /* A whole text that may have come before: what was found clean is not looked at again. */
 bool guard_text_once(struct guard_text *t, struct slice text, struct buf *out);
 

@@ -290,6 +290,20 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
+  const askAs = (d, model, stream, name) => post(d.pathOf ? d.pathOf(model, stream) : d.path, d.ask(model, { text: 'x' }, stream), name);
+
+  await t.test('an empty answer is not what a schema allows; a call of a tool needs no text', async () => {
+    const own = [[dialects.chat, 'chat/m'], [dialects.responses, 'chat/m'], [dialects.messages, 'claude/m'], [dialects.gemini, 'google/m']];
+    for (const [d, model] of own) for (const stream of [false, true]) {
+      for (const [a, refused] of [[{ text: '' }, true], [{ text: '', end: 'length' }, true], [{ text: '{}' }, false], [{ text: '', calls: [{ name: 'f', args: {} }], end: 'calls' }, false]]) {
+        says(d, { thoughts: d === dialects.gemini ? 'Hm' : undefined, ...a }, stream); // Without a part it sends no event.
+        const { status, text } = await askAs(d, model, stream, 'form');
+        assert.ok(refused ? /JSON Schema/.test(text) : status === 200 && !/JSON Schema/.test(text), `${d.name} ${JSON.stringify(a)}: ${text}`);
+        if (refused) assert.doesNotMatch(text, /message_stop|response\.completed|finish_reason":"|finishReason/);
+      }
+    }
+  });
+
   await t.test('a failure that is told as a reason to end is one in every dialect, and is not kept', async () => {
     for (const d of [dialects.messages, dialects.gemini, dialects.responses]) for (const reason of ['error', 'abort', 'insufficient_system_resource']) for (const stream of [false, true]) {
       answer = stream ? `${chunk({ content: 'Half' })}${chunk({}, reason)}data: [DONE]\n\n` : { body: { choices: [{ index: 0, message: { content: 'Half' }, finish_reason: reason }] } };
