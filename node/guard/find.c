@@ -39,12 +39,13 @@ FIND_INLINE unsigned find_hints(find_bytes v, find_bytes next, enum find_kind ki
     switch (kind) {
     case FIND_PII:
         return find_bits((find_marks)((v - '0' < 10) | (v == '+') | (v == '(') | (v == '@')));
-    case FIND_SECRET: /* The pairs are of ghp_, sk-, -----, AKIA, SG., eyJ and password. */
+    case FIND_SECRET: /* Pairs of ghp_, sk-, -----, AKIA, SG., eyJ, ya29., hvs. and password. */
         return find_bits((
             find_marks)(((((v | 0x20) - 'a' < 26) | (v == '-')) & ((next == '_') | (next == '-'))) |
-                        (v == ':') | (v == '=') | ((v == 'A') & (next - 'I' <= 'S' - 'I')) |
-                        ((v == 'S') & (next == 'G')) | ((v == 'y') & (next == 'J')) |
-                        ((v == 's') & (next == 'w'))));
+                        (v == ':') | (v - '=' < 2) | ((v == 'A') & (next - 'I' <= 'S' - 'I')) |
+                        ((v == 'S') & (next == 'G')) |
+                        ((v == 'y') & ((next == 'J') | (next == 'a'))) |
+                        ((v == 'h') & (next == 'v')) | ((v == 's') & (next == 'w'))));
     case FIND_URL:
         return find_bits(
             (find_marks)((((v | 0x20) == 'h') & (((next | 0x20) == 't') | (next == 0))) |
@@ -133,7 +134,7 @@ FIND_INLINE size_t find_pass(struct find *f, size_t at, enum find_kind kind)
     size_t to = find_hint(f->text, at, kind);
 
     f->hint = to;
-    if (kind == FIND_SECRET && to < f->text.n && find_among(p[to], ":=")) {
+    if (kind == FIND_SECRET && to < f->text.n && find_among(p[to], ":=>")) {
         return to;
     }
     while (to > at && ((find_class[p[to - 1]] & (FIND_TOKEN | FIND_LOCAL | FIND_LATIN)) != 0 ||
@@ -157,7 +158,7 @@ FIND_INLINE size_t find_word(struct find *f, size_t at, enum find_kind kind)
             }
         }
         at = find_word_end(f->text, at);
-        if (kind == FIND_SECRET && at < n && find_among(p[at], ":=")) {
+        if (kind == FIND_SECRET && at < n && find_among(p[at], ":=>")) {
             return at;
         }
         at++;
@@ -215,20 +216,77 @@ static bool url_is_allowed(struct slice host, const struct slice *hosts, size_t 
     return false;
 }
 
-/* "user@host:80" -> "host"; what browsers read, who take a backslash for a slash. */
-static struct slice url_host(struct slice s)
+/* Up to its path; browsers take a backslash for a slash. */
+static struct slice url_authority(struct slice s)
 {
-    size_t n = 0, at;
+    size_t n = 0;
 
     while (n < s.n && strchr("/\\?#", s.p[n]) == NULL) {
         n++;
     }
-    s.n = n;
+    return slice_of(s.p, n);
+}
+
+/* "user@host:80" -> "host", as browsers read it. */
+static struct slice url_host(struct slice s)
+{
+    size_t at;
+
     while ((at = slice_find(s, '@')) < s.n) {
         s = slice_of(s.p + at + 1, s.n - at - 1);
     }
     s.n = slice_find(s, ':');
     return s.n > 0 && s.p[s.n - 1] == '.' ? slice_of(s.p, s.n - 1) : s;
+}
+
+/* The character at @i if it is one of ASCII or of three bytes; else 0. */
+static unsigned url_char(struct slice s, size_t i)
+{
+    const unsigned char *p = (const unsigned char *)s.p + i;
+
+    if (i + 2 < s.n && (p[0] & 0xf0) == 0xe0) {
+        return (p[0] & 15u) << 12 | (p[1] & 63u) << 6 | (p[2] & 63u);
+    }
+    return i < s.n && p[0] < 0x80 ? p[0] : 0;
+}
+
+/* A letter of Chinese, Japanese or Korean. */
+static bool url_is_wide(unsigned c)
+{
+    return (c >= 0x3041 && c <= 0x30ff) || (c >= 0x4e00 && c <= 0xd7a3);
+}
+
+/* Emphasis, typeset punctuation, or a script that has no spaces. */
+static bool url_is_beside(unsigned c)
+{
+    return c == '*' || (c >= 0x2013 && c <= 0x201e) || (c >= 0x3000 && c <= 0x301f) ||
+           (c >= 0xff01 && c <= 0xff0f) || (c >= 0xff1a && c <= 0xff1f) || url_is_wide(c);
+}
+
+/* The host without the prose that follows it with no space between. Browsers take a wide full stop
+ * for a dot: it stays whole if what follows one may be a top-level domain. Those of wide letters
+ * have at most four. */
+static struct slice url_without_prose(struct slice host, bool has_path)
+{
+    size_t end = 0, dots = 0, letters = 0;
+
+    while (end < host.n && !url_is_beside(url_char(host, end))) {
+        end++;
+    }
+    for (size_t i = end; i < host.n; i++) {
+        unsigned c = url_char(host, i);
+        size_t next = i + (c < 0x80 ? 1 : 3);
+        bool dot = c == '.' || c == 0x3002 || c == 0xff0e || c == 0xff61;
+        if ((dot || c == '%') && next < host.n) {
+            if (!url_is_wide(url_char(host, next))) {
+                return host;
+            }
+            dots++;
+            letters = 0;
+        }
+        letters += url_is_wide(c);
+    }
+    return dots == 0 || letters > 4 || (dots == 1 && !has_path) ? slice_of(host.p, end) : host;
 }
 
 static bool url_scheme(struct find *f, size_t at, size_t *ret)
@@ -268,6 +326,7 @@ static bool url_begins(struct find *f, size_t at, size_t *ret_host)
 
 bool find_url(struct find *f, size_t at, const struct slice *hosts, size_t n_hosts)
 {
+    struct slice authority, host;
     size_t from, to;
 
     if (!url_begins(f, at, &from)) {
@@ -275,10 +334,13 @@ bool find_url(struct find *f, size_t at, const struct slice *hosts, size_t n_hos
     }
     for (to = from; !url_ends(find_peek(f, to)); to++) {
     }
-    while (to > from && strchr(".,;:!?", f->text.p[to - 1]) != NULL) {
+    while (to > from && strchr(".,;:!?*_~", f->text.p[to - 1]) != NULL) {
         to--;
     }
-    return !url_is_allowed(url_host(slice_of(f->text.p + from, to - from)), hosts, n_hosts) &&
+    authority = url_authority(slice_of(f->text.p + from, to - from));
+    host = url_host(authority);
+    return !url_is_allowed(host, hosts, n_hosts) &&
+           !url_is_allowed(url_without_prose(host, authority.n < to - from), hosts, n_hosts) &&
            find_hit(f, at, to, "url");
 }
 

@@ -83,17 +83,38 @@ static inline __attribute__((always_inline)) size_t email_run(struct find *f, si
     return i - at;
 }
 
-/* "logo@2x.png" */
-static bool email_is_picture(const char *end)
+/* "logo@2x.png", "getty@tty1.service", "W@x.reshape(3)": [@from, @end) is no top-level domain. */
+static bool email_is_other(struct find *f, size_t from, size_t end)
 {
-    return memcmp(end - 4, ".png", 4) == 0 || memcmp(end - 4, ".jpg", 4) == 0 ||
-           memcmp(end - 4, ".svg", 4) == 0 || memcmp(end - 5, ".webp", 5) == 0;
+    static const char others[][8] = {"png",     "jpg",    "jpeg",  "gif",   "svg",   "webp",
+                                     "service", "socket", "timer", "mount", "slice", "scope"};
+    static const char usual[][8] = {"com", "org", "net", "edu", "gov", "info", "biz", "dev"};
+    char last[8] = {0};
+
+    if (end - from == 2) {
+        return false;
+    }
+    for (size_t i = 0; end - from < sizeof last && from + i < end; i++) {
+        last[i] = (char)(f->text.p[from + i] | 0x20);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(usual); i++) {
+        if (memcmp(last, usual[i], sizeof last) == 0) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        if (memcmp(last, others[i], sizeof last) == 0) {
+            return true;
+        }
+    }
+    /* Behind an address a bracket opens a remark: "(work)". */
+    return find_peek(f, end) == '(' && find_run(f, end + 1, FIND_UPPER | FIND_LOWER, 4) < 4;
 }
 
 static bool pii_email(struct find *f, size_t at)
 {
     const unsigned local = FIND_TOKEN | FIND_LOCAL;
-    size_t i, end = 0, dots = 0;
+    size_t i, last = 0, end = 0, dots = 0;
 
     if (find_follows(f, at, local)) {
         return false;
@@ -112,6 +133,7 @@ static bool pii_email(struct find *f, size_t at)
     for (i++;; i++, dots++) {
         size_t n = email_run(f, i, FIND_ALNUM | FIND_DASH);
         if (n >= 2 && dots > 0 && find_run(f, i, FIND_UPPER | FIND_LOWER, 64) == n) {
+            last = i;
             end = i + n;
         }
         i += n;
@@ -119,7 +141,7 @@ static bool pii_email(struct find *f, size_t at)
             break;
         }
     }
-    return end > 0 && !email_is_picture(f->text.p + end) && find_hit(f, at, end, "email");
+    return end > 0 && !email_is_other(f, last, end) && find_hit(f, at, end, "email");
 }
 
 /* --- cards --- */
@@ -309,6 +331,27 @@ static bool pii_ssn(struct find *f, size_t at)
            memcmp(d + 5, "0000", 4) != 0 && find_hit(f, at, end, "us_ssn");
 }
 
+/* "+1234567.89", "+1 000 000 000": @s, behind its sign, has @n digits and is a sum. */
+static bool phone_is_amount(struct slice s, size_t n)
+{
+    size_t dot = slice_find(s, '.'), first = 1 + (n - 1) % 3;
+
+    if (dot < s.n && s.n == n + 1) { /* Whois writes "+1.4155550142". */
+        return dot > 3;
+    }
+    if (s.n != n + (n - 1) / 3) {
+        return false;
+    }
+    for (size_t i = first; i < s.n; i += 4) {
+        if (!find_among(s.p[i], " .")) {
+            return false;
+        }
+    }
+    /* Numbers of countries 1 and 7 are never written in thousands. */
+    return first == 1 ||
+           (slice_ends(s, SLICE("000")) && (n <= 9 || memcmp(s.p + s.n - 7, "000", 3) == 0));
+}
+
 static bool phone_abroad(struct find *f, size_t at)
 {
     bool plus = f->text.p[at] == '+';
@@ -328,7 +371,9 @@ static bool phone_abroad(struct find *f, size_t at)
         }
         i = next + 1;
     }
-    return n >= PHONE_MIN && n <= max && !find_is(f, i, FIND_WORD) && find_hit(f, at, i, "phone");
+    return n >= PHONE_MIN && n <= max && !find_is(f, i, FIND_WORD) &&
+           !(plus && phone_is_amount(slice_of(f->text.p + at + 1, i - at - 1), n)) &&
+           find_hit(f, at, i, "phone");
 }
 
 /* "(415) 555-0142", "415-555-0142" */

@@ -28,6 +28,8 @@ static const struct {
     {"glpat-", FIND_TOKEN, 20, SECRET_MAX, false},
     {"gsk_", FIND_ALNUM, 48, SECRET_MAX, false},
     {"hf_", FIND_ALNUM, 30, SECRET_MAX, false},
+    {"hvb.", FIND_TOKEN, 24, SECRET_MAX, true},
+    {"hvs.", FIND_TOKEN, 24, SECRET_MAX, true},
     {"npm_", FIND_ALNUM, 36, SECRET_MAX, false},
     {"pplx-", FIND_ALNUM, 48, SECRET_MAX, false},
     {"pypi-AgE", FIND_TOKEN, 50, SECRET_MAX, false},
@@ -48,6 +50,8 @@ static const struct {
     {"xoxp-", FIND_ALNUM | FIND_DASH, 10, SECRET_MAX, true},
     {"xoxr-", FIND_ALNUM | FIND_DASH, 10, SECRET_MAX, true},
     {"xoxs-", FIND_ALNUM | FIND_DASH, 10, SECRET_MAX, true},
+    {"ya29.", FIND_TOKEN, 20, SECRET_MAX, false},
+    {"ya29.c.", FIND_TOKEN, 20, SECRET_MAX, false},
 };
 
 static bool secret_has_digit(const char *p, size_t n)
@@ -294,6 +298,93 @@ static bool password_in_url(struct find *f, size_t at)
            find_hit(f, from, i, "secret");
 }
 
+/* An address that is all it takes to write to a chat, from its host on: its path is the secret. */
+static bool secret_webhook(struct find *f, size_t at)
+{
+    static const char *const hooks[] = {"hooks.slack.com/services/", "hooks.slack.com/workflows/",
+                                        "hooks.slack.com/triggers/", "discord.com/api/webhooks/"};
+
+    for (size_t k = 0; k < ARRAY_LEN(hooks); k++) {
+        size_t from, i, n = 0;
+        if (find_peek(f, at) != hooks[k][0] || !find_text(f, at, hooks[k])) {
+            continue;
+        }
+        from = i = at + strlen(hooks[k]);
+        for (int part = 0; part < 4 && n < 24 && f->text.p[i - 1] == '/'; part++) {
+            n = find_run_long(f, i, FIND_TOKEN, SECRET_MAX);
+            i += n + (n < 24 && find_peek(f, i + n) == '/');
+        }
+        return n >= 24 && !slice_ends(slice_of(f->text.p, i), SLICE("XXXXXXXX")) &&
+               find_hit(f, from, i, "secret");
+    }
+    return false;
+}
+
+/* At the colon of "123456789:AA...": the number of the bot stays. */
+static bool secret_telegram(struct find *f, size_t at)
+{
+    size_t n;
+
+    if (at < 6 || !find_follows(f, at, FIND_DIGIT) || !find_text(f, at, ":AA")) {
+        return false;
+    }
+    n = find_run_long(f, at + 1, FIND_TOKEN, 40);
+    return n >= 34 && n <= 36 && find_hit(f, at + 1, at + 1 + n, "secret");
+}
+
+/* At the colon of `curl -u name:x`. Other programs take a group or a path there: where curl is not
+ * in sight, it must look like a password. */
+static bool password_of_user(struct find *f, size_t at)
+{
+    const char *p = f->text.p;
+    size_t first = at > FIND_BACK ? at - FIND_BACK : 0, i = at;
+    struct slice before, value;
+
+    while (i > first && p[i - 1] > ' ' && !find_among(p[i - 1], "\"':=")) {
+        i--;
+    }
+    if (i == at || i < first + 3) {
+        return false;
+    }
+    i -= find_among(p[i - 1], "\"'");
+    if (!find_among(p[i - 2], "ur") || !find_among(p[i - 1], " =")) {
+        return false;
+    }
+    before = slice_of(p + first, i - 1 - first);
+    if (!slice_ends(before, SLICE(" -u")) && !slice_ends(before, SLICE("--user"))) {
+        return false;
+    }
+    for (i = at + 1; i - at < SECRET_MAX && find_peek(f, i) > ' ' && !find_among(p[i], "\"'`\\");) {
+        i++;
+    }
+    while (find_among(p[i - 1], ",;.)")) {
+        i--;
+    }
+    value = slice_of(p + at + 1, i - at - 1);
+    if (slice_search(before, SLICE("curl ")) == before.n) {
+        return password_is_one(value) && !password_is_code(value) &&
+               slice_find(value, '/') == value.n && find_hit(f, at + 1, i, "secret");
+    }
+    return value.n > 0 && !find_among(value.p[0], "$<{[%*") &&
+           !slice_ieq(value, SLICE("password")) && !slice_ieq(value, SLICE("pass")) &&
+           find_hit(f, at + 1, i, "secret");
+}
+
+/* At the first '>' of "<password>x</password>". */
+static bool secret_tagged(struct find *f, size_t at)
+{
+    size_t i = at + 1;
+
+    if (!find_follows(f, at, FIND_UPPER | FIND_LOWER) || password_name(f, at) == NAME_OTHER) {
+        return false;
+    }
+    while (i - at < SECRET_MAX && find_peek(f, i) > ' ' && !find_among(f->text.p[i], "<>")) {
+        i++;
+    }
+    return find_text(f, i, "</") && password_is_one(slice_of(f->text.p + at + 1, i - at - 1)) &&
+           find_hit(f, at + 1, i, "secret");
+}
+
 /* At the sign of `password: x` or `"token" = "x"`: the name stays. */
 static bool secret_assigned(struct find *f, size_t at)
 {
@@ -301,7 +392,11 @@ static bool secret_assigned(struct find *f, size_t at)
     size_t i;
 
     if (find_text(f, at, "://")) {
-        return password_in_url(f, at + 3);
+        return password_in_url(f, at + 3) || secret_webhook(f, at + 3);
+    }
+    if (f->text.p[at] == ':' && find_peek(f, at + 1) > ' ' &&
+        (secret_telegram(f, at) || password_of_user(f, at))) {
+        return true;
     }
     name = password_name(f, at);
     if (name == NAME_OTHER || find_text(f, at, "::")) {
@@ -332,8 +427,9 @@ static bool secret_may_begin(struct find *f, size_t at)
 {
     static const char second[26][6] = {
         ['a' - 'a'] = "gkis", ['d' - 'a'] = "o",   ['e' - 'a'] = "y",   ['g' - 'a'] = "hilos",
-        ['h' - 'a'] = "f",    ['n' - 'a'] = "p",   ['p' - 'a'] = "apy", ['q' - 'a'] = "k",
-        ['r' - 'a'] = "k",    ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",   ['x' - 'a'] = "ao"};
+        ['h' - 'a'] = "fv",   ['n' - 'a'] = "p",   ['p' - 'a'] = "apy", ['q' - 'a'] = "k",
+        ['r' - 'a'] = "k",    ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",   ['x' - 'a'] = "ao",
+        ['y' - 'a'] = "a"};
     unsigned first = (unsigned char)(f->text.p[at] | 0x20) - 'a';
     const char *s = first < 26 ? second[first] : "";
     int next;
@@ -351,6 +447,9 @@ bool find_secret(struct find *f, size_t at)
 
     if (c == ':' || c == '=') {
         return secret_assigned(f, at);
+    }
+    if (c == '>') {
+        return secret_tagged(f, at);
     }
     if (c == '-') {
         return (at == 0 || f->text.p[at - 1] != '-') && secret_pem(f, at);

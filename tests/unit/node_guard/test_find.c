@@ -55,6 +55,43 @@ static void test_as_people_write_it(void **state)
     desk_deinit(&d);
 }
 
+/* Lines with brackets or addresses of their own: what must be gone, or NULL if all must stay. */
+static void test_secrets_in_tags_and_addresses(void **state)
+{
+    static const char *const lines[][2] = {
+        {"<password>Xk29fjq8Lp</password>", "Xk29"},
+        {"<a><ns:apiKey>Xk29fjq8Lp</ns:apiKey>", "Xk29"},
+        {"<password>${env.PW1}</password> Vec<Token>::with_capacity1 <td>Xk29fjq8Lp</td>", NULL},
+        {"https://hooks.slack.com/"
+         "services/T024BE7LD/B01N2K3Q4/Xk29fjq8LpZr7Lw2Tn5Vd8Qe.",
+         "Xk29"},
+        {"https://discord.com/"
+         "api/webhooks/123456789012345678/Xk29fjq8LpZr7Lw2-Tn5Vd8Qe",
+         "Xk29"},
+        {"https://hooks.slack.com/"
+         "services/T00000000/B00000000/XXXXXXXXXXXXXXXXXXXXXXXX",
+         NULL}};
+    char out[256];
+    struct desk d;
+    struct buf b;
+
+    (void)state;
+    desk_init(&d, "{\"checks\":[{\"type\":\"secrets\",\"action\":\"redact\"}]}", SPEC_ON_INPUT);
+    buf_init(&b, 4096);
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        (void)whole(&d, lines[i][0], out, sizeof out);
+        assert_true(lines[i][1] != NULL ? strstr(out, lines[i][1]) == NULL
+                                        : strcmp(out, lines[i][0]) == 0);
+        buf_clear(&b);
+        for (const char *p = lines[i][0]; *p != 0; p++) {
+            assert_true(guard_text_feed(d.text, slice_of(p, 1), p[1] == 0, &b));
+        }
+        assert_true(slice_eq(buf_slice(&b), slice_str(out)));
+    }
+    buf_deinit(&b);
+    desk_deinit(&d);
+}
+
 static void test_a_pattern_is_found_at_every_place(void **state)
 {
     char in[256], out[512];
@@ -78,6 +115,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_as_people_write_it),
+        cmocka_unit_test(test_secrets_in_tags_and_addresses),
         cmocka_unit_test(test_a_pattern_is_found_at_every_place),
     };
 
