@@ -419,19 +419,29 @@ static bool phone_trunk(struct find *f, size_t at)
 /* "4155550142", "020 7946 0958": any number may look so, so it must be called one. */
 static bool phone_named(struct find *f, size_t at)
 {
-    static const char *const words[] = {"phone", "telephone", "telefon", "tel ",    "tel.", "tel:",
-                                        "mobil", "fax",       "call me", "call us", NULL};
+    static const char *const words[] = {
+        "phone",   "telephone", "telefon", "tel ",  "tel.",    "tel:",   "mobil",    "fax",
+        "call me", "call us",   "text me", "cell:", "cell is", "handy:", "whatsapp", NULL};
     size_t end = pii_form(f, at, "2002000000");
+    bool open = f->text.p[at] == '(';
+    int joint = 0; /* One kind only: a date and its hour are no number. */
 
-    if (f->text.p[at] == '0') {
-        for (size_t i = at, n = 1; n <= 12 && find_is(f, i, FIND_DIGIT); n++) {
+    if (find_peek(f, at + open) == '0') {
+        for (size_t i = at + open, n = 1; n <= 12 && find_is(f, i, FIND_DIGIT); n++) {
             size_t gap = ++i;
+            int c;
             end = n >= 10 && !find_is(f, i, FIND_DIGIT) ? i : end;
-            i = pii_peek(f, &gap) == ' ' ? gap + 1 : i;
+            if (open && n <= 5 && find_peek(f, i) == ')') {
+                open = false;
+                gap = ++i;
+            }
+            c = pii_peek(f, &gap);
+            joint = joint == 0 && find_among(c, " -") ? c : joint;
+            i = joint != 0 && c == joint ? gap + 1 : i;
         }
     }
-    return end > 0 && !pii_goes_on(f, end, "-.") && pii_is_called(f, at, NAMED_BACK, words) &&
-           find_hit(f, at, end, "phone");
+    return end > 0 && !open && !pii_goes_on(f, end, "-.") &&
+           pii_is_called(f, at, NAMED_BACK, words) && find_hit(f, at, end, "phone");
 }
 
 static bool pii_phone(struct find *f, size_t at)

@@ -18,6 +18,7 @@ static const struct {
     {"AGE-SECRET-KEY-1", FIND_DIGIT | FIND_UPPER, 58, SECRET_MAX, false},
     {"AIza", FIND_TOKEN, 35, SECRET_MAX, false},
     {"dop_v1_", FIND_ALNUM, 64, SECRET_MAX, false},
+    {"dckr_pat_", FIND_TOKEN, 27, SECRET_MAX, false},
     {"GOCSPX-", FIND_TOKEN, 28, SECRET_MAX, false},
     {"ghp_", FIND_ALNUM, 36, SECRET_MAX, false},
     {"gho_", FIND_ALNUM, 36, SECRET_MAX, false},
@@ -26,10 +27,13 @@ static const struct {
     {"ghr_", FIND_ALNUM, 36, SECRET_MAX, false},
     {"github_pat_", FIND_WORD, 22, SECRET_MAX, false},
     {"glpat-", FIND_TOKEN, 20, SECRET_MAX, false},
+    {"glrt-", FIND_TOKEN, 20, SECRET_MAX, false},
+    {"glsa_", FIND_WORD, 41, SECRET_MAX, false},
     {"gsk_", FIND_ALNUM, 48, SECRET_MAX, false},
     {"hf_", FIND_ALNUM, 30, SECRET_MAX, false},
     {"hvb.", FIND_TOKEN, 24, SECRET_MAX, true},
     {"hvs.", FIND_TOKEN, 24, SECRET_MAX, true},
+    {"lin_api_", FIND_ALNUM, 40, SECRET_MAX, false},
     {"npm_", FIND_ALNUM, 36, SECRET_MAX, false},
     {"pplx-", FIND_ALNUM, 48, SECRET_MAX, false},
     {"pypi-AgE", FIND_TOKEN, 50, SECRET_MAX, false},
@@ -181,14 +185,18 @@ static enum password_name password_name(const struct find *f, size_t at)
         enum password_name is;
     } names[] = {
 #define NAME(end, is) {end, sizeof(end) - 1, NAME_##is}
-        NAME("pagetoken", OTHER),   NAME("nexttoken", OTHER),  NAME("token", SECRET),
-        NAME("password", SECRET),   NAME("passwd", SECRET),    NAME("passphrase", SECRET),
-        NAME("dbpass", SECRET),     NAME("secret", SECRET),    NAME("apikey", SECRET),
-        NAME("secretkey", SECRET),  NAME("accesskey", SECRET), NAME("privatekey", SECRET),
-        NAME("accountkey", SECRET), NAME("pwd", PWD),          NAME("authorization", HEADER),
+        NAME("pagetoken", OTHER),      NAME("nexttoken", OTHER),     NAME("nuationtoken", OTHER),
+        NAME("token", SECRET),         NAME("password", SECRET),     NAME("passwd", SECRET),
+        NAME("passphrase", SECRET),    NAME("dbpass", SECRET),       NAME("secret", SECRET),
+        NAME("apikey", SECRET),        NAME("secretkey", SECRET),    NAME("accesskey", SECRET),
+        NAME("privatekey", SECRET),    NAME("accountkey", SECRET),   NAME("pwd", PWD),
+        NAME("authorization", HEADER), NAME("passwort", SECRET),     NAME("smtppass", SECRET),
+        NAME("mailpass", SECRET),      NAME("redispass", SECRET),    NAME("adminpass", SECRET),
+        NAME("encryptionkey", SECRET), NAME("signingkey", SECRET),   NAME("masterkey", SECRET),
+        NAME("secretkeybase", SECRET), NAME("scriptionkey", SECRET),
 #undef NAME
     };
-    char name[sizeof "authorization" - 1];
+    char name[sizeof "authorization" - 1] = {0};
     size_t n = 0;
 
     for (size_t i = 1; i <= at && i <= FIND_BACK && n < sizeof name; i++) {
@@ -202,10 +210,13 @@ static enum password_name password_name(const struct find *f, size_t at)
             break;
         }
     }
-    for (size_t i = 0; n > 0 && i < ARRAY_LEN(names); i++) {
+    if (n < 3) {
+        return NAME_OTHER;
+    }
+#pragma GCC unroll 32 /* Each becomes a comparison with a constant. */
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const char *end = name + sizeof name - names[i].n;
-        if (names[i].n <= n && *end == *names[i].end &&
-            memcmp(end, names[i].end, names[i].n) == 0) {
+        if (*end == *names[i].end && memcmp(end, names[i].end, names[i].n) == 0) {
             return names[i].is;
         }
     }
@@ -231,8 +242,9 @@ static bool password_is_code(struct slice s)
     return joined && digits <= 3;
 }
 
-/* What a person or a machine has made up; no variable, call or word. */
-static bool password_is_one(struct slice s)
+/* What a person or a machine has made up; no variable, call or word. @literal: it is no code, so
+ * that round brackets are no call. */
+static bool password_is_one(struct slice s, bool literal)
 {
     bool letter = false, other = false;
 
@@ -241,7 +253,7 @@ static bool password_is_one(struct slice s)
     }
     for (size_t i = 0; i < s.n; i++) {
         unsigned char c = (unsigned char)s.p[i];
-        if (find_among(c, "(){}<>[]")) {
+        if (find_among(c, "{}<>[]") || (!literal && find_among(c, "()"))) {
             return false;
         }
         letter = letter || isalpha(c);
@@ -262,7 +274,7 @@ static size_t password_gap(struct find *f, size_t i)
 
 static bool password_value(struct find *f, size_t i)
 {
-    bool quoted = find_among(f->text.p[i - 1], "\"'");
+    bool quoted = find_among(f->text.p[i - 1], "\"'"), literal;
     struct slice value;
     size_t from;
 
@@ -272,11 +284,13 @@ static bool password_value(struct find *f, size_t i)
             break;
         }
     }
+    literal = quoted && find_is(f, from, FIND_ALNUM) && f->text.p[i - 1] != ')' &&
+              find_peek(f, i) == f->text.p[from - 1];
     while (i > from && find_among(f->text.p[i - 1], ",;.)")) {
         i--;
     }
     value = slice_of(f->text.p + from, i - from);
-    return password_is_one(value) && (quoted || !password_is_code(value)) &&
+    return password_is_one(value, literal) && (quoted || !password_is_code(value)) &&
            find_hit(f, from, i, "secret");
 }
 
@@ -362,7 +376,7 @@ static bool password_of_user(struct find *f, size_t at)
     }
     value = slice_of(p + at + 1, i - at - 1);
     if (slice_search(before, SLICE("curl ")) == before.n) {
-        return password_is_one(value) && !password_is_code(value) &&
+        return password_is_one(value, false) && !password_is_code(value) &&
                slice_find(value, '/') == value.n && find_hit(f, at + 1, i, "secret");
     }
     return value.n > 0 && !find_among(value.p[0], "$<{[%*") &&
@@ -381,7 +395,8 @@ static bool secret_tagged(struct find *f, size_t at)
     while (i - at < SECRET_MAX && find_peek(f, i) > ' ' && !find_among(f->text.p[i], "<>")) {
         i++;
     }
-    return find_text(f, i, "</") && password_is_one(slice_of(f->text.p + at + 1, i - at - 1)) &&
+    return find_text(f, i, "</") &&
+           password_is_one(slice_of(f->text.p + at + 1, i - at - 1), true) &&
            find_hit(f, at + 1, i, "secret");
 }
 
@@ -426,10 +441,10 @@ static bool secret_said(struct find *f, size_t at)
 static bool secret_may_begin(struct find *f, size_t at)
 {
     static const char second[26][6] = {
-        ['a' - 'a'] = "gkis", ['d' - 'a'] = "o",   ['e' - 'a'] = "y",   ['g' - 'a'] = "hilos",
-        ['h' - 'a'] = "fv",   ['n' - 'a'] = "p",   ['p' - 'a'] = "apy", ['q' - 'a'] = "k",
-        ['r' - 'a'] = "k",    ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",   ['x' - 'a'] = "ao",
-        ['y' - 'a'] = "a"};
+        ['a' - 'a'] = "gkis", ['d' - 'a'] = "co", ['e' - 'a'] = "y",   ['g' - 'a'] = "hilos",
+        ['h' - 'a'] = "fv",   ['l' - 'a'] = "i",  ['n' - 'a'] = "p",   ['p' - 'a'] = "apy",
+        ['q' - 'a'] = "k",    ['r' - 'a'] = "k",  ['s' - 'a'] = "kgh", ['w' - 'a'] = "h",
+        ['x' - 'a'] = "ao",   ['y' - 'a'] = "a"};
     unsigned first = (unsigned char)(f->text.p[at] | 0x20) - 'a';
     const char *s = first < 26 ? second[first] : "";
     int next;

@@ -187,6 +187,10 @@ static const char *const pieces[] = {"anna@example.com",
                                      "ssn ",
                                      "536904399",
                                      "tel ",
+                                     "curl -u a",
+                                     "<password>",
+                                     "</",
+                                     "。",
                                      "token"};
 
 static size_t make_text(struct rng *rng, char *out, size_t cap)
