@@ -79,7 +79,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     const lists = async (key) => JSON.stringify(await Promise.all(['/api/public/v2/prompts', '/v1/prompts', '/v1/traceloop/prompts'].map((at) => call(key, 'GET', at))));
     assert.equal((await add(other, 'offer', 'of the shop')).status, 201);
     assert.equal((await c.admin('GET', 'prompts/offer')).spec.team, 'shop');
-    const version = encodeURIComponent(btoa('PromptVersion:1:offer'));
+    const version = encodeURIComponent(Buffer.from('PromptVersion:1:offer').toString('base64'));
     for (const [method, where, body] of [
       ['GET', '/api/public/v2/prompts/offer'], ['PATCH', '/api/public/v2/prompts/offer/versions/1', { newLabels: ['x'] }],
       ['GET', '/v1/prompts/offer/latest'], ['GET', `/v1/prompt_versions/${version}`], ['POST', `/v1/prompt_versions/${version}/tags`, { name: 'x' }],
