@@ -41,6 +41,8 @@ struct conv_part {
     struct slice args;               /* CALL: a JSON object, of a custom tool plain text. */
     bool custom, failed;             /* CALL; RESULT. */
     struct conv_part *parts, **last; /* RESULT: texts and media. */
+    struct conv_part *pair;          /* CALL: its result; RESULT: its call. */
+    struct conv_part *twin;          /* CALL: the next to which the client gave the same id. */
     struct slice sign;               /* THINKING, CALL: to be shown to its maker again. */
     enum conv_maker maker;
     bool hidden;          /* THINKING of which only the signature is known. */
@@ -180,6 +182,8 @@ int conv_check_image(struct conv *c, struct conv_part *p);
  * it is looked for from @from on first. NULL: there is none. */
 const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_part *from,
                                   enum conv_kind kind, struct slice id);
+/* The texts within a RESULT or FILE as one, each on a line of its own. */
+void conv_add_texts(struct buf *b, const struct conv_part *p);
 /* Of a FILE that is text, in base64 too; "" for others. */
 struct slice conv_file_text(const struct conv *c, const struct conv_part *p);
 void conv_write(struct jsonw *w, const char *key, yyjson_val *v); /* Numbers as they were. */

@@ -78,16 +78,50 @@ int conv_refuse_search(struct conv *c)
 
 /* --- order --- */
 
-static void conv_drop_blank(struct conv_part **at)
+static bool conv_is_blank(const struct conv_part *p)
 {
+    return (p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) && slice_trim(p->text).n == 0;
+}
+
+/* The blank texts from @first on go before the text of @next, which follows them. */
+static void conv_keep_blank(struct conv *c, const struct conv_part *first, struct conv_part *next)
+{
+    size_t n = 0;
+    char *text;
+
+    for (const struct conv_part *p = first; p != next->next; p = p->next) {
+        n += p->text.n;
+    }
+    text = arena_alloc(c->arena, n);
+    n = 0;
+    for (const struct conv_part *p = first; p != next->next; p = p->next) {
+        if (p->text.n > 0) {
+            memcpy(text + n, p->text.p, p->text.n);
+            n += p->text.n;
+        }
+    }
+    next->text = slice_of(text, n);
+}
+
+/* Providers refuse a blank text; but between two others it is what keeps their words apart. */
+static void conv_drop_blank(struct conv *c, struct conv_part **at)
+{
+    bool after_text = false;
+
     while (*at != NULL) {
         struct conv_part *p = *at;
-        if ((p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) && slice_trim(p->text).n == 0) {
-            *at = p->next;
-            continue;
+        while (p != NULL && conv_is_blank(p)) {
+            p = p->next;
         }
-        conv_drop_blank(&p->parts); /* Of a result; it has no results within. */
-        at = &p->next;
+        if (p != *at && p != NULL && p->kind == CONV_TEXT && after_text) {
+            conv_keep_blank(c, *at, p);
+        }
+        *at = p;
+        if (p != NULL) {
+            conv_drop_blank(c, &p->parts); /* Of a result; it has no results within. */
+            after_text = p->kind == CONV_TEXT;
+            at = &p->next;
+        }
     }
 }
 
@@ -109,14 +143,25 @@ static void conv_results_first(struct conv_turn *t)
     *results = rest;
 }
 
-static void conv_join(struct conv_turn *t, struct conv_turn *more)
+/* Gives the new end of a list of parts whose end is @end, or behind it. */
+static struct conv_part **conv_join(struct conv_part **end, struct conv_part *more)
 {
-    struct conv_part **end = &t->parts;
-
     while (*end != NULL) {
         end = &(*end)->next;
     }
-    *end = more->parts;
+    *end = more;
+    return end;
+}
+
+/* Google's SDKs give back each piece of a stream as a turn of its own, also one that is a space. */
+static void conv_join_pieces(struct conv_turn *t)
+{
+    struct conv_part **end = &t->parts;
+
+    while (t->role == CONV_ASSISTANT && t->next != NULL && t->next->role == CONV_ASSISTANT) {
+        end = conv_join(end, t->next->parts);
+        t->next = t->next->next;
+    }
 }
 
 const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_part *from,
@@ -189,10 +234,12 @@ void conv_keep_thoughts(struct conv *c, enum conv_maker maker)
 int conv_settle(struct conv *c, bool late_system)
 {
     struct conv_turn *prev = NULL, **at = &c->turns;
+    struct conv_part **end = NULL; /* Among those of @prev. */
     int rv = 0;
 
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
-        conv_drop_blank(&t->parts);
+        conv_join_pieces(t);
+        conv_drop_blank(c, &t->parts);
         if (t->role == CONV_SYSTEM && !late_system && prev != NULL && prev->role != CONV_SYSTEM) {
             t->role = CONV_USER;
         }
@@ -203,12 +250,13 @@ int conv_settle(struct conv *c, bool late_system)
             continue;
         }
         if (prev != NULL && prev->role == t->role) {
-            conv_join(prev, t);
+            end = conv_join(end, t->parts);
             continue;
         }
         *at = t;
         at = &t->next;
         prev = t;
+        end = &t->parts;
     }
     *at = NULL;
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
@@ -265,6 +313,19 @@ int conv_check_image(struct conv *c, struct conv_part *p)
     return 0;
 }
 
+void conv_add_texts(struct buf *b, const struct conv_part *p)
+{
+    const char *between = "";
+
+    for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
+        if (q->kind == CONV_TEXT || q->kind == CONV_REFUSAL) {
+            buf_add_str(b, between);
+            buf_add_slice(b, q->text);
+            between = "\n";
+        }
+    }
+}
+
 struct slice conv_file_text(const struct conv *c, const struct conv_part *p)
 {
     struct slice text = p->text;
@@ -274,9 +335,7 @@ struct slice conv_file_text(const struct conv *c, const struct conv_part *p)
         return text;
     }
     buf_init(&b, CONV_FILE_TEXT_MAX);
-    for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
-        buf_add_slice(&b, q->text);
-    }
+    conv_add_texts(&b, p);
     if (slice_starts(p->mime, SLICE("text/")) && base64_decode(p->data, &b) != 0) {
         buf_clear(&b);
     }

@@ -119,6 +119,10 @@ int count_answer(struct translate *t, yyjson_val *doc);
 
 /* tools.c: tools that the provider would refuse are not sent there. */
 int conv_check_tools(struct conv *c, const struct translate_to *to);
+/* calls.c: each call gets its result, and both an id that the provider takes, and no other has. */
+void conv_pair_calls(struct conv *c, const struct translate_to *to);
+/* After conv_settle(): results stand in the order of their calls, for who does not go by ids. */
+void conv_order_results(struct conv *c);
 
 /* --- say.c: what format.hear calls --- */
 

@@ -104,6 +104,7 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
         conv_check_tools(&c, to) == 0) {
         c.stream = c.stream || to->stream;
         c.model = to->model;
+        conv_pair_calls(&c, to);
         if (c.cites && !translate_format(to->dialect)->cites) {
             conv_ignore(&c, "citations");
         }

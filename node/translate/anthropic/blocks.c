@@ -18,6 +18,19 @@ static int anthropic_read_text(struct conv *c, struct conv_part *p, yyjson_val *
     return yyjson_is_str(text) ? 0 : anthropic_bad_block(c, p, "a string", "text");
 }
 
+/* A document of blocks is one text to others. */
+static int anthropic_read_pages(struct conv *c, struct conv_part *p, yyjson_val *blocks)
+{
+    int rv = anthropic_read_blocks(c, NULL, p, blocks);
+
+    for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
+        if (q->kind != CONV_TEXT) {
+            return conv_refuse_part(c, p, "it takes only text within a document of blocks");
+        }
+    }
+    return rv;
+}
+
 /* {"type": "base64", "media_type", "data"}, "url", "text", "file". */
 static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val *b)
 {
@@ -29,6 +42,9 @@ static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val
     p->cites = yyjson_is_true(yyjson_obj_get(yyjson_obj_get(b, "citations"), "enabled"));
     c->cites = c->cites || p->cites;
     p->mime = json_slice(yyjson_obj_get(source, "media_type"));
+    if (yyjson_get_len(yyjson_obj_get(b, "context")) > 0) {
+        conv_ignore(c, "document.context");
+    }
     if (slice_eq(type, SLICE("file"))) {
         return conv_refuse_part(c, p, "only the provider that keeps the file knows its file_id");
     }
@@ -41,7 +57,7 @@ static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val
         return 0;
     }
     if (slice_eq(type, SLICE("content"))) {
-        return anthropic_read_blocks(c, NULL, p, yyjson_obj_get(source, "content"));
+        return anthropic_read_pages(c, p, yyjson_obj_get(source, "content"));
     }
     p->data = data;
     if (!slice_eq(type, SLICE("base64")) || data.n == 0) {

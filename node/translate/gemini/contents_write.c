@@ -113,9 +113,7 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
 
     *at = call->next; /* conv_settle() has seen to it that there is one. */
     buf_init(&text, RESULT_BYTES_MAX);
-    for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
-        buf_add_slice(&text, q->kind == CONV_TEXT ? q->text : SLICE(""));
-    }
+    conv_add_texts(&text, p);
     jsonw_obj(w);
     jsonw_key(w, "functionResponse");
     jsonw_obj(w);
@@ -126,7 +124,7 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
     jsonw_obj_end(w);
     jsonw_obj_end(w);
     for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
-        rv = q->kind != CONV_TEXT ? write_media(c, w, q) : 0;
+        rv = q->kind != CONV_TEXT && q->kind != CONV_REFUSAL ? write_media(c, w, q) : 0;
     }
     return rv;
 }

@@ -236,6 +236,7 @@ int gemini_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
     if (rv != 0) {
         return rv;
     }
+    conv_order_results(c);
     jsonw_obj(w);
     if (to->counts) { /* All that it would be asked for, not the contents alone. */
         jsonw_key(w, "generateContentRequest");

@@ -62,10 +62,14 @@ static int openai_write_file(struct conv *c, struct jsonw *w, const struct conv_
     return 0;
 }
 
-static void openai_write_audio(struct jsonw *w, const struct conv_part *p)
+static int openai_write_audio(struct conv *c, struct jsonw *w, const struct conv_part *p)
 {
     bool mp3 = slice_eq(p->mime, SLICE("audio/mpeg")) || slice_eq(p->mime, SLICE("audio/mp3"));
+    bool wav = slice_search(p->mime, SLICE("wav")) < p->mime.n; /* audio/x-wav, audio/wave */
 
+    if (p->data.n == 0 || (!mp3 && !wav)) {
+        return conv_refuse_part(c, p, "it takes sound only as WAV or MP3, with its bytes");
+    }
     jsonw_obj(w);
     jsonw_kstr(w, "type", "input_audio");
     jsonw_key(w, "input_audio");
@@ -74,6 +78,7 @@ static void openai_write_audio(struct jsonw *w, const struct conv_part *p)
     jsonw_kstr(w, "format", mp3 ? "mp3" : "wav");
     jsonw_obj_end(w);
     jsonw_obj_end(w);
+    return 0;
 }
 
 static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_part *p)
@@ -89,8 +94,7 @@ static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_
     case CONV_FILE:
         return openai_write_file(c, w, p);
     case CONV_AUDIO:
-        openai_write_audio(w, p);
-        return 0;
+        return openai_write_audio(c, w, p);
     case CONV_THINKING:
     case CONV_CALL:
     case CONV_RESULT:
@@ -116,7 +120,7 @@ static void openai_write_result(struct jsonw *w, const struct conv_part *p)
 
     buf_init(&b, MESSAGE_BYTES_MAX);
     buf_add_str(&b, p->failed ? "Error: " : "");
-    openai_join_text(&b, p->parts);
+    conv_add_texts(&b, p);
     jsonw_obj(w);
     jsonw_kstr(w, "role", "tool");
     jsonw_kslice(w, "tool_call_id", p->id);
@@ -277,6 +281,17 @@ static void openai_write_assistant(const struct translate_to *to, struct jsonw *
     jsonw_obj_end(w);
 }
 
+/* An answer that reached its bound while it thought: a message without content is refused. */
+static bool openai_only_thinks(const struct conv_turn *t)
+{
+    const struct conv_part *p = t->parts;
+
+    while (p != NULL && p->kind == CONV_THINKING) {
+        p = p->next;
+    }
+    return p == NULL;
+}
+
 int openai_write_messages(struct conv *c, const struct translate_to *to, struct jsonw *w)
 {
     int rv = 0;
@@ -284,10 +299,10 @@ int openai_write_messages(struct conv *c, const struct translate_to *to, struct 
     jsonw_key(w, "messages");
     jsonw_arr(w);
     for (const struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
-        if (t->role == CONV_ASSISTANT) {
-            openai_write_assistant(to, w, t);
-        } else {
+        if (t->role != CONV_ASSISTANT) {
             rv = openai_write_user(c, w, t);
+        } else if (!openai_only_thinks(t)) {
+            openai_write_assistant(to, w, t);
         }
     }
     jsonw_arr_end(w);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "node/translate/translate.h"
+#include "tests/unit/node_translate/kit.h"
 
 static const struct tools_case {
     const char *what;
@@ -92,9 +93,174 @@ static void test_tools(void **state)
     }
 }
 
+#define TALK(turns) \
+    O("\"max_tokens\":9,\"messages\":[{\"role\":\"user\",\"content\":\"hi\"}" turns "]")
+#define CALL(id) \
+    "{\"id\":\"" id "\",\"type\":\"function\",\"function\":{\"name\":\"f\",\"arguments\":\"{}\"}}"
+#define CALLS(calls) ",{\"role\":\"assistant\",\"tool_calls\":[" calls "]}"
+#define RESULT(id, content) \
+    ",{\"role\":\"tool\",\"tool_call_id\":\"" id "\",\"content\":" content "}"
+#define TEXT(text) "{\"type\":\"text\",\"text\":\"" text "\"}"
+#define USE(id, content)                                                                         \
+    ",{\"role\":\"assistant\",\"content\":[{\"type\":\"tool_use\",\"id\":\"" id                  \
+    "\",\"name\":\"f\"}]},{\"role\":\"user\",\"content\":[{\"type\":\"tool_result\",\"tool_use_" \
+    "id\":\"" id "\",\"content\":" content "}]}"
+#define LONG_ID "0123456789012345678901234567890123456789012345678901234567890123456789"
+
+static void check_all(const struct ask *asks, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        ask_check(&asks[i]);
+    }
+}
+
+/* Ids that another model has made become ones that this one takes; results keep their calls. */
+static void test_ids(void **state)
+{
+    static const struct ask asks[] = {
+        {DIALECT_OPENAI,
+         DIALECT_ANTHROPIC,
+         "claude-sonnet-4-5",
+         TALK(CALLS(CALL("functions.f:0") "," CALL("b")) RESULT("b", "\"B\"")
+                  RESULT("functions.f:0", "\"A\"")),
+         {"\"id\":\"call_quorate_0\"", "\"id\":\"b\"", "\"tool_use_id\":\"b\"",
+          "\"tool_use_id\":\"call_quorate_0\""},
+         "functions."},
+        {DIALECT_OPENAI,
+         DIALECT_ANTHROPIC,
+         "claude-sonnet-4-5",
+         TALK(CALLS(CALL("call_0")) RESULT("call_0", "\"A\"") CALLS(CALL("call_0"))
+                  RESULT("call_0", "\"B\"")),
+         {"\"id\":\"call_0\"", "\"tool_use_id\":\"call_0\"", "\"id\":\"call_quorate_0\"",
+          "\"tool_use_id\":\"call_quorate_0\""},
+         NULL},
+        {DIALECT_OPENAI,
+         DIALECT_ANTHROPIC,
+         "claude-sonnet-4-5",
+         TALK(CALLS(CALL("a.b") "," CALL("call_quorate_0")) RESULT("call_quorate_0", "\"B\"")
+                  RESULT("a.b", "\"A\"")),
+         {"\"id\":\"call_quorate_0\"", "\"id\":\"call_quorate_1\"",
+          "\"tool_use_id\":\"call_quorate_1\"", "\"tool_use_id\":\"call_quorate_0\""},
+         NULL},
+        {DIALECT_OPENAI,
+         DIALECT_BEDROCK,
+         "nova",
+         TALK(CALLS(CALL(LONG_ID)) RESULT(LONG_ID, "\"A\"")),
+         {"call_quorate_0"},
+         LONG_ID},
+        /* A server of one's own. */
+        {DIALECT_ANTHROPIC, DIALECT_OPENAI, "m", TALK(USE(LONG_ID, "\"A\"")), {LONG_ID}, "quorate"},
+    };
+
+    (void)state;
+    check_all(asks, ARRAY_LEN(asks));
+}
+
+/* Gemini is shown no ids, and takes the first result for that of the first call. */
+static void test_order_of_results(void **state)
+{
+    static const struct ask ask = {
+        DIALECT_OPENAI,
+        DIALECT_GEMINI,
+        "gemini-3-pro",
+        TALK(CALLS(CALL("call_a") "," CALL("call_b") "," CALL("call_c")) RESULT("call_c", "\"C\"")
+                 RESULT("call_a", "\"A\"")
+                     RESULT("call_b", "\"B\"") ",{\"role\":\"user\",\"content\":\"and?\"}"),
+        {"\"output\":\"A\"", "\"output\":\"B\"", "\"output\":\"C\"", "and?"},
+        NULL};
+
+    (void)state;
+    ask_check(&ask);
+}
+
+#define PIECE(text) ",{\"role\":\"model\",\"parts\":[{\"text\":\"" text "\"}]}"
+
+/* Texts do not run into each other, and no message is without content. */
+static void test_texts(void **state)
+{
+    static const struct ask asks[] = {
+        {DIALECT_ANTHROPIC,
+         DIALECT_OPENAI,
+         "m",
+         TALK(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
+         {"\"12\\n34\""},
+         NULL},
+        {DIALECT_ANTHROPIC,
+         DIALECT_GEMINI,
+         "m",
+         TALK(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
+         {"\"12\\n34\""},
+         NULL},
+        {DIALECT_ANTHROPIC,
+         DIALECT_OPENAI,
+         "m",
+         TALK(",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
+              "\"content\",\"content\":[" TEXT("12") "," TEXT("34") "]}}]}"),
+         {"\"12\\n34\""},
+         NULL},
+        {DIALECT_GEMINI,
+         DIALECT_OPENAI,
+         "m",
+         G("{\"parts\":[{\"text\":\"hi\"}]}" PIECE(" ") PIECE("It is") PIECE(" ") PIECE("12")
+               PIECE("\\n") PIECE("\\n") PIECE("Bye") PIECE(" ")),
+         {"\"It is 12\\n\\nBye\""},
+         NULL},
+        {DIALECT_ANTHROPIC,
+         DIALECT_OPENAI,
+         "m",
+         TALK(",{\"role\":\"assistant\",\"content\":[{\"type\":\"thinking\",\"thinking\":\"hm\","
+              "\"signature\":\"s\"}]},{\"role\":\"user\",\"content\":\"and?\"}"),
+         {"hi", "and?"},
+         "assistant"},
+    };
+
+    (void)state;
+    check_all(asks, ARRAY_LEN(asks));
+}
+
+/* What the model would not be shown, or shown as something else, is refused. */
+static void test_media_refused(void **state)
+{
+    static const struct {
+        enum dialect from;
+        const char *body, *param;
+    } bad[] = {
+        {DIALECT_GEMINI,
+         G("{\"parts\":[{\"inlineData\":{\"mimeType\":\"audio/ogg\",\"data\":\"AAAA\"}}]}"),
+         "contents[0].parts[0]"},
+        {DIALECT_ANTHROPIC,
+         TALK(",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
+              "\"content\",\"content\":[" TEXT(
+                  "a") ",{\"type\":\"image\",\"source\":{\"type\":\"base64\",\"data\":\"" PNG
+                       "\"}}]}}]}"),
+         "messages[1].content[0]"},
+    };
+    const struct translate_to to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        struct translate_error err = {0};
+        struct arena a;
+        struct buf out;
+        arena_init(&a, NULL);
+        buf_init(&out, 1u << 20);
+        assert_null(translate_request(&a, bad[i].from, slice_str(bad[i].body), &to, &out, &err));
+        assert_true(err.unsupported);
+        assert_string_equal(err.param, bad[i].param);
+        buf_deinit(&out);
+        arena_deinit(&a);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_tools)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_tools),
+        cmocka_unit_test(test_ids),
+        cmocka_unit_test(test_order_of_results),
+        cmocka_unit_test(test_texts),
+        cmocka_unit_test(test_media_refused),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
