@@ -4,12 +4,33 @@
  *    {"model": "gpt-5"}}, ...], "retry": {"attempts": 2}, "request_timeout": 9000}
  *
  * It can only choose among what the key may use. */
+#include <string.h>
+
 #include "base/check.h"
 #include "node/habit/habit.h"
 
 #define CONFIG_DEPTH_MAX 4
 
 static void config_route(struct habits *h, yyjson_val *config, unsigned depth);
+
+/* Of what a config changes in the request, only the model of a target is changed here. */
+static void config_params(struct habits *h, yyjson_val *config, bool is_target)
+{
+    static const char *const names[] = {"override_params", "default_params", "drop_params"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        yyjson_val *params = yyjson_obj_get(config, names[i]);
+        size_t taken = i == 0 && is_target && yyjson_obj_get(params, "model") != NULL ? 1 : 0;
+        const char *name;
+        if (yyjson_get_len(params) <= taken) {
+            continue;
+        }
+        name = arena_join(h->arena, SLICE("x-portkey-config."), slice_str(names[i]));
+        if (strstr(h->ignored, name) == NULL) {
+            habit_ignore(h, name);
+        }
+    }
+}
 
 static void config_rest(struct habits *h, yyjson_val *config)
 {
@@ -68,6 +89,7 @@ static void config_target(struct habits *h, yyjson_val *target)
             ? arena_slice(h->arena, model)
             : slice_str(arena_join(h->arena, slice_str(arena_join(h->arena, provider, SLICE("/"))),
                                    model));
+    config_params(h, target, true);
     config_rest(h, target);
 }
 
@@ -96,6 +118,7 @@ static void config_route(struct habits *h, yyjson_val *config, unsigned depth)
                             yyjson_obj_get(config, "virtual_key") != NULL)) {
         config_target(h, config);
     } else {
+        config_params(h, config, false);
         config_rest(h, config);
     }
 }

@@ -27,8 +27,10 @@ static enum step_next req_admit_bad(struct req *r)
 bool req_body_set(struct req *r, struct slice body)
 {
     struct slice model = SLICE("");
+    bool stream = false; /* By its path. */
 
     if (r->facts != NULL && r->facts->named) {
+        stream = r->dialect == DIALECT_GEMINI && r->facts->stream;
         model = arena_slice(r->arena, slice_str(r->facts->model));
     }
     chunkq_deinit(&r->body);
@@ -43,6 +45,7 @@ bool req_body_set(struct req *r, struct slice body)
     }
     if (model.n > 0) {
         (void)chat_scan_named(r->scan, model);
+        (void)chat_scan_path(r->scan, model, stream);
     }
     if (chat_scan_feed(r->scan, body.p, body.n) != 0 || chat_scan_end(r->scan, &r->facts) != 0) {
         (void)req_admit_bad(r);

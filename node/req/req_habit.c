@@ -132,6 +132,18 @@ static bool habit_scan(struct req *r, struct slice body, struct slice model)
            chat_scan_feed(r->scan, body.p, body.n) == 0 && chat_scan_end(r->scan, &r->facts) == 0;
 }
 
+/* Bodies of the other dialects hold no wishes; but path and headers say who is asked here too. */
+static void habit_rename(struct req *r)
+{
+    struct slice model = arena_slice(r->arena, habit_full_model(r));
+    bool stream = r->facts->stream;
+
+    if (!slice_eq(model, slice_str(r->facts->model)) &&
+        !(chat_scan_named(r->scan, model) && chat_scan_path(r->scan, model, stream))) {
+        habit_refuse(r->habits, "model", "with its provider or route it is no model's name");
+    }
+}
+
 /* A client cannot switch its team's records off, and must not be left to believe that it has. */
 static void habit_check_records(struct req *r)
 {
@@ -160,6 +172,8 @@ bool req_habit_body(struct req *r)
         }
         model = arena_slice(r->arena, habit_full_model(r));
         ok = habit_scan(r, body, model);
+    } else {
+        habit_rename(r);
     }
     buf_deinit(&out);
     habit_check_records(r);

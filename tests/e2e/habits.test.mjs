@@ -30,6 +30,7 @@ async function world(t) {
   await cluster.until('the newest fields are taken', () => cluster.apply(
     { kind: 'provider', name: 'shop', spec: { dialect: 'openai', base_url: vendor.url } }, price('shop/dear', 10), price('shop/cheap', 1), price('shop/drained', 0.1),
     { kind: 'route', name: 'shops', spec: { targets: Object.entries({ unpriced: 100, dear: 100, cheap: 1, drained: 0 }).map(([model, weight]) => ({ provider: 'shop', model, weight })) } },
+    { kind: 'route', name: 'polite', spec: { targets: [{ provider: 'sim', model: 'echo' }], transform: { prepend: [{ role: 'system', content: 'Be polite.' }] } } },
     { kind: 'route', name: 'kept', spec: { cache: { ttl: '1h' }, targets: [{ provider: 'shop', model: 'cheap' }] } }));
   await cluster.apply(
     { kind: 'provider', name: 'openai', spec: { dialect: 'openai', base_url: `${url}/v1`, api_key: { value: key } } },
@@ -89,6 +90,34 @@ test('clients of other gateways', async (t) => {
     assert.deepEqual([unsafe.status, unsafe.json.error.param], [400, 'x-portkey-config.input_guardrails']);
     const host = await ask('/v1/chat/completions', { ...portkey, 'x-portkey-custom-host': url }, { model: 'smart' });
     assert.deepEqual([host.status, host.json.error.param], [400, 'x-portkey-custom-host']);
+  });
+
+  await t.test('Portkey: fields that its config would change are named', async () => {
+    const ignored = async (config) => (await ask('/v1/chat/completions', { ...bearer, 'x-portkey-config': JSON.stringify(config) }, { model: 'smart' })).headers['x-quorate-ignored'];
+    const target = (more) => ({ provider: '@sim', override_params: { model: 'echo', ...more } });
+    assert.equal(await ignored({ targets: [target()] }), undefined);
+    assert.equal(await ignored({ targets: [target({ temperature: 0 }), target({ max_tokens: 5 })] }), 'x-portkey-config.override_params');
+    assert.equal(await ignored({ override_params: { model: 'other' } }), 'x-portkey-config.override_params');
+    assert.equal(await ignored({ ...target(), default_params: { seed: 1 }, drop_params: ['user'] }), 'x-portkey-config.default_params, x-portkey-config.drop_params');
+  });
+
+  await t.test('path and headers say who is asked for clients of Anthropic and Google too', async () => {
+    const ways = [['/v1/0123456789abcdef0123456789abcdef/my/shop', {}, 'cheap'], ['', { 'x-portkey-provider': '@shop' }, 'cheap'], ['', { 'x-portkey-config': 'kept' }, 'shop/dear']];
+    const post = async (path, headers, body) => {
+      const r = await fetch(url + path, { method: 'POST', headers: { ...bearer, ...headers }, body: JSON.stringify(body) });
+      return { status: r.status, type: r.headers.get('content-type'), text: await r.text() };
+    };
+    const messages = [{ role: 'user', content: 'who?' }], contents = [{ parts: [{ text: 'who?' }] }];
+    for (const [door, headers, model] of ways) {
+      for (const [path, body] of [['/v1/messages', { model, max_tokens: 9, messages }], [`/v1beta/models/${model}:generateContent`, { contents }]]) {
+        const r = await post(door + path, headers, body);
+        assert.equal(r.status, 200, r.text);
+        assert.match(r.text, /"text":"cheap"/);
+      }
+    }
+    for (const [path, body] of [['/v1/messages', { model: 'echo', max_tokens: 9, messages, stream: true }], ['/v1beta/models/echo:streamGenerateContent?alt=sse', { contents }]]) {
+      for (const headers of [{ 'x-portkey-provider': '@sim' }, { 'x-portkey-config': 'polite' }]) assert.match((await post(path, headers, body)).type, /event-stream/);
+    }
   });
 
   await t.test('OpenRouter: models in order, preferences of providers, the cost', async () => {
