@@ -7,12 +7,14 @@
 #define IMAGE_HEAD_BYTES (96u << 10) /* JPEG: the size may stand behind a preview of 64 KiB. */
 #define IMAGE_SIDE_MAX   65535
 
-/* OpenAI, detail "original": this many patches; small models count each up to 2.46 times. */
-#define OPENAI_PATCHES_MAX 10000
-#define OPENAI_TILES_MAX   8
-#define ANTHROPIC_MAX      5000
-#define GEMINI_LEAST       2240 /* The finest that a newer one makes of any picture. */
-#define GEMINI_TILE        258
+/* OpenAI, detail "original": this many patches; small models count each up to 2.46 times. The
+ * newest ones take more, and count each 1.2 times. */
+#define OPENAI_PATCHES_MAX        10000
+#define OPENAI_PATCHES_NEWEST_MAX 30000
+#define OPENAI_TILES_MAX          8
+#define ANTHROPIC_MAX             5000
+#define GEMINI_LEAST              2240 /* The finest that a newer one makes of any picture. */
+#define GEMINI_TILE               258
 
 #define AUDIO_TOKENS_A_SECOND 32   /* Google's; OpenAI counts 10. */
 #define MP3_BYTES_A_SECOND    1000 /* The fewest that its frames can have. */
@@ -131,8 +133,8 @@ static int64_t image_least(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* The short side becomes 768 pixels (whether small pictures grow is not said: here they do), the
- * long one at most 2048. */
+/* The short side becomes 768 pixels (OpenAI's guide has said both that small pictures grow and that
+ * they do not: here they do), the long one at most 2048. */
 static int64_t image_tiles(int64_t w, int64_t h)
 {
     int64_t brief = image_least(w, h), wide = w > h ? w : h;
@@ -141,28 +143,68 @@ static int64_t image_tiles(int64_t w, int64_t h)
     return image_squares(768, wide, 512);
 }
 
+/* Without what stands around it in "openai/gpt-4o" and "ft:gpt-4o:us:x:1". */
+static struct slice image_model(struct slice model)
+{
+    size_t at = slice_starts(model, SLICE("ft:")) ? 3 : 0;
+
+    for (size_t i = at; i < model.n; i++) {
+        at = model.p[i] == '/' ? i + 1 : at;
+    }
+    model = slice_of(model.p + at, model.n - at);
+    return slice_of(model.p, slice_find(model, ':'));
+}
+
 /* gpt-4o-mini multiplies tiles by 33. That is also more than models of other vendors count that
  * speak OpenAI's format, whatever the size: so it is the bound of all but OpenAI's own. */
 static bool image_is_dear(struct slice model)
 {
     static const char *const own[] = {"gpt-", "o1", "o3", "o4"};
-    size_t at = slice_starts(model, SLICE("ft:")) ? 3 : 0; /* ft:gpt-4o:..., openai/gpt-4o */
 
-    for (size_t i = at; i < model.n; i++) {
-        at = model.p[i] == '/' ? i + 1 : at;
-    }
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
-        if (slice_starts(slice_of(model.p + at, model.n - at), slice_str(own[i]))) {
+        if (slice_starts(image_model(model), slice_str(own[i]))) {
             return slice_search(model, SLICE("4o-mini")) < model.n;
         }
     }
     return true;
 }
 
+/* The models that OpenAI lists as counting tiles, with or without a date. By their whole names:
+ * gpt-4.1-mini counts patches. */
+static bool image_is_tiled(struct slice model)
+{
+    static const char *const tiled[] = {"gpt-4o",  "gpt-4o-mini", "gpt-4.1", "gpt-5",
+                                        "gpt-5.1", "o1",          "o1-pro",  "o3"};
+    struct slice name = image_model(model);
+
+    name.n = slice_search(name, SLICE("-20"));
+    for (size_t i = 0; i < sizeof tiled / sizeof tiled[0]; i++) {
+        if (slice_eq(name, slice_str(tiled[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int64_t image_by_tile(struct slice model, int64_t tiles)
+{
+    return image_is_dear(model) ? 2833 + 5667 * tiles : 85 + 170 * tiles;
+}
+
+/* OpenAI's own rounding may add a token. */
+static int64_t image_by_patch(int64_t patches)
+{
+    int64_t small = (image_least(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
+    int64_t newest = (image_least(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
+
+    return small > newest ? small : newest;
+}
+
 int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base64)
 {
-    int64_t patches = OPENAI_PATCHES_MAX, tiles = OPENAI_TILES_MAX, by_tile, by_patch;
-    bool dear = image_is_dear(model);
+    bool tiled = image_is_tiled(model);
+    int64_t patches = tiled ? OPENAI_PATCHES_MAX : OPENAI_PATCHES_NEWEST_MAX;
+    int64_t tiles = OPENAI_TILES_MAX, by_tile, by_patch;
     uint32_t w, h;
     bool known = image_size_of_base64(base64, &w, &h);
 
@@ -173,13 +215,21 @@ int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base
         by_tile = known ? GEMINI_TILE * image_squares(w, h, 768) : -1;
         return known && by_tile < GEMINI_LEAST ? GEMINI_LEAST : by_tile;
     }
+    if (known && tiled) { /* What fits one tile is billed as one. */
+        return image_by_tile(model, image_squares(w, h, 512) == 1 ? 1 : image_tiles(w, h));
+    }
     if (known) {
-        patches = image_least(image_squares(w, h, 32), OPENAI_PATCHES_MAX);
+        patches = image_squares(w, h, 32);
         tiles = image_tiles(w, h);
     }
-    by_tile = dear ? 2833 + 5667 * tiles : 85 + 170 * tiles;
-    by_patch = (patches * 246 + 99) / 100;
+    by_tile = image_by_tile(model, tiles);
+    by_patch = image_by_patch(patches);
     return by_tile > by_patch ? by_tile : by_patch;
+}
+
+int64_t media_image_tokens_low(enum dialect d, struct slice model, struct slice base64)
+{
+    return image_is_tiled(model) ? image_by_tile(model, 0) : media_image_tokens(d, model, base64);
 }
 
 /* Bytes of one second of plain samples; 0: they are packed in another way. */

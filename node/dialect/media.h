@@ -14,6 +14,8 @@ bool media_image_size(struct slice bytes, uint32_t *ret_w, uint32_t *ret_h);
 /* @base64: the picture, or as much of it as there is; "" when it is elsewhere: the most that any
  * costs. @model decides between vendors' ways to count. */
 int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base64);
+/* The same of one with OpenAI's `detail: low`, which only some models bill less for. */
+int64_t media_image_tokens_low(enum dialect d, struct slice model, struct slice base64);
 /* @format: "wav" or "mp3". -1: how long it is cannot be said. */
 int64_t media_audio_tokens(struct slice format, struct slice base64);
 

@@ -48,6 +48,16 @@ static struct slice prompt_image_data(const struct prompt *p, yyjson_val *part)
     return comma < text.n ? slice_of(text.p + comma + 1, text.n - comma - 1) : SLICE("");
 }
 
+/* Only where the dialect has it: elsewhere a vendor may pass over it. */
+static bool prompt_image_is_low(const struct prompt *p, yyjson_val *part)
+{
+    yyjson_val *holder = p->dialect == DIALECT_RESPONSES ? part
+                         : p->dialect == DIALECT_OPENAI  ? yyjson_obj_get(part, "image_url")
+                                                         : NULL;
+
+    return slice_eq(json_slice(yyjson_obj_get(holder, "detail")), SLICE("low"));
+}
+
 /* A part that is no text but has a bound. */
 static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
 {
@@ -57,7 +67,9 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
 
     if (prompt_is_one_of(type, images, ARRAY_LEN(images))) {
         data = prompt_image_data(p, part);
-        prompt_add(p, data, media_image_tokens(p->dialect, p->model, data));
+        prompt_add(p, data,
+                   prompt_image_is_low(p, part) ? media_image_tokens_low(p->dialect, p->model, data)
+                                                : media_image_tokens(p->dialect, p->model, data));
         return true;
     }
     if (slice_eq(type, SLICE("input_audio"))) {

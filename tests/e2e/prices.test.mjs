@@ -42,3 +42,27 @@ test('newer prices are taken from a published list', async (t) => {
   assert.equal(odd.code, 1);
   assert.match(odd.err, /it has no prices of tokens/);
 });
+
+const answer = (more) => ({ body }) => ({ id: 'c1', object: 'chat.completion', created: 1, model: body.model,
+  choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 0, total_tokens: 10, ...more } });
+
+test('a small picture, and one in low detail, fit a small budget', async (t) => {
+  const vendor = await provider(t, { '/chat/completions': answer(), '/responses': () => ({ id: 'r', object: 'response', output: [], usage: { input_tokens: 10, output_tokens: 0 } }) });
+  const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai', responses: true } });
+  const png = (side) => {
+    const head = Buffer.from('89504e470d0a1a0a0000000d494844520000000000000000', 'hex');
+    for (const at of [16, 20]) head.writeUInt32BE(side, at);
+    return `data:image/png;base64,${head.toString('base64')}`;
+  };
+  const post = async (where, body) => (await fetch(`${url}/v1/${where}`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify(body) })).status;
+  const chat = (model, image, more) => post('chat/completions', { model: `openai/${model}`, max_tokens: 1, messages: [{ role: 'user', content: [{ type: 'image_url', image_url: image, ...more }] }] });
+  const respond = (detail) => post('responses', { model: 'openai/gpt-4o', max_output_tokens: 16, input: [{ role: 'user', content: [{ type: 'input_image', image_url: png(4000), detail }] }] });
+  await cluster.apply({ kind: 'budget', name: 'small', spec: { match: { team: 'a' }, unit: 'usd', limit: 0.002, window: { every: 'once' } } });
+  await cluster.until('the budget holds', async () => (await chat('gpt-4o', { url: png(4000) })) === 429);
+  assert.equal(await chat('gpt-4o', { url: png(100) }), 200);
+  assert.equal(await chat('gpt-4o', { url: png(4000), detail: 'low' }), 200);
+  assert.equal(await chat('gpt-4o', { url: `${vendor.url}/a.png`, detail: 'low' }), 200);
+  assert.deepEqual([await respond('low'), await respond('auto')], [200, 429]);
+  assert.equal(await chat('gpt-4o', { url: png(4000) }, { detail: 'low' }), 429, 'not where the vendor reads it');
+  assert.equal(await chat('gpt-4.1-mini', { url: png(4000), detail: 'low' }), 429, 'it counts patches all the same');
+});

@@ -84,6 +84,35 @@ static void test_tokens(void **state)
     assert_in_range(media_image_tokens(DIALECT_ANTHROPIC, SLICE("m"), SLICE("AAAA")), 4800, 6000);
 }
 
+static int64_t tokens_of(const char *model, unsigned w, unsigned h)
+{
+    const uint8_t gif[12] = {
+        'G', 'I', 'F', '8', '9', 'a', (uint8_t)w, (uint8_t)(w >> 8), (uint8_t)h, (uint8_t)(h >> 8)};
+    struct buf text;
+    int64_t tokens;
+
+    buf_init(&text, 256);
+    base64_encode(slice_of((const char *)gif, sizeof gif), &text);
+    tokens = media_image_tokens(DIALECT_OPENAI, slice_str(model), buf_slice(&text));
+    buf_deinit(&text);
+    return tokens;
+}
+
+/* The figures are those of OpenAI's guide to images and vision. */
+static void test_a_picture_costs_what_its_size_says(void **state)
+{
+    (void)state;
+    assert_int_equal(tokens_of("gpt-4o", 100, 100), 255);
+    assert_int_equal(tokens_of("gpt-4.1-2025-04-14", 512, 512), 255);
+    assert_int_equal(tokens_of("ft:gpt-4o-mini-2024-07-18:us:x:1", 100, 100), 8500);
+    assert_int_equal(tokens_of("openai/gpt-4o", 2048, 4096), 1105);
+    assert_true(tokens_of("gpt-4.1-nano", 512, 512) >= 630);
+    assert_true(tokens_of("gpt-5-mini", 1024, 1024) >= 1229);
+    assert_true(tokens_of("llama-vision", 100, 100) >= 6404);
+    assert_true(tokens_of("gpt-5.6-sol", 6400, 4800) > 36000);
+    assert_true(media_image_tokens(DIALECT_RESPONSES, SLICE("gpt-6-astra"), SLICE("")) > 36000);
+}
+
 /* Two seconds at 24 kHz, 16 bits: 20 tokens at OpenAI, 64 at Google. */
 static void test_sound(void **state)
 {
@@ -184,7 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sizes),   cmocka_unit_test(test_damaged_heads),
         cmocka_unit_test(test_tokens),  cmocka_unit_test(test_sound),
-        cmocka_unit_test(test_prompts),
+        cmocka_unit_test(test_prompts), cmocka_unit_test(test_a_picture_costs_what_its_size_says),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
