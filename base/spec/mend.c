@@ -438,6 +438,17 @@ void mend_json(const struct field_table *t, struct slice json, struct buf *out)
 
 /* --- a resource --- */
 
+/* An address that tells a node of no vendor. */
+static bool mend_is_proxy(struct slice url)
+{
+    size_t at = slice_search(url, SLICE("://"));
+    struct slice host = at < url.n ? slice_of(url.p + at + 3, url.n - at - 3) : SLICE("");
+
+    host.n = slice_find(host, '/');
+    host.n = slice_find(host, ':');
+    return host.n > 0 && vendor_of_host(host) == NULL;
+}
+
 static void mend_vendor_members(struct jsonw *w, const struct vendor *v, yyjson_val *obj)
 {
     const char *url = vendor_url(v, json_slice(yyjson_obj_get(obj, "dialect")));
@@ -457,6 +468,10 @@ static void mend_vendor_members(struct jsonw *w, const struct vendor *v, yyjson_
     }
     if (yyjson_obj_get(obj, "base_url") == NULL && url != NULL) {
         jsonw_kstr(w, "base_url", url);
+    }
+    if (yyjson_obj_get(obj, "prices") == NULL &&
+        mend_is_proxy(json_slice(yyjson_obj_get(obj, "base_url")))) {
+        jsonw_kstr(w, "prices", v->name);
     }
     jsonw_obj_end(w);
 }

@@ -11,7 +11,7 @@
 static uint64_t cost_searches(const struct attempt *a, uint64_t told)
 {
     const struct view_provider *p = a->candidate.provider;
-    bool always = vendor_searches(p->vendor, p->spec.dialect, a->candidate.model);
+    bool always = vendor_searches(p->biller, p->spec.dialect, a->candidate.model);
 
     return told == 0 && (always || a->searches) ? 1 : told;
 }

@@ -271,8 +271,8 @@ enum step_next attempt_send(struct attempt *a)
         a->answer = chat_answer_new(a->dialect);
     }
     chat_answer_begin(a->answer, a->stream, a->hide_usage, a->facts->n);
-    if (p->vendor != NULL && p->vendor->cost_member != NULL) {
-        answer_cost_told(a->answer, p->vendor->cost_member, p->vendor->cost_decimals);
+    if (p->biller != NULL && p->biller->cost_member != NULL) {
+        answer_cost_told(a->answer, p->biller->cost_member, p->biller->cost_decimals);
     }
     for (const struct attempt_step *s = attempt_steps; s->name != NULL; s++) {
         if (s->answer != NULL) {

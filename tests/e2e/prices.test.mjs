@@ -66,3 +66,15 @@ test('a small picture, and one in low detail, fit a small budget', async (t) => 
   assert.equal(await chat('gpt-4o', { url: png(4000) }, { detail: 'low' }), 429, 'not where the vendor reads it');
   assert.equal(await chat('gpt-4.1-mini', { url: png(4000), detail: 'low' }), 429, 'it counts patches all the same');
 });
+
+test('a vendor behind a proxy bills as it does at its own address', async (t) => {
+  const proxy = await provider(t, { '/chat/completions': answer({ cost: 0.5 }) });
+  const at = { base_url: `${proxy.url}/v1` };
+  const { url, secret } = await world(t, { told: { ...at, dialect: 'openai', prices: 'openrouter' }, named: { ...at, vendor: 'openai' }, plain: { ...at, dialect: 'openai' } });
+  const cost = async (model) => {
+    const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'hi' }] }) });
+    assert.equal(r.status, 200, await r.text());
+    return Number(r.headers.get('x-quorate-cost-usd'));
+  };
+  assert.deepEqual([await cost('told/openai/gpt-4o'), await cost('named/gpt-4o'), await cost('plain/gpt-4o')], [0.5, 0.000025, 0]);
+});

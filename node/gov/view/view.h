@@ -87,7 +87,10 @@ struct view_provider {
     struct url url;
     enum view_form form;
     const struct vendor *vendor; /* NULL: not known. */
-    struct pass **passes;        /* Its credentials: requests take turns. */
+    /* Whose way of billing holds: the vendor, or the one that `prices` names. A proxy passes the
+     * bill on, but may take keys and requests in its own way. NULL: not known. */
+    const struct vendor *biller;
+    struct pass **passes; /* Its credentials: requests take turns. */
     size_t n_passes;
     bool waits;          /* One of them may not be there yet. */
     struct tls_ctx *tls; /* NULL: the default. */

@@ -186,6 +186,7 @@ static void view_vendor(struct view_provider *p)
     const struct vendor *v = vendor_of_host(slice_str(p->url.host));
 
     p->vendor = v;
+    p->biller = v != NULL ? v : vendor_find(p->spec.prices);
     p->form = view_form_of(p);
     if (v != NULL && v->max_tokens_field != NULL && p->spec.max_tokens_field.n == 0) {
         p->spec.max_tokens_field = slice_str(v->max_tokens_field);
@@ -290,7 +291,7 @@ static struct view_table *view_build_models(const struct fsm *f, const struct vi
             const struct view_provider *p = strmap_get(&providers->map, s.model.provider);
             atomic_store(&row->model, m);
             if (p != NULL) {
-                catalogue_complete(m, p->vendor, p->spec.dialect, &t->arena);
+                catalogue_complete(m, p->biller, p->spec.dialect, &t->arena);
             }
         }
     }

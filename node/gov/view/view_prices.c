@@ -84,7 +84,7 @@ void view_add_prices(const struct fsm *f, struct view_table *t, const struct vie
     arena_init(&arena, NULL);
     n = catalogue_lists(f, vendor, &arena, lists);
     c.in_region = v != NULL && vendor_is_regional(v, slice_str(p->url.host));
-    c.search_pusd = v != NULL ? v->search_pusd : 0;
+    c.search_pusd = p->biller != NULL ? p->biller->search_pusd : 0;
     for (size_t i = 0; i < n; i++) {
         struct view_prices *list = arena_dup(&t->arena, &c, sizeof c);
         list->source = arena_slice(&t->arena, lists[i].source);

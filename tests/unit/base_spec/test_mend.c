@@ -114,7 +114,13 @@ static void test_a_vendor_becomes_what_it_stands_for(void **state)
                      "{\"cancel\":\"none\",\"dialect\":\"openai\","
                      "\"base_url\":\"https://api.groq.com/openai/v1\"}");
     provider_becomes("{\"vendor\":\"anthropic\",\"base_url\":\"http://127.0.0.1:1\"}",
-                     "{\"base_url\":\"http://127.0.0.1:1\",\"dialect\":\"anthropic\"}");
+                     "{\"base_url\":\"http://127.0.0.1:1\",\"dialect\":\"anthropic\","
+                     "\"prices\":\"anthropic\"}");
+    provider_becomes("{\"vendor\":\"openai\",\"base_url\":\"https://eu.api.openai.com:443/v1\"}",
+                     "{\"base_url\":\"https://eu.api.openai.com:443/v1\",\"dialect\":\"openai\"}");
+    provider_becomes(
+        "{\"vendor\":\"groq\",\"base_url\":\"http://127.0.0.1:1\",\"prices\":\"xai\"}",
+        "{\"base_url\":\"http://127.0.0.1:1\",\"prices\":\"xai\",\"dialect\":\"openai\"}");
     provider_becomes("{\"vendor\":\"nobody\"}", "{\"vendor\":\"nobody\"}");
     provider_becomes("{\"vendor\":\"minimax\",\"dialect\":\"anthropic\"}",
                      "{\"dialect\":\"anthropic\","
