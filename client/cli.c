@@ -1,6 +1,6 @@
 #include "client/cli.h"
 
-#include "base/mem.h"
+#include "base/crypto.h"
 #include "base/spec/spec.h"
 #include "client/output.h"
 
@@ -306,66 +306,6 @@ int cli_refuse_existing(struct cli *cli, const char *kind, const char *name)
     return rc;
 }
 
-/* One character of UTF-16 from @at on, as UTF-8. Gives the bytes that it took; 0: there is none. */
-static size_t cli_add_utf16(struct buf *out, struct slice text, size_t at)
-{
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    const uint8_t *p = (const uint8_t *)text.p + at;
-    size_t high = text.p[0] == '\xff', n = 2;
-    uint32_t c;
-    unsigned more;
-
-    if (text.n - at < 2) {
-        return 0;
-    }
-    c = (uint32_t)p[high] << 8 | p[1 - high];
-    if ((c & 0xf800) == 0xd800) {
-        if (c >= 0xdc00 || text.n - at < 4 || (p[2 + high] & 0xfc) != 0xdc) {
-            return 0;
-        }
-        c = 0x10000 + ((c & 0x3ff) << 10 | (p[2 + high] & 3u) << 8 | p[3 - high]);
-        n = 4;
-    }
-    more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-    buf_add_u8(out, (uint8_t)(leads[more] | c >> 6 * more));
-    while (more > 0) {
-        more--;
-        buf_add_u8(out, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
-    }
-    return n;
-}
-
-/* Notepad begins a file with a mark, and PowerShell's > writes UTF-16: both become plain UTF-8.
- * What is not whole stays, for its reader to refuse. */
-static void cli_mend_encoding(struct buf *file)
-{
-    struct slice text = buf_slice(file);
-    struct buf plain;
-    size_t at = 2, n = 1;
-
-    if (slice_starts(text, SLICE("\xef\xbb\xbf"))) {
-        memmove(file->p, file->p + 3, file->n - 3);
-        mem_wipe(file->p + file->n - 3, 3);
-        file->n -= 3;
-        return;
-    }
-    if (!slice_starts(text, SLICE("\xff\xfe")) && !slice_starts(text, SLICE("\xfe\xff"))) {
-        return;
-    }
-    buf_init(&plain, file->cap);
-    while (at < text.n && n > 0) {
-        n = cli_add_utf16(&plain, text, at);
-        at += n;
-    }
-    if (at == text.n && !plain.full) {
-        mem_wipe(file->p, file->n); /* It may be a credential. */
-        buf_clear(file);
-        buf_add_slice(file, buf_slice(&plain));
-    }
-    mem_wipe(plain.p, plain.n);
-    buf_deinit(&plain);
-}
-
 int cli_read_file(const char *name, size_t max, struct buf *ret)
 {
     FILE *f = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
@@ -389,6 +329,6 @@ int cli_read_file(const char *name, size_t max, struct buf *ret)
     if (f != stdin) {
         (void)fclose(f);
     }
-    cli_mend_encoding(ret);
+    textfile_mend(ret);
     return rc;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "client/args.h"
 
@@ -18,23 +19,18 @@
 static int http_read_token(struct http *h, const char *file, struct errmsg *err)
 {
     static const char prefix[] = "Authorization: Bearer ";
-    char text[HTTP_TOKEN_BYTES_MAX + 1];
+    char text[4 * HTTP_TOKEN_BYTES_MAX]; /* Room for UTF-16, and blanks. */
     char line[sizeof(prefix) + HTTP_TOKEN_BYTES_MAX];
     struct slice token;
-    FILE *f = fopen(file, "re");
+    int rv = textfile_read(file, text, sizeof(text), &token);
     int rc = Q_EINVAL;
 
-    if (!f) {
+    if (rv == Q_ENOTFOUND) {
         errmsg_set(err, "token file %s: %s", file, strerror(errno));
-        return Q_EINVAL;
-    }
-    token = slice_trim(slice_of(text, fread(text, 1, sizeof(text), f)));
-    if (ferror(f)) {
-        errmsg_set(err, "token file %s: it cannot be read", file);
+    } else if (rv != 0 || token.n > HTTP_TOKEN_BYTES_MAX) {
+        errmsg_set(err, "token file %s: over %d bytes", file, HTTP_TOKEN_BYTES_MAX);
     } else if (token.n == 0) {
         errmsg_set(err, "token file %s is empty", file);
-    } else if (token.n > HTTP_TOKEN_BYTES_MAX) {
-        errmsg_set(err, "token file %s: over %d bytes", file, HTTP_TOKEN_BYTES_MAX);
     } else {
         rc = 0;
         for (size_t i = 0; i < token.n; i++) {
@@ -53,7 +49,6 @@ static int http_read_token(struct http *h, const char *file, struct errmsg *err)
     }
     mem_wipe(text, sizeof(text));
     mem_wipe(line, sizeof(line));
-    (void)fclose(f);
     return rc;
 }
 

@@ -224,11 +224,11 @@ int config_read_key(const char *file, uint8_t key[32], struct errmsg *err)
 
     buf_init(&text, 4096);
     rv = config_read_file(file, &text, err);
-    if (rv == 0) {
-        struct slice s = slice_trim(buf_slice(&text));
-        if (text.n == 32) {
-            memcpy(key, text.p, 32);
-        } else if (hex_decode(s, key, 32) != 0) {
+    if (rv == 0 && text.n == 32) { /* Such bytes are no text, whatever they begin with. */
+        memcpy(key, text.p, 32);
+    } else if (rv == 0) {
+        textfile_mend(&text);
+        if (hex_decode(slice_trim(buf_slice(&text)), key, 32) != 0) {
             errmsg_set(err, "%s: expected a master key of 32 bytes, or 64 hexadecimal digits",
                        file);
             rv = Q_EINVAL;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -216,16 +217,12 @@ static int export_read_headers(struct export *e, const char *file, struct errmsg
 {
     char text[EXPORT_HEADERS_BYTES];
     struct slice rest;
-    FILE *f = fopen(file, "re");
-    size_t n;
 
-    if (f == NULL) {
-        errmsg_set(err, "traces.headers_file: %s cannot be read", file);
+    if (textfile_read(file, text, sizeof text, &rest) != 0) {
+        errmsg_set(err, "traces.headers_file: %s cannot be read, or is too long", file);
         return Q_EIO;
     }
-    n = fread(text, 1, sizeof text, f);
-    (void)fclose(f);
-    for (rest = slice_of(text, n); rest.n > 0;) {
+    while (rest.n > 0) {
         size_t end = slice_find(rest, '\n');
         struct slice line = slice_trim(slice_of(rest.p, end)), name;
         rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");

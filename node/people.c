@@ -1,7 +1,6 @@
 #include "node/people.h"
 
-#include <stdio.h>
-
+#include "base/crypto.h"
 #include "base/mem.h"
 
 #define PEOPLE_SECRET_BYTES 1024
@@ -10,24 +9,19 @@
 static int people_read_secret(const struct config *cfg, const char **ret, struct errmsg *err)
 {
     const char *file = cfg->oidc_client_secret_file;
-    FILE *f = file != NULL ? fopen(file, "re") : NULL;
     struct arena *a = (struct arena *)(uintptr_t)&cfg->arena;
     char text[PEOPLE_SECRET_BYTES];
     struct slice secret;
-    size_t n;
 
     *ret = NULL;
     if (file == NULL) {
         return 0;
     }
-    if (f == NULL) {
+    if (textfile_read(file, text, sizeof text, &secret) == Q_ENOTFOUND) {
         errmsg_set(err, "oidc.client_secret_file %s cannot be read", file);
         return Q_ENOTFOUND;
     }
-    n = fread(text, 1, sizeof text, f);
-    (void)fclose(f);
-    secret = slice_trim(slice_of(text, n));
-    if (secret.n == 0 || n == sizeof text) {
+    if (secret.n == 0) {
         errmsg_set(err, "oidc.client_secret_file %s: expected a secret of 1 to %d characters", file,
                    PEOPLE_SECRET_BYTES - 1);
         return Q_EINVAL;

@@ -172,19 +172,14 @@ void auth_tell(struct call *c)
 
 int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err)
 {
-    FILE *f = fopen(file, "re");
     char text[1024];
     struct slice token;
-    size_t n;
 
-    if (f == NULL) {
+    if (textfile_read(file, text, sizeof text, &token) == Q_ENOTFOUND) {
         errmsg_set(err, "admin_token_file %s cannot be read", file);
         return Q_ENOTFOUND;
     }
-    n = fread(text, 1, sizeof text, f);
-    (void)fclose(f);
-    token = slice_trim(slice_of(text, n));
-    if (token.n < AUTH_FILE_BYTES_MIN || n == sizeof text) {
+    if (token.n < AUTH_FILE_BYTES_MIN) {
         errmsg_set(err, "admin_token_file %s: expected a token of %d to %zu characters", file,
                    AUTH_FILE_BYTES_MIN, sizeof text - 1);
         mem_wipe(text, sizeof text);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -346,19 +347,15 @@ static int clickhouse_header(struct clickhouse *c, const char *name, struct slic
 static int clickhouse_password(struct clickhouse *c, const char *file, struct errmsg *err)
 {
     char text[2 * CLICKHOUSE_PASSWORD_BYTES];
-    FILE *f = fopen(file, "re");
-    size_t n, bom;
+    struct slice password;
     int rv;
 
-    if (f == NULL) {
-        errmsg_set(err, "records.clickhouse_password_file: %s cannot be read", file);
+    if (textfile_read(file, text, sizeof text, &password) != 0) {
+        errmsg_set(err, "records.clickhouse_password_file: %s cannot be read, or is too long",
+                   file);
         return Q_EIO;
     }
-    n = fread(text, 1, sizeof text, f);
-    (void)fclose(f);
-    bom = n >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    rv = clickhouse_header(c, "x-clickhouse-key", slice_trim(slice_of(text + bom, n - bom)),
-                           "password_file", err);
+    rv = clickhouse_header(c, "x-clickhouse-key", password, "password_file", err);
     mem_wipe(text, sizeof text);
     return rv;
 }

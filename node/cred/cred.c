@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/json.h"
 #include "base/mem.h"
 
@@ -24,16 +25,13 @@ struct slice cred_env(const char *name)
 int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errmsg *err)
 {
     char *text = mem_alloc(CRED_TEXT_BYTES_MAX);
-    FILE *f = fopen(arena_strdup(a, name), "re");
-    size_t n = f != NULL ? fread(text, 1, CRED_TEXT_BYTES_MAX, f) : 0;
+    struct slice found;
 
-    if (f != NULL) {
-        (void)fclose(f);
-    }
-    *ret = arena_slice(a, slice_trim(slice_of(text, n)));
-    mem_wipe(text, n);
+    (void)textfile_read(arena_strdup(a, name), text, CRED_TEXT_BYTES_MAX, &found);
+    *ret = arena_slice(a, found);
+    mem_wipe(text, CRED_TEXT_BYTES_MAX);
     mem_free(text);
-    if (ret->n == 0 || n == CRED_TEXT_BYTES_MAX) {
+    if (ret->n == 0) {
         errmsg_set(err, "%.*s cannot be read on this node, or is empty", SLICE_FMT(name));
         return Q_EINVAL;
     }

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
-import { freePorts } from './lib/cluster.mjs';
+import { Cluster, freePorts } from './lib/cluster.mjs';
 import { provider, world } from './lib/provider.mjs';
 
 const chat = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } };
@@ -77,4 +77,35 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
     assert.match(await says('groq'), /set GROQ_API_KEY/);
     assert.ok((await w.cluster.ctlOffline('provider', 'vendors')).out.split('\n').length > 61);
   });
+});
+
+test('a node reads its files as Windows writes them', { timeout: 60000 }, async (t) => {
+  const p = await provider(t, { '/chat/completions': () => chat, '/traces': () => ({}) });
+  const c = await Cluster.start({ nodes: 1, more: 'secrets: {dir: .}' });
+  t.after(() => c.stop());
+  const [n] = c.nodes;
+  const write = (name, text, encoding) => fs.writeFileSync(path.join(c.dir, name), `\ufeff${text}\r\n`, encoding);
+  const files = { marked: ['sk-good', 'utf8'], wide: ['sk-good', 'utf16le'], aws: ['[default]\r\naws_access_key_id = AKIAEXAMPLE123\r\naws_secret_access_key = hush', 'utf16le'] };
+  for (const [name, how] of Object.entries(files)) write(name, ...how);
+  const providers = Object.keys(files).map((name) => ({ kind: 'provider', name, spec: { dialect: 'openai', base_url: `${p.url}/v1`, api_key: { file: name } } }));
+  await c.apply({ kind: 'team', name: 'a', spec: {} }, ...providers);
+  const { secret } = await c.key({ team: 'a' });
+  const shown = async (name) => {
+    const ask = () => fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: `${name}/m`, messages: [{ role: 'user', content: 'hi' }] }) });
+    await c.until(`${name} answers`, async () => (await ask()).ok);
+    return p.asked.findLast((q) => q.url.endsWith('/completions')).headers.authorization;
+  };
+  assert.equal(await shown('marked'), 'Bearer sk-good');
+  assert.equal(await shown('wide'), 'Bearer sk-good');
+  assert.match(await shown('aws'), /^AWS4-HMAC-SHA256 Credential=AKIAEXAMPLE123\//);
+
+  await c.kill(n);
+  write('admin.token', c.token, 'utf16le');
+  write('master.key', '07'.repeat(32), 'utf16le');
+  write('headers', 'x-unit: a', 'utf16le');
+  fs.appendFileSync(path.join(c.dir, 'n1.yaml'), `traces: {export: "${p.url}/v1/traces", headers_file: headers}\n`);
+  c.run(n);
+  await c.ready();
+  await c.admin('GET', 'providers');
+  assert.equal((await c.ctl('get', 'providers')).code, 0);
 });

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "node/gov/view/view_builder.h"
 #include "raft/state/spec.h"
@@ -40,20 +41,16 @@ static const char *view_secret_file(const struct view_secrets *where, struct sli
 {
     char path[1024];
     char text[VIEW_SECRET_BYTES_MAX];
-    FILE *f;
-    size_t n;
+    struct slice secret;
 
     if (where->dir == NULL || slice_find(name, '/') < name.n || slice_starts(name, SLICE("."))) {
         return "its api_key.file is outside what this node allows (secrets.dir)";
     }
     (void)snprintf(path, sizeof path, "%s/%.*s", where->dir, SLICE_FMT(name));
-    f = fopen(path, "re");
-    if (f == NULL) {
+    if (textfile_read(path, text, sizeof text, &secret) != 0) {
         return "its api_key.file cannot be read on this node";
     }
-    n = fread(text, 1, sizeof text, f);
-    (void)fclose(f);
-    buf_add_slice(out, slice_trim(slice_of(text, n)));
+    buf_add_slice(out, secret);
     mem_wipe(text, sizeof text);
     return NULL;
 }
