@@ -1,6 +1,10 @@
 /* The JSON writer. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/check.h"
 #include "base/json.h"
+#include "base/strmap.h"
 
 void jsonw_init(struct jsonw *w, struct buf *out)
 {
@@ -242,4 +246,51 @@ void jsonw_kbool(struct jsonw *w, const char *key, bool v)
 {
     jsonw_key(w, key);
     jsonw_bool(w, v);
+}
+
+static bool jsonw_merge_object(struct jsonw *w, yyjson_val *obj, struct strmap *taken)
+{
+    yyjson_val *key, *value;
+    size_t i, n, bytes;
+
+    yyjson_obj_foreach(obj, i, n, key, value)
+    {
+        if (strmap_put(taken, json_slice(key), w) == NULL) {
+            char *text = yyjson_val_write(value, 0, &bytes);
+            ASSERT(text != NULL);
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_raw(w, slice_of(text, bytes));
+            free(text);
+        }
+    }
+    return yyjson_is_obj(obj);
+}
+
+bool jsonw_merge(struct jsonw *w, struct slice json, struct slice keys)
+{
+    yyjson_val *root, *item;
+    struct strmap taken;
+    yyjson_doc *doc;
+    size_t i, n;
+    bool ok;
+
+    if (json_parse_raw_numbers(json, &doc, NULL) != 0) {
+        return false;
+    }
+    strmap_init(&taken);
+    for (size_t at = 0; at < keys.n;) {
+        uint32_t bytes;
+        memcpy(&bytes, keys.p + at, sizeof bytes);
+        (void)strmap_put(&taken, slice_of(keys.p + at + sizeof bytes, bytes), w);
+        at += sizeof bytes + bytes;
+    }
+    root = yyjson_doc_get_root(doc);
+    ok = yyjson_is_arr(root) || jsonw_merge_object(w, root, &taken);
+    yyjson_arr_foreach(root, i, n, item)
+    {
+        ok = ok && jsonw_merge_object(w, item, &taken);
+    }
+    strmap_deinit(&taken);
+    yyjson_doc_free(doc);
+    return ok;
 }

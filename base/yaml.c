@@ -1,24 +1,40 @@
 /* YAML by libyaml's events, written out as JSON. What the core schema does not need is refused with
- * its place. */
+ * its place. Where aliases are taken, an anchor keeps the JSON of its finished value, and an alias
+ * is a copy of that text. */
 #include "base/yaml.h"
 
 #include <yaml.h>
 
+#include "base/arena.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/strmap.h"
 
 #define YAML_DEPTH_MAX      60
 #define YAML_PATH_BYTES_MAX 512
 
 enum yaml_level_kind { YAML_LEVEL_MAP_KEY, YAML_LEVEL_MAP_VALUE, YAML_LEVEL_SEQ };
 
+struct yaml_anchor {
+    size_t from;       /* Where its value begins in `json`. */
+    struct slice json; /* "": the value has not ended. */
+    size_t height;     /* Levels within it. */
+};
+
 struct yaml_level {
     enum yaml_level_kind kind;
-    size_t path_n;    /* Length of the path before this level. */
-    size_t item;      /* Index in a sequence. */
-    size_t keys_from; /* Where this map's keys begin in `keys`. */
+    size_t path_n;              /* Length of the path before this level. */
+    size_t item;                /* Index in a sequence. */
+    size_t keys_from;           /* Where this map's keys begin in `keys`. */
+    size_t height;              /* Levels within it so far, with itself. */
+    struct yaml_anchor *anchor; /* NULL: none. */
+    bool merging;               /* The key was `<<`: its value is being written, */
+    size_t merge_from;          /* from here on, */
+    struct jsonw merge_w;       /* and the writer was this. */
+    yaml_mark_t merge_at;
+    struct slice merged; /* That value; "": none. */
 };
 
 struct yaml_state {
@@ -34,6 +50,10 @@ struct yaml_state {
     const char *find; /* yaml_line_of(): stop at this path. */
     unsigned found_line, find_doc;
     unsigned doc_no, doc_line;
+    bool expands;          /* Anchors, aliases and merges are taken. */
+    struct strmap anchors; /* Of this document, by name. */
+    struct arena arena;
+    size_t copied; /* Bytes, for all three. */
 };
 
 static int yaml_refuse(struct yaml_state *s, const yaml_mark_t *at, const char *what)
@@ -73,11 +93,114 @@ static void yaml_value_begins(struct yaml_state *s, const yaml_mark_t *at)
     }
 }
 
-static void yaml_value_ends(struct yaml_state *s)
+/* --- anchors, aliases and merges --- */
+
+static int yaml_count_copy(struct yaml_state *s, const yaml_mark_t *at, size_t n)
 {
-    if (s->depth > 0 && s->levels[s->depth - 1].kind == YAML_LEVEL_MAP_VALUE) {
-        s->levels[s->depth - 1].kind = YAML_LEVEL_MAP_KEY;
+    s->copied += n;
+    if (s->copied > YAML_COPIED_BYTES_MAX || s->json.full) {
+        errmsg_set(s->err, "line %zu, column %zu: anchors and aliases expand to more than %u bytes",
+                   at->line + 1, at->column + 1, YAML_COPIED_BYTES_MAX);
+        return Q_ETOOBIG;
     }
+    return 0;
+}
+
+/* The value that was written from @from on. */
+static struct slice yaml_written(const struct yaml_state *s, size_t from)
+{
+    from += from < s->json.n && s->json.p[from] == ',';
+    return slice_of(s->json.p + from, s->json.n - from);
+}
+
+static int yaml_keep(struct yaml_state *s, const yaml_mark_t *at, size_t from, struct slice *ret)
+{
+    int rv = yaml_count_copy(s, at, s->json.n - from);
+
+    if (rv == 0) {
+        *ret = arena_slice(&s->arena, yaml_written(s, from));
+    }
+    return rv;
+}
+
+static int yaml_check_marks(struct yaml_state *s, const yaml_event_t *e, const yaml_char_t *anchor,
+                            const yaml_char_t *tag)
+{
+    if (tag == NULL && (anchor == NULL || s->expands)) {
+        return 0;
+    }
+    return yaml_refuse(s, &e->start_mark,
+                       s->expands ? "tags are not used here"
+                                  : "anchors and tags are not used here");
+}
+
+static struct yaml_anchor *yaml_anchor_begins(struct yaml_state *s, const yaml_char_t *name)
+{
+    struct yaml_anchor *a;
+
+    if (name == NULL) {
+        return NULL;
+    }
+    a = arena_zalloc(&s->arena, sizeof *a);
+    a->from = s->json.n;
+    (void)strmap_put(&s->anchors, slice_str((const char *)name), a);
+    return a;
+}
+
+/* The value of `<<` is taken back: it is merged at the map's end, when all own keys are known. */
+static int yaml_value_ends(struct yaml_state *s, const yaml_mark_t *at, struct yaml_anchor *a,
+                           size_t height)
+{
+    struct yaml_level *l = s->depth > 0 ? &s->levels[s->depth - 1] : NULL;
+    int rv = 0;
+
+    if (a != NULL) {
+        a->height = height;
+        rv = yaml_keep(s, at, a->from, &a->json);
+    }
+    if (rv != 0 || l == NULL) {
+        return rv;
+    }
+    l->height = l->height > height ? l->height : height + 1;
+    if (l->kind == YAML_LEVEL_MAP_VALUE) {
+        l->kind = YAML_LEVEL_MAP_KEY;
+    }
+    if (l->merging) {
+        rv = yaml_keep(s, at, l->merge_from, &l->merged);
+        s->json.n = l->merge_from;
+        s->w = l->merge_w;
+        l->merging = false;
+    }
+    return rv;
+}
+
+static bool yaml_wants_key(const struct yaml_state *s)
+{
+    return s->depth > 0 && s->levels[s->depth - 1].kind == YAML_LEVEL_MAP_KEY;
+}
+
+static int yaml_alias(struct yaml_state *s, const yaml_event_t *e)
+{
+    const struct yaml_anchor *a =
+        strmap_get(&s->anchors, slice_str((const char *)e->data.alias.anchor));
+    const char *why = !s->expands         ? "aliases are not used here"
+                      : yaml_wants_key(s) ? "a key must be plain text"
+                      : a == NULL         ? "no anchor of this name comes before"
+                      : a->json.n == 0    ? "an alias within its own anchor"
+                      : s->depth + a->height > YAML_DEPTH_MAX ? "nested too deep"
+                                                              : NULL;
+    int rv;
+
+    if (why != NULL) {
+        return yaml_refuse(s, &e->start_mark, why);
+    }
+    rv = yaml_count_copy(s, &e->start_mark, a->json.n);
+    if (rv != 0) {
+        return rv;
+    }
+    yaml_value_begins(s, &e->start_mark);
+    jsonw_raw(&s->w, a->json);
+    return yaml_value_ends(s, &e->start_mark, NULL, a->height);
 }
 
 /* --- scalars --- */
@@ -157,7 +280,15 @@ static int yaml_key(struct yaml_state *s, const yaml_event_t *e, struct slice ke
     }
     buf_add(&s->keys, &n, sizeof n);
     buf_add_slice(&s->keys, key);
-    jsonw_key_slice(&s->w, key);
+    if (s->expands && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+        slice_eq(key, SLICE("<<"))) {
+        l->merging = true;
+        l->merge_from = s->json.n;
+        l->merge_w = s->w;
+        l->merge_at = e->start_mark;
+    } else {
+        jsonw_key_slice(&s->w, key);
+    }
     s->path_n = l->path_n;
     yaml_path_add(s, key);
     l->kind = YAML_LEVEL_MAP_VALUE;
@@ -167,40 +298,50 @@ static int yaml_key(struct yaml_state *s, const yaml_event_t *e, struct slice ke
 static int yaml_scalar(struct yaml_state *s, const yaml_event_t *e)
 {
     struct slice v = slice_of((const char *)e->data.scalar.value, e->data.scalar.length);
+    int rv = yaml_check_marks(s, e, e->data.scalar.anchor, e->data.scalar.tag);
+    struct yaml_anchor *a;
 
-    if (e->data.scalar.anchor != NULL || e->data.scalar.tag != NULL) {
-        return yaml_refuse(s, &e->start_mark, "anchors and tags are not used here");
+    if (rv != 0) {
+        return rv;
     }
-    if (s->depth > 0 && s->levels[s->depth - 1].kind == YAML_LEVEL_MAP_KEY) {
-        return yaml_key(s, e, v);
+    if (yaml_wants_key(s)) {
+        return e->data.scalar.anchor != NULL
+                   ? yaml_refuse(s, &e->start_mark, "a key must be plain text")
+                   : yaml_key(s, e, v);
     }
     yaml_value_begins(s, &e->start_mark);
+    a = yaml_anchor_begins(s, e->data.scalar.anchor);
     if (e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE) {
         yaml_plain(s, v);
     } else {
         jsonw_slice(&s->w, v);
     }
-    yaml_value_ends(s);
-    return 0;
+    return yaml_value_ends(s, &e->start_mark, a, 0);
 }
 
 /* --- structure --- */
 
-static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map, bool decorated)
+static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map)
 {
-    if (decorated) {
-        return yaml_refuse(s, &e->start_mark, "anchors and tags are not used here");
+    const yaml_char_t *anchor = map ? e->data.mapping_start.anchor : e->data.sequence_start.anchor;
+    int rv = yaml_check_marks(s, e, anchor,
+                              map ? e->data.mapping_start.tag : e->data.sequence_start.tag);
+
+    if (rv != 0) {
+        return rv;
     }
     if (s->depth == YAML_DEPTH_MAX) {
         return yaml_refuse(s, &e->start_mark, "nested too deep");
     }
-    if (s->depth > 0 && s->levels[s->depth - 1].kind == YAML_LEVEL_MAP_KEY) {
+    if (yaml_wants_key(s)) {
         return yaml_refuse(s, &e->start_mark, "a key must be plain text");
     }
     yaml_value_begins(s, &e->start_mark);
     s->levels[s->depth++] = (struct yaml_level){.kind = map ? YAML_LEVEL_MAP_KEY : YAML_LEVEL_SEQ,
                                                 .path_n = s->path_n,
-                                                .keys_from = s->keys.n};
+                                                .keys_from = s->keys.n,
+                                                .height = 1,
+                                                .anchor = yaml_anchor_begins(s, anchor)};
     if (map) {
         jsonw_obj(&s->w);
     } else {
@@ -209,10 +350,15 @@ static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map, bool
     return 0;
 }
 
-static void yaml_close(struct yaml_state *s, bool map)
+static int yaml_close(struct yaml_state *s, const yaml_event_t *e, bool map)
 {
     struct yaml_level *l = &s->levels[--s->depth];
 
+    if (l->merged.n > 0 &&
+        !jsonw_merge(&s->w, l->merged,
+                     slice_of(s->keys.p + l->keys_from, s->keys.n - l->keys_from))) {
+        return yaml_refuse(s, &l->merge_at, "<< takes a map, or a list of maps");
+    }
     s->keys.n = l->keys_from;
     s->path_n = l->path_n;
     if (map) {
@@ -220,7 +366,7 @@ static void yaml_close(struct yaml_state *s, bool map)
     } else {
         jsonw_arr_end(&s->w);
     }
-    yaml_value_ends(s);
+    return yaml_value_ends(s, &e->start_mark, l->anchor, l->height);
 }
 
 static int yaml_document_end(struct yaml_state *s, yaml_doc_cb cb, void *arg)
@@ -247,6 +393,8 @@ static int yaml_one_event(struct yaml_state *s, const yaml_event_t *e, yaml_doc_
     case YAML_DOCUMENT_START_EVENT:
         buf_clear(&s->json);
         jsonw_init(&s->w, &s->json);
+        strmap_deinit(&s->anchors);
+        strmap_init(&s->anchors);
         s->depth = 0;
         s->path_n = 0;
         s->doc_line = (unsigned)e->start_mark.line + 1;
@@ -256,20 +404,15 @@ static int yaml_one_event(struct yaml_state *s, const yaml_event_t *e, yaml_doc_
     case YAML_SCALAR_EVENT:
         return yaml_scalar(s, e);
     case YAML_MAPPING_START_EVENT:
-        return yaml_open(s, e, true,
-                         e->data.mapping_start.anchor != NULL || e->data.mapping_start.tag != NULL);
+        return yaml_open(s, e, true);
     case YAML_SEQUENCE_START_EVENT:
-        return yaml_open(s, e, false,
-                         e->data.sequence_start.anchor != NULL ||
-                             e->data.sequence_start.tag != NULL);
+        return yaml_open(s, e, false);
     case YAML_MAPPING_END_EVENT:
-        yaml_close(s, true);
-        return 0;
+        return yaml_close(s, e, true);
     case YAML_SEQUENCE_END_EVENT:
-        yaml_close(s, false);
-        return 0;
+        return yaml_close(s, e, false);
     case YAML_ALIAS_EVENT:
-        return yaml_refuse(s, &e->start_mark, "aliases are not used here");
+        return yaml_alias(s, e);
     case YAML_NO_EVENT:
     case YAML_STREAM_START_EVENT:
     case YAML_STREAM_END_EVENT:
@@ -385,6 +528,8 @@ static int yaml_run(struct yaml_state *s, struct slice text, yaml_doc_cb cb, voi
     yaml_guess_encoding(&s->parser, text);
     buf_init(&s->json, YAML_FILE_BYTES_MAX * 2);
     buf_init(&s->keys, YAML_FILE_BYTES_MAX * 2);
+    arena_init(&s->arena, NULL);
+    strmap_init(&s->anchors);
     while (rv == 0 && !end) {
         yaml_event_t e;
         if (yaml_parser_parse(&s->parser, &e) == 0) {
@@ -399,18 +544,32 @@ static int yaml_run(struct yaml_state *s, struct slice text, yaml_doc_cb cb, voi
     yaml_parser_delete(&s->parser);
     buf_deinit(&s->json);
     buf_deinit(&s->keys);
+    strmap_deinit(&s->anchors);
+    arena_deinit(&s->arena);
     return rv;
 }
 
-int yaml_to_json(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err)
+static int yaml_convert(struct slice text, bool expands, yaml_doc_cb cb, void *arg,
+                        struct errmsg *err)
 {
     struct yaml_state *s = mem_zalloc(sizeof *s);
     int rv;
 
     s->err = err;
+    s->expands = expands;
     rv = yaml_run(s, text, cb, arg);
     mem_free(s);
     return rv;
+}
+
+int yaml_to_json(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err)
+{
+    return yaml_convert(text, false, cb, arg, err);
+}
+
+int yaml_to_json_expanded(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err)
+{
+    return yaml_convert(text, true, cb, arg, err);
 }
 
 unsigned yaml_line_of(struct slice text, unsigned doc_no, const char *path)

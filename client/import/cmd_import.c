@@ -32,11 +32,9 @@ static int import_read_config(const char *name, struct buf *ret_json)
     struct buf text = {0};
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
 
-    if (rc == CLI_OK && yaml_to_json(buf_slice(&text), import_on_doc, ret_json, &err) != 0) {
-        rc = cli_fail(CLI_REFUSED, "%s: %s%s", name, err.text,
-                      strstr(err.text, "anchors") != NULL
-                          ? "; this writes them out: yq 'explode(.)' FILE > plain.yaml"
-                          : "");
+    if (rc == CLI_OK &&
+        yaml_to_json_expanded(buf_slice(&text), import_on_doc, ret_json, &err) != 0) {
+        rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
     }
     buf_deinit(&text);
     return rc;

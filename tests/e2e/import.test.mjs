@@ -83,9 +83,19 @@ test('imported keys may do no more than they might', (t) => {
   for (const told of [/team team: guardrails: not brought over/, /key personal: allowed_routes: not/, /a limit of "many" is not understood/]) assert.match(err, told);
 });
 
+test('anchors, aliases and merges are written out', (t) => {
+  const { spec, err } = bring(t, `usual: &usual {api_base: "http://127.0.0.1:1/v1", api_key: k, rpm: 5}
+model_list:
+  - {model_name: a, litellm_params: {<<: *usual, model: openai/a}}
+  - {model_name: b, litellm_params: {rpm: 7, <<: *usual, model: openai/b}}
+`);
+  assert.match(spec('provider', 'openai') ?? err, /:1\/v1 prices: openai api_key: value: k$/);
+  assert.deepEqual(['a', 'b'].map((m) => spec('limit', `openai-${m}-rate`).at(-1)), ['5', '7']);
+});
+
 test('files that cannot be imported say why', (t) => {
   assert.match(bring(t, [], { dump: '' }).err, /dump.sql is empty/);
-  assert.match(bring(t, 'model_list: &all []').err, /anchors.*explode/);
+  assert.match(bring(t, 'model_list: &all [*all]').err, /line 1, column 19: .*within its own anchor/);
   const dump = Buffer.from('\ufeffCOPY public."LiteLLM_UserTable" (user_id, rpm_limit) FROM stdin;\r\né研😀\t1\r\n\\.\r\n', 'utf16le');
   assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
 });

@@ -173,6 +173,61 @@ static void bombs_are_refused(void **state)
     buf_deinit(&deep);
 }
 
+/* @want: the JSON, or a part of the refusal. */
+static void expands(const char *yaml, int code, const char *want)
+{
+    struct got g = {.n = 0};
+    struct errmsg err = {{0}};
+
+    buf_init(&g.json, 1 << 16);
+    assert_int_equal(yaml_to_json_expanded(slice_str(yaml), take, &g, &err), code);
+    buf_add_u8(&g.json, 0);
+    if (code == 0) {
+        assert_string_equal(g.json.p, want);
+    } else {
+        assert_non_null(strstr(err.text, want));
+    }
+    buf_deinit(&g.json);
+}
+
+static void aliases_and_merges_are_written_out(void **state)
+{
+    (void)state;
+    expands("[0, &a 1.50, *a, &a [x, &b ''], *a, *b]", 0,
+            "[0,1.50,1.50,[\"x\",\"\"],[\"x\",\"\"],\"\"]\n");
+    expands("[&a {x: 1, y: 1}, {x: 2, <<: *a}, {<<: *a, y: 2}]", 0,
+            "[{\"x\":1,\"y\":1},{\"x\":2,\"y\":1},{\"y\":2,\"x\":1}]\n");
+    expands("[&a {<<: [{x: 1}, &b {x: 2, y: 2}]}, {<<: *a}, *b]", 0,
+            "[{\"x\":1,\"y\":2},{\"x\":1,\"y\":2},{\"x\":2,\"y\":2}]\n");
+    expands("{'<<': 1}", 0, "{\"<<\":1}\n");
+    expands("a: 1\n<<: [{}, 2]\n", Q_EPROTO, "line 2, column 1: << takes a map");
+    expands("[&a 1, &a [*a]]", Q_EPROTO, "within its own anchor");
+    expands("&a 1\n---\n*a\n", Q_EPROTO, "no anchor");
+    expands("[&a x, {*a : 1}]", Q_EPROTO, "plain text");
+    expands("!x 1", Q_EPROTO, "tags");
+}
+
+static void aliases_are_bounded(void **state)
+{
+    struct buf wide, deep;
+
+    (void)state;
+    buf_init(&wide, 4096);
+    buf_init(&deep, 4096);
+    buf_add_str(&wide, "- &a0 x\n");
+    buf_add_str(&deep, "- &a0 x\n");
+    for (int i = 0; i < 70; i++) {
+        buf_printf(&wide, "- &a%d [*a%d, *a%d]\n", i + 1, i, i);
+        buf_printf(&deep, "- &a%d [*a%d]\n", i + 1, i);
+    }
+    buf_add_u8(&wide, 0);
+    buf_add_u8(&deep, 0);
+    expands(wide.p, Q_ETOOBIG, "expand to more than");
+    expands(deep.p, Q_EPROTO, "too deep");
+    buf_deinit(&wide);
+    buf_deinit(&deep);
+}
+
 static void a_path_has_its_line(void **state)
 {
     struct slice text = SLICE("listen:\n  gateway: :80\n---\nspec:\n  targets:\n"
@@ -202,6 +257,8 @@ int main(void)
         cmocka_unit_test(what_is_not_seen_is_named),
         cmocka_unit_test(what_is_not_used_is_refused_with_its_place),
         cmocka_unit_test(bombs_are_refused),
+        cmocka_unit_test(aliases_and_merges_are_written_out),
+        cmocka_unit_test(aliases_are_bounded),
         cmocka_unit_test(a_path_has_its_line),
     };
 
