@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
+#include "base/spec/mend.h"
 #include "client/litellm/dump.h"
 #include "client/litellm/litellm_i.h"
 
@@ -111,18 +112,57 @@ struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted
 
 struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name)
 {
+    l->open.kind = kind;
+    l->open.name = name;
+    l->open.before = l->out;
+    l->open.from = l->out.out->n;
     jsonw_obj(&l->out);
     jsonw_kstr(&l->out, "kind", kind_name(kind));
     jsonw_kslice(&l->out, "name", name);
     jsonw_key(&l->out, "spec");
+    l->open.spec_from = l->out.out->n;
     jsonw_obj(&l->out);
     return &l->out;
 }
 
-void litellm_close(struct litellm *l)
+/* As a node would read the spec that has just been written. */
+static int litellm_check(struct litellm *l, struct errmsg *err)
 {
+    const struct buf *out = l->out.out;
+    struct arena arena;
+    struct buf mended;
+    struct spec spec;
+    int rv;
+
+    arena_init(&arena, NULL);
+    buf_init(&mended, 2 * SPEC_BYTES_MAX);
+    mend_resource(l->open.kind, slice_of(out->p + l->open.spec_from, out->n - l->open.spec_from),
+                  &mended);
+    rv = spec_parse_new(l->open.kind, l->open.name, buf_slice(&mended), &arena, &spec, err);
+    buf_deinit(&mended);
+    arena_deinit(&arena);
+    return rv;
+}
+
+bool litellm_close(struct litellm *l)
+{
+    enum kind kind = l->open.kind;
+    bool alone = kind == KIND_BUDGET || kind == KIND_LIMIT || kind == KIND_MODEL;
+    struct errmsg err = {{0}};
+
     jsonw_obj_end(&l->out);
+    /* Keys and providers have secrets, whose form only a node can check. */
+    if (kind != KIND_KEY && kind != KIND_PROVIDER && litellm_check(l, &err) != 0) {
+        litellm_note(l, "%s %.*s: %s: %s", kind_name(kind), SLICE_FMT(l->open.name), err.text,
+                     alone ? "left out" : "mend it before you apply the file");
+        if (alone) {
+            l->out = l->open.before;
+            l->out.out->n = l->open.from;
+            return false;
+        }
+    }
     jsonw_obj_end(&l->out);
+    return true;
 }
 
 void litellm_put(struct jsonw *w, const char *key, struct slice value)
@@ -201,8 +241,7 @@ static void litellm_budget(struct litellm *l, struct slice owner, const struct l
     jsonw_obj(w);
     jsonw_kstr(w, "every", every);
     jsonw_obj_end(w);
-    litellm_close(l);
-    if (amount_parse_number(b->spent, 6, &used) == 0 && used > 0) {
+    if (litellm_close(l) && amount_parse_number(b->spent, 6, &used) == 0 && used > 0) {
         litellm_note(l,
                      "budget %.*s begins at 0; to go on from what was spent: quoratectl budget "
                      "adjust %.*s -%susd --reason import",

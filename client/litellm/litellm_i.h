@@ -11,9 +11,10 @@
 /* An address and a credential. */
 struct litellm_provider {
     struct litellm_provider *next;
-    struct slice id;    /* All that tells it from others. */
-    struct slice name;  /* "": it could not be made. */
-    const char *vendor; /* Of vendor.def; "": a server of one's own. */
+    struct slice id;     /* All that tells it from others. */
+    struct slice name;   /* "": it could not be made. */
+    const char *vendor;  /* Of vendor.def; "": a server of one's own. */
+    struct slice theirs; /* What LiteLLM calls that. */
 };
 
 struct litellm {
@@ -25,6 +26,12 @@ struct litellm {
     struct strmap noted;
     struct litellm_provider *providers;
     struct jsonw out;
+    struct { /* The resource that is being written. */
+        enum kind kind;
+        struct slice name;
+        struct jsonw before;    /* `out` as it was, */
+        size_t from, spec_from; /* and where in its text the resource and its spec begin. */
+    } open;
     struct buf *notes;
 };
 
@@ -47,7 +54,8 @@ struct slice litellm_resolve(struct litellm *l, struct slice text, struct slice 
 struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted);
 /* {"kind":...,"name":...,"spec":{ ... } */
 struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name);
-void litellm_close(struct litellm *l);
+/* What `apply` would refuse is noted, and left out where nothing refers to it: false then. */
+bool litellm_close(struct litellm *l);
 /* A member, unless it is "". */
 void litellm_put(struct jsonw *w, const char *key, struct slice value);
 

@@ -252,6 +252,48 @@ static void provider_vertex(struct litellm *l, yyjson_val *params, struct provid
     a->identity = a->key.n == 0 ? "google" : "";
 }
 
+/* Entra, for a deployment without a key. Nodes read Azure's usual variables themselves; other
+ * settings become what `az ad sp create-for-rbac` prints. False: a key is meant after all. */
+static bool provider_entra(struct litellm *l, yyjson_val *params, struct provider_ask *a,
+                           const char *key_variable)
+{
+    static const char *const parts[][3] = {
+        {"tenant_id", "AZURE_TENANT_ID", "tenantId"},
+        {"client_id", "AZURE_CLIENT_ID", "clientId"},
+        {"client_secret", "AZURE_CLIENT_SECRET", "clientSecret"}};
+    bool meant =
+        provider_setting(l, NULL, "", key_variable).n == 0 &&
+        (yyjson_is_true(litellm_at(l->config, "litellm_settings.enable_azure_ad_token_refresh")) ||
+         provider_setting(l, NULL, "", "AZURE_CLIENT_SECRET").n > 0);
+    bool own = false, whole = true;
+    struct jsonw w;
+    struct buf out;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        struct slice text = provider_text(l, params, parts[i][0]);
+        meant = meant || text.n > 0;
+        own = own ||
+              (text.n > 0 &&
+               !slice_eq(text, slice_str(arena_printf(&l->arena, "os.environ/%s", parts[i][1]))));
+    }
+    buf_init(&out, PROVIDER_HEADERS_BYTES_MAX);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    for (size_t i = 0; own && i < ARRAY_LEN(parts); i++) {
+        struct slice value = provider_setting(l, params, parts[i][0], parts[i][1]);
+        whole = whole && value.n > 0;
+        jsonw_kslice(&w, parts[i][2], value);
+    }
+    jsonw_obj_end(&w);
+    if (own && whole) {
+        a->key = arena_slice(&l->arena, buf_slice(&out));
+    } else if (meant) {
+        a->identity = "azure";
+    }
+    buf_deinit(&out);
+    return meant;
+}
+
 static struct slice provider_headers(struct litellm *l, yyjson_val *params)
 {
     struct slice organization = provider_setting(l, params, "organization", NULL), text;
@@ -290,6 +332,8 @@ static void provider_complete(struct litellm *l, yyjson_val *params, struct prov
         provider_bedrock(l, params, a);
     } else if (provider_is(a, "vertex")) {
         provider_vertex(l, params, a);
+    } else if (provider_is(a, "azure") && a->key.n == 0 && provider_entra(l, params, a, variable)) {
+        return;
     } else if (a->key.n == 0 && /* A server of one's own may want none. */
                (a->ours[0] != 0 || provider_setting(l, NULL, "", variable).n > 0)) {
         a->key = slice_str(arena_printf(&l->arena, "os.environ/%s", variable));
@@ -487,7 +531,7 @@ struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *para
         }
     }
     p = arena_zalloc(&l->arena, sizeof *p);
-    *p = (struct litellm_provider){l->providers, id, provider_write(l, &a), a.ours};
+    *p = (struct litellm_provider){l->providers, id, provider_write(l, &a), a.ours, a.theirs};
     l->providers = p;
     return p->name.n > 0 ? p : NULL;
 }

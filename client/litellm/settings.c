@@ -1,5 +1,6 @@
 /* What a configuration says beside models, and what of it is elsewhere here, or nowhere. */
 #include "base/check.h"
+#include "base/money.h"
 #include "client/litellm/litellm_i.h"
 
 /* NULL: it is brought over, or nothing that anybody would miss. */
@@ -36,6 +37,7 @@ static const struct {
     {"litellm_settings.request_timeout", NULL},
     {"litellm_settings.max_budget", NULL},
     {"litellm_settings.budget_duration", NULL},
+    {"litellm_settings.enable_azure_ad_token_refresh", NULL},
     {"litellm_settings.set_verbose", NULL},
     {"litellm_settings.json_logs", NULL},
     {"litellm_settings.telemetry", NULL},
@@ -48,6 +50,7 @@ static const struct {
     {"router_settings.num_retries", NULL},
     {"router_settings.timeout", NULL},
     {"router_settings.routing_strategy", NULL},
+    {"router_settings.provider_budget_config", NULL},
     {"router_settings.redis_host", NULL},
     {"router_settings.redis_port", NULL},
     {"router_settings.redis_password", NULL},
@@ -80,7 +83,8 @@ static void settings_params(struct litellm *l)
         "output_cost_per_token cache_read_input_token_cost cache_creation_input_token_cost "
         "aws_access_key_id aws_secret_access_key aws_session_token aws_bedrock_runtime_endpoint "
         "vertex_project vertex_location vertex_ai_project vertex_ai_location vertex_credentials "
-        "max_input_tokens max_output_tokens drop_params use_in_pass_through ";
+        "max_input_tokens max_output_tokens drop_params use_in_pass_through "
+        "tenant_id client_id client_secret ";
     yyjson_val *item, *key, *value;
     size_t i, n, k, m;
 
@@ -110,12 +114,50 @@ static void settings_budget(struct litellm *l)
     litellm_bound(l, SLICE("all"), &m, &b);
 }
 
+/* There a budget is of all of a vendor's deployments; here of one provider. Equal shares never
+ * come to more than it. */
+static void settings_vendor_budget(struct litellm *l, struct slice theirs, yyjson_val *said)
+{
+    struct slice unset;
+    struct litellm_bounds b = {.max_budget =
+                                   litellm_resolve(l, litellm_text(said, "budget_limit"), &unset),
+                               .duration = litellm_text(said, "time_period")};
+    char share[AMOUNT_TEXT_BYTES];
+    unsigned n = 0;
+    i128 limit;
+
+    for (const struct litellm_provider *p = l->providers; p != NULL; p = p->next) {
+        n += p->name.n > 0 && slice_eq(p->theirs, theirs);
+    }
+    if (n == 0 || b.max_budget.n == 0) {
+        litellm_note(l, "provider_budget_config.%.*s: no %s: left out", SLICE_FMT(theirs),
+                     n == 0 ? "provider is of this vendor" : "budget_limit is known");
+        return;
+    }
+    if (n > 1 && amount_parse_number(b.max_budget, 6, &limit) == 0) {
+        b.max_budget = slice_str(amount_text(limit / n, 6, share));
+        litellm_note(l, "provider_budget_config.%.*s: %u providers here, each with an equal share",
+                     SLICE_FMT(theirs), n);
+    }
+    for (const struct litellm_provider *p = l->providers; p != NULL; p = p->next) {
+        const struct litellm_match m = {{{"provider", p->name}, {"", {"", 0}}}};
+        if (p->name.n > 0 && slice_eq(p->theirs, theirs)) {
+            litellm_bound(l, p->name, &m, &b);
+        }
+    }
+}
+
 void litellm_settings(struct litellm *l)
 {
     yyjson_val *section, *part, *key, *value;
     size_t i, n, k, m;
 
     settings_budget(l);
+    yyjson_obj_foreach(litellm_at(l->config, "router_settings.provider_budget_config"), i, n, key,
+                       value)
+    {
+        settings_vendor_budget(l, json_slice(key), value);
+    }
     settings_params(l);
     yyjson_obj_foreach(l->config, i, n, section, part)
     {

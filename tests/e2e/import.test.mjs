@@ -100,13 +100,44 @@ test('files that cannot be imported say why', (t) => {
   assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
 });
 
+test('what apply would refuse is left out', (t) => {
+  const at = { api_base: 'http://127.0.0.1:1/v1', api_key: 'k' };
+  const { out, err } = bring(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
+    ['c', { ...at, model: 'openai/c', input_cost_per_token: 1e6, max_budget: 2 }]]);
+  assert.deepEqual(out.match(/(?<=kind: (budget|model)\nname: ).*/g), ['openai-c-once']);
+  for (const told of [/budget openai-a-once: spec.limit: .*left out/, /budget openai-b-rolling: spec.window.*left out/, /model openai\/c: .*left out/]) assert.match(err, told);
+});
+
+test("Entra's credentials and budgets of vendors are brought over", (t) => {
+  const azure = (name, more) => ({ model_name: name, litellm_params: { model: `azure/${name}`, api_base: 'http://127.0.0.1:1', ...more } });
+  const app = { tenant_id: 't', client_id: 'c', client_secret: 'os.environ/HUSH' };
+  const { spec, err } = bring(t, JSON.stringify({
+    model_list: [azure('a', app), azure('b', { client_secret: 'os.environ/AZURE_CLIENT_SECRET' }), azure('c', { ...app, api_key: 'k' }),
+      { model_name: 'd', litellm_params: { model: 'openai/d', api_base: 'http://127.0.0.1:1/v1' } }],
+    router_settings: { provider_budget_config: { azure: { budget_limit: 90, time_period: '1d' }, openai: { budget_limit: 5, time_period: '1mo' }, groq: { budget_limit: 1 } } },
+  }), { env: { HUSH: 's' } });
+  assert.match(spec('provider', 'azure').replaceAll('\\', ''), /value: '?{tenantId:t,clientId:c,clientSecret:s}'?$/);
+  assert.match(spec('provider', 'azure-2'), /identity: azure$/);
+  assert.match(spec('provider', 'azure-3'), /value: k$/);
+  assert.match(spec('budget', 'openai-month'), /^match: provider: openai unit: usd limit: 5 /);
+  for (const name of ['azure', 'azure-2', 'azure-3']) assert.match(spec('budget', `${name}-day`), / limit: 30 /);
+  for (const told of [/provider_budget_config.azure: 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, told);
+  assert.doesNotMatch(err, /no counterpart/);
+  const plain = (more, env) => bring(t, JSON.stringify({ model_list: [azure('a')], ...more }), { env }).spec('provider', 'azure');
+  const refresh = { litellm_settings: { enable_azure_ad_token_refresh: true } };
+  assert.match(plain(refresh), /identity: azure$/);
+  assert.match(plain({}, { AZURE_CLIENT_SECRET: 's' }), /identity: azure$/);
+  assert.match(plain(refresh, { AZURE_API_KEY: 'k' }), /env: AZURE_API_KEY$/);
+});
+
 test('an imported file is taken, and Bedrock has its price', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/converse': () => ({ output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1000, outputTokens: 0, totalTokens: 1000 } }) });
   const own = (model, more) => ({ model: `hosted_vllm/${model}`, api_base: `${vendor.url}/v1`, ...more });
-  const { out, spec } = bring(t, [['GPT 4', own('a')], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
+  const { out, spec, err } = bring(t, [['GPT 4', own('a', { max_budget: 1e18 })], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
     ['claude', { model: 'bedrock/global.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: vendor.url, aws_access_key_id: 'AKIAEXAMPLE123', aws_secret_access_key: 'hush' }],
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
+  assert.doesNotMatch(err, /before you apply the file|left out/);
   assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250$/);
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());
