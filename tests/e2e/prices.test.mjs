@@ -78,3 +78,20 @@ test('a vendor behind a proxy bills as it does at its own address', async (t) =>
   };
   assert.deepEqual([await cost('told/openai/gpt-4o'), await cost('named/gpt-4o'), await cost('plain/gpt-4o')], [0.5, 0.000025, 0]);
 });
+
+test('a list of genai-prices leaves the limits and tiers that it does not state', async (t) => {
+  const vendor = await provider(t, { '/chat/completions': (q) => ({ ...answer()(q), service_tier: q.body.service_tier }) });
+  const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai' } });
+  await cluster.apply({ kind: 'model', name: 'openai/mine', spec: { same_as: 'openai/gpt-4o' } },
+    { kind: 'budget', name: 'all', spec: { match: { team: 'a' }, unit: 'usd', limit: 100, window: { every: 'once' } } });
+  const cost = async (model, more) => {
+    const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'hi' }], ...more }) });
+    return r.ok ? Number(r.headers.get('x-quorate-cost-usd')) : r.text();
+  };
+  const file = path.join(cluster.dir, 'data.json');
+  fs.writeFileSync(file, JSON.stringify([{ id: 'openai', models: [{ id: 'gpt-4o', match: { equals: 'gpt-4o' }, context_window: 128000, prices: { input_mtok: 10, output_mtok: 20 } }] }]));
+  assert.equal((await cluster.ctl('prices', 'import', file)).code, 0);
+  await cluster.until('it is billed so', async () => (await cost('openai/gpt-4o', { max_tokens: 1 })) === 0.0001);
+  for (const model of ['openai/gpt-4o', 'openai/mine']) assert.equal(await cost(model), 0.0001, 'its output has a bound');
+  assert.equal(await cost('openai/gpt-4o', { service_tier: 'priority' }), 0.00017);
+});

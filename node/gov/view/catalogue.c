@@ -133,6 +133,7 @@ bool catalogue_price(const struct fsm *f, struct slice vendor, struct slice mode
 
     for (size_t i = 0; i < n; i++) {
         if (catalogue_find_in(lists[i].prices, model, arena, ret)) {
+            catalogue_inherit(ret, vendor, model, false, arena);
             ret->source = lists[i].source;
             ret->date = lists[i].date;
             return true;
@@ -165,6 +166,30 @@ void catalogue_each(struct slice vendor,
 static int64_t catalogue_or(int64_t own, int64_t otherwise)
 {
     return own > 0 ? own : otherwise;
+}
+
+void catalogue_inherit(struct spec_model *m, struct slice vendor, struct slice model,
+                       bool in_region, struct arena *arena)
+{
+    struct slice rows = catalogue_rows(vendor), text = catalogue_text(rows, model);
+    struct spec_model known;
+
+    text = text.n > 0 ? text : catalogue_text(rows, catalogue_family(model));
+    if (text.n == 0) {
+        return;
+    }
+    catalogue_read(text, in_region, arena, &known);
+    for (; m != NULL; m = (struct spec_model *)(uintptr_t)m->later) { /* Read with it just now. */
+        m->max_input_tokens = catalogue_or(m->max_input_tokens, known.max_input_tokens);
+        m->max_output_tokens = catalogue_or(m->max_output_tokens, known.max_output_tokens);
+        m->priority_times = catalogue_or(m->priority_times, known.priority_times);
+        m->flex_times = catalogue_or(m->flex_times, known.flex_times);
+        m->fast_times = catalogue_or(m->fast_times, known.fast_times);
+        m->batch_times = catalogue_or(m->batch_times, known.batch_times);
+        m->us_times = catalogue_or(m->us_times, known.us_times);
+        m->region_times = catalogue_or(m->region_times, known.region_times);
+        m->reasoning_bounded = m->reasoning_bounded || known.reasoning_bounded;
+    }
 }
 
 /* Vendors write a cache for minutes at 1.25 times the input's price, for an hour at twice. A file

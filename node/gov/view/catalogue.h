@@ -30,6 +30,10 @@ size_t catalogue_lists(const struct fsm *f, struct slice vendor, struct arena *a
 /* As catalogue_find(), by all lists. */
 bool catalogue_price(const struct fsm *f, struct slice vendor, struct slice model,
                      struct arena *arena, struct spec_model *ret);
+/* Limits and multipliers that @m of an imported list does not state are as the built-in one has
+ * them: genai-prices has no limit of output, without which hard budgets refuse. */
+void catalogue_inherit(struct spec_model *m, struct slice vendor, struct slice model,
+                       bool in_region, struct arena *arena);
 /* What a text says. @in_region: the provider is asked at the address of a region. */
 void catalogue_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret);
 

@@ -180,7 +180,7 @@ const struct spec_model *view_table_model(const struct view_table *models, struc
         return family.n == model.n ? NULL : view_table_model(models, provider, family);
     }
     m = atomic_load_explicit(&row->model, memory_order_acquire);
-    return m != NULL ? m : view_price_read(row);
+    return m != NULL ? m : view_price_read(row, model);
 }
 
 const struct spec_model *view_model_now(const struct spec_model *m, int64_t now_ms)

@@ -212,7 +212,8 @@ struct view_price {                           /* An entry of the table of models
     struct slice text;                        /* of this row */
     const struct view_prices *list;           /* of this list; NULL: it is a resource. */
 };
-const struct spec_model *view_price_read(struct view_price *row); /* Thread: any. */
+const struct spec_model *view_price_read(struct view_price *row,
+                                         struct slice model); /* Thread: any. */
 /* Adds what the catalogue has of the provider and no resource says. */
 void view_add_prices(const struct fsm *f, struct view_table *t, const struct view_provider *p);
 /* "provider/model"; "" when that is longer than any name. */

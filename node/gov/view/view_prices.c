@@ -9,7 +9,7 @@ struct view_prices {
     const struct view_provider *provider; /* While the table is built. */
     int64_t search_pusd;                  /* Of its vendor. */
     bool imported;                        /* Its rows may not be part of the program. */
-    struct slice source, date;
+    struct slice vendor, source, date;
     bool in_region; /* The provider is asked at the address of a region. */
     bool regions;   /* Of these rows only those for a region; else all others. */
 };
@@ -50,7 +50,7 @@ static bool view_add_price(void *arg, struct slice model, struct slice text)
     return true;
 }
 
-const struct spec_model *view_price_read(struct view_price *row)
+const struct spec_model *view_price_read(struct view_price *row, struct slice model)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* Of the arenas of finished tables. */
     const struct view_prices *list = row->list;
@@ -59,6 +59,9 @@ const struct spec_model *view_price_read(struct view_price *row)
     if (atomic_load(&row->model) == NULL) {
         struct spec_model *m = arena_zalloc(&list->table->arena, sizeof *m);
         catalogue_read(row->text, list->in_region, &list->table->arena, m);
+        if (list->imported) {
+            catalogue_inherit(m, list->vendor, model, list->in_region, &list->table->arena);
+        }
         m->search_pusd = m->search_pusd != 0 ? m->search_pusd : list->search_pusd;
         m->source = list->source;
         m->date = list->date;
@@ -87,6 +90,7 @@ void view_add_prices(const struct fsm *f, struct view_table *t, const struct vie
     c.search_pusd = p->biller != NULL ? p->biller->search_pusd : 0;
     for (size_t i = 0; i < n; i++) {
         struct view_prices *list = arena_dup(&t->arena, &c, sizeof c);
+        list->vendor = arena_slice(&t->arena, vendor);
         list->source = arena_slice(&t->arena, lists[i].source);
         list->date = arena_slice(&t->arena, lists[i].date);
         list->imported = n > 1;
