@@ -289,7 +289,7 @@ test('from a user to a session and its scores', { skip }, async (t) => {
   await p.tab.getByRole('row', { name: /alice research/ }).getByRole('link').click();
   await p.tab.getByRole('link', { name: 'Their sessions' }).click();
   await p.shot('sessions');
-  await p.tab.getByRole('row', { name: /chat-7/ }).getByRole('link').click();
+  await p.tab.getByRole('row', { name: /chat-7 research/ }).getByRole('link').click();
   await p.row('helpful').getByText('0.75').waitFor();
   await p.isUsable('a session');
   await p.shot('session');
@@ -401,4 +401,25 @@ test('a provider fails: the request tells its attempts and its texts, and the hi
   await p.sees(/broken: ([1-9]) of \1 requests? failed/);
   await p.isUsable('providers');
   await p.shot('providers');
+});
+
+// One request of a user in a session; returns when it is recorded.
+async function converse(secret, user, session) {
+  const id = await cluster.until('the key is known', () => fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
+    method: 'POST', headers: { 'authorization': `Bearer ${secret}`, 'x-quorate-user': user, 'x-quorate-session': session },
+    body: JSON.stringify({ model: 'smart', max_tokens: 10, messages: [{ role: 'user', content: 'x' }] }) }).then((r) => r.ok && r.headers.get('x-request-id')));
+  await cluster.until('its record is written', async () => (await cluster.admin('GET', `requests?id=${id}`)).items.length === 1);
+}
+
+test('sessions of the same name in two teams are kept apart', { skip }, async (t) => {
+  await cluster.apply({ kind: 'team', name: 'sales', spec: {} });
+  await converse(key, 'ann', 'default');
+  await converse((await cluster.key({ team: 'sales' })).secret, 'bob', 'default');
+  const p = await Page.open(t, url, { token: cluster.token });
+  await p.go('sessions?q=session%3Ddefault');
+  assert.equal(await p.tab.getByRole('rowheader').count(), 2);
+  await p.tab.getByRole('row', { name: /sales bob/ }).getByRole('link').click();
+  await p.tab.getByRole('heading', { name: '1 step', exact: true }).waitFor();
+  await p.go('sessions/default');
+  await p.sees('research, sales');
 });

@@ -6,7 +6,7 @@ import { tree } from '../parts/tree';
 import { link, place } from '../place';
 import { Request, RequestPage } from '../types';
 import { amount, asText, count, duration, plural, when } from '../words';
-import { answeredBy, linkTo, moodOfStatus, nameOf } from './requests';
+import { answeredBy, linkTo, linkToSession, moodOfStatus, nameOf } from './requests';
 import { ScoresOf } from './scores';
 import { steps } from './trace';
 
@@ -30,7 +30,7 @@ export const RequestOne: Closure = () => {
         ['Team', linkTo('teams', r.team)],
         ['Key', r.key || '–'],
         ...(r.user ? [['User', linkTo('users', r.user)] as [string, Children]] : []),
-        ...(r.session ? [['Session', linkTo('sessions', r.session)] as [string, Children]] : []),
+        ...(r.session ? [['Session', linkToSession(r)] as [string, Children]] : []),
         ['Asked for', nameOf(r)],
         ['Answered by', answeredBy(r) || 'nobody'],
         ['Cost', amount(r.cost_usd, 'usd')],

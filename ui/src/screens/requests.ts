@@ -12,6 +12,8 @@ export const moodOfStatus = (status: number): Mood => (status < 400 ? 'good' : s
 export const answeredBy = (r: Request): string => (r.provider === '' ? r.model : `${r.provider}/${r.model}`);
 export const nameOf = (r: Request): string => r.name || r.model_asked || answeredBy(r) || (r.kind === 'request' ? '–' : r.kind ?? r.id);
 export const linkTo = (screen: string, name = ''): Children => (name === '' ? '–' : m('a', { href: link([screen, name]) }, name));
+// Clients choose the names of sessions, so two teams may use the same.
+export const linkToSession = ({ session, team }: Request): Children => (session ? m('a', { href: link(['sessions', session], { team }) }, session) : '–');
 
 const NAMES = ['team', 'key', 'user', 'session', 'model', 'model_asked', 'provider', 'node', 'code', 'trace', 'name', 'prompt', 'environment', 'release', 'source', 'kind', 'status', 'errors', 'since', 'until'];
 const LEAST: Record<string, string> = { ms: 'min_ms', cost: 'min_cost' };

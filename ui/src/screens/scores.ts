@@ -14,7 +14,7 @@ const SCORES = 'kind=score&content=1';
 
 function subject(r: Request): Children {
   const [screen, id = '', text] = r.parent ? ['requests', r.parent, 'a step'] : r.trace ? ['traces', r.trace, 'a trace'] : ['sessions', r.session, 'a session'];
-  return m('a', { href: link([screen, id]), title: id }, text);
+  return m('a', { href: link([screen, id], screen === 'sessions' ? { team: r.team } : {}), title: id }, text);
 }
 
 const COLUMNS: Column<Request>[] = [
@@ -35,11 +35,11 @@ export const Scores: Closure = () => ({
 });
 
 // Of one step, trace or session; nothing where there are none.
-export const ScoresOf: Closure<{ field: string; value: string }> = () => {
+export const ScoresOf: Closure<{ field: string; value: string; more?: string }> = () => {
   const scores = new Live<RequestPage>(10000);
   return {
     view: ({ attrs: a }) => {
-      const rows = scores.want(`requests?${SCORES}&${a.field}=${encodeURIComponent(a.value)}`).value?.items ?? [];
+      const rows = scores.want(`requests?${SCORES}&${a.field}=${encodeURIComponent(a.value)}${a.more ?? ''}`).value?.items ?? [];
       return m('div', rows.length === 0 ? null : panel('Scores', m(Table, { id: 'scores', what: 'scores', columns: COLUMNS, rows, empty: null })));
     },
   };

@@ -8,10 +8,10 @@ import { Branch, tree } from '../parts/tree';
 import { keep, link, param, place } from '../place';
 import { Request, RequestPage } from '../types';
 import { amount, count, duration, here, plural, second } from '../words';
-import { linkTo, nameOf, question } from './requests';
+import { linkTo, linkToSession, nameOf, question } from './requests';
 import { ScoresOf } from './scores';
 
-interface Trace { id: string; root: Request; steps: number; from: number; to: number; cost: number; tokens: number; errors: number }
+interface Trace { id: string; root: Request; teams: string[]; steps: number; from: number; to: number; cost: number; tokens: number; errors: number }
 
 // A model's answer that the gateway gave is told of twice, by the application and by the gateway,
 // whose figures count.
@@ -26,6 +26,7 @@ export function sumUp(id: string, all: Request[]): Trace {
   const costs = counted(all);
   return {
     id, root: first.find((r) => r.parent === undefined || !known.has(r.parent)) ?? (first[0] as Request), steps: all.length,
+    teams: [...new Set(first.map((r) => r.team))],
     from: Math.min(...all.map((r) => r.at_us ?? 0)), to: Math.max(...all.map((r) => (r.at_us ?? 0) + r.total_us)),
     cost: costs.reduce((n, r) => n + Number(r.cost_usd), 0), tokens: costs.reduce((n, r) => n + r.input_tokens + r.output_tokens, 0),
     errors: all.filter((r) => r.code !== '').length,
@@ -34,13 +35,14 @@ export function sumUp(id: string, all: Request[]): Trace {
 
 const isStep = (r: Request): boolean => r.kind !== 'score';
 
+// A trace may pass through several teams; a session belongs to one.
 function group(rows: Request[], field: 'trace' | 'session'): Trace[] {
   const by = new Map<string, Request[]>();
   for (const r of rows.filter(isStep)) {
-    const id = r[field];
-    if (id && !by.get(id)?.push(r)) by.set(id, [r]);
+    const key = field === 'session' ? `${r.team}/${r.session}` : r.trace ?? '';
+    if (r[field] && !by.get(key)?.push(r)) by.set(key, [r]);
   }
-  return [...by].map(([id, all]) => sumUp(id, all));
+  return [...by.values()].map((all) => sumUp(all[0]?.[field] ?? '', all));
 }
 
 // When it was, among all of the trace.
@@ -72,7 +74,7 @@ export function steps(records: Request[], shown: string): Children {
 }
 
 const COLUMNS: Column<Trace>[] = [
-  { name: 'team', label: 'Team', value: (t) => t.root.team },
+  { name: 'team', label: 'Team', value: (t) => t.teams.join(', ') },
   { name: 'user', label: 'User', long: true, value: (t) => t.root.user ?? '–' },
   { name: 'steps', label: 'Steps', number: true, value: (t) => t.steps, view: (t) => count(t.steps) },
   { name: 'errors', label: 'Errors', number: true, value: (t) => t.errors, view: (t) => (t.errors > 0 ? badge(count(t.errors), 'bad') : '0') },
@@ -86,7 +88,7 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
   const rows = new Live<RequestPage>(5000);
   const what = `${field}s`;
   const columns: Column<Trace>[] = [
-    { name: 'at', label: `Began (${here})`, value: (t) => t.from, view: (t) => m('a.amount', { href: link([what, t.id]), title: t.id }, second(t.from / 1000)) },
+    { name: 'at', label: `Began (${here})`, value: (t) => t.from, view: (t) => m('a.amount', { href: link([what, t.id], field === 'session' ? { team: t.root.team } : {}), title: t.id }, second(t.from / 1000)) },
     { name: 'name', label: field === 'trace' ? 'What' : 'Session', long: true, value: (t) => (field === 'trace' ? nameOf(t.root) : t.id) },
     ...COLUMNS,
   ];
@@ -116,19 +118,21 @@ export const groupOne = (field: 'trace' | 'session'): Closure => () => {
   return {
     view: () => {
       const id = place().path[1] ?? '';
-      return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}`).show(({ items, next }) => {
+      const team = param('team');
+      const more = team === '' ? '' : `&team=${encodeURIComponent(team)}`;
+      return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}${more}`).show(({ items, next }) => {
         if (!items.some(isStep)) return m('div.empty', `No node knows a step of this ${field}, or not any more.`);
         const t = sumUp(id, items.filter(isStep));
         return [
           next === undefined ? null : m('p.note.warn', `Only the newest ${plural(items.length, 'record')} are shown and summed.`),
           panel(field === 'trace' ? nameOf(t.root) : 'Session', facts([
             ['Began', `${second(t.from / 1000)} ${here}`], ['Took', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
-            ['Team', linkTo('teams', t.root.team)], ['User', linkTo('users', t.root.user)],
-            field === 'trace' ? ['Session', linkTo('sessions', t.root.session)] : ['Traces', m('a', { href: link(['traces'], { q: `"session=${id}"` }) }, count(group(items, 'trace').length))],
+            ['Team', t.teams.map((name, i) => [i > 0 ? ', ' : '', linkTo('teams', name)])], ['User', linkTo('users', t.root.user)],
+            field === 'trace' ? ['Session', linkToSession(t.root)] : ['Traces', m('a', { href: link(['traces'], { q: `"session=${id}"${team === '' ? '' : ` team=${team}`}` }) }, count(group(items, 'trace').length))],
           ])),
           panel(plural(t.steps, 'step'), steps(items, '')),
         ];
-      }), m(ScoresOf, { field, value: id })];
+      }), m(ScoresOf, { field, value: id, more })];
     },
   };
 };
