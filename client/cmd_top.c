@@ -40,7 +40,8 @@ static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_do
 {
     char path[128];
 
-    (void)snprintf(path, sizeof path, "/admin/v1/usage?by=%s&from=%lld&limit=10000", by,
+    /* The node's own copy: who is away matters most when there is no quorum. */
+    (void)snprintf(path, sizeof path, "/admin/v1/usage?by=%s&from=%lld&limit=10000&stale=true", by,
                    (long long)from_ms);
     return cli_get(cli, path, ret);
 }

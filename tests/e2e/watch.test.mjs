@@ -79,3 +79,24 @@ test('the page drains a node when its name was typed', { skip }, async (t) => {
   await cluster.until('it has stopped', async () => lost.process === null);
   assert.equal((await lost.gone).code, 0);
 });
+
+test('without a quorum the page and top show what one node knows, and who is away', { skip }, async (t) => {
+  const three = await Cluster.start();
+  t.after(() => three.stop());
+  await three.apply({ kind: 'team', name: 'research', spec: {} },
+    { kind: 'budget', name: 'grant', spec: { match: { team: 'research' }, unit: 'usd', limit: 5, window: { every: 'once' } } });
+  const leader = await three.leader();
+  const left = three.nodes.find((n) => n !== leader);
+  await three.admin('GET', 'budgets/grant', undefined, left);
+  for (const n of three.nodes) if (n !== left) await three.kill(n);
+  const p = await Page.open(t, `http://127.0.0.1:${left.admin}`, { token: three.token });
+  await p.sees(`Node ${leader.name} does not answer.`);
+  await p.go('budgets');
+  await p.row('grant').waitFor();
+  await p.sees('No leader has a quorum.');
+  for (const screen of ['traces', 'sessions', 'traces/ab', 'sessions/ab']) {
+    await p.go(screen);
+    assert.match(await p.tab.locator('main').textContent(), /Records may be missing/, screen);
+  }
+  assert.match((await three.ctl('top')).out, new RegExp(`${leader.name} .*away`));
+});

@@ -6,9 +6,20 @@ import { clock } from './words';
 
 const running = new Set<Live<unknown>>();
 
+// Without a quorum the node's own copy is better than nothing. Gives the value, and whether it is that copy.
+async function read<T>(path: string): Promise<[T, boolean]> {
+  try {
+    return [await call<T>('GET', path), false];
+  } catch (e) {
+    if ((e as Failure).code !== 'no_quorum') throw e;
+    return [await call<T>('GET', `${path}${path.includes('?') ? '&' : '?'}stale=true`), true];
+  }
+}
+
 export class Live<T> {
   value: T | undefined;
   error: Failure | undefined;
+  private stale = false;
   private path = '';
   private turn = 0;
   private at = 0;
@@ -32,9 +43,10 @@ export class Live<T> {
     clearTimeout(this.timer);
     if (this.path === '' || !hasToken()) return;
     try {
-      const value = await call<T>('GET', this.path);
+      const [value, stale] = await read<T>(this.path);
       if (turn !== this.turn) return;
       this.value = value;
+      this.stale = stale;
       this.error = undefined;
       this.at = Date.now();
     } catch (e) {
@@ -65,6 +77,7 @@ export class Live<T> {
     }
     return [
       this.error ? m('p.note.warn', { role: 'status' }, `As of ${clock(this.at)}: `, this.error.message) : null,
+      this.stale && !this.error ? m('p.note.warn', { role: 'status' }, 'No leader has a quorum. This is the copy of this node, which may be behind.') : null,
       view(this.value),
     ];
   }

@@ -21,7 +21,7 @@ const Edge: Closure<{ text: string; near(): void; press(): void }> = ({ attrs })
   };
 };
 
-function gap(missing: string[]): Children {
+export function gap(missing: string[] = []): Children {
   if (missing.length === 0) return null;
   return m(`p.note.${missing.length > 1 ? 'bad' : 'warn'}`, { role: 'status' }, `${missing.join(', ')} did not answer. `,
     missing.length > 1 ? 'Records may be missing.' : 'Another node has a copy, but for its last second.');

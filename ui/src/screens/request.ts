@@ -1,6 +1,7 @@
 // One request: what became of it, and why; and what else belongs to its trace.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
+import { gap } from '../parts/feed';
 import { badge, facts, panel } from '../parts/small';
 import { tree } from '../parts/tree';
 import { link, place } from '../place';
@@ -41,7 +42,7 @@ export const RequestOne: Closure = () => {
         ['Stream', `${r.stream ? 'yes' : 'no'}${r.client_left ? '; the client left before its end' : ''}`],
       ])),
       r.attempts === 0 && r.why === '' ? null : panel(plural(r.attempts, 'attempt'), story(r)),
-      r.trace ? panel('Its trace', m('p', m('a', { href: link(['traces', r.trace]) }, r.trace)), trace.want(`requests?limit=1000&trace=${encodeURIComponent(r.trace)}`).show(({ items }) => steps(items.length > 0 ? items : [r], r.id))) : null,
+      r.trace ? panel('Its trace', m('p', m('a', { href: link(['traces', r.trace]) }, r.trace)), trace.want(`requests?limit=1000&trace=${encodeURIComponent(r.trace)}`).show(({ items, missing }) => [gap(missing), steps(items.length > 0 ? items : [r], r.id)])) : null,
       m(ScoresOf, { field: 'parent', value: r.id }),
       r.input === undefined && r.output === undefined ? null : m('div.sides', panel('Input', m('pre', { tabindex: 0 }, asText(r.input))), panel('Output', m('pre', { tabindex: 0 }, asText(r.output)))),
     ]),

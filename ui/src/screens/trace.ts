@@ -1,6 +1,7 @@
 // Traces: what applications told of their steps, with the gateway's own requests among them.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
+import { gap } from '../parts/feed';
 import { SearchLine } from '../parts/filter';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
@@ -95,7 +96,8 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
   return {
     view: ({ attrs: a }) => {
       const after = param('after');
-      return rows.want(`requests?limit=1000&${a.query}${after === '' ? '' : `&after=${encodeURIComponent(after)}`}`).show(({ items, next }) => [
+      return rows.want(`requests?limit=1000&${a.query}${after === '' ? '' : `&after=${encodeURIComponent(after)}`}`).show(({ items, next, missing }) => [
+        gap(missing),
         m(Table, { id: what, what, columns, rows: group(items, field), empty: a.query === '' && after === '' && next === undefined ? a.empty : 'Nothing like this here.' }),
         after === '' && next === undefined ? null : m('p.hint', `Summed over ${plural(items.length, 'record')}; open a ${field} for its own sums.`),
         m('div.buttons', after === '' ? null : button('Newest', () => keep({ after: '' })), next === undefined ? null : button('Older', () => keep({ after: next }))),
@@ -120,10 +122,11 @@ export const groupOne = (field: 'trace' | 'session'): Closure => () => {
       const id = place().path[1] ?? '';
       const team = param('team');
       const more = team === '' ? '' : `&team=${encodeURIComponent(team)}`;
-      return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}${more}`).show(({ items, next }) => {
-        if (!items.some(isStep)) return m('div.empty', `No node knows a step of this ${field}, or not any more.`);
+      return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}${more}`).show(({ items, next, missing }) => {
+        if (!items.some(isStep)) return [gap(missing), m('div.empty', `No node knows a step of this ${field}, or not any more.`)];
         const t = sumUp(id, items.filter(isStep));
         return [
+          gap(missing),
           next === undefined ? null : m('p.note.warn', `Only the newest ${plural(items.length, 'record')} are shown and summed.`),
           panel(field === 'trace' ? nameOf(t.root) : 'Session', facts([
             ['Began', `${second(t.from / 1000)} ${here}`], ['Took', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
