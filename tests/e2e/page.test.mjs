@@ -423,3 +423,33 @@ test('sessions of the same name in two teams are kept apart', { skip }, async (t
   await p.go('sessions/default');
   await p.sees('research, sales');
 });
+
+test('a secret on the screen goes with the login', { skip }, async (t) => {
+  const p = await Page.open(t, url, { token: (await cluster.admin('POST', 'tokens', { name: 'brief', role: 'admin' })).secret });
+  await p.go('teams/research');
+  await p.press('Make a key');
+  await p.press('Make it');
+  await p.tab.getByLabel('The secret of the key').waitFor();
+  await cluster.admin('DELETE', 'tokens/brief');
+  await p.sees(/does not exist, or not any more/);
+  await p.logIn((await cluster.admin('POST', 'tokens', { name: 'next', role: 'read' })).secret);
+  assert.equal(await p.tab.getByLabel('The secret of the key').count(), 0);
+});
+
+test('a late answer stays out of the next dialog', { skip }, async (t) => {
+  const p = await Page.open(t, url, { token: cluster.token });
+  const held = Promise.withResolvers();
+  await p.tab.route('**/admin/v1/keys', (r) => (r.request().method() === 'POST' ? held.resolve(r) : r.continue()));
+  await p.go('teams/research');
+  await p.press('Make a key');
+  await p.press('Make it');
+  const late = await held.promise;
+  await p.tab.keyboard.press('Escape');
+  await p.press('Revoke app');
+  const answer = p.tab.waitForResponse((r) => r.request() === late.request());
+  await late.continue();
+  await (await answer).finished();
+  await p.tab.waitForResponse(/teams\/research/);
+  await p.settled();
+  assert.equal(await p.tab.getByRole('button', { name: 'Revoke it' }).count(), 1);
+});

@@ -3,7 +3,7 @@ import m, { Children, Closure, Component } from 'mithril';
 import { actFor, endLogin, hasToken, logIn, logOut, resume, seesAll, Self, whoami } from './api';
 import { comeBack } from './issuer';
 import { stopAll } from './live';
-import { Dialogs } from './parts/dialog';
+import { close, Dialogs } from './parts/dialog';
 import { choice } from './parts/small';
 import { link, place } from './place';
 import { Audit } from './screens/audit';
@@ -111,6 +111,7 @@ const App: Component = {
   view: () => {
     if (whoami() === null) {
       arrive('');
+      close(); // A secret in it is not for the next who logs in.
       return starting ? m('main', { id: 'main' }, m('p.quiet', { role: 'status' }, 'Loading…')) : m(LogIn, {});
     }
     const { title, view } = content();

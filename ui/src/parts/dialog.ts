@@ -25,7 +25,7 @@ export function ask(q: Question): void {
   said = '';
 }
 
-function close(): void {
+export function close(): void {
   question = null;
   result = null;
 }
@@ -33,6 +33,7 @@ function close(): void {
 async function run(q: Question, values: Values): Promise<void> {
   const shown = await q.run(values);
   askAll();
+  if (question !== q) return; // Closed meanwhile; another may be open.
   if (shown === undefined || shown === null) {
     close();
     said = `Done: ${q.title}.`;
