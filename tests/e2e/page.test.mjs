@@ -453,3 +453,29 @@ test('a late answer stays out of the next dialog', { skip }, async (t) => {
   await p.settled();
   assert.equal(await p.tab.getByRole('button', { name: 'Revoke it' }).count(), 1);
 });
+
+test('names with quotes, without spaces or from right to left leave the page as it is', { skip }, async (t) => {
+  const p = await Page.open(t, url, { token: cluster.token, width: 390 });
+  await t.test('a link finds a name with quotes', async () => {
+    await converse(key, 'Ann "Red" Lee', 'quotes');
+    await p.go(`users/${encodeURIComponent('Ann "Red" Lee')}`);
+    await p.tab.getByRole('link', { name: 'Their sessions' }).click();
+    await p.settled();
+    assert.equal(await p.tab.getByRole('row', { name: /quotes/ }).count(), 1);
+  });
+  const [traceId, long, at] = ['cd'.repeat(16), 'W'.repeat(120), `${Date.now()}000000`];
+  const spans = [long, '\u202Eturned'].map((name, i) => ({ traceId, spanId: `c${i}`.repeat(8), parentSpanId: i ? 'c0'.repeat(8) : '', name, startTimeUnixNano: at, endTimeUnixNano: at }));
+  await tell(key, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
+  await cluster.until('both are there', async () => (await cluster.admin('GET', `requests?trace=${traceId}`)).items.length === 2);
+  await t.test('a long name is broken', async () => {
+    for (const screen of [`usage?only=user%3D${long}`, `traces/${traceId}`]) {
+      await p.go(screen);
+      await p.isUsable(screen);
+    }
+  });
+  await t.test('the figures stay behind a name that turns text around', async () => {
+    await p.go(`traces/${traceId}`);
+    const [name, figures] = await Promise.all(['a', '.quiet'].map((part) => p.tab.locator('.leaf', { hasText: 'turned' }).locator(part).boundingBox()));
+    assert.ok(name.x < figures.x);
+  });
+});

@@ -1,10 +1,14 @@
 // The filter line: words that a row must have, or column=value, column!=value, column>number.
-// Values may have *; what has spaces goes between quotes.
+// Values may have *; what has spaces goes between quotes, where "" is one quote.
 import m, { Children } from 'mithril';
 import { keep, param } from '../place';
 
 export interface Filtered<R> { name: string; value(row: R): string | number }
 type Test<R> = (row: R) => boolean;
+
+export const wordsOf = (line: string): string[] => [...line.matchAll(/(?:[^\s"]|"[^"]*")+/g)]
+  .map(([word = '']) => word.replace(/"((?:[^"]|"")*)"/g, (_, inner: string) => inner.replace(/""/g, '"')));
+export const quoted = (word: string): string => `"${word.replace(/"/g, '""')}"`;
 
 function pattern(text: string): RegExp {
   return new RegExp(`^${text.split('*').map((s) => s.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('.*')}$`, 'i');
@@ -25,8 +29,7 @@ function test<R>(word: string, columns: Filtered<R>[]): Test<R> {
 }
 
 export function filter<R>(rows: R[], columns: Filtered<R>[], line: string): R[] {
-  const words = [...line.matchAll(/(?:[^\s"]|"[^"]*")+/g)].map((found) => (found[0] ?? '').replace(/"/g, ''));
-  const tests = words.filter((w) => w !== '').map((w) => test(w, columns));
+  const tests = wordsOf(line).filter((w) => w !== '').map((w) => test(w, columns));
   return rows.filter((row) => tests.every((t) => t(row)));
 }
 

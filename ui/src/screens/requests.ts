@@ -1,7 +1,7 @@
 // What was asked lately, of all nodes, the newest first.
 import m, { Children, Closure } from 'mithril';
 import { Feed } from '../parts/feed';
-import { SearchLine } from '../parts/filter';
+import { SearchLine, wordsOf } from '../parts/filter';
 import { badge, Mood } from '../parts/small';
 import { Column } from '../parts/table';
 import { link, param } from '../place';
@@ -22,12 +22,12 @@ const LEAST: Record<string, string> = { ms: 'min_ms', cost: 'min_cost' };
 export function question(line: string): string {
   const asked = new URLSearchParams();
   const words: string[] = [];
-  for (const [word] of line.matchAll(/(?:[^\s"]|"[^"]*")+/g)) {
-    const [, name = '', op = '', value = ''] = /^(\w+)(=|>)(.*)$/.exec(word?.replace(/"/g, '') ?? '') ?? [];
+  for (const word of wordsOf(line)) {
+    const [, name = '', op = '', value = ''] = /^(\w+)(=|>)(.*)$/.exec(word) ?? [];
     if (word === 'errors') asked.set('errors', '1');
     else if (op === '=' && NAMES.includes(name)) asked.set(name, value);
     else if (op === '>' && LEAST[name]) asked.set(LEAST[name] as string, value);
-    else words.push(word?.replace(/"/g, '') ?? '');
+    else words.push(word);
   }
   if (words.length > 0) asked.set('text', words.join(' '));
   return asked.toString();

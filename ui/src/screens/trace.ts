@@ -2,7 +2,7 @@
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { gap } from '../parts/feed';
-import { SearchLine } from '../parts/filter';
+import { quoted, SearchLine } from '../parts/filter';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { Branch, tree } from '../parts/tree';
@@ -131,7 +131,7 @@ export const groupOne = (field: 'trace' | 'session'): Closure => () => {
           panel(field === 'trace' ? nameOf(t.root) : 'Session', facts([
             ['Began', `${second(t.from / 1000)} ${here}`], ['Took', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
             ['Team', t.teams.map((name, i) => [i > 0 ? ', ' : '', linkTo('teams', name)])], ['User', linkTo('users', t.root.user)],
-            field === 'trace' ? ['Session', linkToSession(t.root)] : ['Traces', m('a', { href: link(['traces'], { q: `"session=${id}"${team === '' ? '' : ` team=${team}`}` }) }, count(group(items, 'trace').length))],
+            field === 'trace' ? ['Session', linkToSession(t.root)] : ['Traces', m('a', { href: link(['traces'], { q: `${quoted(`session=${id}`)}${team === '' ? '' : ` team=${team}`}` }) }, count(group(items, 'trace').length))],
           ])),
           panel(plural(t.steps, 'step'), steps(items, '')),
         ];

@@ -1,6 +1,7 @@
 // The people behind the requests: what each has used, and asked.
 import m, { Closure } from 'mithril';
 import { Live } from '../live';
+import { quoted } from '../parts/filter';
 import { command } from '../parts/small';
 import { chooseSpan, span } from '../parts/span';
 import { Column, Table } from '../parts/table';
@@ -37,7 +38,7 @@ export const Users: Closure = () => {
 export const UserOne: Closure = () => ({
   view: () => {
     const name = place().path[1] ?? '';
-    const q = `"user=${name}"`;
+    const q = quoted(`user=${name}`);
     return [
       m('p.line', m('a', { href: link(['sessions'], { q }) }, 'Their sessions'), m('a', { href: link(['traces'], { q }) }, 'Their traces'),
         /[,=]/.test(name) ? null : m('a', { href: link(['usage'], { by: 'model', only: `user=${name}` }) }, 'Their usage by model')),
