@@ -316,6 +316,7 @@ test('experiments stand side by side, item by item', { skip }, async (t) => {
   await p.tab.getByRole('link', { name: 'capitals' }).click();
   await p.tab.getByRole('row', { name: /Australia.*Sydney.*correct: 0.*It is <b>Canberra.*correct: 1/ }).waitFor();
   await p.row('large').getByText('1.00', { exact: true }).waitFor();
+  await p.tab.locator('.panel', { hasText: /^capitalsTeamresearch/ }).waitFor();
   await p.isUsable('a dataset');
   await p.shot('dataset');
   await p.press('Compare small');

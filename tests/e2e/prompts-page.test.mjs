@@ -27,6 +27,7 @@ test('a prompt gets another version and a label, and is tried on a model', { ski
   await p.tab.getByLabel('Version').selectOption('2');
   await p.press('Set it');
   await p.tab.getByText('version 2', { exact: true }).and(p.tab.locator(':not(option)')).waitFor();
+  await p.sees('shared by all teams');
   await p.isUsable('a prompt');
   await p.shot('prompt');
   const { secret } = await cluster.key({ name: 'player' });

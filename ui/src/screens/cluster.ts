@@ -6,7 +6,7 @@ import { ask } from '../parts/dialog';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { Cluster as Status, Member } from '../types';
-import { count, duration } from '../words';
+import { count, duration, plural } from '../words';
 
 function move(verb: string, n: Member, title: string, text: string, danger = false): void {
   ask({
@@ -32,7 +32,7 @@ const columns = (c: Status): Column<Member>[] => [
   { name: 'region', label: 'Region', value: (n) => n.region ?? '–' },
   { name: 'gateway', label: 'Gateway', value: (n) => n.gateway ?? '–' },
   { name: 'version', label: 'Version', value: (n) => n.version ?? '–' },
-  { name: 'behind', label: 'Behind by', number: true, value: (n) => (n.match_index === null ? -1 : c.last_index - n.match_index), view: (n) => (n.name === c.leader ? '–' : n.match_index === null ? 'the leader knows' : `${count(Math.max(0, c.last_index - n.match_index))} entries`) },
+  { name: 'behind', label: 'Behind by', number: true, value: (n) => (n.match_index === null ? -1 : c.last_index - n.match_index), view: (n) => (n.name === c.leader ? '–' : n.match_index === null ? 'the leader knows' : plural(Math.max(0, c.last_index - n.match_index), 'entry', 'entries')) },
   { name: 'heard', label: 'Heard', number: true, value: (n) => n.heard_ms, view: (n) => (n.heard_ms < 0 ? 'never' : `${duration(n.heard_ms)} ago`) },
 ];
 

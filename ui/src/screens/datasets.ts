@@ -1,7 +1,7 @@
 // Datasets, the experiments that ran over them, and their answers side by side.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
-import { badge, button, command, panel } from '../parts/small';
+import { badge, button, command, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { keep, link, param, place } from '../place';
 import { Paged, Resource } from '../types';
@@ -73,6 +73,7 @@ function itemTable({ experiments, items, total, next, incomplete }: Items): Chil
 }
 
 export const DatasetOne: Closure = () => {
+  const dataset = new Live<Dataset>(60000);
   const experiments = new Live<Paged<Experiment>>(10000);
   const items = new Live<Items>(10000);
   return {
@@ -87,6 +88,7 @@ export const DatasetOne: Closure = () => {
           'onclick': () => keep({ compare: ids.filter((id) => chosen.includes(id) !== (id === e.id)).join(',') || 'none' }),
         }, chosen.includes(e.id) ? '✓ Compare' : 'Compare');
         return [
+          dataset.want(path).show(({ spec }) => panel(spec.title, facts([['Team', linkTo('teams', spec.team)], ['What it is for', spec.description || '–']]))),
           panel('Experiments', m(Table, { id: 'experiments', what: 'experiments', columns: experimentColumns(all), rows: all, actions: toggle,
             empty: 'No experiment yet. Run one over this dataset with quoratectl, or with the SDK of Langfuse or Phoenix.' })),
           items.want(`${path}/items?${new URLSearchParams({ limit: '50', after: param('after') })}&experiments=${encodeURIComponent(chosen.join(','))}`).show(itemTable),

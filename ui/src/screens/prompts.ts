@@ -78,7 +78,7 @@ function tryOut(p: One, no: number, last: Values): void {
   const fields: Field[] = [
     ...names.map((name) => ({ name: `var-${name}`, label: `{{${name}}}` })),
     { name: 'model', label: 'Model', hint: 'A route, or provider/model.', value: t.model ?? '' },
-    { name: 'key', label: 'Key', type: 'password', hint: 'It pays; its budgets and guardrails hold.' },
+    { name: 'key', label: 'Key', type: 'password', hint: `${p.spec.team ? `One of the team ${p.spec.team}. ` : ''}It pays; its budgets and guardrails hold.` },
   ];
   ask({
     title: `Try version ${no} of ${p.name}`, button: 'Send', fields: fields.map((f) => ({ ...f, value: last[f.name] ?? f.value ?? '' })),
@@ -102,6 +102,7 @@ export const PromptOne: Closure = () => {
       const right = all.includes(Number(param('b'))) ? Number(param('b')) : newest(p);
       const left = all.includes(Number(param('a'))) ? Number(param('a')) : all.find((no) => no < right) ?? right;
       return [
+        panel('Prompt', facts([['Team', p.spec.team ?? 'shared by all teams'], ['Other names', (p.spec.aliases ?? []).join(', ') || '–']])),
         panel('Labels', facts(Object.entries(p.spec.labels ?? {}).map(([name, no]) => [name, badge(`version ${no}`, name === 'production' ? 'good' : 'plain')])),
           Object.keys(p.spec.labels ?? {}).length === 0 ? m('p.quiet', 'None: who asks gets the newest version.') : null,
           m('div.buttons', mayChange() ? [button('Set a label', () => moveLabel(p)), button('Write another version', () => write(p))] : null,
