@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -14,9 +15,11 @@
 #include "client/cli.h"
 #include "client/output.h"
 
-#define TOP_LOOK_MS 2000
-#define TOP_ROWS    20 /* Teams, and models at providers, on a screen. */
-#define TOP_HOUR_MS 3600000
+#define TOP_LOOK_MS     2000
+#define TOP_ROWS        20 /* Teams in a table, at most. */
+#define TOP_ROWS_MIN    3
+#define TOP_FRAME_LINES 6 /* Three titles, two empty lines, the cursor. */
+#define TOP_HOUR_MS     3600000
 
 struct top_look { /* What was known at a moment. */
     yyjson_doc *nodes, *teams, *cluster, *health;
@@ -172,7 +175,7 @@ static void top_add_providers(struct buf *out, const struct top_look *now)
     cli_add_json(out, items);
 }
 
-static yyjson_doc *top_join(const struct top_look *now, const struct top_look *before, bool all)
+static yyjson_doc *top_join(const struct top_look *now, const struct top_look *before, size_t most)
 {
     uint64_t ms = now->at_ms > before->at_ms ? now->at_ms - before->at_ms : 1;
     struct top_row *nodes, *teams;
@@ -193,7 +196,7 @@ static yyjson_doc *top_join(const struct top_look *now, const struct top_look *b
     jsonw_arr_end(&w);
     jsonw_key(&w, "teams");
     jsonw_arr(&w);
-    top_add_teams(&w, teams, all || n_teams < TOP_ROWS ? n_teams : TOP_ROWS);
+    top_add_teams(&w, teams, n_teams < most ? n_teams : most);
     jsonw_arr_end(&w);
     jsonw_key(&w, "providers");
     top_add_providers(&health, now);
@@ -209,6 +212,24 @@ static yyjson_doc *top_join(const struct top_look *now, const struct top_look *b
 }
 
 /* --- on the screen --- */
+
+/* So many teams are shown: no more than leave the nodes on the screen. */
+static size_t top_room(const struct cli *cli, const struct top_look *l)
+{
+    size_t taken = TOP_FRAME_LINES +
+                   yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(l->cluster), "members")) +
+                   yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(l->health), "items"));
+    struct winsize size = {0};
+
+    if (cli->args.output != OUTPUT_TABLE) {
+        return SIZE_MAX;
+    }
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0 ||
+        size.ws_row >= taken + TOP_ROWS) {
+        return TOP_ROWS;
+    }
+    return size.ws_row > taken + TOP_ROWS_MIN ? size.ws_row - taken : TOP_ROWS_MIN;
+}
 
 static void top_show(struct cli *cli, yyjson_val *root, bool clear)
 {
@@ -256,7 +277,7 @@ int cmd_top(struct cli *cli)
         top_forget(&now);
         rc = top_look(cli, from_ms, &now);
         if (rc == CLI_OK) {
-            yyjson_doc *doc = top_join(&now, &before, cli->args.output != OUTPUT_TABLE);
+            yyjson_doc *doc = top_join(&now, &before, top_room(cli, &now));
             top_show(cli, yyjson_doc_get_root(doc), watched);
             yyjson_doc_free(doc);
             top_forget(&before);

@@ -16,8 +16,8 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-const chat = (n) => fetch(`${cluster.gatewayUrl(n)}/v1/chat/completions`, {
-  method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) });
+const chat = (n, secret = key) => fetch(`${cluster.gatewayUrl(n)}/v1/chat/completions`, {
+  method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) });
 
 test('top tells the rate of nodes and teams', async () => {
   for (const n of cluster.nodes) await cluster.until('the key is known', async () => (await chat(n)).status === 200);
@@ -31,6 +31,22 @@ test('top tells the rate of nodes and teams', async () => {
   assert.ok(nodes.find((n) => n.name === 'n2').requests_per_second > 0, out);
   assert.ok(teams.find((x) => x.name === 'research').requests_per_second > 0, out);
   assert.match((await cluster.ctl('top')).out, /^NODE +ROLE.*\n(.*\n)+\nTEAM.*\nresearch /);
+});
+
+test('top leaves out teams before the nodes scroll off a terminal', async (t) => {
+  for (let i = 0; i < 6; i++) {
+    await cluster.apply({ kind: 'team', name: `t${i}`, spec: {} });
+    const { secret } = await cluster.key({ team: `t${i}` });
+    await cluster.until('the key is known', async () => (await chat(cluster.nodes[0], secret)).status === 200);
+  }
+  await cluster.until('usage is known', async () => (await cluster.admin('GET', 'usage?by=team')).rows.length >= 6);
+  const ctl = spawn('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', 'sh', '-c', 'stty rows 13; exec "$@"', 'sh', process.env.QUORATECTL, 'top',
+    '--endpoint', `http://127.0.0.1:${cluster.nodes[0].admin}`, '--token-file', `${cluster.dir}/admin.token`]);
+  t.after(() => ctl.kill());
+  let seen = '';
+  ctl.stdout.on('data', (text) => { seen += text; });
+  const [screen] = await cluster.until('a screen is drawn', async () => /NODE.*?PROVIDER.*?\n/s.exec(seen));
+  assert.ok(screen.split('\n').length <= 13, screen);
 });
 
 test('work that takes long tells a terminal how far it is, and leaves no trace', { timeout: 60000 }, async (t) => {
