@@ -61,11 +61,21 @@ static struct slice experiments_text(struct call *c, yyjson_val *obj, const char
     return arena_slice(&c->arena, json_slice(yyjson_obj_get(obj, key)));
 }
 
+/* The resource that @name means to @key: its team's own comes first, also by an alias. */
+static struct slice experiments_meant(struct call *c, struct slice key, struct slice name)
+{
+    const struct view *v = gov_newest(c->api->cfg.gov);
+    const struct view_key *k = v != NULL ? view_key_find(v, key) : NULL;
+    const struct view_prompt *p = k != NULL ? view_prompt_find(v, k, name) : NULL;
+
+    return p != NULL ? arena_slice(&c->arena, p->name) : name;
+}
+
 /* A label may move while the experiment runs, so its version is named instead. */
-static bool experiments_pin(struct call *c, struct slice *prompt)
+static bool experiments_pin(struct call *c, struct slice key, struct slice *prompt)
 {
     size_t at = slice_find(*prompt, '@');
-    struct slice name = slice_of(prompt->p, at);
+    struct slice name = experiments_meant(c, key, slice_of(prompt->p, at));
     const struct spec_prompt_text *text;
     struct spec s;
 
@@ -96,7 +106,7 @@ static bool experiments_variant(struct call *c, yyjson_val *v, struct eval_plan 
                    EXPERIMENTS_TEXT_BYTES);
         return false;
     }
-    if (to->prompt.n > 0 && !experiments_pin(c, &to->prompt)) {
+    if (to->prompt.n > 0 && !experiments_pin(c, p->key, &to->prompt)) {
         return false;
     }
     if (p->name.n == 0) {

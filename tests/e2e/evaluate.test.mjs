@@ -103,6 +103,13 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
     }
   });
 
+  await t.test('a name means the prompt of the key’s team', async () => {
+    const own = prompt('greet-own', 'v/same', 'Yo {{name}}');
+    await apply({ ...own, spec: { ...own.spec, team: 'a', aliases: ['greet'] } });
+    assert.match((await run('names', '--key', 'app', '--prompt', 'greet')).out, /greet-own@1 .*exact_match=0/);
+    await c.admin('DELETE', 'prompts/greet-own');
+  });
+
   await t.test('a node that stops keeps the runs so far, and says that it stopped', async () => {
     await apply({ kind: 'limit', name: 'slow', spec: { match: { key: 'slow' }, requests_per_day: 2 } });
     const { ids } = await c.admin('POST', 'datasets/words/experiments', { key: 'slow', variants: [{ model: 'v/same' }] });

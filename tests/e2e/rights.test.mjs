@@ -169,6 +169,8 @@ test('a prompt is tried with a key, which pays; who asks may leave before the an
   silent.once('request', () => leaves.abort());
   await assert.rejects(tried(key, 'silent/m', leaves.signal));
   assert.match(await (await tried(key, 'sim/echo')).text(), /Greet Ada/);
+  await cluster.apply({ kind: 'prompt', name: 'hello-own', spec: { team: 'ours', aliases: ['hello'], messages: [{ role: 'user', content: 'Another' }] } });
+  assert.match(await (await tried(key, 'sim/echo')).text(), /To this key hello means the prompt hello-own/);
 });
 
 test('a token has a role or a team that exists, also after a restart', async () => {
