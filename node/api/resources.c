@@ -246,7 +246,6 @@ static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
          * key that another made meanwhile by those that are new. */
         op->expect_revision = old != NULL ? (int64_t)old->revision : 0;
     }
-    op->spec = resources_mend(c, op->kind, op->spec);
     buf_init(&sealed, SPEC_BYTES_MAX);
     if (op->kind == KIND_KEY) {
         rv = declare_key(c, op, old, &stored, &err);
@@ -293,6 +292,10 @@ static void resource_written(struct call *c)
 
 static void resource_run_write(struct call *c)
 {
+    for (size_t i = 0; i < c->n_ops; i++) {
+        struct cmd_resource_op *op = &c->ops[i];
+        op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
+    }
     if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) &&
         call_awaits_level(c, resource_run_write)) {
         return;

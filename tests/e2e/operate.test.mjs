@@ -305,6 +305,7 @@ test('a new cluster takes everything that its program knows as soon as it is rea
     c.admin('PUT', 'guardrails/pii', { checks: [{ type: 'pii', action: 'redact' }] }, c.nodes[1]),
     c.admin('PUT', 'budgets/count', budget, c.nodes[2]),
     c.apply({ kind: 'budget', name: 'each', spec: { ...budget, each: 'user' } }),
+    c.admin('PUT', 'providers/proxy', { vendor: 'openai', base_url: 'http://127.0.0.1:21999/v1' }),
     c.admin('POST', 'tokens', { name: 'oncall', role: 'operator' }),
     written(),
   ]);
