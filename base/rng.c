@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 
-static uint64_t rng_splitmix(uint64_t *x)
+uint64_t rng_splitmix(uint64_t *x)
 {
     uint64_t z = (*x += 0x9e3779b97f4a7c15u);
 

@@ -58,11 +58,16 @@ static void order_draw(const struct view_route *r, struct rng *rng, uint8_t *ord
 
 /* As if drawn, but always the same for one user: a change of weights moves as few as can be
  * (rendezvous hashing). */
-static double order_hash(const struct view_target *t, struct slice who)
+static void order_hash(const struct view_route *r, struct slice who, double *ret)
 {
-    double u = ((double)(slice_hash(who, t->hash) >> 11) + 0.5) / 9007199254740992.0;
+    const uint64_t own = slice_hash(who, 0);
 
-    return t->spec->weight > 0 ? -log(u) / (double)t->spec->weight : ORDER_LAST;
+    for (size_t i = 0; i < r->spec.targets.n; i++) {
+        const struct view_target *t = &r->targets[i];
+        uint64_t x = own + t->hash;
+        float u = ((float)(uint32_t)(rng_splitmix(&x) >> 41) + 0.5f) / (1 << 23);
+        ret[i] = t->spec->weight > 0 ? -logf(u) / (float)t->spec->weight : ORDER_LAST;
+    }
 }
 
 /* --- by what is known of them --- */
@@ -324,10 +329,9 @@ void route_order(struct route_walk *w, const struct view_route *r, uint8_t order
     if (strategy == SPEC_ROUTE_WEIGHTED && who.n == 0) {
         order_draw(r, w->q->rng, order);
     } else if (strategy != SPEC_ROUTE_PRIORITY) {
-        for (size_t i = 0; who.n > 0 && i < n; i++) {
-            score[i] = order_hash(&r->targets[i], who);
-        }
-        if (who.n == 0) {
+        if (who.n > 0) {
+            order_hash(r, who, score);
+        } else {
             (void)order_scores(w, strategy, r, score);
         }
         if (strategy == SPEC_ROUTE_LATENCY && rng_below(w->q->rng, ORDER_TRIES) == 0) {

@@ -483,7 +483,9 @@ static void tell_cost(const char *what, const char *spec, struct slice text, siz
 
     buf_init(&out, 4u << 20);
     desk_init(&d, spec, SPEC_ON_OUTPUT);
-    for (size_t i = 0; i < 100; i++) { /* The best round: others use the processor, too. */
+    /* The best round of a tenth of a second: others use the processor, too. */
+    for (uint64_t end_us = clock_mono_us(clock_system()) + 100000;
+         best_us == UINT64_MAX || clock_mono_us(clock_system()) < end_us;) {
         uint64_t from_us = clock_mono_us(clock_system()), us;
         buf_clear(&out);
         for (size_t at = 0, n; at < text.n; at += n) {
