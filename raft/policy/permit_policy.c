@@ -32,7 +32,8 @@ struct permit_demand { /* What one node wants of one pool. */
     int64_t R, want;
     uint64_t told_ms;
     int64_t target, cap;
-    bool report; /* R has not been proposed yet. */
+    bool is_short; /* The target is less than it wanted when that was decided. */
+    bool report;   /* R has not been proposed yet. */
 };
 struct permit_demand_pool {
     struct slice key;
@@ -193,7 +194,7 @@ static void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp,
     struct permit_grant g = permit_grant_now(p, dp, d);
     const struct permit_answer a = {.inc = d->inc, .grants = &g, .n = 1};
 
-    g.due = d->target;
+    g.due = d->is_short ? d->target : PERMIT_MAX; /* It may want more by now: that is still open. */
     d->told_ms = now_ms;
     p->ops->answer(p->arg, d->node, &a);
 }
@@ -436,6 +437,7 @@ static void permit_decide(struct permit_policy *p, struct permit_demand_pool *dp
             permit_add(p, b, &op);
         }
         all[i]->report = false;
+        all[i]->is_short = all[i]->target < all[i]->want;
     }
     permit_caps(p, dp, all, n, lack || !pool->live || avail < 0, now_ms);
     dp->busy_ms = b->cmd.permits.n > before ? now_ms : 0;

@@ -117,7 +117,7 @@ struct permit_grant { /* leader -> node */
     uint64_t epoch, ver;
     int64_t G, floor;
     int64_t cap;       /* Give back what is free of more than that; -1: no need. */
-    int64_t due;       /* It will have so much; -1: not decided yet. */
+    int64_t due;       /* It will have no more, whatever it wants; -1: not decided yet. */
     int64_t pool_free; /* Held by nobody. */
 };
 struct permit_answer {

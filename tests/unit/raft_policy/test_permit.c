@@ -452,6 +452,20 @@ static void test_who_holds_more_than_its_part_is_told(void **state)
     bench_end(&b);
 }
 
+/* A request may come while its idle node gives back: the answer to that is no refusal. */
+static void test_a_wish_that_is_met_sets_no_bound(void **state)
+{
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    want(&b, 1, 2, 0);
+    want(&b, 1, 0, held_by(&b.k, "n1", 1) - 1);
+    assert_int_equal(held_by(&b.k, "n1", 1), 1);
+    assert_true(b.last[1].due > 1);
+    bench_end(&b);
+}
+
 /* 60 and 20 are asked for where there are 40: each its floor, and the rest by what they ask. */
 static void test_shares_follow_demand(void **state)
 {
@@ -558,6 +572,7 @@ int main(void)
         cmocka_unit_test(test_frames_round_trip),
         cmocka_unit_test(test_one_node_gets_it_all),
         cmocka_unit_test(test_who_holds_more_than_its_part_is_told),
+        cmocka_unit_test(test_a_wish_that_is_met_sets_no_bound),
         cmocka_unit_test(test_shares_follow_demand),
         cmocka_unit_test(test_a_silent_node_is_cut_when_its_last_use_has_cooled),
         cmocka_unit_test(test_a_new_leader_waits_all_the_time_again),
