@@ -33,40 +33,40 @@ set(Q_FOLDERS
     raft/policy
     raft/cluster
     raft
-    node/serve
-    node/upstream
-    node/dialect
-    node/translate
-    node/provider
-    node/cred
-    node/cache
-    node/flight
-    node/guard
-    node/prompt
-    node/obs
-    node/records
-    node/clickhouse
-    node/spans
+    node/http/server
+    node/http/client
+    node/llm/dialect
+    node/llm/translate
+    node/llm/provider
+    node/llm/credentials
+    node/policy/cache
+    node/policy/singleflight
+    node/policy/guardrails
+    node/policy/prompts
+    node/telemetry/recent
+    node/telemetry/store
+    node/telemetry/clickhouse
+    node/telemetry/formats
     node/gov/health
     node/gov/permit
     node/gov/view
     node/gov/lease
     node/gov
-    node/find
-    node/change
-    node/fold
-    node/eval
-    node/habit
-    node/notify
-    node/route
-    node/req
-    node/login
-    node/attempt
-    node/job
-    node/realtime
-    node/told
+    node/telemetry/query
+    node/endpoints/change
+    node/telemetry/merge
+    node/telemetry/evals
+    node/policy/compat
+    node/admin/webhooks
+    node/policy/routing
+    node/pipeline/request
+    node/auth
+    node/pipeline/attempt
+    node/endpoints/jobs
+    node/endpoints/realtime
+    node/endpoints/observability
     ui
-    node/api
+    node/admin/api
     node
     client)
 if(BUILD_TESTING)

@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "node/spans/export.h"
-#include "node/spans/otlp.h"
+#include "node/telemetry/formats/export.h"
+#include "node/telemetry/formats/otlp.h"
 
 #define EXPORT_WAITING_BYTES (16u << 20) /* More is dropped. */
 #define EXPORT_BODY_BYTES    (1u << 20)

@@ -10,8 +10,8 @@
 
 #include "base/net/loop.h"
 #include "base/spec/node.h"
-#include "node/records/records.h"
-#include "node/upstream/post.h"
+#include "node/http/client/post.h"
+#include "node/telemetry/store/records.h"
 
 struct export;
 /* NULL without an error: the configuration names no backend. */

@@ -10,17 +10,17 @@
 #include <stdatomic.h>
 
 #include "base/net/mailbox.h"
-#include "node/api/api.h"
-#include "node/api/events.h"
+#include "node/admin/api/api.h"
+#include "node/admin/api/events.h"
+#include "node/admin/webhooks/hooks.h"
 #include "node/config.h"
-#include "node/cred/keeper.h"
-#include "node/eval/eval.h"
-#include "node/find/find.h"
 #include "node/gov/confirm.h"
 #include "node/gov/renew.h"
-#include "node/notify/hooks.h"
-#include "node/records/records.h"
-#include "node/req/req.h"
+#include "node/llm/credentials/keeper.h"
+#include "node/pipeline/request/req.h"
+#include "node/telemetry/evals/eval.h"
+#include "node/telemetry/query/find.h"
+#include "node/telemetry/store/records.h"
 
 #define NODE_VERSION "0.1.0"
 

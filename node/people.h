@@ -2,8 +2,8 @@
 #ifndef NODE_PEOPLE_H_
 #define NODE_PEOPLE_H_
 
+#include "node/auth/oidc.h"
 #include "node/config.h"
-#include "node/login/oidc.h"
 
 /* *ret NULL: nobody but by an admin token. The secret's file is read now. Thread: any. */
 int people_new(const struct config *cfg, struct loop *loop, struct upstream *u, struct oidc **ret,

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "node/node.h"
-#include "node/records/ask.h"
-#include "node/records/retention.h"
+#include "node/telemetry/store/ask.h"
+#include "node/telemetry/store/retention.h"
 
 /* --- out: one member after the other is asked, from the next one on --- */
 

@@ -3,7 +3,7 @@
 #ifndef NODE_SHARE_H_
 #define NODE_SHARE_H_
 
-#include "node/records/records.h"
+#include "node/telemetry/store/records.h"
 #include "raft/cluster/consensus.h"
 
 struct node;

@@ -1,5 +1,5 @@
 /* Examples that experiments run over. Here is what a dataset is called; its items and runs are
- * records, found by its name (node/records). */
+ * records, found by its name (node/telemetry/store). */
 #ifndef BASE_SPEC_DATASET_H_
 #define BASE_SPEC_DATASET_H_
 

@@ -1,4 +1,4 @@
-/* A model that judges answers: of live requests, and of experiments (node/eval). */
+/* A model that judges answers: of live requests, and of experiments (node/telemetry/evals). */
 #ifndef BASE_SPEC_EVALUATOR_H_
 #define BASE_SPEC_EVALUATOR_H_
 

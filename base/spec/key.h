@@ -113,7 +113,7 @@ static void key_read_can(struct field_reader *r, const struct field_at *at, cons
     }
 }
 
-/* node/api/declare.c has taken it out of what is stored. */
+/* node/admin/api/declare.c has taken it out of what is stored. */
 static void key_read_hash(struct field_reader *r, const struct field_at *at, const struct field *f,
                           yyjson_val *v, void *to)
 {

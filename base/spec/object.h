@@ -21,7 +21,7 @@ struct spec_bill {
     int64_t pusd, requests, input_tokens, cached_tokens, output_tokens;
 };
 enum job_kind { JOB_NONE, JOB_BATCH, JOB_RESPONSE, JOB_VIDEO };
-struct spec_job { /* The provider is at work; node/job/README.md. */
+struct spec_job { /* The provider is at work; node/endpoints/jobs/README.md. */
     enum job_kind kind;
     int64_t at_ms;
     struct spec_bill bound;

@@ -6,7 +6,7 @@
 
 #include "raft/cluster/consensus.h"
 
-#define ASK_RENEW 16 /* consensus_call.what; the others are in node/records/ask.h. */
+#define ASK_RENEW 16 /* consensus_call.what; the others are in node/telemetry/store/ask.h. */
 
 struct renew {
     struct loop *loop;

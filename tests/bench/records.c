@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/rng.h"
-#include "node/records/store.h"
+#include "node/telemetry/store/store.h"
 
 #define NODES      3
 #define BATCH      250

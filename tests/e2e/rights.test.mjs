@@ -12,7 +12,7 @@ import { sendSteps } from './lib/page.mjs';
 const source = (file) => fs.readFileSync(path.resolve(here, '../..', file), 'utf8');
 const table = (file) => [...source(file).matchAll(/^X\((\w+), "([^"]+)", (.*)/gm)].map(([, method, where, rest]) => ({ method, where, rest }));
 const KINDS = [...source('base/spec/spec.h').matchAll(/^ +X\([A-Z]+, (\w+)\)/gm)].map(([, kind]) => `${kind}s`);
-const CALLS = table('node/api/calls.def').flatMap((c) => (c.where[0] === '@' ? KINDS.map((k) => ({ ...c, where: c.where.replace('@', k) })) : [c]));
+const CALLS = table('node/admin/api/calls.def').flatMap((c) => (c.where[0] === '@' ? KINDS.map((k) => ({ ...c, where: c.where.replace('@', k) })) : [c]));
 
 // Whatever belongs to the other team is called "theirs", and holds "private" where it has a text.
 const budget = (match, more) => ({ match, unit: 'requests', limit: 1000, window: { every: 'once' }, ...more });
@@ -66,7 +66,7 @@ after(() => cluster.stop());
 
 test('a key is nobody to the admin API, and without rights reads and changes nothing at the gateway', async () => {
   assert.deepEqual(await walk(key, (call, status) => status === 401), []);
-  for (const { method, where, rest } of table('node/told/calls.def')) {
+  for (const { method, where, rest } of table('node/endpoints/observability/calls.def')) {
     const { status, text } = await gateway(key, method, where.replaceAll('{}', 'theirs'));
     assert.equal(status === 403, /TOLD_READ|TOLD_WRITE/.test(rest), `${method} ${where}: ${status} ${text}`);
     assert.doesNotMatch(text, /private/, where);

@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/provider/cohere.h"
+#include "node/llm/provider/cohere.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

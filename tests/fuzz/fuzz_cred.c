@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/cred/cred.h"
+#include "node/llm/credentials/cred.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

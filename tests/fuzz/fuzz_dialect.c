@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/dialect/dialect.h"
+#include "node/llm/dialect/dialect.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/cache/key.h"
-#include "node/guard/flow.h"
+#include "node/policy/cache/key.h"
+#include "node/policy/guardrails/flow.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "node/upstream/h2_client.h"
+#include "node/http/client/h2_client.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

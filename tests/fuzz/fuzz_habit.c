@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/habit/habit.h"
+#include "node/policy/compat/habit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -3,8 +3,8 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/job/batch.h"
-#include "node/job/bill.h"
+#include "node/endpoints/jobs/batch.h"
+#include "node/endpoints/jobs/bill.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

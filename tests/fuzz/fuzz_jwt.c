@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "node/login/jwt.h"
+#include "node/auth/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

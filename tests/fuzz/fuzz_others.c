@@ -4,8 +4,8 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/guard/others.h"
-#include "node/guard/schema.h"
+#include "node/policy/guardrails/others.h"
+#include "node/policy/guardrails/schema.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -5,8 +5,8 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/prompt/template.h"
-#include "node/prompt/transform.h"
+#include "node/policy/prompts/template.h"
+#include "node/policy/prompts/transform.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -4,11 +4,11 @@
 
 #include "base/arena.h"
 #include "base/check.h"
-#include "node/clickhouse/rowbinary.h"
-#include "node/clickhouse/sql.h"
-#include "node/records/head.h"
-#include "node/records/store_i.h"
-#include "node/records/sums.h"
+#include "node/telemetry/clickhouse/rowbinary.h"
+#include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/store/head.h"
+#include "node/telemetry/store/store_i.h"
+#include "node/telemetry/store/sums.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -1,7 +1,7 @@
 /* Whatever was recorded, or a judge says: requests made of it are JSON, and so are numeric
  * scores. */
 #include "base/check.h"
-#include "node/eval/sample.h"
+#include "node/telemetry/evals/sample.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

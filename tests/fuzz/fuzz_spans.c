@@ -4,12 +4,12 @@
 
 #include "base/check.h"
 #include "base/http/gunzip.h"
-#include "node/spans/csv.h"
-#include "node/spans/grpc.h"
-#include "node/spans/helicone.h"
-#include "node/spans/langfuse.h"
-#include "node/spans/otlp.h"
-#include "node/spans/phoenix.h"
+#include "node/telemetry/formats/csv.h"
+#include "node/telemetry/formats/grpc.h"
+#include "node/telemetry/formats/helicone.h"
+#include "node/telemetry/formats/langfuse.h"
+#include "node/telemetry/formats/otlp.h"
+#include "node/telemetry/formats/phoenix.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/req/req.h"
+#include "node/pipeline/request/req.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

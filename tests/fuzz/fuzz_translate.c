@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

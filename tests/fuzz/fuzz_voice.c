@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/realtime/voice.h"
+#include "node/endpoints/realtime/voice.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -60,17 +60,17 @@ class Layers(Tree):
         self.fires("layer", "base/buf.c", '#include "base/http/h1.h"\n')
         self.fires("layer", "client/main.c", '#include "raft/state/fsm.h"\n')
         self.silent("node/gov/lease/slot.c", '#include "raft/state/fsm.h"\n#include "node/gov/lease/slot.h"\n')
-        self.silent("node/req/req.c", '#include "node/route/route.h"\n')
+        self.silent("node/pipeline/request/req.c", '#include "node/policy/routing/route.h"\n')
 
     def test_two_of_the_same_number_do_not_know_each_other(self):
-        self.fires("layer", "node/req/req.c", '#include "node/api/api.h"\n')
+        self.fires("layer", "node/pipeline/request/req.c", '#include "node/admin/api/api.h"\n')
 
     def test_paths_start_at_the_root(self):
         self.fires("include", "base/buf.c", '#include "check.h"\n')
         self.fires("include", "base/net/tls.c", '#include "../check.h"\n')
 
     def test_internal_headers_stay_inside(self):
-        self.fires("layer", "node/route/route.c", '#include "node/gov/view/view_i.h"\n')
+        self.fires("layer", "node/policy/routing/route.c", '#include "node/gov/view/view_i.h"\n')
         self.silent("node/gov/view/view.c", '#include "node/gov/view/view_i.h"\n')
 
     def test_a_folder_that_the_table_does_not_know(self):
@@ -81,7 +81,7 @@ class Layers(Tree):
         self.assertEqual([p.rule for p in self.problems()], ["layer-table"])
 
     def test_headers_of_others_have_a_home(self):
-        self.fires("third-party", "node/req/req.c", "#include <uv.h>\n")
+        self.fires("third-party", "node/pipeline/request/req.c", "#include <uv.h>\n")
         self.fires("third-party", "base/json.c", "#include <yyjson.h>\n")
         self.fires("third-party", "raft/link/wire.c", "#include <rocksdb/c.h>\n")
         self.silent("base/net/tls.c", "#include <openssl/ssl.h>\n#include <uv.h>\n")
@@ -142,15 +142,15 @@ class Flow(Tree):
         self.silent("base/buf.c", one % "a" + one % "b")
 
     def test_states_move(self):
-        self.fires("state", "node/req/req.c", "static void x(void)\n{\n    p->state = 3;\n}\n", 3)
-        self.silent("node/req/req.c", "static void x(void)\n{\n    if (p->state == 3) {\n    }\n}\n")
-        self.silent("node/req/req.c", "static void x(void)\n{\n    p->h2_state = 3;\n}\n")
+        self.fires("state", "node/pipeline/request/req.c", "static void x(void)\n{\n    p->state = 3;\n}\n", 3)
+        self.silent("node/pipeline/request/req.c", "static void x(void)\n{\n    if (p->state == 3) {\n    }\n}\n")
+        self.silent("node/pipeline/request/req.c", "static void x(void)\n{\n    p->h2_state = 3;\n}\n")
         self.silent("base/sm.c", "void sm_move(void)\n{\n    m->state = 3;\n}\n")
 
     def test_no_floating_point_near_money(self):
         self.fires("float", "raft/state/fsm.c", "static double x;\n")
         self.fires("float", "node/gov/lease/slot.c", "static int x = 5 * 0.5;\n")
-        self.silent("node/obs/otlp.c", "static double x = 0.5;\n")
+        self.silent("node/telemetry/recent/otlp.c", "static double x = 0.5;\n")
         self.silent("raft/state/fsm.c", "static const char *v = \"1.5\"; /* 0.5 */\n")
 
 
@@ -159,7 +159,7 @@ class Names(Tree):
         self.fires("prefix", "node/gov/lease/slot.c", "int take(void)\n{\n}\n")
         self.silent("node/gov/lease/slot.c", "int slot_take(void)\n{\n}\nint gov_x(void)\n{\n}\n")
         self.silent("node/gov/lease/slot.c", "static int take(void)\n{\n}\n")
-        self.silent("node/serve/h2_session.c", "int h2_start(void)\n{\n}\n")
+        self.silent("node/http/server/h2_session.c", "int h2_start(void)\n{\n}\n")
         self.silent("node/main.c", "int main(void)\n{\n}\n")
 
     def test_the_types_of_a_module_are_names_too(self):
@@ -169,7 +169,7 @@ class Names(Tree):
     def test_a_noun_may_have_several_files(self):
         self.write("node/gov/view/view.h", "\n")
         self.silent("node/gov/view/keyring.c", "void view_key_check(void)\n{\n}\n")
-        self.fires("prefix", "node/route/plan.c", "void view_key_check(void)\n{\n}\n")
+        self.fires("prefix", "node/policy/routing/plan.c", "void view_key_check(void)\n{\n}\n")
 
     def test_macros_and_attributes_do_not_hide_a_name(self):
         code = "STEPS(X)\n#undef X\n__attribute__((noreturn)) void check_failed(int a)\n{\n}\n"
@@ -206,7 +206,7 @@ class Parsers(Tree):
 
     def test_a_parser_at_the_edge_is_listed(self):
         self.fires("parser", "base/http/url.h", "\nint url_parse(struct slice text,\n    int b);\n", 2)
-        self.silent("node/req/req.h", "int req_parse(int a);\n")
+        self.silent("node/pipeline/request/req.h", "int req_parse(int a);\n")
 
 
 class Headers(Tree):

@@ -13,7 +13,7 @@
 #include "base/limits.h"
 #include "base/net/tls.h"
 #include "base/slice.h"
-#include "node/cred/pass.h"
+#include "node/llm/credentials/pass.h"
 #include "raft/state/spec.h"
 
 struct view;
@@ -128,7 +128,7 @@ struct view_target {
     const struct view_route *route;         /* NULL too: it is not understood here. */
     const struct spec_model *price;         /* NULL: not priced; else view_model_now(). */
     const struct tz *zone;                  /* Of `when`; NULL: UTC. */
-    _Atomic(struct health_record *) health; /* node/route: found once. */
+    _Atomic(struct health_record *) health; /* node/policy/routing: found once. */
     uint64_t hash;                          /* Of its names. */
     struct permit **permits;                /* Of the rates in its provider's spec. */
     size_t n_permits;

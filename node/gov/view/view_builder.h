@@ -39,7 +39,8 @@ void view_builder_free(struct view_builder *b); /* Also on the way to a view. */
 void view_builder_store(struct view_builder *b, struct permit_store *s);
 /* What the raft loop does of a view before it looks at its peers again: some 500 keys. */
 #define GOV_VIEW_STEPS 16384
-/* Who renews what providers are asked with (node/cred/keeper.h); NULL: there are no tokens. */
+/* Who renews what providers are asked with (node/llm/credentials/keeper.h); NULL: there are no
+ * tokens. */
 struct view_keeper {
     void (*add)(void *arg, struct pass *p); /* Again in each view that has it. */
     void *arg;

@@ -1,7 +1,7 @@
-/* Guardrails of a view. Their patterns are compiled elsewhere (node/guard/rules.h). */
+/* Guardrails of a view. Their patterns are compiled elsewhere (node/policy/guardrails/rules.h). */
 #include "base/log.h"
 #include "node/gov/view/view_i.h"
-#include "node/guard/rules.h"
+#include "node/policy/guardrails/rules.h"
 
 static void view_guard_free(void *entry)
 {

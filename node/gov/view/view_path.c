@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "node/gov/view/view_i.h"
-#include "node/guard/rules.h"
+#include "node/policy/guardrails/rules.h"
 
 struct view_search {
     const struct view_lists *lists; /* Of budgets, or of limits. */

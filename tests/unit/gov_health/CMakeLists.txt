@@ -1,1 +1,1 @@
-q_test(gov_health SOURCES test_health.c LINKS node_route)
+q_test(gov_health SOURCES test_health.c LINKS node_routing)

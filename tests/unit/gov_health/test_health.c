@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/route/route.h"
+#include "node/policy/routing/route.h"
 
 #define SECOND 1000000ull
 #define P      SLICE("p")

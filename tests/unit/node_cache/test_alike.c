@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/cache/nearby.h"
+#include "node/policy/cache/nearby.h"
 
 static bool may(const char *a, const char *b)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/cache/cache.h"
+#include "node/policy/cache/cache.h"
 
 struct shelf {
     struct loop *loop;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/flight/claims.h"
+#include "node/policy/singleflight/claims.h"
 
 static const char *take(struct claims *c, uint8_t no, const char *by, const char *gone,
                         int64_t now_ms)

@@ -20,7 +20,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "node/cache/kept.h"
+#include "node/policy/cache/kept.h"
 
 struct desk {
     char dir[64];

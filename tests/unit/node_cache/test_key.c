@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "node/cache/key.h"
+#include "node/policy/cache/key.h"
 
 #define PAIRS 20000
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 
 /* Requests, in Gemini's form and in that of chat completions. */
 #define G(contents) "{\"contents\":[" contents "]}"

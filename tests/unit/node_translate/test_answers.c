@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 
 struct answer_case {
     const char *what;

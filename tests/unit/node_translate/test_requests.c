@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 
 struct request_case {
     const char *what;

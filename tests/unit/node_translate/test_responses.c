@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 
 #define R(input)   "{\"model\":\"x\",\"input\":[" input "]}"
 #define RF(fields) "{\"model\":\"x\",\"input\":\"hi\"," fields "}"

@@ -1,5 +1,5 @@
 /* What a text is from, and how likely its tokens were: told by one dialect, heard by another. */
-#include "node/translate/format.h"
+#include "node/llm/translate/format.h"
 #include "tests/unit/node_translate/kit.h"
 
 #define CHUNK(rest)      "data: {\"choices\":[{\"index\":0," rest "}]}\n\n"

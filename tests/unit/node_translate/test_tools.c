@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/translate/translate.h"
+#include "node/llm/translate/translate.h"
 #include "tests/unit/node_translate/kit.h"
 
 static const struct tools_case {

@@ -1,0 +1,36 @@
+q_library(node_admin
+  SOURCES
+    adjust.c
+    advice.c
+    api.c
+    audit.c
+    auth.c
+    batches.c
+    budgets.c
+    cluster.c
+    datasets.c
+    declare.c
+    dispatch.c
+    drill.c
+    events.c
+    experiments.c
+    guards.c
+    health.c
+    keys.c
+    limits.c
+    login.c
+    members.c
+    page.c
+    playground.c
+    prices.c
+    preview.c
+    providers.c
+    requests.c
+    resources.c
+    routes.c
+    subtree.c
+    tokens.c
+    ui.c
+    usage.c
+    usage_found.c
+  LINKS ui base base_net base_http storage raft_core node_http_server node_gov node_provider node_webhooks node_auth node_recent node_guardrails node_store node_formats node_query node_merge node_evals node_change node_routing)

@@ -1,0 +1,207 @@
+/* Corrections and exceptions by operators; the record of them is in audit.c.
+ *
+ *   POST budgets/{name}/adjust    {"amount": "+50", "reason": "...", "key": "..."}
+ *   POST budgets/{name}/override  {"limit": "500", "until": TIME, "reason": "...", "key": "..."}
+ *   POST budgets/{name}/resolve   {"node": "n2", "actual": "1.5", "reason": "...", "key": "..."}
+ *                                 without a node: of what is unconfirmed
+ *
+ * A plus gives back: less was spent. `actual` is what was really spent of what is presumed of a
+ * node that is gone; without it all of that was. Without a key each call is a change of its own.
+ */
+#include "base/clock.h"
+#include "base/limits.h"
+#include "node/admin/api/api_i.h"
+
+struct adjustment {
+    enum cmd_adjust what;
+    struct slice budget, amount, key, reason, node; /* In the call's arena. */
+    int64_t until_ms;
+};
+
+static void adjust_done(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+    struct jsonw w;
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_ku64(&w, "audit", s->result.revision);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+/* "+50usd", "-0.5", "1000": an amount in the unit of the budget. */
+static bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
+{
+    struct slice unit = slice_str(unit_name(u));
+    bool minus = slice_starts(text, SLICE("-"));
+
+    if (minus || slice_starts(text, SLICE("+"))) {
+        text = slice_of(text.p + 1, text.n - 1);
+    }
+    if (slice_ends(text, unit)) {
+        text.n -= unit.n;
+    }
+    *ret_credit = !minus;
+    if (u != UNIT_USD && slice_find(text, '.') < text.n) {
+        return false; /* Half a token would be rounded. */
+    }
+    return text.n > 0 && text.p[0] != '-' && amount_parse(text, unit_decimals(u), ret) == 0 &&
+           *ret >= 0;
+}
+
+static bool adjust_wants_amount(const struct adjustment *a)
+{
+    return a->what == CMD_ADJUST_SPENT || (a->what == CMD_ADJUST_OVERRIDE && a->until_ms != 0) ||
+           (a->what == CMD_ADJUST_RESOLVE && a->amount.n > 0);
+}
+
+static void adjust_run(struct call *c)
+{
+    struct adjustment *a = (struct adjustment *)(void *)c->ops;
+    struct consensus *k = c->api->cfg.consensus;
+    struct cmd cmd = {.type = CMD_ADJUST};
+    struct account_view v;
+
+    if (fsm_account_by_budget(consensus_fsm(k), a->budget, &v) != 0) {
+        call_error(c, 404, "not_found", "There is no budget %.*s.", SLICE_FMT(a->budget));
+        return;
+    }
+    if (adjust_wants_amount(a) &&
+        (!adjust_amount(a->amount, v.unit, &cmd.adjust.credit, &cmd.adjust.amount) ||
+         (a->what != CMD_ADJUST_SPENT && !cmd.adjust.credit))) {
+        call_error(c, 400, "invalid_request", "Expected an amount in %s such as \"%s\".",
+                   unit_name(v.unit), a->what == CMD_ADJUST_SPENT ? "+50" : "50");
+        return;
+    }
+    cmd.adjust.what = a->what;
+    cmd.adjust.budget = a->budget;
+    cmd.adjust.until_ms = a->until_ms;
+    cmd.adjust.key = a->key;
+    cmd.adjust.reason = a->reason;
+    cmd.adjust.node = a->node;
+    cmd.adjust.who = c->who;
+    if (call_submit(c, &cmd, adjust_done) != 0) {
+        call_error(c, 400, "invalid_request", "The change is too large.");
+    }
+}
+
+static struct slice adjust_text(struct call *c, yyjson_val *root, const char *field)
+{
+    yyjson_val *v = yyjson_obj_get(root, field);
+
+    if (yyjson_is_raw(v)) {
+        return arena_slice(&c->arena, slice_of(yyjson_get_raw(v), yyjson_get_len(v)));
+    }
+    return arena_slice(&c->arena, json_slice(v));
+}
+
+/* A misspelt `key` would be a change that is made twice, a misspelt `until` an override that
+ * ends. */
+static bool adjust_is_known(struct call *c, yyjson_val *root, const struct adjustment *a,
+                            const char *amount)
+{
+    const char *more = a->what == CMD_ADJUST_OVERRIDE  ? "until"
+                       : a->what == CMD_ADJUST_RESOLVE ? "node"
+                                                       : "";
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(root, i, n, key, value)
+    {
+        struct slice name = json_slice(key);
+        if (!slice_eq(name, slice_str(amount)) && !slice_eq(name, SLICE("key")) &&
+            !slice_eq(name, SLICE("reason")) && (!more[0] || !slice_eq(name, slice_str(more)))) {
+            call_refuse(c, 400, "invalid_request",
+                        "%.*s: unknown field; known are: %s reason key %s", SLICE_FMT(name), amount,
+                        more);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reads the body; false: refused. */
+static bool adjust_read(struct call *c, struct adjustment *a, const char *amount)
+{
+    yyjson_doc *doc;
+    yyjson_val *root;
+    struct slice until;
+
+    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL) != 0) {
+        call_refuse(c, 400, "invalid_request", "Expected a JSON object with %s and reason.",
+                    amount);
+        return false;
+    }
+    root = yyjson_doc_get_root(doc);
+    if (!adjust_is_known(c, root, a, amount)) {
+        yyjson_doc_free(doc);
+        return false;
+    }
+    a->amount = adjust_text(c, root, amount);
+    a->key = adjust_text(c, root, "key");
+    a->reason = adjust_text(c, root, "reason");
+    a->node = adjust_text(c, root, "node");
+    until = adjust_text(c, root, "until");
+    yyjson_doc_free(doc);
+    if (a->reason.n == 0 || a->reason.n > CMD_REASON_BYTES_MAX || a->key.n > NAME_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request",
+                    "Expected a reason of 1 to %d bytes and a key of at most %d.",
+                    CMD_REASON_BYTES_MAX, NAME_BYTES_MAX);
+        return false;
+    }
+    if (a->what == CMD_ADJUST_RESOLVE && a->node.n > NAME_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request", "node: there is none of that name.");
+        return false;
+    }
+    if (a->what == CMD_ADJUST_OVERRIDE && a->amount.n > 0 && until.n == 0) {
+        call_refuse(c, 400, "invalid_request",
+                    "until: until when? Without limit and until an override is ended.");
+        return false;
+    }
+    if (until.n > 0 &&
+        (civil_parse_any(arena_strdup(&c->arena, until), &a->until_ms) != 0 || a->until_ms <= 0)) {
+        call_refuse(c, 400, "invalid_request",
+                    "until: expected a time such as 2026-12-31T00:00:00Z.");
+        return false;
+    }
+    return true;
+}
+
+static void adjust_begin(struct call *c, struct slice name, enum cmd_adjust what,
+                         const char *amount)
+{
+    struct adjustment *a = arena_zalloc(&c->arena, sizeof *a);
+
+    a->what = what;
+    a->budget = name;
+    if (name.n > NAME_BYTES_MAX) {
+        call_refuse(c, 404, "not_found", "There is no such budget.");
+        return;
+    }
+    if (!adjust_read(c, a, amount)) {
+        return;
+    }
+    c->ops = (struct cmd_resource_op *)(void *)a;
+    call_to_raft(c, adjust_run, true);
+}
+
+void adjust_post(struct call *c, struct slice name)
+{
+    adjust_begin(c, name, CMD_ADJUST_SPENT, "amount");
+}
+
+/* Without `until` an override that holds is taken back. */
+void adjust_override(struct call *c, struct slice name)
+{
+    adjust_begin(c, name, CMD_ADJUST_OVERRIDE, "limit");
+}
+
+void adjust_resolve(struct call *c, struct slice name)
+{
+    adjust_begin(c, name, CMD_ADJUST_RESOLVE, "actual");
+}

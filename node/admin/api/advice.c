@@ -1,0 +1,481 @@
+#include "node/admin/api/advice.h"
+
+#include "base/check.h"
+#include "base/http/url.h"
+#include "base/mem.h"
+#include "base/net/listener.h"
+#include "base/strmap.h"
+#include "node/gov/view/catalogue.h"
+#include "node/gov/view/view_builder.h"
+
+#define ADVICE_MAX        20
+#define ADVICE_LOOKS_MAX  1000
+#define ADVICE_WORD_MAX   64
+#define ADVICE_TYPING_MAX 2 /* Letters that a misspelt name may be off. */
+
+struct advice {
+    const struct fsm *f;
+    const struct view_secrets *secrets;
+    struct arena arena;
+    struct jsonw *w;
+    struct slice hard;  /* A hard budget that needs bounds; "": there is none. */
+    bool hard_usd;      /* And prices. */
+    struct strmap seen; /* Routes and models that were looked at. */
+    size_t n, n_looks;
+};
+
+/* The raft loop has more to do than this. */
+static bool advice_may_look(struct advice *a)
+{
+    return a->n < ADVICE_MAX && a->n_looks++ < ADVICE_LOOKS_MAX;
+}
+
+static void advice_say(struct advice *a, struct slice text)
+{
+    if (a->n++ < ADVICE_MAX) {
+        jsonw_slice(a->w, text);
+    }
+}
+
+static bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret)
+{
+    struct errmsg err;
+    struct resource r;
+
+    return fsm_get(a->f, kind, name, &r) &&
+           spec_parse(kind, name, r.spec, &a->arena, ret, &err) == 0;
+}
+
+/* --- one model of a provider --- */
+
+/* How many letters to change, add or drop; more than ADVICE_TYPING_MAX is no misspelling. */
+static unsigned advice_distance(struct slice a, struct slice b)
+{
+    unsigned row[ADVICE_WORD_MAX + 1];
+
+    if (a.n > ADVICE_WORD_MAX || b.n > ADVICE_WORD_MAX) {
+        return UINT32_MAX;
+    }
+    for (unsigned i = 0; i <= b.n; i++) {
+        row[i] = i;
+    }
+    for (unsigned i = 1; i <= a.n; i++) {
+        unsigned before = row[0];
+        row[0] = i;
+        for (unsigned k = 1; k <= b.n; k++) {
+            unsigned changed = before + (a.p[i - 1] != b.p[k - 1]);
+            unsigned one = (row[k] < row[k - 1] ? row[k] : row[k - 1]) + 1;
+            before = row[k];
+            row[k] = changed < one ? changed : one;
+        }
+    }
+    return row[b.n];
+}
+
+struct advice_nearest {
+    struct slice wanted, found;
+    unsigned distance;
+};
+
+static bool advice_compare(void *arg, struct slice model, struct slice text)
+{
+    struct advice_nearest *n = arg;
+    bool far =
+        n->wanted.n > model.n + ADVICE_TYPING_MAX || model.n > n->wanted.n + ADVICE_TYPING_MAX;
+    unsigned distance = far ? UINT32_MAX : advice_distance(n->wanted, model);
+
+    (void)text;
+    if (distance < n->distance) {
+        n->distance = distance;
+        n->found = model;
+    }
+    return true;
+}
+
+/* What the provider's vendor calls its models: one that we do not know may be misspelt. */
+static struct slice advice_meant(struct slice vendor, struct slice model)
+{
+    struct advice_nearest n = {model, SLICE(""), ADVICE_TYPING_MAX + 1};
+
+    catalogue_each(vendor, advice_compare, &n);
+    return n.found;
+}
+
+static void advice_lacks(struct buf *out, const char *what)
+{
+    buf_printf(out, "%s%s", out->n > 0 ? ", " : "", what);
+}
+
+/* What node/pipeline/request/attempt_bound.c would ask for, one request after the other. @m:
+ * NULL: unknown. */
+static void advice_gaps(const struct advice *a, const struct spec_model *m, bool bounded,
+                        struct buf *out)
+{
+    if (m == NULL && (a->hard_usd || a->hard.n == 0)) {
+        advice_lacks(out, "input_usd_per_mtok, output_usd_per_mtok");
+    }
+    if (a->hard.n > 0 && (m == NULL || m->max_output_tokens == 0)) {
+        advice_lacks(out, "max_output_tokens");
+    }
+    if (a->hard.n > 0 && !bounded && (m == NULL || !m->reasoning_bounded)) {
+        advice_lacks(out, "reasoning_bounded: true");
+    }
+}
+
+/* @name: provider/model; @vendor: of whose models its prices are, "" nobody's. */
+static void advice_model(struct advice *a, const char *who, struct slice name, struct slice vendor,
+                         bool bounded)
+{
+    size_t slash = slice_find(name, '/');
+    struct slice model = slice_of(name.p + slash + 1, name.n - slash - 1), meant = SLICE("");
+    const struct spec_model *m = NULL;
+    struct spec_model known;
+    struct buf lacks, text;
+    struct spec own;
+
+    if (advice_read(a, KIND_MODEL, name, &own)) {
+        size_t cut = slice_find(own.model.same_as, '/');
+        m = &own.model;
+        vendor = slice_of(own.model.same_as.p, cut);
+        model = slice_of(own.model.same_as.p + cut, own.model.same_as.n - cut);
+        model = model.n > 0 ? slice_of(model.p + 1, model.n - 1) : model;
+    }
+    if ((m == NULL || model.n > 0) && !catalogue_price(a->f, vendor, model, &a->arena, &known)) {
+        m = NULL;
+    } else if (m == NULL || model.n > 0) {
+        m = &known;
+    }
+    buf_init(&lacks, ERRMSG_BYTES_MAX);
+    buf_init(&text, 2 * ERRMSG_BYTES_MAX);
+    advice_gaps(a, m, bounded, &lacks);
+    if (lacks.n > 0) {
+        buf_printf(&text, "%s%.*s ", who, SLICE_FMT(name));
+        if (a->hard.n > 0) {
+            buf_printf(&text, "cannot be used under the hard budget %.*s", SLICE_FMT(a->hard));
+        } else {
+            buf_add_str(&text, "has no price and counts as 0 USD");
+        }
+        buf_printf(&text, ": give %.*s in a resource of kind model, name %.*s",
+                   SLICE_FMT(buf_slice(&lacks)), SLICE_FMT(name));
+        meant = m == NULL ? advice_meant(vendor, model) : meant;
+        if (meant.n > 0) {
+            buf_printf(&text, ". Or is %.*s meant?", SLICE_FMT(meant));
+        }
+        advice_say(a, buf_slice(&text));
+    }
+    buf_deinit(&lacks);
+    buf_deinit(&text);
+}
+
+/* --- providers --- */
+
+static bool advice_has_key(const struct spec_provider *p)
+{
+    for (size_t i = 0; i < p->n_headers; i++) {
+        if (slice_ieq(p->headers[i].key, SLICE("authorization")) ||
+            slice_ieq(p->headers[i].key, SLICE("x-api-key")) ||
+            slice_ieq(p->headers[i].key, SLICE("api-key"))) {
+            return true;
+        }
+    }
+    return p->api_key.from != SPEC_SECRET_NONE || p->n_api_keys > 0 ||
+           p->identity != SPEC_IDENTITY_NONE;
+}
+
+static const char *advice_secret(struct advice *a, const struct spec_secret *s)
+{
+    const char *why = NULL;
+    struct buf secret;
+
+    if (s->from == SPEC_SECRET_ENV || s->from == SPEC_SECRET_FILE) {
+        buf_init(&secret, VIEW_SECRET_BYTES_MAX);
+        why = view_secret_read(a->secrets, s, &secret);
+        mem_wipe(secret.p, secret.n);
+        buf_deinit(&secret);
+    }
+    return why;
+}
+
+/* Why the provider cannot be asked, as far as this node knows. */
+static const char *advice_credential(struct advice *a, const struct spec_provider *p,
+                                     const struct vendor *v)
+{
+    const char *why = advice_secret(a, &p->api_key);
+
+    if (v != NULL && !advice_has_key(p)) {
+        return "it has no api_key";
+    }
+    for (size_t i = 0; i < p->n_api_keys && why == NULL; i++) {
+        why = advice_secret(a, &p->api_keys[i]);
+    }
+    return why;
+}
+
+static bool advice_is_new(struct advice *a, const char *what)
+{
+    if (strmap_get(&a->seen, slice_str(what)) != NULL) {
+        return false;
+    }
+    (void)strmap_put(&a->seen, slice_str(what), a);
+    return advice_may_look(a);
+}
+
+/* False: it cannot be asked, which is said once, @who or not. */
+static bool advice_can_ask(struct advice *a, const char *who, struct slice provider,
+                           const struct spec_provider *p, const struct vendor *v)
+{
+    const char *why = advice_credential(a, p, v);
+    const char *text = arena_printf(&a->arena, "the provider %.*s cannot be asked: %s",
+                                    SLICE_FMT(provider), why != NULL ? why : "");
+
+    if (why != NULL && advice_is_new(a, text)) {
+        advice_say(a, slice_str(arena_printf(&a->arena, "%s%s", who, text)));
+    }
+    return why == NULL;
+}
+
+/* @name: provider/model. */
+static void advice_target(struct advice *a, const char *who, struct slice name)
+{
+    struct slice provider = slice_of(name.p, slice_find(name, '/'));
+    const struct vendor *v;
+    struct errmsg ignored;
+    struct spec s;
+    struct url url;
+
+    if (!advice_read(a, KIND_PROVIDER, provider, &s) || s.provider.dialect == SPEC_DIALECT_SIM ||
+        url_parse(s.provider.base_url, &url, &ignored) != 0) {
+        return; /* sim, which is built in. */
+    }
+    v = vendor_of_host(slice_str(url.host));
+    if (advice_can_ask(a, who, provider, &s.provider, v)) {
+        struct slice vendor = slice_str(v != NULL ? v->name : "");
+        advice_model(a, who, name, s.provider.prices.n > 0 ? s.provider.prices : vendor,
+                     s.provider.reasoning_bounded || addr_is_near(url.host) ||
+                         vendor_bounds_reasoning(v, s.provider.dialect));
+    }
+}
+
+/* --- names that lead nowhere --- */
+
+/* As node/policy/routing finds it; "": none is named. */
+static void advice_asks(struct advice *a, const char *who, struct slice model)
+{
+    struct slice provider = slice_of(model.p, slice_find(model, '/'));
+
+    if (model.n > 0 && !fsm_get(a->f, KIND_ROUTE, model, NULL) &&
+        (provider.n == model.n ||
+         (!slice_eq(provider, SLICE("sim")) && !fsm_get(a->f, KIND_PROVIDER, provider, NULL)))) {
+        advice_say(a, slice_str(arena_printf(&a->arena,
+                                             "%sthere is no model %.*s; use a route's name or "
+                                             "provider/model",
+                                             who, SLICE_FMT(model))));
+    }
+}
+
+/* Another prompt of that team (or of none) that is called so, too; "": none. */
+static struct slice advice_namesake(struct advice *a, struct slice prompt, struct slice team,
+                                    struct slice alias)
+{
+    struct slice text = slice_str(arena_printf(&a->arena, "\"%.*s\"", SLICE_FMT(alias)));
+    struct spec s;
+
+    if (!slice_eq(alias, prompt) && advice_read(a, KIND_PROMPT, alias, &s) &&
+        slice_eq(s.prompt.team, team)) {
+        return alias;
+    }
+    for (struct resource r = {0}; fsm_next(a->f, KIND_PROMPT, &r) && advice_may_look(a);) {
+        if (slice_eq(r.name, prompt) || slice_search(r.spec, text) == r.spec.n ||
+            !advice_read(a, KIND_PROMPT, r.name, &s) || !slice_eq(s.prompt.team, team)) {
+            continue;
+        }
+        for (size_t i = 0; i < s.prompt.n_aliases; i++) {
+            if (slice_eq(s.prompt.aliases[i], alias)) {
+                return arena_slice(&a->arena, r.name);
+            }
+        }
+    }
+    return SLICE("");
+}
+
+static void advice_prompt(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "prompt %.*s: ", SLICE_FMT(name));
+    struct spec s;
+
+    if (!advice_is_new(a, who) || !advice_read(a, KIND_PROMPT, name, &s)) {
+        return;
+    }
+    advice_asks(a, who, s.prompt.newest.model);
+    if (s.prompt.team.n > 0 && !fsm_get(a->f, KIND_TEAM, s.prompt.team, NULL)) {
+        advice_say(a,
+                   slice_str(arena_printf(&a->arena, "%sno key can use it: there is no team %.*s",
+                                          who, SLICE_FMT(s.prompt.team))));
+    }
+    for (size_t i = 0; i < s.prompt.n_aliases; i++) {
+        struct slice other = advice_namesake(a, name, s.prompt.team, s.prompt.aliases[i]);
+        if (other.n > 0) {
+            advice_say(
+                a, slice_str(arena_printf(&a->arena,
+                                          "%sthe prompt %.*s is called %.*s, too: clients "
+                                          "get one of them",
+                                          who, SLICE_FMT(other), SLICE_FMT(s.prompt.aliases[i]))));
+        }
+    }
+}
+
+static void advice_evaluator(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "evaluator %.*s: ", SLICE_FMT(name));
+    struct spec s, team;
+
+    if (advice_is_new(a, who) && advice_read(a, KIND_EVALUATOR, name, &s) &&
+        s.evaluator.team.n > 0 && advice_read(a, KIND_TEAM, s.evaluator.team, &team) &&
+        !team.team.record_content) {
+        advice_say(
+            a, slice_str(arena_printf(
+                   &a->arena, "%sscores no requests until the team %.*s has record_content: true",
+                   who, SLICE_FMT(s.evaluator.team))));
+    }
+}
+
+static void advice_guardrail(struct advice *a, struct slice name)
+{
+    const char *who = arena_printf(&a->arena, "guardrail %.*s: ", SLICE_FMT(name));
+    struct spec s;
+
+    if (!advice_is_new(a, who) || !advice_read(a, KIND_GUARDRAIL, name, &s)) {
+        return;
+    }
+    for (size_t i = 0; i < s.guardrail.n_checks; i++) {
+        if (s.guardrail.checks[i].type == SPEC_CHECK_JUDGE) { /* A webhook's is none of ours. */
+            advice_asks(a, who, s.guardrail.checks[i].model);
+        }
+    }
+}
+
+/* --- what was changed --- */
+
+static void advice_route(struct advice *a, struct slice route)
+{
+    const char *who = arena_printf(&a->arena, "route %.*s: ", SLICE_FMT(route));
+    struct spec s;
+
+    if (!advice_is_new(a, who) || !advice_read(a, KIND_ROUTE, route, &s)) {
+        return;
+    }
+    advice_asks(a, who, s.route.cache.embeddings);
+    advice_asks(a, who, s.route.cache.verify);
+    for (size_t i = 0; i < s.route.targets.n + s.route.fallbacks.n; i++) {
+        const struct spec_target *t = i < s.route.targets.n
+                                          ? &s.route.targets.of[i]
+                                          : &s.route.fallbacks.of[i - s.route.targets.n];
+        if (t->route.n == 0) { /* A route in it has its own advice. */
+            advice_target(a, who,
+                          slice_str(arena_printf(&a->arena, "%.*s/%.*s", SLICE_FMT(t->provider),
+                                                 SLICE_FMT(t->model))));
+        }
+    }
+}
+
+static void advice_own_model(struct advice *a, struct slice name)
+{
+    if (advice_is_new(a, arena_strdup(&a->arena, name)) && fsm_get(a->f, KIND_MODEL, name, NULL)) {
+        advice_target(a, "", name);
+    }
+}
+
+/* Its credential; its routes; and when nothing says yet which models it has, what they need. */
+static void advice_provider(struct advice *a, struct slice provider)
+{
+    struct slice model = SLICE(""), route = SLICE("");
+    const struct vendor *v;
+    struct errmsg ignored;
+    struct spec s;
+    struct url url;
+
+    while (fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_ROUTE, &route)) {
+        advice_route(a, route);
+    }
+    if (!advice_read(a, KIND_PROVIDER, provider, &s) ||
+        url_parse(s.provider.base_url, &url, &ignored) != 0) {
+        return; /* sim, or deleted. */
+    }
+    v = vendor_of_host(slice_str(url.host));
+    if (advice_can_ask(a, "", provider, &s.provider, v) && a->hard.n > 0 && v == NULL &&
+        route.n == 0 && !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_MODEL, &model)) {
+        advice_target(a, "", slice_str(arena_printf(&a->arena, "%.*s/MODEL", SLICE_FMT(provider))));
+    }
+}
+
+static void advice_all(struct advice *a)
+{
+    for (struct resource r = {0}; advice_may_look(a) && fsm_next(a->f, KIND_ROUTE, &r);) {
+        advice_route(a, r.name);
+    }
+    for (struct resource r = {0}; advice_may_look(a) && fsm_next(a->f, KIND_MODEL, &r);) {
+        advice_own_model(a, r.name);
+    }
+}
+
+/* One is enough to be told: whoever has it will meet it. */
+static void advice_find_hard(struct advice *a)
+{
+    size_t looks = 0;
+    struct spec s;
+
+    for (struct resource r = {0};
+         !a->hard_usd && looks++ < ADVICE_LOOKS_MAX && fsm_next(a->f, KIND_BUDGET, &r);) {
+        if (advice_read(a, KIND_BUDGET, r.name, &s) && s.budget.mode == SPEC_MODE_HARD &&
+            s.budget.unit != UNIT_REQUESTS && (a->hard.n == 0 || s.budget.unit == UNIT_USD)) {
+            a->hard = arena_slice(&a->arena, r.name);
+            a->hard_usd = s.budget.unit == UNIT_USD;
+        }
+    }
+}
+
+static void advice_op(struct advice *a, const struct cmd_resource_op *op)
+{
+    if (op->kind == KIND_ROUTE) {
+        advice_route(a, op->name);
+    } else if (op->kind == KIND_PROVIDER) {
+        advice_provider(a, op->name);
+    } else if (op->kind == KIND_MODEL) {
+        advice_own_model(a, op->name);
+        advice_provider(a, slice_of(op->name.p, slice_find(op->name, '/')));
+    } else if (op->kind == KIND_BUDGET && !op->is_delete) {
+        advice_all(a);
+    } else if (op->kind == KIND_PROMPT) {
+        advice_prompt(a, op->name);
+    } else if (op->kind == KIND_GUARDRAIL) {
+        advice_guardrail(a, op->name);
+    } else if (op->kind == KIND_EVALUATOR) {
+        advice_evaluator(a, op->name);
+    }
+}
+
+void advice_write(const struct fsm *after, const struct cmd_resource_op *ops, size_t n,
+                  const struct view_secrets *secrets, struct jsonw *w)
+{
+    struct advice a = {.f = after, .secrets = secrets, .w = w};
+    bool matters = false;
+
+    for (size_t i = 0; i < n && !matters; i++) {
+        enum kind k = ops[i].kind;
+        matters = k == KIND_ROUTE || k == KIND_PROVIDER || k == KIND_MODEL || k == KIND_BUDGET ||
+                  k == KIND_PROMPT || k == KIND_GUARDRAIL || k == KIND_EVALUATOR;
+    }
+    jsonw_key(w, "warnings");
+    jsonw_arr(w);
+    if (matters) {
+        arena_init(&a.arena, NULL);
+        strmap_init(&a.seen);
+        advice_find_hard(&a);
+        for (size_t i = 0; i < n; i++) {
+            advice_op(&a, &ops[i]);
+        }
+        strmap_deinit(&a.seen);
+        arena_deinit(&a.arena);
+    }
+    jsonw_arr_end(w);
+}

@@ -1,0 +1,535 @@
+/* The admin API: who asks, what for, and the answer. */
+#include "node/admin/api/api_i.h"
+#include "node/telemetry/store/tally.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/admin/api/ui.h"
+#include "node/http/server/inner.h"
+#include "node/telemetry/query/find.h"
+
+/* --- answers --- */
+
+void api_call_ended(struct api *a)
+{
+    a->n_calls--;
+    if (a->closing && a->n_calls == 0) {
+        void (*cb)(void *) = a->close_cb;
+        void *arg = a->close_arg;
+        mailbox_close(a->mailbox);
+        usage_kept_deinit(&a->usage);
+        mem_free(a);
+        cb(arg);
+    }
+}
+
+void call_free(struct call *c)
+{
+    struct api *a = c->api;
+    struct arena arena = c->arena;
+
+    buf_deinit(&c->body);
+    buf_deinit(&c->cmd);
+    buf_deinit(&c->out);
+    fsm_snapshot_free(c->snapshot);
+    usage_scan_free(c->usage);
+    mem_wipe(c->key_text, sizeof c->key_text);
+    declare_forget(c);
+    arena_deinit(&arena);
+    api_call_ended(a);
+}
+
+static void call_send(struct call *c)
+{
+    struct headers h;
+    char etag[32];
+
+    c->done = true;
+    if (c->exchange == NULL) {
+        call_free(c);
+        return;
+    }
+    headers_init(&h, exchange_arena(c->exchange));
+    if (c->revision > 0) {
+        (void)snprintf(etag, sizeof etag, "\"%llu\"", (unsigned long long)c->revision);
+        headers_add_str(&h, "etag", etag);
+    }
+    if (c->status == 503) {
+        headers_add_str(&h, "retry-after", "1");
+    }
+    exchange_reply(c->exchange, c->status,
+                   c->content_type != NULL ? c->content_type : "application/json",
+                   buf_slice(&c->out), &h);
+}
+
+static void call_deliver(struct letter *l)
+{
+    call_send(CONTAINER_OF(l, struct call, letter));
+}
+
+void call_reply(struct call *c, int status)
+{
+    c->status = status;
+    call_send(c);
+}
+
+void call_answer(struct call *c, int status)
+{
+    c->status = status;
+    c->letter.deliver = call_deliver;
+    mailbox_send(c->api->mailbox, &c->letter);
+}
+
+static void call_deliver_stream(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+
+    c->done = true;
+    if (c->exchange == NULL) {
+        call_free(c);
+    } else {
+        c->stream(c);
+    }
+}
+
+void call_stream(struct call *c, void (*begin)(struct call *c))
+{
+    c->stream = begin;
+    c->letter.deliver = call_deliver_stream;
+    mailbox_send(c->api->mailbox, &c->letter);
+}
+
+static void call_write_error(struct call *c, int status, const char *code, const char *message)
+{
+    struct jsonw w;
+
+    c->status = status;
+    buf_clear(&c->out);
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "error");
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "code", code);
+    jsonw_kstr(&w, "message", message);
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+}
+
+void call_error(struct call *c, int status, const char *code, const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    call_write_error(c, status, code, text);
+    call_answer(c, status);
+}
+
+void call_refuse(struct call *c, int status, const char *code, const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    call_write_error(c, status, code, text);
+    call_send(c);
+}
+
+void call_result(struct call *c, const struct fsm_result *r)
+{
+    const char *why = r->err.text[0] != 0 ? r->err.text : err_str(r->status);
+
+    switch (r->status) {
+    case Q_EINVAL:
+    case Q_EPROTO:
+        call_error(c, 400, "invalid_request", "%s", why);
+        break;
+    case Q_ENOTFOUND:
+        call_error(c, 404, "not_found", "%s", why);
+        break;
+    case Q_ECONFLICT:
+    case Q_EEXIST:
+        call_error(c, 409, "conflict", "%s", why);
+        break;
+    case Q_ETOOBIG:
+        call_error(c, 413, "request_too_large", "%s", why);
+        break;
+    case Q_EUNKNOWN: /* Not 503: who reads that sends it again, elsewhere. */
+        call_error(c, 504, "outcome_unknown", "%s", why);
+        break;
+    case Q_EBUSY:
+        call_error(c, 503, "overloaded", "%s", why);
+        break;
+    case Q_ECANCELED:
+        call_error(c, 503, "draining", "This node is stopping.");
+        break;
+    default:
+        call_error(c, 503, "no_quorum", "%s", why);
+        break;
+    }
+}
+
+/* --- to the raft loop --- */
+
+static void call_barrier_done(struct barrier *b, int status)
+{
+    struct call *c = CONTAINER_OF(b, struct call, barrier);
+
+    if (status != 0) {
+        call_error(c, 503, "no_quorum", "There is no leader with a quorum%s",
+                   slice_eq(c->method, SLICE("GET")) ? "; ?stale=true reads this node's copy."
+                                                     : ": nothing was changed.");
+        return;
+    }
+    c->run(c);
+}
+
+static void call_on_raft_read(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+
+    c->barrier = (struct barrier){.cb = call_barrier_done};
+    consensus_barrier(c->api->cfg.consensus, &c->barrier);
+}
+
+static void call_on_raft(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+
+    c->run(c);
+}
+
+void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable)
+{
+    c->run = run;
+    c->letter.deliver = linearizable ? call_on_raft_read : call_on_raft;
+    mailbox_send(c->api->cfg.raft_mailbox, &c->letter);
+}
+
+static void call_on_level(struct level_wait *w)
+{
+    struct call *c = CONTAINER_OF(w, struct call, level);
+
+    c->run(c);
+}
+
+bool call_awaits_level(struct call *c, void (*again)(struct call *c))
+{
+    c->run = again;
+    return level_wait(&c->level, c->api->cfg.gov, call_on_level);
+}
+
+int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
+{
+    struct consensus *k = c->api->cfg.consensus;
+
+    if (fsm_level(consensus_fsm(k)) >= CMD_LEVEL_AUDIT) {
+        cmd->who = c->who;
+    }
+    consensus_origin(k, &cmd->origin, &cmd->origin_inc);
+    cmd->reqno = consensus_reqno(k);
+    if (cmd_encode(cmd, &c->cmd) != 0) {
+        return Q_ETOOBIG;
+    }
+    c->submit = (struct submit){.cmd = buf_slice(&c->cmd), .needs_leader = true, .cb = done};
+    consensus_submit(k, &c->submit);
+    return 0;
+}
+
+static void call_confirmed(struct confirm *k)
+{
+    struct call *c = CONTAINER_OF(k, struct call, confirm);
+
+    c->run(c);
+}
+
+void call_tell_unconfirmed(const struct call *c, struct jsonw *w)
+{
+    if (c->confirm.n_missing == 0) {
+        return;
+    }
+    jsonw_key(w, "unconfirmed");
+    jsonw_arr(w);
+    for (size_t i = 0; i < c->confirm.n_missing; i++) {
+        jsonw_slice(w, c->confirm.missing[i]);
+    }
+    jsonw_arr_end(w);
+}
+
+/* Who has just been given a secret uses it next, at any node. */
+static bool call_gives_key(const struct call *c)
+{
+    return c->key_text[0] != 0 && fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_CALL;
+}
+
+static void call_change_done(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+        return;
+    }
+    c->revision = s->result.revision;
+    if (confirm_is_needed(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) ||
+        call_gives_key(c)) {
+        confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
+                      call_confirmed);
+        return;
+    }
+    c->run(c);
+}
+
+void call_too_large(struct call *c)
+{
+    call_error(c, 413, "request_too_large",
+               "One change holds at most 1 MiB; apply the resources in smaller files.");
+}
+
+void call_change(struct call *c, void (*then)(struct call *c))
+{
+    struct cmd cmd = {.type = CMD_RESOURCES};
+
+    if (!subtree_may_change(c)) {
+        return;
+    }
+    cmd.resources.ops = c->ops;
+    cmd.resources.n = c->n_ops;
+    c->run = then;
+    if (call_submit(c, &cmd, call_change_done) != 0) {
+        call_too_large(c);
+    }
+}
+
+/* --- requests --- */
+
+struct slice call_decode(struct call *c, struct slice s)
+{
+    return percent_decode(&c->arena, s);
+}
+
+struct slice call_param(struct call *c, const char *name)
+{
+    struct slice rest = c->query;
+    size_t n = strlen(name);
+
+    while (rest.n > 0) {
+        size_t end = slice_find(rest, '&');
+        if (end > n && rest.p[n] == '=' && memcmp(rest.p, name, n) == 0) {
+            return call_decode(c, slice_of(rest.p + n + 1, end - n - 1));
+        }
+        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
+    }
+    return SLICE("");
+}
+
+/* All of /metrics, and what has names in it. */
+void api_metrics(struct call *c)
+{
+    metrics_print(&c->out);
+    if (c->api->cfg.tally != NULL) {
+        tally_print(c->api->cfg.tally, &c->out);
+    }
+    c->content_type = "text/plain; version=0.0.4";
+    call_reply(c, 200);
+}
+
+static void api_on_body(struct exchange *e, struct block *block, const char *p, size_t n)
+{
+    struct call *c = exchange_owner(e);
+
+    (void)block;
+    buf_add(&c->body, p, n);
+}
+
+void api_go_on(struct call *c)
+{
+    if (c->done || c->is_asking || !c->is_whole) {
+        return;
+    }
+    if (c->is_too_large || c->body.full) {
+        call_refuse(c, 413, "request_too_large", "The request body is over 4 MiB.");
+        return;
+    }
+    if (c->is_login) {
+        login_route(c);
+    } else {
+        dispatch_call(c);
+    }
+}
+
+static void api_on_request_end(struct exchange *e)
+{
+    struct call *c = exchange_owner(e);
+
+    c->is_whole = true;
+    api_go_on(c);
+}
+
+static void api_on_close(struct exchange *e, int status)
+{
+    struct call *c = exchange_owner(e);
+
+    (void)status;
+    c->exchange = NULL;
+    if (c->inner != NULL) {
+        inner_cancel(c->inner);
+        c->done = true;
+    }
+    if (c->follows && events_on_close(c)) {
+        return;
+    }
+    /* Else it is on its way through the raft loop, and freed when it comes back. */
+    if (c->done || (!c->is_whole && !c->is_asking)) {
+        call_free(c);
+    }
+}
+
+static void api_on_writable(struct exchange *e)
+{
+    struct call *c = exchange_owner(e);
+
+    if (c->follows) {
+        events_on_writable(c);
+    } else {
+        cluster_on_writable(c);
+    }
+}
+
+static void api_on_body_too_large(struct exchange *e)
+{
+    struct call *c = exchange_owner(e);
+
+    c->is_whole = c->is_too_large = true;
+    api_go_on(c);
+}
+
+static const struct exchange_ops api_exchange_ops = {.on_body = api_on_body,
+                                                     .on_request_end = api_on_request_end,
+                                                     .on_body_too_large = api_on_body_too_large,
+                                                     .on_writable = api_on_writable,
+                                                     .on_close = api_on_close};
+
+static bool api_open_path(struct api *a, struct exchange *e, struct slice path)
+{
+    struct buf out;
+    bool ready = a->cfg.is_ready(a->cfg.arg);
+
+    if (slice_eq(path, SLICE("/healthz"))) {
+        exchange_reply(e, 200, "application/json", SLICE("{\"status\":\"ok\"}\n"), NULL);
+        return true;
+    }
+    if (slice_eq(path, SLICE("/readyz"))) {
+        exchange_reply(e, ready ? 200 : 503, "application/json",
+                       ready ? SLICE("{\"status\":\"ready\"}\n")
+                             : SLICE("{\"status\":\"not ready\"}\n"),
+                       NULL);
+        return true;
+    }
+    if (!slice_eq(path, SLICE("/metrics"))) {
+        return false;
+    }
+    buf_init(&out, 1u << 20);
+    metrics_print(&out);
+    exchange_reply(e, 200, "text/plain; version=0.0.4", buf_slice(&out), NULL);
+    buf_deinit(&out);
+    return true;
+}
+
+void api_on_request(struct exchange *e, void *arg)
+{
+    static const char prefix[] = "/admin/v1/";
+    const struct exchange_request *q = exchange_request(e);
+    struct api *a = arg;
+    uint8_t hash[SHA256_BYTES];
+    enum auth_who who;
+    struct arena arena;
+    struct call *c;
+
+    if (api_open_path(a, e, q->path) || ui_answer(e)) {
+        return;
+    }
+    if (!slice_starts(q->path, SLICE(prefix))) {
+        exchange_reply(e, 404, "application/json",
+                       SLICE("{\"error\":{\"code\":\"not_found\",\"message\":\"The admin API is "
+                             "under /admin/v1/.\"}}\n"),
+                       NULL);
+        return;
+    }
+    who = auth_bearer(a, q, hash);
+    if (who == AUTH_NOBODY && !login_is_path(q->path)) {
+        exchange_reply(e, 401, "application/json",
+                       SLICE("{\"error\":{\"code\":\"unauthorized\",\"message\":\"Send the admin "
+                             "token as a bearer token.\"}}\n"),
+                       NULL);
+        return;
+    }
+    arena_init(&arena, NULL);
+    c = arena_zalloc(&arena, sizeof *c);
+    c->arena = arena;
+    c->api = a;
+    c->exchange = e;
+    c->who = who == AUTH_ADMIN ? SLICE("admin") : SLICE("");
+    c->team = SLICE("");
+    memcpy(c->token_hash, hash, sizeof c->token_hash);
+    a->n_calls++;
+    buf_init(&c->body, API_BODY_BYTES_MAX);
+    buf_init(&c->cmd, CMD_BYTES_MAX);
+    buf_init(&c->out, API_ANSWER_BYTES_MAX);
+    c->method = arena_slice(&c->arena, q->method);
+    c->path = arena_slice(&c->arena,
+                          slice_of(q->path.p + sizeof prefix - 1, q->path.n - (sizeof prefix - 1)));
+    c->query = arena_slice(&c->arena, q->query);
+    c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
+    c->is_login = login_is_path(q->path);
+    c->is_asking = !c->is_login && (who == AUTH_NAMED || who == AUTH_PERSON);
+    exchange_accept(e, &api_exchange_ops, c);
+    if (c->is_asking && who == AUTH_NAMED) {
+        auth_ask(c);
+    } else if (c->is_asking) {
+        login_ask(c, auth_token(q));
+    }
+}
+
+/* --- life --- */
+
+int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
+{
+    struct api *a = mem_zalloc(sizeof *a);
+    int rv = api_read_token(cfg->token_file, a->token_hash, err);
+
+    if (rv != 0) {
+        mem_free(a);
+        return rv;
+    }
+    a->cfg = *cfg;
+    a->mailbox = mailbox_new(cfg->loop);
+    usage_kept_init(&a->usage, cfg->loop);
+    *ret = a;
+    return 0;
+}
+
+void api_close(struct api *a, void (*done)(void *arg), void *arg)
+{
+    if (a->n_calls == 0) {
+        mailbox_close(a->mailbox);
+        usage_kept_deinit(&a->usage);
+        mem_free(a);
+        done(arg);
+        return;
+    }
+    a->closing = true;
+    a->close_cb = done;
+    a->close_arg = arg;
+}

@@ -1,0 +1,61 @@
+/* The admin API: JSON over the admin listener (CONTRACT.md, control plane). Runs on one worker's
+ * loop; what needs the state machine is asked of the raft loop by mail (api_call), never read
+ * across threads.
+ *
+ *   exchange -> api_on_request -> authenticate -> handler -> api_call -> [raft loop: barrier, read
+ *   or submit] -> reply letter -> exchange_reply
+ *
+ * Thread: worker 0, but for functions marked raft. */
+#ifndef NODE_ADMIN_API_API_H_
+#define NODE_ADMIN_API_API_H_
+
+#include <stdbool.h>
+
+#include "base/net/mailbox.h"
+#include "node/gov/gov.h"
+#include "node/http/client/post.h"
+#include "node/http/server/exchange.h"
+#include "node/telemetry/query/find.h"
+#include "node/telemetry/recent/record.h"
+#include "raft/cluster/consensus.h"
+
+struct api;
+struct events;
+struct oidc;
+struct serve;
+
+/* Finds a request record on any worker of this node: @cb on the api's loop with JSON, or "" when
+ * nobody has it. Implemented by node/ (it knows the workers). */
+typedef void (*api_find_record_cb)(void *owner, struct slice json);
+struct api_cfg {
+    struct loop *loop;            /* Of the worker that serves the admin listener. */
+    struct mailbox *raft_mailbox; /* Letters for the raft loop. */
+    struct consensus *consensus;  /* Used on the raft loop only. */
+    struct events *events;        /* Used on the raft loop only. */
+    struct gov *gov;              /* gov_pepper(), gov_seal_key(): immutable. */
+    struct oidc *oidc;            /* NULL: nobody logs in but by an admin token. */
+    struct serve *gateway;        /* The listener of the same worker: prompts are tried there. */
+    struct poster *poster;        /* Asks providers whether they answer. */
+    struct mailbox *worker;       /* Of the poster. */
+    const char *token_file;       /* Read at start; the token is at least 16 bytes. */
+    const char *node_name;
+    const char *version;
+    bool (*is_draining)(void *arg);
+    bool (*is_disk_low)(void *arg);
+    bool (*is_ready)(void *arg);
+    const struct finder *finder;
+    struct eval *eval;
+    struct tally *tally; /* NULL: nothing is counted by model. */
+    void (*find_record)(void *arg, struct slice id, api_find_record_cb cb, void *owner);
+    void *arg;
+};
+/* SHA-256 of the token in @file. */
+int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err);
+int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err);
+/* Calls under way complete first; @done then. */
+void api_close(struct api *a, void (*done)(void *arg), void *arg);
+/* serve_cfg.on_request of the admin listener, @arg = the api. Also /healthz, /readyz and /metrics,
+ * which need no token: they tell counts, no names and no secrets. */
+void api_on_request(struct exchange *e, void *arg);
+
+#endif /* NODE_ADMIN_API_API_H_ */

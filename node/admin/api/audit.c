@@ -1,0 +1,198 @@
+/* The audit log.
+ *
+ *   GET audit[?after=NO]          {"items": [...], "changes": [...], "next": NO}: oldest first
+ *   GET audit/chain[?after=NO]    {"start": {"no", "hash"}, "links": [{"no", "hash", "text"}, ...],
+ *                                 "next": NO}
+ *
+ * An answer has at most AUDIT_PAGE changes, or links: `next` is there when more follow, and is what
+ * to ask for them with. All in one would keep the raft loop from its work.
+ *
+ * `changes` is every change that was asked for, with the hash of its link; those of before feature
+ * level 4 are budgets alone, and have none. `items` is what it always was: what was done to
+ * budgets. `links` is what `quoratectl audit verify` recomputes (raft/table/chain.h): the hash of a
+ * text and of the link before it. */
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "node/admin/api/api_i.h"
+
+#define AUDIT_PAGE 1000
+
+static void audit_row(struct jsonw *w, const struct audit_view *a)
+{
+    static const char *const what[] = {"", "adjust", "override", "resolve"};
+    char amount[AMOUNT_TEXT_BYTES], at[CIVIL_TEXT_BYTES];
+    bool ended = a->what == AUDIT_OVERRIDE && a->until_ms == 0;
+
+    jsonw_obj(w);
+    jsonw_ku64(w, "no", a->no);
+    civil_text(a->t_ms, at);
+    jsonw_kstr(w, "at", at);
+    jsonw_kslice(w, "who", a->who);
+    jsonw_kstr(w, "what", ended ? "override_ended" : what[a->what]);
+    jsonw_kstr(w, "kind", "budget");
+    jsonw_kslice(w, "name", a->budget);
+    jsonw_kslice(w, "budget", a->budget);
+    jsonw_kstr(w, "unit", unit_name(a->unit));
+    (void)amount_text(a->what == AUDIT_SPENT && !a->credit ? -a->amount : a->amount,
+                      unit_decimals(a->unit), amount);
+    if (!ended) {
+        jsonw_kstr(w, "amount", amount);
+    }
+    if (a->until_ms > 0) {
+        civil_text(a->until_ms, at);
+        jsonw_kstr(w, "until", at);
+    }
+    jsonw_kslice(w, "key", a->key);
+    jsonw_kslice(w, "reason", a->reason);
+    jsonw_obj_end(w);
+}
+
+/* The text of a link is an object; its hash becomes one more member. */
+static void audit_link_row(struct jsonw *w, const struct chain_link *l)
+{
+    char hex[2 * CHAIN_HASH_BYTES + 1];
+
+    hex_encode(l->hash, CHAIN_HASH_BYTES, hex);
+    jsonw_raw(w, slice_of(l->text.p, l->text.n - 1));
+    buf_printf(w->out, ",\"hash\":\"%s\"}", hex);
+}
+
+/* Gives the number of the last. */
+static uint64_t audit_changes(const struct fsm *f, uint64_t after, size_t limit, struct jsonw *w)
+{
+    struct audit_view a = {.no = after};
+    struct chain_link l = {.no = after};
+    bool old = fsm_audit_next(f, after, &a), link = fsm_note_next(f, after, &l);
+    uint64_t last = after;
+
+    jsonw_key(w, "changes");
+    jsonw_arr(w);
+    for (size_t n = 0; (old || link) && n < limit; n++) {
+        if (link && (!old || l.no <= a.no)) { /* What is in both is one change. */
+            old = old && l.no == a.no ? fsm_audit_next(f, a.no, &a) : old;
+            last = l.no;
+            audit_link_row(w, &l);
+            link = fsm_note_next(f, l.no, &l);
+        } else {
+            last = a.no;
+            audit_row(w, &a);
+            old = fsm_audit_next(f, a.no, &a);
+        }
+    }
+    jsonw_arr_end(w);
+    if (old || link) {
+        jsonw_ku64(w, "next", last);
+    }
+    return last;
+}
+
+static uint64_t audit_after(struct call *c)
+{
+    uint64_t after = 0;
+
+    (void)scan_u64(call_param(c, "after"), INT64_MAX, &after);
+    return after;
+}
+
+/* Where the last @n begin: numbers have no gaps, so that it is found by halves. */
+static uint64_t audit_before_newest(const struct fsm *f, uint64_t n)
+{
+    uint64_t last = 0, none = INT64_MAX;
+
+    while (last < none) {
+        uint64_t half = last + (none - last) / 2;
+        struct audit_view a = {.no = half};
+        struct chain_link l = {.no = half};
+        if (fsm_note_next(f, half, &l) || fsm_audit_next(f, half, &a)) {
+            last = half + 1;
+        } else {
+            none = half;
+        }
+    }
+    return last > n ? last - n : 0;
+}
+
+/* `items` is for programs that know of no pages: whole, unless a page is asked for. */
+static void audit_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct audit_view a = {.no = audit_after(c)};
+    uint64_t newest;
+    bool whole = call_param(c, "limit").n == 0;
+    uint64_t last;
+    struct jsonw w;
+    size_t limit;
+
+    if (!page_limit(c, AUDIT_PAGE, &limit)) {
+        return;
+    }
+    if (scan_u64(call_param(c, "newest"), INT64_MAX, &newest) == 0) {
+        a.no = audit_before_newest(f, newest);
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    last = audit_changes(f, a.no, limit, &w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    while (fsm_audit_next(f, a.no, &a) && (whole || a.no <= last)) {
+        audit_row(&w, &a);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void audit_link(struct jsonw *w, uint64_t no, const uint8_t hash[CHAIN_HASH_BYTES])
+{
+    char hex[2 * CHAIN_HASH_BYTES + 1];
+
+    hex_encode(hash, CHAIN_HASH_BYTES, hex);
+    jsonw_obj(w);
+    jsonw_ku64(w, "no", no);
+    jsonw_kstr(w, "hash", hex);
+}
+
+static void audit_run_chain(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    uint8_t hash[CHAIN_HASH_BYTES];
+    uint64_t after = audit_after(c), start = fsm_note_start(f, hash);
+    struct chain_link l = {.no = after};
+    struct jsonw w;
+    size_t limit;
+    bool more;
+
+    if (!page_limit(c, AUDIT_PAGE, &limit)) {
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    if (after == 0) {
+        jsonw_key(&w, "start");
+        audit_link(&w, start, hash);
+        jsonw_obj_end(&w);
+    }
+    jsonw_key(&w, "links");
+    jsonw_arr(&w);
+    more = fsm_note_next(f, l.no, &l);
+    for (size_t n = 0; more && n < limit; n++) {
+        after = l.no;
+        audit_link(&w, l.no, l.hash);
+        jsonw_kslice(&w, "text", l.text);
+        jsonw_obj_end(&w);
+        more = fsm_note_next(f, l.no, &l);
+    }
+    jsonw_arr_end(&w);
+    if (more) {
+        jsonw_ku64(&w, "next", after);
+    }
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void audit_get(struct call *c, struct slice rest)
+{
+    bool stale = slice_eq(call_param(c, "stale"), SLICE("true"));
+
+    call_to_raft(c, rest.n > 0 ? audit_run_chain : audit_run, !stale);
+}

@@ -1,0 +1,191 @@
+/* Who asks: the token of this node's configuration, or one that has a name
+ * (raft/state/fsm_token.c), of which this worker knows the form alone. The raft loop looks those up
+ * while the request comes in; one that is not known there is asked for once more after a barrier,
+ * since it may have been made on another node a moment ago. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crypto.h"
+#include "base/mem.h"
+#include "node/admin/api/api_i.h"
+#include "node/auth/jwt.h"
+#include "node/auth/oidc.h"
+
+#define AUTH_FILE_BYTES_MIN 16
+#define AUTH_PREFIX         "qt-"
+#define AUTH_SECRET_CHARS   32
+#define AUTH_CRC_CHARS      6
+
+_Static_assert(sizeof AUTH_PREFIX + AUTH_SECRET_CHARS + AUTH_CRC_CHARS == AUTH_TOKEN_BYTES,
+               "what the header promises");
+
+void auth_token_make(char text[AUTH_TOKEN_BYTES], uint8_t hash[SHA256_BYTES])
+{
+    const size_t head = sizeof AUTH_PREFIX - 1 + AUTH_SECRET_CHARS;
+    char crc[AUTH_CRC_CHARS + 1];
+
+    memcpy(text, AUTH_PREFIX, sizeof AUTH_PREFIX);
+    base62_random(text + sizeof AUTH_PREFIX - 1, AUTH_SECRET_CHARS);
+    base62_u32(crypto_crc32(slice_of(text, head)), crc);
+    memcpy(text + head, crc, sizeof crc);
+    crypto_sha256(slice_str(text), hash);
+}
+
+static bool auth_has_form(struct slice token)
+{
+    char crc[AUTH_CRC_CHARS + 1];
+
+    if (token.n != AUTH_TOKEN_BYTES - 1 || !slice_starts(token, SLICE(AUTH_PREFIX))) {
+        return false;
+    }
+    base62_u32(crypto_crc32(slice_of(token.p, token.n - AUTH_CRC_CHARS)), crc);
+    return memcmp(crc, token.p + token.n - AUTH_CRC_CHARS, AUTH_CRC_CHARS) == 0;
+}
+
+struct slice auth_token(const struct exchange_request *q)
+{
+    struct slice v = headers_get(&q->headers, "authorization");
+
+    return v.n < 8 || !slice_ieq(slice_of(v.p, 7), SLICE("bearer "))
+               ? SLICE("")
+               : slice_trim(slice_of(v.p + 7, v.n - 7));
+}
+
+enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
+                          uint8_t ret_hash[SHA256_BYTES])
+{
+    struct slice token = auth_token(q);
+
+    if (token.n == 0) {
+        return AUTH_NOBODY;
+    }
+    crypto_sha256(token, ret_hash);
+    if (crypto_equal(ret_hash, a->token_hash, SHA256_BYTES)) {
+        return AUTH_ADMIN;
+    }
+    if (auth_has_form(token)) {
+        return AUTH_NAMED;
+    }
+    return a->cfg.oidc != NULL && jwt_has_form(token) ? AUTH_PERSON : AUTH_NOBODY;
+}
+
+/* --- named tokens --- */
+
+static void auth_known(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+
+    c->is_asking = false;
+    if (c->exchange == NULL) {
+        call_free(c);
+    } else {
+        api_go_on(c);
+    }
+}
+
+static void auth_accept(struct call *c)
+{
+    c->letter.deliver = auth_known;
+    mailbox_send(c->api->mailbox, &c->letter);
+}
+
+/* False: there is no such token. */
+static bool auth_look_up(struct call *c)
+{
+    struct consensus *k = c->api->cfg.consensus;
+    struct token_view t;
+
+    if (!fsm_token_find(consensus_fsm(k), c->token_hash, &t)) {
+        return false;
+    }
+    if (t.expires_ms != 0 && (int64_t)consensus_now_ledger_ms(k) >= t.expires_ms) {
+        call_error(c, 401, "token_expired", "The admin token %.*s has expired.", SLICE_FMT(t.name));
+        return true;
+    }
+    c->who = arena_slice(&c->arena, t.name);
+    c->role = t.role;
+    c->team = arena_slice(&c->arena, t.team);
+    c->teams = &c->team;
+    c->n_teams = t.team.n > 0;
+    auth_accept(c);
+    return true;
+}
+
+static void auth_run_again(struct call *c)
+{
+    if (!auth_look_up(c)) {
+        call_error(c, 401, "unauthorized", "This admin token does not exist, or not any more.");
+    }
+}
+
+static void auth_barrier_done(struct barrier *b, int status)
+{
+    (void)status; /* Without a quorum it is what this node knows that counts. */
+    auth_run_again(CONTAINER_OF(b, struct call, barrier));
+}
+
+static void auth_run(struct call *c)
+{
+    if (!auth_look_up(c)) {
+        c->barrier = (struct barrier){.cb = auth_barrier_done};
+        consensus_barrier(c->api->cfg.consensus, &c->barrier);
+    }
+}
+
+static void auth_run_person(struct call *c)
+{
+    if (c->login_ms + LOGIN_MS_MAX <=
+        fsm_token_logout_ms(consensus_fsm(c->api->cfg.consensus), c->who)) {
+        call_error(c, 401, "token_expired", "This login has been ended. Log in again.");
+    } else {
+        auth_accept(c);
+    }
+}
+
+void auth_ask(struct call *c)
+{
+    call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
+}
+
+void auth_tell(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->who);
+    jsonw_kstr(&w, "role", fsm_token_role_name(c->role));
+    if (c->n_teams > 0) {
+        jsonw_kslice(&w, "team", c->team);
+        jsonw_key(&w, "teams");
+        jsonw_arr(&w);
+        for (size_t i = 0; i < c->n_teams; i++) {
+            jsonw_slice(&w, c->teams[i]);
+        }
+        jsonw_arr_end(&w);
+    }
+    jsonw_obj_end(&w);
+    call_reply(c, 200);
+}
+
+/* --- the token of the configuration --- */
+
+int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err)
+{
+    char text[1024];
+    struct slice token;
+
+    if (textfile_read(file, text, sizeof text, &token) == Q_ENOTFOUND) {
+        errmsg_set(err, "admin_token_file %s cannot be read", file);
+        return Q_ENOTFOUND;
+    }
+    if (token.n < AUTH_FILE_BYTES_MIN) {
+        errmsg_set(err, "admin_token_file %s: expected a token of %d to %zu characters", file,
+                   AUTH_FILE_BYTES_MIN, sizeof text - 1);
+        mem_wipe(text, sizeof text);
+        return Q_EINVAL;
+    }
+    crypto_sha256(token, ret_hash);
+    mem_wipe(text, sizeof text);
+    return 0;
+}

@@ -1,0 +1,108 @@
+/* GET keys/NAME/status answers "I see no traces": when the key's last batch came, and the last
+ * thing that was wrong with one. Both come from the records, so any node knows them, also after a
+ * restart. */
+#include "base/check.h"
+#include "node/admin/api/api_i.h"
+#include "node/telemetry/query/look.h"
+
+#define BATCHES_KINDS (ROW_SCORE - ROW_SPAN + 1) /* What SDKs send. */
+
+struct batches;
+struct batches_look {
+    struct look look;
+    struct batches *of;
+};
+
+struct batches { /* In the call's arena. */
+    struct call *call;
+    struct batches_look kinds[BATCHES_KINDS], problem;
+    const char *refused;
+    size_t left;
+};
+
+static void batches_time(struct jsonw *w, const char *key, uint64_t at_us)
+{
+    if (at_us > 0) {
+        row_json_time(w, key, at_us);
+    } else {
+        jsonw_key(w, key);
+        jsonw_null(w);
+    }
+}
+
+static void batches_found(struct look *l)
+{
+    struct batches *b = CONTAINER_OF(l, struct batches_look, look)->of;
+    struct look *problem = &b->problem.look;
+    uint64_t last_us = 0;
+    struct jsonw w;
+
+    if (--b->left > 0) {
+        return;
+    }
+    for (size_t i = 0; i < BATCHES_KINDS; i++) {
+        l = &b->kinds[i].look;
+        last_us = l->n > 0 && l->rows[0].seen_us > last_us ? l->rows[0].seen_us : last_us;
+        look_end(l);
+    }
+    jsonw_init(&w, &b->call->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "key", b->call->wanted);
+    batches_time(&w, "last_batch_at", last_us);
+    batches_time(&w, "last_problem_at", problem->n > 0 ? problem->rows[0].seen_us : 0);
+    jsonw_kslice(&w, "last_problem", problem->n > 0 ? problem->rows[0].why : SLICE(""));
+    if (b->refused != NULL) {
+        jsonw_kstr(&w, "refused", b->refused);
+    }
+    jsonw_obj_end(&w);
+    look_end(problem);
+    call_reply(b->call, 200);
+}
+
+static void batches_ask(struct batches *b, struct batches_look *l, const char *kind)
+{
+    struct call *c = b->call;
+    /* The name may have been that of another team's key. */
+    const char *team = c->within.n > 0 ? "&team=" : "";
+
+    l->of = b;
+    look_begin(&l->look, c->api->cfg.finder,
+               slice_str(arena_printf(&c->arena, "key=%.*s&kind=%s%s%.*s", SLICE_FMT(c->wanted),
+                                      kind, team, SLICE_FMT(c->within))),
+               1, c->api->mailbox, batches_found);
+}
+
+/* Such a key writes nothing, not even the reason. NULL: it may send. */
+static const char *batches_refused(const struct spec_key *k, const struct spec_team *team)
+{
+    bool expired = k->expires_ms != 0 && clock_wall_ms(clock_system()) >= k->expires_ms;
+
+    return k->revoked      ? "the key has been revoked"
+           : k->disabled   ? "the key is disabled"
+           : expired       ? "the key has expired"
+           : team->blocked ? "the key's team is blocked"
+                           : NULL;
+}
+
+static void batches_run(struct call *c)
+{
+    struct batches *b = arena_zalloc(&c->arena, sizeof *b);
+    struct spec key, team = {.team.blocked = false};
+
+    if (!datasets_spec(c, KIND_KEY, c->wanted, &key) ||
+        (key.key.team.n > 0 && !datasets_spec(c, KIND_TEAM, key.key.team, &team))) {
+        return;
+    }
+    b->call = c;
+    b->refused = batches_refused(&key.key, &team.team);
+    b->left = BATCHES_KINDS + 1;
+    for (size_t i = 0; i < BATCHES_KINDS; i++) {
+        batches_ask(b, &b->kinds[i], row_kind_text(ROW_SPAN + i));
+    }
+    batches_ask(b, &b->problem, "event&name=spans+refused");
+}
+
+void batches_status(struct call *c, struct slice key)
+{
+    datasets_call(c, key, batches_run);
+}

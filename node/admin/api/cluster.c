@@ -1,0 +1,160 @@
+/* The cluster as this node sees it, and a backup of its state. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/spec/move.h"
+#include "node/admin/api/api_i.h"
+
+static void cluster_member(struct call *c, struct jsonw *w, const struct consensus_peer *p)
+{
+    const struct member *m =
+        fsm_member_by_raft_id(consensus_fsm(c->api->cfg.consensus), p->raft_id);
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", p->name);
+    jsonw_kstr(w, "role", p->role);
+    if (m != NULL) {
+        jsonw_kslice(w, "region", m->region);
+        jsonw_kslice(w, "gateway", m->gateway_addr);
+        jsonw_kslice(w, "peer", m->peer_addr);
+        jsonw_kslice(w, "version", m->version);
+        jsonw_ku64(w, "incarnation", m->inc);
+        jsonw_kbool(w, "fenced", m->fenced);
+        jsonw_kstr(w, "wish", members_wish_text(m->wish));
+        jsonw_ku64(w, "feature_level", m->level);
+        jsonw_kbool(w, "prefer_leader", m->prefer_leader);
+    }
+    jsonw_ku64(w, "raft_id", p->raft_id);
+    jsonw_key(w, "match_index");
+    if (p->match_known) {
+        jsonw_u64(w, p->match_index);
+    } else {
+        jsonw_null(w);
+    }
+    jsonw_ki64(w, "heard_ms", p->heard_ms);
+    jsonw_kbool(w, "connected", p->connected);
+    jsonw_obj_end(w);
+}
+
+static void cluster_run(struct call *c)
+{
+    struct consensus_peer peers[MEMBERS_MAX];
+    struct consensus_status s;
+    struct jsonw w;
+    char hash[17], key[MOVE_KEY_TEXT_BYTES];
+    uint64_t hash_index, hash_value;
+    size_t n;
+
+    fsm_tick_hash(consensus_fsm(c->api->cfg.consensus), &hash_index, &hash_value);
+    (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)hash_value);
+    consensus_status(c->api->cfg.consensus, &s);
+    n = consensus_peers(c->api->cfg.consensus, peers, MEMBERS_MAX);
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "node", c->api->cfg.node_name);
+    jsonw_kstr(&w, "leader", s.leader);
+    if (s.aside != NULL) {
+        jsonw_kstr(&w, "aside", s.aside);
+    }
+    jsonw_ku64(&w, "feature_level", s.level);
+    jsonw_ku64(&w, "feature_level_known", s.level_known);
+    jsonw_ku64(&w, "term", s.term);
+    jsonw_ku64(&w, "last_index", s.last_index);
+    jsonw_ku64(&w, "commit_index", s.commit_index);
+    jsonw_ku64(&w, "applied_index", s.applied_index);
+    jsonw_ku64(&w, "snapshot_index", s.snapshot_index);
+    /* Of the state after the last TICK: equal on all nodes at an equal index. */
+    jsonw_ku64(&w, "hash_index", hash_index);
+    jsonw_kstr(&w, "hash", hash);
+    move_key_text(gov_seal_key(c->api->cfg.gov), key);
+    jsonw_kstr(&w, "public_key", key);
+    jsonw_key(&w, "members");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < n; i++) {
+        cluster_member(c, &w, &peers[i]);
+    }
+    jsonw_arr_end(&w);
+    jsonw_key(&w, "warnings");
+    jsonw_arr(&w);
+    if (s.warning[0] != 0) {
+        jsonw_str(&w, s.warning);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void cluster_get(struct call *c)
+{
+    call_to_raft(c, cluster_run, false);
+}
+
+/* --- snapshot: copied on the raft loop, encoded here as fast as the client reads --- */
+
+static void snapshot_more(struct call *c)
+{
+    struct buf plain, out;
+    struct chunkq q;
+    bool more = true;
+
+    buf_init(&plain, SNAPSHOT_CHUNK_BYTES);
+    buf_init(&out, SNAPSHOT_PACKED_BYTES_MAX + 64);
+    chunkq_init(&q);
+    while (more && c->snapshot != NULL) {
+        buf_clear(&plain);
+        buf_clear(&out);
+        if (fsm_snapshot_next(c->snapshot, &plain)) {
+            snapshot_writer_chunk(&c->writer, buf_slice(&plain), &out);
+        } else {
+            snapshot_writer_end(&c->writer, &out);
+            fsm_snapshot_free(c->snapshot);
+            c->snapshot = NULL;
+        }
+        chunkq_add_copy(&q, out.p, out.n);
+        more = exchange_send(c->exchange, &q);
+    }
+    if (c->snapshot == NULL) {
+        exchange_end(c->exchange, NULL);
+    }
+    chunkq_deinit(&q);
+    buf_deinit(&plain);
+    buf_deinit(&out);
+}
+
+void cluster_on_writable(struct call *c)
+{
+    if (c->snapshot != NULL) {
+        snapshot_more(c);
+    }
+}
+
+static void snapshot_begin(struct call *c)
+{
+    struct headers h;
+    struct chunkq q;
+    struct buf out;
+
+    headers_init(&h, exchange_arena(c->exchange));
+    headers_add_str(&h, "content-type", "application/octet-stream");
+    exchange_respond(c->exchange, 200, &h, -1);
+    buf_init(&out, 64);
+    chunkq_init(&q);
+    snapshot_writer_begin(&c->writer, &out);
+    chunkq_add_copy(&q, out.p, out.n);
+    (void)exchange_send(c->exchange, &q);
+    chunkq_deinit(&q);
+    buf_deinit(&out);
+    snapshot_more(c);
+}
+
+static void snapshot_run(struct call *c)
+{
+    c->snapshot = fsm_snapshot_new(consensus_fsm(c->api->cfg.consensus));
+    call_stream(c, snapshot_begin);
+}
+
+void cluster_snapshot(struct call *c)
+{
+    call_to_raft(c, snapshot_run, true);
+}

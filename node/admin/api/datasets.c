@@ -1,0 +1,267 @@
+/* What is in a dataset; docs/evaluation.md shows the answers.
+ *
+ *   GET  datasets/NAME/items        ?limit= &after= &experiments=ID,ID: their runs beside each item
+ *   POST datasets/NAME/items        ?FILTER: what was recorded of its team becomes items
+ *   GET  datasets/NAME/experiments  each with its progress, cost and mean scores */
+#include "node/admin/api/api_i.h"
+#include "node/telemetry/formats/report.h"
+#include "node/telemetry/merge/fold.h"
+#include "node/telemetry/store/query.h"
+
+#define FILL_LIMIT 100
+
+bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spec *ret)
+{
+    struct resource r;
+
+    if (!subtree_shows(c, kind, name) ||
+        !fsm_get(consensus_fsm(c->api->cfg.consensus), kind, name, &r) ||
+        spec_parse(kind, r.name, r.spec, &c->arena, ret, NULL) != 0) {
+        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(kind), SLICE_FMT(name));
+        return false;
+    }
+    return true;
+}
+
+/* --- items from records --- */
+
+struct fill { /* In the call's arena. */
+    struct look look;
+    struct fold fold;
+    struct records_keep keep;
+    struct call *call;
+    struct slice name;
+    struct spec_dataset set;
+    size_t limit, n, n_left;
+};
+
+/* What is JSON stays JSON; anything else is a text. */
+static struct slice fill_json(struct call *c, struct slice text)
+{
+    yyjson_doc *doc;
+    struct slice json;
+    struct jsonw w;
+    struct buf b;
+
+    if (text.n > 0 && (text.p[0] == '{' || text.p[0] == '[') &&
+        json_parse_raw_numbers(text, &doc, NULL) == 0) {
+        yyjson_doc_free(doc);
+        return text;
+    }
+    buf_init(&b, 6 * text.n + 16);
+    jsonw_init(&w, &b);
+    jsonw_slice(&w, text);
+    json = arena_slice(&c->arena, buf_slice(&b));
+    buf_deinit(&b);
+    return json;
+}
+
+static void fill_answer(struct fill *f)
+{
+    struct call *c = f->call;
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_ku64(&w, "added", f->n);
+    jsonw_ku64(&w, "left_out", f->n_left);
+    jsonw_obj_end(&w);
+    call_reply(c, 200);
+}
+
+static void fill_kept(struct records_keep *k)
+{
+    struct fill *f = CONTAINER_OF(k, struct fill, keep);
+
+    buf_deinit(&k->rows);
+    if (k->status != 0) {
+        call_refuse(f->call, 503, "overloaded", "The items could not be kept just now.");
+    } else {
+        fill_answer(f);
+    }
+}
+
+/* False: its words were not recorded, or only some of them. */
+static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
+{
+    struct row item = {.kind = ROW_ITEM,
+                       .id = r->id,
+                       .trace = f->name,
+                       .dataset = f->name,
+                       .name = f->set.title,
+                       .team = f->set.team,
+                       .node = slice_str(f->call->api->cfg.node_name),
+                       .parent = r->id,
+                       .ran = r->trace,
+                       .seen_us = now_us,
+                       .at_us = now_us + f->n};
+
+    if (r->input.n == 0 || (r->flags & ROW_CUT) != 0 || r->kind == ROW_SCORE) {
+        return false;
+    }
+    item.input = fill_json(f->call, r->input);
+    item.output = r->output.n > 0 ? fill_json(f->call, r->output) : SLICE("");
+    if (item.input.n > ROW_TEXT_BYTES_MAX || item.output.n > ROW_TEXT_BYTES_MAX) {
+        return false;
+    }
+    row_add(&f->keep.rows, &item);
+    return true;
+}
+
+static void fill_joined(struct fold *j)
+{
+    struct fill *f = CONTAINER_OF(j, struct fill, fold);
+    uint64_t now_us = (uint64_t)loop_wall_ms(f->call->api->cfg.loop) * 1000;
+
+    buf_init(&f->keep.rows, 256u << 20);
+    for (size_t i = 0; i < j->n; i++) {
+        bool added = fill_add(f, &j->rows[i], now_us);
+        f->n += added;
+        f->n_left += !added;
+    }
+    fold_end(j);
+    look_end(&f->look);
+    if (f->n == 0) {
+        buf_deinit(&f->keep.rows);
+        fill_answer(f);
+        return;
+    }
+    f->keep.reply = f->call->api->mailbox;
+    f->keep.done = fill_kept;
+    records_keep(f->call->api->cfg.finder->records, &f->keep);
+}
+
+/* A request and its span make one item. */
+static void fill_found(struct look *l)
+{
+    struct fill *f = CONTAINER_OF(l, struct fill, look);
+
+    f->fold = (struct fold){
+        .by = l->by, .reply = l->reply, .done = fill_joined, .rows = l->rows, .n = l->n};
+    fold_begin(&f->fold, l->query);
+}
+
+/* Raft loop: the dataset is known now. */
+static void fill_run(struct call *c)
+{
+    struct fill *f = arena_zalloc(&c->arena, sizeof *f);
+    struct spec spec;
+    struct buf query;
+
+    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
+        return;
+    }
+    f->call = c;
+    f->name = c->wanted;
+    f->set = spec.dataset;
+    if (!page_limit(c, FILL_LIMIT, &f->limit)) {
+        return;
+    }
+    buf_init(&query, 2 * QUERY_BYTES_MAX);
+    buf_printf(&query, "%.*s&content=1&team=%.*s", SLICE_FMT(c->query), SLICE_FMT(f->set.team));
+    look_begin(&f->look, c->api->cfg.finder, buf_slice(&query), f->limit, c->api->mailbox,
+               fill_found);
+    buf_deinit(&query);
+}
+
+/* --- reading --- */
+
+struct show { /* In the call's arena. */
+    struct look look;
+    struct call *call;
+    struct report_page page;
+    bool items;
+};
+
+static void show_found(struct look *l)
+{
+    struct show *s = CONTAINER_OF(l, struct show, look);
+    struct call *c = s->call;
+    uint64_t now_us = (uint64_t)loop_wall_ms(c->api->cfg.loop) * 1000;
+    struct jsonw w;
+    int rv = 0;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    if (s->items) {
+        rv = report_table(&w, l->rows, l->n, &s->page, now_us);
+    } else {
+        report_experiments(&w, l->rows, l->n, now_us);
+    }
+    jsonw_kbool(&w, "incomplete", l->more);
+    jsonw_obj_end(&w);
+    look_end(l);
+    if (rv != 0) {
+        buf_clear(&c->out);
+        call_refuse(c, 404, "not_found", "The dataset has no such experiment.");
+    } else {
+        call_reply(c, 200);
+    }
+}
+
+static bool show_page(struct call *c, struct report_page *page)
+{
+    struct slice ids = call_param(c, "experiments"), after = call_param(c, "after");
+    uint64_t at = 0;
+
+    while (ids.n > 0 && page->n_ids < REPORT_COLUMNS_MAX) {
+        size_t end = slice_find(ids, ',');
+        page->ids[page->n_ids++] = slice_of(ids.p, end);
+        ids = end < ids.n ? slice_of(ids.p + end + 1, ids.n - end - 1) : SLICE("");
+    }
+    if (ids.n > 0) {
+        call_error(c, 400, "invalid_request", "experiments: at most %d at a time.",
+                   REPORT_COLUMNS_MAX);
+        return false;
+    }
+    if (after.n > 0 && scan_u64(after, UINT32_MAX, &at) != 0) {
+        call_error(c, 400, "invalid_request", "after: expected `next` of the page before.");
+        return false;
+    }
+    page->after = at;
+    return page_limit(c, QUERY_LIMIT, &page->limit);
+}
+
+static void show_run(struct call *c)
+{
+    struct show *s = arena_zalloc(&c->arena, sizeof *s);
+    const char *query;
+    struct spec spec;
+
+    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec) || !show_page(c, &s->page)) {
+        return;
+    }
+    s->call = c;
+    s->items = slice_ends(c->path, SLICE("/items"));
+    query = arena_printf(&c->arena, "content=1&%s&dataset=%.*s&team=%.*s",
+                         s->items && s->page.n_ids == 0 ? "kind=item" : "lasting=1",
+                         SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
+    look_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox, show_found);
+}
+
+void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c))
+{
+    if (c->api->cfg.finder->records == NULL) {
+        call_refuse(c, 404, "not_found", "This node keeps no records: records.size is 0.");
+        return;
+    }
+    c->wanted = name;
+    call_to_raft(c, run, true);
+}
+
+void datasets_show(struct call *c, struct slice name)
+{
+    datasets_call(c, name, show_run);
+}
+
+void datasets_fill(struct call *c, struct slice name)
+{
+    struct errmsg err = {{0}};
+    struct query query;
+
+    if (query_read(c->query, &c->arena, &query, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+    } else {
+        datasets_call(c, name, fill_run);
+    }
+}

@@ -1,0 +1,181 @@
+/* Keys that a resource file declares.
+ *
+ * A new one gets its secret here, and the answer of the change tells it, this once. With `hash` it
+ * is one that clients have already, from another gateway: the SHA-256 of its text, of which the
+ * state keeps a MAC. A key that exists keeps its secret: `key rotate` makes another. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/crypto.h"
+#include "base/mem.h"
+#include "node/admin/api/api_i.h"
+
+bool declare_name_ok(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        char ch = s.p[i];
+        bool plain =
+            (ch >= 'a' && ch <= 'z') || (ch >= 'A' && ch <= 'Z') || (ch >= '0' && ch <= '9');
+        if (!plain && (i == 0 || i + 1 == s.n || (ch != '-' && ch != '_' && ch != '.'))) {
+            return false;
+        }
+    }
+    return s.n > 0 && s.n <= KEY_NAME_CHARS_MAX;
+}
+
+int declare_hash(struct slice text, uint8_t ret[SHA256_BYTES], struct errmsg *err)
+{
+    static const char head[] = "sha256:";
+
+    if (slice_starts(text, SLICE(head))) {
+        text = slice_of(text.p + sizeof head - 1, text.n - (sizeof head - 1));
+    }
+    if (text.n == 2 * SHA256_BYTES && hex_decode(text, ret, SHA256_BYTES) == 0) {
+        return 0;
+    }
+    errmsg_set(err, "expected the SHA-256 of the key that clients have, 64 hexadecimal digits "
+                    "as `printf %%s KEY | sha256sum` prints them");
+    return Q_EINVAL;
+}
+
+/* What is stored of a key before the first change: its MAC. */
+static struct slice declare_stored(struct call *c, const uint8_t mac[32])
+{
+    char hex[65], *text = arena_alloc(&c->arena, 96);
+    int n;
+
+    hex_encode(mac, 32, hex);
+    n = snprintf(text, 96, "{\"mac\":\"%s\"}", hex);
+    return slice_of(text, (size_t)n);
+}
+
+/* Is @mac that of @old, or was it before the last rotation? */
+static bool declare_is_its(const struct resource *old, const uint8_t mac[32])
+{
+    yyjson_doc *doc = NULL;
+    char hex[65];
+    bool its = false;
+
+    hex_encode(mac, 32, hex);
+    if (json_parse_raw_numbers(old->spec, &doc, NULL) == 0) {
+        yyjson_val *spec = yyjson_doc_get_root(doc);
+        its = slice_eq(json_slice(yyjson_obj_get(spec, "mac")), slice_str(hex)) ||
+              slice_eq(json_slice(yyjson_obj_get(spec, "old_mac")), slice_str(hex));
+    }
+    yyjson_doc_free(doc);
+    return its;
+}
+
+static int declare_brought(struct call *c, const struct cmd_resource_op *op,
+                           const struct resource *old, struct slice text, struct slice *ret_stored,
+                           struct errmsg *err)
+{
+    uint8_t hash[SHA256_BYTES], mac[32];
+    struct slice other;
+
+    if (declare_hash(text, hash, err) != 0) {
+        errmsg_wrap(err, "spec.hash");
+        return Q_EINVAL;
+    }
+    if (old == NULL && c->within.n > 0) {
+        errmsg_set(err, "spec.hash: " KEY_HASH_BY_ADMIN);
+        return Q_EINVAL;
+    }
+    other = gov_key_of_hash(c->api->cfg.gov, hash, mac);
+    if (old != NULL && !declare_is_its(old, mac)) {
+        errmsg_set(err, "spec.hash: the key has another secret by now; leave hash out, or delete "
+                        "the key first");
+        return Q_EINVAL;
+    }
+    if (old == NULL && other.n > 0 && !slice_eq(other, op->name)) {
+        errmsg_set(err, "spec.hash: the key %.*s has it", SLICE_FMT(other));
+        return Q_EINVAL;
+    }
+    *ret_stored = old != NULL ? old->spec : declare_stored(c, mac);
+    return 0;
+}
+
+static struct slice declare_make(struct call *c, struct slice name, bool tell)
+{
+    struct key_told *k = arena_zalloc(&c->arena, sizeof *k);
+    uint8_t mac[32];
+
+    k->id = arena_strdup(&c->arena, name);
+    gov_key_make(gov_pepper(c->api->cfg.gov), k->id, k->text, mac);
+    if (tell) {
+        k->next = c->told;
+        c->told = k;
+    }
+    return declare_stored(c, mac);
+}
+
+/* @spec without `hash`, which is not stored. */
+static struct slice declare_rest(struct call *c, yyjson_doc *spec)
+{
+    yyjson_mut_doc *doc = yyjson_doc_mut_copy(spec, NULL);
+    struct slice rest = SLICE("{}");
+    size_t n = 0;
+    char *text;
+
+    (void)yyjson_mut_obj_remove_key(yyjson_mut_doc_get_root(doc), "hash");
+    text = yyjson_mut_write(doc, 0, &n);
+    if (text != NULL) {
+        rest = arena_slice(&c->arena, slice_of(text, n));
+    }
+    free(text);
+    yyjson_mut_doc_free(doc);
+    return rest;
+}
+
+int declare_key(struct call *c, struct cmd_resource_op *op, const struct resource *old,
+                struct slice *ret_stored, struct errmsg *err)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *spec, *hash;
+    int rv = 0;
+
+    if (old == NULL && !declare_name_ok(op->name)) {
+        errmsg_set(err, KEY_NAME_EXPECTED);
+        return Q_EINVAL;
+    }
+    if (json_parse_raw_numbers(op->spec, &doc, err) != 0) {
+        errmsg_wrap(err, "spec");
+        return Q_EINVAL;
+    }
+    spec = yyjson_doc_get_root(doc);
+    hash = yyjson_obj_get(spec, "hash");
+    if (hash != NULL) {
+        rv = declare_brought(c, op, old, json_slice(hash), ret_stored, err);
+        op->spec = declare_rest(c, doc);
+    } else if (old != NULL) {
+        *ret_stored = old->spec;
+    } else {
+        *ret_stored = declare_make(c, op->name, !yyjson_is_true(yyjson_obj_get(spec, "revoked")));
+    }
+    yyjson_doc_free(doc);
+    return rv;
+}
+
+void declare_tell(const struct call *c, struct jsonw *w)
+{
+    if (c->told == NULL) {
+        return;
+    }
+    jsonw_key(w, "keys");
+    jsonw_arr(w);
+    for (const struct key_told *k = c->told; k != NULL; k = k->next) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "id", k->id);
+        jsonw_kstr(w, "secret", k->text);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+void declare_forget(struct call *c)
+{
+    for (struct key_told *k = c->told; k != NULL; k = k->next) {
+        mem_wipe(k->text, sizeof k->text);
+    }
+}

@@ -1,0 +1,144 @@
+/* From method and path to a handler, by calls.def, if the caller's role allows it. */
+#include "base/check.h"
+#include "node/admin/api/api_i.h"
+
+enum {
+    MAY_ADMIN = 1 << TOKEN_ADMIN,
+    MAY_RUN = 1 << TOKEN_OPERATOR,
+    MAY_READ = 1 << TOKEN_READ | MAY_RUN,
+    MAY_TEAM = 1 << TOKEN_TEAM
+};
+
+static const struct dispatch_row {
+    const char *method, *path;
+    unsigned who;
+    void (*plain)(struct call *c);
+    void (*named)(struct call *c, struct slice name);
+    void (*rest)(struct call *c, struct slice rest);
+    void (*list)(struct call *c, enum kind k);
+    void (*one)(struct call *c, enum kind k, struct slice name);
+} dispatch_rows[] = {
+#define X(method, path, who, ...) {#method, path, who, __VA_ARGS__},
+#include "node/admin/api/calls.def"
+#undef X
+};
+
+struct dispatch_match {
+    enum kind kind;
+    struct slice name, rest; /* As they stand in the path. */
+};
+
+static struct slice dispatch_from(struct slice s, size_t at)
+{
+    return at < s.n ? slice_of(s.p + at, s.n - at) : SLICE("");
+}
+
+/* A name may have slashes, as those of models do. */
+static bool dispatch_fits(struct slice pattern, struct slice path, struct dispatch_match *ret)
+{
+    size_t slash = slice_find(path, '/'), star;
+
+    *ret = (struct dispatch_match){.name = SLICE(""), .rest = dispatch_from(path, slash + 1)};
+    if (pattern.p[0] == '@') {
+        if (kind_parse(slice_of(path.p, slash), &ret->kind) != 0) {
+            return false;
+        }
+        pattern = dispatch_from(pattern, 1);
+        path = dispatch_from(path, slash);
+    }
+    star = slice_find(pattern, '*');
+    if (star == pattern.n) {
+        return slice_eq(pattern, path);
+    }
+    if (path.n < pattern.n || !slice_starts(path, slice_of(pattern.p, star)) ||
+        !slice_ends(path, dispatch_from(pattern, star + 1))) {
+        return false;
+    }
+    ret->name = slice_of(path.p + star, path.n - (pattern.n - 1));
+    return true;
+}
+
+/* A person may have a role and a team: what the role does not allow is done within the team. */
+static bool dispatch_allows(struct call *c, const struct dispatch_row *row)
+{
+    bool checks =
+        row->plain == resources_apply && slice_eq(call_param(c, "dry_run"), SLICE("true"));
+    unsigned who = MAY_ADMIN | row->who | (checks ? MAY_READ : 0);
+
+    if (c->role != TOKEN_TEAM && (who & 1u << c->role) != 0) {
+        return true;
+    }
+    c->within = c->team;
+    return c->team.n > 0 && (who & MAY_TEAM) != 0;
+}
+
+static void dispatch_forbid(struct call *c)
+{
+    const char *may = c->role == TOKEN_OPERATOR ? "read and operate; this needs an admin"
+                      : c->team.n > 0           ? "manage the team "
+                                                : "read";
+    struct slice team = c->role == TOKEN_OPERATOR ? SLICE("") : c->team;
+
+    call_refuse(c, 403, "forbidden", "%s%.*s may only %s%.*s.",
+                c->login_ms > 0 ? "" : "The admin token ", SLICE_FMT(c->who), may, SLICE_FMT(team));
+}
+
+static void dispatch_run(struct call *c, const struct dispatch_row *row,
+                         const struct dispatch_match *m)
+{
+    /* On a full disk members may still be moved: that is one way out. */
+    bool needs_disk = !slice_eq(c->method, SLICE("GET")) && row->rest != members_post;
+
+    if (!dispatch_allows(c, row)) {
+        dispatch_forbid(c);
+    } else if (needs_disk && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
+        call_refuse(c, 503, "disk_low", "The disk of this node is nearly full.");
+    } else if (row->plain != NULL) {
+        row->plain(c);
+    } else if (row->named != NULL) {
+        row->named(c, call_decode(c, m->name));
+    } else if (row->rest != NULL) {
+        row->rest(c, m->rest);
+    } else if (row->list != NULL) {
+        row->list(c, m->kind);
+    } else {
+        row->one(c, m->kind, call_decode(c, m->name));
+    }
+}
+
+void dispatch_call(struct call *c)
+{
+    struct slice path = c->path;
+    const struct dispatch_row *read = NULL;
+    struct dispatch_match read_match = {0};
+    const char *others = NULL;
+
+    if (path.n > 0 && slice_find(path, '/') == path.n - 1) {
+        path.n--; /* "teams/" */
+    }
+    for (size_t i = 0; i < ARRAY_LEN(dispatch_rows); i++) {
+        const struct dispatch_row *row = &dispatch_rows[i];
+        struct dispatch_match m;
+        if (!dispatch_fits(slice_str(row->path), path, &m)) {
+            continue;
+        }
+        if (slice_eq(c->method, slice_str(row->method))) {
+            dispatch_run(c, row, &m);
+            return;
+        }
+        if (read == NULL && row->path[0] != '@' && slice_eq(slice_str(row->method), SLICE("GET"))) {
+            read = row;
+            read_match = m;
+        }
+        others =
+            others == NULL ? row->method : arena_printf(&c->arena, "%s or %s", others, row->method);
+    }
+    if (read != NULL && slice_eq(c->method, SLICE("POST"))) { /* As version 0.1 answers it. */
+        c->method = SLICE("GET");
+        dispatch_run(c, read, &read_match);
+    } else if (others != NULL) {
+        call_refuse(c, 405, "invalid_request", "Use %s here.", others);
+    } else {
+        call_refuse(c, 404, "not_found", "There is nothing at /admin/v1/%.*s.", SLICE_FMT(c->path));
+    }
+}

@@ -1,0 +1,69 @@
+/* A provider's fault is rehearsed: a change of the provider, so all nodes know of it and the audit
+ * log has it. It ends by the ledger's clock. */
+#include <stdio.h>
+
+#include "node/admin/api/api_i.h"
+
+#define DRILL_MS_MAX 86400000
+
+static void drill_run(struct call *c)
+{
+    struct cmd_resource_op *op = &c->ops[0];
+    char until[CIVIL_TEXT_BYTES];
+
+    if (c->drill.ms > 0) {
+        civil_text(fsm_now_ms(consensus_fsm(c->api->cfg.consensus)) + (int64_t)c->drill.ms, until);
+        op->spec = slice_str(arena_printf(
+            &c->arena, "{\"drill\":{\"fault\":\"%.*s\",\"percent\":%.*s,\"until\":\"%s\"}}",
+            SLICE_FMT(c->drill.fault), SLICE_FMT(c->drill.percent), until));
+    } else {
+        op->spec = SLICE("{\"drill\":null}");
+    }
+    resources_run_patch(c);
+}
+
+/* Into JSON it goes as it is. */
+static bool drill_is_word(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if (!((s.p[i] >= 'a' && s.p[i] <= 'z') || (s.p[i] >= '0' && s.p[i] <= '9'))) {
+            return false;
+        }
+    }
+    return s.n > 0;
+}
+
+void drill_post(struct call *c, struct slice provider)
+{
+    struct slice lasts;
+    yyjson_val *root;
+    yyjson_doc *doc;
+    uint64_t ignored;
+    bool ends;
+
+    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL) != 0) {
+        call_refuse(c, 400, "invalid_request", "Expected {\"fault\", \"percent\", \"for\"}.");
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    c->drill.fault = arena_slice(&c->arena, field_text(yyjson_obj_get(root, "fault")));
+    c->drill.percent = arena_slice(&c->arena, field_text(yyjson_obj_get(root, "percent")));
+    c->drill.percent = c->drill.percent.n > 0 ? c->drill.percent : SLICE("100");
+    lasts = arena_slice(&c->arena, field_text(yyjson_obj_get(root, "for")));
+    yyjson_doc_free(doc);
+    ends = slice_eq(c->drill.fault, SLICE("none"));
+    if (!drill_is_word(c->drill.fault)) {
+        call_refuse(c, 400, "invalid_request", "fault: expected one of: none " SPEC_FAULT_WORDS);
+    } else if (scan_u64(c->drill.percent, 100, &ignored) != 0) {
+        call_refuse(c, 400, "invalid_request", "percent: expected a whole number up to 100.");
+    } else if (!ends && (scan_duration_ms(lasts, &c->drill.ms) != 0 || c->drill.ms == 0 ||
+                         c->drill.ms > DRILL_MS_MAX)) {
+        call_refuse(c, 400, "invalid_request", "for: expected a duration such as 60s, at most 1d.");
+    } else {
+        c->ops = arena_zalloc(&c->arena, sizeof *c->ops);
+        c->n_ops = 1;
+        c->ops[0] = (struct cmd_resource_op){
+            .kind = KIND_PROVIDER, .name = provider, .expect_revision = -1};
+        call_to_raft(c, drill_run, true);
+    }
+}

@@ -1,0 +1,289 @@
+/* GET events: what happened to budgets, in the order of the log; the same ids on every node.
+ *
+ *   worker                            raft loop
+ *   events_get ── call ─────────────► events_run: the next EVENTS_PART_MAX after c->after
+ *   events_begin ◄─ call_stream ──────┘
+ *   send, client keeps up ── ball ──► some: back at once;  none: a watcher until
+ *   events_take ◄── ball ────────────────────────────────── events_on_applied
+ *
+ * The call is a ball: one side has it at a time (c->away: the raft loop). When the client leaves
+ * while it is away, a letter of its own asks for it back; it is counted as a call until it has
+ * returned, so that the api does not end before. Comments keep the connection warm and find clients
+ * whose machine has vanished: half a minute later. A client that comes back says the last id it has
+ * (Last-Event-ID, or ?after=) to any node, and misses nothing that is still kept; what is not is
+ * told as a gap. */
+#include "node/admin/api/events.h"
+
+#include "base/mem.h"
+#include "node/admin/api/api_i.h"
+#include "node/admin/webhooks/event.h"
+
+#define EVENTS_PART_MAX 64
+#define EVENTS_LIST_MAX 1000
+#define EVENTS_BEAT_MS  10000
+#define EVENTS_DEAD_MS  20000 /* A client whose machine acknowledges nothing for so long is gone. */
+
+/* --- raft loop --- */
+
+void events_init(struct events *e)
+{
+    list_init(&e->watchers);
+}
+
+/* Up to EVENTS_PART_MAX as text/event-stream; what is gone already is said in their place. */
+static bool events_gather(struct call *c, const struct fsm *f)
+{
+    struct event_view e;
+    struct jsonw w;
+
+    for (int i = 0; i < EVENTS_PART_MAX && fsm_event_next(f, c->after, &e); i++) {
+        if (e.no != c->after + 1) {
+            buf_printf(&c->out, "event: gap\ndata: {\"from\":\"%llu\",\"to\":\"%llu\"}\n\n",
+                       (unsigned long long)c->after + 1, (unsigned long long)e.no - 1);
+        }
+        c->after = e.no;
+        buf_printf(&c->out, "id: %llu\nevent: %s\ndata: ", (unsigned long long)e.no,
+                   event_type(&e));
+        jsonw_init(&w, &c->out);
+        event_json(&e, &w);
+        buf_add_str(&c->out, "\n\n");
+    }
+    return c->out.n > 0;
+}
+
+static void events_take(struct letter *l);
+
+static void events_give_back(struct call *c)
+{
+    c->letter.deliver = events_take;
+    mailbox_send(c->api->mailbox, &c->letter);
+}
+
+static void events_ask(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+    struct events *all = c->api->cfg.events;
+
+    if (atomic_load(&c->gone) || events_gather(c, consensus_fsm(c->api->cfg.consensus))) {
+        events_give_back(c);
+    } else {
+        list_push_back(&all->watchers, &c->watch);
+    }
+}
+
+void events_on_applied(struct events *e)
+{
+    LIST_EACH_SAFE (it, &e->watchers) {
+        struct call *c = LIST_ENTRY(it, struct call, watch);
+        if (events_gather(c, consensus_fsm(c->api->cfg.consensus))) {
+            list_remove(it);
+            events_give_back(c);
+        }
+    }
+}
+
+/* --- clients that leave --- */
+
+struct events_leave {
+    struct letter letter;
+    struct api *api;
+};
+
+static void events_left(struct letter *l)
+{
+    struct events_leave *leave = CONTAINER_OF(l, struct events_leave, letter);
+    struct api *a = leave->api;
+
+    mem_free(leave);
+    api_call_ended(a);
+}
+
+static void events_call_back(struct letter *l)
+{
+    struct events_leave *leave = CONTAINER_OF(l, struct events_leave, letter);
+
+    LIST_EACH_SAFE (it, &leave->api->cfg.events->watchers) {
+        struct call *c = LIST_ENTRY(it, struct call, watch);
+        if (c->api == leave->api && atomic_load(&c->gone)) {
+            list_remove(it);
+            events_give_back(c);
+        }
+    }
+    leave->letter.deliver = events_left;
+    mailbox_send(leave->api->mailbox, &leave->letter);
+}
+
+bool events_on_close(struct call *c)
+{
+    struct events_leave *leave;
+
+    timer_stop(&c->beat);
+    if (!c->away) {
+        return false;
+    }
+    leave = mem_zalloc(sizeof *leave);
+    leave->api = c->api;
+    leave->letter.deliver = events_call_back;
+    c->api->n_calls++;
+    atomic_store(&c->gone, true);
+    mailbox_send(c->api->cfg.raft_mailbox, &leave->letter);
+    return true;
+}
+
+/* --- worker --- */
+
+static bool events_send(struct call *c, struct slice text)
+{
+    struct chunkq q;
+    bool more;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, text.p, text.n);
+    more = exchange_send(c->exchange, &q);
+    chunkq_deinit(&q);
+    return more;
+}
+
+static void events_beat(struct timer *t)
+{
+    struct call *c = CONTAINER_OF(t, struct call, beat);
+
+    (void)events_send(c, SLICE(": still here\n\n"));
+    timer_start(&c->beat, EVENTS_BEAT_MS);
+}
+
+static void events_ask_more(struct call *c)
+{
+    c->away = true;
+    c->letter.deliver = events_ask;
+    mailbox_send(c->api->cfg.raft_mailbox, &c->letter);
+}
+
+/* What has come is sent; more is asked for once the client has room for it. */
+static void events_pass_on(struct call *c)
+{
+    bool more = c->out.n == 0 || events_send(c, buf_slice(&c->out));
+
+    buf_clear(&c->out);
+    if (more) {
+        events_ask_more(c);
+    }
+}
+
+void events_on_writable(struct call *c)
+{
+    if (!c->away) {
+        events_ask_more(c);
+    }
+}
+
+static void events_take(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+
+    c->away = false;
+    if (c->exchange == NULL) {
+        call_free(c);
+    } else {
+        events_pass_on(c);
+    }
+}
+
+static void events_begin(struct call *c)
+{
+    struct headers h;
+
+    headers_init(&h, exchange_arena(c->exchange));
+    headers_add_str(&h, "content-type", "text/event-stream");
+    headers_add_str(&h, "cache-control", "no-store");
+    exchange_respond(c->exchange, 200, &h, -1);
+    exchange_watch(c->exchange, EVENTS_DEAD_MS);
+    timer_init(&c->beat, c->api->cfg.loop, events_beat);
+    timer_start(&c->beat, EVENTS_BEAT_MS);
+    c->follows = true;
+    (void)events_send(c, SLICE(": events of this cluster\n\n"));
+    events_pass_on(c);
+}
+
+static void events_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+
+    c->after = c->after == UINT64_MAX ? fsm_event_last(f) : c->after;
+    (void)events_gather(c, f);
+    call_stream(c, events_begin);
+}
+
+static void events_list(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct event_view e;
+    struct jsonw w;
+    size_t limit;
+
+    if (!page_limit(c, EVENTS_LIST_MAX, &limit)) {
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < limit && fsm_event_next(f, c->after, &e); i++) {
+        event_json(&e, &w);
+        c->after = e.no;
+    }
+    jsonw_arr_end(&w);
+    if (fsm_event_next(f, c->after, &e)) {
+        jsonw_ku64(&w, "next", c->after);
+    }
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+/* ?follow=false: a list, oldest first. Else a stream, which begins after the id that is named, or
+ * with what comes next. */
+void events_get(struct call *c)
+{
+    const struct headers *h = &exchange_request(c->exchange)->headers;
+    bool list = slice_eq(call_param(c, "follow"), SLICE("false"));
+    struct slice after = call_param(c, "after");
+
+    after = after.n > 0 ? after : headers_get(h, "last-event-id");
+    c->after = list ? 0 : UINT64_MAX;
+    if (after.n > 0 && scan_u64(after, INT64_MAX, &c->after) != 0) {
+        call_refuse(c, 400, "invalid_request", "after: expected the id of an event.");
+        return;
+    }
+    if (list) {
+        call_to_raft(c, events_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
+    } else {
+        call_to_raft(c, events_run, false);
+    }
+}
+
+/* --- webhooks --- */
+
+static void events_webhook_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    uint64_t told, last = fsm_event_last(f);
+    struct jsonw w;
+
+    if (!fsm_hook(f, c->if_match, &told)) {
+        call_error(c, 404, "not_found", "There is no webhook %.*s.", SLICE_FMT(c->if_match));
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->if_match);
+    jsonw_ku64(&w, "told", told);
+    jsonw_ku64(&w, "newest", last);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void events_webhook(struct call *c, struct slice name)
+{
+    c->if_match = name; /* Kept here, as budgets_status() does. */
+    call_to_raft(c, events_webhook_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}

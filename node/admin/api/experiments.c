@@ -1,0 +1,184 @@
+/* POST datasets/NAME/experiments begins an experiment for each variant, on this node
+ * (node/telemetry/evals):
+ *
+ *   {"key": K, "variants": [{"prompt": "hello@2", "model": M, "name": N}], "evaluators": [E]}
+ *   202 {"ids": [...]}
+ *
+ * What can be known to be wrong is refused before anything is spent. */
+#include "node/admin/api/api_i.h"
+#include "node/telemetry/evals/eval.h"
+#include "node/telemetry/formats/report.h"
+#include "node/telemetry/query/look.h"
+
+#define EXPERIMENTS_TEXT_BYTES 256
+
+struct experiments { /* In the call's arena. */
+    struct look look;
+    struct call *call;
+    struct eval_plan plans[REPORT_COLUMNS_MAX];
+    size_t n;
+};
+
+static void experiments_found(struct look *l)
+{
+    struct experiments *x = CONTAINER_OF(l, struct experiments, look);
+    size_t n = report_items(l->rows, l->n);
+    struct call *c = x->call;
+    char id[EVAL_ID_CHARS + 1];
+    struct jsonw w;
+
+    if (n == 0 || n > EVAL_ITEMS_MAX || l->more) {
+        look_end(l);
+        call_refuse(c, 400, "invalid_request",
+                    "An experiment takes 1 to %d items; the dataset has %zu items.", EVAL_ITEMS_MAX,
+                    n);
+        return;
+    }
+    if (!eval_has_room(c->api->cfg.eval, x->n)) {
+        look_end(l);
+        call_refuse(c, 503, "overloaded",
+                    "This node stops, or runs too many experiments (%d at most).",
+                    EVAL_EXPERIMENTS_MAX);
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "ids");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < x->n; i++) {
+        eval_experiment(c->api->cfg.eval, &x->plans[i], l->rows, n, id);
+        jsonw_str(&w, id);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    look_end(l);
+    call_reply(c, 202);
+}
+
+/* --- raft loop; false: answered --- */
+
+static struct slice experiments_text(struct call *c, yyjson_val *obj, const char *key)
+{
+    return arena_slice(&c->arena, json_slice(yyjson_obj_get(obj, key)));
+}
+
+/* The resource that @name means to @key: its team's own comes first, also by an alias. */
+static struct slice experiments_meant(struct call *c, struct slice key, struct slice name)
+{
+    const struct view *v = gov_newest(c->api->cfg.gov);
+    const struct view_key *k = v != NULL ? view_key_find(v, key) : NULL;
+    const struct view_prompt *p = k != NULL ? view_prompt_find(v, k, name) : NULL;
+
+    return p != NULL ? arena_slice(&c->arena, p->name) : name;
+}
+
+/* A label may move while the experiment runs, so its version is named instead. */
+static bool experiments_pin(struct call *c, struct slice key, struct slice *prompt)
+{
+    size_t at = slice_find(*prompt, '@');
+    struct slice name = experiments_meant(c, key, slice_of(prompt->p, at));
+    const struct spec_prompt_text *text;
+    struct spec s;
+
+    if (!datasets_spec(c, KIND_PROMPT, name, &s)) {
+        return false;
+    }
+    text = prompt_version(
+        &s.prompt, at < prompt->n ? slice_of(prompt->p + at + 1, prompt->n - at - 1) : SLICE(""));
+    if (text == NULL) {
+        call_error(c, 404, "not_found", "There is no prompt version %.*s.", SLICE_FMT(*prompt));
+        return false;
+    }
+    *prompt = slice_str(arena_printf(&c->arena, "%.*s@%lld", SLICE_FMT(name), (long long)text->no));
+    return true;
+}
+
+static bool experiments_variant(struct call *c, yyjson_val *v, struct eval_plan *p)
+{
+    struct sample_target *to = &p->target;
+
+    to->prompt = experiments_text(c, v, "prompt");
+    to->model = experiments_text(c, v, "model");
+    p->name = experiments_text(c, v, "name");
+    if (to->prompt.n + to->model.n == 0 || to->model.n > EXPERIMENTS_TEXT_BYTES ||
+        p->name.n > EXPERIMENTS_TEXT_BYTES) {
+        call_error(c, 400, "invalid_request",
+                   "A variant has a prompt, a model or both; names have at most %d bytes.",
+                   EXPERIMENTS_TEXT_BYTES);
+        return false;
+    }
+    if (to->prompt.n > 0 && !experiments_pin(c, p->key, &to->prompt)) {
+        return false;
+    }
+    if (p->name.n == 0) {
+        p->name = slice_trim(slice_str(
+            arena_printf(&c->arena, "%.*s %.*s", SLICE_FMT(to->prompt), SLICE_FMT(to->model))));
+    }
+    return true;
+}
+
+static bool experiments_read(struct call *c, yyjson_val *root, struct experiments *x)
+{
+    yyjson_val *variants = yyjson_obj_get(root, "variants"), *one;
+    yyjson_val *judges = yyjson_obj_get(root, "evaluators");
+    struct eval_plan plan = {.dataset = c->wanted, .key = experiments_text(c, root, "key")};
+    struct spec s;
+    size_t i, n;
+
+    x->n = yyjson_arr_size(variants);
+    if (plan.key.n == 0 || x->n == 0 || x->n > REPORT_COLUMNS_MAX ||
+        yyjson_arr_size(judges) > EVAL_JUDGES_MAX ||
+        yyjson_obj_size(root) != 2u + yyjson_is_arr(judges)) {
+        call_error(c, 400, "invalid_request",
+                   "Expected a JSON object with key, 1 to %d variants and up to %d evaluators.",
+                   REPORT_COLUMNS_MAX, EVAL_JUDGES_MAX);
+        return false;
+    }
+    if (slice_starts(plan.key, SLICE("qk-"))) { /* It must not be repeated in a message. */
+        call_error(c, 400, "invalid_request", "key: expected the name of a key, not its secret.");
+        return false;
+    }
+    if (!datasets_spec(c, KIND_KEY, plan.key, &s) ||
+        !datasets_spec(c, KIND_DATASET, c->wanted, &s)) {
+        return false;
+    }
+    plan.team = s.dataset.team;
+    yyjson_arr_foreach(judges, i, n, one)
+    {
+        struct slice name = arena_slice(&c->arena, json_slice(one));
+
+        if (!datasets_spec(c, KIND_EVALUATOR, name, &s)) {
+            return false;
+        }
+        plan.judges[plan.n_judges++] = (struct eval_judge){name, s.evaluator};
+    }
+    yyjson_arr_foreach(variants, i, n, one)
+    {
+        x->plans[i] = plan;
+        if (!experiments_variant(c, one, &x->plans[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void experiments_run(struct call *c)
+{
+    struct experiments *x = arena_zalloc(&c->arena, sizeof *x);
+    yyjson_doc *doc = NULL;
+
+    x->call = c;
+    (void)json_parse(buf_slice(&c->body), &doc, NULL);
+    if (experiments_read(c, yyjson_doc_get_root(doc), x)) {
+        look_begin(&x->look, c->api->cfg.finder,
+                   slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
+                                          SLICE_FMT(c->wanted), SLICE_FMT(x->plans[0].team))),
+                   0, c->api->mailbox, experiments_found);
+    }
+    yyjson_doc_free(doc);
+}
+
+void experiments_post(struct call *c, struct slice dataset)
+{
+    datasets_call(c, dataset, experiments_run);
+}

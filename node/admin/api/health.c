@@ -1,0 +1,187 @@
+/* How every provider and model answers, by what all nodes told of the last ten seconds. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "node/admin/api/api_i.h"
+#include "node/gov/health/health.h"
+
+static const char *health_state(const struct breaker *b)
+{
+    static const char *const names[] = {
+        [BREAKER_OPEN] = "open", [BREAKER_PROBING] = "probing", [BREAKER_RAMP] = "recovering"};
+
+    return names[b->stage];
+}
+
+/* In a word, where this node is: for tables, and for who watches one of them. */
+static const char *health_word(const struct fsm *f, struct slice region,
+                               const struct health_record *r, uint64_t now_us)
+{
+    struct slice cell = slice_of(r->name, r->name_n);
+    const struct breaker *b = breaker_of(f, cell, NULL);
+
+    while (b != NULL && !slice_eq(b->region, region)) {
+        b = breaker_of(f, cell, b);
+    }
+
+    if (atomic_load(&r->cool_until_us) > now_us) {
+        return "paused";
+    }
+    if (atomic_load(&r->down)) {
+        return "down";
+    }
+    if (b != NULL) {
+        return health_state(b);
+    }
+    return atomic_load(&r->ill_until_us) != 0 ? "failing here" : "ok";
+}
+
+/* For tables: the names of the regions that keep away. */
+static void health_where(struct jsonw *w, const struct fsm *f, struct slice cell)
+{
+    struct buf names;
+
+    buf_init(&names, NAME_BYTES_MAX);
+    for (const struct breaker *b = NULL; (b = breaker_of(f, cell, b)) != NULL;) {
+        if (names.n > 0 && b->region.n > 0) {
+            buf_add_str(&names, ", ");
+        }
+        buf_add_slice(&names, b->region);
+    }
+    jsonw_kslice(w, "regions", buf_slice(&names));
+    buf_deinit(&names);
+}
+
+static void health_regions(struct jsonw *w, const struct fsm *f, struct slice cell)
+{
+    jsonw_key(w, "open_in");
+    jsonw_arr(w);
+    for (const struct breaker *b = NULL; (b = breaker_of(f, cell, b)) != NULL;) {
+        int64_t left_ms = b->until_ms - fsm_now_ms(f);
+        jsonw_obj(w);
+        jsonw_kslice(w, "region", b->region);
+        jsonw_kstr(w, "state", health_state(b));
+        jsonw_ku64(w, "trips", b->trips);
+        jsonw_kslice(w, "probed_by", breaker_owner(f, b));
+        jsonw_ki64(w, "next_ms", left_ms > 0 ? left_ms : 0);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+/* "50% 500, 42 s": what is rehearsed; "" nothing. Read again when the provider is another one. */
+struct health_drill {
+    char provider[NAME_BYTES_MAX + 1], text[64];
+};
+
+static const char *health_drill(struct call *c, struct slice cell, struct health_drill *d)
+{
+    static const char words[] = SPEC_FAULT_WORDS;
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct slice provider = slice_of(cell.p, slice_find(cell, '/')), rest = SLICE(words), word;
+    struct errmsg err;
+    struct resource r;
+    struct spec s;
+    int64_t left_ms;
+
+    if (slice_eq(provider, slice_str(d->provider))) {
+        return d->text;
+    }
+    d->text[0] = 0;
+    if (!slice_copy_str(provider, d->provider, sizeof d->provider) ||
+        !fsm_get(f, KIND_PROVIDER, provider, &r) ||
+        spec_parse(KIND_PROVIDER, provider, r.spec, &c->arena, &s, &err) != 0) {
+        return d->text;
+    }
+    left_ms = s.provider.drill.until_ms - fsm_now_ms(f);
+    if (left_ms > 0) {
+        for (int i = 0; i <= s.provider.drill.fault; i++) {
+            word = scan_word(&rest);
+        }
+        (void)snprintf(d->text, sizeof d->text, "%lld%% %.*s, %lld s",
+                       (long long)s.provider.drill.percent, SLICE_FMT(word),
+                       (long long)((left_ms + 999) / 1000));
+    }
+    return d->text;
+}
+
+static int health_by_name(const void *a, const void *b)
+{
+    const struct health_record *x = *(struct health_record *const *)a;
+    const struct health_record *y = *(struct health_record *const *)b;
+
+    return slice_cmp(slice_of(x->name, x->name_n), slice_of(y->name, y->name_n));
+}
+
+/* Gives how many; *@ret is the caller's to free. */
+static size_t health_sorted(struct health *h, struct health_record ***ret)
+{
+    struct health_record **list = mem_alloc(HEALTH_SLOTS * sizeof *list), *r;
+    size_t n = 0;
+
+    for (size_t i = 0; (r = health_next(h, &i)) != NULL;) {
+        list[n++] = r;
+    }
+    qsort(list, n, sizeof *list, health_by_name);
+    *ret = list;
+    return n;
+}
+
+static void health_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct member *me = fsm_member(f, slice_str(c->api->cfg.node_name));
+    struct slice here = me != NULL ? me->region : SLICE("");
+    struct health *h = gov_health_of(c->api->cfg.gov);
+    uint64_t now_us = clock_mono_us(loop_clock(c->api->cfg.loop));
+    struct health_drill drill = {"", ""};
+    struct health_record **list;
+    struct page page;
+    struct jsonw w;
+    size_t n;
+
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
+    n = health_sorted(h, &list);
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < n; i++) {
+        const struct health_record *r = list[i];
+        struct slice name = slice_of(r->name, r->name_n);
+        if (slice_cmp(name, page.after) <= 0) {
+            continue;
+        }
+        if (!page_take(&page, name)) {
+            break;
+        }
+        uint64_t cool_us = atomic_load(&r->cool_until_us);
+        struct health_sums sums = health_sums(r, now_us);
+        jsonw_obj(&w);
+        jsonw_kslice(&w, "name", name);
+        jsonw_kstr(&w, "state", health_word(f, here, r, now_us));
+        jsonw_ku64(&w, "good", sums.good);
+        jsonw_ku64(&w, "bad", sums.bad);
+        jsonw_ku64(&w, "pause_ms", cool_us > now_us ? (cool_us - now_us) / 1000 : 0);
+        jsonw_kbool(&w, "failing_here", atomic_load(&r->ill_until_us) != 0);
+        jsonw_kbool(&w, "checked_here", atomic_load(&r->check.ours_us) > now_us);
+        jsonw_ku64(&w, "first_ms", atomic_load(&r->first_us) / 1000);
+        jsonw_kstr(&w, "drill", health_drill(c, name, &drill));
+        health_where(&w, f, name);
+        health_regions(&w, f, name);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    page_end(&page, &w);
+    jsonw_obj_end(&w);
+    mem_free(list);
+    call_answer(c, 200);
+}
+
+void health_status(struct call *c)
+{
+    call_to_raft(c, health_run, false);
+}

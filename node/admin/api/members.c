@@ -1,0 +1,224 @@
+/* What an operator wants of the members: add, promote, demote, remove, transfer. A wish is a
+ * command of the log; the leader carries it out as it becomes possible (raft/cluster/members.c),
+ * and `cluster` shows how far it is. */
+#include "base/check.h"
+#include "base/limits.h"
+#include "node/admin/api/api_i.h"
+#include "raft/state/spec.h"
+
+#define MEMBERS_SILENT_MS 3000
+
+struct members_action {
+    const char *name;
+    enum member_wish wish; /* WISH_NONE: the body's role. */
+    bool invite;
+    void (*run)(struct call *c);
+};
+
+static const char *const members_wishes[WISH_N_] = {"auto", "auto", "voter", "standby", "leave"};
+
+const char *members_wish_text(enum member_wish w)
+{
+    return members_wishes[w];
+}
+
+/* --- on the raft loop --- */
+
+static void members_done(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+    struct jsonw w;
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->member);
+    jsonw_kstr(&w, "wish", members_wish_text(c->wish));
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void members_submit(struct call *c)
+{
+    struct cmd cmd = {.type = CMD_MEMBER};
+
+    cmd.member.name = c->member;
+    cmd.member.wish = c->wish;
+    cmd.member.invite = c->invite;
+    if (call_submit(c, &cmd, members_done) != 0) {
+        call_error(c, 400, "invalid_request", "The name is too long.");
+    }
+}
+
+/* Without this voter, would those that are left and answer us be a majority? The leader looks again
+ * and waits; here it is said at once. */
+static bool members_is_needed(struct call *c)
+{
+    struct consensus_peer peers[MEMBERS_MAX];
+    size_t n = consensus_peers(c->api->cfg.consensus, peers, MEMBERS_MAX);
+    unsigned voters = 0, reachable = 0;
+    bool votes = false;
+
+    for (size_t i = 0; i < n; i++) {
+        bool voter = slice_eq(slice_str(peers[i].role), SLICE("voter"));
+        if (slice_eq(peers[i].name, c->member)) {
+            votes = voter;
+        } else if (voter) {
+            voters++;
+            reachable += peers[i].connected;
+        }
+    }
+    if (!votes || reachable * 2 > voters) {
+        return false;
+    }
+    if (voters == 0) {
+        call_error(c, 409, "conflict", "%.*s is the only voter: promote another member first.",
+                   SLICE_FMT(c->member));
+    } else {
+        call_error(
+            c, 409, "conflict",
+            "Without %.*s, %u of %u voters would be reachable: no majority. Bring the others "
+            "back, or remove those that are lost, first.",
+            SLICE_FMT(c->member), reachable, voters);
+    }
+    return true;
+}
+
+static void members_run_wish(struct call *c)
+{
+    bool less = c->wish == WISH_LEAVE || c->wish == WISH_STANDBY;
+
+    if (!less || !members_is_needed(c)) {
+        members_submit(c);
+    }
+}
+
+/* Should it lead that does not answer, nobody would: it is said at once. */
+static bool members_is_silent(struct call *c)
+{
+    struct consensus_peer peers[MEMBERS_MAX];
+    size_t n = consensus_peers(c->api->cfg.consensus, peers, MEMBERS_MAX);
+
+    for (size_t i = 0; i < n; i++) {
+        if (slice_eq(peers[i].name, c->member) && peers[i].match_known &&
+            (peers[i].heard_ms < 0 || peers[i].heard_ms > MEMBERS_SILENT_MS)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void members_transfer(struct call *c)
+{
+    int rv = consensus_transfer(c->api->cfg.consensus, c->member);
+
+    if (rv == Q_ENOTFOUND) {
+        call_error(c, 404, "not_found", "There is no voter called %.*s.", SLICE_FMT(c->member));
+    } else if (rv != 0) {
+        call_error(c, 503, "no_quorum", "There is no leader that could hand over now.");
+    } else {
+        buf_add_str(&c->out, "{\"asked\":true}");
+        call_answer(c, 202);
+    }
+}
+
+static void members_noted(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+    } else {
+        members_transfer(c);
+    }
+}
+
+/* Who leads is not in the state: that it was asked for has a record of its own, first. */
+static void members_run_transfer(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct cmd cmd = {.type = CMD_NOTE, .note = {SLICE("transfer"), SLICE("member"), c->member}};
+
+    if (members_is_silent(c)) {
+        call_error(c, 409, "conflict",
+                   "%.*s does not answer the leader: it cannot lead. `quoratectl cluster status` "
+                   "shows who can.",
+                   SLICE_FMT(c->member));
+        return;
+    }
+    if (fsm_level(f) < CMD_LEVEL_AUDIT || (c->member.n > 0 && fsm_member(f, c->member) == NULL)) {
+        members_transfer(c);
+    } else if (call_submit(c, &cmd, members_noted) != 0) {
+        call_error(c, 400, "invalid_request", "The name is too long.");
+    }
+}
+
+/* --- on the worker --- */
+
+static const struct members_action members_actions[] = {
+    {"add", WISH_NONE, true, members_run_wish},
+    {"promote", WISH_VOTER, false, members_submit},
+    {"demote", WISH_STANDBY, false, members_run_wish},
+    {"remove", WISH_LEAVE, false, members_run_wish},
+    {"transfer", WISH_NONE, false, members_run_transfer},
+};
+
+static const struct members_action *members_find(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(members_actions); i++) {
+        if (slice_eq(name, slice_str(members_actions[i].name))) {
+            return &members_actions[i];
+        }
+    }
+    return NULL;
+}
+
+/* {"name": NAME, "role": "auto" | "voter" | "standby"} */
+static bool members_read(struct call *c)
+{
+    yyjson_doc *doc = NULL;
+    struct slice role;
+
+    if (c->body.n > 0 && json_parse(buf_slice(&c->body), &doc, NULL) != 0) {
+        return false;
+    }
+    c->member =
+        arena_slice(&c->arena, json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "name")));
+    role = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "role"));
+    c->wish = role.n == 0 ? WISH_AUTO : WISH_N_;
+    for (int w = WISH_AUTO; w <= WISH_STANDBY; w++) {
+        if (slice_eq(role, slice_str(members_wishes[w]))) {
+            c->wish = (enum member_wish)w;
+        }
+    }
+    yyjson_doc_free(doc);
+    return c->wish != WISH_N_;
+}
+
+void members_post(struct call *c, struct slice action)
+{
+    const struct members_action *a = members_find(action);
+    struct errmsg err = {{0}};
+
+    if (a == NULL) {
+        call_refuse(c, 404, "not_found",
+                    "A cluster's members are changed by add, promote, demote, remove, transfer.");
+        return;
+    }
+    if (!members_read(c) || c->member.n > NAME_BYTES_MAX ||
+        (c->member.n == 0 && a->run != members_run_transfer)) {
+        call_refuse(c, 400, "invalid_request",
+                    "Expected {\"name\": NAME}; add also takes \"role\": auto, voter or standby.");
+        return;
+    }
+    if (a->invite && spec_check_name(KIND_TEAM, c->member, &err) != 0) { /* As in its file. */
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+        return;
+    }
+    c->wish = a->wish != WISH_NONE ? a->wish : c->wish;
+    c->invite = a->invite;
+    call_to_raft(c, a->run, false);
+}

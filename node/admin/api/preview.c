@@ -1,0 +1,70 @@
+/* What a change would come to, without making it: `quoratectl diff`. The state machine itself
+ * decides, on a copy, so that what is refused here is what apply refuses. */
+#include "node/admin/api/advice.h"
+#include "node/admin/api/api_i.h"
+
+static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
+                         const struct fsm *f, const struct cmd_resource_op *op)
+{
+    struct resource r;
+    struct buf spec;
+
+    jsonw_key(w, key);
+    if (!fsm_get(f, op->kind, op->name, &r)) {
+        jsonw_null(w);
+        return;
+    }
+    buf_init(&spec, SPEC_BYTES_MAX * 2);
+    resources_show(c, &r, &spec);
+    jsonw_raw(w, buf_slice(&spec));
+    buf_deinit(&spec);
+}
+
+static void preview_write(struct call *c, const struct fsm *before, const struct fsm *after)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_ku64(&w, "revision", fsm_revision(before));
+    jsonw_ku64(&w, "applied", c->n_ops);
+    jsonw_key(&w, "resources");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < c->n_ops; i++) {
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "kind", kind_name(c->ops[i].kind));
+        jsonw_kslice(&w, "name", c->ops[i].name);
+        preview_spec(c, &w, "was", before, &c->ops[i]);
+        preview_spec(c, &w, "spec", after, &c->ops[i]);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    advice_write(after, c->ops, c->within.n > 0 ? 0 : c->n_ops, gov_secrets(c->api->cfg.gov), &w);
+    jsonw_obj_end(&w);
+}
+
+void preview_run(struct call *c)
+{
+    const struct fsm *now = consensus_fsm(c->api->cfg.consensus);
+    struct cmd cmd = {.type = CMD_RESOURCES};
+    struct fsm_result result;
+    struct fsm *after;
+
+    if (!subtree_may_change(c)) {
+        return;
+    }
+    cmd.resources.ops = c->ops;
+    cmd.resources.n = c->n_ops;
+    if (!c->parts && cmd_encode(&cmd, &c->cmd) != 0) {
+        call_too_large(c);
+        return;
+    }
+    after = fsm_try(now, &cmd, &result);
+    if (result.status != 0) {
+        call_result(c, &result);
+    } else {
+        preview_write(c, now, after);
+        call_answer(c, 200);
+    }
+    fsm_free(after);
+}

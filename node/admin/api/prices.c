@@ -1,0 +1,104 @@
+/* GET prices: what the models cost that somebody has spoken of, and who says so. ?used= names more:
+ * "openai/gpt-5,sim/echo". */
+#include "base/clock.h"
+#include "base/money.h"
+#include "base/strmap.h"
+#include "node/admin/api/api_i.h"
+#include "node/gov/view/view.h"
+
+#define PRICES_DAY_MS 86400000
+
+struct prices_told {
+    struct call *c;
+    struct jsonw w;
+    struct strmap seen;
+    int64_t now_ms;
+};
+
+static void prices_amount(struct jsonw *w, const char *key, int64_t pusd)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    jsonw_kstr(w, key, amount_text(pusd, 6, text));
+}
+
+static void prices_source(struct prices_told *t, const struct spec_model *m)
+{
+    char day[16];
+    int64_t ms;
+
+    jsonw_kslice(&t->w, "source", m->source.n > 0 ? m->source : SLICE("model"));
+    if (slice_copy_str(m->date, day, sizeof day) && civil_parse(day, &ms) == 0) {
+        jsonw_kslice(&t->w, "date", m->date);
+        jsonw_ki64(&t->w, "age_days", t->now_ms > ms ? (t->now_ms - ms) / PRICES_DAY_MS : 0);
+    }
+}
+
+static void prices_tell(void *arg, struct slice provider, struct slice model,
+                        const struct spec_model *m)
+{
+    struct prices_told *t = arg;
+    char *name = arena_printf(&t->c->arena, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(model));
+
+    if (strmap_put(&t->seen, slice_str(name), t) != NULL) {
+        return;
+    }
+    m = view_model_now(m, t->now_ms);
+    jsonw_obj(&t->w);
+    jsonw_kstr(&t->w, "name", name);
+    if (m != NULL) {
+        prices_amount(&t->w, "input_usd_per_mtok", m->price.input_pusd);
+        prices_amount(&t->w, "output_usd_per_mtok", m->price.output_pusd);
+        if (m->max_input_tokens > 0) {
+            jsonw_ki64(&t->w, "max_input_tokens", m->max_input_tokens);
+        }
+        if (m->max_output_tokens > 0) {
+            jsonw_ki64(&t->w, "max_output_tokens", m->max_output_tokens);
+        }
+        prices_source(t, m);
+    }
+    jsonw_obj_end(&t->w);
+}
+
+static void prices_used(struct prices_told *t, const struct view *v)
+{
+    struct slice rest = call_param(t->c, "used");
+
+    while (rest.n > 0) {
+        size_t end = slice_find(rest, ','), slash;
+        struct slice name = slice_of(rest.p, end);
+        slash = slice_find(name, '/');
+        if (slash < name.n) {
+            struct slice provider = slice_of(name.p, slash);
+            struct slice model = slice_of(name.p + slash + 1, name.n - slash - 1);
+            prices_tell(t, provider, model, view_model_find(v, provider, model, t->now_ms));
+        }
+        end += end < rest.n;
+        rest = slice_of(rest.p + end, rest.n - end);
+    }
+}
+
+static void prices_run(struct call *c)
+{
+    const struct view *v = gov_view_here(c->api->cfg.gov);
+    struct prices_told t = {.c = c, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
+
+    strmap_init(&t.seen);
+    jsonw_init(&t.w, &c->out);
+    jsonw_obj(&t.w);
+    jsonw_key(&t.w, "items");
+    jsonw_arr(&t.w);
+    if (v != NULL) {
+        view_prices_each(v, prices_tell, &t);
+        prices_used(&t, v);
+    }
+    jsonw_arr_end(&t.w);
+    jsonw_obj_end(&t.w);
+    strmap_deinit(&t.seen);
+    call_answer(c, 200);
+}
+
+void prices_get(struct call *c)
+{
+    call_to_raft(c, prices_run, false);
+}

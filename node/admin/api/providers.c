@@ -1,0 +1,422 @@
+/* Providers as this node has them: what they are asked with, and whether they take it.
+ *
+ * A test costs nothing: a list of models is asked for, or where there is none an empty request,
+ * which is refused as such by who has taken the credential. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/admin/api/api_i.h"
+#include "node/llm/provider/pass.h"
+#include "node/llm/provider/provider.h"
+
+#define PROVIDERS_LIST_BYTES_MAX (4u << 20)
+
+/* --- status --- */
+
+static const char *providers_state(struct pass *p, uint64_t now_us, int64_t now_ms, const char *why)
+{
+    if (p->broken != NULL) {
+        return "unusable";
+    }
+    if (atomic_load(&p->refused) != 0) {
+        return pass_rests(p, now_us) ? "refused" : "was refused";
+    }
+    if (!atomic_load(&p->ready) || (p->ends_ms != 0 && p->ends_ms <= now_ms)) {
+        return why[0] != 0 ? "failing" : "waiting";
+    }
+    return "ok";
+}
+
+static void providers_pass(struct call *c, struct slice name, struct pass *p, struct jsonw *w)
+{
+    uint64_t now_us = clock_mono_us(loop_clock(c->api->cfg.loop));
+    int64_t now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop));
+    char why[PASS_WHY_BYTES], ends[CIVIL_TEXT_BYTES];
+    int refused = atomic_load(&p->refused);
+
+    pass_why(p, why);
+    jsonw_obj(w);
+    jsonw_kslice(w, "provider", name);
+    jsonw_kstr(w, "credential", p->from);
+    jsonw_kstr(w, "state", providers_state(p, now_us, now_ms, why));
+    if (p->ends_ms != 0) { /* Written on this loop alone. */
+        civil_text(p->ends_ms, ends);
+        jsonw_kstr(w, "ends", ends);
+    }
+    if (p->broken != NULL || why[0] != 0) {
+        jsonw_kstr(w, "why", p->broken != NULL ? p->broken : why);
+    } else if (refused != 0) {
+        (void)snprintf(why, sizeof why, "the provider answered %d", refused);
+        jsonw_kstr(w, "why", why);
+    }
+    jsonw_obj_end(w);
+}
+
+static void providers_run_status(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct view *v = gov_newest(c->api->cfg.gov);
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (struct resource r = {0}; v != NULL && fsm_next(f, KIND_PROVIDER, &r);) {
+        const struct view_provider *p = view_provider_find(v, r.name);
+        for (size_t i = 0; p != NULL && i < p->n_passes; i++) {
+            providers_pass(c, p->name, p->passes[i], &w);
+        }
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void providers_status(struct call *c)
+{
+    call_to_raft(c, providers_run_status, false);
+}
+
+/* --- test: what is asked --- */
+
+struct providers_question {
+    const char *method, *target;
+    bool lists; /* The answer is a list of models. */
+};
+
+static struct slice providers_or(struct slice model, const char *otherwise)
+{
+    return model.n > 0 ? model : slice_str(otherwise);
+}
+
+static const char *providers_gemini(const struct view_provider *p, struct slice model,
+                                    struct arena *a, bool *ret_lists)
+{
+    struct slice base = slice_str(p->url.path);
+
+    if (slice_search(base, SLICE("/publishers/")) < base.n) { /* Vertex has no list there. */
+        return provider_gemini.target(a, base, providers_or(model, "gemini-2.5-flash"), false,
+                                      "countTokens");
+    }
+    *ret_lists = true;
+    if (slice_ends(base, SLICE("/openai"))) {
+        base.n -= 7;
+    }
+    return arena_printf(a, "%.*s%s/models?pageSize=1000", SLICE_FMT(base),
+                        slice_search(base, SLICE("/v1")) < base.n ? "" : "/v1beta");
+}
+
+static const char *providers_anthropic(const struct view_provider *p, struct slice model,
+                                       struct arena *a, bool *ret_lists)
+{
+    if (p->form == VIEW_FORM_VERTEX) {
+        model = providers_or(model, "claude-sonnet-4-5");
+        return arena_printf(a, "%s/models/%.*s:rawPredict", p->url.path, SLICE_FMT(model));
+    }
+    if (p->form == VIEW_FORM_INVOKE) {
+        model = providers_or(model, "anthropic.claude-sonnet-4-5-20250929-v1:0");
+        return arena_printf(a, "%s/%.*s/invoke", p->url.path,
+                            SLICE_FMT(provider_escape(a, model, "")));
+    }
+    *ret_lists = true;
+    return arena_printf(a, "%s/v1/models?limit=1000", p->url.path);
+}
+
+static struct providers_question providers_question(const struct view_provider *p,
+                                                    struct slice model, struct arena *a)
+{
+    struct providers_question q = {.lists = false};
+    struct slice version = p->spec.api_version;
+
+    switch (p->spec.dialect) {
+    case SPEC_DIALECT_GEMINI:
+        q.target = providers_gemini(p, model, a, &q.lists);
+        break;
+    case SPEC_DIALECT_ANTHROPIC:
+        q.target = providers_anthropic(p, model, a, &q.lists);
+        break;
+    case SPEC_DIALECT_BEDROCK:
+        q.target = provider_bedrock.target(
+            a, slice_str(p->url.path), providers_or(model, "amazon.nova-micro-v1:0"), false, NULL);
+        break;
+    case SPEC_DIALECT_OPENAI:
+    case SPEC_DIALECT_SIM:
+        q.lists = true;
+        q.target = arena_printf(a, "%s/models%s%.*s", p->url.path,
+                                version.n > 0 ? "?api-version=" : "", SLICE_FMT(version));
+        if (p->form == VIEW_FORM_COHERE) { /* Its list has no second version. */
+            q.target = arena_printf(a, "%.*s1/models?page_size=1000", (int)strlen(p->url.path) - 1,
+                                    p->url.path);
+        }
+        break;
+    }
+    q.method = q.lists ? "GET" : "POST";
+    return q;
+}
+
+/* --- test: what the answer means --- */
+
+static struct slice providers_id(yyjson_val *item)
+{
+    struct slice id = json_slice(yyjson_obj_get(item, "id"));
+    struct slice name = json_slice(yyjson_obj_get(item, "name")); /* "models/gemini-2.5-flash" */
+
+    return id.n > 0                               ? id
+           : slice_starts(name, SLICE("models/")) ? slice_of(name.p + 7, name.n - 7)
+                                                  : name;
+}
+
+/* How many models there are; *ret_found: @model is one of them, or nobody knows. */
+static size_t providers_count(struct slice body, struct slice model, bool *ret_found)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *list, *item;
+    size_t i, n = 0, count = 0;
+
+    *ret_found = true;
+    if (json_parse_loose(body, &doc) != 0) {
+        return 0;
+    }
+    list = yyjson_doc_get_root(doc);
+    if (yyjson_is_obj(list)) {
+        yyjson_val *data = yyjson_obj_get(list, "data");
+        list = data != NULL ? data : yyjson_obj_get(list, "models");
+    }
+    *ret_found = model.n == 0 || yyjson_arr_size(list) == 0;
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        *ret_found = *ret_found || slice_eq(providers_id(item), model);
+        count++;
+    }
+    yyjson_doc_free(doc);
+    return count;
+}
+
+static const char *providers_unreached(const struct post *p, struct arena *a)
+{
+    switch (p->failure) {
+    case Q_EDNS:
+        return arena_printf(a, "the name %s is not found: is base_url right?", p->url.host);
+    case Q_ETLS:
+        return arena_printf(a,
+                            "TLS fails, %s: has the server a certificate of its own authority? "
+                            "Then give `ca`",
+                            p->why);
+    case Q_EREFUSED:
+        return arena_printf(a, "nobody answers at %s port %u: is base_url right?", p->url.host,
+                            p->url.port);
+    case Q_EPERM:
+        return arena_printf(a, "%s: set allow_private if that is meant", p->why);
+    default:
+        return arena_printf(a, "it cannot be reached: %s", p->why);
+    }
+}
+
+static const char *providers_listed(struct call *c, const struct post *p, struct slice model,
+                                    bool *ret_good)
+{
+    bool found;
+    size_t n = providers_count(buf_slice(&p->answer), model, &found);
+
+    if (slice_starts(slice_trim(buf_slice(&p->answer)), SLICE("<"))) {
+        *ret_good = false; /* Servers of web pages say 200 to any path and any credential. */
+        return "it answers with a web page: base_url may lack a part, such as /v1, or lead to a "
+               "login";
+    }
+    *ret_good = found;
+    if (!found) {
+        return arena_printf(&c->arena, "it answers, and has no model %.*s among its %zu",
+                            SLICE_FMT(model), n);
+    }
+    return n == 0 ? "it answers, and takes the credential"
+                  : arena_printf(&c->arena, "it answers, takes the credential, and has %zu model%s",
+                                 n, n == 1 ? "" : "s");
+}
+
+static const char *providers_verdict(struct call *c, const struct view_provider *v,
+                                     const struct post *p, struct slice model, bool *ret_good)
+{
+    enum dialect d = v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
+                     : v->spec.dialect == SPEC_DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC
+                     : v->spec.dialect == SPEC_DIALECT_BEDROCK   ? DIALECT_BEDROCK
+                                                                 : DIALECT_OPENAI;
+    bool lists = strcmp(p->method, "GET") == 0;
+    struct headers none;
+
+    headers_init(&none, &c->arena);
+    *ret_good = false;
+    switch (provider_classify(provider_by_dialect(d), p->status, &none, buf_slice(&p->answer))) {
+    case PROVIDER_OK:
+        return providers_listed(c, p, lists ? model : SLICE(""), ret_good);
+    case PROVIDER_AUTH:
+    case PROVIDER_FORBIDDEN:
+        return arena_printf(&c->arena,
+                            v->n_passes > 0 ? "it refuses the credential (%d)"
+                                            : "it wants a credential (%d): give api_key",
+                            p->status);
+    case PROVIDER_QUOTA:
+        return arena_printf(&c->arena, "its account is out of credit (%d)", p->status);
+    case PROVIDER_NO_MODEL:
+        if (lists) {
+            return arena_printf(&c->arena,
+                                "nothing is at %s%s (%d): base_url may lack a part, such as /v1; "
+                                "or it has no list of models",
+                                v->url.host, p->rest, p->status);
+        }
+        *ret_good = model.n == 0;
+        return model.n == 0
+                   ? "it answers, and takes the credential"
+                   : arena_printf(&c->arena, "it answers, and has no model %.*s", SLICE_FMT(model));
+    case PROVIDER_TOO_LONG:
+    case PROVIDER_FILTERED:
+    case PROVIDER_CLIENT_ERROR:
+        *ret_good = !lists;
+        return !lists ? "it answers, and takes the credential"
+                      : arena_printf(&c->arena, "it answers %d to a question for its models",
+                                     p->status);
+    case PROVIDER_RATE_LIMITED:
+    case PROVIDER_OVERLOADED:
+    case PROVIDER_FAILED:
+    case PROVIDER_BAD:
+        break;
+    }
+    return arena_printf(&c->arena, "it answers %d", p->status);
+}
+
+/* --- test: one credential after the other --- */
+
+static void providers_next(struct call *c);
+
+static void providers_say(struct call *c, const struct pass *pass, bool good, const char *says)
+{
+    jsonw_obj(&c->items);
+    jsonw_kstr(&c->items, "credential", pass != NULL ? pass->from : "none");
+    jsonw_kbool(&c->items, "good", good);
+    jsonw_kstr(&c->items, "says", says);
+    jsonw_obj_end(&c->items);
+    c->at++;
+}
+
+static const struct view_provider *providers_wanted(struct call *c)
+{
+    const struct view *v = gov_newest(c->api->cfg.gov);
+
+    return v != NULL ? view_provider_find(v, c->member) : NULL;
+}
+
+static void providers_heard(struct post *p)
+{
+    struct call *c = p->owner;
+    const struct view_provider *v = providers_wanted(c);
+    const struct pass *pass = v != NULL && c->at < v->n_passes ? v->passes[c->at] : NULL;
+    bool good = false;
+
+    if (v != NULL) {
+        const char *says = p->status == 0
+                               ? providers_unreached(p, &c->arena)
+                               : providers_verdict(c, v, p, call_param(c, "model"), &good);
+        providers_say(c, pass, good, says);
+    }
+    post_free(p);
+    providers_next(c);
+}
+
+static void providers_ask(struct call *c, const struct view_provider *v, struct pass *pass,
+                          const struct cred_grant *g)
+{
+    const struct provider *dialect =
+        provider_by_dialect(v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
+                            : v->spec.dialect == SPEC_DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC
+                            : v->spec.dialect == SPEC_DIALECT_BEDROCK   ? DIALECT_BEDROCK
+                                                                        : DIALECT_OPENAI);
+    struct post *p = post_new(c->api->cfg.poster, providers_heard, c);
+    struct providers_question q = providers_question(v, call_param(c, "model"), &p->arena);
+    bool plain = pass != NULL && view_pass_is_plain(v, pass);
+    struct headers none;
+    struct chunkq body;
+
+    headers_init(&none, &p->arena);
+    chunkq_init(&body);
+    p->method = q.method;
+    p->body = q.lists ? SLICE("") : SLICE("{}");
+    chunkq_add_copy(&body, p->body.p, p->body.n);
+    p->keeps = true;
+    p->answer_max = PROVIDERS_LIST_BYTES_MAX;
+    p->url = v->url;
+    p->url.path[0] = 0;
+    p->rest = q.target;
+    p->tls = v->tls != NULL ? tls_ctx_ref(v->tls) : NULL;
+    p->allow_private = v->spec.allow_private;
+    dialect->headers(&p->headers, plain ? g->token : SLICE(""), &none, false);
+    for (size_t i = 0; i < v->spec.n_headers; i++) {
+        headers_add(&p->headers, v->spec.headers[i].key, v->spec.headers[i].value);
+    }
+    if (pass != NULL && !plain) {
+        view_pass_show(v, pass, g, clock_wall_ms(loop_clock(c->api->cfg.loop)), slice_str(q.target),
+                       &body, &p->headers);
+    }
+    chunkq_deinit(&body);
+    post_send(p, c->api->cfg.worker);
+}
+
+static void providers_next(struct call *c)
+{
+    const struct view_provider *v = providers_wanted(c);
+    struct cred_grant grant = {.ends_ms = 0};
+
+    while (v != NULL && c->at < v->n_passes) {
+        struct pass *pass = v->passes[c->at];
+        char why[PASS_WHY_BYTES];
+        if (pass->broken == NULL &&
+            pass_take(pass, clock_wall_ms(loop_clock(c->api->cfg.loop)), &c->arena, &grant)) {
+            providers_ask(c, v, pass, &grant);
+            return;
+        }
+        pass_why(pass, why);
+        providers_say(c, pass, false,
+                      pass->broken != NULL ? pass->broken
+                      : why[0] != 0        ? why
+                                           : "its identity service has not answered yet");
+    }
+    if (v != NULL && c->at == 0) {
+        providers_ask(c, v, NULL, &grant);
+        return;
+    }
+    jsonw_arr_end(&c->items);
+    jsonw_obj_end(&c->items);
+    call_answer(c, 200);
+}
+
+static void providers_run_test(struct call *c)
+{
+    const struct view_provider *v = providers_wanted(c);
+
+    if (v == NULL) {
+        call_error(c, 404, "not_found", "There is no provider %.*s.", SLICE_FMT(c->member));
+        return;
+    }
+    jsonw_init(&c->items, &c->out);
+    jsonw_obj(&c->items);
+    jsonw_key(&c->items, "items");
+    jsonw_arr(&c->items);
+    if (v->spec.dialect == SPEC_DIALECT_SIM) {
+        providers_say(c, NULL, true, "it answers inside the gateway");
+    } else if (v->trouble != NULL && v->n_passes == 0) {
+        providers_say(c, NULL, false, v->trouble);
+    } else {
+        providers_next(c);
+        return;
+    }
+    jsonw_arr_end(&c->items);
+    jsonw_obj_end(&c->items);
+    call_answer(c, 200);
+}
+
+void providers_test(struct call *c, struct slice name)
+{
+    c->member = name;
+    call_to_raft(c, providers_run_test, true);
+}

@@ -1,0 +1,498 @@
+/* Resources: read, put, delete, apply. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/spec/mend.h"
+#include "base/spec/move.h"
+#include "base/tz.h"
+#include "node/admin/api/advice.h"
+#include "node/admin/api/api_i.h"
+#include "node/endpoints/change/prompts.h"
+
+void resources_show(const struct call *c, const struct resource *r, struct buf *out)
+{
+    if (c->moves) {
+        spec_show_moved(r->kind, r->name, r->spec, gov_seal_key(c->api->cfg.gov), c->public_key,
+                        out);
+    } else if (c->role == TOKEN_ADMIN) {
+        spec_show(r->kind, r->spec, out);
+    } else {
+        spec_show_reader(r->kind, r->spec, out);
+    }
+}
+
+static void resource_json(const struct call *c, struct jsonw *w, const struct resource *r)
+{
+    struct buf spec;
+
+    buf_init(&spec, SPEC_BYTES_MAX * 2);
+    resources_show(c, r, &spec);
+    jsonw_obj(w);
+    jsonw_kstr(w, "kind", kind_name(r->kind));
+    jsonw_kslice(w, "name", r->name);
+    jsonw_key(w, "spec");
+    jsonw_raw(w, buf_slice(&spec));
+    jsonw_ku64(w, "revision", r->revision);
+    jsonw_obj_end(w);
+    buf_deinit(&spec);
+}
+
+struct wanted {
+    enum kind kind;
+    struct slice name;
+};
+static struct wanted *resource_wanted(struct call *c)
+{
+    return (struct wanted *)(void *)c->ops;
+}
+
+static void resource_want(struct call *c, enum kind k, struct slice name)
+{
+    struct wanted *w = arena_zalloc(&c->arena, sizeof *w);
+
+    *w = (struct wanted){k, name};
+    c->ops = (struct cmd_resource_op *)(void *)w;
+}
+
+static bool resource_is_stale(struct call *c)
+{
+    return slice_eq(call_param(c, "stale"), SLICE("true"));
+}
+
+static void resource_run_get(struct call *c)
+{
+    struct wanted *want = resource_wanted(c);
+    struct resource r;
+    struct jsonw w;
+
+    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), want->kind, want->name, &r) ||
+        !subtree_shows(c, want->kind, want->name)) {
+        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(want->kind),
+                   SLICE_FMT(want->name));
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    resource_json(c, &w, &r);
+    c->revision = r.revision;
+    call_answer(c, 200);
+}
+
+void resources_get(struct call *c, enum kind k, struct slice name)
+{
+    resource_want(c, k, name);
+    call_to_raft(c, resource_run_get, !resource_is_stale(c));
+}
+
+static void resource_run_list(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    enum kind k = resource_wanted(c)->kind;
+    struct page page;
+    struct jsonw w;
+
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (struct resource r = {.name = page.after}; fsm_next(f, k, &r);) {
+        if (((k == KIND_BUDGET || k == KIND_LIMIT) && spec_is_child(r.name)) ||
+            !subtree_shows(c, k, r.name)) {
+            continue;
+        }
+        if (!page_take(&page, r.name)) {
+            break;
+        }
+        resource_json(c, &w, &r);
+    }
+    jsonw_arr_end(&w);
+    page_end(&page, &w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void resource_noted(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+    } else {
+        resource_run_list(c);
+    }
+}
+
+/* Credentials leave the cluster: that is on record before it is done. */
+static void resource_run_moved(struct call *c)
+{
+    struct cmd cmd = {.type = CMD_NOTE};
+
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < CMD_LEVEL_AUDIT) {
+        if (call_awaits_level(c, resource_run_moved)) {
+            return;
+        }
+        call_error(c, 409, "conflict",
+                   "Secrets can be exported when all nodes have said that they run this version.");
+        return;
+    }
+    cmd.note.what = SLICE("export_secrets");
+    cmd.note.kind = slice_str(kind_name(resource_wanted(c)->kind));
+    if (call_submit(c, &cmd, resource_noted) != 0) {
+        call_too_large(c);
+    }
+}
+
+void resources_list(struct call *c, enum kind k)
+{
+    struct slice other = call_param(c, "secrets_for");
+    struct errmsg err = {{0}};
+
+    resource_want(c, k, SLICE(""));
+    if (other.n == 0) {
+        call_to_raft(c, resource_run_list, !resource_is_stale(c));
+    } else if (c->role != TOKEN_ADMIN) {
+        call_refuse(c, 403, "forbidden", "The admin token %.*s may not export secrets.",
+                    SLICE_FMT(c->who));
+    } else if (move_key_parse(other, c->public_key, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "secrets_for: %s.", err.text);
+    } else {
+        c->moves = true;
+        call_to_raft(c, resource_run_moved, true);
+    }
+}
+
+/* --- writes --- */
+
+/* A zone that nobody knows would keep a budget closed, or shift a route's hours. Not a part of
+ * spec_parse(): what is in the log is read alike on every machine, whatever zone files it has. */
+static int resource_check_zone(struct call *c, struct slice name, struct errmsg *err)
+{
+    struct arena arena;
+    struct tz zone;
+    int rv;
+
+    if (name.n == 0 || slice_eq(name, c->zone)) {
+        return 0;
+    }
+    arena_init(&arena, NULL);
+    rv = tz_load(name, &arena, &zone, err);
+    if (rv == 0) {
+        c->zone = name;
+    }
+    arena_deinit(&arena);
+    return rv;
+}
+
+static int resource_check_hours(struct call *c, const char *field, const struct spec_targets *list,
+                                struct errmsg *err)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < list->n && rv == 0; i++) {
+        rv = resource_check_zone(c, list->of[i].when.tz, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.%s.%zu.when.tz", field, i);
+        }
+    }
+    return rv;
+}
+
+static int resource_check_zones(struct call *c, const struct spec *spec, struct errmsg *err)
+{
+    int rv = 0;
+
+    if (spec->kind == KIND_ROUTE) {
+        rv = resource_check_hours(c, "targets", &spec->route.targets, err);
+        rv = rv != 0 ? rv : resource_check_hours(c, "fallbacks", &spec->route.fallbacks, err);
+    } else if (spec->kind == KIND_BUDGET) {
+        rv = resource_check_zone(c, spec->budget.window.tz, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.window.tz");
+        }
+    }
+    return rv;
+}
+
+struct slice resources_mend(struct call *c, enum kind k, struct slice spec)
+{
+    struct slice mended;
+    struct buf out;
+
+    buf_init(&out, 2 * SPEC_BYTES_MAX);
+    mend_resource(k, spec, &out);
+    mended = out.full ? spec : arena_slice(&c->arena, buf_slice(&out));
+    buf_deinit(&out);
+    return mended;
+}
+
+/* Seals secrets, keeps what "sealed:..." stands for, and checks the form. On the raft loop, where
+ * the stored spec is. */
+static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct resource found;
+    const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
+    struct errmsg err = {{0}};
+    struct slice stored = old != NULL ? old->spec : SLICE("");
+    struct spec spec;
+    struct buf sealed;
+    int rv = 0;
+
+    if (op->kind == KIND_KEY && op->expect_revision < 0) {
+        /* A rotation between here and the apply would be undone by the MACs that are kept, and a
+         * key that another made meanwhile by those that are new. */
+        op->expect_revision = old != NULL ? (int64_t)old->revision : 0;
+    }
+    buf_init(&sealed, SPEC_BYTES_MAX);
+    if (op->kind == KIND_KEY) {
+        rv = declare_key(c, op, old, &stored, &err);
+    } else if (op->kind == KIND_PROMPT) {
+        rv = prompts_keep(&c->arena, op, old, &err);
+    }
+    rv = rv != 0 ? rv
+                 : spec_seal(op->kind, op->name, op->spec, stored, gov_seal_key(c->api->cfg.gov),
+                             &sealed, &err);
+    if (rv == 0) {
+        op->spec = arena_slice(&c->arena, buf_slice(&sealed));
+        rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &err);
+        rv = rv != 0 ? rv : resource_check_zones(c, &spec, &err);
+        /* While some members run an older version, they would refuse what the others take. */
+        if (rv == 0 && fsm_level(f) < CMD_LEVEL) {
+            rv = spec_check_level(op->kind, op->name, op->spec, (int)fsm_level(f), &err);
+        }
+    }
+    buf_deinit(&sealed);
+    if (rv != 0) {
+        call_error(c, 400, "invalid_request", "%s %.*s: %s", kind_name(op->kind),
+                   SLICE_FMT(op->name), err.text);
+        return false;
+    }
+    return true;
+}
+
+static void resource_written(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_ku64(&w, "revision", c->revision);
+    jsonw_ku64(&w, "applied", c->n_ops);
+    declare_tell(c, &w);
+    call_tell_unconfirmed(c, &w);
+    /* Advice names routes and providers, which a team admin does not see. */
+    advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->within.n > 0 ? 0 : c->n_ops,
+                 gov_secrets(c->api->cfg.gov), &w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void resource_run_write(struct call *c)
+{
+    for (size_t i = 0; i < c->n_ops; i++) {
+        struct cmd_resource_op *op = &c->ops[i];
+        op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
+    }
+    if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) &&
+        call_awaits_level(c, resource_run_write)) {
+        return;
+    }
+    for (size_t i = 0; i < c->n_ops; i++) {
+        struct cmd_resource_op *op = &c->ops[i];
+        if (!subtree_may_touch(c, op->kind, op->name) ||
+            (!op->is_delete && !resource_prepare(c, op))) {
+            return;
+        }
+    }
+    if (c->dry_run) {
+        preview_run(c);
+        return;
+    }
+    call_change(c, resource_written);
+}
+
+/* If-Match: "17" or 17; "*" is any that exists (not supported: named). */
+static bool resource_expect(struct call *c, int64_t *ret)
+{
+    struct slice s = slice_trim(c->if_match);
+
+    *ret = -1;
+    if (s.n == 0) {
+        return true;
+    }
+    if (s.n >= 2 && s.p[0] == '"' && s.p[s.n - 1] == '"') {
+        s = slice_of(s.p + 1, s.n - 2);
+    }
+    return scan_i64(s, 0, INT64_MAX, ret) == 0;
+}
+
+static bool resource_one(struct call *c, enum kind k, struct slice name)
+{
+    c->ops = arena_zalloc(&c->arena, sizeof *c->ops);
+    c->n_ops = 1;
+    c->ops[0].kind = k;
+    c->ops[0].name = name;
+    if (!resource_expect(c, &c->ops[0].expect_revision)) {
+        call_refuse(c, 400, "invalid_request", "If-Match: expected a revision.");
+        return false;
+    }
+    return true;
+}
+
+/* A merge patch (RFC 7396) of what a GET shows, so that what is never shown stays: a credential is
+ * its fingerprint there, and becomes again what is stored. False: refused. */
+static bool resource_merge(struct call *c, const struct resource *r, struct cmd_resource_op *op)
+{
+    yyjson_mut_doc *merged = yyjson_mut_doc_new(NULL);
+    yyjson_doc *doc = NULL, *patch = NULL;
+    char *text = NULL;
+    struct buf shown;
+    size_t n = 0;
+
+    buf_init(&shown, SPEC_BYTES_MAX * 2);
+    spec_show(r->kind, r->spec, &shown);
+    if (json_parse_raw_numbers(buf_slice(&shown), &doc, NULL) == 0 &&
+        json_parse_raw_numbers(op->spec, &patch, NULL) == 0) {
+        text = yyjson_mut_val_write(
+            yyjson_merge_patch(merged, yyjson_doc_get_root(doc), yyjson_doc_get_root(patch)), 0,
+            &n);
+    }
+    if (text == NULL) {
+        call_error(c, 400, "invalid_request", "%s %.*s: the patch cannot be merged.",
+                   kind_name(r->kind), SLICE_FMT(r->name));
+    } else {
+        op->spec = arena_slice(&c->arena, slice_of(text, n));
+        op->expect_revision = (int64_t)r->revision; /* What was merged into, or a 409. */
+    }
+    free(text);
+    yyjson_doc_free(doc);
+    yyjson_doc_free(patch);
+    yyjson_mut_doc_free(merged);
+    buf_deinit(&shown);
+    return text != NULL;
+}
+
+void resources_run_patch(struct call *c)
+{
+    struct cmd_resource_op *op = &c->ops[0];
+    struct resource r;
+
+    if (!subtree_may_touch(c, op->kind, op->name)) {
+        return;
+    }
+    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), op->kind, op->name, &r)) {
+        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(op->kind),
+                   SLICE_FMT(op->name));
+    } else if (op->expect_revision >= 0 && (uint64_t)op->expect_revision != r.revision) {
+        call_error(c, 409, "conflict", "%s %.*s: its revision is %llu, not %lld",
+                   kind_name(op->kind), SLICE_FMT(op->name), (unsigned long long)r.revision,
+                   (long long)op->expect_revision);
+    } else if (resource_merge(c, &r, op)) {
+        guards_try(c, resource_run_write);
+    }
+}
+
+/* The body of a PUT or PATCH: JSON that is not too long. */
+static bool resource_body(struct call *c)
+{
+    struct errmsg err = {{0}};
+    yyjson_doc *doc;
+
+    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+        return false;
+    }
+    yyjson_doc_free(doc);
+    if (c->body.n > SPEC_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request", "spec: %zu bytes; at most %u", c->body.n,
+                    SPEC_BYTES_MAX);
+        return false;
+    }
+    return true;
+}
+
+void resources_put(struct call *c, enum kind k, struct slice name)
+{
+    if (resource_body(c) && resource_one(c, k, name)) {
+        c->ops[0].spec = buf_slice(&c->body);
+        guards_try(c, resource_run_write);
+    }
+}
+
+void resources_patch(struct call *c, enum kind k, struct slice name)
+{
+    if (resource_body(c) && resource_one(c, k, name)) {
+        c->ops[0].spec = buf_slice(&c->body);
+        call_to_raft(c, resources_run_patch, true); /* What is merged into is not an old one. */
+    }
+}
+
+void resources_delete(struct call *c, enum kind k, struct slice name)
+{
+    if (resource_one(c, k, name)) {
+        c->ops[0].is_delete = true;
+        call_to_raft(c, resource_run_write, false);
+    }
+}
+
+/* {"resources":[{"kind":...,"name":...,"spec":{...}}, ...]}: numbers stay text. */
+static bool resource_read_one(struct call *c, yyjson_val *v, struct cmd_resource_op *op)
+{
+    yyjson_val *spec = yyjson_obj_get(v, "spec");
+    struct slice kind = json_slice(yyjson_obj_get(v, "kind"));
+    struct slice name = json_slice(yyjson_obj_get(v, "name"));
+    size_t n = 2;
+    char *text = NULL;
+
+    if (kind_parse(kind, &op->kind) != 0) {
+        call_refuse(c, 400, "invalid_request", "\"%.*s\" is not a kind of resource.",
+                    SLICE_FMT(kind));
+        return false;
+    }
+    if (name.n == 0 || (spec != NULL && !yyjson_is_obj(spec))) {
+        call_refuse(c, 400, "invalid_request", "A %.*s needs a name and a spec.", SLICE_FMT(kind));
+        return false;
+    }
+    if (spec != NULL) {
+        text = yyjson_val_write(spec, 0, &n);
+    }
+    op->name = arena_slice(&c->arena, name);
+    op->spec = arena_slice(&c->arena, text != NULL ? slice_of(text, n) : SLICE("{}"));
+    op->expect_revision = -1;
+    free(text);
+    return true;
+}
+
+void resources_apply(struct call *c)
+{
+    struct errmsg err = {{0}};
+    yyjson_doc *doc;
+    yyjson_val *list, *v;
+    bool good = true;
+    size_t i, n;
+
+    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+        return;
+    }
+    list = yyjson_obj_get(yyjson_doc_get_root(doc), "resources");
+    if (!yyjson_is_arr(list) || yyjson_arr_size(list) == 0) {
+        yyjson_doc_free(doc);
+        call_refuse(c, 400, "invalid_request", "Expected {\"resources\": [...]}.");
+        return;
+    }
+    c->ops = arena_zalloc(&c->arena, yyjson_arr_size(list) * sizeof *c->ops);
+    yyjson_arr_foreach(list, i, n, v)
+    {
+        good = good && resource_read_one(c, v, &c->ops[c->n_ops++]);
+    }
+    yyjson_doc_free(doc);
+    if (good) {
+        c->dry_run = slice_eq(call_param(c, "dry_run"), SLICE("true"));
+        c->parts = slice_eq(call_param(c, "parts"), SLICE("true"));
+        guards_try(c, resource_run_write);
+    }
+}

@@ -1,0 +1,149 @@
+/* What a route would do with a request, without one. */
+#include "node/admin/api/api_i.h"
+#include "node/policy/routing/route.h"
+
+#define ROUTES_PROMPT_MAX 100000000
+
+struct routes_ask { /* What the query says of the request. */
+    struct view_key key;
+    struct view_facts facts;
+    struct chat_facts chat;
+};
+
+/* "app=chat,tier=gold" */
+static bool routes_tags(struct call *c, struct slice text, struct view_facts *f)
+{
+    struct spec_kv *tags = arena_zalloc(&c->arena, TAGS_MAX * sizeof *tags);
+
+    f->tags = tags;
+    while (text.n > 0) {
+        size_t end = slice_find(text, ',');
+        struct slice one = slice_of(text.p, end);
+        size_t eq = slice_find(one, '=');
+        if (eq == 0 || eq == one.n || f->n_tags == TAGS_MAX) {
+            return false;
+        }
+        tags[f->n_tags++] =
+            (struct spec_kv){slice_of(one.p, eq), slice_of(one.p + eq + 1, one.n - eq - 1)};
+        end += end < text.n;
+        text = slice_of(text.p + end, text.n - end);
+    }
+    return true;
+}
+
+/* The key, or what is asked of all keys of the team. False: there is none, and that was said. */
+static bool routes_key(struct call *c, const struct view *v, struct view_key *ret)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct slice id = call_param(c, "key"), team = call_param(c, "team");
+    const struct view_key *k = id.n > 0 ? view_key_find(v, id) : NULL;
+    struct resource r;
+    struct errmsg err;
+    struct spec s;
+
+    *ret = k != NULL ? *k : (struct view_key){.id = SLICE("")};
+    if (id.n > 0 && k == NULL) {
+        call_error(c, 404, "not_found", "There is no key %.*s.", SLICE_FMT(id));
+        return false;
+    }
+    if (team.n > 0 && (!fsm_get(f, KIND_TEAM, team, &r) ||
+                       spec_parse(KIND_TEAM, team, r.spec, &c->arena, &s, &err) != 0)) {
+        call_error(c, 404, "not_found", "There is no team %.*s.", SLICE_FMT(team));
+        return false;
+    }
+    if (team.n > 0) {
+        ret->spec.team = team;
+        ret->spec.require = k != NULL ? ret->spec.require : s.team.require;
+    }
+    return true;
+}
+
+static bool routes_read(struct call *c, const struct view *v, struct routes_ask *ret)
+{
+    struct slice prompt = call_param(c, "prompt"), asked = call_param(c, "model");
+    uint64_t tokens = 0;
+
+    ret->facts.user = call_param(c, "user");
+    ret->facts.session = call_param(c, "session");
+    ret->facts.asked = asked.n > 0 ? asked : c->route;
+    ret->chat = (struct chat_facts){.max_output = -1, .n = 1};
+    ret->chat.n_tools = slice_eq(call_param(c, "tools"), SLICE("true"));
+    ret->chat.media = slice_eq(call_param(c, "media"), SLICE("true"));
+    if (prompt.n > 0 && scan_u64(prompt, ROUTES_PROMPT_MAX, &tokens) != 0) {
+        call_error(c, 400, "invalid_request", "prompt: expected a number of tokens.");
+        return false;
+    }
+    ret->chat.body_bytes = tokens * 4;
+    if (!routes_tags(c, call_param(c, "tag"), &ret->facts)) {
+        call_error(c, 400, "invalid_request", "tag: expected names and texts, such as app=chat.");
+        return false;
+    }
+    return routes_key(c, v, &ret->key);
+}
+
+static void routes_write(struct call *c, const struct route_notes *notes)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < notes->n; i++) {
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "target", notes->of[i].name);
+        jsonw_kstr(&w, "why", notes->of[i].why);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void routes_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct member *me = fsm_member(f, slice_str(c->api->cfg.node_name));
+    const struct view *v = gov_newest(c->api->cfg.gov);
+    struct clock *clock = loop_clock(c->api->cfg.loop);
+    struct route_notes *notes = arena_zalloc(&c->arena, sizeof *notes);
+    struct routes_ask ask = {.facts = {.n_tags = 0}};
+    struct route_plan plan;
+    struct route_ask q;
+    struct rng rng;
+
+    if (v == NULL) {
+        call_error(c, 503, "no_quorum", "This node has not joined yet.");
+        return;
+    }
+    if (!routes_read(c, v, &ask)) {
+        return;
+    }
+    rng_init_system(&rng);
+    notes->arena = &c->arena;
+    q = (struct route_ask){.view = v,
+                           .model = c->route,
+                           .dialect = DIALECT_OPENAI,
+                           .key = &ask.key,
+                           .facts = &ask.facts,
+                           .chat = &ask.chat,
+                           .region = me != NULL ? me->region : SLICE(""),
+                           .wall_ms = clock_wall_ms(clock),
+                           .now_us = clock_mono_us(clock),
+                           .health = gov_health_of(c->api->cfg.gov),
+                           .rng = &rng,
+                           .notes = notes};
+    if (route_plan(&q, &c->arena, &plan) != 0) {
+        call_error(c, 404, "not_found", "There is no route %.*s.", SLICE_FMT(c->route));
+        return;
+    }
+    route_look(&plan, gov_health_of(c->api->cfg.gov), q.now_us);
+    route_tell(&plan, notes);
+    routes_write(c, notes);
+}
+
+void routes_explain(struct call *c, struct slice name)
+{
+    c->route = name;
+    call_to_raft(c, routes_run, false);
+}

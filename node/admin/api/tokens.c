@@ -1,0 +1,259 @@
+/* Admin tokens with a name. A token is told once, in the answer that made it.
+ *
+ *   GET    tokens         {"items": [{"name", "role", "created", "expires"}, ...]}
+ *   POST   tokens         {"name": "ci", "role", "team", "expires": "90d" or a time}
+ *   DELETE tokens/NAME
+ *   POST   logout         ends the caller's login at the issuer, and older ones, for this cluster
+ *   DELETE logins/PERSON  ends all that somebody has */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "node/admin/api/api_i.h"
+#include "node/auth/jwt.h"
+#include "node/auth/oidc.h"
+
+struct token_edit {
+    bool is_delete;
+    struct slice name, team; /* In the call's arena. */
+    enum token_role role;
+    int64_t expires_ms;
+    uint8_t hash[32];
+};
+
+static void token_members(struct jsonw *w, struct slice name, enum token_role role,
+                          struct slice team, int64_t expires_ms)
+{
+    char at[CIVIL_TEXT_BYTES];
+
+    jsonw_kslice(w, "name", name);
+    jsonw_kstr(w, "role", fsm_token_role_name(role));
+    if (team.n > 0) {
+        jsonw_kslice(w, "team", team);
+    }
+    jsonw_key(w, "expires");
+    if (expires_ms > 0) {
+        civil_text(expires_ms, at);
+        jsonw_str(w, at);
+    } else {
+        jsonw_null(w);
+    }
+}
+
+static void tokens_run_list(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct token_view t = {.role = TOKEN_ADMIN};
+    char at[CIVIL_TEXT_BYTES];
+    struct page page;
+    struct jsonw w;
+
+    if (!page_begin(c, NAME_BYTES_MAX, &page)) {
+        return;
+    }
+    t.name = page.after;
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    while (fsm_token_next(f, &t) && page_take(&page, t.name)) {
+        jsonw_obj(&w);
+        token_members(&w, t.name, t.role, t.team, t.expires_ms);
+        civil_text(t.created_ms, at);
+        jsonw_kstr(&w, "created", at);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    page_end(&page, &w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+/* --- changes --- */
+
+static struct token_edit *token_edit_of(struct call *c)
+{
+    return (struct token_edit *)(void *)c->ops;
+}
+
+static void token_done(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+    const struct token_edit *e = token_edit_of(c);
+    bool ends = e->is_delete || e->role == TOKEN_LOGOUT;
+    struct jsonw w;
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    if (ends) {
+        jsonw_kslice(&w, "name", e->name);
+    } else {
+        token_members(&w, e->name, e->role, e->team, e->expires_ms);
+        jsonw_kstr(&w, "secret", c->key_text);
+    }
+    jsonw_obj_end(&w);
+    call_answer(c, ends ? 200 : 201);
+}
+
+static void token_run(struct call *c)
+{
+    const struct token_edit *e = token_edit_of(c);
+    struct cmd cmd = {.type = CMD_TOKEN};
+    uint32_t level = e->role > TOKEN_READ ? CMD_LEVEL_ROLES : CMD_LEVEL_AUDIT;
+
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < level) {
+        if (call_awaits_level(c, token_run)) {
+            return;
+        }
+        call_error(c, 409, "conflict",
+                   "Tokens can be made when all nodes have said that they run this version.");
+        return;
+    }
+    cmd.token.is_delete = e->is_delete;
+    cmd.token.name = e->name;
+    cmd.token.team = e->team;
+    cmd.token.role = e->role;
+    cmd.token.expires_ms = e->expires_ms;
+    memcpy(cmd.token.hash, e->hash, sizeof cmd.token.hash);
+    if (e->name.n > NAME_BYTES_MAX || e->team.n > NAME_BYTES_MAX ||
+        call_submit(c, &cmd, token_done) != 0) {
+        call_error(c, 400, "invalid_request", "The name is too long.");
+    }
+}
+
+static bool token_read_expires(struct call *c, yyjson_val *v, int64_t *ret_ms)
+{
+    int64_t now_ms = loop_wall_ms(c->api->cfg.loop);
+    uint64_t ms;
+
+    *ret_ms = 0;
+    if (v == NULL || yyjson_is_null(v)) {
+        return true;
+    }
+    if (scan_duration_ms(json_slice(v), &ms) == 0) {
+        *ret_ms = now_ms + (int64_t)ms;
+        return true;
+    }
+    return yyjson_is_str(v) && civil_parse_any(yyjson_get_str(v), ret_ms) == 0 && *ret_ms > now_ms;
+}
+
+static bool token_read_role(struct slice word, enum token_role *ret)
+{
+    for (enum token_role r = TOKEN_ADMIN; r <= TOKEN_TEAM; r++) {
+        if (slice_eq(word, slice_str(fsm_token_role_name(r)))) {
+            *ret = r;
+            return true;
+        }
+    }
+    *ret = TOKEN_READ;
+    return slice_eq(word, SLICE("viewer"));
+}
+
+/* Reads the body; false: refused. */
+static bool token_read(struct call *c, struct token_edit *e)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root, *key, *value;
+    struct errmsg err = {{0}};
+    bool good = true;
+    size_t i, n;
+
+    if (json_parse(buf_slice(&c->body), &doc, &err) != 0 ||
+        !yyjson_is_obj(yyjson_doc_get_root(doc))) {
+        yyjson_doc_free(doc);
+        call_refuse(c, 400, "invalid_request", "Expected a JSON object with name. %s", err.text);
+        return false;
+    }
+    root = yyjson_doc_get_root(doc);
+    e->role = yyjson_obj_get(root, "team") != NULL ? TOKEN_TEAM : TOKEN_ADMIN;
+    yyjson_obj_foreach(root, i, n, key, value)
+    {
+        struct slice member = json_slice(key);
+        if (slice_eq(member, SLICE("name"))) {
+            e->name = arena_slice(&c->arena, json_slice(value));
+        } else if (slice_eq(member, SLICE("role"))) {
+            good = good && token_read_role(json_slice(value), &e->role);
+        } else if (slice_eq(member, SLICE("team"))) {
+            e->team = arena_slice(&c->arena, json_slice(value));
+        } else {
+            good = good && slice_eq(member, SLICE("expires")) &&
+                   token_read_expires(c, value, &e->expires_ms);
+        }
+    }
+    yyjson_doc_free(doc);
+    if (!good || (e->role == TOKEN_TEAM) != (e->team.n > 0)) {
+        call_refuse(c, 400, "invalid_request",
+                    "Expected name, role (admin, operator or read) or team, and expires (90d, or a "
+                    "time to come).");
+        return false;
+    }
+    if (slice_eq(e->name, SLICE("admin"))) {
+        call_refuse(c, 400, "invalid_request",
+                    "admin is the token that the configuration of the nodes names.");
+        return false;
+    }
+    if (spec_check_name(KIND_TEAM, e->name, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+        return false;
+    }
+    return true;
+}
+
+static struct token_edit *token_edit_new(struct call *c, struct token_edit edit)
+{
+    struct token_edit *e = arena_alloc(&c->arena, sizeof *e);
+
+    *e = edit;
+    c->ops = (struct cmd_resource_op *)(void *)e;
+    return e;
+}
+
+void tokens_list(struct call *c)
+{
+    call_to_raft(c, tokens_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
+
+void tokens_create(struct call *c)
+{
+    struct token_edit *e = token_edit_new(c, (struct token_edit){.is_delete = false});
+
+    if (token_read(c, e)) {
+        auth_token_make(c->key_text, e->hash);
+        call_to_raft(c, token_run, false);
+    }
+}
+
+void tokens_delete(struct call *c, struct slice name)
+{
+    (void)token_edit_new(c, (struct token_edit){.is_delete = true, .name = name});
+    call_to_raft(c, token_run, false);
+}
+
+/* --- logins --- */
+
+static void tokens_end_until(struct call *c, struct slice person, int64_t issued_ms)
+{
+    (void)token_edit_new(c, (struct token_edit){.name = person,
+                                                .role = TOKEN_LOGOUT,
+                                                .expires_ms = issued_ms + LOGIN_MS_MAX});
+    call_to_raft(c, token_run, false);
+}
+
+void tokens_log_out(struct call *c)
+{
+    if (c->login_ms == 0) {
+        call_refuse(c, 400, "invalid_request", "An admin token ends by DELETE tokens/NAME.");
+    } else {
+        tokens_end_until(c, c->who, c->login_ms);
+    }
+}
+
+/* The issuer's clock may be ahead of ours. */
+void tokens_end_logins(struct call *c, struct slice person)
+{
+    tokens_end_until(c, person, loop_wall_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000);
+}

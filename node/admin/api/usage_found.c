@@ -1,0 +1,169 @@
+#include "node/admin/api/usage_found.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+#define USAGE_FOUND_TEXT_MAX 16384
+
+static const struct table_type usage_found_type = {.name = "found usage"};
+
+static struct buf usage_found_text(struct slice s)
+{
+    struct buf b;
+
+    buf_init(&b, USAGE_FOUND_TEXT_MAX);
+    buf_add_slice(&b, s);
+    return b;
+}
+
+struct usage_found *usage_found_new(struct slice question, struct slice after)
+{
+    struct usage_found *f = mem_zalloc(sizeof *f);
+
+    list_init(&f->link);
+    f->question = usage_found_text(question);
+    f->after = usage_found_text(after);
+    f->until = usage_found_text(SLICE(""));
+    table_init(&f->groups, &usage_found_type);
+    return f;
+}
+
+void usage_found_free(struct usage_found *f)
+{
+    if (f == NULL) {
+        return;
+    }
+    list_remove(&f->link);
+    buf_deinit(&f->question);
+    buf_deinit(&f->after);
+    buf_deinit(&f->until);
+    table_deinit(&f->groups);
+    mem_free(f);
+}
+
+static bool usage_found_is_here(const struct usage_found *f, struct slice key)
+{
+    return (f->after.n == 0 || slice_cmp(key, buf_slice(&f->after)) > 0) &&
+           (f->until.n == 0 || slice_cmp(key, buf_slice(&f->until)) < 0);
+}
+
+/* There are too many: the later half does not count any more. */
+static void usage_found_halve(struct usage_found *f)
+{
+    const struct table_rec *rec = table_next(&f->groups, SLICE(""), true);
+
+    for (f->n = 0; f->n < USAGE_FOUND_MAX / 2; f->n++) {
+        rec = table_next(&f->groups, table_key(rec), false);
+    }
+    buf_clear(&f->until);
+    buf_add_slice(&f->until, table_key(rec));
+}
+
+void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
+{
+    struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
+    struct usage_group g = {.unpriced = 0};
+    const struct table_rec *rec;
+    struct table_place place;
+
+    if (!usage_found_is_here(f, key)) {
+        return;
+    }
+    rec = table_find(&f->groups, key, &place);
+    if (rec != NULL) {
+        memcpy(&g, table_value(rec).p, sizeof g);
+    }
+    usage_sums_add(&g.sums, &r->sums);
+    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
+        g.bound_pusd += r->sums.cost_pusd;
+    }
+    g.unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
+    table_put_at(&f->groups, &place, key, slice_of((const char *)&g, sizeof g));
+    f->n += rec == NULL;
+    if (f->n == USAGE_FOUND_MAX) {
+        usage_found_halve(f);
+    }
+}
+
+bool usage_found_next(const struct usage_found *f, struct slice key, struct slice *ret_key,
+                      struct usage_group *ret, bool *ret_end)
+{
+    const struct table_rec *rec = table_next(&f->groups, key, key.n == 0);
+    bool is_here = rec != NULL && usage_found_is_here(f, table_key(rec));
+
+    *ret_end = !is_here && f->until.n == 0;
+    if (is_here) {
+        *ret_key = table_key(rec);
+        memcpy(ret, table_value(rec).p, sizeof *ret);
+    }
+    return is_here;
+}
+
+/* --- kept --- */
+
+static void usage_kept_drop(struct usage_kept *k, struct usage_found *f)
+{
+    usage_found_free(f);
+    k->n--;
+}
+
+static void usage_kept_on_timer(struct timer *t)
+{
+    usage_kept_deinit(CONTAINER_OF(t, struct usage_kept, timer));
+}
+
+void usage_kept_init(struct usage_kept *k, struct loop *loop)
+{
+    list_init(&k->all);
+    k->n = 0;
+    timer_init(&k->timer, loop, usage_kept_on_timer);
+}
+
+void usage_kept_deinit(struct usage_kept *k)
+{
+    timer_stop(&k->timer);
+    while (!list_empty(&k->all)) {
+        usage_kept_drop(k, LIST_FIRST(&k->all, struct usage_found, link));
+    }
+}
+
+void usage_kept_put(struct usage_kept *k, struct usage_found *f)
+{
+    LIST_EACH_SAFE (it, &k->all) {
+        struct usage_found *old = LIST_ENTRY(it, struct usage_found, link);
+        if (slice_eq(buf_slice(&old->question), buf_slice(&f->question))) {
+            usage_kept_drop(k, old);
+        }
+    }
+    if (k->n == USAGE_FOUND_KEPT) {
+        usage_kept_drop(k, LIST_ENTRY(k->all.prev, struct usage_found, link));
+    }
+    list_push_front(&k->all, &f->link);
+    f->made_ms = loop_now_ms(k->timer.loop);
+    k->n++;
+    timer_start(&k->timer, USAGE_FOUND_MS);
+}
+
+const struct usage_found *usage_kept_find(const struct usage_kept *k, struct slice question,
+                                          struct slice after, size_t n)
+{
+    LIST_EACH (it, &k->all) {
+        const struct usage_found *f = LIST_ENTRY(it, struct usage_found, link);
+        struct slice key = after;
+        struct usage_group g;
+        bool end = false;
+        if (!slice_eq(buf_slice(&f->question), question) ||
+            f->made_ms + USAGE_FOUND_MS < loop_now_ms(k->timer.loop) ||
+            slice_cmp(after, buf_slice(&f->after)) < 0) {
+            continue;
+        }
+        for (size_t i = 0; i <= n && usage_found_next(f, key, &key, &g, &end); i++) {
+            if (i == n) {
+                return f;
+            }
+        }
+        return end ? f : NULL;
+    }
+    return NULL;
+}

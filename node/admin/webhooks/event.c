@@ -1,0 +1,52 @@
+#include "node/admin/webhooks/event.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+
+const char *event_type(const struct event_view *e)
+{
+    static const char *const names[] = {[EVENT_ALERT] = "budget.alert",
+                                        [EVENT_SOFT_EXCEEDED] = "budget.soft_exceeded",
+                                        [EVENT_OVERRUN] = "budget.overrun",
+                                        [EVENT_EXHAUSTED] = "budget.exhausted"};
+
+    ASSERT(e->what < ARRAY_LEN(names));
+    return names[e->what];
+}
+
+static void event_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    jsonw_kstr(w, key, amount_text(v, unit_decimals(u), text));
+}
+
+void event_json(const struct event_view *e, struct jsonw *w)
+{
+    char text[CIVIL_TEXT_BYTES];
+
+    jsonw_obj(w);
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)e->no);
+    jsonw_kstr(w, "id", text);
+    jsonw_kstr(w, "type", event_type(e));
+    civil_text(e->t_ms, text);
+    jsonw_kstr(w, "at", text);
+    jsonw_kslice(w, "budget", e->budget);
+    jsonw_kstr(w, "unit", unit_name(e->unit));
+    jsonw_kstr(w, "mode", spec_mode_name(e->mode));
+    if (e->what == EVENT_ALERT) {
+        jsonw_ku64(w, "threshold", e->percent);
+    }
+    event_amount(w, e->what == EVENT_OVERRUN ? "overrun" : "spent", e->amount, e->unit);
+    event_amount(w, "limit", e->limit, e->unit);
+    jsonw_key(w, "window_ends_at");
+    if (e->ends_at_ms > 0 && e->ends_at_ms != INT64_MAX) {
+        civil_text(e->ends_at_ms, text);
+        jsonw_str(w, text);
+    } else {
+        jsonw_null(w);
+    }
+    jsonw_obj_end(w);
+}

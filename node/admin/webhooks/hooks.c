@@ -1,0 +1,423 @@
+#include "node/admin/webhooks/hooks.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "base/rng.h"
+#include "base/sm.h"
+#include "node/admin/webhooks/event.h"
+
+#define HOOKS_BACKOFF_MS_MIN 1000
+#define HOOKS_BACKOFF_MS_MAX (5 * 60 * 1000)
+#define HOOKS_GIVE_UP_MS     (24ll * 3600 * 1000)
+#define HOOKS_SECRET_MAX     65536
+
+enum hook_state { HOOK_IDLE, HOOK_POSTING, HOOK_WAITING, HOOK_TELLING };
+#define TO(s) SM_BIT(HOOK_##s)
+static const struct sm_state hook_states[] = {
+    [HOOK_IDLE] = {"idle", TO(POSTING)},
+    [HOOK_POSTING] = {"posting", TO(TELLING) | TO(WAITING)},
+    [HOOK_WAITING] = {"waiting", TO(IDLE)},
+    [HOOK_TELLING] = {"telling", TO(IDLE)},
+};
+
+struct hook {
+    struct list link;
+    struct hooks *all;
+    struct sm sm;
+    char name[NAME_BYTES_MAX + 1];
+    uint64_t revision; /* Of its resource, as read. */
+    struct url url;
+    struct tls_ctx *tls; /* With its own `ca`; NULL: the default. */
+    bool usable, allow_private;
+    uint32_t events;
+    struct slice secret; /* In memory that is wiped. */
+    uint64_t passed;     /* Newest event that it does not want, or that was given up. */
+    uint64_t at;         /* The event under way. */
+    uint64_t round;      /* Of what is under way: anything older is not ours any more. */
+    unsigned failures;
+    struct timer timer;
+    bool kept; /* While the list is read again. */
+};
+
+struct hooks {
+    struct hooks_cfg cfg;
+    struct list list;
+    uint64_t kind_revision, rounds;
+    struct rng rng;
+    bool stopped;
+};
+
+/* A POST or a command under way: names its webhook, which may be gone when it ends. */
+struct hook_job {
+    struct hooks *all;
+    char name[NAME_BYTES_MAX + 1];
+    uint64_t round;
+    struct submit submit;
+    struct buf cmd;
+};
+
+static void hook_next(struct hook *k);
+
+/* --- the signature --- */
+
+void hooks_sign(struct slice secret, int64_t unix_s, struct slice body, char *out)
+{
+    char hex[2 * SHA256_BYTES + 1];
+    uint8_t mac[SHA256_BYTES];
+    struct buf text;
+
+    buf_init(&text, body.n + 64);
+    buf_printf(&text, "%lld.", (long long)unix_s);
+    buf_add_slice(&text, body);
+    crypto_hmac_sha256(secret.p, secret.n, buf_slice(&text), mac);
+    buf_deinit(&text);
+    hex_encode(mac, sizeof mac, hex);
+    (void)snprintf(out, HOOKS_SIGNATURE_BYTES, "t=%lld,v1=%s", (long long)unix_s, hex);
+}
+
+/* --- the list, as the state has it --- */
+
+static void hook_free(struct hook *k)
+{
+    timer_stop(&k->timer);
+    list_remove(&k->link);
+    mem_free_secret((void *)k->secret.p, k->secret.n);
+    tls_ctx_unref(k->tls);
+    mem_free(k);
+}
+
+static struct hook *hook_find(struct hooks *h, const char *name)
+{
+    LIST_EACH (it, &h->list) {
+        struct hook *k = LIST_ENTRY(it, struct hook, link);
+        if (strcmp(k->name, name) == 0) {
+            return k;
+        }
+    }
+    return NULL;
+}
+
+static void hook_on_timer(struct timer *t)
+{
+    struct hook *k = CONTAINER_OF(t, struct hook, timer);
+
+    sm_move(&k->sm, HOOK_IDLE);
+    hook_next(k);
+}
+
+static int hook_open_ca(struct hook *k, struct slice file, struct errmsg *err)
+{
+    char *ca = mem_strndup(file.p, file.n);
+    const struct tls_ctx_cfg cfg = {.ca_file = ca, .alpn = "h2,http/1.1"};
+    int rv = tls_ctx_new(&cfg, &k->tls, err);
+
+    mem_free(ca);
+    if (rv != 0) {
+        errmsg_wrap(err, "ca");
+    }
+    return rv;
+}
+
+static bool hook_open(struct hook *k, const struct spec_webhook *w, struct errmsg *err)
+{
+    struct buf secret;
+    int rv;
+
+    if (url_parse(w->url, &k->url, err) != 0 || (w->ca.n > 0 && hook_open_ca(k, w->ca, err) != 0)) {
+        return false;
+    }
+    buf_init(&secret, HOOKS_SECRET_MAX);
+    rv =
+        spec_unseal_of(KIND_WEBHOOK, slice_str(k->name), &w->secret, k->all->cfg.seal_key, &secret);
+    if (rv == 0) {
+        k->secret = slice_of(mem_strndup(secret.p, secret.n), secret.n);
+        mem_wipe(secret.p, secret.n);
+    } else {
+        errmsg_set(err, "its secret does not open with this node's master key");
+    }
+    buf_deinit(&secret);
+    return rv == 0;
+}
+
+static void hook_add(struct hooks *h, const struct resource *r)
+{
+    struct hook *k = mem_zalloc(sizeof *k);
+    struct errmsg err = {{0}};
+    struct arena arena;
+    struct spec s;
+
+    k->all = h;
+    k->kept = true;
+    k->revision = r->revision;
+    (void)slice_copy_str(r->name, k->name, sizeof k->name);
+    sm_init(&k->sm, "webhook", hook_states, HOOK_IDLE);
+    timer_init(&k->timer, h->cfg.loop, hook_on_timer);
+    list_push_back(&h->list, &k->link);
+    arena_init(&arena, NULL);
+    if (spec_parse(KIND_WEBHOOK, r->name, r->spec, &arena, &s, &err) == 0) {
+        k->events = s.webhook.events;
+        k->allow_private = s.webhook.allow_private;
+        k->usable = hook_open(k, &s.webhook, &err);
+    }
+    if (!k->usable) {
+        LOG_ERROR("a webhook cannot be used by this node", LOG_STR("name", k->name),
+                  LOG_STR("why", err.text));
+    }
+    arena_deinit(&arena);
+}
+
+/* What has changed begins anew, without the failures of before; what has not goes on. */
+static void hooks_read(struct hooks *h, const struct fsm *f)
+{
+    struct resource r = {.kind = KIND_WEBHOOK};
+
+    h->kind_revision = fsm_kind_revision(f, KIND_WEBHOOK);
+    while (fsm_next(f, KIND_WEBHOOK, &r)) {
+        char name[NAME_BYTES_MAX + 1];
+        struct hook *k;
+        (void)slice_copy_str(r.name, name, sizeof name);
+        k = hook_find(h, name);
+        if (k != NULL && k->revision != r.revision) {
+            hook_free(k);
+            k = NULL;
+        }
+        if (k != NULL) {
+            k->kept = true;
+        } else {
+            hook_add(h, &r);
+        }
+    }
+    LIST_EACH_SAFE (it, &h->list) {
+        struct hook *k = LIST_ENTRY(it, struct hook, link);
+        if (!k->kept) {
+            hook_free(k);
+        } else {
+            k->kept = false;
+        }
+    }
+}
+
+/* --- what is under way --- */
+
+static struct hook_job *hook_job_new(struct hook *k)
+{
+    struct hook_job *j = mem_zalloc(sizeof *j);
+
+    j->all = k->all;
+    memcpy(j->name, k->name, sizeof j->name);
+    j->round = k->round = ++k->all->rounds;
+    return j;
+}
+
+/* The webhook that the job was for, unless it has changed meanwhile. */
+static struct hook *hook_job_end(struct hook_job *j)
+{
+    struct hook *k = hook_find(j->all, j->name);
+    uint64_t round = j->round;
+
+    buf_deinit(&j->cmd);
+    mem_free(j);
+    return k != NULL && k->round == round ? k : NULL;
+}
+
+static void hook_told(struct submit *s)
+{
+    struct hook_job *j = CONTAINER_OF(s, struct hook_job, submit);
+    struct hook *k = hook_job_end(j);
+
+    if (k != NULL) { /* When it could not be said, the event is posted again. */
+        sm_move(&k->sm, HOOK_IDLE);
+        hook_next(k);
+    }
+}
+
+static void hook_tell(struct hook *k)
+{
+    struct consensus *c = k->all->cfg.consensus;
+    struct hook_job *j = hook_job_new(k);
+    struct cmd cmd = {.type = CMD_NOTIFIED};
+    int rv;
+
+    sm_move(&k->sm, HOOK_TELLING);
+    cmd.notified.webhook = slice_str(k->name);
+    cmd.notified.upto = k->at;
+    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
+    cmd.reqno = consensus_reqno(c);
+    buf_init(&j->cmd, CMD_BYTES_MAX);
+    rv = cmd_encode(&cmd, &j->cmd);
+    ASSERT(rv == 0);
+    j->submit = (struct submit){.cmd = buf_slice(&j->cmd), .cb = hook_told};
+    consensus_submit(c, &j->submit);
+}
+
+static void hook_failed(struct hook *k, const struct post *p)
+{
+    uint64_t wait_ms = HOOKS_BACKOFF_MS_MIN;
+
+    for (unsigned i = 0; i < k->failures && wait_ms < HOOKS_BACKOFF_MS_MAX; i++) {
+        wait_ms *= 2;
+    }
+    wait_ms = wait_ms < HOOKS_BACKOFF_MS_MAX ? wait_ms : HOOKS_BACKOFF_MS_MAX;
+    wait_ms += rng_below(&k->all->rng, wait_ms / 4 + 1);
+    k->failures++;
+    metric_inc(METRIC_webhook_failed_total);
+    LOG_WARN("a webhook did not take an event; it is tried again", LOG_STR("name", k->name),
+             LOG_U64("event", k->at), LOG_I64("status", p->status), LOG_STR("why", p->why),
+             LOG_U64("again_in_ms", wait_ms));
+    sm_move(&k->sm, HOOK_WAITING);
+    timer_start(&k->timer, wait_ms);
+}
+
+static void hook_posted(struct post *p)
+{
+    struct hook_job *j = p->owner;
+    bool stopped = j->all->stopped;
+    struct hook *k = hook_job_end(j);
+
+    if (k != NULL && !stopped && p->status >= 200 && p->status < 300) {
+        k->failures = 0;
+        metric_inc(METRIC_webhook_delivered_total);
+        hook_tell(k);
+    } else if (k != NULL && !stopped) {
+        hook_failed(k, p);
+    }
+    post_free(p);
+}
+
+static void hook_post_headers(struct hook *k, struct post *p, const struct event_view *e)
+{
+    char text[HOOKS_SIGNATURE_BYTES], uuid[33];
+    uint8_t id[16], check[32];
+    struct headers *h = &p->headers;
+
+    headers_add_str(h, "content-type", "application/json");
+    headers_add_str(h, "user-agent", arena_printf(&p->arena, "quorate/%s", k->all->cfg.version));
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)e->no);
+    headers_add_str(h, "x-quorate-event-id", text);
+    headers_add_str(h, "x-quorate-event", event_type(e));
+    if (fsm_cluster(consensus_fsm(k->all->cfg.consensus), id, check)) {
+        hex_encode(id, sizeof id, uuid);
+        headers_add_str(h, "x-quorate-cluster", uuid);
+    }
+    hooks_sign(k->secret, loop_wall_ms(k->all->cfg.loop) / 1000, p->body, text);
+    headers_add_str(h, "x-quorate-signature", text);
+}
+
+static void hook_post(struct hook *k, const struct event_view *e)
+{
+    struct post *p = post_new(k->all->cfg.poster, hook_posted, hook_job_new(k));
+    struct jsonw w;
+    struct buf body;
+
+    sm_move(&k->sm, HOOK_POSTING);
+    k->at = e->no;
+    buf_init(&body, 8192);
+    jsonw_init(&w, &body);
+    event_json(e, &w);
+    p->body = arena_slice(&p->arena, buf_slice(&body));
+    buf_deinit(&body);
+    p->url = k->url;
+    p->tls = k->tls != NULL ? tls_ctx_ref(k->tls) : NULL;
+    p->allow_private = k->allow_private;
+    hook_post_headers(k, p, e);
+    post_send(p, k->all->cfg.worker);
+}
+
+/* --- what is next --- */
+
+/* The first event that it wants and has not been told; what is too old is passed over. */
+static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_view *ret)
+{
+    uint64_t told;
+
+    if (!fsm_hook(f, slice_str(k->name), &told)) {
+        return false;
+    }
+    k->passed = k->passed > told ? k->passed : told;
+    while (fsm_event_next(f, k->passed, ret)) {
+        bool wanted = (k->events >> (ret->what - 1) & 1) != 0;
+        if (wanted && ret->t_ms > fsm_now_ms(f) - HOOKS_GIVE_UP_MS) {
+            return true;
+        }
+        k->passed = ret->no;
+        if (wanted) {
+            metric_inc(METRIC_webhook_given_up_total);
+            LOG_ERROR("a webhook did not take an event for a day; it is given up",
+                      LOG_STR("name", k->name), LOG_U64("event", ret->no));
+        }
+    }
+    return false;
+}
+
+static bool hooks_leads(struct hooks *h)
+{
+    struct consensus_status s;
+
+    consensus_status(h->cfg.consensus, &s);
+    return s.is_leader;
+}
+
+static void hook_next(struct hook *k)
+{
+    struct hooks *h = k->all;
+    struct event_view e;
+
+    ASSERT(k->sm.state == HOOK_IDLE);
+    if (!h->stopped && k->usable && hooks_leads(h) &&
+        hook_find_event(k, consensus_fsm(h->cfg.consensus), &e)) {
+        hook_post(k, &e);
+    }
+}
+
+void hooks_look(struct hooks *h)
+{
+    const struct fsm *f = consensus_fsm(h->cfg.consensus);
+
+    if (h->kind_revision != fsm_kind_revision(f, KIND_WEBHOOK)) {
+        hooks_read(h, f);
+    }
+    if (h->stopped || list_empty(&h->list)) {
+        return;
+    }
+    LIST_EACH_SAFE (it, &h->list) {
+        struct hook *k = LIST_ENTRY(it, struct hook, link);
+        if (k->sm.state == HOOK_IDLE) {
+            hook_next(k);
+        }
+    }
+}
+
+/* --- life --- */
+
+struct hooks *hooks_new(const struct hooks_cfg *cfg)
+{
+    struct hooks *h = mem_zalloc(sizeof *h);
+
+    h->cfg = *cfg;
+    list_init(&h->list);
+    rng_init_system(&h->rng);
+    hooks_look(h);
+    return h;
+}
+
+void hooks_stop(struct hooks *h)
+{
+    h->stopped = true;
+    LIST_EACH (it, &h->list) {
+        timer_stop(&LIST_ENTRY(it, struct hook, link)->timer);
+    }
+}
+
+void hooks_free(struct hooks *h)
+{
+    LIST_EACH_SAFE (it, &h->list) {
+        hook_free(LIST_ENTRY(it, struct hook, link));
+    }
+    mem_free(h);
+}

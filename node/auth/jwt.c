@@ -1,0 +1,216 @@
+#include "node/auth/jwt.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+
+static const char *const jwt_algs[SIGN_ALG_N_] = {
+    [SIGN_RS256] = "RS256", [SIGN_PS256] = "PS256", [SIGN_ES256] = "ES256"};
+
+static struct slice jwt_text(yyjson_doc *doc, const char *member)
+{
+    return json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), member));
+}
+
+static int jwt_decode(struct slice text, struct arena *a, struct slice *ret)
+{
+    struct buf out;
+    int rv;
+
+    buf_init(&out, JWT_BYTES_MAX);
+    rv = base64url_decode(text, &out);
+    if (rv == 0) {
+        *ret = arena_slice(a, buf_slice(&out));
+    }
+    buf_deinit(&out);
+    return rv;
+}
+
+/* --- the token --- */
+
+static int jwt_read_header(struct slice json, struct arena *a, struct jwt *t, struct errmsg *err)
+{
+    struct slice alg;
+    yyjson_doc *doc;
+    bool critical;
+
+    if (json_parse(json, &doc, NULL) != 0) {
+        errmsg_set(err, "its header is no JSON");
+        return Q_EINVAL;
+    }
+    alg = jwt_text(doc, "alg");
+    t->alg = SIGN_ALG_N_;
+    for (unsigned i = 0; i < SIGN_ALG_N_; i++) {
+        t->alg = slice_eq(alg, slice_str(jwt_algs[i])) ? (enum sign_alg)i : t->alg;
+    }
+    t->kid = arena_slice(a, jwt_text(doc, "kid"));
+    critical = yyjson_obj_get(yyjson_doc_get_root(doc), "crit") != NULL;
+    yyjson_doc_free(doc);
+    if (t->alg == SIGN_ALG_N_ || critical) {
+        errmsg_set(err, "it is signed in a way that is not taken; RS256, PS256 and ES256 are");
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+bool jwt_has_form(struct slice token)
+{
+    size_t dot = slice_find(token, '.');
+    struct slice rest = dot < token.n ? slice_of(token.p + dot + 1, token.n - dot - 1) : SLICE("");
+
+    return slice_find(rest, '.') < rest.n;
+}
+
+int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errmsg *err)
+{
+    size_t dot = slice_find(token, '.'), second;
+    struct slice header, claims, rest;
+
+    *ret = (struct jwt){.claims = NULL};
+    if (token.n > JWT_BYTES_MAX || dot == token.n) {
+        errmsg_set(err, "it has not the form of a token");
+        return Q_EINVAL;
+    }
+    rest = slice_of(token.p + dot + 1, token.n - dot - 1);
+    second = slice_find(rest, '.');
+    if (second == rest.n || jwt_decode(slice_of(token.p, dot), a, &header) != 0 ||
+        jwt_decode(slice_of(rest.p, second), a, &claims) != 0 ||
+        jwt_decode(slice_of(rest.p + second + 1, rest.n - second - 1), a, &ret->signature) != 0) {
+        errmsg_set(err, "it has not the form of a token");
+        return Q_EINVAL;
+    }
+    if (jwt_read_header(header, a, ret, err) != 0) {
+        return Q_EINVAL;
+    }
+    ret->text = slice_of(token.p, dot + 1 + second);
+    if (json_parse(claims, &ret->claims, NULL) != 0 ||
+        !yyjson_is_obj(yyjson_doc_get_root(ret->claims))) {
+        errmsg_set(err, "what it claims is no JSON object");
+        jwt_deinit(ret);
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+void jwt_deinit(struct jwt *t)
+{
+    yyjson_doc_free(t->claims);
+    t->claims = NULL;
+}
+
+/* One text, or a list that has it. */
+static bool jwt_has(yyjson_val *v, const char *wanted)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    if (yyjson_is_str(v)) {
+        return slice_eq(json_slice(v), slice_str(wanted));
+    }
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        if (yyjson_is_str(one) && slice_eq(json_slice(one), slice_str(wanted))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A time that is missing is @otherwise; what is no whole number is none that lets anybody in. */
+static bool jwt_time(yyjson_val *root, const char *member, int64_t otherwise, int64_t *ret)
+{
+    yyjson_val *v = yyjson_obj_get(root, member);
+
+    *ret = v != NULL ? yyjson_get_sint(v) : otherwise;
+    return v == NULL || yyjson_is_int(v);
+}
+
+int jwt_check(const struct jwt *t, const struct jwt_wanted *wanted, struct errmsg *err)
+{
+    yyjson_val *root = yyjson_doc_get_root(t->claims);
+    struct slice party = jwt_text(t->claims, "azp");
+    int64_t expires, begins, made, now = wanted->now_s;
+
+    if (!slice_eq(jwt_text(t->claims, "iss"), slice_str(wanted->issuer))) {
+        errmsg_set(err, "it is of another issuer");
+    } else if (!jwt_has(yyjson_obj_get(root, "aud"), wanted->audience) ||
+               (party.n > 0 && !wanted->any_party &&
+                !slice_eq(party, slice_str(wanted->audience)))) {
+        errmsg_set(err, "it was made for another program");
+    } else if (!jwt_time(root, "exp", 0, &expires) || expires <= now - JWT_SKEW_S) {
+        errmsg_set(err, "it has expired");
+    } else if (!jwt_time(root, "nbf", 0, &begins) || !jwt_time(root, "iat", 0, &made) ||
+               begins > now + JWT_SKEW_S || made > now + JWT_SKEW_S) {
+        errmsg_set(err, "it is from the future: look at the clocks");
+    } else {
+        return 0;
+    }
+    return Q_EPERM;
+}
+
+/* --- keys --- */
+
+static struct sign_key *jwk_read(yyjson_val *v, struct arena *a)
+{
+    struct slice kind = json_slice(yyjson_obj_get(v, "kty"));
+    struct slice use = json_slice(yyjson_obj_get(v, "use")), one, two;
+    bool rsa = slice_eq(kind, SLICE("RSA"));
+    bool p256 = slice_eq(kind, SLICE("EC")) &&
+                slice_eq(json_slice(yyjson_obj_get(v, "crv")), SLICE("P-256"));
+
+    if ((!rsa && !p256) || (use.n > 0 && !slice_eq(use, SLICE("sig"))) ||
+        jwt_decode(json_slice(yyjson_obj_get(v, rsa ? "n" : "x")), a, &one) != 0 ||
+        jwt_decode(json_slice(yyjson_obj_get(v, rsa ? "e" : "y")), a, &two) != 0) {
+        return NULL;
+    }
+    return rsa ? sign_key_rsa(one, two) : sign_key_p256(one, two);
+}
+
+int jwks_parse(struct slice json, struct jwks *ret)
+{
+    struct arena arena;
+    yyjson_doc *doc;
+    yyjson_val *one;
+    size_t i, n;
+
+    ret->n = 0;
+    if (json_parse_loose(json, &doc) != 0) {
+        return Q_EINVAL;
+    }
+    arena_init(&arena, NULL);
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "keys"), i, n, one)
+    {
+        struct jwk *k = &ret->v[ret->n];
+        struct slice kid = json_slice(yyjson_obj_get(one, "kid"));
+        if (ret->n == JWKS_MAX) {
+            break;
+        }
+        k->key = slice_copy_str(kid, k->kid, sizeof k->kid) ? jwk_read(one, &arena) : NULL;
+        ret->n += k->key != NULL;
+    }
+    arena_deinit(&arena);
+    yyjson_doc_free(doc);
+    return ret->n > 0 ? 0 : Q_EINVAL;
+}
+
+void jwks_deinit(struct jwks *k)
+{
+    for (size_t i = 0; i < k->n; i++) {
+        sign_key_free(k->v[i].key);
+    }
+    k->n = 0;
+}
+
+const struct sign_key *jwks_find(const struct jwks *k, struct slice kid)
+{
+    if (kid.n == 0) { /* It need not say which, when there is one. */
+        return k->n == 1 ? k->v[0].key : NULL;
+    }
+    for (size_t i = 0; i < k->n; i++) {
+        if (slice_eq(slice_str(k->v[i].kid), kid)) {
+            return k->v[i].key;
+        }
+    }
+    return NULL;
+}

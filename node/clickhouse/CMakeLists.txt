@@ -1,3 +1,0 @@
-q_library(node_clickhouse
-  SOURCES clickhouse.c rowbinary.c sql.c
-  LINKS base base_net base_http node_upstream node_records)

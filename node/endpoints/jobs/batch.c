@@ -1,0 +1,182 @@
+#include "node/endpoints/jobs/batch.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "node/pipeline/request/attempt.h"
+
+#define BATCH_CHOICES_MAX 1024
+
+struct batch_counter {
+    struct chat_scan *chat, *responses;
+    struct arena *arena;
+    struct spec_object *file;
+};
+
+/* NULL: what requests to @url cost is not known before. */
+static struct chat_scan *batch_scanner(const struct batch_counter *c, struct slice url)
+{
+    struct chat_scan *s = slice_ends(url, SLICE("/responses")) ? c->responses : c->chat;
+
+    chat_scan_reset(s);
+    if (s == c->responses || slice_ends(url, SLICE("/chat/completions"))) {
+        return s;
+    }
+    if (slice_ends(url, SLICE("/completions"))) {
+        chat_scan_legacy(s);
+    } else if (slice_ends(url, SLICE("/embeddings")) || slice_ends(url, SLICE("/moderations"))) {
+        chat_scan_plain(s);
+    } else {
+        return NULL;
+    }
+    return s;
+}
+
+/* The line is sent as it stands: of two limits, the provider may go by the larger. */
+static int64_t batch_output(const struct chat_facts *f, yyjson_val *body)
+{
+    uint64_t old = yyjson_get_uint(yyjson_obj_get(body, "max_tokens"));
+    uint64_t new = yyjson_get_uint(yyjson_obj_get(body, "max_completion_tokens"));
+
+    if (f->max_output <= 0) {
+        return -1;
+    }
+    return (int64_t)i128_min(i128_max(f->max_output, i128_max(old, new)), INT32_MAX);
+}
+
+static void batch_add(struct spec_work *w, const struct chat_facts *f, int64_t input,
+                      int64_t output)
+{
+    int64_t choices = f->n > 1 ? f->n : 1;
+
+    w->media = w->media || f->media;
+    if (input < 0) {
+        w->open_inputs++;
+    } else {
+        w->input_tokens += input;
+        w->longest = input > w->longest ? input : w->longest;
+    }
+    if (output < 0) {
+        w->open_outputs += choices;
+    } else {
+        w->output_tokens += choices * output;
+    }
+}
+
+/* NULL, or what is wrong with it. */
+static const char *batch_request(struct batch_counter *c, struct chat_scan *s, yyjson_val *body,
+                                 struct slice text)
+{
+    const struct chat_facts *f;
+    const char *why = NULL;
+    struct chunkq bytes;
+
+    if (chat_scan_feed(s, text.p, text.n) != 0 || chat_scan_end(s, &f) != 0) {
+        return arena_printf(c->arena, "has no valid body: %s", chat_scan_error(s));
+    }
+    if (c->file->model.n == 0) {
+        c->file->model = arena_slice(c->arena, slice_str(f->model));
+    }
+    if (!slice_eq(c->file->model, slice_str(f->model))) {
+        c->file->model = SLICE(""); /* No one price is right for it. */
+        return "names another model than the lines before it";
+    }
+    chunkq_init(&bytes);
+    chunkq_add_copy(&bytes, text.p, text.n);
+    if (f->hosted_tools || f->prompts || chat_tools_hosted(s, &bytes)) {
+        why = "uses tools or a prompt that the provider hosts";
+    } else if (f->compacts || f->n_fallbacks > 0 || f->n > BATCH_CHOICES_MAX) {
+        why = "asks for compaction, fallbacks or too many choices";
+    } else {
+        batch_add(&c->file->work, f,
+                  f->refers ? prompt_bound_of_media(s, &bytes, c->file->model)
+                            : chat_prompt_bound(f),
+                  batch_output(f, body));
+    }
+    chunkq_deinit(&bytes);
+    return why;
+}
+
+static const char *batch_line(struct batch_counter *c, struct slice line)
+{
+    const char *why = "is no JSON object with a url and a body";
+    yyjson_doc *doc = NULL;
+    yyjson_val *root, *body;
+
+    if (++c->file->work.requests > BATCH_REQUESTS_MAX) {
+        return "is one more than a batch may have";
+    }
+    (void)json_parse(line, &doc, NULL);
+    root = yyjson_doc_get_root(doc);
+    body = yyjson_obj_get(root, "body");
+    if (yyjson_is_obj(body)) {
+        struct chat_scan *s = batch_scanner(c, json_slice(yyjson_obj_get(root, "url")));
+        size_t n = 0;
+        char *text = yyjson_val_write(body, 0, &n);
+        why = s != NULL && text != NULL
+                  ? batch_request(c, s, body, slice_of(text, n))
+                  : "is not for chat, responses, completions, embeddings or moderations";
+        mem_free(text);
+    }
+    yyjson_doc_free(doc);
+    return why;
+}
+
+void batch_read(struct slice file, struct arena *a, struct spec_object *ret)
+{
+    struct batch_counter c = {chat_scan_new(DIALECT_OPENAI), chat_scan_new(DIALECT_RESPONSES), a,
+                              ret};
+    const char *why = NULL;
+    size_t no = 0;
+
+    if (slice_starts(file, SLICE("\xef\xbb\xbf"))) {
+        file = slice_of(file.p + 3, file.n - 3);
+    }
+    while (file.n > 0 && why == NULL) {
+        size_t end = slice_find(file, '\n');
+        struct slice line = slice_of(file.p, end - (end > 0 && file.p[end - 1] == '\r'));
+        no++;
+        if (slice_find(line, '\0') < line.n) {
+            why = "is not UTF-8 (UTF-16?)";
+        } else if (slice_trim(line).n > 0) {
+            why = batch_line(&c, line);
+        }
+        end += end < file.n;
+        file = slice_of(file.p + end, file.n - end);
+    }
+    if (why != NULL) {
+        ret->work.unbounded = slice_str(arena_printf(a, "line %zu %s", no, why));
+    }
+    chat_scan_free(c.chat);
+    chat_scan_free(c.responses);
+}
+
+const char *batch_bound(const struct spec_work *w, const struct spec_model *m, struct bound *ret)
+{
+    int64_t context = m != NULL ? m->max_input_tokens : 0;
+    int64_t answer = m != NULL ? m->max_output_tokens : 0;
+    i128 input = w->input_tokens + (i128)w->open_inputs * context;
+    i128 output = w->output_tokens + (i128)w->open_outputs * answer;
+    i128 usd = 0;
+
+    if (w->requests == 0) {
+        return "no requests were counted in its file; upload it here with the purpose batch";
+    }
+    if (w->open_inputs > 0 && context == 0) {
+        return "requests refer to content outside the file, and max_input_tokens is not known";
+    }
+    if (w->open_outputs > 0 && answer == 0) {
+        return "the model's output has no known limit; give each request max_completion_tokens";
+    }
+    if (input + output > OBJECT_COUNT_MAX) {
+        return "it asks for too many tokens";
+    }
+    if (m != NULL) {
+        const struct price_terms t = {price_times(m, USAGE_TIER_BATCH, false), w->media, false};
+        usd = price_max_many(m, &t, w->open_inputs > 0 ? INT32_MAX : w->longest, (int64_t)input,
+                             (int64_t)output) +
+              (i128)w->requests * m->request_pusd;
+    }
+    attempt_bound_set(ret, usd, (int64_t)input, (int64_t)output);
+    ret->amount[UNIT_REQUESTS] = w->requests;
+    return NULL;
+}

@@ -1,0 +1,179 @@
+#include "node/endpoints/jobs/bill.h"
+
+#include "base/check.h"
+#include "node/pipeline/request/price.h"
+
+void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price)
+{
+    *b = (struct bill){.of = of, .price = price, .times = SPEC_TIMES_ONE};
+    buf_init(&b->line, BILL_LINE_BYTES_MAX);
+}
+
+void bill_deinit(struct bill *b)
+{
+    buf_deinit(&b->line);
+}
+
+static void bill_add(int64_t *to, i128 more)
+{
+    *to = (int64_t)i128_min(*to + more, OBJECT_COUNT_MAX);
+}
+
+static int64_t bill_searches(yyjson_val *answer)
+{
+    yyjson_val *item;
+    int64_t searches = 0;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(answer, "output"), i, n, item)
+    {
+        searches += yyjson_equals_str(yyjson_obj_get(item, "type"), "web_search_call");
+    }
+    return searches;
+}
+
+/* @answer has the usage of so many requests. */
+static void bill_usage(struct bill *b, yyjson_val *answer, uint64_t requests)
+{
+    struct chat_usage u = {.tier = USAGE_TIER_STANDARD};
+    const struct spec_model *m = b->price;
+
+    usage_read_openai(&u, yyjson_obj_get(answer, "usage"));
+    usage_read_tier(&u, json_slice(yyjson_obj_get(answer, "service_tier")));
+    b->unreadable = b->unreadable || !u.known || u.odd;
+    bill_add(&b->sum.requests, requests);
+    bill_add(&b->sum.input_tokens, u.input_tokens);
+    bill_add(&b->sum.cached_tokens, u.cache_read_tokens);
+    bill_add(&b->sum.output_tokens, u.output_tokens);
+    if (m != NULL) {
+        b->times = price_times(m, b->of->job.kind == JOB_BATCH ? USAGE_TIER_BATCH : u.tier, false);
+        b->list_pusd = i128_min(b->list_pusd + price_of(m, u.parts[0].tokens, SPEC_TIMES_ONE),
+                                OBJECT_COUNT_MAX);
+        bill_add(&b->sum.pusd,
+                 (i128)requests * m->request_pusd + (i128)bill_searches(answer) * m->search_pusd);
+    }
+}
+
+/* What stands if the output file is gone: each token at the dearest price that a line allowed. */
+static void bill_coarse(struct bill *b)
+{
+    const struct spec_work *w = &b->of->work;
+    bool uncounted = w->unbounded.n > 0;
+    const struct price_terms t = {SPEC_TIMES_ONE, w->media || uncounted, false};
+
+    b->list_pusd = i128_min(price_max_many(b->price, &t,
+                                           w->open_inputs > 0 || uncounted ? INT32_MAX : w->longest,
+                                           b->sum.input_tokens, b->sum.output_tokens),
+                            OBJECT_COUNT_MAX);
+}
+
+/* The sums of a batch do not tell long prompts, sound or searches apart; older ones have none. */
+static enum bill_next bill_batch(struct bill *b, yyjson_val *batch, bool failed)
+{
+    yyjson_val *done = yyjson_obj_get(yyjson_obj_get(batch, "request_counts"), "completed");
+    bool has_output = json_slice(yyjson_obj_get(batch, "output_file_id")).n > 0;
+    const struct spec_model *m = b->price;
+    bool coarse = b->of->work.media || b->of->work.unbounded.n > 0 ||
+                  (m != NULL && (m->long_above > 0 || m->price.output_audio_pusd > 0));
+
+    if (!has_output && yyjson_get_uint(done) == 0 && (failed || yyjson_is_uint(done))) {
+        return BILL_DONE;
+    }
+    bill_usage(b, batch, yyjson_get_uint(done));
+    b->unreadable = b->unreadable || b->sum.input_tokens == 0;
+    if (coarse && m != NULL) {
+        bill_coarse(b);
+    }
+    return has_output && (coarse || b->unreadable) ? BILL_OUTPUT : BILL_DONE;
+}
+
+static void bill_video(struct bill *b, yyjson_val *video)
+{
+    uint64_t seconds;
+    i128 usd;
+
+    if (scan_u64(json_slice(yyjson_obj_get(video, "seconds")), INT32_MAX, &seconds) != 0) {
+        seconds = (uint64_t)b->of->work.seconds;
+    }
+    usd = price_of_video(b->price, (int64_t)seconds, b->of->work.pixels);
+    b->sum.requests = 1;
+    b->price = usd < 0 ? NULL : b->price;
+    bill_add(&b->sum.pusd, i128_max(usd, 0));
+}
+
+bool bill_is_over(yyjson_val *job)
+{
+    static const char *const ends[] = {"completed", "failed", "cancelled", "expired", "incomplete"};
+    bool over = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        over = over || yyjson_equals_str(yyjson_obj_get(job, "status"), ends[i]);
+    }
+    return over;
+}
+
+enum bill_next bill_read(struct bill *b, yyjson_val *job)
+{
+    bool failed = yyjson_equals_str(yyjson_obj_get(job, "status"), "failed");
+
+    if (!bill_is_over(job)) {
+        return BILL_RUNNING;
+    }
+    if (b->of->job.kind == JOB_BATCH) {
+        return bill_batch(b, job, failed);
+    }
+    if (failed && !yyjson_is_obj(yyjson_obj_get(job, "usage"))) {
+        b->sum.requests = 1;
+    } else if (b->of->job.kind == JOB_VIDEO) {
+        bill_video(b, job);
+    } else {
+        bill_usage(b, job, 1);
+    }
+    return BILL_DONE;
+}
+
+/* {"custom_id": "1", "response": {"status_code": 200, "body": {"usage": ...}}, "error": null} */
+static void bill_line(struct bill *b)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *response;
+
+    if (b->line.n > 1) { /* More than the rest of a CRLF. */
+        b->unreadable =
+            b->unreadable || b->line.full || json_parse_loose(buf_slice(&b->line), &doc) != 0;
+        response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
+        if (!yyjson_is_null(response) &&
+            yyjson_get_uint(yyjson_obj_get(response, "status_code")) < 400) {
+            bill_usage(b, yyjson_obj_get(response, "body"), 1);
+        }
+        yyjson_doc_free(doc);
+    }
+    buf_clear(&b->line);
+}
+
+void bill_feed(struct bill *b, struct slice bytes)
+{
+    size_t end;
+
+    while ((end = slice_find(bytes, '\n')) < bytes.n) {
+        buf_add(&b->line, bytes.p, end);
+        bill_line(b);
+        bytes = slice_of(bytes.p + end + 1, bytes.n - end - 1);
+    }
+    buf_add_slice(&b->line, bytes);
+}
+
+struct spec_bill bill_end(struct bill *b)
+{
+    struct spec_bill ret = b->of->job.bound;
+
+    bill_line(b);
+    if (b->unreadable || (b->price == NULL && ret.pusd > 0 && b->sum.requests > 0)) {
+        ret.basis = BASIS_BOUND;
+        return ret;
+    }
+    ret = b->sum;
+    bill_add(&ret.pusd, (b->list_pusd * b->times + SPEC_TIMES_ONE - 1) / SPEC_TIMES_ONE);
+    ret.basis = b->price != NULL ? BASIS_RESULT : BASIS_UNPRICED;
+    return ret;
+}

@@ -1,0 +1,415 @@
+/*   open job -> GET its object -> over? -> (GET a batch's output file) -> bill, by revision
+ *
+ * Whatever fails is tried again at the next turn. A job that the provider no longer knows, or that
+ * has not ended after POLLER_GIVE_UP_MS, is billed at its bound. */
+#include "node/endpoints/jobs/poller.h"
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/endpoints/jobs/bill.h"
+#include "node/llm/provider/provider.h"
+
+#define POLLER_TICK_MS      500
+#define POLLER_PAUSE_MS     5000 /* At most; a twentieth of its age before that. */
+#define POLLER_BATCH_MS     60000
+#define POLLER_GIVE_UP_MS   (8ll * 86400000) /* Some vendors give a batch a week. */
+#define POLLER_MISSES_MAX   10
+#define POLLER_BUSY_MAX     32
+#define POLLER_ANSWER_BYTES (32u << 20)
+#define POLLER_DOWNLOAD_MS  3600000
+#define POLLER_KEEP_MS      (30ll * 86400000) /* As OpenAI keeps responses; */
+#define POLLER_KEPT_MAX     50000             /* of more, the oldest are forgotten sooner. */
+#define POLLER_FORGET_MAX   5000              /* In one command. */
+#define POLLER_SCAN_PER_MS  20                /* Many objects are looked through less often. */
+
+struct poller {
+    struct poller_cfg cfg;
+    struct timer timer;
+    struct list jobs;  /* Who was asked about last is last. */
+    uint64_t revision; /* Objects up to it have been looked at. */
+    size_t n_busy;
+    uint64_t scan_ms;     /* The next look is no sooner. */
+    int64_t forget_ms;    /* Responses from before it go at the next look. */
+    struct submit forget; /* Under way while it has a callback. */
+    bool stopped;
+};
+
+struct polled {
+    struct list link;
+    struct poller *poller;
+    struct arena arena;
+    struct slice id;
+    uint64_t revision, due_ms;
+    struct spec_object object;
+    unsigned misses;
+    bool warned;
+    struct view *view; /* Of provider and price while it is asked about; else NULL. */
+    struct bill bill;
+    struct spec_bill result;
+    char files[2][NAME_BYTES_MAX + 1]; /* Of a batch: output and errors. */
+    struct submit submit;
+};
+
+static int64_t poller_age_ms(const struct polled *j)
+{
+    return loop_wall_ms(j->poller->cfg.loop) - j->object.job.at_ms;
+}
+
+static void poller_rest(struct polled *j)
+{
+    int64_t most = j->object.job.kind == JOB_BATCH ? POLLER_BATCH_MS : POLLER_PAUSE_MS;
+
+    j->due_ms = loop_now_ms(j->poller->cfg.loop) +
+                (uint64_t)i128_max(POLLER_TICK_MS, i128_min(poller_age_ms(j) / 20, most));
+    bill_deinit(&j->bill);
+    view_unref(j->view);
+    j->view = NULL;
+    j->poller->n_busy--;
+}
+
+/* False: @s is not called back. */
+static bool poller_submit(struct poller *p, struct cmd_resource_op *ops, size_t n, struct submit *s)
+{
+    struct cmd c = {
+        .type = CMD_RESOURCES, .reqno = consensus_reqno(p->cfg.consensus), .resources = {ops, n}};
+    struct buf bytes;
+    bool good;
+
+    consensus_origin(p->cfg.consensus, &c.origin, &c.origin_inc);
+    buf_init(&bytes, CMD_BYTES_MAX);
+    good = !p->stopped && cmd_encode(&c, &bytes) == 0;
+    if (good) {
+        s->cmd = buf_slice(&bytes);
+        consensus_submit(p->cfg.consensus, s);
+    }
+    buf_deinit(&bytes);
+    return good;
+}
+
+static void poller_submitted(struct submit *s)
+{
+    poller_rest(CONTAINER_OF(s, struct polled, submit));
+}
+
+/* With the bill, the files that a batch made become its team's. */
+static void poller_settle(struct polled *j)
+{
+    const struct spec_object *o = &j->object;
+    const struct spec_object file = {
+        .team = o->team, .provider = o->provider, .account = o->account};
+    struct consensus *consensus = j->poller->cfg.consensus;
+    struct cmd_resource_op ops[1 + ARRAY_LEN(j->files)];
+    struct spec_object billed = *o;
+    struct arena arena;
+    size_t n = 0;
+
+    arena_init(&arena, NULL);
+    billed.job = (struct spec_job){.kind = JOB_NONE};
+    billed.bill = j->result;
+    ops[n++] = (struct cmd_resource_op){false, KIND_OBJECT, j->id,
+                                        spec_object_text(&billed, &arena), (int64_t)j->revision};
+    for (size_t i = 0; i < ARRAY_LEN(j->files); i++) {
+        struct slice id = slice_str(j->files[i]);
+        if (id.n > 0 && !fsm_get(consensus_fsm(consensus), KIND_OBJECT, id, NULL)) {
+            ops[n++] = (struct cmd_resource_op){false, KIND_OBJECT, id,
+                                                spec_object_text(&file, &arena), 0};
+        }
+    }
+    j->submit = (struct submit){.cb = poller_submitted};
+    if (!poller_submit(j->poller, ops, n, &j->submit)) {
+        poller_rest(j);
+    }
+    arena_deinit(&arena);
+}
+
+/* There is no result yet. @status: of the provider's answer; 0 none. */
+static void poller_wait(struct polled *j, int status)
+{
+    j->misses = status == 404 ? j->misses + 1 : 0;
+    if (status != 200 && !j->warned && !j->poller->stopped) {
+        j->warned = true;
+        LOG_WARN("a provider does not tell how a job went: its bound stays charged",
+                 LOG_SLICE("provider", j->object.provider), LOG_SLICE("job", j->id),
+                 LOG_I64("status", status));
+    }
+    if (j->misses < POLLER_MISSES_MAX && poller_age_ms(j) < POLLER_GIVE_UP_MS) {
+        poller_rest(j);
+        return;
+    }
+    j->result = j->object.job.bound;
+    j->result.basis = BASIS_BOUND;
+    poller_settle(j);
+}
+
+/* A GET of /@what/@id@tail at its provider; NULL: that cannot be asked from here now. */
+static struct post *poller_get(struct polled *j, const char *what, struct slice id,
+                               const char *tail, void (*done)(struct post *p))
+{
+    const struct view_provider *v = view_provider_find(j->view, j->object.provider);
+    int64_t now_ms = loop_wall_ms(j->poller->cfg.loop);
+    struct cred_grant grant;
+    struct headers none;
+    struct chunkq body;
+    struct pass *pass;
+    struct post *p;
+
+    if (v == NULL || v->trouble != NULL || j->poller->stopped) {
+        return NULL;
+    }
+    pass = pass_of_account(v->passes, v->n_passes, j->object.account);
+    p = post_new(j->poller->cfg.poster, done, j);
+    if (pass != NULL && !pass_take(pass, now_ms, &p->arena, &grant)) {
+        post_free(p);
+        return NULL;
+    }
+    p->method = "GET";
+    p->url = v->url;
+    p->rest = arena_printf(&p->arena, "/%s/%.*s%s%s%.*s", what, SLICE_FMT(id), tail,
+                           v->spec.api_version.n > 0 ? "?api-version=" : "",
+                           SLICE_FMT(v->spec.api_version));
+    p->allow_private = v->spec.allow_private;
+    p->tls = v->tls != NULL ? tls_ctx_ref(v->tls) : NULL;
+    headers_init(&none, &p->arena);
+    provider_openai.headers(&p->headers, SLICE(""), &none, false);
+    for (size_t i = 0; i < v->spec.n_headers; i++) {
+        headers_add(&p->headers, v->spec.headers[i].key, v->spec.headers[i].value);
+    }
+    if (pass != NULL) {
+        chunkq_init(&body);
+        view_pass_show(v, pass, &grant, now_ms, slice_str(p->rest), &body, &p->headers);
+    }
+    return p;
+}
+
+/* Thread: the poster's, which has the bill until the post is done. */
+static void poller_on_output(struct post *p, struct slice bytes)
+{
+    bill_feed(&((struct polled *)p->owner)->bill, bytes);
+}
+
+static void poller_downloaded(struct post *p)
+{
+    struct polled *j = p->owner;
+    int status = p->whole ? p->status : 0;
+    struct spec_bill read = bill_end(&j->bill);
+
+    post_free(p);
+    if (status == 200 && read.basis != BASIS_BOUND && read.requests > 0) {
+        j->result = read;
+    }
+    if (status == 200 || status == 404) { /* Its client may have deleted it: the sums count. */
+        poller_settle(j);
+    } else {
+        j->result.basis = BASIS_NONE;
+        poller_wait(j, status);
+    }
+}
+
+static void poller_download(struct polled *j)
+{
+    struct post *p = poller_get(j, "files", slice_str(j->files[0]), "/content", poller_downloaded);
+
+    if (p == NULL) {
+        j->result.basis = BASIS_NONE;
+        poller_wait(j, 0);
+        return;
+    }
+    bill_deinit(&j->bill);
+    bill_init(&j->bill, &j->object, j->bill.price);
+    p->on_bytes = poller_on_output;
+    p->answer_max = SIZE_MAX;
+    p->total_ms = POLLER_DOWNLOAD_MS;
+    post_send(p, j->poller->cfg.worker);
+}
+
+static void poller_heard(struct post *p)
+{
+    static const char *const files[] = {"output_file_id", "error_file_id"};
+    struct polled *j = p->owner;
+    yyjson_doc *doc = NULL;
+    int status = p->status;
+    enum bill_next next;
+
+    if (status == 200) {
+        (void)json_parse_loose(buf_slice(&p->answer), &doc);
+    }
+    next = bill_read(&j->bill, yyjson_doc_get_root(doc));
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        struct slice id = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), files[i]));
+        (void)slice_copy_str(spec_object_is_id(id) ? id : SLICE(""), j->files[i],
+                             sizeof j->files[i]);
+    }
+    yyjson_doc_free(doc);
+    post_free(p);
+    if (next == BILL_RUNNING) {
+        poller_wait(j, status);
+        return;
+    }
+    j->result = bill_end(&j->bill);
+    if (next == BILL_OUTPUT && j->files[0][0] != 0) {
+        poller_download(j);
+    } else {
+        poller_settle(j);
+    }
+}
+
+static void poller_ask(struct polled *j, const struct view *view)
+{
+    static const char *const paths[] = {
+        [JOB_BATCH] = "batches", [JOB_RESPONSE] = "responses", [JOB_VIDEO] = "videos"};
+    const struct spec_object *o = &j->object;
+    struct post *p;
+
+    j->poller->n_busy++;
+    j->view = view_ref((struct view *)(uintptr_t)view);
+    bill_init(&j->bill, o, view_model_find(view, o->provider, o->model, o->job.at_ms));
+    if (j->result.basis != BASIS_NONE) { /* The ledger could not take it yet. */
+        poller_settle(j);
+    } else if ((p = poller_get(j, paths[o->job.kind], j->id, "", poller_heard)) == NULL) {
+        poller_wait(j, 0);
+    } else {
+        p->keeps = true;
+        p->answer_max = POLLER_ANSWER_BYTES;
+        post_send(p, j->poller->cfg.worker);
+    }
+}
+
+static void poller_drop(struct polled *j)
+{
+    if (j->view != NULL) {
+        poller_rest(j);
+    }
+    list_remove(&j->link);
+    arena_deinit(&j->arena);
+    mem_free(j);
+}
+
+static void poller_add(struct poller *p, const struct resource *r)
+{
+    struct polled *j = mem_zalloc(sizeof *j);
+    struct spec s;
+
+    j->poller = p;
+    arena_init(&j->arena, NULL);
+    list_push_back(&p->jobs, &j->link);
+    if (spec_parse(KIND_OBJECT, r->name, r->spec, &j->arena, &s, NULL) != 0 ||
+        s.object.job.kind == JOB_NONE) {
+        poller_drop(j);
+        return;
+    }
+    j->object = s.object;
+    j->id = arena_slice(&j->arena, r->name);
+    j->revision = r->revision;
+}
+
+static void poller_turn(struct poller *p, const struct fsm *f, const struct view *view)
+{
+    struct list asked;
+
+    list_init(&asked);
+    LIST_EACH_SAFE (it, &p->jobs) {
+        struct polled *j = LIST_ENTRY(it, struct polled, link);
+        struct resource r;
+        if (j->view != NULL || j->due_ms > loop_now_ms(p->cfg.loop)) {
+            continue;
+        }
+        if (!fsm_get(f, KIND_OBJECT, j->id, &r) || r.revision != j->revision) {
+            poller_drop(j);
+        } else if (p->n_busy < POLLER_BUSY_MAX) {
+            list_remove(&j->link);
+            list_push_back(&asked, &j->link);
+            poller_ask(j, view);
+        }
+    }
+    list_splice_back(&p->jobs, &asked);
+}
+
+static void poller_forgot(struct submit *s)
+{
+    s->cb = NULL;
+}
+
+/* Finds new jobs, and forgets old responses: few clients delete theirs. */
+static void poller_scan(struct poller *p, const struct fsm *f)
+{
+    struct cmd_resource_op *old = mem_alloc(POLLER_FORGET_MAX * sizeof *old);
+    int64_t now_ms = fsm_now_ms(f), oldest_ms = now_ms;
+    size_t n = 0, n_old = 0, n_kept = 0;
+
+    for (struct resource r = {0}; fsm_next(f, KIND_OBJECT, &r); n++) {
+        bool open = slice_search(r.spec, SLICE("\"job\":")) < r.spec.n;
+        if (open && r.revision > p->revision) {
+            poller_add(p, &r);
+        }
+        if (open || !slice_starts(r.name, SLICE("resp"))) {
+            continue;
+        }
+        if (r.changed_ms < p->forget_ms && n_old < POLLER_FORGET_MAX) {
+            old[n_old++] = (struct cmd_resource_op){true, KIND_OBJECT, r.name, SLICE(""), -1};
+        } else {
+            oldest_ms = r.changed_ms < oldest_ms ? r.changed_ms : oldest_ms;
+            n_kept++;
+        }
+    }
+    p->forget_ms =
+        n_kept > POLLER_KEPT_MAX
+            ? now_ms + 1 - (now_ms - oldest_ms) * (POLLER_KEPT_MAX * 9 / 10) / (int64_t)n_kept
+            : now_ms - POLLER_KEEP_MS;
+    p->scan_ms = n_old == POLLER_FORGET_MAX ? 0 : loop_now_ms(p->cfg.loop) + n / POLLER_SCAN_PER_MS;
+    if (n_old > 0 && p->forget.cb == NULL) {
+        p->forget = (struct submit){.cb = poller_forgot};
+        if (!poller_submit(p, old, n_old, &p->forget)) {
+            poller_forgot(&p->forget);
+        }
+    }
+    mem_free(old);
+}
+
+static void poller_tick(struct timer *t)
+{
+    struct poller *p = CONTAINER_OF(t, struct poller, timer);
+    const struct fsm *f = consensus_fsm(p->cfg.consensus);
+    const struct view *view = gov_newest(p->cfg.gov);
+    uint64_t revision = fsm_kind_revision(f, KIND_OBJECT);
+    struct consensus_status status;
+
+    timer_start(t, POLLER_TICK_MS);
+    if (view == NULL || (revision == p->revision && list_empty(&p->jobs))) {
+        return;
+    }
+    consensus_status(p->cfg.consensus, &status);
+    if (!status.is_leader) {
+        return;
+    }
+    if (revision != p->revision && loop_now_ms(p->cfg.loop) >= p->scan_ms) {
+        poller_scan(p, f);
+        p->revision = revision;
+    }
+    poller_turn(p, f, view);
+}
+
+struct poller *poller_new(const struct poller_cfg *cfg)
+{
+    struct poller *p = mem_zalloc(sizeof *p);
+
+    p->cfg = *cfg;
+    list_init(&p->jobs);
+    timer_init(&p->timer, cfg->loop, poller_tick);
+    timer_start(&p->timer, POLLER_TICK_MS);
+    return p;
+}
+
+void poller_stop(struct poller *p)
+{
+    p->stopped = true;
+    timer_stop(&p->timer);
+}
+
+void poller_free(struct poller *p)
+{
+    LIST_EACH_SAFE (it, &p->jobs) {
+        poller_drop(LIST_ENTRY(it, struct polled, link));
+    }
+    mem_free(p);
+}

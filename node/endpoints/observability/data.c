@@ -1,0 +1,261 @@
+#include "node/endpoints/observability/data.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/endpoints/observability/name.h"
+
+#define DATA_SLUG_CHARS 40
+#define DATA_LIST_MAX   10000
+
+struct data_ask { /* In the change's arena. */
+    enum { DATA_FIND, DATA_PUT, DATA_DROP, DATA_LIST } what;
+    struct slice id, team;
+    struct spec_dataset spec;
+    struct resource *found; /* Of a list: names and specs. */
+    size_t n;
+    uint64_t now_us;
+};
+
+/* --- raft loop --- */
+
+static void data_write(struct jsonw *w, const struct spec_dataset *s, const struct data_ask *q)
+{
+    char created[CIVIL_TEXT_BYTES];
+
+    civil_text(s->created_ms > 0 ? s->created_ms : (int64_t)(q->now_us / 1000), created);
+    jsonw_obj(w);
+    jsonw_kslice(w, "team", q->team);
+    jsonw_kslice(w, "title", q->spec.title);
+    if (q->spec.description.n > 0) {
+        jsonw_kslice(w, "description", q->spec.description);
+    }
+    if (q->spec.metadata.n > 0) {
+        told_raw(w, "metadata", q->spec.metadata, "{}");
+    }
+    if (q->spec.input_schema.n > 0) {
+        told_raw(w, "input_schema", q->spec.input_schema, "{}");
+    }
+    if (q->spec.output_schema.n > 0) {
+        told_raw(w, "output_schema", q->spec.output_schema, "{}");
+    }
+    jsonw_kstr(w, "created", created);
+    jsonw_obj_end(w);
+}
+
+static void data_change(struct change *c, const struct data_ask *q, const struct spec_dataset *old)
+{
+    struct jsonw w;
+    struct buf out;
+
+    c->writes = true;
+    c->op = (struct cmd_resource_op){
+        .kind = KIND_DATASET, .name = q->id, .is_delete = q->what == DATA_DROP};
+    if (!c->op.is_delete) {
+        buf_init(&out, SPEC_BYTES_MAX);
+        jsonw_init(&w, &out);
+        data_write(&w, old, q);
+        c->op.spec = arena_slice(&c->arena, buf_slice(&out));
+        buf_deinit(&out);
+    }
+}
+
+static bool data_is_ours(struct change *c, const struct data_ask *q, const struct resource *r,
+                         struct spec *ret)
+{
+    return spec_parse(KIND_DATASET, r->name, r->spec, &c->arena, ret, NULL) == 0 &&
+           slice_eq(ret->dataset.team, q->team);
+}
+
+/* Also one that was applied under a name of its own; then q->id is that. */
+static bool data_look(struct change *c, struct data_ask *q, const struct fsm *f,
+                      struct resource *ret, struct spec *ret_spec)
+{
+    if (fsm_get(f, KIND_DATASET, q->id, ret)) {
+        return data_is_ours(c, q, ret, ret_spec);
+    }
+    for (struct resource r = {0}; q->spec.title.n > 0 && fsm_next(f, KIND_DATASET, &r);) {
+        if (data_is_ours(c, q, &r, ret_spec) && slice_eq(ret_spec->dataset.title, q->spec.title)) {
+            q->id = arena_slice(&c->arena, r.name);
+            *ret = r;
+            return true;
+        }
+    }
+    *ret_spec = (struct spec){.dataset = {.created_ms = 0}};
+    return false;
+}
+
+static int data_make_list(struct change *c, struct data_ask *q, const struct fsm *f)
+{
+    struct spec s;
+
+    q->n = 0;
+    q->found = arena_alloc(&c->arena, DATA_LIST_MAX * sizeof *q->found);
+    for (struct resource r = {0}; q->n < DATA_LIST_MAX && fsm_next(f, KIND_DATASET, &r);) {
+        if (data_is_ours(c, q, &r, &s) &&
+            (q->spec.title.n == 0 || slice_eq(s.dataset.title, q->spec.title))) {
+            q->found[q->n] = r;
+            q->found[q->n].name = arena_slice(&c->arena, r.name);
+            q->found[q->n++].spec = arena_slice(&c->arena, r.spec);
+        }
+    }
+    return 0;
+}
+
+static int data_make(struct change *c, const struct fsm *f)
+{
+    struct data_ask *q = c->arg;
+    struct spec s = {.dataset = {.created_ms = 0}};
+    struct resource r;
+    bool found;
+
+    if (q->what == DATA_LIST) {
+        return data_make_list(c, q, f);
+    }
+    found = data_look(c, q, f, &r, &s);
+    if (q->what == DATA_PUT) {
+        data_change(c, q, &s.dataset);
+        return 0;
+    }
+    if (!found) {
+        errmsg_set(&c->err, "There is no dataset %.*s.",
+                   SLICE_FMT(q->spec.title.n > 0 ? q->spec.title : q->id));
+        return Q_ENOTFOUND;
+    }
+    if (q->what == DATA_DROP) {
+        data_change(c, q, &s.dataset);
+        return 0;
+    }
+    c->op = (struct cmd_resource_op){.name = arena_slice(&c->arena, r.name),
+                                     .spec = arena_slice(&c->arena, r.spec)};
+    q->now_us = (uint64_t)r.changed_ms * 1000;
+    return 0;
+}
+
+/* --- what calls use --- */
+
+static enum step_next data_begin(struct told *t, const struct data_ask *ask, told_fn then)
+{
+    struct change *c = told_change_new(t);
+    struct data_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
+    struct slice *const texts[] = {&q->spec.title, &q->spec.description, &q->spec.metadata,
+                                   &q->spec.input_schema, &q->spec.output_schema};
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        *texts[i] = arena_slice(&c->arena, *texts[i]);
+    }
+    q->team = arena_slice(&c->arena, slice_str(t->req->record->team));
+    q->id = q->id.n > 0 ? arena_slice(&c->arena, q->id)
+                        : told_name_apart(&c->arena, q->team, q->spec.title, DATA_SLUG_CHARS);
+    q->now_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    c->arg = q;
+    c->make = data_make;
+    return told_change(t, c, then);
+}
+
+enum step_next data_find(struct told *t, struct slice title, struct slice id, told_fn then)
+{
+    return data_begin(t, &(struct data_ask){.what = DATA_FIND, .id = id, .spec = {.title = title}},
+                      then);
+}
+
+enum step_next data_put(struct told *t, const struct spec_dataset *spec, told_fn then)
+{
+    return data_begin(t, &(struct data_ask){.what = DATA_PUT, .spec = *spec}, then);
+}
+
+enum step_next data_drop(struct told *t, struct slice id, told_fn then)
+{
+    return data_begin(t, &(struct data_ask){.what = DATA_DROP, .id = id}, then);
+}
+
+enum step_next data_list(struct told *t, struct slice title, told_fn then)
+{
+    return data_begin(t, &(struct data_ask){.what = DATA_LIST, .spec = {.title = title}}, then);
+}
+
+static bool data_read(struct told *t, struct slice name, struct slice json, uint64_t changed_us,
+                      struct data_set *ret)
+{
+    struct spec spec;
+
+    if (spec_parse(KIND_DATASET, name, json, t->req->arena, &spec, NULL) != 0) {
+        return false;
+    }
+    *ret = (struct data_set){arena_slice(t->req->arena, name), spec.dataset, changed_us};
+    return true;
+}
+
+bool data_found(struct told *t, struct data_set *ret)
+{
+    const struct change *c = t->change;
+    const struct data_ask *q = c->arg;
+
+    if (!told_changed(t)) {
+        return false;
+    }
+    if (!data_read(t, c->op.name, c->op.spec, q->now_us, ret)) {
+        (void)req_fail(t->req, 404, "not_found", "There is no such dataset any more.");
+        return false;
+    }
+    return true;
+}
+
+size_t data_listed(struct told *t, struct data_set **ret)
+{
+    const struct data_ask *q = t->change->arg;
+    size_t n = 0;
+
+    *ret = arena_alloc(t->req->arena, (q->n + 1) * sizeof **ret);
+    for (size_t i = 0; i < q->n; i++) {
+        const struct resource *r = &q->found[i];
+        n += data_read(t, r->name, r->spec, (uint64_t)r->changed_ms * 1000, &(*ret)[n]);
+    }
+    return n;
+}
+
+/* --- items --- */
+
+bool data_fits(struct told *t, const struct row *r)
+{
+    const struct slice parts[] = {r->input, r->output, r->meta};
+
+    for (size_t i = 0; i < 3; i++) {
+        if (parts[i].n > ROW_TEXT_BYTES_MAX) {
+            (void)req_fail(t->req, 413, "request_too_large",
+                           "%s: %zu bytes; an item holds at most %u KiB in each part.",
+                           i == 0   ? "input"
+                           : i == 1 ? "output"
+                                    : "metadata",
+                           parts[i].n, ROW_TEXT_BYTES_MAX >> 10);
+            return false;
+        }
+    }
+    return true;
+}
+
+enum step_next data_items(struct told *t, struct slice set, told_fn then)
+{
+    enum step_next next;
+    struct buf query;
+
+    buf_init(&query, QUERY_BYTES_MAX);
+    buf_add_str(&query, "&kind=item");
+    told_escape(&query, "trace", set);
+    next = told_look(t, &query, 0, then);
+    buf_deinit(&query);
+    return next;
+}
+
+size_t data_items_found(struct told *t, struct row **ret)
+{
+    *ret = t->look->rows;
+    return report_items(t->look->rows, t->look->n);
+}
+
+void data_id(struct told *t, char ret[25])
+{
+    base62_rng(&t->req->worker->rng, ret, 24);
+}

@@ -1,0 +1,236 @@
+/* Helicone's manual logger, feedback, and its prompt manager. Who it was for and its tags stand in
+ * headers, which node/policy/compat has read. */
+#include "node/telemetry/formats/helicone.h"
+
+#include <stdlib.h>
+
+#include "base/crypto.h"
+#include "node/endpoints/observability/calls.h"
+#include "node/endpoints/observability/prompt.h"
+
+#define HPROMPT_KIND ":string}}" /* What its manager expects of a variable. */
+
+static struct slice hlog_meta(struct told *t)
+{
+    const struct habits *h = t->req->habits;
+    struct slice meta;
+    struct jsonw w;
+    struct buf b;
+
+    if (h == NULL || h->n_tags == 0) {
+        return SLICE("");
+    }
+    buf_init(&b, ROW_TEXT_BYTES_MAX);
+    jsonw_init(&w, &b);
+    jsonw_obj(&w);
+    for (size_t i = 0; i < h->n_tags; i++) {
+        jsonw_key_slice(&w, h->tag_names[i]);
+        jsonw_slice(&w, h->tag_values[i]);
+    }
+    jsonw_obj_end(&w);
+    meta = arena_slice(t->req->arena, buf_slice(&b));
+    buf_deinit(&b);
+    return meta;
+}
+
+enum step_next helicone_log(struct told *t)
+{
+    const struct habits *h = t->req->habits;
+    struct req_keep *k = told_keep_new(t);
+    struct errmsg err = {{0}};
+    struct spans s;
+    struct row like;
+    int rv;
+
+    req_row_like(t->req, &like);
+    like.id = h != NULL && h->trace.n > 0 ? h->trace : slice_str(t->req->id);
+    like.trace = like.id;
+    like.source = SLICE("helicone");
+    like.user = h != NULL ? h->user : SLICE("");
+    like.session = h != NULL ? h->session : SLICE("");
+    like.meta = hlog_meta(t);
+    spans_begin(&s, &k->keep.rows, &like);
+    rv = helicone_read(&s, t->body, &err);
+    if (s.n_cut > 0) {
+        req_keep_tell(t->req, SPAN_CUT);
+    }
+    spans_end(&s);
+    if (rv != 0) {
+        req_keep_free(k);
+        return req_keep_refuse(t->req, 400, err.text);
+    }
+    buf_add_str(&k->answer, "{\"data\":null,\"error\":null}");
+    return told_keep(t, k);
+}
+
+/* --- {"rating": true}, {"scores": {"name": 1}} --- */
+
+static void hscore_add(struct told *t, struct req_keep *k, struct slice name, yyjson_val *v)
+{
+    struct row r;
+
+    req_row_like(t->req, &r);
+    r.kind = ROW_SCORE;
+    r.at_us = r.seen_us;
+    r.trace = r.parent = t->part[0];
+    r.name = name;
+    r.id =
+        slice_str(arena_printf(t->req->arena, "%.*s:%.*s", SLICE_FMT(t->part[0]), SLICE_FMT(name)));
+    r.model_asked = yyjson_is_bool(v) ? SLICE("BOOLEAN") : SLICE("NUMERIC");
+    r.output =
+        yyjson_is_bool(v) ? (yyjson_get_bool(v) ? SLICE("true") : SLICE("false")) : span_number(v);
+    if (r.output.n > 0) {
+        row_add(&k->keep.rows, &r);
+    }
+}
+
+enum step_next helicone_score(struct told *t)
+{
+    yyjson_val *root, *key, *v;
+    struct req_keep *k;
+    yyjson_doc *doc;
+    size_t i, n;
+
+    if (!told_json(t, &doc)) {
+        return STEP_REFUSED;
+    }
+    k = told_keep_new(t);
+    root = yyjson_doc_get_root(doc);
+    if (yyjson_is_bool(yyjson_obj_get(root, "rating"))) {
+        hscore_add(t, k, SLICE("feedback"), yyjson_obj_get(root, "rating"));
+    }
+    yyjson_obj_foreach(yyjson_obj_get(root, "scores"), i, n, key, v)
+    {
+        hscore_add(t, k, json_slice(key), v);
+    }
+    yyjson_doc_free(doc);
+    if (k->keep.rows.n == 0) {
+        req_keep_free(k);
+        return req_keep_refuse(t->req, 400, "Expected rating, or scores with numbers.");
+    }
+    buf_add_str(&k->answer, "{\"data\":null,\"error\":null}");
+    return told_keep(t, k);
+}
+
+/* --- prompts --- */
+
+/* {{name}} -> {{hc:name:string}} */
+static void hprompt_text(struct slice text, struct buf *out)
+{
+    struct prompt_slot slot;
+    size_t at = 0;
+
+    while (prompt_slot(text, at, &slot)) {
+        buf_add(out, text.p + at, slot.from - at);
+        buf_add_str(out, "{{hc:");
+        buf_add_slice(out, slot.name);
+        buf_add_str(out, HPROMPT_KIND);
+        at = slot.to;
+    }
+    buf_add(out, text.p + at, text.n - at);
+}
+
+static void hprompt_body(const struct spec_prompt_text *v, struct buf *out)
+{
+    struct jsonw w;
+    struct buf messages;
+    yyjson_doc *doc = NULL;
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    buf_init(&messages, 4 * SPEC_BYTES_MAX);
+    hprompt_text(v->messages.n > 0 ? v->messages : SLICE("[]"), &messages);
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "model", v->model);
+    told_raw(&w, "messages", buf_slice(&messages), "[]");
+    buf_deinit(&messages);
+    if (v->params.n > 0 && json_parse_raw_numbers(v->params, &doc, NULL) == 0) {
+        yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, value)
+        {
+            size_t len = 0;
+            char *json = yyjson_val_write(value, 0, &len);
+            jsonw_key_slice(&w, json_slice(key));
+            jsonw_raw(&w, json != NULL ? slice_of(json, len) : SLICE("null"));
+            free(json);
+        }
+        yyjson_doc_free(doc);
+    }
+    jsonw_obj_end(&w);
+}
+
+/* Its manager fetches the text by a URL, without a key: here the URL is the text. */
+static void hprompt_url(struct jsonw *w, const struct spec_prompt_text *v)
+{
+    struct buf body, url;
+
+    buf_init(&body, 8 * SPEC_BYTES_MAX);
+    buf_init(&url, 12 * SPEC_BYTES_MAX);
+    hprompt_body(v, &body);
+    buf_add_str(&url, "data:application/json;base64,");
+    base64_encode(buf_slice(&body), &url);
+    jsonw_kslice(w, "s3_url", buf_slice(&url));
+    buf_deinit(&body);
+    buf_deinit(&url);
+}
+
+static enum step_next hprompt_found(struct told *t)
+{
+    struct slice *wanted = t->own;
+    const struct spec_prompt_text *v;
+    struct prompt_found p;
+    struct jsonw w;
+    struct buf out;
+
+    if (!prompt_found(t, &p)) {
+        return STEP_REFUSED;
+    }
+    v = prompt_version(&p.spec, *wanted);
+    if (v == NULL) {
+        return req_fail(t->req, 404, "not_found", "There is no such version of the prompt.");
+    }
+    buf_init(&out, TOLD_ANSWER_MAX);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "data");
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "id",
+               arena_printf(t->req->arena, "%.*s@%lld", SLICE_FMT(p.name), (long long)v->no));
+    jsonw_kslice(&w, "model", v->model);
+    jsonw_kslice(&w, "prompt_id", p.as);
+    jsonw_ki64(&w, "major_version", v->no);
+    jsonw_ki64(&w, "minor_version", 0);
+    jsonw_kslice(&w, "commit_message", v->note);
+    jsonw_kslice(&w, "environment", wanted->n > 0 ? *wanted : SLICE("production"));
+    row_json_time(&w, "created_at", p.changed_us);
+    hprompt_url(&w, v);
+    jsonw_obj_end(&w);
+    jsonw_key(&w, "error");
+    jsonw_null(&w);
+    jsonw_obj_end(&w);
+    return told_answer(t, 200, &out);
+}
+
+/* "greet@3" is a version's id; an environment is a label. */
+enum step_next helicone_prompt(struct told *t)
+{
+    struct slice *wanted = arena_zalloc(t->req->arena, sizeof *wanted), id, version;
+    yyjson_val *root;
+    yyjson_doc *doc;
+
+    if (!told_json(t, &doc)) {
+        return STEP_REFUSED;
+    }
+    root = yyjson_doc_get_root(doc);
+    id = told_text(t, root, "promptId");
+    *wanted = told_text(t, root, "environment");
+    version = told_text(t, root, "promptVersionId");
+    yyjson_doc_free(doc);
+    if (version.n > 0) {
+        size_t at = slice_find(version, '@');
+        id = slice_of(version.p, at);
+        *wanted = at < version.n ? slice_of(version.p + at + 1, version.n - at - 1) : SLICE("");
+    }
+    t->own = wanted;
+    return prompt_find(t, id, hprompt_found);
+}

@@ -1,0 +1,74 @@
+/* Portkey's feedback on answers: a value for a trace, kept as a score. */
+#include "node/endpoints/observability/calls.h"
+#include "node/endpoints/observability/told.h"
+
+/* False: it does not say of what it is, or no number. */
+static bool feedback_add(struct told *t, struct req_keep *k, yyjson_val *one, const char *id)
+{
+    yyjson_val *value = yyjson_obj_get(one, "value");
+    struct buf meta;
+    struct jsonw w;
+    struct row r;
+
+    req_row_like(t->req, &r);
+    r.kind = ROW_SCORE;
+    r.at_us = r.seen_us;
+    r.trace = told_text(t, one, "trace_id");
+    r.name = SLICE("feedback");
+    r.id = slice_str(id);
+    r.model_asked = SLICE("NUMERIC");
+    r.output =
+        yyjson_is_raw(value) ? slice_of(yyjson_get_raw(value), yyjson_get_len(value)) : SLICE("");
+    if (r.trace.n == 0 || r.output.n == 0) {
+        return false;
+    }
+    buf_init(&meta, TOLD_ANSWER_MAX);
+    jsonw_init(&w, &meta);
+    jsonw_obj(&w);
+    told_raw(&w, "weight", told_value(t, one, "weight"), "1");
+    told_raw(&w, "metadata", told_value(t, one, "metadata"), "{}");
+    jsonw_obj_end(&w);
+    r.meta = buf_slice(&meta);
+    row_add(&k->keep.rows, &r);
+    buf_deinit(&meta);
+    return true;
+}
+
+/* One, or a list; each gets an id. */
+enum step_next portkey_feedback(struct told *t)
+{
+    yyjson_val *root, *one;
+    struct req_keep *k;
+    struct jsonw w;
+    yyjson_doc *doc;
+    bool good = true;
+    size_t n;
+
+    if (!told_json(t, &doc)) {
+        return STEP_REFUSED;
+    }
+    k = told_keep_new(t);
+    root = yyjson_doc_get_root(doc);
+    n = yyjson_is_arr(root) ? yyjson_arr_size(root) : 1;
+    one = yyjson_is_arr(root) ? yyjson_arr_get_first(root) : root;
+    jsonw_init(&w, &k->answer);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "status", "success");
+    jsonw_kstr(&w, "message", "The feedback is kept.");
+    jsonw_key(&w, "feedback_ids");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < n && good; i++) {
+        const char *id = arena_printf(t->req->arena, "%s-%zu", t->req->id, i);
+        good = feedback_add(t, k, one, id);
+        jsonw_str(&w, id);
+        one = i + 1 < n ? unsafe_yyjson_get_next(one) : one;
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    yyjson_doc_free(doc);
+    if (!good || n == 0) {
+        req_keep_free(k);
+        return req_keep_refuse(t->req, 400, "Feedback has a trace_id, and a number as its value.");
+    }
+    return told_keep(t, k);
+}

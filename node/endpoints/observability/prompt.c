@@ -1,0 +1,364 @@
+/* A new prompt belongs to the team of the key that writes it. If its name is another team's, or one
+ * that no resource may have, such as "team/Greet", it gets another, and that one as its alias. */
+#include "node/endpoints/observability/prompt.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "node/endpoints/change/prompts.h"
+#include "node/endpoints/observability/name.h"
+
+#define PROMPT_SLUG_CHARS 60
+
+struct prompt_ask { /* In the change's arena: the request may leave. */
+    struct prompt_said said;
+    struct slice known; /* The resource that this node knows by that name; "" none. */
+    struct slice plain; /* That name, if a resource may have it; else "". */
+    struct slice apart; /* What stands for it in this team alone. */
+    struct slice team;
+    enum { PROMPT_FIND, PROMPT_ADD, PROMPT_MARK } what;
+    uint64_t no;
+    uint64_t changed_us;
+};
+
+/* --- names --- */
+
+enum prompt_whose { PROMPT_NONE, PROMPT_OURS, PROMPT_SHARED, PROMPT_THEIRS };
+
+static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_ask *q,
+                                      struct slice name, struct resource *ret)
+{
+    enum prompt_whose whose = PROMPT_THEIRS;
+    yyjson_doc *doc;
+
+    if (name.n == 0 || !fsm_get(f, KIND_PROMPT, name, ret)) {
+        return PROMPT_NONE;
+    }
+    if (json_parse_raw_numbers(ret->spec, &doc, NULL) == 0) {
+        struct slice team = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "team"));
+        whose = team.n == 0 ? PROMPT_SHARED : slice_eq(team, q->team) ? PROMPT_OURS : PROMPT_THEIRS;
+        yyjson_doc_free(doc);
+    }
+    return whose;
+}
+
+/* The team's own before a shared one. */
+static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct resource *ret)
+{
+    const struct slice names[] = {q->plain, q->apart, q->known};
+    bool found = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct resource r;
+        enum prompt_whose whose = prompt_whose(f, q, names[i], &r);
+        if (whose == PROMPT_OURS || (whose == PROMPT_SHARED && !found)) {
+            *ret = r;
+            found = true;
+        }
+        if (whose == PROMPT_OURS) {
+            break;
+        }
+    }
+    return found;
+}
+
+/* "": both are taken. */
+static struct slice prompt_free_name(const struct fsm *f, const struct prompt_ask *q)
+{
+    return q->plain.n > 0 && !fsm_get(f, KIND_PROMPT, q->plain, NULL) ? q->plain
+           : !fsm_get(f, KIND_PROMPT, q->apart, NULL)                 ? q->apart
+                                                                      : SLICE("");
+}
+
+/* --- the new spec: raft loop --- */
+
+static void prompt_member(struct jsonw *w, const char *key, struct slice json)
+{
+    if (json.n > 0) {
+        jsonw_key(w, key);
+        jsonw_raw(w, json);
+    }
+}
+
+static void prompt_write_text(struct jsonw *w, const struct prompt_said *p)
+{
+    prompt_member(w, "messages", p->messages);
+    if (p->model.n > 0) {
+        jsonw_kslice(w, "model", p->model);
+    }
+    prompt_member(w, "params", p->params);
+    prompt_member(w, "config", p->config);
+    if (p->note.n > 0) {
+        jsonw_kslice(w, "note", p->note);
+    }
+    if (p->chat) {
+        jsonw_kbool(w, "chat", true);
+    }
+}
+
+static void prompt_copy(struct jsonw *w, yyjson_val *spec, const char *key)
+{
+    yyjson_val *v = yyjson_obj_get(spec, key);
+    size_t n = 0;
+    char *text;
+
+    if (v != NULL) {
+        text = yyjson_val_write(v, 0, &n);
+        prompt_member(w, key, text != NULL ? slice_of(text, n) : SLICE("null"));
+        free(text);
+    }
+}
+
+static bool prompt_has(yyjson_val *list, struct slice name)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        if (slice_eq(json_slice(one), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Those of before, less those that move. "latest" moves by itself. */
+static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *labels, uint64_t no)
+{
+    yyjson_val *key, *value, *one;
+    size_t i, n;
+
+    jsonw_key(w, "labels");
+    jsonw_obj(w);
+    yyjson_obj_foreach(yyjson_obj_get(old, "labels"), i, n, key, value)
+    {
+        if (!prompt_has(labels, json_slice(key)) && yyjson_is_raw(value)) {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_raw(w, slice_of(yyjson_get_raw(value), yyjson_get_len(value)));
+        }
+    }
+    yyjson_arr_foreach(labels, i, n, one)
+    {
+        if (!slice_eq(json_slice(one), SLICE("latest"))) {
+            jsonw_key_slice(w, json_slice(one));
+            jsonw_u64(w, no);
+        }
+    }
+    jsonw_obj_end(w);
+}
+
+static void prompt_write_aliases(struct jsonw *w, yyjson_val *old, struct slice own,
+                                 struct slice name)
+{
+    yyjson_val *aliases = yyjson_obj_get(old, "aliases"), *one;
+    size_t i, n;
+
+    jsonw_key(w, "aliases");
+    jsonw_arr(w);
+    yyjson_arr_foreach(aliases, i, n, one)
+    {
+        jsonw_slice(w, json_slice(one));
+    }
+    if (!slice_eq(own, name) && !prompt_has(aliases, name)) {
+        jsonw_slice(w, name);
+    }
+    jsonw_arr_end(w);
+}
+
+static uint64_t prompt_next(const struct prompt_said *p, yyjson_val *old)
+{
+    yyjson_doc *doc;
+    uint64_t no = 1;
+    struct jsonw w;
+    struct buf text;
+
+    buf_init(&text, 2 * SPEC_BYTES_MAX);
+    jsonw_init(&w, &text);
+    jsonw_obj(&w);
+    prompt_write_text(&w, p);
+    jsonw_obj_end(&w);
+    if (json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0) {
+        no = prompts_number(yyjson_doc_get_root(doc), old);
+        yyjson_doc_free(doc);
+    }
+    buf_deinit(&text);
+    return no;
+}
+
+static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct slice own,
+                         yyjson_val *old, yyjson_val *labels)
+{
+    static const char *const text[] = {"messages", "model", "params", "config", "note", "chat"};
+    bool adds = q->what == PROMPT_ADD;
+
+    jsonw_obj(w);
+    if (adds) {
+        prompt_write_text(w, &q->said);
+    }
+    for (size_t i = 0; i < 6 && !adds; i++) {
+        prompt_copy(w, old, text[i]);
+    }
+    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->said, old) : q->no);
+    prompt_write_aliases(w, old, own, q->said.name);
+    if (adds && q->said.tags.n > 0) {
+        prompt_member(w, "tags", q->said.tags);
+    } else {
+        prompt_copy(w, old, "tags");
+    }
+    prompt_copy(w, old, "keep");
+    if (old != NULL) {
+        prompt_copy(w, old, "team");
+    } else if (q->team.n > 0) {
+        jsonw_kslice(w, "team", q->team);
+    }
+    jsonw_obj_end(w);
+}
+
+static int prompt_change(struct change *c, const struct prompt_ask *q, struct slice own,
+                         const struct resource *old)
+{
+    yyjson_doc *was = NULL, *labels = NULL;
+    struct jsonw w;
+    struct buf out;
+    int rv = 0;
+
+    if (old != NULL && json_parse_raw_numbers(old->spec, &was, &c->err) != 0) {
+        return Q_ECORRUPT;
+    }
+    if (q->said.labels.n > 0 && json_parse(q->said.labels, &labels, &c->err) != 0) {
+        yyjson_doc_free(was);
+        return Q_EINVAL;
+    }
+    buf_init(&out, 4 * SPEC_BYTES_MAX);
+    jsonw_init(&w, &out);
+    prompt_write(&w, q, own, yyjson_doc_get_root(was), yyjson_doc_get_root(labels));
+    if (out.full || out.n > SPEC_BYTES_MAX) {
+        errmsg_set(&c->err, "the prompt is over %u KiB", SPEC_BYTES_MAX >> 10);
+        rv = Q_EINVAL;
+    }
+    c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
+                                     .name = arena_slice(&c->arena, own),
+                                     .spec = arena_slice(&c->arena, buf_slice(&out))};
+    c->writes = rv == 0;
+    buf_deinit(&out);
+    yyjson_doc_free(was);
+    yyjson_doc_free(labels);
+    return rv;
+}
+
+static int prompt_make(struct change *c, const struct fsm *f)
+{
+    struct prompt_ask *q = c->arg;
+    struct resource r;
+    bool found = prompt_look(f, q, &r);
+    struct slice own = found ? r.name : prompt_free_name(f, q);
+
+    if (!found && q->what != PROMPT_ADD) {
+        errmsg_set(&c->err, "There is no prompt %.*s.", SLICE_FMT(q->said.name));
+        return Q_ENOTFOUND;
+    }
+    if (own.n == 0) {
+        errmsg_set(&c->err, "name: %.*s is taken; choose another.", SLICE_FMT(q->said.name));
+        return Q_EINVAL;
+    }
+    if (q->what != PROMPT_FIND) {
+        return prompt_change(c, q, own, found ? &r : NULL);
+    }
+    c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
+                                     .name = arena_slice(&c->arena, r.name),
+                                     .spec = arena_slice(&c->arena, r.spec)};
+    q->changed_us = (uint64_t)r.changed_ms * 1000;
+    return 0;
+}
+
+/* --- what calls use --- */
+
+static enum step_next prompt_begin(struct told *t, const struct prompt_ask *ask, told_fn then)
+{
+    const struct view_prompt *known = view_prompt_find(t->req->view, t->req->key, ask->said.name);
+    struct change *c = told_change_new(t);
+    struct prompt_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
+    struct slice *const texts[] = {&q->said.name,   &q->said.messages, &q->said.model,
+                                   &q->said.params, &q->said.config,   &q->said.note,
+                                   &q->said.labels, &q->said.tags};
+    struct errmsg ignored;
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        *texts[i] = arena_slice(&c->arena, *texts[i]);
+    }
+    q->team = arena_slice(&c->arena, t->req->key->spec.team);
+    q->plain = spec_check_name(KIND_PROMPT, q->said.name, &ignored) == 0 ? q->said.name : SLICE("");
+    q->apart = told_name_apart(&c->arena, q->team, q->said.name, PROMPT_SLUG_CHARS);
+    q->known = known != NULL ? arena_slice(&c->arena, known->name) : SLICE("");
+    q->changed_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    c->arg = q;
+    c->make = prompt_make;
+    return told_change(t, c, then);
+}
+
+enum step_next prompt_find(struct told *t, struct slice name, told_fn then)
+{
+    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_FIND, .said = {.name = name}}, then);
+}
+
+enum step_next prompt_add(struct told *t, const struct prompt_said *p, told_fn then)
+{
+    if (p->name.n == 0 || p->name.n > NAME_BYTES_MAX) {
+        return req_fail(t->req, 400, "invalid_request", "name: expected 1 to %d bytes.",
+                        NAME_BYTES_MAX);
+    }
+    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_ADD, .said = *p}, then);
+}
+
+enum step_next prompt_mark(struct told *t, struct slice name, uint64_t no, struct slice labels,
+                           told_fn then)
+{
+    return prompt_begin(t,
+                        &(struct prompt_ask){.what = PROMPT_MARK,
+                                             .said = {.name = name, .labels = labels},
+                                             .no = no},
+                        then);
+}
+
+bool prompt_found(struct told *t, struct prompt_found *ret)
+{
+    const struct change *c = t->change;
+    const struct prompt_ask *q = c->arg;
+    struct errmsg err = {{0}};
+    struct spec spec;
+
+    if (!told_changed(t)) {
+        return false;
+    }
+    if (spec_parse(KIND_PROMPT, c->op.name, c->op.spec, t->req->arena, &spec, &err) != 0) {
+        (void)req_fail(t->req, 500, "overloaded", "%s", err.text);
+        return false;
+    }
+    *ret = (struct prompt_found){.name = arena_slice(t->req->arena, c->op.name),
+                                 .as = arena_slice(t->req->arena, q->said.name),
+                                 .spec = spec.prompt,
+                                 .changed_us = q->changed_us};
+    return true;
+}
+
+bool prompt_is_text(const struct spec_prompt_text *v, struct arena *a, struct slice *ret)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *first, *content;
+    bool text;
+
+    if (v->chat || v->messages.n == 0 || json_parse_raw_numbers(v->messages, &doc, NULL) != 0) {
+        return false;
+    }
+    first = yyjson_arr_get_first(yyjson_doc_get_root(doc));
+    content = yyjson_obj_get(first, "content");
+    text = yyjson_arr_size(yyjson_doc_get_root(doc)) == 1 && yyjson_is_str(content) &&
+           slice_eq(json_slice(yyjson_obj_get(first, "role")), SLICE("user"));
+    if (text) {
+        *ret = arena_slice(a, json_slice(content));
+    }
+    yyjson_doc_free(doc);
+    return text;
+}

@@ -1,0 +1,212 @@
+/* Traceloop beside OpenTelemetry: each process asks for all prompts every few seconds, so they are
+ * told from memory; and what users say of an answer. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "node/endpoints/observability/calls.h"
+
+/* --- prompts --- */
+
+static void tprompt_config(struct jsonw *w, const struct spec_prompt_text *v)
+{
+    static const struct {
+        const char *name, *otherwise; /* NULL: left out. */
+    } params[] = {{"temperature", "1"},
+                  {"top_p", "1"},
+                  {"stop", "[]"},
+                  {"frequency_penalty", "0"},
+                  {"presence_penalty", "0"},
+                  {"max_tokens", NULL},
+                  {"tool_choice", NULL},
+                  {"tools", NULL},
+                  {"response_format", NULL}};
+    yyjson_doc *doc = NULL;
+
+    if (v->params.n > 0) {
+        (void)json_parse_raw_numbers(v->params, &doc, NULL);
+    }
+    jsonw_key(w, "llm_config");
+    jsonw_obj(w);
+    jsonw_kstr(w, "mode", "chat");
+    jsonw_kslice(w, "model", v->model);
+    for (size_t i = 0; i < ARRAY_LEN(params); i++) {
+        yyjson_val *of = yyjson_obj_get(yyjson_doc_get_root(doc), params[i].name);
+        size_t n = 0;
+        char *json = of != NULL ? yyjson_val_write(of, 0, &n) : NULL;
+        if (json != NULL || params[i].otherwise != NULL) {
+            jsonw_key(w, params[i].name);
+            jsonw_raw(w, json != NULL ? slice_of(json, n) : slice_str(params[i].otherwise));
+        }
+        free(json);
+    }
+    jsonw_obj_end(w);
+    yyjson_doc_free(doc);
+}
+
+static void tprompt_messages(struct jsonw *w, const struct spec_prompt_text *v)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *one;
+    size_t i, n;
+
+    if (v->messages.n > 0) {
+        (void)json_parse_raw_numbers(v->messages, &doc, NULL);
+    }
+    jsonw_key(w, "messages");
+    jsonw_arr(w);
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, one)
+    {
+        yyjson_val *content = yyjson_obj_get(one, "content");
+        size_t len = 0;
+        char *json = content != NULL ? yyjson_val_write(content, 0, &len) : NULL;
+        jsonw_obj(w);
+        jsonw_ku64(w, "index", i);
+        jsonw_kslice(w, "role", json_slice(yyjson_obj_get(one, "role")));
+        jsonw_key(w, "template");
+        jsonw_raw(w, json != NULL ? slice_of(json, len) : SLICE("\"\""));
+        jsonw_key(w, "variables");
+        jsonw_raw(w, SLICE("[]"));
+        jsonw_obj_end(w);
+        free(json);
+    }
+    jsonw_arr_end(w);
+    yyjson_doc_free(doc);
+}
+
+static void tprompt_number(struct jsonw *w, const char *key, int64_t no)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "v%lld", (long long)no);
+    jsonw_kstr(w, key, text);
+}
+
+static void tprompt_version(struct jsonw *w, const struct view_prompt *p,
+                            const struct spec_prompt_text *v)
+{
+    struct slice label = SLICE("");
+
+    for (size_t i = 0; i < p->spec.n_labels; i++) {
+        label = p->spec.labels[i].no == v->no ? p->spec.labels[i].name : label;
+    }
+    jsonw_obj(w);
+    tprompt_number(w, "id", v->no);
+    tprompt_number(w, "hash", v->no);
+    jsonw_ki64(w, "version", v->no);
+    told_opt(w, "name", label);
+    row_json_time(w, "created_at", p->changed_us);
+    jsonw_kstr(w, "provider", "openai");
+    jsonw_kstr(w, "templating_engine", "jinja2"); /* {{name}} is the same there. */
+    tprompt_messages(w, v);
+    tprompt_config(w, v);
+    jsonw_obj_end(w);
+}
+
+static void tprompt_write(struct jsonw *w, const struct view_prompt *p, struct slice key)
+{
+    const struct spec_prompt_text *now = prompt_version(&p->spec, SLICE(""));
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", p->name);
+    jsonw_kslice(w, "key", key);
+    jsonw_key(w, "versions");
+    jsonw_arr(w);
+    tprompt_version(w, p, &p->spec.newest);
+    for (size_t i = 0; i < p->spec.n_older; i++) {
+        tprompt_version(w, p, &p->spec.older[i]);
+    }
+    jsonw_arr_end(w);
+    jsonw_key(w, "target");
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", p->name);
+    row_json_time(w, "updated_at", p->changed_us);
+    jsonw_kslice(w, "prompt_id", p->name);
+    tprompt_number(w, "version", (now != NULL ? now : &p->spec.newest)->no);
+    jsonw_obj_end(w);
+    row_json_time(w, "created_at", p->changed_us);
+    row_json_time(w, "updated_at", p->changed_us);
+    jsonw_obj_end(w);
+}
+
+enum step_next traceloop_prompts(struct told *t)
+{
+    const struct view_prompt *p;
+    struct jsonw w;
+    struct buf out;
+
+    told_list(&w, &out, "prompts");
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
+        tprompt_write(&w, p, p->name);
+        for (size_t i = 0; i < p->spec.n_aliases; i++) { /* The SDK looks names up itself. */
+            tprompt_write(&w, p, p->spec.aliases[i]);
+        }
+    }
+    jsonw_arr_end(&w);
+    jsonw_kstr(&w, "environment", "production");
+    jsonw_obj_end(&w);
+    return told_answer(t, 200, &out);
+}
+
+/* Nothing is taken out of what spans say. */
+enum step_next traceloop_allowed(struct told *t)
+{
+    return told_say(t, 200, "application/json", SLICE("{\"associationPropertyAllowList\":[]}"));
+}
+
+/* --- feedback: {"entity_instance_id", "tags": {"score": 5}} --- */
+
+static void tscore_add(struct told *t, struct req_keep *k, struct slice entity, struct slice tag,
+                       yyjson_val *v, bool only)
+{
+    struct row r;
+    size_t n = 0;
+    char *json = NULL;
+
+    req_row_like(t->req, &r);
+    r.kind = ROW_SCORE;
+    r.at_us = r.seen_us;
+    r.session = entity;
+    r.name = only ? t->part[0]
+                  : slice_str(arena_printf(t->req->arena, "%.*s.%.*s", SLICE_FMT(t->part[0]),
+                                           SLICE_FMT(tag)));
+    r.id = slice_str(arena_printf(t->req->arena, "%s:%.*s", t->req->id, SLICE_FMT(tag)));
+    if (yyjson_is_raw(v)) {
+        r.model_asked = SLICE("NUMERIC");
+        r.output = slice_of(yyjson_get_raw(v), yyjson_get_len(v));
+    } else {
+        json = yyjson_is_str(v) ? NULL : yyjson_val_write(v, 0, &n);
+        r.model_asked = SLICE("CATEGORICAL");
+        r.output = json != NULL ? slice_of(json, n) : json_slice(v);
+    }
+    row_add(&k->keep.rows, &r);
+    free(json);
+}
+
+enum step_next traceloop_annotation(struct told *t)
+{
+    yyjson_val *root, *tags, *key, *v;
+    struct slice entity;
+    struct req_keep *k;
+    yyjson_doc *doc;
+    size_t i, n;
+
+    if (!told_json(t, &doc)) {
+        return STEP_REFUSED;
+    }
+    root = yyjson_doc_get_root(doc);
+    tags = yyjson_obj_get(root, "tags");
+    entity = json_slice(yyjson_obj_get(root, "entity_instance_id"));
+    if (entity.n == 0 || yyjson_obj_size(tags) == 0) {
+        yyjson_doc_free(doc);
+        return req_keep_refuse(t->req, 400, "Expected entity_instance_id and tags.");
+    }
+    k = told_keep_new(t);
+    yyjson_obj_foreach(tags, i, n, key, v)
+    {
+        tscore_add(t, k, entity, json_slice(key), v, yyjson_obj_size(tags) == 1);
+    }
+    yyjson_doc_free(doc);
+    buf_printf(&k->answer, "{\"id\":\"%s\"}", t->req->id);
+    return told_keep(t, k);
+}

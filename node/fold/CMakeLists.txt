@@ -1,1 +1,0 @@
-q_library(node_fold SOURCES fold.c LINKS base node_records node_spans node_find)

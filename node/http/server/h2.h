@@ -1,0 +1,46 @@
+/* Inside node/http/server: an HTTP/2 session and its streams. */
+#ifndef NODE_HTTP_SERVER_H2_H_
+#define NODE_HTTP_SERVER_H2_H_
+
+#include <nghttp2/nghttp2.h>
+
+#include "node/http/server/session.h"
+
+#define H2_CHECK_MS 5000 /* How often streams are looked at that may stand still. */
+
+struct h2_session {
+    nghttp2_session *ng;
+    struct session *session;
+    struct list streams;
+    size_t n_streams;
+    struct loop_task pump;
+    struct chunkq out;
+    unsigned n_recent, n_reset; /* Of the last H2_RESETS_WINDOW streams. */
+    int32_t last_id;
+    uint64_t opened; /* Which of the last 64 ids were opened; bit 0 is last_id. */
+    bool warned, draining, calm;
+};
+
+struct h2_stream {
+    struct list link;
+    struct h2_session *h2;
+    struct exchange *exchange;
+    int32_t id;
+    bool begun, responded, data_done;
+    int refuse;        /* The status with which serve itself answers; 0 none. */
+    uint64_t moved_ms; /* When a byte of it was last received or sent. */
+    size_t head_bytes;
+    size_t unacked; /* Bytes received and not yet given back to the window. */
+    struct headers trailers;
+    bool has_trailers;
+};
+
+void h2_pump_soon(struct h2_session *h);
+
+/* h2_guard.c: what a client may not do, and is told. */
+int h2_guard_on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd, void *arg);
+int h2_guard_before_frame(nghttp2_session *ng, const nghttp2_frame *f, void *arg);
+void h2_guard_count(struct h2_session *h, bool reset); /* A stream has ended. */
+void h2_guard_on_timer(struct timer *t);
+
+#endif /* NODE_HTTP_SERVER_H2_H_ */

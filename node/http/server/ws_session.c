@@ -1,0 +1,524 @@
+/* WebSocket towards clients (RFC 6455; wslay does the framing).
+ *
+ *   message -> on_message() -> an exchange of its own -> its events -> messages
+ *
+ * Several exchanges may be under way. When it does not go well: a message of over body_bytes_max is
+ * answered by a close with status 1009, bytes that are no frames by one with 1002; a client that
+ * leaves ends all of its exchanges. A node that stops closes with 1001 when nothing is under way.
+ */
+#include <string.h>
+#include <wslay/wslay.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/http/sse.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/http/server/session.h"
+#include "node/http/server/talk.h"
+
+struct ws_session {
+    struct session *session;
+    wslay_event_context_ptr frames;
+    struct arena arena; /* Of the head. */
+    struct exchange_request head;
+    const struct talk_ops *ops;
+    void *talk;
+    struct list turns;
+    struct list waiting; /* Messages that were to come later. */
+    size_t waiting_bytes;
+    const char *in; /* What is being read. */
+    size_t in_n;
+    bool reading;
+    bool leaving;
+};
+
+/* A request that a message has become. */
+struct ws_turn {
+    struct list link;
+    struct ws_session *ws;
+    struct exchange *exchange;
+    void *turn;
+    bool is_stream;
+    struct sse events;
+    struct buf whole;      /* What is no stream. */
+    struct loop_task over; /* It has been answered. */
+};
+
+struct ws_waiting {
+    struct list link;
+    struct slice text;
+};
+
+static void ws_turn_over(struct loop_task *task);
+
+static struct ws_session *ws_of(struct session *s)
+{
+    return s->proto;
+}
+
+/* --- frames --- */
+
+static ssize_t ws_recv(wslay_event_context_ptr frames, uint8_t *p, size_t n, int flags, void *arg)
+{
+    struct ws_session *ws = arg;
+
+    (void)flags;
+    if (ws->in_n == 0) {
+        wslay_event_set_error(frames, WSLAY_ERR_WOULDBLOCK);
+        return -1;
+    }
+    n = n < ws->in_n ? n : ws->in_n;
+    memcpy(p, ws->in, n);
+    ws->in += n;
+    ws->in_n -= n;
+    return (ssize_t)n;
+}
+
+static ssize_t ws_send(wslay_event_context_ptr frames, const uint8_t *p, size_t n, int flags,
+                       void *arg)
+{
+    struct ws_session *ws = arg;
+
+    (void)frames;
+    (void)flags;
+    stream_write_copy(ws->session->stream, p, n);
+    return (ssize_t)n;
+}
+
+static void ws_flush(struct ws_session *ws)
+{
+    if (ws->reading || ws->session->closing) {
+        return;
+    }
+    if (wslay_event_send(ws->frames) != 0 || wslay_event_get_close_sent(ws->frames)) {
+        session_close_gently(ws->session);
+    }
+}
+
+static void ws_say(struct ws_session *ws, struct slice text)
+{
+    const struct wslay_event_msg m = {
+        .opcode = WSLAY_TEXT_FRAME, .msg = (const uint8_t *)text.p, .msg_length = text.n};
+
+    if (text.n > 0) {
+        (void)wslay_event_queue_msg(ws->frames, &m);
+    }
+}
+
+/* Messages, each ending with a line feed. */
+static void ws_say_lines(struct ws_session *ws, struct slice text)
+{
+    while (text.n > 0) {
+        size_t end = slice_find(text, '\n');
+        ws_say(ws, slice_of(text.p, end));
+        text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
+    }
+}
+
+static void ws_end(struct ws_session *ws, uint16_t status)
+{
+    (void)wslay_event_queue_close(ws->frames, status, NULL, 0);
+    ws_flush(ws);
+}
+
+static void ws_rest(struct ws_session *ws)
+{
+    if (list_empty(&ws->turns)) {
+        if (ws->leaving) {
+            ws_end(ws, WSLAY_CODE_GOING_AWAY);
+        } else {
+            timer_start(&ws->session->timer, WS_IDLE_MS);
+        }
+    }
+}
+
+/* --- requests --- */
+
+void talk_ask(struct ws_session *ws, struct slice body, void *turn)
+{
+    struct ws_turn *t = mem_zalloc(sizeof *t);
+    struct exchange *e = exchange_new(ws->session);
+    const struct headers *from = &ws->head.headers;
+    struct block *block = block_new(body.n > 0 ? body.n : 1);
+
+    t->ws = ws;
+    t->exchange = e;
+    t->turn = turn;
+    sse_init(&t->events, SSE_EVENT_BYTES_MAX);
+    buf_init(&t->whole, UPSTREAM_JSON_BYTES_MAX);
+    loop_task_init(&t->over, ws_turn_over);
+    list_push_back(&ws->turns, &t->link);
+    timer_stop(&ws->session->timer);
+    e->proto = t;
+    e->request.method = SLICE("POST");
+    e->request.path = ws->head.path;
+    e->request.query = ws->head.query;
+    e->request.authority = ws->head.authority;
+    e->request.content_length = (int64_t)body.n;
+    e->request.http_major = 1;
+    for (size_t i = 0; i < from->n; i++) {
+        headers_add_static(&e->request.headers, from->v[i].name, from->v[i].value);
+    }
+    exchange_begin(e);
+    memcpy(block->data, body.p != NULL ? body.p : "", body.n);
+    if (body.n > 0) {
+        exchange_feed(e, block, block->data, body.n);
+    }
+    block_unref(block);
+    exchange_feed_end(e);
+}
+
+/* False: it is to wait. */
+static bool ws_take(struct ws_session *ws, struct slice text)
+{
+    enum talk_next next;
+    void *turn = NULL;
+    struct buf out;
+
+    buf_init(&out, 2 * (size_t)ws->session->serve->cfg.body_bytes_max);
+    next = ws->ops->on_message(ws->talk, text, &out, &turn);
+    if (next == TALK_ASK) {
+        talk_ask(ws, buf_slice(&out), turn);
+    } else if (next == TALK_SAY) {
+        ws_say_lines(ws, buf_slice(&out));
+    }
+    buf_deinit(&out);
+    return next != TALK_LATER;
+}
+
+static void ws_keep(struct ws_session *ws, struct slice text)
+{
+    struct ws_waiting *w;
+
+    ws->waiting_bytes += text.n;
+    if (ws->waiting_bytes > ws->session->serve->cfg.body_bytes_max) {
+        ws_end(ws, WSLAY_CODE_MESSAGE_TOO_BIG);
+        return;
+    }
+    w = mem_alloc(sizeof *w + text.n);
+    w->text = slice_of((char *)(w + 1), text.n);
+    memcpy(w + 1, text.p, text.n);
+    list_push_back(&ws->waiting, &w->link);
+}
+
+/* In their order; who still has to wait keeps its place. */
+static void ws_take_waiting(struct ws_session *ws)
+{
+    LIST_EACH_SAFE (it, &ws->waiting) {
+        struct ws_waiting *w = LIST_ENTRY(it, struct ws_waiting, link);
+        if (ws_take(ws, w->text)) {
+            ws->waiting_bytes -= w->text.n;
+            list_remove(&w->link);
+            mem_free(w);
+        }
+    }
+}
+
+static void ws_on_message(wslay_event_context_ptr frames,
+                          const struct wslay_event_on_msg_recv_arg *m, void *arg)
+{
+    struct ws_session *ws = arg;
+    struct slice text = slice_of((const char *)m->msg, m->msg_length);
+
+    (void)frames;
+    if (wslay_is_ctrl_frame(m->opcode) || ws->leaving) {
+        return; /* wslay answers pings and closes. */
+    }
+    if (!ws_take(ws, text)) {
+        ws_keep(ws, text);
+    }
+}
+
+static void ws_turn_free(struct ws_turn *t)
+{
+    struct ws_session *ws = t->ws;
+
+    loop_task_cancel(&t->over);
+    list_remove(&t->link);
+    ws->ops->on_turn_end(ws->talk, t->turn);
+    sse_deinit(&t->events);
+    buf_deinit(&t->whole);
+    mem_free(t);
+}
+
+static void ws_turn_over(struct loop_task *task)
+{
+    struct ws_turn *t = CONTAINER_OF(task, struct ws_turn, over);
+    struct ws_session *ws = t->ws;
+
+    if (ws->session->closing) {
+        return; /* ws_on_gone() */
+    }
+    exchange_finish(t->exchange, 0);
+    ws_turn_free(t);
+    ws_take_waiting(ws);
+    ws_rest(ws);
+    ws_flush(ws);
+}
+
+/* --- what an exchange asks for --- */
+
+static void ws_exchange_nothing(struct exchange *e)
+{
+    (void)e; /* All of the body is there. */
+}
+
+static void ws_exchange_respond(struct exchange *e, int status, const struct headers *h,
+                                int64_t length)
+{
+    struct ws_turn *t = e->proto;
+
+    (void)status;
+    (void)length;
+    t->is_stream = slice_starts(headers_get(h, "content-type"), SLICE("text/event-stream"));
+}
+
+static void ws_on_event(void *arg, const struct sse_event *ev)
+{
+    static const struct wslay_event_msg ping = {.opcode = WSLAY_PING};
+    struct ws_turn *t = arg;
+    struct ws_session *ws = t->ws;
+    struct buf out;
+
+    if (ev->is_comment) { /* A sign of life. */
+        (void)wslay_event_queue_msg(ws->frames, &ping);
+        return;
+    }
+    buf_init(&out, SSE_EVENT_BYTES_MAX + 1024);
+    ws->ops->on_event(ws->talk, t->turn, ev->event, ev->data, &out);
+    ws_say(ws, buf_slice(&out));
+    buf_deinit(&out);
+}
+
+static void ws_exchange_send(struct exchange *e)
+{
+    struct ws_turn *t = e->proto;
+
+    while (!chunkq_empty(&e->out)) {
+        const struct chunk *c = e->out.first;
+        if (!t->is_stream) {
+            buf_add(&t->whole, c->p, c->n);
+        } else if (sse_feed(&t->events, c->p, c->n, ws_on_event, t) != 0) {
+            ws_end(t->ws, WSLAY_CODE_INTERNAL_SERVER_ERROR);
+        }
+        chunkq_consume(&e->out, c->n);
+    }
+    ws_flush(t->ws);
+}
+
+static void ws_exchange_end(struct exchange *e, const struct headers *trailers)
+{
+    struct ws_turn *t = e->proto;
+    struct ws_session *ws = t->ws;
+    struct buf out;
+
+    (void)trailers;
+    if (!t->is_stream) {
+        buf_init(&out, UPSTREAM_JSON_BYTES_MAX);
+        ws->ops->on_answer(ws->talk, t->turn, e->status_sent, buf_slice(&t->whole), &out);
+        ws_say(ws, buf_slice(&out));
+        buf_deinit(&out);
+    }
+    loop_at_turn_end(ws->session->loop, &t->over);
+}
+
+/* The client has been told by an event; the connection goes on. */
+static void ws_exchange_abort(struct exchange *e)
+{
+    struct ws_turn *t = e->proto;
+
+    loop_at_turn_end(t->ws->session->loop, &t->over);
+}
+
+/* --- the session --- */
+
+static void ws_on_read(struct session *s, struct block *block, const char *p, size_t n)
+{
+    struct ws_session *ws = ws_of(s);
+    int rv;
+
+    (void)block;
+    ws->in = p;
+    ws->in_n = n;
+    ws->reading = true;
+    rv = wslay_event_recv(ws->frames);
+    ws->reading = false;
+    if (rv != 0) {
+        session_close(s);
+        return;
+    }
+    ws_flush(ws);
+}
+
+static void ws_on_eof(struct session *s)
+{
+    session_close(s);
+}
+
+static void ws_on_drain(struct session *s)
+{
+    struct ws_session *ws = ws_of(s);
+
+    LIST_EACH_SAFE (it, &ws->turns) {
+        exchange_progress(LIST_ENTRY(it, struct ws_turn, link)->exchange, stream_unsent(s->stream));
+    }
+    if (ws->ops->on_drain != NULL) {
+        ws->ops->on_drain(ws->talk);
+    }
+}
+
+static void ws_free(struct ws_session *ws)
+{
+    LIST_EACH_SAFE (it, &ws->waiting) {
+        mem_free(LIST_ENTRY(it, struct ws_waiting, link));
+    }
+    ws->ops->on_close(ws->talk);
+    wslay_event_context_free(ws->frames);
+    arena_deinit(&ws->arena);
+    mem_free(ws);
+}
+
+static void ws_on_gone(struct session *s, int status)
+{
+    struct ws_session *ws = ws_of(s);
+
+    while (!list_empty(&ws->turns)) {
+        struct ws_turn *t = LIST_FIRST(&ws->turns, struct ws_turn, link);
+        exchange_finish(t->exchange, t->exchange->ended ? 0 : status);
+        ws_turn_free(t);
+    }
+    ws_free(ws);
+}
+
+static void ws_leave(struct session *s)
+{
+    struct ws_session *ws = ws_of(s);
+
+    ws->leaving = true;
+    ws_rest(ws);
+}
+
+static void ws_on_timer(struct timer *t)
+{
+    struct session *s = CONTAINER_OF(t, struct session, timer);
+
+    ws_end(ws_of(s), WSLAY_CODE_NORMAL_CLOSURE);
+}
+
+static const struct session_ops ws_session_ops = {
+    .on_read = ws_on_read,
+    .on_eof = ws_on_eof,
+    .on_drain = ws_on_drain,
+    .on_gone = ws_on_gone,
+    .leave = ws_leave,
+    .drain = ws_leave,
+    .pause = ws_exchange_nothing,
+    .resume = ws_exchange_nothing,
+    .wants_body = ws_exchange_nothing,
+    .respond = ws_exchange_respond,
+    .send = ws_exchange_send,
+    .end = ws_exchange_end,
+    .abort = ws_exchange_abort,
+};
+
+/* --- for who speaks by itself --- */
+
+void *exchange_turn(const struct exchange *e)
+{
+    return e->session->ops == &ws_session_ops ? ((struct ws_turn *)e->proto)->turn : NULL;
+}
+
+size_t talk_say(struct ws_session *ws, struct slice text)
+{
+    ws_say(ws, text);
+    ws_flush(ws);
+    return stream_unsent(ws->session->stream);
+}
+
+void talk_pause(struct ws_session *ws, bool paused)
+{
+    if (!ws->session->closing) {
+        (paused ? stream_pause : stream_resume)(ws->session->stream);
+    }
+}
+
+void talk_end(struct ws_session *ws)
+{
+    ws_end(ws, WSLAY_CODE_GOING_AWAY);
+}
+
+/* --- the switch --- */
+
+bool exchange_may_talk(const struct exchange_request *q)
+{
+    return q->http_major == 1 && slice_eq(q->method, SLICE("GET")) &&
+           slice_ieq(headers_get(&q->headers, "upgrade"), SLICE("websocket")) &&
+           slice_eq(headers_get(&q->headers, "sec-websocket-version"), SLICE("13")) &&
+           headers_has(&q->headers, "sec-websocket-key");
+}
+
+void exchange_talk(struct exchange *e, const struct headers *more, const struct talk_ops *ops,
+                   void *talk)
+{
+    static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"; /* RFC 6455, 1.3 */
+    struct slice key = headers_get(&e->request.headers, "sec-websocket-key");
+    struct headers h = *more;
+    uint8_t sha[SHA1_BYTES];
+    struct buf accept;
+
+    ASSERT(exchange_may_talk(&e->request));
+    crypto_sha1(slice_str(arena_join(&e->arena, key, SLICE(guid))), sha);
+    buf_init(&accept, 64);
+    base64_encode(slice_of((const char *)sha, sizeof sha), &accept);
+    headers_add(&h, SLICE("sec-websocket-accept"), buf_slice(&accept));
+    buf_deinit(&accept);
+    e->talk_ops = ops;
+    e->talk = talk;
+    exchange_respond(e, 101, &h, 0);
+    exchange_end(e, NULL);
+}
+
+/* Of the head what belongs to requests; it outlives the exchange. */
+static void ws_copy_head(struct ws_session *ws, const struct exchange_request *q)
+{
+    ws->head = *q;
+    ws->head.path = arena_slice(&ws->arena, q->path);
+    ws->head.query = arena_slice(&ws->arena, q->query);
+    ws->head.authority = arena_slice(&ws->arena, q->authority);
+    headers_init(&ws->head.headers, &ws->arena);
+    for (size_t i = 0; i < q->headers.n; i++) {
+        const struct header *h = &q->headers.v[i];
+        if (!header_is_hop_by_hop(h->name) && !slice_starts(h->name, SLICE("sec-websocket-"))) {
+            headers_add(&ws->head.headers, h->name, h->value);
+        }
+    }
+}
+
+void session_ws_start(struct session *s, struct exchange *e)
+{
+    static const struct wslay_event_callbacks callbacks = {
+        .recv_callback = ws_recv, .send_callback = ws_send, .on_msg_recv_callback = ws_on_message};
+    struct ws_session *ws = mem_zalloc(sizeof *ws);
+
+    ws->session = s;
+    ws->ops = e->talk_ops;
+    ws->talk = e->talk;
+    ws->leaving = s->serve->leaving;
+    list_init(&ws->turns);
+    list_init(&ws->waiting);
+    arena_init(&ws->arena, loop_arena_pool(s->loop));
+    ws_copy_head(ws, &e->request);
+    ASSERT(wslay_event_context_server_init(&ws->frames, &callbacks, ws) == 0);
+    wslay_event_config_set_max_recv_msg_length(ws->frames, s->serve->cfg.body_bytes_max);
+    e->talk_ops = NULL; /* Ours to close. */
+    s->proto = ws;
+    s->ops = &ws_session_ops;
+    timer_stop(&s->timer);
+    timer_init(&s->timer, s->loop, ws_on_timer);
+    stream_watch(s->stream, HTTP_WRITE_STALL_MS);
+    if (ws->ops->on_open != NULL) {
+        ws->ops->on_open(ws->talk, ws);
+    }
+    ws_rest(ws);
+}

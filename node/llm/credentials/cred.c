@@ -1,0 +1,310 @@
+/* What credentials look like, and what all identity services have in common. */
+#include "node/llm/credentials/cred.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/json.h"
+#include "base/mem.h"
+
+#define CRED_WHY_CHARS   160
+#define CRED_PART_BYTES  12 /* Of a secret: it is not to be seen. */
+#define CRED_LIFE_S_MAX  (400ll * 86400)
+#define CRED_ANSWER_TEXT "its identity service answered %d"
+
+struct slice cred_env(const char *name)
+{
+    const char *value = getenv(name);
+
+    return slice_trim(slice_str(value != NULL ? value : ""));
+}
+
+int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errmsg *err)
+{
+    char *text = mem_alloc(CRED_TEXT_BYTES_MAX);
+    struct slice found;
+
+    (void)textfile_read(arena_strdup(a, name), text, CRED_TEXT_BYTES_MAX, &found);
+    *ret = arena_slice(a, found);
+    mem_wipe(text, CRED_TEXT_BYTES_MAX);
+    mem_free(text);
+    if (ret->n == 0) {
+        errmsg_set(err, "%.*s cannot be read on this node, or is empty", SLICE_FMT(name));
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+void cred_form(struct buf *out, const char *name, struct slice value)
+{
+    buf_printf(out, "%s%s=", out->n > 0 ? "&" : "", name);
+    for (size_t i = 0; i < value.n; i++) {
+        unsigned char c = (unsigned char)value.p[i];
+        if (isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~') {
+            buf_add_u8(out, c);
+        } else {
+            buf_printf(out, "%%%02X", c);
+        }
+    }
+}
+
+int cred_url(struct slice text, struct arena *a, struct cred_ask *ret, struct errmsg *err)
+{
+    size_t query = slice_find(text, '?');
+    int rv = url_parse(slice_of(text.p, query), &ret->url, err);
+
+    if (query < text.n) {
+        ret->rest = arena_strdup(a, slice_of(text.p + query, text.n - query));
+    }
+    if (rv != 0) {
+        errmsg_wrap(err, "the address of its identity service");
+    }
+    return rv;
+}
+
+/* --- what somebody wrote --- */
+
+/* The first of @names that is there. */
+static struct slice cred_member(yyjson_val *obj, const char *const names[2], struct arena *a)
+{
+    struct slice s = json_slice(yyjson_obj_get(obj, names[0]));
+
+    return arena_slice(a, s.n > 0 ? s : json_slice(yyjson_obj_get(obj, names[1])));
+}
+#define MEMBER(obj, a, ...)   cred_member(obj, (const char *const[2]){__VA_ARGS__, ""}, a)
+#define MEMBERS(obj, a, x, y) cred_member(obj, (const char *const[2]){x, y}, a)
+
+static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a, struct cred *ret,
+                            struct errmsg *err)
+{
+    bool account = slice_eq(type, SLICE("service_account"));
+
+    if (slice_eq(type, SLICE("external_account"))) { /* It names files: not for who is elsewhere. */
+        errmsg_set(err, "credentials of type external_account are taken from each node's "
+                        "GOOGLE_APPLICATION_CREDENTIALS, with `identity: google`");
+        return Q_EINVAL;
+    }
+    if (!account && !slice_eq(type, SLICE("authorized_user"))) {
+        errmsg_set(err,
+                   "credentials of type %.*s are not known here; known are service_account "
+                   "and authorized_user",
+                   type.n < 40 ? (int)type.n : 40, type.p);
+        return Q_EINVAL;
+    }
+    ret->kind = account ? CRED_GOOGLE_ACCOUNT : CRED_GOOGLE_USER;
+    ret->id = account ? MEMBER(obj, a, "client_email") : MEMBER(obj, a, "client_id");
+    ret->secret = account ? MEMBER(obj, a, "private_key") : MEMBER(obj, a, "client_secret");
+    ret->refresh = MEMBER(obj, a, "refresh_token");
+    ret->url = MEMBER(obj, a, "token_uri");
+    if (ret->url.n == 0) {
+        ret->url = SLICE("https://oauth2.googleapis.com/token");
+    }
+    if (ret->id.n == 0 || ret->secret.n == 0 || (!account && ret->refresh.n == 0)) {
+        errmsg_set(err, "it is no whole credential of Google's: %s is missing",
+                   ret->id.n == 0       ? account ? "client_email" : "client_id"
+                   : ret->secret.n == 0 ? account ? "private_key" : "client_secret"
+                                        : "refresh_token");
+        return Q_EINVAL;
+    }
+    return 0;
+}
+
+static int cred_read_object(yyjson_val *obj, struct arena *a, struct cred *ret, struct errmsg *err)
+{
+    struct slice type = json_slice(yyjson_obj_get(obj, "type"));
+
+    if (type.n > 0) {
+        return cred_read_google(obj, type, a, ret, err);
+    }
+    if (yyjson_is_obj(yyjson_obj_get(obj, "Credentials"))) { /* As `aws sts` prints them. */
+        obj = yyjson_obj_get(obj, "Credentials");
+    }
+    ret->aws.id = MEMBERS(obj, a, "AccessKeyId", "aws_access_key_id");
+    ret->aws.secret = MEMBERS(obj, a, "SecretAccessKey", "aws_secret_access_key");
+    ret->aws.session = MEMBERS(obj, a, "SessionToken", "aws_session_token");
+    if (ret->aws.id.n > 0 && ret->aws.secret.n > 0) {
+        ret->kind = CRED_AWS_KEY;
+        return 0;
+    }
+    ret->tenant = MEMBERS(obj, a, "tenantId", "tenant");
+    ret->id = MEMBERS(obj, a, "clientId", "appId");
+    ret->secret = MEMBERS(obj, a, "clientSecret", "password");
+    ret->url = MEMBER(obj, a, "activeDirectoryEndpointUrl");
+    if (ret->tenant.n > 0 && ret->id.n > 0 && ret->secret.n > 0) {
+        ret->kind = CRED_AZURE_APP;
+        return 0;
+    }
+    errmsg_set(err, "it is a JSON object, but no credential that Google's, Azure's or AWS's tools "
+                    "write");
+    return Q_EINVAL;
+}
+
+int cred_read(struct slice text, struct arena *a, struct cred *ret, struct errmsg *err)
+{
+    yyjson_doc *doc;
+    int rv;
+
+    *ret = (struct cred){.kind = CRED_KEY, .text = text};
+    if (text.n == 0 || text.p[0] != '{') {
+        if (!cred_aws_read(text, cred_env("AWS_PROFILE"), ret) && text.n > 0 &&
+            !header_value_ok(text)) {
+            errmsg_set(err, "it fits no header, and is no file of access keys");
+            return Q_EINVAL;
+        }
+        return 0;
+    }
+    if (json_parse(text, &doc, NULL) != 0) {
+        errmsg_set(err, "it begins as a JSON object, and is none");
+        return Q_EINVAL;
+    }
+    rv = cred_read_object(yyjson_doc_get_root(doc), a, ret, err);
+    yyjson_doc_free(doc);
+    return rv;
+}
+
+/* --- what this machine has --- */
+
+int cred_find(enum cred_cloud cloud, struct arena *a, struct cred *ret, struct errmsg *err)
+{
+    *ret = (struct cred){.kind = CRED_KEY};
+    switch (cloud) {
+    case CRED_CLOUD_AWS:
+        return cred_aws_find(a, ret, err);
+    case CRED_CLOUD_GOOGLE:
+        return cred_google_find(a, ret, err);
+    case CRED_CLOUD_AZURE:
+        return cred_azure_find(ret);
+    case CRED_CLOUD_NONE:
+        break;
+    }
+    UNREACHABLE();
+}
+
+/* --- the talk --- */
+
+bool cred_is_ready(const struct cred *c)
+{
+    return c->kind == CRED_KEY || c->kind == CRED_AWS_KEY;
+}
+
+int cred_ask(const struct cred *c, const struct cred_talk *t, int64_t now_ms, struct arena *a,
+             struct cred_ask *ret, struct errmsg *err)
+{
+    *ret = (struct cred_ask){.method = "POST", .rest = ""};
+    headers_init(&ret->headers, a);
+    switch (c->kind) {
+    case CRED_KEY:
+    case CRED_AWS_KEY:
+        break;
+    case CRED_AWS_ROLE:
+    case CRED_AWS_TASK:
+    case CRED_AWS_HOST:
+        return cred_aws_ask(c, t, a, ret, err);
+    case CRED_GOOGLE_ACCOUNT:
+    case CRED_GOOGLE_USER:
+    case CRED_GOOGLE_HOST:
+        return cred_google_ask(c, now_ms, a, ret, err);
+    case CRED_GOOGLE_GUEST:
+        return cred_google_ask_guest(c, t, a, ret, err);
+    case CRED_AZURE_APP:
+    case CRED_AZURE_SITE:
+    case CRED_AZURE_HOST:
+        return cred_azure_ask(c, a, ret, err);
+    }
+    UNREACHABLE();
+}
+
+/* What a refusal says of its reasons, unless that repeats what it was asked with. */
+static void cred_refused(const struct cred *c, int status, struct slice body, struct errmsg *err)
+{
+    struct slice code = SLICE(""), why = SLICE("");
+    struct slice part =
+        c->secret.n > CRED_PART_BYTES ? slice_of(c->secret.p, CRED_PART_BYTES) : c->secret;
+    char text[CRED_WHY_CHARS + 1];
+    yyjson_doc *doc = NULL;
+    size_t n;
+
+    if (json_parse_loose(body, &doc) == 0) {
+        yyjson_val *root = yyjson_doc_get_root(doc);
+        code = json_slice(yyjson_obj_get(root, "error"));
+        why = json_slice(yyjson_obj_get(root, "error_description"));
+    } else {
+        size_t at = slice_search(body, SLICE("<Message>"));
+        code = at < body.n ? SLICE("refused") : code;
+        why = at < body.n ? slice_of(body.p + at + 9, body.n - at - 9) : why;
+        why.n = slice_find(why, '<');
+    }
+    n = why.n < CRED_WHY_CHARS ? why.n : CRED_WHY_CHARS;
+    for (size_t i = 0; i < n; i++) {
+        text[i] = why.p[i] >= 0x20 && why.p[i] < 0x7f ? why.p[i] : ' ';
+    }
+    text[n] = 0;
+    if (code.n == 0 || code.n > CRED_WHY_CHARS ||
+        (part.n > 0 && slice_search(body, part) < body.n)) {
+        errmsg_set(err, CRED_ANSWER_TEXT, status);
+    } else {
+        errmsg_set(err, CRED_ANSWER_TEXT ": %.*s%s%s", status, SLICE_FMT(code),
+                   text[0] != 0 ? ": " : "", text);
+    }
+    yyjson_doc_free(doc);
+}
+
+/* A number, or a text with one. */
+static int64_t cred_number(yyjson_val *v)
+{
+    struct slice s = json_slice(v);
+    uint64_t n = 0;
+
+    if (yyjson_is_num(v)) {
+        double d = yyjson_get_num(v);
+        return d >= 0 && d < 1e15 ? (int64_t)d : 0;
+    }
+    return scan_u64(s, 1ull << 50, &n) == 0 ? (int64_t)n : 0;
+}
+
+int cred_hear_token(struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
+                    struct errmsg *err)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    int64_t life_s, ends_s;
+
+    if (json_parse_loose(body, &doc) != 0) {
+        errmsg_set(err, "its identity service answered with no JSON");
+        return Q_EPROTO;
+    }
+    root = yyjson_doc_get_root(doc);
+    ret->token = arena_slice(a, json_slice(yyjson_obj_get(root, "access_token")));
+    life_s = cred_number(yyjson_obj_get(root, "expires_in"));
+    ends_s = cred_number(yyjson_obj_get(root, "expires_on")); /* App Service says only this. */
+    yyjson_doc_free(doc);
+    if (life_s > 0 && life_s < CRED_LIFE_S_MAX) {
+        ret->ends_ms = now_ms + life_s * 1000;
+    } else if (ends_s > 0) {
+        ret->ends_ms = ends_s * 1000;
+    }
+    if (ret->token.n == 0 || !header_value_ok(ret->token)) {
+        errmsg_set(err, "its identity service answered without a token");
+        return Q_EPROTO;
+    }
+    return 0;
+}
+
+int cred_hear(const struct cred *c, struct cred_talk *t, int status, struct slice body,
+              int64_t now_ms, struct arena *a, struct cred_grant *ret, struct errmsg *err)
+{
+    *ret = (struct cred_grant){.ends_ms = 0};
+    if (status != 200) {
+        cred_refused(c, status, body, err);
+        return Q_EPERM;
+    }
+    if (c->kind == CRED_GOOGLE_GUEST) {
+        return cred_google_hear_guest(c, t, body, now_ms, a, ret, err);
+    }
+    return c->kind == CRED_AWS_ROLE || c->kind == CRED_AWS_TASK || c->kind == CRED_AWS_HOST
+               ? cred_aws_hear(c, t, body, a, ret, err)
+               : cred_hear_token(body, now_ms, a, ret, err);
+}

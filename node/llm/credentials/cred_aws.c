@@ -1,0 +1,312 @@
+/* AWS: access keys, and who gives them. */
+#include "base/clock.h"
+#include "base/json.h"
+#include "node/llm/credentials/cred.h"
+
+#define AWS_ID_CHARS_MIN 11
+#define AWS_TASK_URL     "http://169.254.170.2"
+#define AWS_HOST_URL     "http://169.254.169.254"
+#define AWS_HOST_PATH    "/latest/meta-data/iam/security-credentials/"
+
+/* --- written --- */
+
+/* "AKIA...": no other key has this form and a colon behind it. */
+static bool aws_is_id(struct slice s)
+{
+    if (s.n < AWS_ID_CHARS_MIN ||
+        (!slice_starts(s, SLICE("AK")) && !slice_starts(s, SLICE("AS")))) {
+        return false;
+    }
+    for (size_t i = 0; i < s.n; i++) {
+        if (!((s.p[i] >= 'A' && s.p[i] <= 'Z') || (s.p[i] >= '0' && s.p[i] <= '9'))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* "ID:SECRET", "ID:SECRET:SESSION" */
+static bool aws_read_line(struct slice text, struct cred *ret)
+{
+    size_t first = slice_find(text, ':'), second;
+    struct slice rest;
+
+    if (first == text.n || !aws_is_id(slice_of(text.p, first))) {
+        return false;
+    }
+    rest = slice_of(text.p + first + 1, text.n - first - 1);
+    second = slice_find(rest, ':');
+    ret->aws.id = slice_of(text.p, first);
+    ret->aws.secret = slice_of(rest.p, second);
+    if (second < rest.n) {
+        ret->aws.session = slice_of(rest.p + second + 1, rest.n - second - 1);
+    }
+    return ret->aws.secret.n > 0;
+}
+
+static void aws_read_setting(struct slice line, struct sigv4_key *k)
+{
+    size_t eq = slice_find(line, '=');
+    struct slice name = slice_trim(slice_of(line.p, eq)), value;
+
+    if (eq == line.n) {
+        return;
+    }
+    value = slice_trim(slice_of(line.p + eq + 1, line.n - eq - 1));
+    if (slice_ieq(name, SLICE("aws_access_key_id"))) {
+        k->id = value;
+    } else if (slice_ieq(name, SLICE("aws_secret_access_key"))) {
+        k->secret = value;
+    } else if (slice_ieq(name, SLICE("aws_session_token"))) {
+        k->session = value;
+    }
+}
+
+/* "[default]", "[profile work]" */
+static bool aws_is_profile(struct slice line, struct slice profile)
+{
+    struct slice name = slice_trim(slice_of(line.p + 1, slice_find(line, ']') - 1));
+
+    if (slice_starts(name, SLICE("profile "))) {
+        name = slice_trim(slice_of(name.p + 8, name.n - 8));
+    }
+    return slice_eq(name, profile.n > 0 ? profile : SLICE("default"));
+}
+
+bool cred_aws_read(struct slice text, struct slice profile, struct cred *ret)
+{
+    struct sigv4_key k = {.id = SLICE("")};
+    bool mine = true; /* What stands before any profile counts too. */
+
+    if (aws_read_line(text, ret)) {
+        ret->kind = CRED_AWS_KEY;
+        return true;
+    }
+    while (text.n > 0) {
+        size_t end = slice_find(text, '\n');
+        struct slice line = slice_trim(slice_of(text.p, end));
+        end += end < text.n;
+        text = slice_of(text.p + end, text.n - end);
+        if (line.n > 1 && line.p[0] == '[') {
+            mine = aws_is_profile(line, profile);
+        } else if (mine && line.n > 0 && line.p[0] != '#' && line.p[0] != ';') {
+            aws_read_setting(line, &k);
+        }
+    }
+    if (k.id.n == 0 || k.secret.n == 0) {
+        return false;
+    }
+    ret->kind = CRED_AWS_KEY;
+    ret->aws = k;
+    return true;
+}
+
+/* --- of this machine --- */
+
+static bool aws_find_file(struct arena *a, struct cred *ret)
+{
+    struct slice name = cred_env("AWS_SHARED_CREDENTIALS_FILE"), text;
+    struct errmsg ignored;
+
+    if (name.n == 0) {
+        name = slice_str(arena_join(a, cred_env("HOME"), SLICE("/.aws/credentials")));
+    }
+    return cred_file(name, a, &text, &ignored) == 0 &&
+           cred_aws_read(text, cred_env("AWS_PROFILE"), ret);
+}
+
+static struct slice aws_sts_url(struct arena *a)
+{
+    struct slice url = cred_env("AWS_ENDPOINT_URL_STS"), region = cred_env("AWS_REGION");
+
+    region = region.n > 0 ? region : cred_env("AWS_DEFAULT_REGION");
+    if (url.n > 0) {
+        return url;
+    }
+    return region.n > 0
+               ? slice_str(arena_printf(a, "https://sts.%.*s.amazonaws.com%s", SLICE_FMT(region),
+                                        slice_starts(region, SLICE("cn-")) ? ".cn" : ""))
+               : SLICE("https://sts.amazonaws.com");
+}
+
+/* ECS gives a path, EKS a whole address. */
+static int aws_find_task(struct arena *a, struct cred *ret, struct errmsg *err)
+{
+    struct slice path = cred_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    struct slice file = cred_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+
+    ret->kind = CRED_AWS_TASK;
+    ret->url = path.n > 0 ? slice_str(arena_join(a, SLICE(AWS_TASK_URL), path))
+                          : cred_env("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    ret->secret = cred_env("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    return file.n > 0 ? cred_file(file, a, &ret->secret, err) : 0;
+}
+
+int cred_aws_find(struct arena *a, struct cred *ret, struct errmsg *err)
+{
+    struct slice host = cred_env("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+
+    ret->aws = (struct sigv4_key){.id = cred_env("AWS_ACCESS_KEY_ID"),
+                                  .secret = cred_env("AWS_SECRET_ACCESS_KEY"),
+                                  .session = cred_env("AWS_SESSION_TOKEN")};
+    if (ret->aws.id.n > 0 && ret->aws.secret.n > 0) {
+        ret->kind = CRED_AWS_KEY;
+        return 0;
+    }
+    ret->file = cred_env("AWS_WEB_IDENTITY_TOKEN_FILE");
+    ret->id = cred_env("AWS_ROLE_ARN");
+    if (ret->file.n > 0 && ret->id.n > 0) {
+        ret->kind = CRED_AWS_ROLE;
+        ret->session = cred_env("AWS_ROLE_SESSION_NAME");
+        ret->url = aws_sts_url(a);
+        return 0;
+    }
+    if (aws_find_file(a, ret)) {
+        return 0;
+    }
+    if (cred_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI").n > 0 ||
+        cred_env("AWS_CONTAINER_CREDENTIALS_FULL_URI").n > 0) {
+        return aws_find_task(a, ret, err);
+    }
+    if (slice_ieq(cred_env("AWS_EC2_METADATA_DISABLED"), SLICE("true"))) {
+        errmsg_set(err, "this node has no credentials of AWS: no variables, no file, no role");
+        return Q_ENOTFOUND;
+    }
+    ret->kind = CRED_AWS_HOST;
+    ret->url = host.n > 0 ? host : SLICE(AWS_HOST_URL);
+    return 0;
+}
+
+/* --- the talk --- */
+
+static int aws_ask_role(const struct cred *c, struct arena *a, struct cred_ask *ret,
+                        struct errmsg *err)
+{
+    struct slice token;
+    struct buf body;
+
+    if (cred_file(c->file, a, &token, err) != 0) {
+        return Q_EINVAL;
+    }
+    buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
+    cred_form(&body, "Action", SLICE("AssumeRoleWithWebIdentity"));
+    cred_form(&body, "Version", SLICE("2011-06-15"));
+    cred_form(&body, "RoleArn", c->id);
+    cred_form(&body, "RoleSessionName", c->session.n > 0 ? c->session : SLICE("quorate"));
+    cred_form(&body, "WebIdentityToken", token);
+    ret->body = arena_slice(a, buf_slice(&body));
+    buf_deinit(&body);
+    headers_add_str(&ret->headers, "content-type", "application/x-www-form-urlencoded");
+    return cred_url(c->url, a, ret, err);
+}
+
+/* IMDSv2: a session, the role's name, its key. */
+static int aws_ask_host(const struct cred *c, const struct cred_talk *t, struct arena *a,
+                        struct cred_ask *ret, struct errmsg *err)
+{
+    struct slice url = c->url;
+
+    while (url.n > 0 && url.p[url.n - 1] == '/') {
+        url.n--;
+    }
+    ret->method = t->step == 0 ? "PUT" : "GET";
+    if (t->step == 0) {
+        headers_add_str(&ret->headers, "x-aws-ec2-metadata-token-ttl-seconds", "21600");
+        return cred_url(slice_str(arena_join(a, url, SLICE("/latest/api/token"))), a, ret, err);
+    }
+    headers_add(&ret->headers, SLICE("x-aws-ec2-metadata-token"), t->session);
+    ret->rest = arena_strdup(a, slice_str(t->step == 1 ? "/" : ""));
+    return cred_url(
+        slice_str(arena_printf(a, "%.*s" AWS_HOST_PATH "%.*s", SLICE_FMT(url), SLICE_FMT(t->name))),
+        a, ret, err);
+}
+
+int cred_aws_ask(const struct cred *c, const struct cred_talk *t, struct arena *a,
+                 struct cred_ask *ret, struct errmsg *err)
+{
+    if (c->kind == CRED_AWS_ROLE) {
+        return aws_ask_role(c, a, ret, err);
+    }
+    if (c->kind == CRED_AWS_HOST) {
+        return aws_ask_host(c, t, a, ret, err);
+    }
+    ret->method = "GET";
+    if (c->secret.n > 0) {
+        headers_add(&ret->headers, SLICE("authorization"), c->secret);
+    }
+    return cred_url(c->url, a, ret, err);
+}
+
+/* "<AccessKeyId>ASIA...</AccessKeyId>": what stands between has no markup in it. */
+static struct slice aws_element(struct slice xml, const char *begin, struct arena *a)
+{
+    size_t at = slice_search(xml, slice_str(begin)) + strlen(begin);
+
+    if (at > xml.n) {
+        return SLICE("");
+    }
+    xml = slice_of(xml.p + at, xml.n - at);
+    return arena_slice(a, slice_trim(slice_of(xml.p, slice_find(xml, '<'))));
+}
+
+static void aws_hear_json(struct slice body, struct arena *a, struct cred_grant *ret,
+                          struct slice *ret_ends)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+
+    if (json_parse_loose(body, &doc) == 0) {
+        root = yyjson_doc_get_root(doc);
+        ret->aws.id = arena_slice(a, json_slice(yyjson_obj_get(root, "AccessKeyId")));
+        ret->aws.secret = arena_slice(a, json_slice(yyjson_obj_get(root, "SecretAccessKey")));
+        ret->aws.session = arena_slice(a, json_slice(yyjson_obj_get(root, "Token")));
+        *ret_ends = arena_slice(a, json_slice(yyjson_obj_get(root, "Expiration")));
+        yyjson_doc_free(doc);
+    }
+}
+
+static int aws_hear_step(struct cred_talk *t, struct slice body, struct arena *a,
+                         struct errmsg *err)
+{
+    struct slice line = slice_trim(slice_of(body.p, slice_find(body, '\n')));
+
+    if (line.n == 0 || !header_value_ok(line)) {
+        errmsg_set(err, t->step == 0 ? "this machine's identity service gave no session"
+                                     : "this machine has no role");
+        return Q_EPROTO;
+    }
+    if (t->step == 0) {
+        t->session = arena_slice(a, line);
+    } else {
+        t->name = arena_slice(a, line);
+    }
+    t->step++;
+    return Q_EAGAIN;
+}
+
+int cred_aws_hear(const struct cred *c, struct cred_talk *t, struct slice body, struct arena *a,
+                  struct cred_grant *ret, struct errmsg *err)
+{
+    struct slice ends = SLICE("");
+
+    if (c->kind == CRED_AWS_HOST && t->step < 2) {
+        return aws_hear_step(t, body, a, err);
+    }
+    if (c->kind == CRED_AWS_ROLE) {
+        ret->aws.id = aws_element(body, "<AccessKeyId>", a);
+        ret->aws.secret = aws_element(body, "<SecretAccessKey>", a);
+        ret->aws.session = aws_element(body, "<SessionToken>", a);
+        ends = aws_element(body, "<Expiration>", a);
+    } else {
+        aws_hear_json(body, a, ret, &ends);
+    }
+    if (ret->aws.id.n == 0 || ret->aws.secret.n == 0 || !header_value_ok(ret->aws.id) ||
+        (ret->aws.session.n > 0 && !header_value_ok(ret->aws.session))) {
+        errmsg_set(err, "its identity service answered without an access key");
+        return Q_EPROTO;
+    }
+    if (ends.n > 0 && civil_parse_any(arena_strdup(a, ends), &ret->ends_ms) != 0) {
+        ret->ends_ms = 0;
+    }
+    return 0;
+}

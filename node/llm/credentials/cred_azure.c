@@ -1,0 +1,90 @@
+/* Azure: tokens of Entra for applications, for workloads of a cluster, and for what this machine
+ * runs as. */
+#include "node/llm/credentials/cred.h"
+
+#define AZURE_LOGIN     "https://login.microsoftonline.com"
+#define AZURE_HOST_URL  "http://169.254.169.254"
+#define AZURE_RESOURCE  "https://cognitiveservices.azure.com"
+#define AZURE_ASSERTION "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
+
+int cred_azure_find(struct cred *ret)
+{
+    struct slice host = cred_env("AZURE_POD_IDENTITY_AUTHORITY_HOST");
+
+    ret->tenant = cred_env("AZURE_TENANT_ID");
+    ret->id = cred_env("AZURE_CLIENT_ID");
+    ret->secret = cred_env("AZURE_CLIENT_SECRET");
+    ret->file = cred_env("AZURE_FEDERATED_TOKEN_FILE");
+    if (ret->tenant.n > 0 && ret->id.n > 0 && (ret->secret.n > 0 || ret->file.n > 0)) {
+        ret->kind = CRED_AZURE_APP;
+        return 0;
+    }
+    ret->url = cred_env("IDENTITY_ENDPOINT");
+    ret->secret = cred_env("IDENTITY_HEADER");
+    if (ret->url.n > 0 && ret->secret.n > 0) {
+        ret->kind = CRED_AZURE_SITE;
+        return 0;
+    }
+    ret->kind = CRED_AZURE_HOST;
+    ret->url = host.n > 0 ? host : SLICE(AZURE_HOST_URL);
+    return 0;
+}
+
+static int azure_ask_app(const struct cred *c, struct arena *a, struct cred_ask *ret,
+                         struct errmsg *err)
+{
+    struct slice login = c->url.n > 0 ? c->url : cred_env("AZURE_AUTHORITY_HOST"), assertion;
+    struct buf body;
+
+    if (c->secret.n == 0 && cred_file(c->file, a, &assertion, err) != 0) {
+        return Q_EINVAL;
+    }
+    login = login.n > 0 ? login : SLICE(AZURE_LOGIN);
+    while (login.n > 0 && login.p[login.n - 1] == '/') {
+        login.n--;
+    }
+    buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
+    cred_form(&body, "grant_type", SLICE("client_credentials"));
+    cred_form(&body, "client_id", c->id);
+    cred_form(&body, "scope", SLICE(AZURE_RESOURCE "/.default"));
+    if (c->secret.n > 0) {
+        cred_form(&body, "client_secret", c->secret);
+    } else {
+        cred_form(&body, "client_assertion_type", SLICE(AZURE_ASSERTION));
+        cred_form(&body, "client_assertion", assertion);
+    }
+    ret->body = arena_slice(a, buf_slice(&body));
+    buf_deinit(&body);
+    headers_add_str(&ret->headers, "content-type", "application/x-www-form-urlencoded");
+    return cred_url(slice_str(arena_printf(a, "%.*s/%.*s/oauth2/v2.0/token", SLICE_FMT(login),
+                                           SLICE_FMT(c->tenant))),
+                    a, ret, err);
+}
+
+int cred_azure_ask(const struct cred *c, struct arena *a, struct cred_ask *ret, struct errmsg *err)
+{
+    bool site = c->kind == CRED_AZURE_SITE;
+    struct slice url = c->url;
+    struct buf query;
+    int rv;
+
+    if (c->kind == CRED_AZURE_APP) {
+        return azure_ask_app(c, a, ret, err);
+    }
+    ret->method = "GET";
+    headers_add(&ret->headers, site ? SLICE("x-identity-header") : SLICE("metadata"),
+                site ? c->secret : SLICE("true"));
+    if (!site) {
+        url = slice_str(arena_join(a, url, SLICE("/metadata/identity/oauth2/token")));
+    }
+    rv = cred_url(url, a, ret, err);
+    buf_init(&query, CRED_TEXT_BYTES_MAX);
+    cred_form(&query, "api-version", site ? SLICE("2019-08-01") : SLICE("2018-02-01"));
+    cred_form(&query, "resource", SLICE(AZURE_RESOURCE));
+    if (c->id.n > 0) { /* One of several that it has. */
+        cred_form(&query, "client_id", c->id);
+    }
+    ret->rest = arena_printf(a, "?%.*s", SLICE_FMT(buf_slice(&query)));
+    buf_deinit(&query);
+    return rv;
+}

@@ -1,0 +1,125 @@
+#include "node/llm/credentials/sigv4.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+
+#define SIGV4_TEXT_BYTES_MAX 65536
+#define SIGV4_DAY_CHARS      8
+
+void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES])
+{
+    struct civil c;
+
+    civil_from_ms(now_ms, &c);
+    (void)snprintf(out, SIGV4_DATE_BYTES, "%04u%02u%02uT%02u%02u%02uZ", (unsigned)c.year % 10000,
+                   (unsigned)c.month % 100, (unsigned)c.day % 100, (unsigned)c.hour % 100,
+                   (unsigned)c.minute % 100, (unsigned)c.second % 100);
+}
+
+/* What is escaped already is escaped once more: so does every service but S3. */
+static void sigv4_path(struct slice target, struct buf *out)
+{
+    for (size_t i = 0; i < target.n; i++) {
+        unsigned char c = (unsigned char)target.p[i];
+        if (isalnum(c) || (c != 0 && strchr("-_.~/", c) != NULL)) {
+            buf_add_u8(out, c);
+        } else {
+            buf_printf(out, "%%%02X", c);
+        }
+    }
+}
+
+static const char *sigv4_signed(struct slice session)
+{
+    return session.n > 0 ? "content-type;host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
+                         : "content-type;host;x-amz-content-sha256;x-amz-date";
+}
+
+void sigv4_canonical(const struct sigv4 *q, struct slice session, struct buf *out)
+{
+    char date[SIGV4_DATE_BYTES], body[2 * SHA256_BYTES + 1];
+
+    sigv4_date(q->now_ms, date);
+    hex_encode(q->body, sizeof q->body, body);
+    buf_add_str(out, "POST\n");
+    sigv4_path(q->target, out);
+    buf_printf(out, "\n\ncontent-type:%.*s\nhost:%.*s\nx-amz-content-sha256:%s\nx-amz-date:%s\n",
+               SLICE_FMT(q->content_type), SLICE_FMT(q->host), body, date);
+    if (session.n > 0) {
+        buf_add_str(out, "x-amz-security-token:");
+        buf_add_slice(out, session);
+        buf_add_u8(out, '\n');
+    }
+    buf_printf(out, "\n%s\n%s", sigv4_signed(session), body);
+}
+
+static void sigv4_scope(const struct sigv4 *q, struct buf *out)
+{
+    char date[SIGV4_DATE_BYTES];
+
+    sigv4_date(q->now_ms, date);
+    buf_printf(out, "%.*s/%.*s/%.*s/aws4_request", SIGV4_DAY_CHARS, date, SLICE_FMT(q->region),
+               SLICE_FMT(q->service));
+}
+
+void sigv4_text(const struct sigv4 *q, struct slice canonical, struct buf *out)
+{
+    char date[SIGV4_DATE_BYTES], text[2 * SHA256_BYTES + 1];
+    uint8_t hash[SHA256_BYTES];
+
+    crypto_sha256(canonical, hash);
+    hex_encode(hash, sizeof hash, text);
+    sigv4_date(q->now_ms, date);
+    buf_printf(out, "AWS4-HMAC-SHA256\n%s\n", date);
+    sigv4_scope(q, out);
+    buf_printf(out, "\n%s", text);
+}
+
+void sigv4_derive(const struct sigv4 *q, struct slice secret,
+                  uint8_t ret[SIGV4_STEPS][SHA256_BYTES])
+{
+    char date[SIGV4_DATE_BYTES];
+    struct buf first;
+
+    sigv4_date(q->now_ms, date);
+    buf_init(&first, SIGV4_TEXT_BYTES_MAX);
+    buf_add_str(&first, "AWS4");
+    buf_add_slice(&first, secret);
+    crypto_hmac_sha256(first.p, first.n, slice_of(date, SIGV4_DAY_CHARS), ret[0]);
+    crypto_hmac_sha256(ret[0], SHA256_BYTES, q->region, ret[1]);
+    crypto_hmac_sha256(ret[1], SHA256_BYTES, q->service, ret[2]);
+    crypto_hmac_sha256(ret[2], SHA256_BYTES, SLICE("aws4_request"), ret[3]);
+    mem_wipe(first.p, first.n);
+    buf_deinit(&first);
+}
+
+void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena *a,
+                struct sigv4_said *ret)
+{
+    uint8_t steps[SIGV4_STEPS][SHA256_BYTES], mac[SHA256_BYTES];
+    char signature[2 * SHA256_BYTES + 1];
+    struct buf canonical, text, scope;
+
+    buf_init(&canonical, SIGV4_TEXT_BYTES_MAX);
+    buf_init(&text, SIGV4_TEXT_BYTES_MAX);
+    buf_init(&scope, SIGV4_TEXT_BYTES_MAX);
+    sigv4_date(q->now_ms, ret->date);
+    hex_encode(q->body, sizeof q->body, ret->body);
+    sigv4_canonical(q, key->session, &canonical);
+    sigv4_text(q, buf_slice(&canonical), &text);
+    sigv4_derive(q, key->secret, steps);
+    crypto_hmac_sha256(steps[SIGV4_STEPS - 1], SHA256_BYTES, buf_slice(&text), mac);
+    hex_encode(mac, sizeof mac, signature);
+    sigv4_scope(q, &scope);
+    ret->authorization = arena_printf(
+        a, "AWS4-HMAC-SHA256 Credential=%.*s/%.*s, SignedHeaders=%s, Signature=%s",
+        SLICE_FMT(key->id), SLICE_FMT(buf_slice(&scope)), sigv4_signed(key->session), signature);
+    mem_wipe(steps, sizeof steps);
+    buf_deinit(&canonical);
+    buf_deinit(&text);
+    buf_deinit(&scope);
+}

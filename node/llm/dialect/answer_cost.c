@@ -1,0 +1,91 @@
+/* The cost as a member of an answer's `usage`, for who asks: spliced between slices of the blocks
+ * that came. A `cost` that the provider has put there is replaced: a member is there once. */
+#include "base/check.h"
+#include "base/http/jsonscan.h"
+#include "node/llm/dialect/answer.h"
+
+/* Where the member @name of the object @json is; false: not an object. */
+static bool cost_find(struct slice json, const char *name, struct jsonscan_value *ret)
+{
+    struct jsonscan *s = jsonscan_new(&name, 1, NULL, 0, NULL, 0);
+    bool ok = jsonscan_feed(s, json.p, json.n) == 0 && jsonscan_end(s) == 0;
+
+    if (ok) {
+        *ret = *jsonscan_get(s, 0);
+    }
+    jsonscan_free(s);
+    return ok;
+}
+
+void answer_replace(struct chunkq *q, size_t at, size_t end, struct slice text)
+{
+    struct chunkq rest;
+
+    chunkq_init(&rest);
+    chunkq_move(&rest, q);
+    chunkq_move_n(q, &rest, at);
+    chunkq_consume(&rest, end - at);
+    chunkq_add_copy(q, text.p, text.n);
+    chunkq_move(q, &rest);
+    chunkq_deinit(&rest);
+}
+
+/* The usage stands in [at, end) of @q. */
+static void cost_splice(const struct buf *usage, size_t at, size_t end, struct slice cost,
+                        struct chunkq *q)
+{
+    struct jsonscan_value old;
+    struct slice members;
+    struct buf text;
+
+    if (usage->n == 0 || usage->full || end == 0 || !cost_find(buf_slice(usage), "cost", &old)) {
+        return; /* `cost` is there twice already. */
+    }
+    if (old.kind != JSONSCAN_ABSENT) {
+        answer_replace(q, at + old.at, at + old.end, cost);
+        return;
+    }
+    members = slice_trim(slice_of(usage->p + 1, usage->n - 2));
+    buf_init(&text, 256);
+    buf_printf(&text, "%s\"cost\":%.*s", members.n > 0 ? "," : "", SLICE_FMT(cost));
+    answer_replace(q, end - 1, end - 1, buf_slice(&text)); /* Before the last brace. */
+    buf_deinit(&text);
+}
+
+int answer_cost_event(struct chat_observer *o, struct chat_event *e)
+{
+    struct chat_answer *a = CONTAINER_OF(o, struct chat_answer, cost);
+    char space[CHAT_COST_BYTES];
+    struct slice cost = a->cost_cb(a->cost_arg, &a->usage, space);
+
+    if (cost.n > 0 && e->usage_end > 0) {
+        size_t was = e->bytes->n_bytes;
+        cost_splice(&a->skim.usage.text, e->usage_at, e->usage_end, cost, e->bytes);
+        chat_event_shift(e, e->usage_end, was, e->bytes->n_bytes);
+    }
+    return 0;
+}
+
+void answer_cost_doc(const struct chat_answer *a, struct slice cost, struct chunkq *doc)
+{
+    const struct skim_value *usage = &a->skim.usage;
+
+    cost_splice(&usage->text, usage->at, usage->end, cost, doc);
+}
+
+void answer_cost_told(struct chat_answer *a, const char *member, int decimals)
+{
+    a->cost_member = member;
+    a->cost_decimals = decimals;
+}
+
+void answer_usage_told(struct chat_answer *a, struct slice usage)
+{
+    yyjson_doc *doc = NULL;
+
+    if (json_parse_loose(usage, &doc) == 0) {
+        usage_read_openai(&a->usage, yyjson_doc_get_root(doc));
+        a->answered = a->answered || a->usage.known;
+    }
+    yyjson_doc_free(doc);
+}

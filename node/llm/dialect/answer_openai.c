@@ -1,0 +1,26 @@
+/* OpenAI chat chunks. */
+#include "node/llm/dialect/answer.h"
+
+void answer_openai_event(struct chat_answer *a, struct chat_event *e)
+{
+    const struct skim *s = &a->skim;
+
+    if (a->data_n <= sizeof a->data &&
+        slice_eq(slice_trim(slice_of(a->data, a->data_n)), SLICE("[DONE]"))) {
+        a->terminal_seen = a->done_sent = true;
+        e->found |= CHAT_END;
+        return;
+    }
+    a->answered = a->answered || (e->found & CHAT_ERROR) == 0;
+    a->choices |= s->choices;
+    a->finished |= s->finished;
+    if (s->finished != 0) {
+        a->finish_seen = true;
+        e->found |= CHAT_FINISH;
+    }
+    /* Some send one with every chunk: the last that can matter comes with the end of the text. */
+    if (answer_read_usage(a) && (a->finish_seen || s->n_choices == 0)) {
+        e->found |= CHAT_USAGE;
+        e->usage_only = s->has_choices && s->n_choices == 0 && !a->passing;
+    }
+}

@@ -1,0 +1,37 @@
+/* Events of OpenAI's Responses API. */
+#include "base/check.h"
+#include "node/llm/dialect/answer.h"
+
+/* All but the last hold the usage. */
+static bool answer_is_last(struct slice type)
+{
+    static const char *const names[] = {"response.completed", "response.incomplete",
+                                        "response.cancelled", "response.failed"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (slice_eq(type, slice_str(names[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void answer_responses_event(struct chat_answer *a, struct chat_event *e)
+{
+    struct slice type = slice_str(a->skim.type);
+
+    a->answered = a->answered || (e->found & CHAT_ERROR) == 0;
+    if (slice_eq(type, SLICE("response.output_item.done"))) { /* A search, thoughts unseen. */
+        a->content_seen = true;
+        e->found |= CHAT_OUTPUT;
+    } else if (answer_is_last(type)) {
+        a->terminal_seen = a->finish_seen = true;
+        e->found |= CHAT_FINISH | CHAT_END;
+        if (answer_read_usage(a)) {
+            e->found |= CHAT_USAGE;
+        }
+    } else if (slice_eq(type, SLICE("error")) && a->error.n == 0) { /* Its members stand alone. */
+        buf_add_str(&a->error, "{\"message\":\"error\"}");
+        e->found |= CHAT_ERROR;
+    }
+}

@@ -1,0 +1,216 @@
+/* Chat formats as bytes: what the gateway reads in passing from requests and answers, and the few
+ * bytes it splices in. Pure: no I/O, no clock. Same-dialect traffic is never re-encoded. Fuzzed.
+ *
+ *   request:  chat_scan_feed()* -> facts -> chat_rewrite() = the same bytes with spliced model /
+ *   include_usage / output bound
+ *   answer:   chat_answer_feed()* -> bytes to forward + usage, terminal, error seen; each event is
+ *   read once and shown to observers, which may change, keep or drop it
+ */
+#ifndef NODE_LLM_DIALECT_DIALECT_H_
+#define NODE_LLM_DIALECT_DIALECT_H_
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/chunkq.h"
+#include "base/err.h"
+#include "base/slice.h"
+#include "node/llm/dialect/observe.h"
+#include "node/llm/dialect/usage.h"
+
+enum dialect {
+    DIALECT_OPENAI, /* Chat completions. */
+    DIALECT_ANTHROPIC,
+    DIALECT_RESPONSES, /* OpenAI's newer API. */
+    DIALECT_GEMINI,
+    DIALECT_BEDROCK, /* Of providers alone. */
+    DIALECT_N_
+};
+const char *dialect_name(enum dialect d);
+
+/* --- requests --- */
+#define CHAT_MODEL_BYTES_MAX 256
+
+struct chat_facts {
+    char model[CHAT_MODEL_BYTES_MAX + 1];
+    bool stream;
+    bool include_usage; /* OpenAI: stream_options.include_usage was true. Anthropic: always true. */
+    int64_t
+        /* The client's own bound; -1: none. The smaller when several fields are given. */
+        max_output;
+    /* What the request sets aside for thinking: the output's bound must be above it. 0: none. */
+    int64_t thinking;
+    bool predicts; /* OpenAI's `prediction`, which forbids max_completion_tokens. */
+    int64_t n;     /* Choices; 1 when absent. */
+    uint64_t body_bytes;
+    uint64_t n_messages, n_tools;
+    bool
+        /* Some part refers to content that is not in the bytes (URL, file id, image, document,
+         * audio, previous response): the prompt bound is the model's limit. */
+        refers;
+    bool files; /* It names some that lie with the provider. */
+    bool state; /* What the provider keeps belongs to the prompt: an earlier answer, a container. */
+    bool
+        /* A top-level option that runs a tool at the provider (OpenAI's web_search_options); for
+         * `tools` see chat_tools_hosted(). */
+        hosted_tools;
+    /* The dearest tier in which the answer may be served: who says nothing may get what the
+     * account's owner has set. */
+    enum usage_tier tier;
+    bool tier_asked; /* By name, and it costs more than the list price. */
+    bool tier_odd;   /* One that we do not know. */
+    bool may_be_us;  /* Inference may be kept in the US. */
+    bool media;      /* Sound or pictures come or go. */
+    bool long_cache; /* Something is to be kept in a cache for longer than usual. */
+    bool compacts;   /* The provider may summarise the prompt first, which is a pass of its own. */
+    bool named;      /* The model by the path: the body may have another name, or none. */
+    bool prompts;    /* Responses API: it names a prompt that somebody keeps, perhaps no model. */
+    bool litellm;    /* It has fields by which LiteLLM's clients name guardrails and prompts. */
+    bool thread;     /* Goes on from an answer of Anthropic's that only its maker keeps. */
+    bool background; /* Responses API: the provider works on after it has answered. */
+    bool thoughts;   /* With signatures, which only one maker's models can read. */
+    size_t n_fallbacks; /* Models that may be asked after the first: chat_fallback(). */
+};
+
+struct chat_scan;
+struct chat_scan *chat_scan_new(enum dialect d);
+void chat_scan_free(struct chat_scan *s);
+void chat_scan_reset(struct chat_scan *s);
+/* Gemini, Bedrock: what the path says, before the body comes. False: that is no model's name. */
+bool chat_scan_path(struct chat_scan *s, struct slice model, bool stream);
+/* It asks for no answer of a model: texts are to be counted, or embedded. */
+void chat_scan_plain(struct chat_scan *s);
+/* OpenAI's older completions: one `prompt` or several, in place of messages. */
+void chat_scan_legacy(struct chat_scan *s);
+/* The model that the path names counts, whatever the body says. False: that is no model's name. */
+bool chat_scan_named(struct chat_scan *s, struct slice model);
+/* Q_EPROTO with chat_scan_error(): not JSON, or a field we read is given twice. */
+int chat_scan_feed(struct chat_scan *s, const char *p, size_t n);
+/* Q_EINVAL: JSON but a field we read has the wrong type ("`model` must be a non-empty string of at
+ * most 256 bytes"); the message names the field. */
+int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret);
+const char *chat_scan_error(const struct chat_scan *s);
+/* The name of the offending field, for OpenAI's `param`; NULL when none. */
+const char *chat_scan_param(const struct chat_scan *s);
+
+/* After chat_scan_end(): does `tools` hold one that runs at the provider (web search, code
+ * execution ...)? Unknown types count: their cost has no bound. Parses the array, so it is asked
+ * under hard budgets only. */
+bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body);
+
+/* A model that the provider may ask when the first one refuses, and the bound of its output; -1:
+ * the request's. False: the list is too long or odd, nobody knows what it costs. */
+bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
+                   int64_t *ret_max_output);
+
+/* Turns `"role":"developer"` of messages into `"role":"system"` within the whole @body, which was
+ * scanned: nothing moves. False: there was none. */
+bool roles_plain(const struct chat_scan *s, char *body, size_t n);
+
+struct chat_change {
+    struct slice model;           /* Replaces the model name; "" leaves it. */
+    bool include_usage;           /* OpenAI streams: force stream_options.include_usage = true. */
+    int64_t max_output;           /* >= 0: every bound of the output that is sent says this. */
+    const char *max_output_field; /* "max_tokens" or "max_completion_tokens": where the client has
+                                     sent neither. */
+    bool max_output_field_only;   /* The provider knows no other: the client's is renamed. */
+    bool drop_store, drop_stream_options; /* The provider refuses them. */
+    const char *seed_field;               /* What it calls `seed`; NULL: that. */
+    /* Anthropic elsewhere: `anthropic_version`, in place of the model unless @keep_model. */
+    const char *version;
+    bool keep_model;
+    bool drop_stream;  /* The path says it. */
+    struct slice beta; /* The header's features, as a member; "" none. */
+};
+/* @body: the request as received (shared, stays). Appends the changed request to @out: slices of
+ * the original blocks with small fresh pieces between. */
+void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const struct chunkq *body,
+                  struct chunkq *out);
+/* An upper bound of the prompt's tokens from its wire size: bytes + overhead per message and tool.
+ * Only meaningful without `refers`. */
+int64_t chat_prompt_bound(const struct chat_facts *f);
+
+/* The same where what is referred to is text after all, or pictures and sound that have a bound of
+ * their own (media.h); -1: there is more. Parses the body: to be asked when money hangs on it. */
+int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *body,
+                              struct slice model);
+
+/* --- answers --- */
+struct chat_answer;
+struct chat_answer *chat_answer_new(enum dialect d);
+void chat_answer_free(struct chat_answer *a);
+/* @stream: the body is SSE, else one JSON document. @hide_usage: OpenAI streams whose client did
+ * not ask: the extra usage event (choices empty) is left out. @choices: how many were asked for. */
+void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int64_t choices);
+/* @o is told after those that are there already, until chat_answer_over(). */
+void chat_answer_observe(struct chat_answer *a, struct chat_observer *o);
+bool chat_answer_is_wanted(const struct chat_answer *a, enum chat_found what);
+/* Nobody observes any more, and nothing is kept. */
+void chat_answer_over(struct chat_answer *a);
+/* After the end of a document of which nothing has been sent: shows it, and gives an observer's
+ * code. */
+int chat_answer_show(struct chat_answer *a, struct chunkq *doc);
+/* Appends what may be forwarded now to @out. Streams: whole events, but for those that are too long
+ * to wait for. Q_EPROTO (a document that is no object), or an observer's code. */
+int chat_answer_feed(struct chat_answer *a, struct block *block, const char *p, size_t n,
+                     struct chunkq *out);
+/* The upstream has ended. Streams: appends a final `data: [DONE]` for OpenAI when all choices have
+ * ended but no [DONE] came. Returns 0 when the answer is complete, Q_ERESET when it was cut
+ * (no terminal event; JSON not complete). */
+int chat_answer_end(struct chat_answer *a, struct chunkq *out);
+const struct chat_usage *chat_answer_usage(const struct chat_answer *a);
+/* A `usage` of OpenAI's form that was found elsewhere. */
+void answer_usage_told(struct chat_answer *a, struct slice usage);
+/* Content has been appended to what may be forwarded: the commit point. */
+bool chat_answer_content_sent(const struct chat_answer *a);
+/* After a clean end: no model has answered. There was nothing, or an error in place of content. */
+bool chat_answer_is_empty(const struct chat_answer *a);
+/* [DONE], message_stop, or every choice that was asked for has ended. */
+bool chat_answer_terminal_seen(const struct chat_answer *a);
+/* Streams: what has been appended ends with a whole event. */
+bool chat_answer_is_between(const struct chat_answer *a);
+/* An error event or object in place of content: its JSON text (bounded), else "". */
+struct slice chat_answer_error(const struct chat_answer *a);
+/* The provider tells its cost itself, as this member of `usage`: usage_read_cost(). After
+ * chat_answer_begin(). */
+void answer_cost_told(struct chat_answer *a, const char *member, int decimals);
+/* The client wants to see the cost: in a stream, asked of @cb for every usage that may be the last
+ * (after the end of the text), it becomes the member `cost` of that usage. @cb gives a JSON number,
+ * in @space if it likes; "" when there is none. After chat_answer_begin(). */
+#define CHAT_COST_BYTES 64
+typedef struct slice (*chat_cost_cb)(void *arg, const struct chat_usage *u,
+                                     char space[CHAT_COST_BYTES]);
+void chat_answer_want_cost(struct chat_answer *a, chat_cost_cb cb, void *arg);
+/* After the end of a JSON answer of which nothing has been sent: @doc, all that was fed, gets
+ * @cost. Left alone when it has no usage. */
+void chat_answer_add_cost(const struct chat_answer *a, struct slice cost, struct chunkq *doc);
+/* The bytes of what the model has put out in a stream: texts, reasoning, calls; at least as many as
+ * tokens. */
+uint64_t chat_answer_output_bytes(const struct chat_answer *a);
+uint64_t chat_answer_text_bytes(
+    const struct chat_answer *a); /* Bytes of the events forwarded: a basis for estimates. */
+
+/* --- errors, in the dialect of the client --- */
+struct dialect_error {
+    int http;
+    const char *code; /* CONTRACT.md's vocabulary. */
+    const char *message;
+    const char *param; /* OpenAI; NULL: null. */
+    struct slice
+        /* More members as JSON text without braces ("\"resets_at\":\"...\""), put into the error
+         * object; "" none. */
+        extra;
+    const char *request_id;
+    unsigned n_events; /* Of the stream so far, for the Responses API, which numbers them. */
+    bool numbered;     /* `code` is the status: OpenRouter's own client reads nothing else. */
+};
+/* A whole body. */
+void dialect_error_body(enum dialect d, const struct dialect_error *e, struct buf *out);
+/* An error event for a stream that has begun; never followed by [DONE] or message_stop. */
+void dialect_error_event(enum dialect d, const struct dialect_error *e, struct buf *out);
+/* The same of a provider's own error: a JSON object, perhaps on several lines. */
+void dialect_own_error_event(enum dialect d, struct slice json, struct buf *out);
+
+#endif /* NODE_LLM_DIALECT_DIALECT_H_ */

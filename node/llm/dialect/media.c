@@ -1,0 +1,264 @@
+/* Vendors scale a picture and count squares of it: tiles of 512 pixels, patches of 32 or 28. Of
+ * sound they count seconds. A bound is the most that any of a dialect's ways gives. */
+#include "node/llm/dialect/media.h"
+
+#include "base/crypto.h"
+
+#define IMAGE_HEAD_BYTES (96u << 10) /* JPEG: the size may stand behind a preview of 64 KiB. */
+#define IMAGE_SIDE_MAX   65535
+
+/* OpenAI, detail "original": this many patches; small models count each up to 2.46 times. The
+ * newest ones take more, and count each 1.2 times. */
+#define OPENAI_PATCHES_MAX        10000
+#define OPENAI_PATCHES_NEWEST_MAX 30000
+#define OPENAI_TILES_MAX          8
+#define ANTHROPIC_MAX             5000
+#define GEMINI_LEAST              2240 /* The finest that a newer one makes of any picture. */
+#define GEMINI_TILE               258
+
+#define AUDIO_TOKENS_A_SECOND 32   /* Google's; OpenAI counts 10. */
+#define MP3_BYTES_A_SECOND    1000 /* The fewest that its frames can have. */
+#define WAV_HEAD_BYTES        36
+#define WAV_RATE_MAX          192000
+
+static uint32_t media_be(struct slice s, size_t at, size_t n)
+{
+    uint32_t v = 0;
+
+    for (size_t i = at; i < at + n; i++) {
+        v = v << 8 | (uint8_t)s.p[i];
+    }
+    return v;
+}
+
+static uint32_t media_le(struct slice s, size_t at, size_t n)
+{
+    uint32_t v = 0;
+
+    for (size_t i = n; i > 0; i--) {
+        v = v << 8 | (uint8_t)s.p[at + i - 1];
+    }
+    return v;
+}
+
+/* Segments until the frame header, which has the size. */
+static bool image_jpeg(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
+{
+    size_t at = 2;
+
+    while (at + 9 <= s.n && (uint8_t)s.p[at] == 0xff) {
+        uint8_t marker = (uint8_t)s.p[at + 1];
+        bool frame =
+            marker >= 0xc0 && marker <= 0xcf && marker != 0xc4 && marker != 0xc8 && marker != 0xcc;
+        if (marker == 0xff) { /* A filling byte. */
+            at++;
+            continue;
+        }
+        if (frame) {
+            *ret_h = media_be(s, at + 5, 2);
+            *ret_w = media_be(s, at + 7, 2);
+            return true;
+        }
+        at += 2 + media_be(s, at + 2, 2);
+    }
+    return false;
+}
+
+static bool image_webp(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
+{
+    struct slice kind = slice_of(s.p + 12, 4);
+
+    if (slice_eq(kind, SLICE("VP8X"))) {
+        *ret_w = media_le(s, 24, 3) + 1;
+        *ret_h = media_le(s, 27, 3) + 1;
+    } else if (slice_eq(kind, SLICE("VP8 "))) {
+        *ret_w = media_le(s, 26, 2) & 0x3fff;
+        *ret_h = media_le(s, 28, 2) & 0x3fff;
+    } else if (slice_eq(kind, SLICE("VP8L"))) {
+        uint32_t bits = media_le(s, 21, 4);
+        *ret_w = (bits & 0x3fff) + 1;
+        *ret_h = (bits >> 14 & 0x3fff) + 1;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool media_image_size(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
+{
+    uint32_t w = 0, h = 0;
+    bool ok = false;
+
+    if (s.n >= 24 && slice_starts(s, SLICE("\x89PNG\r\n\x1a\n"))) {
+        w = media_be(s, 16, 4);
+        h = media_be(s, 20, 4);
+        ok = true;
+    } else if (s.n >= 10 && slice_starts(s, SLICE("GIF8"))) {
+        w = media_le(s, 6, 2);
+        h = media_le(s, 8, 2);
+        ok = true;
+    } else if (s.n >= 30 && slice_starts(s, SLICE("RIFF"))) {
+        ok = image_webp(s, &w, &h);
+    } else if (s.n >= 4 && slice_starts(s, SLICE("\xff\xd8"))) {
+        ok = image_jpeg(s, &w, &h);
+    }
+    if (!ok || w == 0 || h == 0 || w > IMAGE_SIDE_MAX || h > IMAGE_SIDE_MAX) {
+        return false;
+    }
+    *ret_w = w;
+    *ret_h = h;
+    return true;
+}
+
+static bool image_size_of_base64(struct slice base64, uint32_t *ret_w, uint32_t *ret_h)
+{
+    size_t n = base64.n < IMAGE_HEAD_BYTES ? base64.n : IMAGE_HEAD_BYTES;
+    struct buf bytes;
+    bool ok;
+
+    buf_init(&bytes, IMAGE_HEAD_BYTES);
+    ok = n >= 4 && base64_decode(slice_of(base64.p, n - n % 4), &bytes) == 0 &&
+         media_image_size(buf_slice(&bytes), ret_w, ret_h);
+    buf_deinit(&bytes);
+    return ok;
+}
+
+static int64_t image_squares(int64_t w, int64_t h, int64_t side)
+{
+    return ((w + side - 1) / side) * ((h + side - 1) / side);
+}
+
+static int64_t image_least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The short side becomes 768 pixels (OpenAI's guide has said both that small pictures grow and that
+ * they do not: here they do), the long one at most 2048. */
+static int64_t image_tiles(int64_t w, int64_t h)
+{
+    int64_t brief = image_least(w, h), wide = w > h ? w : h;
+
+    wide = image_least((wide * 768 + brief - 1) / brief, 2048);
+    return image_squares(768, wide, 512);
+}
+
+/* Without what stands around it in "openai/gpt-4o" and "ft:gpt-4o:us:x:1". */
+static struct slice image_model(struct slice model)
+{
+    size_t at = slice_starts(model, SLICE("ft:")) ? 3 : 0;
+
+    for (size_t i = at; i < model.n; i++) {
+        at = model.p[i] == '/' ? i + 1 : at;
+    }
+    model = slice_of(model.p + at, model.n - at);
+    return slice_of(model.p, slice_find(model, ':'));
+}
+
+/* gpt-4o-mini multiplies tiles by 33. That is also more than models of other vendors count that
+ * speak OpenAI's format, whatever the size: so it is the bound of all but OpenAI's own. */
+static bool image_is_dear(struct slice model)
+{
+    static const char *const own[] = {"gpt-", "o1", "o3", "o4"};
+
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+        if (slice_starts(image_model(model), slice_str(own[i]))) {
+            return slice_search(model, SLICE("4o-mini")) < model.n;
+        }
+    }
+    return true;
+}
+
+/* The models that OpenAI lists as counting tiles, with or without a date. By their whole names:
+ * gpt-4.1-mini counts patches. */
+static bool image_is_tiled(struct slice model)
+{
+    static const char *const tiled[] = {"gpt-4o",  "gpt-4o-mini", "gpt-4.1", "gpt-5",
+                                        "gpt-5.1", "o1",          "o1-pro",  "o3"};
+    struct slice name = image_model(model);
+
+    name.n = slice_search(name, SLICE("-20"));
+    for (size_t i = 0; i < sizeof tiled / sizeof tiled[0]; i++) {
+        if (slice_eq(name, slice_str(tiled[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int64_t image_by_tile(struct slice model, int64_t tiles)
+{
+    return image_is_dear(model) ? 2833 + 5667 * tiles : 85 + 170 * tiles;
+}
+
+/* OpenAI's own rounding may add a token. */
+static int64_t image_by_patch(int64_t patches)
+{
+    int64_t small = (image_least(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
+    int64_t newest = (image_least(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
+
+    return small > newest ? small : newest;
+}
+
+int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base64)
+{
+    bool tiled = image_is_tiled(model);
+    int64_t patches = tiled ? OPENAI_PATCHES_MAX : OPENAI_PATCHES_NEWEST_MAX;
+    int64_t tiles = OPENAI_TILES_MAX, by_tile, by_patch;
+    uint32_t w, h;
+    bool known = image_size_of_base64(base64, &w, &h);
+
+    if (d == DIALECT_ANTHROPIC) {
+        return known ? image_least(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
+    }
+    if (d == DIALECT_GEMINI) {
+        by_tile = known ? GEMINI_TILE * image_squares(w, h, 768) : -1;
+        return known && by_tile < GEMINI_LEAST ? GEMINI_LEAST : by_tile;
+    }
+    if (known && tiled) { /* What fits one tile is billed as one. */
+        return image_by_tile(model, image_squares(w, h, 512) == 1 ? 1 : image_tiles(w, h));
+    }
+    if (known) {
+        patches = image_squares(w, h, 32);
+        tiles = image_tiles(w, h);
+    }
+    by_tile = image_by_tile(model, tiles);
+    by_patch = image_by_patch(patches);
+    return by_tile > by_patch ? by_tile : by_patch;
+}
+
+int64_t media_image_tokens_low(enum dialect d, struct slice model, struct slice base64)
+{
+    return image_is_tiled(model) ? image_by_tile(model, 0) : media_image_tokens(d, model, base64);
+}
+
+/* Bytes of one second of plain samples; 0: they are packed in another way. */
+static int64_t audio_wav_rate(struct slice base64)
+{
+    struct buf b;
+    struct slice s;
+    int64_t rate = 0;
+
+    buf_init(&b, WAV_HEAD_BYTES);
+    if (base64.n >= WAV_HEAD_BYTES / 3 * 4 &&
+        base64_decode(slice_of(base64.p, WAV_HEAD_BYTES / 3 * 4), &b) == 0) {
+        s = buf_slice(&b);
+        if (slice_starts(s, SLICE("RIFF")) && slice_eq(slice_of(s.p + 8, 8), SLICE("WAVEfmt ")) &&
+            media_le(s, 20, 2) == 1 && media_le(s, 24, 4) <= WAV_RATE_MAX) {
+            rate = (int64_t)media_le(s, 24, 4) * (media_le(s, 22, 2) & 7) *
+                   (media_le(s, 34, 2) & 63) / 8;
+        }
+    }
+    buf_deinit(&b);
+    return rate;
+}
+
+int64_t media_audio_tokens(struct slice format, struct slice base64)
+{
+    int64_t bytes = (int64_t)(base64.n / 4 + 1) * 3;
+    int64_t rate = slice_eq(format, SLICE("mp3"))   ? MP3_BYTES_A_SECOND
+                   : slice_eq(format, SLICE("wav")) ? audio_wav_rate(base64)
+                                                    : 0;
+
+    return rate > 0 && base64.n > 0 ? (bytes / rate + 1) * AUDIO_TOKENS_A_SECOND : -1;
+}

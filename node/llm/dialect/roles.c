@@ -1,0 +1,66 @@
+/* The role that vendors other than OpenAI do not know. */
+#include <string.h>
+
+#include "node/llm/dialect/scan.h"
+
+#define ROLE_DEPTH 2 /* Of a message's members, in the list. */
+
+/* From the opening quote to behind the closing one. */
+static size_t roles_string_end(const char *p, size_t at, size_t end)
+{
+    for (at++; at < end && p[at] != '"'; at++) {
+        at += p[at] == '\\';
+    }
+    return at < end ? at + 1 : end;
+}
+
+static size_t roles_skip(const char *p, size_t at, size_t end)
+{
+    while (at < end && (p[at] == ' ' || p[at] == '\t' || p[at] == '\n' || p[at] == '\r')) {
+        at++;
+    }
+    return at;
+}
+
+/* @at: behind the string "role" at @key. Gives where to go on. */
+static size_t roles_value(char *p, size_t at, size_t end, bool *changed)
+{
+    static const char was[] = "\"developer\"", is[] = "\"system\"   ";
+
+    at = roles_skip(p, at, end);
+    if (at == end || p[at] != ':') {
+        return at;
+    }
+    at = roles_skip(p, at + 1, end);
+    if (end - at >= sizeof was - 1 && memcmp(p + at, was, sizeof was - 1) == 0) {
+        memcpy(p + at, is, sizeof is - 1);
+        *changed = true;
+    }
+    return at;
+}
+
+bool roles_plain(const struct chat_scan *s, char *body, size_t n)
+{
+    const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_MESSAGES);
+    size_t end = v->end < n ? v->end : n, depth = 0;
+    bool changed = false;
+
+    if (v->kind != JSONSCAN_ARRAY ||
+        memmem(body + v->at, end - v->at, "\"developer\"", 11) == NULL) {
+        return false;
+    }
+    for (size_t at = v->at; at < end;) {
+        char c = body[at];
+        if (c == '"') {
+            size_t after = roles_string_end(body, at, end);
+            bool role =
+                depth == ROLE_DEPTH && after - at == 6 && memcmp(body + at, "\"role\"", 6) == 0;
+            at = role ? roles_value(body, after, end, &changed) : after;
+            continue;
+        }
+        depth += c == '{' || c == '[';
+        depth -= c == '}' || c == ']';
+        at++;
+    }
+    return changed;
+}

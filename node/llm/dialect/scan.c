@@ -1,0 +1,547 @@
+/* What the gateway reads of a chat request: a few top-level fields, counts, and whether something
+ * in it has no size of its own. */
+#include <string.h>
+
+#include "base/check.h"
+#include "base/http/jsonscan.h"
+#include "base/json.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/llm/dialect/scan.h"
+
+const char *const chat_fields[FIELD_N_] = {
+#define X(id, name) [FIELD_##id] = name,
+    CHAT_FIELDS(X)
+#undef X
+};
+
+/* Keys and types of parts whose tokens are not bounded by their bytes. */
+static const char *const chat_deep_keys[] = {
+    "image_url",       "file_id",       "file_ids",           "input_audio",       "file_data",
+    "audio",           "ttl",           "signature",          "reasoning_details", "summary",
+    "encrypted_index", "extra_content", "previous_message_id"};
+#define CHAT_DEEP_FILE 1 /* And the next. */
+/* The last are no such parts. */
+#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 7)
+#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 6)
+#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 5)
+#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 4)
+#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 3)
+#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 2)
+#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 1)
+static const char *const chat_deep_types_openai[] = {"image_url", "input_image", "input_audio",
+                                                     "file",      "input_file",  "video_url"};
+static const char *const chat_deep_types_anthropic[] = {
+    "image", "document", "container_upload", "search_result", "url", "file", "video"};
+static const char *const chat_deep_types_responses[] = {"input_image", "input_audio", "input_file",
+                                                        "item_reference"};
+
+static const struct chat_deep_types {
+    const char *const *names;
+    size_t n;
+} chat_deep_types[DIALECT_N_] = {
+    [DIALECT_OPENAI] = {chat_deep_types_openai, ARRAY_LEN(chat_deep_types_openai)},
+    [DIALECT_ANTHROPIC] = {chat_deep_types_anthropic, ARRAY_LEN(chat_deep_types_anthropic)},
+    [DIALECT_RESPONSES] = {chat_deep_types_responses, ARRAY_LEN(chat_deep_types_responses)},
+};
+
+const char *dialect_name(enum dialect d)
+{
+    switch (d) {
+    case DIALECT_OPENAI:
+        return "OpenAI";
+    case DIALECT_ANTHROPIC:
+        return "Anthropic";
+    case DIALECT_RESPONSES:
+        return "OpenAI Responses";
+    case DIALECT_GEMINI:
+        return "Gemini";
+    case DIALECT_BEDROCK:
+        return "Bedrock";
+    case DIALECT_N_:
+        break;
+    }
+    UNREACHABLE();
+}
+
+struct chat_scan *chat_scan_new(enum dialect d)
+{
+    struct chat_scan *s = mem_zalloc(sizeof *s);
+    const struct chat_deep_types *types = &chat_deep_types[d];
+
+    s->dialect = d;
+    if (d == DIALECT_GEMINI || d == DIALECT_BEDROCK) {
+        scan_path_init(s);
+        return s;
+    }
+    s->n_deep_types = types->n;
+    s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
+                           types->names, types->n);
+    return s;
+}
+
+void chat_scan_free(struct chat_scan *s)
+{
+    if (s != NULL) {
+        jsonscan_free(s->json);
+        jsonscan_free(s->config);
+        mem_free(s);
+    }
+}
+
+void chat_scan_reset(struct chat_scan *s)
+{
+    jsonscan_reset(s->json);
+    if (s->config != NULL) {
+        jsonscan_reset(s->config);
+    }
+    s->facts = (struct chat_facts){0};
+    s->error[0] = 0;
+    s->param = NULL;
+    s->plain = s->legacy = false;
+}
+
+int chat_scan_feed(struct chat_scan *s, const char *p, size_t n)
+{
+    s->facts.body_bytes += n;
+    return s->path != NULL ? scan_path_feed(s, p, n) : jsonscan_feed(s->json, p, n);
+}
+
+const char *chat_scan_error(const struct chat_scan *s)
+{
+    return s->error[0] != 0 ? s->error : jsonscan_error(s->json);
+}
+
+const char *chat_scan_param(const struct chat_scan *s)
+{
+    return s->param;
+}
+
+static int chat_bad(struct chat_scan *s, enum chat_field f, const char *expected)
+{
+    (void)snprintf(s->error, sizeof s->error, "`%s` must be %s", chat_fields[f], expected);
+    s->param = chat_fields[f];
+    return Q_EINVAL;
+}
+
+static const struct jsonscan_value *chat_get(const struct chat_scan *s, enum chat_field f)
+{
+    return jsonscan_get(s->json, f);
+}
+
+/* Absent and null are the same: not given. */
+static bool chat_given(const struct chat_scan *s, enum chat_field f)
+{
+    enum jsonscan_kind k = chat_get(s, f)->kind;
+
+    return k != JSONSCAN_ABSENT && k != JSONSCAN_NULL;
+}
+
+bool chat_is_plain(const char *text, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if ((unsigned char)text[i] < ' ' || text[i] == 0x7f) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool chat_scan_path(struct chat_scan *s, struct slice model, bool stream)
+{
+    s->facts.stream = stream;
+    return model.n > 0 && chat_is_plain(model.p, model.n) &&
+           slice_copy_str(model, s->facts.model, sizeof s->facts.model);
+}
+
+void chat_scan_plain(struct chat_scan *s)
+{
+    s->plain = true;
+}
+
+void chat_scan_legacy(struct chat_scan *s)
+{
+    s->legacy = true;
+}
+
+bool chat_scan_named(struct chat_scan *s, struct slice model)
+{
+    s->facts.named = chat_scan_path(s, model, false);
+    return s->facts.named;
+}
+
+static int chat_scan_model(struct chat_scan *s)
+{
+    size_t n;
+
+    s->facts.prompts = s->dialect == DIALECT_RESPONSES && chat_given(s, FIELD_PROMPT);
+    s->facts.litellm = s->dialect == DIALECT_OPENAI &&
+                       (chat_given(s, FIELD_GUARDRAILS) || chat_given(s, FIELD_PROMPT_ID));
+    if (s->facts.named || (s->facts.prompts && !chat_given(s, FIELD_MODEL))) {
+        return 0;
+    }
+    if (jsonscan_string(chat_get(s, FIELD_MODEL), s->facts.model, sizeof s->facts.model, &n) != 0 ||
+        n == 0 || !chat_is_plain(s->facts.model, n)) {
+        return chat_bad(s, FIELD_MODEL, "a string of 1 to 256 bytes without control characters");
+    }
+    return 0;
+}
+
+static int chat_scan_count(struct chat_scan *s, enum chat_field f, uint64_t max, int64_t *ret)
+{
+    uint64_t v;
+
+    if (!chat_given(s, f)) {
+        return 0;
+    }
+    if (jsonscan_u64(chat_get(s, f), max, &v) != 0) {
+        char expected[64];
+        (void)snprintf(expected, sizeof expected, "a whole number from 0 to %llu",
+                       (unsigned long long)max);
+        return chat_bad(s, f, expected);
+    }
+    if (*ret < 0 || (int64_t)v < *ret) {
+        *ret = (int64_t)v;
+    }
+    return 0;
+}
+
+/* Each prompt has answers of its own, and more are made than are told: `best_of`. Tokens in place
+ * of text look like so many prompts: nothing here tells them apart. */
+static int chat_scan_prompts(struct chat_scan *s)
+{
+    const struct jsonscan_value *v = chat_get(s, FIELD_PROMPT);
+    int64_t best = -1;
+    int rv = chat_scan_count(s, FIELD_BEST_OF, 1u << 20, &best);
+
+    s->facts.n = best > s->facts.n ? best : s->facts.n;
+    if (v->kind == JSONSCAN_ARRAY && v->n_items > 1) {
+        s->facts.n *= v->n_items < 1u << 20 ? (int64_t)v->n_items : 1 << 20;
+    }
+    return rv;
+}
+
+static int chat_scan_bounds(struct chat_scan *s)
+{
+    struct chat_facts *f = &s->facts;
+    bool responses = s->dialect == DIALECT_RESPONSES;
+    int rv = chat_scan_count(s, responses ? FIELD_MAX_OUTPUT_TOKENS : FIELD_MAX_TOKENS, 1ull << 40,
+                             &f->max_output);
+
+    if (rv == 0 && s->dialect == DIALECT_OPENAI) {
+        rv = chat_scan_count(s, FIELD_MAX_COMPLETION_TOKENS, 1ull << 40, &f->max_output);
+    }
+    f->n = -1;
+    if (rv == 0 && s->dialect == DIALECT_OPENAI) {
+        rv = chat_scan_count(s, FIELD_N, 1u << 20, &f->n);
+    }
+    f->n = f->n < 0 ? 1 : f->n;
+    return rv == 0 && s->legacy ? chat_scan_prompts(s) : rv;
+}
+
+/* A count in an object of which everything else is the provider's business; 0: there is none. */
+static int64_t chat_count_in(const struct jsonscan_value *v, const char *name)
+{
+    yyjson_doc *doc;
+    uint64_t n = 0;
+
+    if (v->kind == JSONSCAN_OBJECT && v->captured &&
+        json_parse_loose(slice_of(v->raw, v->end - v->at), &doc) == 0) {
+        n = yyjson_get_uint(yyjson_obj_get(yyjson_doc_get_root(doc), name));
+        yyjson_doc_free(doc);
+    }
+    return n < 1ull << 40 ? (int64_t)n : 0;
+}
+
+/* {"thinking": {"type": "enabled", "budget_tokens": 2048}}, and what OpenRouter makes of it. Where
+ * that is no less than the output's bound it is of several answers, and has nothing to do with it.
+ */
+static void chat_scan_thinking(struct chat_scan *s)
+{
+    struct chat_facts *f = &s->facts;
+    int64_t own = chat_count_in(chat_get(s, FIELD_THINKING), "budget_tokens");
+    int64_t other = chat_count_in(chat_get(s, FIELD_REASONING), "max_tokens");
+
+    f->thinking = own > other ? own : other;
+    if (f->max_output >= 0 && f->thinking >= f->max_output) {
+        f->thinking = 0;
+    }
+    f->predicts = s->dialect == DIALECT_OPENAI && chat_given(s, FIELD_PREDICTION);
+}
+
+/* {"include_usage": true, ...}; everything else of it is the provider's business. */
+static int chat_scan_stream_options(struct chat_scan *s)
+{
+    const struct jsonscan_value *v = chat_get(s, FIELD_STREAM_OPTIONS);
+    yyjson_doc *doc;
+
+    if (s->dialect != DIALECT_OPENAI) {
+        s->facts.include_usage = true;
+        return 0;
+    }
+    if (!chat_given(s, FIELD_STREAM_OPTIONS)) {
+        return 0;
+    }
+    if (v->kind != JSONSCAN_OBJECT || !v->captured ||
+        json_parse(slice_of(v->raw, v->end - v->at), &doc, NULL) != 0) {
+        return chat_bad(s, FIELD_STREAM_OPTIONS, "an object of at most 512 bytes");
+    }
+    s->facts.include_usage =
+        yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "include_usage"));
+    yyjson_doc_free(doc);
+    return 0;
+}
+
+static bool chat_is_one_of(const struct jsonscan_value *v, const char *const *names, size_t n)
+{
+    char text[64];
+    size_t len;
+
+    if (jsonscan_string(v, text, sizeof text, &len) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(text, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void chat_scan_tier(struct chat_scan *s)
+{
+    static const char *const auto_names[] = {"auto"}, *const global[] = {"global"};
+    static const char *const standard[] = {"default", "standard", "standard_only", "flex"};
+    static const char *const priority[] = {"priority", "fast"}, *const fast[] = {"fast"};
+    const struct jsonscan_value *tier = chat_get(s, FIELD_SERVICE_TIER);
+    const struct jsonscan_value *speed = chat_get(s, FIELD_SPEED);
+    bool openai = s->dialect != DIALECT_ANTHROPIC, given = chat_given(s, FIELD_SERVICE_TIER);
+    struct chat_facts *f = &s->facts;
+
+    f->tier = openai ? USAGE_TIER_PRIORITY : USAGE_TIER_STANDARD;
+    if (given && chat_is_one_of(tier, standard, ARRAY_LEN(standard))) {
+        f->tier = USAGE_TIER_STANDARD;
+    } else if (given && openai && chat_is_one_of(tier, priority, ARRAY_LEN(priority))) {
+        f->tier_asked = true;
+    } else if (given) {
+        f->tier_odd = !chat_is_one_of(tier, auto_names, 1);
+    }
+    if (chat_given(s, FIELD_SPEED) && !chat_is_one_of(speed, standard, ARRAY_LEN(standard))) {
+        f->tier = USAGE_TIER_FAST;
+        f->tier_asked = true;
+        f->tier_odd = f->tier_odd || openai || !chat_is_one_of(speed, fast, 1);
+    }
+    f->may_be_us = !openai && !chat_is_one_of(chat_get(s, FIELD_INFERENCE_GEO), global, 1);
+}
+
+/* What makes the provider run a model more than once for one answer. */
+static void chat_scan_passes(struct chat_scan *s)
+{
+    const struct jsonscan_value *edits = chat_get(s, FIELD_CONTEXT_MANAGEMENT);
+    size_t n = edits->end - edits->at;
+
+    if (s->dialect == DIALECT_OPENAI) {
+        return;
+    }
+    s->facts.compacts =
+        chat_given(s, FIELD_CONTEXT_MANAGEMENT) &&
+        (!edits->captured || slice_search(slice_of(edits->raw, n), SLICE("compact")) < n);
+    s->facts.n_fallbacks = chat_get(s, FIELD_FALLBACKS)->n_items;
+}
+
+bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
+                   int64_t *ret_max_output)
+{
+    const struct jsonscan_value *v = chat_get(s, FIELD_FALLBACKS);
+    yyjson_doc *doc = NULL;
+    yyjson_val *entry, *max;
+    bool ok = false;
+
+    if (v->kind == JSONSCAN_ARRAY && v->captured &&
+        json_parse(slice_of(v->raw, v->end - v->at), &doc, NULL) == 0) {
+        entry = yyjson_arr_get(yyjson_doc_get_root(doc), i);
+        max = yyjson_obj_get(entry, "max_tokens");
+        ok = slice_copy_str(json_slice(yyjson_obj_get(entry, "model")), model,
+                            CHAT_MODEL_BYTES_MAX + 1) &&
+             model[0] != 0 && (max == NULL || yyjson_is_uint(max)) &&
+             yyjson_obj_get(entry, "speed") == NULL;
+        *ret_max_output = max != NULL ? (int64_t)(yyjson_get_uint(max) & INT64_MAX) : -1;
+        yyjson_doc_free(doc);
+    }
+    return ok;
+}
+
+static void chat_scan_references(struct chat_scan *s)
+{
+    bool refers = chat_given(s, FIELD_PREVIOUS_RESPONSE_ID) || chat_given(s, FIELD_CONTAINER) ||
+                  chat_given(s, FIELD_MCP_SERVERS);
+
+    if (s->dialect == DIALECT_RESPONSES) {
+        refers = refers || chat_given(s, FIELD_CONVERSATION) || chat_given(s, FIELD_PROMPT);
+        s->facts.background = chat_given(s, FIELD_BACKGROUND) &&
+                              chat_get(s, FIELD_BACKGROUND)->kind != JSONSCAN_FALSE;
+    }
+    /* {"type": "continue", "previous_message_id": "..."}; one that begins refers to nothing. */
+    s->facts.thread = s->dialect == DIALECT_ANTHROPIC && chat_given(s, FIELD_THREAD) &&
+                      jsonscan_deep(s->json, CHAT_DEEP_THREAD) > 0;
+    refers = refers || s->facts.thread;
+    s->facts.state = refers;
+    for (size_t i = 0; i < CHAT_DEEP_TTL; i++) {
+        refers = refers || jsonscan_deep(s->json, i) > 0;
+    }
+    for (size_t i = 0; i < s->n_deep_types; i++) {
+        refers = refers || jsonscan_deep_type(s->json, i) > 0;
+    }
+    s->facts.refers = refers;
+    s->facts.files =
+        jsonscan_deep(s->json, CHAT_DEEP_FILE) + jsonscan_deep(s->json, CHAT_DEEP_FILE + 1) > 0;
+    s->facts.media = refers;
+    s->facts.long_cache = jsonscan_deep(s->json, CHAT_DEEP_TTL) > 0;
+    s->facts.thoughts =
+        jsonscan_deep(s->json, s->dialect == DIALECT_ANTHROPIC   ? CHAT_DEEP_SIGN
+                               : s->dialect == DIALECT_RESPONSES ? CHAT_DEEP_SUMMARY
+                                                                 : CHAT_DEEP_DETAILS) > 0 ||
+        jsonscan_deep(s->json, CHAT_DEEP_INDEX) > 0 || jsonscan_deep(s->json, CHAT_DEEP_EXTRA) > 0;
+    s->facts.hosted_tools =
+        chat_given(s, FIELD_WEB_SEARCH_OPTIONS) || chat_given(s, FIELD_MCP_SERVERS);
+}
+
+/* The Responses API has `input`, which may be one text, or wait at the provider; embeddings have
+ * it, too, and completions a `prompt`. */
+static int chat_scan_messages(struct chat_scan *s)
+{
+    bool input = s->dialect == DIALECT_RESPONSES || s->plain;
+    enum chat_field f = input ? FIELD_INPUT : s->legacy ? FIELD_PROMPT : FIELD_MESSAGES;
+    const struct jsonscan_value *v = chat_get(s, f);
+    bool optional = f != FIELD_MESSAGES && !s->plain;
+
+    s->facts.n_messages = v->kind == JSONSCAN_ARRAY ? v->n_items : 1;
+    if ((optional && !chat_given(s, f)) || (f != FIELD_MESSAGES && v->kind == JSONSCAN_STRING)) {
+        return 0;
+    }
+    return v->kind == JSONSCAN_ARRAY
+               ? 0
+               : chat_bad(s, f, f == FIELD_MESSAGES ? "an array" : "a string or an array");
+}
+
+int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
+{
+    struct chat_facts *f = &s->facts;
+    const struct jsonscan_value *stream;
+    int rv = jsonscan_end(s->json);
+
+    if (f->body_bytes == 0) {
+        (void)snprintf(s->error, sizeof s->error, "it is empty; a JSON object is expected");
+        return Q_EINVAL;
+    }
+    if (s->path != NULL) {
+        *ret = f;
+        return rv == 0 ? scan_path_end(s) : rv;
+    }
+    stream = chat_get(s, FIELD_STREAM);
+    f->max_output = -1;
+    if (rv == 0) {
+        rv = chat_scan_model(s);
+    }
+    if (rv == 0 && chat_given(s, FIELD_STREAM) && stream->kind != JSONSCAN_TRUE &&
+        stream->kind != JSONSCAN_FALSE) {
+        rv = chat_bad(s, FIELD_STREAM, "true or false");
+    }
+    if (rv == 0) {
+        rv = chat_scan_messages(s);
+    }
+    if (rv == 0 && s->plain) {
+        f->max_output = f->n = 1; /* For bounds, which need one. */
+        *ret = f;
+        return 0;
+    }
+    if (rv == 0) {
+        rv = chat_scan_bounds(s);
+    }
+    if (rv == 0) {
+        rv = chat_scan_stream_options(s);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    f->stream = stream->kind == JSONSCAN_TRUE;
+    f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
+    chat_scan_thinking(s);
+    chat_scan_tier(s);
+    chat_scan_passes(s);
+    chat_scan_references(s);
+    *ret = f;
+    return 0;
+}
+
+/* Every token stands for at least one byte of the text that is tokenised; what the provider adds
+ * around messages and tools is small and counted generously. */
+int64_t chat_prompt_bound(const struct chat_facts *f)
+{
+    int64_t bound = (int64_t)f->body_bytes + 32 + 16 * (int64_t)f->n_messages;
+
+    return f->n_tools > 0 ? bound + 1024 + 64 * (int64_t)f->n_tools : bound;
+}
+
+/* Tools that run at the client: their results come back as messages and are paid for as such. */
+static bool chat_tool_is_local(enum dialect d, struct slice type)
+{
+    static const char *const openai[] = {"function", "custom"};
+    static const char *const responses[] = {"local_shell", "apply_patch", "computer",
+                                            "computer_use_preview"};
+    static const char *const prefixes[] = {"bash_", "text_editor_", "memory_", "computer_"};
+
+    for (size_t i = 0; i < ARRAY_LEN(responses) && d == DIALECT_RESPONSES; i++) {
+        if (slice_eq(type, slice_str(responses[i]))) {
+            return true;
+        }
+    }
+    if (d != DIALECT_ANTHROPIC) {
+        return slice_eq(type, slice_str(openai[0])) || slice_eq(type, slice_str(openai[1]));
+    }
+    if (slice_eq(type, SLICE("custom"))) {
+        return true;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        if (slice_starts(type, slice_str(prefixes[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body)
+{
+    const struct jsonscan_value *v;
+    bool hosted = false;
+    yyjson_doc *doc = NULL;
+    yyjson_val *tool;
+    size_t i, n;
+    char *text;
+
+    if (s->path != NULL) {
+        return scan_path_hosted(s, body);
+    }
+    v = chat_get(s, FIELD_TOOLS);
+    if (!chat_given(s, FIELD_TOOLS)) {
+        return false;
+    }
+    if (v->kind != JSONSCAN_ARRAY) {
+        return true;
+    }
+    text = mem_alloc(v->end - v->at + 1);
+    if (chunkq_peek(body, v->at, text, v->end - v->at) != v->end - v->at ||
+        json_parse(slice_of(text, v->end - v->at), &doc, NULL) != 0) {
+        mem_free(text);
+        return true;
+    }
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, tool)
+    {
+        yyjson_val *type = yyjson_obj_get(tool, "type");
+        bool plain = type == NULL && s->dialect == DIALECT_ANTHROPIC && yyjson_is_obj(tool);
+        hosted = hosted || (!plain && !chat_tool_is_local(s->dialect, json_slice(type)));
+    }
+    yyjson_doc_free(doc);
+    mem_free(text);
+    return hosted;
+}

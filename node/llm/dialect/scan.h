@@ -1,0 +1,80 @@
+/* The inside of a chat_scan, shared by scan.c and rewrite.c. */
+#ifndef NODE_LLM_DIALECT_SCAN_H_
+#define NODE_LLM_DIALECT_SCAN_H_
+
+#include <stdio.h>
+
+#include "base/http/jsonscan.h"
+#include "node/llm/dialect/dialect.h"
+
+/* Top-level fields that are read; of all others only the grammar is checked. */
+#define CHAT_FIELDS(X)                                \
+    X(MODEL, "model")                                 \
+    X(STREAM, "stream")                               \
+    X(STREAM_OPTIONS, "stream_options")               \
+    X(MAX_TOKENS, "max_tokens")                       \
+    X(MAX_COMPLETION_TOKENS, "max_completion_tokens") \
+    X(STORE, "store")                                 \
+    X(N, "n")                                         \
+    X(MESSAGES, "messages")                           \
+    X(TOOLS, "tools")                                 \
+    X(FUNCTIONS, "functions")                         \
+    X(SERVICE_TIER, "service_tier")                   \
+    X(SPEED, "speed")                                 \
+    X(INFERENCE_GEO, "inference_geo")                 \
+    X(CONTEXT_MANAGEMENT, "context_management")       \
+    X(FALLBACKS, "fallbacks")                         \
+    X(THINKING, "thinking")                           \
+    X(REASONING, "reasoning")                         \
+    X(PREDICTION, "prediction")                       \
+    X(WEB_SEARCH_OPTIONS, "web_search_options")       \
+    X(PREVIOUS_RESPONSE_ID, "previous_response_id")   \
+    X(CONTAINER, "container")                         \
+    X(MCP_SERVERS, "mcp_servers")                     \
+    X(INPUT, "input")                                 \
+    X(MAX_OUTPUT_TOKENS, "max_output_tokens")         \
+    X(CONVERSATION, "conversation")                   \
+    X(PROMPT, "prompt")                               \
+    X(BEST_OF, "best_of")                             \
+    X(THREAD, "thread")                               \
+    X(BACKGROUND, "background")                       \
+    X(SEED, "seed")                                   \
+    X(GUARDRAILS, "guardrails")                       \
+    X(PROMPT_ID, "prompt_id")
+
+enum chat_field {
+#define X(id, name) FIELD_##id,
+    CHAT_FIELDS(X)
+#undef X
+        FIELD_N_
+};
+extern const char *const chat_fields[FIELD_N_];
+
+struct chat_scan {
+    enum dialect dialect;
+    struct jsonscan *json;
+    /* Dialects that have the model in the path (scan_path.c): their names, and the scanner of the
+     * object in which the output's bound stands; NULL for others. */
+    const struct path_names *path;
+    bool plain;  /* There are no turns, and no output to bound. */
+    bool legacy; /* OpenAI's completions of a `prompt`. */
+    struct jsonscan *config;
+    size_t n_deep_types;
+    struct chat_facts facts;
+    char error[160]; /* When ours and not the scanner's. */
+    const char *param;
+};
+
+/* Of a model's name, which goes into headers and logs: a line's end in it would begin a header of
+ * the client's. */
+bool chat_is_plain(const char *text, size_t n);
+
+/* scan_path.c */
+void scan_path_init(struct chat_scan *s);
+int scan_path_feed(struct chat_scan *s, const char *p, size_t n);
+int scan_path_end(struct chat_scan *s);
+void scan_path_rewrite(const struct chat_scan *s, int64_t max_output, struct chunkq *out);
+bool scan_path_hosted(const struct chat_scan *s, const struct chunkq *body);
+int64_t scan_path_prompt(const struct chat_scan *s, const struct chunkq *body, struct slice model);
+
+#endif /* NODE_LLM_DIALECT_SCAN_H_ */

@@ -1,0 +1,314 @@
+/* Requests whose model, and whether the answer is a stream, stand in the path: Gemini's and
+ * Bedrock's. The output's bound is a member of an object, so a second scanner reads that object as
+ * it passes. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "node/llm/dialect/answer.h"
+#include "node/llm/dialect/media.h"
+#include "node/llm/dialect/scan.h"
+
+/* Google's JSON takes names in two spellings: an even place, and the next. */
+enum path_field { PATH_CONFIG = 0, PATH_CACHED = 2, PATH_TIER = 4, PATH_TURNS = 6, PATH_TOOLS };
+enum path_config { CONFIG_MAX_OUTPUT = 0, CONFIG_N = 2 };
+
+struct path_names {
+    const char *const *fields, *const *config;
+    size_t n_fields, n_config;
+};
+static const char *const gemini_fields[] = {
+    "generationConfig", "generation_config", "cachedContent", "cached_content",
+    "serviceTier",      "service_tier",      "contents",      "tools"};
+static const char *const gemini_config[] = {"maxOutputTokens", "max_output_tokens",
+                                            "candidateCount", "candidate_count"};
+/* What Bedrock has no word for is a name that nobody writes. */
+static const char *const bedrock_fields[] = {"inferenceConfig", "\1",        "\2", "\3", "\4", "\5",
+                                             "messages",        "toolConfig"};
+static const char *const bedrock_config[] = {"maxTokens", "\1", "\2", "\3"};
+static const struct path_names path_gemini = {gemini_fields, gemini_config,
+                                              ARRAY_LEN(gemini_fields), ARRAY_LEN(gemini_config)};
+static const struct path_names path_bedrock = {
+    bedrock_fields, bedrock_config, ARRAY_LEN(bedrock_fields), ARRAY_LEN(bedrock_config)};
+
+/* Parts that are not in the bytes, or are no text. */
+static const char *const path_media[] = {"inlineData", "inline_data",     "fileData",
+                                         "file_data",  "image",           "document",
+                                         "name",       "thoughtSignature"};
+/* The last are no such parts: one counts tools, generously. */
+#define PATH_MEDIA_N (ARRAY_LEN(path_media) - 2)
+#define PATH_NAME    PATH_MEDIA_N
+#define PATH_SIGN    (PATH_MEDIA_N + 1)
+
+void scan_path_init(struct chat_scan *s)
+{
+    s->path = s->dialect == DIALECT_GEMINI ? &path_gemini : &path_bedrock;
+    s->json = jsonscan_new(s->path->fields, s->path->n_fields, path_media, ARRAY_LEN(path_media),
+                           NULL, 0);
+    s->config = jsonscan_new(s->path->config, s->path->n_config, NULL, 0, NULL, 0);
+}
+
+/* The one of both spellings that was sent. */
+static const struct jsonscan_value *path_either(const struct jsonscan *json, unsigned field)
+{
+    const struct jsonscan_value *v = jsonscan_get(json, field);
+
+    return v->kind != JSONSCAN_ABSENT ? v : jsonscan_get(json, field + 1);
+}
+
+static int path_bad(struct chat_scan *s, const char *name, const char *expected)
+{
+    (void)snprintf(s->error, sizeof s->error, "`%s` must be %s", name, expected);
+    s->param = name;
+    return Q_EINVAL;
+}
+
+/* The part of a piece that lies in the object with the output's bound. */
+static int path_feed_config(struct chat_scan *s, const struct jsonscan_value *v, const char *p,
+                            size_t base, size_t n)
+{
+    size_t from = v->at > base ? v->at : base;
+    size_t to = v->end > 0 && v->end < base + n ? v->end : base + n;
+
+    if (v->kind != JSONSCAN_OBJECT || from >= to) {
+        return 0;
+    }
+    if (jsonscan_feed(s->config, p + (from - base), to - from) != 0) {
+        (void)path_bad(s, s->path->fields[PATH_CONFIG], "given once, each of its members too");
+        return Q_EPROTO;
+    }
+    return 0;
+}
+
+int scan_path_feed(struct chat_scan *s, const char *p, size_t n)
+{
+    size_t base = (size_t)s->facts.body_bytes - n;
+    int rv = jsonscan_feed(s->json, p, n);
+
+    for (unsigned i = 0; i < 2 && rv == 0; i++) {
+        rv = path_feed_config(s, jsonscan_get(s->json, PATH_CONFIG + i), p, base, n);
+    }
+    return rv;
+}
+
+/* A number, also as a string: so 64 bits are written there. */
+static int path_count(struct chat_scan *s, unsigned field, int64_t *ret)
+{
+    const struct jsonscan_value *v = path_either(s->config, field);
+    char text[24];
+    uint64_t n;
+    size_t len;
+
+    if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL) {
+        return 0;
+    }
+    if (jsonscan_get(s->config, field)->kind != JSONSCAN_ABSENT &&
+        jsonscan_get(s->config, field + 1)->kind != JSONSCAN_ABSENT) {
+        return path_bad(s, s->path->config[field], "given once");
+    }
+    if (jsonscan_u64(v, 1ull << 40, &n) != 0 &&
+        (jsonscan_string(v, text, sizeof text, &len) != 0 ||
+         scan_u64(slice_of(text, len), 1ull << 40, &n) != 0)) {
+        return path_bad(s, s->path->config[field], "a whole number");
+    }
+    *ret = (int64_t)n;
+    return 0;
+}
+
+static void path_tier(struct chat_scan *s)
+{
+    const struct jsonscan_value *v = path_either(s->json, PATH_TIER);
+    char text[32];
+    size_t n;
+
+    if (jsonscan_string(v, text, sizeof text, &n) == 0) {
+        s->facts.tier_asked = strcmp(text, "priority") == 0;
+        s->facts.tier = s->facts.tier_asked ? USAGE_TIER_PRIORITY : USAGE_TIER_STANDARD;
+    }
+}
+
+int scan_path_end(struct chat_scan *s)
+{
+    struct chat_facts *f = &s->facts;
+    const struct jsonscan_value *turns = jsonscan_get(s->json, PATH_TURNS);
+    int rv = 0;
+
+    if (s->plain) {
+        f->max_output = 1; /* For bounds, which need one. */
+        f->n = 1;
+        return 0;
+    }
+    if (turns->kind != JSONSCAN_ARRAY) {
+        return path_bad(s, s->path->fields[PATH_TURNS], "an array");
+    }
+    f->max_output = -1;
+    f->n = 1;
+    rv = path_count(s, CONFIG_MAX_OUTPUT, &f->max_output);
+    if (rv == 0) {
+        rv = path_count(s, CONFIG_N, &f->n);
+    }
+    f->include_usage = true;
+    f->n_messages = turns->n_items;
+    f->n_tools =
+        jsonscan_get(s->json, PATH_TOOLS)->n_items > 0 ? jsonscan_deep(s->json, PATH_NAME) : 0;
+    s->facts.state = path_either(s->json, PATH_CACHED)->kind == JSONSCAN_STRING;
+    f->refers = f->state;
+    for (size_t i = 0; i < PATH_MEDIA_N; i++) {
+        f->refers = f->refers || jsonscan_deep(s->json, i) > 0;
+    }
+    f->media = f->refers;
+    f->thoughts = jsonscan_deep(s->json, PATH_SIGN) > 0;
+    path_tier(s);
+    return rv;
+}
+
+/* --- what changes in a request --- */
+
+/* Bytes of the object's inside, after its brace. */
+static void path_insert(struct chunkq *out, size_t at, bool empty, const char *text)
+{
+    char member[128];
+
+    (void)snprintf(member, sizeof member, "%s%s", text, empty ? "" : ",");
+    answer_replace(out, at + 1, at + 1, slice_str(member));
+}
+
+void scan_path_rewrite(const struct chat_scan *s, int64_t max_output, struct chunkq *out)
+{
+    const struct jsonscan_value *config = path_either(s->json, PATH_CONFIG);
+    const struct jsonscan_value *v = path_either(s->config, CONFIG_MAX_OUTPUT);
+    char text[64], inner[96];
+    uint64_t old;
+
+    if (s->plain || max_output < 0 ||
+        (jsonscan_u64(v, INT64_MAX, &old) == 0 && old == (uint64_t)max_output)) {
+        return;
+    }
+    if (config->kind == JSONSCAN_OBJECT && v->kind != JSONSCAN_ABSENT) {
+        (void)snprintf(text, sizeof text, "%" PRId64, max_output);
+        answer_replace(out, config->at + v->at, config->at + v->end, slice_str(text));
+        return;
+    }
+    (void)snprintf(text, sizeof text, "\"%s\":%" PRId64, s->path->config[CONFIG_MAX_OUTPUT],
+                   max_output);
+    if (config->kind == JSONSCAN_OBJECT) {
+        path_insert(out, config->at, config->n_items == 0, text);
+        return;
+    }
+    (void)snprintf(inner, sizeof inner, "{%s}", text);
+    if (config->kind != JSONSCAN_ABSENT) { /* null */
+        answer_replace(out, config->at, config->end, slice_str(inner));
+        return;
+    }
+    (void)snprintf(inner, sizeof inner, "\"%s\":{%s}", s->path->fields[PATH_CONFIG], text);
+    path_insert(out, jsonscan_object_at(s->json), false, inner); /* It has its turns. */
+}
+
+/* --- what a hard budget must know --- */
+
+static yyjson_doc *path_parse(const struct chunkq *body)
+{
+    char *text = mem_alloc(body->n_bytes + 1);
+    size_t n = chunkq_peek(body, 0, text, body->n_bytes);
+    yyjson_doc *doc = NULL;
+
+    (void)json_parse(slice_of(text, n), &doc, NULL);
+    mem_free(text);
+    return doc;
+}
+
+/* Functions run at the client; all other tools at Google. */
+bool scan_path_hosted(const struct chat_scan *s, const struct chunkq *body)
+{
+    bool hosted = false;
+    yyjson_val *tool, *key, *val;
+    yyjson_doc *doc;
+    size_t i, n, k, m;
+
+    if (s->dialect != DIALECT_GEMINI || jsonscan_get(s->json, PATH_TOOLS)->n_items == 0) {
+        return false;
+    }
+    doc = path_parse(body);
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "tools"), i, n, tool)
+    {
+        yyjson_obj_foreach(tool, k, m, key, val)
+        {
+            hosted = hosted || (!yyjson_equals_str(key, "functionDeclarations") &&
+                                !yyjson_equals_str(key, "function_declarations"));
+        }
+    }
+    hosted = hosted || doc == NULL;
+    yyjson_doc_free(doc);
+    return hosted;
+}
+
+struct path_prompt {
+    enum dialect dialect;
+    struct slice model;
+    int64_t tokens, bytes; /* Of pictures, and what they take in the body. */
+    bool other;            /* Something has no bound. */
+};
+
+/* {"inlineData": {"mimeType": "image/png", "data": "..."}}; {"image": {"source": {"bytes"}}} */
+static void path_part(struct path_prompt *p, struct slice key, yyjson_val *val)
+{
+    yyjson_val *mime = yyjson_obj_get(val, "mimeType");
+    struct slice data = json_slice(yyjson_obj_get(val, "data"));
+    int64_t tokens;
+
+    if (slice_eq(key, SLICE("image"))) {
+        data = json_slice(yyjson_obj_get(yyjson_obj_get(val, "source"), "bytes"));
+    } else {
+        mime = mime != NULL ? mime : yyjson_obj_get(val, "mime_type");
+        p->other = p->other || !slice_starts(json_slice(mime), SLICE("image/"));
+    }
+    tokens = media_image_tokens(p->dialect, p->model, data);
+    p->other = p->other || data.n == 0 || tokens < 0;
+    p->tokens += tokens;
+    p->bytes += (int64_t)data.n;
+}
+
+/* Depth is bounded by JSON_DEPTH_MAX. */
+static void path_walk(struct path_prompt *p, yyjson_val *v)
+{
+    yyjson_val *key, *val;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, val)
+    {
+        path_walk(p, val);
+    }
+    yyjson_obj_foreach(v, i, n, key, val)
+    {
+        struct slice name = json_slice(key);
+        size_t k = 0;
+        while (k < PATH_MEDIA_N && !slice_eq(name, slice_str(path_media[k]))) {
+            k++;
+        }
+        if (slice_eq(name, SLICE("args")) || slice_eq(name, SLICE("input")) ||
+            slice_eq(name, SLICE("response"))) {
+            continue; /* Text, whatever its members are called. */
+        }
+        if (k == PATH_MEDIA_N) {
+            path_walk(p, val);
+        } else {
+            path_part(p, name, val);
+        }
+    }
+}
+
+int64_t scan_path_prompt(const struct chat_scan *s, const struct chunkq *body, struct slice model)
+{
+    struct path_prompt p = {.dialect = s->dialect, .model = model};
+    yyjson_doc *doc = s->facts.state ? NULL : path_parse(body);
+    yyjson_val *root = yyjson_doc_get_root(doc), *system;
+
+    p.other = doc == NULL;
+    path_walk(&p, yyjson_obj_get(root, s->path->fields[PATH_TURNS]));
+    system = yyjson_obj_get(root, "systemInstruction");
+    path_walk(&p, system != NULL ? system : yyjson_obj_get(root, "system_instruction"));
+    yyjson_doc_free(doc);
+    return p.other ? -1 : chat_prompt_bound(&s->facts) - p.bytes + p.tokens;
+}

@@ -1,0 +1,418 @@
+/* One pass over the bytes: strings are skipped in runs, and a key decides what the value behind it
+ * is. The words of both dialects are in skim_member().
+ *
+ * The events of a stream begin alike, up to the text of the model. That beginning is remembered
+ * with where it led to, so most events are compared and not read again. */
+#include "node/llm/dialect/skim.h"
+
+#include <string.h>
+
+#include "base/http/jsonscan.h"
+#include "base/mem.h"
+
+#define SKIM_MEMO_BYTES 512 /* Longer beginnings are read each time. */
+
+struct skim_memo {
+    struct skim then; /* Behind the beginning; its buffers do not count. */
+    size_t n;
+    char text[SKIM_MEMO_BYTES];
+};
+
+/* What a value is. */
+enum skim_place {
+    SKIM_OTHER, /* Nobody asks, nor for anything in it. */
+    SKIM_ROOT,
+    SKIM_TYPE,
+    SKIM_TIER,
+    SKIM_USAGE,    /* Kept. */
+    SKIM_ERROR,    /* Kept. */
+    SKIM_OBJECT,   /* OpenAI's word for a document's type. */
+    SKIM_RESPONSE, /* Of the Responses API: what a whole document has at its top. */
+    SKIM_ITEMS,    /* Its `output`. */
+    SKIM_ITEM,
+    SKIM_ITEM_TYPE,
+    SKIM_MESSAGE, /* Anthropic's message_start, Groq's x_groq: has a usage. */
+    SKIM_CHOICES,
+    SKIM_CHOICE,
+    SKIM_FEEDBACK, /* Gemini, of the prompt: has a reason why there is no answer. */
+    SKIM_INDEX,
+    SKIM_FINISH,
+    SKIM_OUTPUT, /* Every string in it was made by the model ... */
+    SKIM_LABEL   /* ... but for these. */
+};
+#define SKIM_ARRAY 0x80 /* With the place, in `in`. */
+
+void skim_init(struct skim *s)
+{
+    memset(s, 0, sizeof *s);
+    buf_init(&s->usage.text, SKIM_VALUE_BYTES);
+    buf_init(&s->error.text, SKIM_VALUE_BYTES);
+    skim_begin(s);
+}
+
+void skim_deinit(struct skim *s)
+{
+    buf_deinit(&s->usage.text);
+    buf_deinit(&s->error.text);
+    mem_free(s->memo);
+}
+
+void skim_begin(struct skim *s)
+{
+    buf_clear(&s->usage.text);
+    buf_clear(&s->error.text);
+    s->type[0] = s->tier[0] = 0;
+    s->output_bytes = 0;
+    s->searches = 0;
+    s->n_texts = 0;
+    s->has_choices = false;
+    s->n_choices = 0;
+    s->choices = s->finished = 0;
+    s->depth = 0;
+    s->in[0] = SKIM_OTHER;
+    s->next = SKIM_ROOT;
+    s->is_key = s->in_string = s->escaped = s->whole = false;
+    s->kept = NULL;
+    s->fresh = true;
+}
+
+/* --- events that begin alike --- */
+
+/* The text of the model begins at @n, and nothing before it is kept. */
+static void skim_remember(struct skim *s, const char *p, size_t n)
+{
+    if (n > SKIM_MEMO_BYTES || s->usage.text.n > 0 || s->error.text.n > 0 || s->kept != NULL) {
+        return;
+    }
+    if (s->memo == NULL) {
+        s->memo = mem_alloc(sizeof *s->memo);
+    }
+    memcpy(s->memo->text, p, n);
+    s->memo->n = n;
+    s->memo->then = *s;
+}
+
+/* Gives how many bytes need not be read. */
+static size_t skim_recall(struct skim *s, const char *p, size_t n)
+{
+    const struct skim_memo *m = s->memo;
+    const struct skim_value usage = s->usage, error = s->error;
+
+    if (m == NULL || n <= m->n || memcmp(p, m->text, m->n) != 0) {
+        return 0;
+    }
+    *s = m->then;
+    s->usage = usage;
+    s->error = error;
+    return m->n;
+}
+
+/* --- places --- */
+
+static enum skim_place skim_root_member(struct slice key)
+{
+    switch (key.n) {
+    case 4:
+        return slice_eq(key, SLICE("type")) ? SKIM_TYPE : SKIM_OTHER;
+    case 5:
+        return slice_eq(key, SLICE("usage"))   ? SKIM_USAGE
+               : slice_eq(key, SLICE("delta")) ? SKIM_OUTPUT
+               : slice_eq(key, SLICE("error")) ? SKIM_ERROR
+                                               : SKIM_OTHER;
+    case 6:
+        return slice_eq(key, SLICE("x_groq"))   ? SKIM_MESSAGE
+               : slice_eq(key, SLICE("object")) ? SKIM_OBJECT
+               : slice_eq(key, SLICE("output")) ? SKIM_ITEMS
+                                                : SKIM_OTHER;
+    case 7:
+        return slice_eq(key, SLICE("choices"))   ? SKIM_CHOICES
+               : slice_eq(key, SLICE("message")) ? SKIM_MESSAGE
+                                                 : SKIM_OTHER;
+    case 8:
+        return slice_eq(key, SLICE("response")) ? SKIM_RESPONSE : SKIM_OTHER;
+    case 10:
+        return slice_eq(key, SLICE("candidates")) ? SKIM_CHOICES : SKIM_OTHER;
+    case 12:
+        return slice_eq(key, SLICE("service_tier")) ? SKIM_TIER : SKIM_OTHER;
+    case 13:
+        return slice_eq(key, SLICE("content_block"))   ? SKIM_OUTPUT
+               : slice_eq(key, SLICE("usageMetadata")) ? SKIM_USAGE
+                                                       : SKIM_OTHER;
+    case 14:
+        return slice_eq(key, SLICE("promptFeedback")) ? SKIM_FEEDBACK : SKIM_OTHER;
+    default:
+        return SKIM_OTHER;
+    }
+}
+
+static enum skim_place skim_choice_member(struct slice key)
+{
+    switch (key.n) {
+    case 4: /* Legacy completions. */
+        return slice_eq(key, SLICE("text")) ? SKIM_OUTPUT : SKIM_OTHER;
+    case 5:
+        return slice_eq(key, SLICE("delta"))   ? SKIM_OUTPUT
+               : slice_eq(key, SLICE("index")) ? SKIM_INDEX
+               : slice_eq(key, SLICE("usage")) ? SKIM_USAGE /* Moonshot */
+                                               : SKIM_OTHER;
+    case 7: /* Gemini. */
+        return slice_eq(key, SLICE("content")) ? SKIM_OUTPUT : SKIM_OTHER;
+    case 12:
+        return slice_eq(key, SLICE("finishReason")) ? SKIM_FINISH : SKIM_OTHER;
+    case 13:
+        return slice_eq(key, SLICE("finish_reason")) ? SKIM_FINISH : SKIM_OTHER;
+    default:
+        return SKIM_OTHER;
+    }
+}
+
+static enum skim_place skim_output_member(struct slice key)
+{
+    bool label = slice_eq(key, SLICE("type")) || slice_eq(key, SLICE("role")) ||
+                 slice_eq(key, SLICE("id")) || slice_eq(key, SLICE("signature")) ||
+                 slice_eq(key, SLICE("thoughtSignature"));
+
+    return label ? SKIM_LABEL : SKIM_OUTPUT;
+}
+
+/* What the value behind @key is, in an object that is @in. */
+static enum skim_place skim_member(enum skim_place in, struct slice key)
+{
+    switch (in) {
+    case SKIM_ROOT:
+        return skim_root_member(key);
+    case SKIM_MESSAGE:
+        return slice_eq(key, SLICE("usage")) ? SKIM_USAGE : SKIM_OTHER;
+    case SKIM_RESPONSE:
+        return slice_eq(key, SLICE("usage"))          ? SKIM_USAGE
+               : slice_eq(key, SLICE("error"))        ? SKIM_ERROR
+               : slice_eq(key, SLICE("output"))       ? SKIM_ITEMS
+               : slice_eq(key, SLICE("service_tier")) ? SKIM_TIER
+                                                      : SKIM_OTHER;
+    case SKIM_ITEM:
+        return slice_eq(key, SLICE("type")) ? SKIM_ITEM_TYPE : SKIM_OTHER;
+    case SKIM_CHOICE:
+        return skim_choice_member(key);
+    case SKIM_FEEDBACK:
+        return slice_eq(key, SLICE("blockReason")) ? SKIM_FINISH : SKIM_OTHER;
+    case SKIM_OUTPUT:
+        return skim_output_member(key);
+    case SKIM_OTHER:
+    case SKIM_TYPE:
+    case SKIM_TIER:
+    case SKIM_USAGE:
+    case SKIM_ERROR:
+    case SKIM_CHOICES:
+    case SKIM_INDEX:
+    case SKIM_FINISH:
+    case SKIM_LABEL:
+    case SKIM_OBJECT:
+    case SKIM_ITEMS:
+    case SKIM_ITEM_TYPE:
+        break;
+    }
+    return SKIM_OTHER;
+}
+
+/* What the elements of an array are that is @in. */
+static enum skim_place skim_element(enum skim_place in)
+{
+    return in == SKIM_CHOICES  ? SKIM_CHOICE
+           : in == SKIM_OUTPUT ? SKIM_OUTPUT
+           : in == SKIM_ITEMS  ? SKIM_ITEM
+                               : SKIM_OTHER;
+}
+
+/* --- values --- */
+
+static uint8_t *skim_container(struct skim *s)
+{
+    return &s->in[s->depth < SKIM_DEPTH_MAX ? s->depth : SKIM_DEPTH_MAX];
+}
+
+/* The next thing in the open container: after its beginning, and after a comma. */
+static void skim_item(struct skim *s)
+{
+    uint8_t in = *skim_container(s);
+
+    s->is_key = (in & SKIM_ARRAY) == 0;
+    s->next = s->is_key ? SKIM_OTHER : (uint8_t)skim_element(in & ~SKIM_ARRAY);
+}
+
+static void skim_keep(struct skim *s, struct skim_value *v, size_t i, size_t at)
+{
+    buf_clear(&v->text); /* The last one counts. */
+    v->at = at + i;
+    v->end = 0; /* Not yet. */
+    s->kept = v;
+    s->kept_depth = s->depth;
+    s->kept_from = i;
+}
+
+static void skim_open(struct skim *s, bool array, size_t i, size_t at)
+{
+    uint8_t place = s->next;
+
+    s->depth++;
+    *skim_container(s) = array ? place | SKIM_ARRAY : place;
+    if (place == SKIM_CHOICE && !array) {
+        s->index = s->n_choices++;
+        s->finish = false;
+    } else if (place == SKIM_FEEDBACK) {
+        s->finish = false;
+    } else if (place == SKIM_CHOICES) {
+        s->has_choices = true;
+    } else if (place == SKIM_USAGE && !array) {
+        skim_keep(s, &s->usage, i, at);
+    } else if (place == SKIM_ERROR && !array) {
+        skim_keep(s, &s->error, i, at);
+    }
+    skim_item(s);
+}
+
+/* @end: after the bracket. */
+static void skim_close(struct skim *s, const char *p, size_t end, size_t at)
+{
+    if (s->depth == 0) {
+        return;
+    }
+    if (*skim_container(s) == SKIM_CHOICE) {
+        s->choices |= 1ull << (s->index % 64);
+        s->finished |= s->finish ? 1ull << (s->index % 64) : 0;
+    }
+    if (*skim_container(s) == SKIM_FEEDBACK && s->finish) {
+        s->choices |= 1;
+        s->finished |= 1;
+    }
+    if (s->kept != NULL && s->depth == s->kept_depth) {
+        buf_add(&s->kept->text, p + s->kept_from, end - s->kept_from);
+        s->kept->end = at + end;
+        s->kept = NULL;
+    }
+    s->depth--;
+    s->whole = s->whole || s->depth == 0;
+    s->is_key = false;
+    s->next = SKIM_OTHER;
+}
+
+/* --- strings --- */
+
+/* @text: its first bytes at least; @n: its length; @end: where it ends. */
+static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t end)
+{
+    if (s->is_key) {
+        s->is_key = false;
+        s->next = (uint8_t)skim_member(*skim_container(s), text);
+        s->index = s->next == SKIM_INDEX ? 0 : s->index;
+        return;
+    }
+    if (s->next == SKIM_OTHER) { /* Most of them. */
+        return;
+    }
+    if (s->next == SKIM_OUTPUT) {
+        s->output_bytes += n;
+        if (n > 0 && s->n_texts++ == 0) {
+            s->text_at = end - n;
+            s->text_end = end;
+        }
+    } else if (s->next == SKIM_FINISH) {
+        s->finish = n > 0; /* Some write "" for null. */
+    } else if (s->next == SKIM_TYPE) {
+        (void)slice_copy_str(text, s->type, sizeof s->type);
+    } else if (s->next == SKIM_OBJECT && s->type[0] == 0 && text.n > 0 && text.p[0] != 'c') {
+        /* "chat.completion..." says nothing that is asked for. */
+        (void)slice_copy_str(text, s->type, sizeof s->type);
+    } else if (s->next == SKIM_ITEM_TYPE) {
+        s->searches += slice_eq(text, SLICE("web_search_call"));
+    } else if (s->next == SKIM_TIER) {
+        (void)slice_copy_str(text, s->tier, sizeof s->tier);
+    } else if (s->next == SKIM_ERROR) { /* A sentence in place of an object. */
+        buf_add_slice(&s->error.text, text);
+    }
+}
+
+/* The string is cut here. */
+static void skim_string_part(struct skim *s, const char *p, size_t n)
+{
+    size_t room = s->word_n < sizeof s->word ? sizeof s->word - s->word_n : 0;
+
+    memcpy(s->word + sizeof s->word - room, p, n < room ? n : room);
+    s->word_n += n;
+}
+
+/* Inside a string, from @i on; gives where to go on. */
+static size_t skim_string(struct skim *s, const char *p, size_t i, size_t n, size_t at)
+{
+    size_t from = i;
+
+    while (i < n) {
+        if (s->escaped) {
+            s->escaped = false;
+            i++;
+            continue;
+        }
+        i += jsonscan_plain_run(p + i, n - i);
+        if (i < n && p[i] == '"') {
+            struct slice text = slice_of(p + from, i - from);
+            s->in_string = false;
+            if (s->word_n > 0) {
+                skim_string_part(s, text.p, text.n);
+                text = slice_of(s->word, s->word_n < sizeof s->word ? s->word_n : sizeof s->word);
+                skim_string_end(s, text, s->word_n, at + i);
+            } else {
+                skim_string_end(s, text, text.n, at + i);
+            }
+            return i + 1;
+        }
+        if (i < n) {
+            s->escaped = p[i] == '\\';
+            i++;
+        }
+    }
+    skim_string_part(s, p + from, n - from);
+    return n;
+}
+
+void skim_feed(struct skim *s, const char *p, size_t n, size_t at)
+{
+    bool fresh = s->fresh;
+    size_t i = fresh ? skim_recall(s, p, n) : s->in_string ? skim_string(s, p, 0, n, at) : 0;
+
+    fresh = fresh && i == 0;
+    s->fresh = false;
+    s->kept_from = 0;
+    while (i < n) {
+        char c = p[i];
+        switch (c) {
+        case '"':
+            if (fresh && s->next == SKIM_OUTPUT) {
+                skim_remember(s, p, i);
+                fresh = false;
+            }
+            s->in_string = true;
+            s->word_n = 0;
+            i = skim_string(s, p, i + 1, n, at);
+            continue;
+        case '{':
+        case '[':
+            skim_open(s, c == '[', i, at);
+            break;
+        case '}':
+        case ']':
+            skim_close(s, p, i + 1, at);
+            break;
+        case ',':
+            skim_item(s);
+            break;
+        default: /* Colons, spaces, numbers, true, false, null. */
+            if (s->next == SKIM_INDEX && c >= '0' && c <= '9') {
+                s->index = 10 * s->index + (uint64_t)(c - '0');
+            }
+            break;
+        }
+        i++;
+    }
+    if (s->kept != NULL) {
+        buf_add(&s->kept->text, p + s->kept_from, n - s->kept_from);
+    }
+}

@@ -1,0 +1,62 @@
+/* What a chat answer says, read once while it passes: the JSON of one event of a stream, or of a
+ * whole document, in any pieces. It knows both dialects' words and finds only what somebody asks
+ * for. Lenient: whether the rest is good JSON is for the client to judge. */
+#ifndef NODE_LLM_DIALECT_SKIM_H_
+#define NODE_LLM_DIALECT_SKIM_H_
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+#define SKIM_DEPTH_MAX   63           /* Deeper containers are counted, not told apart. */
+#define SKIM_WORD_BYTES  32           /* Longer keys are none that we know. */
+#define SKIM_VALUE_BYTES (256u << 10) /* Of a `usage` or an `error`; over it `text.full` is set. */
+
+/* An object of which the text is kept. text.n == 0: there is none. */
+struct skim_value {
+    struct buf text;
+    size_t at, end; /* Where it stands, as told to skim_feed(). */
+};
+
+struct skim_memo;
+
+struct skim {
+    struct skim_value usage, error;
+    struct skim_memo *memo;     /* How the last event began; NULL: none did so that it helps. */
+    bool fresh;                 /* Nothing of this one has come. */
+    char type[SKIM_WORD_BYTES]; /* Of the top level; "" none. */
+    char tier[SKIM_WORD_BYTES]; /* Its `service_tier`. */
+    uint64_t output_bytes;    /* Of strings that the model has made: at least as many as tokens. */
+    size_t text_at, text_end; /* Where the first of them that says something stands, */
+    unsigned n_texts;         /* and how many do. */
+    unsigned searches;        /* Responses API: of the web, among the items of the output. */
+    bool has_choices;         /* OpenAI: `choices` is there, if only an empty array. */
+    unsigned n_choices;
+    uint64_t choices, finished; /* A bit for each index (modulo 64). */
+
+    /* The machine. */
+    unsigned depth;
+    uint8_t in[SKIM_DEPTH_MAX + 1]; /* What each open container is. */
+    uint8_t next;                   /* What the next value is. */
+    bool is_key;                    /* The next string is a key. */
+    bool in_string, escaped;
+    bool finish; /* The open choice has a reason to end. */
+    bool whole;  /* The outermost container has been closed. */
+    uint64_t index;
+    char word[SKIM_WORD_BYTES]; /* The beginning of a string that came in pieces. */
+    size_t word_n;              /* All of its bytes so far. */
+    struct skim_value *kept;    /* Being kept; it was opened at kept_depth. */
+    unsigned kept_depth;
+    size_t kept_from; /* In this piece. */
+};
+
+void skim_init(struct skim *s);
+void skim_deinit(struct skim *s);
+/* A new event or document. */
+void skim_begin(struct skim *s);
+/* @at: the offset of @p, for skim_value.at. */
+void skim_feed(struct skim *s, const char *p, size_t n, size_t at);
+
+#endif /* NODE_LLM_DIALECT_SKIM_H_ */

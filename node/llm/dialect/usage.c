@@ -1,0 +1,429 @@
+/* Reading `usage`: first into the buckets as this object tells them, then merged into what was told
+ * before. */
+#include "node/llm/dialect/usage.h"
+
+#include <string.h>
+
+#include "base/json.h"
+#include "base/money.h"
+
+/* More tokens than any model can make or take. */
+#define USAGE_TOKENS_MAX (1ull << 40)
+
+/* Buckets of one object, and which of them it tells. */
+struct usage_told {
+    uint64_t tokens[BUCKET_N_];
+    bool told[BUCKET_N_];
+};
+
+/* A count that may be trusted; sets u->odd otherwise. False when absent or null. */
+static bool usage_count(struct chat_usage *u, yyjson_val *obj, const char *name, uint64_t *ret)
+{
+    yyjson_val *v = yyjson_obj_get(obj, name);
+    double real;
+
+    if (v == NULL || yyjson_is_null(v)) {
+        return false;
+    }
+    if (yyjson_is_uint(v) && yyjson_get_uint(v) <= USAGE_TOKENS_MAX) {
+        *ret = yyjson_get_uint(v);
+        return true;
+    }
+    real = yyjson_is_real(v) ? yyjson_get_real(v) : -1;
+    if (real >= 0 && real <= (double)USAGE_TOKENS_MAX && real == (double)(uint64_t)real) {
+        *ret = (uint64_t)real; /* 12.0 */
+        return true;
+    }
+    u->odd = true;
+    return false;
+}
+
+static bool usage_count_either(struct chat_usage *u, yyjson_val *obj, const char *name,
+                               const char *other, uint64_t *ret)
+{
+    return usage_count(u, obj, name, ret) || usage_count(u, obj, other, ret);
+}
+
+static uint64_t usage_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Takes up to @n tokens out of *@rest into bucket @b. */
+static void usage_split(struct usage_told *t, enum usage_bucket b, uint64_t n, uint64_t *rest)
+{
+    t->tokens[b] = usage_min(n, *rest);
+    *rest -= t->tokens[b];
+}
+
+/* --- what was told stays --- */
+
+static uint64_t usage_sum(const uint64_t *tokens, int from, int to)
+{
+    uint64_t sum = 0;
+
+    for (int i = from; i < to; i++) {
+        sum += tokens[i];
+    }
+    return sum;
+}
+
+/* Buckets [from, to): what is told now holds, unless it is less in all because some fell to 0. */
+static void usage_merge(uint64_t *old, const struct usage_told *now, int from, int to)
+{
+    uint64_t next[BUCKET_N_];
+    bool whole;
+
+    for (int i = from; i < to; i++) {
+        next[i] = now->told[i] ? now->tokens[i] : old[i];
+    }
+    whole = usage_sum(next, from, to) >= usage_sum(old, from, to);
+    for (int i = from; i < to; i++) {
+        old[i] = whole || next[i] > 0 ? next[i] : old[i];
+    }
+}
+
+static void usage_sum_up(struct chat_usage *u)
+{
+    u->input_tokens = u->cache_read_tokens = u->cache_write_tokens = u->output_tokens = 0;
+    for (size_t i = 0; i < u->n_parts; i++) {
+        const uint64_t *t = u->parts[i].tokens;
+        u->input_tokens += usage_sum(t, 0, BUCKET_OUTPUT);
+        u->cache_read_tokens += t[BUCKET_CACHE_READ];
+        u->cache_write_tokens += t[BUCKET_CACHE_WRITE] + t[BUCKET_CACHE_WRITE_LONG];
+        u->output_tokens += usage_sum(t, BUCKET_OUTPUT, BUCKET_N_);
+    }
+}
+
+static void usage_take(struct chat_usage *u, const struct usage_told *now)
+{
+    u->n_parts = 1;
+    usage_merge(u->parts[0].tokens, now, 0, BUCKET_OUTPUT);
+    usage_merge(u->parts[0].tokens, now, BUCKET_OUTPUT, BUCKET_N_);
+    usage_sum_up(u);
+}
+
+/* --- OpenAI's format, and what its many relatives make of it --- */
+
+/* The prompt's tokens include cached and written ones; where they cannot, or where the total says
+ * otherwise, they are beside it. @extra: what the total has beyond prompt and completion. */
+static void usage_openai_input(struct chat_usage *u, yyjson_val *usage, uint64_t prompt,
+                               uint64_t *extra, struct usage_told *t)
+{
+    yyjson_val *details = yyjson_obj_get(usage, "prompt_tokens_details"), *spans;
+    uint64_t read = 0, write = 0, lasting = 0, audio = 0, image = 0, cached;
+
+    if (details == NULL) {
+        details = yyjson_obj_get(usage, "input_tokens_details");
+    }
+    if (!usage_count(u, details, "cached_tokens", &read)) {
+        (void)usage_count_either(u, usage, "prompt_cache_hit_tokens", "cached_tokens", &read);
+    }
+    (void)usage_count(u, details, "cache_write_tokens", &write);
+    spans = yyjson_obj_get(details, "cache_write_tokens_details");
+    (void)usage_count(u, spans, "ttl_12h_tokens", &lasting);
+    (void)usage_count(u, details, "audio_tokens", &audio);
+    (void)usage_count(u, details, "image_tokens", &image);
+    u->write_told = u->write_told || yyjson_is_obj(spans);
+    cached = read + write;
+    if (cached > prompt || (cached > 0 && cached == *extra)) {
+        *extra -= usage_min(*extra, cached);
+        prompt += cached;
+    }
+    usage_split(t, BUCKET_CACHE_READ, read, &prompt);
+    usage_split(t, BUCKET_CACHE_WRITE_LONG, usage_min(lasting, write), &prompt);
+    usage_split(t, BUCKET_CACHE_WRITE, write - usage_min(lasting, write), &prompt);
+    usage_split(t, BUCKET_INPUT_AUDIO, audio, &prompt);
+    usage_split(t, BUCKET_INPUT_IMAGE, image, &prompt);
+    t->tokens[BUCKET_INPUT] = prompt;
+}
+
+static void usage_openai_output(struct chat_usage *u, yyjson_val *usage, uint64_t completion,
+                                struct usage_told *t)
+{
+    yyjson_val *details = yyjson_obj_get(usage, "completion_tokens_details");
+    uint64_t reasoning = 0, audio = 0, image = 0;
+
+    if (details == NULL) {
+        details = yyjson_obj_get(usage, "output_tokens_details");
+    }
+    (void)usage_count(u, details, "reasoning_tokens", &reasoning);
+    (void)usage_count(u, details, "audio_tokens", &audio);
+    (void)usage_count(u, details, "image_tokens", &image);
+    usage_split(t, BUCKET_OUTPUT_AUDIO, audio, &completion);
+    usage_split(t, BUCKET_OUTPUT_IMAGE, image, &completion);
+    usage_split(t, BUCKET_REASONING, reasoning, &completion);
+    t->tokens[BUCKET_OUTPUT] = completion;
+}
+
+void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
+{
+    uint64_t prompt = 0, completion = 0, total = 0, extra = 0, reasoning = 0, searches = 0;
+    yyjson_val *details = yyjson_obj_get(usage, "completion_tokens_details");
+    struct usage_told t = {{0}, {0}};
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->odd = false; /* The last one counts. */
+    if (!usage_count_either(u, usage, "prompt_tokens", "input_tokens", &prompt)) {
+        return;
+    }
+    (void)usage_count_either(u, usage, "completion_tokens", "output_tokens", &completion);
+    if (usage_count(u, usage, "total_tokens", &total) && total > prompt + completion) {
+        extra = total - prompt - completion;
+    }
+    (void)usage_count(u, details, "reasoning_tokens", &reasoning);
+    if (extra > 0 && extra == reasoning) { /* Beside the completion: paid for as such. */
+        completion += extra;
+        extra = 0;
+    }
+    usage_openai_input(u, usage, prompt, &extra, &t);
+    usage_openai_output(u, usage, completion + extra, &t); /* The rest is hidden reasoning. */
+    if (usage_count(u, usage, "num_search_queries", &searches) && searches > u->searches) {
+        u->searches = searches;
+    }
+    memset(t.told, 1, sizeof t.told);
+    u->known = true;
+    usage_take(u, &t);
+}
+
+void usage_read_tier(struct chat_usage *u, struct slice tier)
+{
+    if (slice_eq(tier, SLICE("priority")) || slice_eq(tier, SLICE("fast"))) {
+        u->tier = USAGE_TIER_PRIORITY;
+    } else if (slice_eq(tier, SLICE("flex"))) {
+        u->tier = USAGE_TIER_FLEX;
+    } else if (slice_eq(tier, SLICE("batch"))) {
+        u->tier = USAGE_TIER_BATCH;
+    } else if (slice_eq(tier, SLICE("default")) || slice_eq(tier, SLICE("standard"))) {
+        u->tier = USAGE_TIER_STANDARD;
+    }
+}
+
+/* --- Anthropic --- */
+
+/* Written tokens in all, and by how long they last. The second is not told again in
+ * message_delta. */
+static void usage_anthropic_writes(struct chat_usage *u, yyjson_val *usage, const uint64_t *old,
+                                   struct usage_told *t)
+{
+    yyjson_val *spans = yyjson_obj_get(usage, "cache_creation");
+    uint64_t all = 0, brief = 0, lasting = 0;
+    bool any = usage_count(u, usage, "cache_creation_input_tokens", &all);
+    bool split = usage_count(u, spans, "ephemeral_5m_input_tokens", &brief);
+
+    split = usage_count(u, spans, "ephemeral_1h_input_tokens", &lasting) || split;
+    if (!any && !split) {
+        return;
+    }
+    if (split && brief + lasting > 0) {
+        u->write_told = true;
+    } else {
+        lasting = usage_min(old[BUCKET_CACHE_WRITE_LONG], all);
+    }
+    t->tokens[BUCKET_CACHE_WRITE_LONG] = lasting;
+    t->tokens[BUCKET_CACHE_WRITE] = all > brief + lasting ? all - lasting : brief;
+    t->told[BUCKET_CACHE_WRITE] = t->told[BUCKET_CACHE_WRITE_LONG] = true;
+}
+
+/* False: the object tells nothing of the output. */
+static bool usage_anthropic_counts(struct chat_usage *u, yyjson_val *usage, const uint64_t *old,
+                                   struct usage_told *t)
+{
+    uint64_t output = 0, thinking = 0;
+    bool any = usage_count(u, usage, "output_tokens", &output);
+
+    t->told[BUCKET_INPUT] = usage_count(u, usage, "input_tokens", &t->tokens[BUCKET_INPUT]);
+    t->told[BUCKET_CACHE_READ] =
+        usage_count(u, usage, "cache_read_input_tokens", &t->tokens[BUCKET_CACHE_READ]);
+    usage_anthropic_writes(u, usage, old, t);
+    (void)usage_count(u, yyjson_obj_get(usage, "output_tokens_details"), "thinking_tokens",
+                      &thinking);
+    usage_split(t, BUCKET_REASONING, thinking, &output);
+    t->tokens[BUCKET_OUTPUT] = output;
+    t->told[BUCKET_REASONING] = t->told[BUCKET_OUTPUT] = any;
+    return any;
+}
+
+/* Passes of models that the counts beside them leave out. All of them are billed. */
+static void usage_anthropic_iterations(struct chat_usage *u, yyjson_val *list)
+{
+    static const uint64_t none[BUCKET_N_];
+    struct chat_usage all = {.odd = false};
+    yyjson_val *pass;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, pass)
+    {
+        struct usage_part *p =
+            &all.parts[all.n_parts < USAGE_PARTS_MAX ? all.n_parts++ : USAGE_PARTS_MAX - 1];
+        struct usage_told t = {{0}, {0}};
+        (void)usage_anthropic_counts(&all, pass, none, &t);
+        (void)slice_copy_str(json_slice(yyjson_obj_get(pass, "model")), p->model, sizeof p->model);
+        for (int b = 0; b < BUCKET_N_; b++) {
+            p->tokens[b] += t.tokens[b];
+        }
+    }
+    usage_sum_up(&all);
+    u->odd = u->odd || all.odd;
+    if (all.input_tokens >= u->input_tokens && all.output_tokens >= u->output_tokens) {
+        memcpy(u->parts, all.parts, sizeof u->parts);
+        u->n_parts = all.n_parts;
+        u->write_told = u->write_told || all.write_told;
+        usage_sum_up(u);
+    }
+}
+
+void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
+{
+    yyjson_val *iterations = yyjson_obj_get(usage, "iterations");
+    struct slice geo = json_slice(yyjson_obj_get(usage, "inference_geo"));
+    struct slice speed = json_slice(yyjson_obj_get(usage, "speed"));
+    struct usage_told t = {{0}, {0}};
+    uint64_t searches = 0;
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->known = usage_anthropic_counts(u, usage, u->parts[0].tokens, &t) || u->known;
+    if (u->n_parts <= 1) {
+        usage_take(u, &t);
+    }
+    if (yyjson_arr_size(iterations) > 0) {
+        usage_anthropic_iterations(u, iterations);
+    }
+    if (usage_count(u, yyjson_obj_get(usage, "server_tool_use"), "web_search_requests",
+                    &searches) &&
+        searches > u->searches) {
+        u->searches = searches;
+    }
+    u->in_us = geo.n > 0 ? slice_eq(geo, SLICE("us")) : u->in_us;
+    if (speed.n > 0) {
+        u->tier = slice_eq(speed, SLICE("fast")) ? USAGE_TIER_FAST : USAGE_TIER_STANDARD;
+    }
+    if (slice_eq(json_slice(yyjson_obj_get(usage, "service_tier")), SLICE("batch"))) {
+        u->tier = USAGE_TIER_BATCH;
+    }
+}
+
+/* --- Gemini --- */
+
+/* Of sound and pictures, which have own prices: [{"modality": "AUDIO", "tokenCount": 9}] */
+static void usage_gemini_media(struct chat_usage *u, yyjson_val *details, struct usage_told *t,
+                               enum usage_bucket audio, enum usage_bucket image, uint64_t *rest)
+{
+    yyjson_val *one;
+    uint64_t count;
+    size_t i, n;
+
+    yyjson_arr_foreach(details, i, n, one)
+    {
+        struct slice kind = json_slice(yyjson_obj_get(one, "modality"));
+        bool is_audio = slice_eq(kind, SLICE("AUDIO"));
+        if ((is_audio || slice_eq(kind, SLICE("IMAGE"))) &&
+            usage_count(u, one, "tokenCount", &count)) {
+            usage_split(t, is_audio ? audio : image, count, rest);
+        }
+    }
+}
+
+/* The prompt's tokens include cached ones; what tools of Google's read comes on top, and thoughts
+ * are beside the answer. Zeros are left out. */
+void usage_read_gemini(struct chat_usage *u, yyjson_val *usage)
+{
+    uint64_t prompt = 0, tools = 0, cached = 0, answer = 0, thoughts = 0, total = 0;
+    struct slice tier = json_slice(yyjson_obj_get(usage, "serviceTier"));
+    struct usage_told t = {{0}, {0}};
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->odd = false; /* The last one counts. */
+    u->known = usage_count(u, usage, "promptTokenCount", &prompt) || u->known;
+    (void)usage_count(u, usage, "toolUsePromptTokenCount", &tools);
+    (void)usage_count(u, usage, "cachedContentTokenCount", &cached);
+    (void)usage_count(u, usage, "candidatesTokenCount", &answer);
+    (void)usage_count(u, usage, "thoughtsTokenCount", &thoughts);
+    if (usage_count(u, usage, "totalTokenCount", &total) &&
+        total > prompt + tools + answer + thoughts) {
+        thoughts += total - prompt - tools - answer - thoughts; /* Some do not tell of them. */
+    }
+    prompt += tools;
+    usage_split(&t, BUCKET_CACHE_READ, cached, &prompt);
+    usage_gemini_media(u, yyjson_obj_get(usage, "promptTokensDetails"), &t, BUCKET_INPUT_AUDIO,
+                       BUCKET_INPUT_IMAGE, &prompt);
+    usage_gemini_media(u, yyjson_obj_get(usage, "candidatesTokensDetails"), &t, BUCKET_OUTPUT_AUDIO,
+                       BUCKET_OUTPUT_IMAGE, &answer);
+    t.tokens[BUCKET_INPUT] = prompt;
+    t.tokens[BUCKET_OUTPUT] = answer;
+    t.tokens[BUCKET_REASONING] = thoughts;
+    memset(t.told, 1, sizeof t.told);
+    usage_take(u, &t);
+    usage_read_tier(u, tier);
+    tier = json_slice(yyjson_obj_get(usage, "trafficType")); /* Vertex's word for it. */
+    usage_read_tier(u, slice_eq(tier, SLICE("ON_DEMAND_FLEX"))       ? SLICE("flex")
+                       : slice_eq(tier, SLICE("ON_DEMAND_PRIORITY")) ? SLICE("priority")
+                                                                     : SLICE(""));
+}
+
+/* --- Bedrock --- */
+
+/* None includes another. */
+void usage_read_bedrock(struct chat_usage *u, yyjson_val *usage)
+{
+    struct usage_told t = {{0}, {0}};
+    yyjson_val *detail;
+    uint64_t lasting = 0, n = 0;
+    size_t i, len;
+
+    if (!yyjson_is_obj(usage)) {
+        return;
+    }
+    u->known = usage_count(u, usage, "inputTokens", &t.tokens[BUCKET_INPUT]) || u->known;
+    (void)usage_count(u, usage, "outputTokens", &t.tokens[BUCKET_OUTPUT]);
+    (void)usage_count(u, usage, "cacheReadInputTokens", &t.tokens[BUCKET_CACHE_READ]);
+    (void)usage_count(u, usage, "cacheWriteInputTokens", &t.tokens[BUCKET_CACHE_WRITE]);
+    yyjson_arr_foreach(yyjson_obj_get(usage, "cacheDetails"), i, len, detail)
+    {
+        u->write_told = true;
+        if (slice_eq(json_slice(yyjson_obj_get(detail, "ttl")), SLICE("1h")) &&
+            usage_count(u, detail, "inputTokens", &n)) {
+            lasting += n;
+        }
+    }
+    usage_split(&t, BUCKET_CACHE_WRITE_LONG, lasting, &t.tokens[BUCKET_CACHE_WRITE]);
+    memset(t.told, 1, sizeof t.told);
+    usage_take(u, &t);
+}
+
+/* --- the provider's own cost --- */
+
+static bool usage_amount(yyjson_val *v, int decimals, i128 *ret)
+{
+    return yyjson_is_raw(v) &&
+           amount_parse_number(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), decimals, ret) == 0;
+}
+
+void usage_read_cost(struct chat_usage *u, struct slice usage, const char *member, int decimals)
+{
+    i128 cost, own = 0;
+    yyjson_doc *doc;
+    yyjson_val *root;
+
+    if (json_parse_loose_raw(usage, &doc) != 0) {
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    if (usage_amount(yyjson_obj_get(root, member), decimals, &cost) && cost >= 0) {
+        /* OpenRouter with a key of one's own: its maker's bill comes on top of its fee. */
+        if (yyjson_is_true(yyjson_obj_get(root, "is_byok"))) {
+            (void)usage_amount(
+                yyjson_obj_get(yyjson_obj_get(root, "cost_details"), "upstream_inference_cost"),
+                decimals, &own);
+        }
+        u->cost_told = true;
+        u->cost_pusd = i128_to_i64_sat(cost + i128_max(own, 0));
+    }
+    yyjson_doc_free(doc);
+}

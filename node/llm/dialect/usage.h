@@ -1,0 +1,75 @@
+/* What an answer says that it has used, in one form for all dialects: buckets that do not overlap,
+ * so that each has its price. Dialects differ in what includes what (OpenAI's prompt tokens hold
+ * the cached ones, Anthropic's do not); that is settled here and nowhere else.
+ *
+ * Usage may be told several times in a stream. What was told stays: later numbers replace earlier
+ * ones, but nothing (absent, null, or 0) does not erase something. */
+#ifndef NODE_LLM_DIALECT_USAGE_H_
+#define NODE_LLM_DIALECT_USAGE_H_
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/slice.h"
+
+struct yyjson_val;
+
+enum usage_bucket {
+    BUCKET_INPUT, /* Text that neither came from a cache nor went into one. */
+    BUCKET_CACHE_READ,
+    BUCKET_CACHE_WRITE,      /* For minutes; */
+    BUCKET_CACHE_WRITE_LONG, /* for an hour or more. */
+    BUCKET_INPUT_AUDIO,
+    BUCKET_INPUT_IMAGE,
+    BUCKET_OUTPUT, /* The first of output. */
+    BUCKET_REASONING,
+    BUCKET_OUTPUT_AUDIO,
+    BUCKET_OUTPUT_IMAGE,
+    BUCKET_N_
+};
+#define USAGE_PARTS_MAX   8
+#define USAGE_MODEL_BYTES 128
+
+/* One pass of a model: a request may take several (compaction, a fallback to another model). */
+struct usage_part {
+    char model[USAGE_MODEL_BYTES]; /* "" the one that was asked. */
+    uint64_t tokens[BUCKET_N_];
+};
+enum usage_tier {
+    USAGE_TIER_STANDARD,
+    USAGE_TIER_FLEX,
+    USAGE_TIER_PRIORITY,
+    USAGE_TIER_FAST,
+    USAGE_TIER_BATCH
+};
+
+struct chat_usage {
+    bool known;      /* A usage object with numbers was seen (explicit zeros count). */
+    bool odd;        /* Negative, fractional or absurd numbers were seen: do not trust. */
+    bool write_told; /* For how long caches were written; else it was not said. */
+    struct usage_part parts[USAGE_PARTS_MAX];
+    size_t n_parts;    /* At least 1 when known. */
+    uint64_t searches; /* Of the web, by the provider. */
+    enum usage_tier tier;
+    bool in_us; /* Inference was kept in the US, which some charge for. */
+    bool cost_told;
+    int64_t cost_pusd; /* What the provider says that it charges, when it does. */
+    /* Sums over all parts. */
+    uint64_t input_tokens; /* All prompt tokens, cached and cache-writing ones included. */
+    uint64_t cache_read_tokens, cache_write_tokens; /* Parts of input_tokens. */
+    uint64_t output_tokens;                         /* Hidden reasoning included. */
+};
+
+/* Takes over a `usage` object. Anything else than an object changes nothing. */
+void usage_read_openai(struct chat_usage *u, struct yyjson_val *usage);
+void usage_read_anthropic(struct chat_usage *u, struct yyjson_val *usage);
+void usage_read_gemini(struct chat_usage *u, struct yyjson_val *usage);
+void usage_read_bedrock(struct chat_usage *u, struct yyjson_val *usage);
+/* The provider's own cost, out of the text of a `usage`: the number @member, in dollars when
+ * @decimals is 12. */
+void usage_read_cost(struct chat_usage *u, struct slice usage, const char *member, int decimals);
+/* OpenAI tells the tier beside the usage: "priority", "flex", ... */
+void usage_read_tier(struct chat_usage *u, struct slice service_tier);
+
+#endif /* NODE_LLM_DIALECT_USAGE_H_ */

@@ -1,0 +1,105 @@
+/* Amazon Bedrock's Converse: the base URL is the region's ("https://bedrock-runtime.us-east-1.
+ * amazonaws.com"), the credential one of its API keys. */
+#include "base/crypto.h"
+#include "base/json.h"
+#include "base/limits.h"
+#include "node/llm/provider/pass.h"
+#include "node/llm/provider/provider.h"
+
+static void provider_bedrock_headers(struct headers *out, struct slice credential,
+                                     const struct headers *client, bool stream)
+{
+    provider_pass_headers(out, client, false);
+    if (stream) {
+        headers_set(out, "accept", SLICE("application/vnd.amazon.eventstream"));
+    }
+    if (credential.n > 0) {
+        char *value = arena_printf(out->arena, "Bearer %.*s", SLICE_FMT(credential));
+        headers_add_static(out, SLICE("authorization"), slice_str(value));
+    }
+}
+
+static char *provider_bedrock_target(struct arena *a, struct slice base, struct slice model,
+                                     bool stream, const char *method)
+{
+    return arena_printf(a, "%.*s/model/%.*s/%s", SLICE_FMT(base),
+                        SLICE_FMT(provider_escape(a, model, "")),
+                        method != NULL ? method
+                        : stream       ? "converse-stream"
+                                       : "converse");
+}
+
+/* No string of good JSON has a line end. */
+static void provider_bedrock_line(struct slice json, struct buf *out)
+{
+    for (size_t i = 0; i < json.n; i++) {
+        char c = json.p[i];
+        buf_add_u8(out, (uint8_t)(c == '\n' || c == '\r' ? ' ' : c));
+    }
+}
+
+/* InvokeModel wraps the model's own events: {"bytes": base64}. */
+static void provider_bedrock_chunk(struct slice payload, struct buf *out)
+{
+    yyjson_doc *doc = NULL, *own = NULL;
+    struct buf event;
+
+    buf_init(&event, UPSTREAM_JSON_BYTES_MAX);
+    if (json_parse_loose(payload, &doc) == 0 &&
+        base64_decode(json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "bytes")), &event) == 0 &&
+        json_parse_loose(buf_slice(&event), &own) == 0) {
+        struct slice type = json_slice(yyjson_obj_get(yyjson_doc_get_root(own), "type"));
+        if (header_name_ok(type)) {
+            buf_printf(out, "event: %.*s\n", SLICE_FMT(type));
+        }
+        buf_add_str(out, "data: ");
+        provider_bedrock_line(buf_slice(&event), out);
+        buf_add_str(out, "\n\n");
+    }
+    yyjson_doc_free(doc);
+    yyjson_doc_free(own);
+    buf_deinit(&event);
+}
+
+/* One event an event: what is read elsewhere is text. */
+static void provider_bedrock_event(void *arg, const struct frame *f)
+{
+    struct buf *out = arg;
+    struct jsonw w;
+
+    if (f->kind == FRAME_EVENT && slice_eq(f->type, SLICE("chunk"))) {
+        provider_bedrock_chunk(f->payload, out);
+        return;
+    }
+    buf_printf(out, "event: %.*s\ndata: ", SLICE_FMT(f->type));
+    if (f->kind == FRAME_ERROR) {
+        jsonw_init(&w, out);
+        jsonw_obj(&w);
+        jsonw_key(&w, "error");
+        jsonw_obj(&w);
+        jsonw_kslice(&w, "message", f->text);
+        jsonw_obj_end(&w);
+        jsonw_obj_end(&w);
+    } else {
+        buf_add_str(out, f->kind == FRAME_EXCEPTION ? "{\"error\":" : "");
+        provider_bedrock_line(f->payload, out);
+        buf_add_str(out, f->kind == FRAME_EXCEPTION ? "}" : "");
+    }
+    buf_add_str(out, "\n\n");
+}
+
+int provider_bedrock_events(struct frames *f, struct slice bytes, struct buf *out)
+{
+    int rv = frames_feed(f, bytes.p, bytes.n, provider_bedrock_event, out);
+
+    return out->full ? Q_EPROTO : rv;
+}
+
+const struct provider provider_bedrock = {
+    .name = "bedrock",
+    .dialect = DIALECT_BEDROCK,
+    .target = provider_bedrock_target,
+    .count_path = "count-tokens",
+    .max_output_field = "maxTokens",
+    .headers = provider_bedrock_headers,
+};

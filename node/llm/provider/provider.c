@@ -1,0 +1,350 @@
+/* What is the same for all vendors: headers that may pass, statuses, retry-after. */
+#include "node/llm/provider/provider.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/http/date.h"
+#include "node/llm/provider/pass.h"
+
+#define RETRY_AFTER_MAX_S 300
+
+const struct provider *provider_by_dialect(enum dialect d)
+{
+    switch (d) {
+    case DIALECT_OPENAI:
+        return &provider_openai;
+    case DIALECT_ANTHROPIC:
+        return &provider_anthropic;
+    case DIALECT_RESPONSES:
+        return &provider_responses;
+    case DIALECT_GEMINI:
+        return &provider_gemini;
+    case DIALECT_BEDROCK:
+        return &provider_bedrock;
+    case DIALECT_N_:
+        break;
+    }
+    UNREACHABLE();
+}
+
+/* --- requests --- */
+
+struct slice provider_escape(struct arena *a, struct slice text, const char *also)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *out = arena_alloc(a, 3 * text.n + 1);
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.n; i++) {
+        unsigned char c = (unsigned char)text.p[i];
+        if (isalnum(c) || (c != 0 && (strchr("-_.~", c) != NULL || strchr(also, c) != NULL))) {
+            out[n++] = (char)c;
+        } else {
+            out[n++] = '%';
+            out[n++] = digits[c >> 4];
+            out[n++] = digits[c & 15];
+        }
+    }
+    return slice_of(out, n);
+}
+
+/* Never toward a provider: credentials and identity of the caller, what belongs to this hop, what
+ * is ours. */
+static bool provider_withholds(struct slice name)
+{
+    static const char *const names[] = {"authorization",
+                                        "x-api-key",
+                                        "x-goog-api-key",
+                                        "api-key",
+                                        "cookie",
+                                        "host",
+                                        "content-length",
+                                        "accept-encoding",
+                                        "openai-organization",
+                                        "openai-project",
+                                        "expect",
+                                        "forwarded",
+                                        "via",
+                                        "traceparent",
+                                        "tracestate",
+                                        "content-type",
+                                        "accept",
+                                        "x-real-ip",
+                                        "origin",
+                                        "referer"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (slice_eq(name, slice_str(names[i]))) {
+            return true;
+        }
+    }
+    return header_is_hop_by_hop(name) || slice_starts(name, SLICE("x-quorate-")) ||
+           slice_starts(name, SLICE("x-forwarded-")) || slice_starts(name, SLICE("cf-")) ||
+           slice_starts(name, SLICE("sec-")) ||
+           /* What clients say to a gateway: our own key, too. */
+           slice_starts(name, SLICE("x-portkey-")) || slice_starts(name, SLICE("helicone-")) ||
+           slice_starts(name, SLICE("x-litellm-"));
+}
+
+void provider_pass_headers(struct headers *out, const struct headers *client, bool stream)
+{
+    bool named = headers_connection_names(client);
+
+    headers_add_static(out, SLICE("content-type"), SLICE("application/json"));
+    headers_add_static(out, SLICE("accept"),
+                       stream ? SLICE("text/event-stream") : SLICE("application/json"));
+    headers_add_static(out, SLICE("accept-encoding"), SLICE("identity"));
+    for (size_t i = 0; i < client->n; i++) {
+        if (!provider_withholds(client->v[i].name) &&
+            !(named && headers_connection_has(client, client->v[i].name))) {
+            headers_add(out, client->v[i].name, client->v[i].value);
+        }
+    }
+}
+
+/* --- answers --- */
+
+void provider_response_headers(const struct headers *upstream, struct slice secret,
+                               struct headers *out)
+{
+    static const char *const dropped[] = {"set-cookie",
+                                          "content-length",
+                                          "date",
+                                          "server",
+                                          "via",
+                                          "alt-svc",
+                                          "strict-transport-security",
+                                          "nel",
+                                          "report-to",
+                                          "retry-after",
+                                          "x-should-retry"};
+
+    bool named = headers_connection_names(upstream);
+
+    for (size_t i = 0; i < upstream->n; i++) {
+        const struct header *h = &upstream->v[i];
+        bool drop = header_is_hop_by_hop(h->name) || slice_starts(h->name, SLICE("x-ratelimit-")) ||
+                    slice_starts(h->name, SLICE("anthropic-ratelimit-")) ||
+                    slice_starts(h->name, SLICE("ratelimit")) ||
+                    slice_starts(h->name, SLICE("x-quorate-")) ||
+                    slice_starts(h->name, SLICE("cf-")) ||
+                    slice_starts(h->name, SLICE("anthropic-organization")) ||
+                    slice_starts(h->name, SLICE("openai-organization")) ||
+                    slice_starts(h->name, SLICE("openai-project")) ||
+                    (named && headers_connection_has(upstream, h->name));
+        if (secret.n > 0 && slice_search(h->value, secret) < h->value.n) {
+            continue;
+        }
+        for (size_t k = 0; !drop && k < ARRAY_LEN(dropped); k++) {
+            drop = slice_eq(h->name, slice_str(dropped[k]));
+        }
+
+        if (slice_eq(h->name, SLICE("x-request-id")) || slice_eq(h->name, SLICE("request-id"))) {
+            headers_set(out, "x-quorate-upstream-request-id", h->value);
+        } else if (!drop) {
+            headers_add(out, h->name, h->value);
+        }
+    }
+}
+
+bool provider_content_ok(const struct headers *h)
+{
+    struct slice encoding = headers_get(h, "content-encoding");
+
+    return encoding.n == 0 || slice_ieq(encoding, SLICE("identity"));
+}
+
+static bool provider_says(struct slice body, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (slice_search(body, slice_str(words[i])) < body.n) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Words by which vendors say that the account, not the moment, is the trouble. */
+static bool provider_says_quota(struct slice body)
+{
+    static const char *const words[] = {
+        "insufficient_quota",
+        "credit_balance_exhausted",
+        "spend_limit",
+        "billing_hard_limit_reached",
+        "billing_not_active",
+        "credit balance is too low",
+        "exceeded your current quota",
+        "reached your specified API usage limits", /* Anthropic, as a 400. */
+        "reached your specified workspace API usage limits"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+/* The text of the first member @quoted, up to a quote. @body may be cut: it is not parsed. */
+static struct slice provider_member(struct slice body, const char *quoted)
+{
+    size_t at = slice_search(body, slice_str(quoted)), n = strlen(quoted);
+
+    if (at == body.n) {
+        return SLICE("");
+    }
+    body = slice_trim(slice_of(body.p + at + n, body.n - at - n));
+    if (!slice_starts(body, SLICE(":"))) {
+        return SLICE("");
+    }
+    body = slice_trim(slice_of(body.p + 1, body.n - 1));
+    if (!slice_starts(body, SLICE("\""))) {
+        return SLICE("");
+    }
+    body = slice_of(body.p + 1, body.n - 1);
+    return slice_of(body.p, slice_find(body, '"'));
+}
+
+/* A 400 repeats what the client sent ("Unknown parameter: spend_limit"), and no client may make a
+ * key rest: only codes count, and how the vendor's own sentence begins. */
+static enum provider_verdict provider_blames_account(struct slice body)
+{
+    static const struct {
+        const char *begins;
+        enum provider_verdict verdict;
+    } sentences[] = {
+        {"Your credit balance is too low", PROVIDER_QUOTA},
+        {"You have reached your specified API usage limits", PROVIDER_QUOTA},
+        {"You have reached your specified workspace API usage limits", PROVIDER_QUOTA},
+        {"You exceeded your current quota", PROVIDER_QUOTA},
+        {"Incorrect API key provided", PROVIDER_AUTH}, /* xAI */
+        {"API key not valid", PROVIDER_AUTH},          /* Gemini, also in OpenAI's format. */
+    };
+    struct slice said = provider_member(body, "\"message\"");
+
+    if (slice_eq(provider_member(body, "\"reason\""), SLICE("API_KEY_INVALID"))) {
+        return PROVIDER_AUTH;
+    }
+    if (provider_says_quota(provider_member(body, "\"code\"")) ||
+        provider_says_quota(provider_member(body, "\"type\""))) {
+        return PROVIDER_QUOTA;
+    }
+    said = said.n > 0 ? said : provider_member(body, "\"error\"");
+    if (slice_search(body, SLICE(": Extra inputs")) < body.n) {
+        return PROVIDER_CLIENT_ERROR; /* Anthropic begins this one with the client's field. */
+    }
+    for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {
+        if (slice_starts(said, slice_str(sentences[i].begins))) {
+            return sentences[i].verdict;
+        }
+    }
+    return PROVIDER_CLIENT_ERROR;
+}
+
+/* Words by which they say that they have no such model, where they do not answer 404; or that what
+ * the request goes on from lies with another account. */
+static bool provider_says_no_model(struct slice body)
+{
+    static const char *const words[] = {"model_not_found", "invalid_model", "Model Not Exist",
+                                        "previous_response_not_found"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+static bool provider_says_too_long(struct slice body)
+{
+    static const char *const words[] = {
+        "context_length_exceeded",          /* OpenAI, and most who speak as it does. */
+        "prompt is too long",               /* Anthropic */
+        "maximum number of tokens allowed", /* Gemini */
+        "Input is too long for requested",  /* Bedrock */
+        "maximum context length",           /* vLLM, Mistral */
+        "exceeds the context window"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+static bool provider_says_filtered(struct slice body)
+{
+    static const char *const words[] = {"\"content_filter\"", "content_policy_violation",
+                                        "ResponsibleAIPolicyViolation", "moderation_blocked"};
+
+    return provider_says(body, words, ARRAY_LEN(words));
+}
+
+enum provider_verdict provider_classify(const struct provider *p, int status,
+                                        const struct headers *h, struct slice body)
+{
+    enum provider_verdict blamed;
+
+    (void)h;
+    if (status >= 200 && status < 300) {
+        return PROVIDER_OK;
+    }
+    if (status < 400) {
+        return PROVIDER_BAD; /* Redirects are not followed. */
+    }
+    switch (status) {
+    case 401:
+        return PROVIDER_AUTH;
+    case 403:
+        return provider_says_quota(body) ? PROVIDER_QUOTA : PROVIDER_FORBIDDEN;
+    case 402:
+        return PROVIDER_QUOTA;
+    case 429:
+        /* Google calls each of its rates a quota. */
+        return p->dialect != DIALECT_GEMINI && provider_says_quota(body) ? PROVIDER_QUOTA
+                                                                         : PROVIDER_RATE_LIMITED;
+    case 408:
+    case 409:
+    case 424: /* Bedrock, of a model that failed. */
+    case 425:
+        return PROVIDER_FAILED;
+    case 503:
+    case 529:
+        return PROVIDER_OVERLOADED;
+    case 404:
+        return PROVIDER_NO_MODEL;
+    default:
+        break;
+    }
+    blamed = status == 400 ? provider_blames_account(body) : PROVIDER_CLIENT_ERROR;
+    if (blamed != PROVIDER_CLIENT_ERROR) {
+        return blamed;
+    }
+    if (status == 400 && provider_says_no_model(body)) {
+        return PROVIDER_NO_MODEL;
+    }
+    if (status < 500 && provider_says_too_long(body)) {
+        return PROVIDER_TOO_LONG;
+    }
+    if (status < 500 && provider_says_filtered(body)) {
+        return PROVIDER_FILTERED;
+    }
+    return status < 500 ? PROVIDER_CLIENT_ERROR : PROVIDER_FAILED;
+}
+
+static int64_t provider_clamp_s(int64_t s)
+{
+    return s < 0 ? 0 : s > RETRY_AFTER_MAX_S ? RETRY_AFTER_MAX_S : s;
+}
+
+int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms)
+{
+    struct slice ms = slice_trim(headers_get(h, "retry-after-ms"));
+    struct slice s = slice_trim(headers_get(h, "retry-after"));
+    int64_t at_ms, base_ms;
+    uint64_t v;
+
+    if (scan_u64(ms, 1ull << 40, &v) == 0) {
+        return provider_clamp_s((int64_t)((v + 999) / 1000));
+    }
+    if (scan_u64(s, 1ull << 40, &v) == 0) {
+        return provider_clamp_s((int64_t)v);
+    }
+    if (http_date_parse(s, now_ms, &at_ms) != 0) {
+        return -1;
+    }
+    if (http_date_parse(slice_trim(headers_get(h, "date")), now_ms, &base_ms) != 0) {
+        base_ms = now_ms;
+    }
+    return provider_clamp_s((at_ms - base_ms + 999) / 1000);
+}

@@ -1,0 +1,82 @@
+/* How a vendor wants to be asked and what its answers mean; one static instance per dialect in one
+ * registry. Pure. */
+#ifndef NODE_LLM_PROVIDER_PROVIDER_H_
+#define NODE_LLM_PROVIDER_PROVIDER_H_
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/http/frames.h"
+#include "base/http/headers.h"
+#include "base/slice.h"
+#include "node/llm/dialect/dialect.h"
+
+/* What to do about an answer's status (CONTRACT.md errors, RELIABILITY.md 2.6). */
+enum provider_verdict {
+    PROVIDER_OK,           /* 2xx */
+    PROVIDER_CLIENT_ERROR, /* 400 404 413 422 ...: goes through as it is; not retried, not billed */
+    PROVIDER_AUTH,         /* 401: our credential; body never forwarded */
+    PROVIDER_FORBIDDEN, /* 403: of this prompt, model or region: another target, else its reasons */
+    PROVIDER_NO_MODEL,  /* 404, or a 400 that says so: as with 403 */
+    PROVIDER_TOO_LONG,  /* The prompt, for this model: one with a larger context, else as 400. */
+    PROVIDER_FILTERED,  /* By its content filter: another target if the route says so, else 400. */
+    PROVIDER_RATE_LIMITED, /* 429: another target, else retry-after */
+    PROVIDER_QUOTA, /* 402, 429 insufficient_quota and the like: the account is out of credit */
+    PROVIDER_OVERLOADED, /* 503 529 */
+    PROVIDER_FAILED,     /* other 5xx, 408 409 425: may be retried elsewhere */
+    PROVIDER_BAD         /* redirects, 101, unknown encodings */
+};
+
+struct provider {
+    const char *name; /* "openai", "anthropic" */
+    enum dialect dialect;
+    const char *
+        /* Appended to the base URL's path: "/chat/completions" for a base of ".../v1",
+         * "/v1/messages" for anthropic. */
+        chat_path;
+    const char *count_path; /* Counts a prompt's tokens; NULL: the vendor has no such call. */
+    const char *embed_path; /* Makes vectors of texts; likewise. */
+    /* In its place, where the model stands in the path. @method: "countTokens"; NULL: an answer. */
+    char *(*target)(struct arena *a, struct slice base, struct slice model, bool stream,
+                    const char *method);
+    const char *max_output_field; /* Where an output bound is sent by default. */
+    /* Adds authentication and what the vendor requires; @client are the caller's headers, of which
+     * allowed ones pass (never credentials, cookies, OpenAI-Organization/-Project, x-quorate-*,
+     * hop-by-hop). Sets accept-encoding: identity. */
+    void (*headers)(struct headers *out, struct slice credential, const struct headers *client,
+                    bool stream);
+};
+extern const struct provider provider_openai;
+extern const struct provider provider_anthropic;
+extern const struct provider provider_responses;
+extern const struct provider provider_gemini;
+extern const struct provider provider_bedrock;
+const struct provider *provider_by_dialect(enum dialect d);
+/* Bedrock's streams are binary: appends them as server-sent events. Q_EPROTO: they are none. */
+int provider_bedrock_events(struct frames *f, struct slice bytes, struct buf *out);
+
+/* @body: the first bytes of an error body (may be empty). */
+enum provider_verdict provider_classify(const struct provider *p, int status,
+                                        const struct headers *h, struct slice body);
+/* What an answer's headers say that this account may use of the model. */
+struct provider_limit {
+    enum { PROVIDER_REQUESTS, PROVIDER_TOKENS, PROVIDER_INPUT, PROVIDER_OUTPUT } of;
+    enum { PROVIDER_SECOND, PROVIDER_MINUTE, PROVIDER_HOUR, PROVIDER_DAY } window;
+    int64_t limit;
+};
+#define PROVIDER_LIMITS_MAX 4
+/* Gives how many; those whose window cannot be told are left out. */
+size_t provider_limits(const struct headers *h, struct provider_limit *out);
+/* Seconds to wait from retry-after / retry-after-ms / x-ratelimit-reset; -1 none. Clamped to
+ * 0..300. @now_ms for HTTP dates when the answer has no Date. */
+int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms);
+/* Response headers that may go back to the client: no set-cookie, no upstream rate headers, no
+ * hop-by-hop, no framing, nothing that holds @secret (our credential); request ids become
+ * x-quorate-upstream-request-id. Appended to @out. */
+void provider_response_headers(const struct headers *upstream, struct slice secret,
+                               struct headers *out);
+/* Is this answer in plain bytes? Its content type is not asked for: servers leave it out or give
+ * another, and the first byte tells. */
+bool provider_content_ok(const struct headers *h);
+
+#endif /* NODE_LLM_PROVIDER_PROVIDER_H_ */

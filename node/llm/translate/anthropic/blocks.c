@@ -1,0 +1,210 @@
+/* `system` and `messages`, as clients of Anthropic's write them. */
+#include "node/llm/translate/anthropic/anthropic.h"
+
+static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct conv_part *within,
+                                 yyjson_val *blocks);
+
+static int anthropic_bad_block(struct conv *c, const struct conv_part *p, const char *expected,
+                               const char *member)
+{
+    return conv_bad(c, expected, "messages[%u].content[%u].%s", p->turn_at, p->at, member);
+}
+
+static int anthropic_read_text(struct conv *c, struct conv_part *p, yyjson_val *b)
+{
+    yyjson_val *text = yyjson_obj_get(b, "text");
+
+    p->text = json_slice(text);
+    return yyjson_is_str(text) ? 0 : anthropic_bad_block(c, p, "a string", "text");
+}
+
+/* A document of blocks is one text to others. */
+static int anthropic_read_pages(struct conv *c, struct conv_part *p, yyjson_val *blocks)
+{
+    int rv = anthropic_read_blocks(c, NULL, p, blocks);
+
+    for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
+        if (q->kind != CONV_TEXT) {
+            return conv_refuse_part(c, p, "it takes only text within a document of blocks");
+        }
+    }
+    return rv;
+}
+
+/* {"type": "base64", "media_type", "data"}, "url", "text", "file". */
+static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val *b)
+{
+    yyjson_val *source = yyjson_obj_get(b, "source");
+    struct slice type = json_slice(yyjson_obj_get(source, "type"));
+    struct slice data = json_slice(yyjson_obj_get(source, "data"));
+
+    p->name = json_slice(yyjson_obj_get(b, "title"));
+    p->cites = yyjson_is_true(yyjson_obj_get(yyjson_obj_get(b, "citations"), "enabled"));
+    c->cites = c->cites || p->cites;
+    p->mime = json_slice(yyjson_obj_get(source, "media_type"));
+    if (yyjson_get_len(yyjson_obj_get(b, "context")) > 0) {
+        conv_ignore(c, "document.context");
+    }
+    if (slice_eq(type, SLICE("file"))) {
+        return conv_refuse_part(c, p, "only the provider that keeps the file knows its file_id");
+    }
+    if (slice_eq(type, SLICE("url"))) {
+        p->url = json_slice(yyjson_obj_get(source, "url"));
+        return p->url.n > 0 ? 0 : anthropic_bad_block(c, p, "a URL", "source.url");
+    }
+    if (slice_eq(type, SLICE("text"))) {
+        p->text = data;
+        return 0;
+    }
+    if (slice_eq(type, SLICE("content"))) {
+        return anthropic_read_pages(c, p, yyjson_obj_get(source, "content"));
+    }
+    p->data = data;
+    if (!slice_eq(type, SLICE("base64")) || data.n == 0) {
+        return anthropic_bad_block(c, p, "a source of the type base64, url or text", "source");
+    }
+    return p->kind == CONV_IMAGE ? conv_check_image(c, p) : 0;
+}
+
+static int anthropic_read_thinking(struct conv *c, struct conv_part *p, yyjson_val *b)
+{
+    yyjson_val *data = yyjson_obj_get(b, "data");
+
+    (void)c;
+    p->hidden = yyjson_is_str(data);
+    p->text = json_slice(yyjson_obj_get(b, "thinking"));
+    p->sign = json_slice(p->hidden ? data : yyjson_obj_get(b, "signature"));
+    p->maker = anthropic_sign_of(&p->sign);
+    return 0;
+}
+
+static int anthropic_read_call(struct conv *c, struct conv_part *p, yyjson_val *b)
+{
+    yyjson_val *input = yyjson_obj_get(b, "input");
+
+    p->id = json_slice(yyjson_obj_get(b, "id"));
+    p->tool = json_slice(yyjson_obj_get(b, "name"));
+    if (p->id.n == 0 || p->tool.n == 0) {
+        return anthropic_bad_block(c, p, "the call's id, beside its name", "id");
+    }
+    if (input != NULL && !yyjson_is_obj(input)) {
+        return anthropic_bad_block(c, p, "an object", "input");
+    }
+    p->args = input != NULL ? conv_json(c, input) : SLICE("{}");
+    return 0;
+}
+
+static int anthropic_read_result(struct conv *c, struct conv_part *p, yyjson_val *b)
+{
+    yyjson_val *content = yyjson_obj_get(b, "content");
+
+    p->id = json_slice(yyjson_obj_get(b, "tool_use_id"));
+    p->failed = yyjson_is_true(yyjson_obj_get(b, "is_error"));
+    if (p->id.n == 0) {
+        return anthropic_bad_block(c, p, "the id of the call that it answers", "tool_use_id");
+    }
+    return content == NULL || yyjson_is_null(content) ? 0
+                                                      : anthropic_read_blocks(c, NULL, p, content);
+}
+
+static const struct anthropic_block {
+    const char *type;
+    enum conv_kind kind;
+    int (*read)(struct conv *c, struct conv_part *p, yyjson_val *b);
+} anthropic_blocks[] = {
+    {"text", CONV_TEXT, anthropic_read_text},
+    {"image", CONV_IMAGE, anthropic_read_source},
+    {"document", CONV_FILE, anthropic_read_source},
+    {"thinking", CONV_THINKING, anthropic_read_thinking},
+    {"redacted_thinking", CONV_THINKING, anthropic_read_thinking},
+    {"tool_use", CONV_CALL, anthropic_read_call},
+    {"tool_result", CONV_RESULT, anthropic_read_result},
+};
+
+static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv_part *within,
+                                yyjson_val *b, size_t at)
+{
+    struct slice type = json_slice(yyjson_obj_get(b, "type"));
+    yyjson_val *mark = yyjson_obj_get(b, "cache_control");
+    struct conv_part *p;
+
+    for (size_t i = 0; i < sizeof anthropic_blocks / sizeof anthropic_blocks[0]; i++) {
+        const struct anthropic_block *row = &anthropic_blocks[i];
+        if (!slice_eq(type, slice_str(row->type)) ||
+            (within != NULL && row->kind > CONV_FILE)) { /* No results within results. */
+            continue;
+        }
+        p = within != NULL ? conv_add_within(c, within, row->kind) : conv_add(c, t, row->kind);
+        p->at = within != NULL ? within->at : (unsigned)at;
+        p->mark = yyjson_is_obj(mark);
+        p->mark_long = slice_eq(json_slice(yyjson_obj_get(mark, "ttl")), SLICE("1h"));
+        return row->read(c, p, b);
+    }
+    if (t != NULL && t->role == CONV_ASSISTANT &&
+        (slice_eq(type, SLICE("server_tool_use")) || slice_ends(type, SLICE("_tool_result")))) {
+        conv_ignore(c, "server_tool_use"); /* What it found is told in the text behind it. */
+        return 0;
+    }
+    if (type.n > 0) { /* Tools that Anthropic runs, and the like. */
+        char name[96];
+        (void)snprintf(name, sizeof name, "messages[%u].content[%zu]",
+                       within != NULL ? within->turn_at : t->at, at);
+        return conv_refuse(c, name, "only Anthropic's models know blocks of this type");
+    }
+    return conv_bad(c, "the type of the block", "messages[%u].content[%zu].type",
+                    within != NULL ? within->turn_at : t->at, at);
+}
+
+static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct conv_part *within,
+                                 yyjson_val *blocks)
+{
+    yyjson_val *b;
+    size_t i, n;
+    int rv = 0;
+
+    if (yyjson_is_str(blocks)) {
+        struct conv_part *p =
+            within != NULL ? conv_add_within(c, within, CONV_TEXT) : conv_add(c, t, CONV_TEXT);
+        p->text = json_slice(blocks);
+        return 0;
+    }
+    if (!yyjson_is_arr(blocks)) {
+        return conv_bad(c, "a string or a list of blocks", "messages[%u].content",
+                        within != NULL ? within->turn_at : t->at);
+    }
+    yyjson_arr_foreach(blocks, i, n, b)
+    {
+        rv = rv != 0 ? rv : anthropic_read_block(c, t, within, b, i);
+    }
+    return rv;
+}
+
+int anthropic_read_system(struct conv *c, yyjson_val *system)
+{
+    return anthropic_read_blocks(c, conv_add_turn(c, CONV_SYSTEM, 0), NULL, system);
+}
+
+int anthropic_read_messages(struct conv *c, yyjson_val *messages)
+{
+    yyjson_val *m;
+    size_t i, n;
+    int rv = 0;
+
+    if (yyjson_arr_size(messages) == 0) {
+        return conv_bad(c, "a list of at least one message", "messages");
+    }
+    yyjson_arr_foreach(messages, i, n, m)
+    {
+        struct slice role = json_slice(yyjson_obj_get(m, "role"));
+        enum conv_role r = slice_eq(role, SLICE("assistant")) ? CONV_ASSISTANT
+                           : slice_eq(role, SLICE("system"))  ? CONV_SYSTEM
+                                                              : CONV_USER;
+        if (r == CONV_USER && !slice_eq(role, SLICE("user"))) {
+            return conv_bad(c, "user or assistant", "messages[%zu].role", i);
+        }
+        rv = rv != 0 ? rv
+                     : anthropic_read_blocks(c, conv_add_turn(c, r, i), NULL,
+                                             yyjson_obj_get(m, "content"));
+    }
+    return rv;
+}

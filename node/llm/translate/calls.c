@@ -1,0 +1,146 @@
+/* Calls of tools that other models have made: each is paired with its result, and has an id that
+ * the provider takes. Some models count their calls anew in each answer, or write ids such as
+ * "functions.weather:0"; others refuse both. */
+#include "node/llm/translate/format.h"
+
+static const struct calls_rule {
+    size_t id_max;   /* 0: of any length. */
+    bool plain;      /* Letters, digits, _ and - alone. */
+    bool of_vendors; /* A server of one's own may need its ids back as it made them. */
+} calls_rules[DIALECT_N_] = {[DIALECT_OPENAI] = {40, false, true},
+                             [DIALECT_RESPONSES] = {64, false, true},
+                             [DIALECT_ANTHROPIC] = {0, true, false},
+                             [DIALECT_BEDROCK] = {64, true, false}};
+
+/* The calls to which the client gave one id, in their order. */
+struct calls_slot {
+    struct slice id;
+    struct conv_part *waiting, *last; /* The first without a result; the newest. */
+};
+
+struct calls {
+    struct conv *c;
+    struct calls_rule rule;
+    struct calls_slot *slots; /* Four for each call: it takes two at most. */
+    size_t n_slots;
+    unsigned n_made;
+};
+
+/* Its id is "" while it is free. */
+static struct calls_slot *calls_find(const struct calls *all, struct slice id)
+{
+    size_t at = slice_hash(id, 7) % all->n_slots;
+
+    while (all->slots[at].id.n > 0 && !slice_eq(all->slots[at].id, id)) {
+        at = (at + 1) % all->n_slots;
+    }
+    return &all->slots[at];
+}
+
+static bool calls_is_taken(const struct calls_rule *rule, struct slice id)
+{
+    for (size_t i = 0; i < id.n && rule->plain; i++) {
+        char ch = id.p[i];
+        if ((ch < 'a' || ch > 'z') && (ch < 'A' || ch > 'Z') && (ch < '0' || ch > '9') &&
+            ch != '_' && ch != '-') {
+            return false;
+        }
+    }
+    return rule->id_max == 0 || id.n <= rule->id_max;
+}
+
+/* It hangs only on what was said before, so that a provider finds the next turn in its cache. */
+static struct slice calls_make_id(struct calls *all)
+{
+    struct calls_slot *slot;
+    struct slice id;
+
+    do {
+        id = slice_str(arena_printf(all->c->arena, "call_quorate_%u", all->n_made++));
+        slot = calls_find(all, id);
+    } while (slot->id.n > 0);
+    slot->id = id;
+    return id;
+}
+
+static void calls_call(struct calls *all, struct conv_part *p)
+{
+    struct calls_slot *slot = calls_find(all, p->id);
+    bool seen = slot->id.n > 0;
+
+    slot->id = p->id;
+    if (slot->waiting == NULL) {
+        slot->waiting = p;
+    } else {
+        slot->last->twin = p;
+    }
+    slot->last = p;
+    if (seen || !calls_is_taken(&all->rule, p->id)) {
+        p->id = calls_make_id(all);
+    }
+}
+
+/* One without a call stays as it is: conv_settle() refuses it. */
+static void calls_result(const struct calls *all, struct conv_part *p)
+{
+    struct calls_slot *slot = calls_find(all, p->id);
+    struct conv_part *call = slot->waiting;
+
+    if (call != NULL) {
+        slot->waiting = call->twin;
+        call->pair = p;
+        p->pair = call;
+        p->id = call->id;
+    } else if (slot->last != NULL) {
+        p->id = slot->last->id;
+    }
+}
+
+void conv_pair_calls(struct conv *c, const struct translate_to *to)
+{
+    struct calls all = {.c = c, .rule = calls_rules[to->dialect]};
+
+    for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            all.n_slots += p->kind == CONV_CALL ? 4 : 0;
+        }
+    }
+    if (all.n_slots == 0) {
+        return;
+    }
+    if (all.rule.of_vendors && to->tools_max == 0) {
+        all.rule.id_max = 0;
+    }
+    all.slots = arena_zalloc(c->arena, all.n_slots * sizeof *all.slots);
+    for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            if (p->kind == CONV_CALL && p->id.n > 0) {
+                calls_call(&all, p);
+            } else if (p->kind == CONV_RESULT) {
+                calls_result(&all, p);
+            }
+        }
+    }
+}
+
+void conv_order_results(struct conv *c)
+{
+    for (struct conv_turn *t = c->turns; t != NULL && t->next != NULL; t = t->next) {
+        struct conv_part **at = &t->next->parts;
+        while (*at != NULL) {
+            if ((*at)->kind == CONV_RESULT && (*at)->pair != NULL) {
+                *at = (*at)->next;
+            } else {
+                at = &(*at)->next;
+            }
+        }
+        at = &t->next->parts;
+        for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            if (p->kind == CONV_CALL && p->pair != NULL) {
+                p->pair->next = *at;
+                *at = p->pair;
+                at = &p->pair->next;
+            }
+        }
+    }
+}

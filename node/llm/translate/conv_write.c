@@ -1,0 +1,409 @@
+/* What writers of all dialects share: the order of turns, what cannot be said, JSON as it was. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crypto.h"
+#include "base/mem.h"
+#include "node/llm/translate/conv.h"
+
+#define CONV_FILE_TEXT_MAX (8u << 20)
+
+/* --- what cannot be said --- */
+
+/* "seed" in "seed, logit_bias". */
+static bool conv_is_ignored(const struct conv *c, struct slice field)
+{
+    struct slice rest = slice_str(c->ignored), name;
+
+    while (scan_token(&rest, ',', sizeof c->ignored, &name) == 0) {
+        if (slice_eq(slice_trim(name), field)) {
+            return true;
+        }
+    }
+    return slice_eq(slice_trim(rest), field);
+}
+
+/* It goes into a header. */
+static bool conv_is_name(struct slice field)
+{
+    for (size_t i = 0; i < field.n; i++) {
+        char c = field.p[i];
+        if ((c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') &&
+            strchr("_-.[]", c) == NULL) {
+            return false;
+        }
+    }
+    return field.n > 0;
+}
+
+void conv_ignore(struct conv *c, const char *field)
+{
+    size_t n = strlen(c->ignored);
+    struct slice name = conv_is_name(slice_str(field)) ? slice_str(field) : SLICE("other");
+
+    if (!conv_is_ignored(c, name) && n + name.n + 3 < sizeof c->ignored) {
+        (void)snprintf(c->ignored + n, sizeof c->ignored - n, "%s%.*s", n > 0 ? ", " : "",
+                       SLICE_FMT(name));
+    }
+}
+
+int conv_refuse(struct conv *c, const char *field, const char *why)
+{
+    if (c->lenient) {
+        conv_ignore(c, field);
+        return 0;
+    }
+    if (c->error.text[0] == 0) {
+        c->unsupported = true;
+        c->param = arena_strdup(c->arena, slice_str(field));
+        errmsg_set(&c->error, "`%s` cannot be used with this model: %s.", field, why);
+    }
+    return Q_EINVAL;
+}
+
+int conv_refuse_part(struct conv *c, const struct conv_part *p, const char *why)
+{
+    char name[96];
+
+    (void)snprintf(name, sizeof name, "%s[%u].%s[%u]", c->turns_name, p->turn_at, c->parts_name,
+                   p->at);
+    return conv_refuse(c, name, why);
+}
+
+int conv_refuse_search(struct conv *c)
+{
+    return c->search.field != NULL ? conv_refuse(c, c->search.field, "it does not search the web")
+                                   : 0;
+}
+
+/* --- order --- */
+
+static bool conv_is_blank(const struct conv_part *p)
+{
+    return (p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) && slice_trim(p->text).n == 0;
+}
+
+/* The blank texts from @first on go before the text of @next, which follows them. */
+static void conv_keep_blank(struct conv *c, const struct conv_part *first, struct conv_part *next)
+{
+    size_t n = 0;
+    char *text;
+
+    for (const struct conv_part *p = first; p != next->next; p = p->next) {
+        n += p->text.n;
+    }
+    text = arena_alloc(c->arena, n);
+    n = 0;
+    for (const struct conv_part *p = first; p != next->next; p = p->next) {
+        if (p->text.n > 0) {
+            memcpy(text + n, p->text.p, p->text.n);
+            n += p->text.n;
+        }
+    }
+    next->text = slice_of(text, n);
+}
+
+/* Providers refuse a blank text; but between two others it is what keeps their words apart. */
+static void conv_drop_blank(struct conv *c, struct conv_part **at)
+{
+    bool after_text = false;
+
+    while (*at != NULL) {
+        struct conv_part *p = *at;
+        while (p != NULL && conv_is_blank(p)) {
+            p = p->next;
+        }
+        if (p != *at && p != NULL && p->kind == CONV_TEXT && after_text) {
+            conv_keep_blank(c, *at, p);
+        }
+        *at = p;
+        if (p != NULL) {
+            conv_drop_blank(c, &p->parts); /* Of a result; it has no results within. */
+            after_text = p->kind == CONV_TEXT;
+            at = &p->next;
+        }
+    }
+}
+
+/* Results answer the calls of the turn before: strict dialects want them first. */
+static void conv_results_first(struct conv_turn *t)
+{
+    struct conv_part *rest = NULL, **results = &t->parts, **others = &rest;
+
+    for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind == CONV_RESULT) {
+            *results = p;
+            results = &p->next;
+        } else {
+            *others = p;
+            others = &p->next;
+        }
+    }
+    *others = NULL;
+    *results = rest;
+}
+
+/* Gives the new end of a list of parts whose end is @end, or behind it. */
+static struct conv_part **conv_join(struct conv_part **end, struct conv_part *more)
+{
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    *end = more;
+    return end;
+}
+
+/* Google's SDKs give back each piece of a stream as a turn of its own, also one that is a space. */
+static void conv_join_pieces(struct conv_turn *t)
+{
+    struct conv_part **end = &t->parts;
+
+    while (t->role == CONV_ASSISTANT && t->next != NULL && t->next->role == CONV_ASSISTANT) {
+        end = conv_join(end, t->next->parts);
+        t->next = t->next->next;
+    }
+}
+
+const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_part *from,
+                                  enum conv_kind kind, struct slice id)
+{
+    for (int round = 0; round < 2; round++) {
+        for (const struct conv_part *p = round == 0 ? from : t->parts; p != NULL; p = p->next) {
+            if (p->kind == kind && slice_eq(p->id, id)) {
+                return p;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Each call of @t is answered in the next turn, by nothing else. */
+static int conv_check_calls(struct conv *c, const struct conv_turn *t)
+{
+    static const struct conv_turn nothing;
+    const struct conv_turn *next = t != NULL ? t->next : c->turns;
+    const struct conv_part *at, *found;
+
+    t = t != NULL ? t : &nothing;
+    next = next != NULL ? next : &nothing;
+    at = next->parts;
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind != CONV_CALL) {
+            continue;
+        }
+        found = conv_find(next, at, CONV_RESULT, p->id);
+        if (found == NULL) {
+            return conv_bad(c, "followed by the result of each of its tool calls", "%s[%u]",
+                            c->turns_name, p->turn_at);
+        }
+        at = found->next;
+    }
+    at = t->parts;
+    for (const struct conv_part *p = next->parts; p != NULL; p = p->next) {
+        if (p->kind != CONV_RESULT) {
+            continue;
+        }
+        found = conv_find(t, at, CONV_CALL, p->id);
+        if (found == NULL) {
+            return conv_bad(c, "the result of a tool call in the assistant's message before it",
+                            "%s[%u]", c->turns_name, p->turn_at);
+        }
+        at = found->next;
+    }
+    return 0;
+}
+
+void conv_keep_thoughts(struct conv *c, enum conv_maker maker)
+{
+    for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        struct conv_part **at = &t->parts;
+        while (*at != NULL) {
+            struct conv_part *p = *at;
+            if (p->maker != maker) {
+                p->sign = SLICE("");
+            }
+            if (p->kind == CONV_THINKING && p->sign.n == 0) {
+                *at = p->next;
+            } else {
+                at = &p->next;
+            }
+        }
+    }
+}
+
+int conv_settle(struct conv *c, bool late_system)
+{
+    struct conv_turn *prev = NULL, **at = &c->turns;
+    struct conv_part **end = NULL; /* Among those of @prev. */
+    int rv = 0;
+
+    for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        conv_join_pieces(t);
+        conv_drop_blank(c, &t->parts);
+        if (t->role == CONV_SYSTEM && !late_system && prev != NULL && prev->role != CONV_SYSTEM) {
+            t->role = CONV_USER;
+        }
+        if (t->parts == NULL && t->role == CONV_USER) {
+            return conv_bad(c, "not empty", "%s[%u].%s", c->turns_name, t->at, c->parts_name);
+        }
+        if (t->parts == NULL) {
+            continue;
+        }
+        if (prev != NULL && prev->role == t->role) {
+            end = conv_join(end, t->parts);
+            continue;
+        }
+        *at = t;
+        at = &t->next;
+        prev = t;
+        end = &t->parts;
+    }
+    *at = NULL;
+    for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        if (t->role == CONV_USER) {
+            conv_results_first(t);
+        }
+    }
+    rv = conv_check_calls(c, NULL);
+    for (struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
+        rv = conv_check_calls(c, t);
+    }
+    return rv;
+}
+
+/* --- media --- */
+
+/* By its first bytes; "" it is no picture that models take. */
+static struct slice conv_image_kind(struct slice base64)
+{
+    struct slice kind = SLICE(""), head;
+    struct buf b;
+
+    buf_init(&b, 64);
+    if (base64.n >= 16 && base64_decode(slice_of(base64.p, 16), &b) == 0) {
+        head = buf_slice(&b);
+        if (slice_starts(head, SLICE("\x89PNG\r\n\x1a\n"))) {
+            kind = SLICE("image/png");
+        } else if (slice_starts(head, SLICE("\xff\xd8\xff"))) {
+            kind = SLICE("image/jpeg");
+        } else if (slice_starts(head, SLICE("GIF8"))) {
+            kind = SLICE("image/gif");
+        } else if (slice_starts(head, SLICE("RIFF")) && head.n >= 12 &&
+                   memcmp(head.p + 8, "WEBP", 4) == 0) {
+            kind = SLICE("image/webp");
+        }
+    }
+    buf_deinit(&b);
+    return kind;
+}
+
+int conv_check_image(struct conv *c, struct conv_part *p)
+{
+    struct slice kind;
+
+    if (p->data.n == 0) {
+        return 0;
+    }
+    kind = conv_image_kind(p->data);
+    if (kind.n == 0) {
+        return conv_bad(c, "a picture in base64: PNG, JPEG, GIF or WebP", "%s[%u].%s[%u]",
+                        c->turns_name, p->turn_at, c->parts_name, p->at);
+    }
+    p->mime = kind; /* Clients are often wrong about it, and providers refuse that. */
+    return 0;
+}
+
+void conv_add_texts(struct buf *b, const struct conv_part *p)
+{
+    const char *between = "";
+
+    for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
+        if (q->kind == CONV_TEXT || q->kind == CONV_REFUSAL) {
+            buf_add_str(b, between);
+            buf_add_slice(b, q->text);
+            between = "\n";
+        }
+    }
+}
+
+struct slice conv_file_text(const struct conv *c, const struct conv_part *p)
+{
+    struct slice text = p->text;
+    struct buf b;
+
+    if (text.n > 0) {
+        return text;
+    }
+    buf_init(&b, CONV_FILE_TEXT_MAX);
+    conv_add_texts(&b, p);
+    if (slice_starts(p->mime, SLICE("text/")) && base64_decode(p->data, &b) != 0) {
+        buf_clear(&b);
+    }
+    text = arena_slice(c->arena, buf_slice(&b));
+    buf_deinit(&b);
+    return text;
+}
+
+/* --- JSON --- */
+
+void conv_write(struct jsonw *w, const char *key, yyjson_val *v)
+{
+    size_t n = 0;
+    char *text = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+
+    jsonw_key(w, key);
+    jsonw_raw(w, text != NULL ? slice_of(text, n) : SLICE("null"));
+    mem_free(text);
+}
+
+void conv_write_place(const struct conv *c, struct jsonw *w)
+{
+    static const char *const names[] = {"city", "region", "country", "timezone"};
+
+    if (yyjson_is_obj(c->search.place)) {
+        jsonw_key(w, "user_location");
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", "approximate");
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            yyjson_val *v = yyjson_obj_get(c->search.place, names[i]);
+            if (yyjson_is_str(v)) {
+                jsonw_kslice(w, names[i], json_slice(v));
+            }
+        }
+        jsonw_obj_end(w);
+    }
+}
+
+void conv_write_number(struct jsonw *w, const char *key, struct slice text)
+{
+    if (text.n > 0) {
+        jsonw_key(w, key);
+        jsonw_raw(w, text);
+    }
+}
+
+void conv_write_schema(struct jsonw *w, const char *key, yyjson_val *schema)
+{
+    if (yyjson_is_obj(schema) && yyjson_obj_size(schema) > 0) {
+        conv_write(w, key, schema);
+        return;
+    }
+    jsonw_key(w, key);
+    jsonw_raw(w, SLICE("{\"type\":\"object\",\"properties\":{}}"));
+}
+
+void conv_write_args(struct jsonw *w, const char *key, struct slice text)
+{
+    yyjson_doc *doc = NULL;
+    bool good = json_parse_loose(text, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+
+    yyjson_doc_free(doc);
+    jsonw_key(w, key);
+    if (good) {
+        jsonw_raw(w, text);
+        return;
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "_raw", text);
+    jsonw_obj_end(w);
+}

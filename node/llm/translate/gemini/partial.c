@@ -1,0 +1,197 @@
+/* Arguments of a call that come in pieces, each with its place:
+ *
+ *   {"name": "weather", "willContinue": true}
+ *   {"partialArgs": [{"jsonPath": "$.city", "stringValue": "Be", "willContinue": true}], ...}
+ *   {"partialArgs": [{"jsonPath": "$.city", "stringValue": "rn"}], "willContinue": true}
+ *   {}
+ *
+ * They go on when the call is whole. */
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/llm/translate/gemini/gemini.h"
+
+#define PARTIAL_PIECES_MAX 4096 /* Of a call, each at another place. */
+
+struct gemini_piece {
+    struct gemini_piece *next; /* The one before it. */
+    struct slice path;
+    struct slice text; /* Of a string, or some of it; else a value in JSON. */
+    bool string;
+    bool more; /* It goes on from the one before. */
+};
+
+/* --- hearing --- */
+
+static struct slice partial_value(yyjson_val *arg)
+{
+    yyjson_val *number = yyjson_obj_get(arg, "numberValue");
+    yyjson_val *flag = yyjson_obj_get(arg, "boolValue");
+
+    if (yyjson_is_raw(number)) {
+        return slice_of(yyjson_get_raw(number), yyjson_get_len(number));
+    }
+    return yyjson_is_true(flag)    ? SLICE("true")
+           : yyjson_is_false(flag) ? SLICE("false")
+                                   : SLICE("null");
+}
+
+static void partial_add(struct translate *t, struct saying *c, yyjson_val *arg)
+{
+    struct slice path = json_slice(yyjson_obj_get(arg, "jsonPath"));
+    yyjson_val *string = yyjson_obj_get(arg, "stringValue");
+    bool more =
+        string != NULL && c->pieces != NULL && c->pieces->string && slice_eq(c->pieces->path, path);
+    struct gemini_piece *p;
+
+    if (!more && ++c->n_pieces > PARTIAL_PIECES_MAX) {
+        return;
+    }
+    p = arena_zalloc(t->arena, sizeof *p);
+    p->more = more;
+    p->string = string != NULL;
+    p->path = more ? c->pieces->path : arena_slice(t->arena, path);
+    p->text = arena_slice(t->arena, string != NULL ? json_slice(string) : partial_value(arg));
+    p->next = c->pieces;
+    c->pieces = p;
+}
+
+/* --- putting them together --- */
+
+/* The first step of "$.city", ".a[0]" or "['a']"; "" and -1: there is none. */
+struct partial_step {
+    struct slice name;
+    int64_t index;
+};
+static struct partial_step partial_next(struct slice *path)
+{
+    struct partial_step s = {SLICE(""), -1};
+    size_t from = 0, end;
+    uint64_t n;
+
+    if (path->n > 0 && path->p[0] == '$') {
+        *path = slice_of(path->p + 1, path->n - 1);
+    }
+    if (path->n < 2) {
+        return s;
+    }
+    if (path->p[0] == '[') {
+        end = slice_find(*path, ']');
+        s.name = slice_of(path->p + 1, end > 0 ? end - 1 : 0);
+        if (scan_u64(s.name, PARTIAL_PIECES_MAX, &n) == 0) {
+            s.index = (int64_t)n;
+            s.name = SLICE("");
+        } else if (s.name.n >= 2) { /* In quotes. */
+            s.name = slice_of(s.name.p + 1, s.name.n - 2);
+        }
+        from = end < path->n ? end + 1 : end;
+    } else {
+        for (end = 1; end < path->n && path->p[end] != '.' && path->p[end] != '['; end++) {
+        }
+        s.name = slice_of(path->p + 1, end - 1);
+        from = end;
+    }
+    *path = slice_of(path->p + from, path->n - from);
+    return s;
+}
+
+static void partial_put(yyjson_mut_doc *doc, yyjson_mut_val *at, const struct partial_step *s,
+                        yyjson_mut_val *v)
+{
+    if (yyjson_mut_is_arr(at)) {
+        (void)yyjson_mut_arr_append(at, v);
+    } else {
+        (void)yyjson_mut_obj_add(at, yyjson_mut_strncpy(doc, s->name.p, s->name.n), v);
+    }
+}
+
+static void partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *v)
+{
+    yyjson_mut_val *at = yyjson_mut_doc_get_root(doc), *child;
+    struct partial_step s = partial_next(&path), next;
+
+    for (int depth = 0; depth < 64 && (s.name.n > 0 || s.index >= 0); depth++) {
+        next = partial_next(&path);
+        if (next.name.n == 0 && next.index < 0) {
+            partial_put(doc, at, &s, v);
+            return;
+        }
+        child = yyjson_mut_is_arr(at) ? yyjson_mut_arr_get(at, (size_t)(s.index > 0 ? s.index : 0))
+                                      : yyjson_mut_obj_getn(at, s.name.p, s.name.n);
+        if (child == NULL) {
+            child = next.index >= 0 ? yyjson_mut_arr(doc) : yyjson_mut_obj(doc);
+            partial_put(doc, at, &s, child);
+        }
+        at = child;
+        s = next;
+    }
+}
+
+/* The value that begins with @p; gives the next one. */
+static const struct gemini_piece *partial_whole(yyjson_mut_doc *doc, const struct gemini_piece *p)
+{
+    const struct gemini_piece *first = p;
+    yyjson_mut_val *v;
+    struct buf b;
+
+    buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
+    do {
+        buf_add_slice(&b, p->text);
+        p = p->next;
+    } while (p != NULL && p->more);
+    v = first->string ? yyjson_mut_strncpy(doc, b.n > 0 ? b.p : "", b.n)
+                      : yyjson_mut_rawncpy(doc, b.p, b.n);
+    partial_set(doc, first->path, v);
+    buf_deinit(&b);
+    return p;
+}
+
+static void partial_tell(struct translate *t, unsigned choice, struct gemini_piece *last)
+{
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    struct gemini_piece *first = NULL, *next;
+    size_t n = 0;
+    char *text;
+
+    for (; last != NULL; last = next) { /* They were added at the front. */
+        next = last->next;
+        last->next = first;
+        first = last;
+    }
+    yyjson_mut_doc_set_root(doc, yyjson_mut_obj(doc));
+    for (const struct gemini_piece *p = first; p != NULL;) {
+        p = partial_whole(doc, p);
+    }
+    text = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+    say_args(t, choice, slice_of(text, text != NULL ? n : 0));
+    mem_free(text);
+    yyjson_mut_doc_free(doc);
+}
+
+bool gemini_hear_partial(struct translate *t, unsigned choice, yyjson_val *call)
+{
+    struct saying *c = choice < CONV_CHOICES_MAX ? &t->choices[choice] : NULL;
+    bool more = yyjson_is_true(yyjson_obj_get(call, "willContinue"));
+    yyjson_val *arg;
+    size_t i, n;
+
+    if (c == NULL || (!more && !c->partial)) {
+        return false;
+    }
+    if (!c->partial) {
+        say_call(t, choice, 0, json_slice(yyjson_obj_get(call, "id")),
+                 json_slice(yyjson_obj_get(call, "name")));
+        c->partial = true;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(call, "partialArgs"), i, n, arg)
+    {
+        partial_add(t, c, arg);
+    }
+    if (!more) {
+        partial_tell(t, choice, c->pieces);
+        say_close(t, choice);
+        c->pieces = NULL;
+        c->n_pieces = 0;
+        c->partial = false;
+    }
+    return true;
+}

@@ -1,0 +1,310 @@
+/* `messages` for a provider, from a conversation of any dialect. */
+#include "node/llm/translate/openai/openai.h"
+
+#define MESSAGE_BYTES_MAX (64u << 20)
+
+static void openai_write_url(struct jsonw *w, const char *key, const struct conv_part *p)
+{
+    struct buf b;
+
+    if (p->data.n == 0) {
+        jsonw_kslice(w, key, p->url);
+        return;
+    }
+    buf_init(&b, MESSAGE_BYTES_MAX);
+    buf_printf(&b, "data:%.*s;base64,", SLICE_FMT(p->mime));
+    buf_add_slice(&b, p->data);
+    jsonw_kslice(w, key, buf_slice(&b));
+    buf_deinit(&b);
+}
+
+static void openai_write_text(struct jsonw *w, struct slice text)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "text");
+    jsonw_kslice(w, "text", text);
+    jsonw_obj_end(w);
+}
+
+static void openai_write_image(struct jsonw *w, const struct conv_part *p)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "image_url");
+    jsonw_key(w, "image_url");
+    jsonw_obj(w);
+    openai_write_url(w, "url", p);
+    if (p->detail.n > 0) {
+        jsonw_kslice(w, "detail", p->detail);
+    }
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+}
+
+static int openai_write_file(struct conv *c, struct jsonw *w, const struct conv_part *p)
+{
+    struct slice text = conv_file_text(c, p);
+
+    if (text.n > 0) {
+        openai_write_text(w, text);
+        return 0;
+    }
+    if (p->data.n == 0) {
+        return conv_refuse_part(c, p, "it takes documents only with their bytes");
+    }
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "file");
+    jsonw_key(w, "file");
+    jsonw_obj(w);
+    jsonw_kslice(w, "filename", p->name.n > 0 ? p->name : SLICE("document.pdf"));
+    openai_write_url(w, "file_data", p);
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+    return 0;
+}
+
+static int openai_write_audio(struct conv *c, struct jsonw *w, const struct conv_part *p)
+{
+    bool mp3 = slice_eq(p->mime, SLICE("audio/mpeg")) || slice_eq(p->mime, SLICE("audio/mp3"));
+    bool wav = slice_search(p->mime, SLICE("wav")) < p->mime.n; /* audio/x-wav, audio/wave */
+
+    if (p->data.n == 0 || (!mp3 && !wav)) {
+        return conv_refuse_part(c, p, "it takes sound only as WAV or MP3, with its bytes");
+    }
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "input_audio");
+    jsonw_key(w, "input_audio");
+    jsonw_obj(w);
+    jsonw_kslice(w, "data", p->data);
+    jsonw_kstr(w, "format", mp3 ? "mp3" : "wav");
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+    return 0;
+}
+
+static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_part *p)
+{
+    switch (p->kind) {
+    case CONV_TEXT:
+    case CONV_REFUSAL:
+        openai_write_text(w, p->text);
+        return 0;
+    case CONV_IMAGE:
+        openai_write_image(w, p);
+        return 0;
+    case CONV_FILE:
+        return openai_write_file(c, w, p);
+    case CONV_AUDIO:
+        return openai_write_audio(c, w, p);
+    case CONV_THINKING:
+    case CONV_CALL:
+    case CONV_RESULT:
+        break;
+    }
+    return 0;
+}
+
+/* --- results of tools: messages of their own, which hold text alone --- */
+
+static void openai_join_text(struct buf *b, const struct conv_part *p)
+{
+    for (; p != NULL; p = p->next) {
+        if (p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) {
+            buf_add_slice(b, p->text);
+        }
+    }
+}
+
+static void openai_write_result(struct jsonw *w, const struct conv_part *p)
+{
+    struct buf b;
+
+    buf_init(&b, MESSAGE_BYTES_MAX);
+    buf_add_str(&b, p->failed ? "Error: " : "");
+    conv_add_texts(&b, p);
+    jsonw_obj(w);
+    jsonw_kstr(w, "role", "tool");
+    jsonw_kslice(w, "tool_call_id", p->id);
+    jsonw_kslice(w, "content", buf_slice(&b));
+    jsonw_obj_end(w);
+    buf_deinit(&b);
+}
+
+/* Pictures and files of a result are shown by the user, behind it. */
+static int openai_write_shown(struct conv *c, struct jsonw *w, const struct conv_part *result)
+{
+    int rv = 0;
+
+    for (const struct conv_part *p = result->parts; p != NULL && rv == 0; p = p->next) {
+        rv = p->kind != CONV_TEXT && p->kind != CONV_REFUSAL ? openai_write_part(c, w, p) : 0;
+    }
+    return rv;
+}
+
+static bool openai_says_more(const struct conv_turn *t)
+{
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
+            if (q->kind != CONV_TEXT) {
+                return true;
+            }
+        }
+        if (p->kind != CONV_RESULT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- turns --- */
+
+static int openai_write_user(struct conv *c, struct jsonw *w, const struct conv_turn *t)
+{
+    const struct conv_part *only = t->parts;
+    int rv = 0;
+
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind == CONV_RESULT) {
+            openai_write_result(w, p);
+        }
+    }
+    if (!openai_says_more(t)) {
+        return 0;
+    }
+    jsonw_obj(w);
+    jsonw_kstr(w, "role", t->role == CONV_SYSTEM ? "system" : "user");
+    if (only->next == NULL && only->kind == CONV_TEXT) {
+        jsonw_kslice(w, "content", only->text);
+        jsonw_obj_end(w);
+        return 0;
+    }
+    jsonw_key(w, "content");
+    jsonw_arr(w);
+    for (const struct conv_part *p = t->parts; p != NULL && rv == 0; p = p->next) {
+        rv = p->kind == CONV_RESULT ? openai_write_shown(c, w, p) : openai_write_part(c, w, p);
+    }
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    return rv;
+}
+
+/* {"input": "..."}, for a tool that takes plain text and is told of as a function. */
+static void openai_write_text_args(struct jsonw *w, struct slice text)
+{
+    struct jsonw args;
+    struct buf b;
+
+    buf_init(&b, MESSAGE_BYTES_MAX);
+    jsonw_init(&args, &b);
+    jsonw_obj(&args);
+    jsonw_kslice(&args, "input", text);
+    jsonw_obj_end(&args);
+    jsonw_kslice(w, "arguments", buf_slice(&b));
+    buf_deinit(&b);
+}
+
+static void openai_write_call(const struct translate_to *to, struct jsonw *w,
+                              const struct conv_part *p)
+{
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", p->id);
+    jsonw_kstr(w, "type", "function");
+    jsonw_key(w, "function");
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", p->tool);
+    if (p->custom) {
+        openai_write_text_args(w, p->args);
+    } else {
+        jsonw_kslice(w, "arguments", p->args);
+    }
+    jsonw_obj_end(w);
+    if (p->maker == CONV_MAKER_GOOGLE && p->sign.n > 0 && !to->no_signs) {
+        /* Google's own way to OpenAI's form. */
+        jsonw_key(w, "extra_content");
+        jsonw_obj(w);
+        jsonw_key(w, "google");
+        jsonw_obj(w);
+        jsonw_kslice(w, "thought_signature", p->sign);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+    jsonw_obj_end(w);
+}
+
+static void openai_write_kept(struct jsonw *w, const struct conv_turn *t)
+{
+    struct buf b;
+
+    buf_init(&b, MESSAGE_BYTES_MAX);
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        buf_add_slice(&b, p->kind == CONV_THINKING ? p->text : SLICE(""));
+    }
+    if (b.n > 0) {
+        jsonw_kslice(w, "reasoning_content", buf_slice(&b));
+    }
+    buf_deinit(&b);
+}
+
+static void openai_write_assistant(const struct translate_to *to, struct jsonw *w,
+                                   const struct conv_turn *t)
+{
+    bool calls = false;
+    struct buf b;
+
+    buf_init(&b, MESSAGE_BYTES_MAX);
+    openai_join_text(&b, t->parts);
+    jsonw_obj(w);
+    jsonw_kstr(w, "role", "assistant");
+    if (to->replays) {
+        openai_write_kept(w, t);
+    }
+    jsonw_key(w, "content");
+    if (b.n > 0) {
+        jsonw_slice(w, buf_slice(&b));
+    } else {
+        jsonw_null(w);
+    }
+    buf_deinit(&b);
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind != CONV_CALL) {
+            continue;
+        }
+        if (!calls) {
+            jsonw_key(w, "tool_calls");
+            jsonw_arr(w);
+            calls = true;
+        }
+        openai_write_call(to, w, p);
+    }
+    if (calls) {
+        jsonw_arr_end(w);
+    }
+    jsonw_obj_end(w);
+}
+
+/* An answer that reached its bound while it thought: a message without content is refused. */
+static bool openai_only_thinks(const struct conv_turn *t)
+{
+    const struct conv_part *p = t->parts;
+
+    while (p != NULL && p->kind == CONV_THINKING) {
+        p = p->next;
+    }
+    return p == NULL;
+}
+
+int openai_write_messages(struct conv *c, const struct translate_to *to, struct jsonw *w)
+{
+    int rv = 0;
+
+    jsonw_key(w, "messages");
+    jsonw_arr(w);
+    for (const struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
+        if (t->role != CONV_ASSISTANT) {
+            rv = openai_write_user(c, w, t);
+        } else if (!openai_only_thinks(t)) {
+            openai_write_assistant(to, w, t);
+        }
+    }
+    jsonw_arr_end(w);
+    return rv;
+}

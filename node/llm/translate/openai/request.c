@@ -1,0 +1,355 @@
+/* A chat completion's request: one row a member, each read by a function of its own. */
+#include "node/llm/translate/openai/openai.h"
+
+#define STOPS_MAX 64
+
+/* --- reading --- */
+
+static int openai_read_stream(struct conv *c, yyjson_val *v)
+{
+    c->stream = yyjson_is_true(v);
+    return 0;
+}
+static int openai_read_stream_options(struct conv *c, yyjson_val *v)
+{
+    c->include_usage = yyjson_is_true(yyjson_obj_get(v, "include_usage"));
+    return 0;
+}
+static int openai_read_max(struct conv *c, yyjson_val *v)
+{
+    int64_t max = conv_count(v);
+
+    c->max_output = c->max_output < 0 || (max >= 0 && max < c->max_output) ? max : c->max_output;
+    return max >= 0 ? 0 : conv_bad(c, "a whole number", "max_completion_tokens");
+}
+
+static int openai_number(struct conv *c, yyjson_val *v, const char *name, struct slice *ret)
+{
+    *ret = conv_number(c, v);
+    return ret->n > 0 ? 0 : conv_bad(c, "a number", "%s", name);
+}
+#define OPENAI_NUMBERS(X) \
+    X(temperature)        \
+    X(top_p)              \
+    X(top_k)              \
+    X(frequency_penalty)  \
+    X(presence_penalty)   \
+    X(seed)
+#define X(name)                                                  \
+    static int openai_read_##name(struct conv *c, yyjson_val *v) \
+    {                                                            \
+        return openai_number(c, v, #name, &c->name);             \
+    }
+OPENAI_NUMBERS(X)
+#undef X
+
+static int openai_read_stop(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    c->stops = arena_alloc(c->arena, STOPS_MAX * sizeof *c->stops);
+    if (yyjson_is_str(v)) {
+        c->stops[c->n_stops++] = json_slice(v);
+        return 0;
+    }
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > STOPS_MAX) {
+        return conv_bad(c, "a string or a list of at most 64", "stop");
+    }
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        if (!yyjson_is_str(one)) {
+            return conv_bad(c, "a string", "stop[%zu]", i);
+        }
+        c->stops[c->n_stops++] = json_slice(one);
+    }
+    return 0;
+}
+
+static int openai_read_n(struct conv *c, yyjson_val *v)
+{
+    c->n = conv_count(v);
+    if (c->n < 1) {
+        return conv_bad(c, "a whole number from 1", "n");
+    }
+    if (c->n > CONV_CHOICES_MAX) {
+        c->n = 1;
+        return conv_refuse(c, "n", "it gives at most 8 answers at once");
+    }
+    return 0;
+}
+static int openai_read_logprobs(struct conv *c, yyjson_val *v)
+{
+    c->logprobs = yyjson_is_true(v);
+    return 0;
+}
+static int openai_read_top_logprobs(struct conv *c, yyjson_val *v)
+{
+    c->top_logprobs = conv_count(v);
+    return 0;
+}
+static int openai_read_user(struct conv *c, yyjson_val *v)
+{
+    c->user = c->user.n > 0 ? c->user : json_slice(v);
+    return 0;
+}
+static int openai_read_parallel(struct conv *c, yyjson_val *v)
+{
+    c->one_call = yyjson_is_false(v);
+    return 0;
+}
+static int openai_read_effort(struct conv *c, yyjson_val *v)
+{
+    c->effort = conv_effort_of(json_slice(v));
+    return c->effort != CONV_EFFORT_UNSAID
+               ? 0
+               : conv_bad(c, "none, minimal, low, medium, high, xhigh or max", "reasoning_effort");
+}
+
+/* OpenRouter's: {"effort": "high"} or {"max_tokens": 2000}; {"enabled": false}. */
+static int openai_read_reasoning(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *effort = yyjson_obj_get(v, "effort");
+
+    c->thinking = conv_count(yyjson_obj_get(v, "max_tokens"));
+    if (yyjson_is_false(yyjson_obj_get(v, "enabled"))) {
+        c->effort = CONV_EFFORT_NONE;
+    }
+    return yyjson_is_str(effort) ? openai_read_effort(c, effort) : 0;
+}
+
+/* Anthropic's, as some SDKs pass it on. */
+static int openai_read_thinking(struct conv *c, yyjson_val *v)
+{
+    c->thinking = conv_count(yyjson_obj_get(v, "budget_tokens"));
+    if (slice_eq(json_slice(yyjson_obj_get(v, "type")), SLICE("disabled"))) {
+        c->effort = CONV_EFFORT_NONE;
+    }
+    return 0;
+}
+
+static int openai_read_format(struct conv *c, yyjson_val *v)
+{
+    struct slice type = json_slice(yyjson_obj_get(v, "type"));
+    yyjson_val *schema = yyjson_obj_get(v, "json_schema");
+
+    if (slice_eq(type, SLICE("json_object"))) {
+        c->form = CONV_FORM_JSON;
+    } else if (slice_eq(type, SLICE("json_schema"))) {
+        c->form = CONV_FORM_SCHEMA;
+        c->form_name = json_slice(yyjson_obj_get(schema, "name"));
+        c->form_about = json_slice(yyjson_obj_get(schema, "description"));
+        c->form_schema = yyjson_obj_get(schema, "schema");
+        c->form_strict = yyjson_is_true(yyjson_obj_get(schema, "strict"));
+        if (!yyjson_is_obj(c->form_schema)) {
+            return conv_bad(c, "a JSON Schema", "response_format.json_schema.schema");
+        }
+    } else if (!slice_eq(type, SLICE("text"))) {
+        return conv_bad(c, "text, json_object or json_schema", "response_format.type");
+    }
+    return 0;
+}
+
+static int openai_read_modalities(struct conv *c, yyjson_val *v)
+{
+    bool text =
+        yyjson_arr_size(v) == 1 && slice_eq(json_slice(yyjson_arr_get_first(v)), SLICE("text"));
+
+    return text ? 0 : conv_refuse(c, "modalities", "its answers are text");
+}
+static int openai_read_search(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *place = yyjson_obj_get(v, "user_location");
+
+    c->search.field = "web_search_options";
+    c->search.place = yyjson_obj_get(place, "approximate");
+    return 0;
+}
+
+static int openai_skip(struct conv *c, yyjson_val *v)
+{
+    (void)c;
+    (void)v;
+    return 0;
+}
+
+/* In this order: a choice among the tools needs them. Other members are left out by name. */
+static const struct openai_member {
+    const char *name;
+    int (*read)(struct conv *c, yyjson_val *v);
+} openai_members[] = {
+    {"model", openai_skip},
+    {"messages", openai_read_messages},
+    {"stream", openai_read_stream},
+    {"stream_options", openai_read_stream_options},
+    {"max_tokens", openai_read_max},
+    {"max_completion_tokens", openai_read_max},
+#define X(name) {#name, openai_read_##name},
+    OPENAI_NUMBERS(X)
+#undef X
+        {"stop", openai_read_stop},
+    {"n", openai_read_n},
+    {"logprobs", openai_read_logprobs},
+    {"top_logprobs", openai_read_top_logprobs},
+    {"safety_identifier", openai_read_user},
+    {"user", openai_read_user},
+    {"tools", openai_read_tools},
+    {"functions", openai_read_functions},
+    {"tool_choice", openai_read_choice},
+    {"function_call", openai_read_choice},
+    {"parallel_tool_calls", openai_read_parallel},
+    {"reasoning", openai_read_reasoning},
+    {"thinking", openai_read_thinking},
+    {"reasoning_effort", openai_read_effort},
+    {"response_format", openai_read_format},
+    {"modalities", openai_read_modalities},
+    {"web_search_options", openai_read_search},
+    {"store", openai_skip}, /* Nothing is kept here. */
+};
+
+static bool openai_is_member(struct slice name)
+{
+    for (size_t i = 0; i < sizeof openai_members / sizeof openai_members[0]; i++) {
+        if (slice_eq(name, slice_str(openai_members[i].name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int openai_read(struct conv *c, yyjson_val *request)
+{
+    yyjson_val *key, *v;
+    size_t i, n;
+    int rv = 0;
+
+    for (i = 0; i < sizeof openai_members / sizeof openai_members[0] && rv == 0; i++) {
+        v = yyjson_obj_get(request, openai_members[i].name);
+        rv = v != NULL && !yyjson_is_null(v) ? openai_members[i].read(c, v) : 0;
+    }
+    yyjson_obj_foreach(request, i, n, key, v)
+    {
+        if (!openai_is_member(json_slice(key)) && !yyjson_is_null(v)) {
+            conv_ignore(c, arena_strdup(c->arena, json_slice(key)));
+        }
+    }
+    return rv;
+}
+
+/* --- writing --- */
+
+static void openai_write_format(const struct conv *c, struct jsonw *w)
+{
+    if (c->form == CONV_FORM_TEXT) {
+        return;
+    }
+    jsonw_key(w, "response_format");
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", c->form == CONV_FORM_JSON ? "json_object" : "json_schema");
+    if (c->form == CONV_FORM_SCHEMA) {
+        jsonw_key(w, "json_schema");
+        jsonw_obj(w);
+        jsonw_kslice(w, "name", c->form_name.n > 0 ? c->form_name : SLICE(FORM_TOOL));
+        if (c->form_about.n > 0) {
+            jsonw_kslice(w, "description", c->form_about);
+        }
+        conv_write_schema(w, "schema", c->form_schema);
+        jsonw_kbool(w, "strict", c->form_strict);
+        jsonw_obj_end(w);
+    }
+    jsonw_obj_end(w);
+}
+
+/* How hard it is to think, where only a number of tokens was said. */
+static enum conv_effort openai_effort(const struct conv *c)
+{
+    if (c->effort != CONV_EFFORT_UNSAID || c->thinking < 0) {
+        return c->effort;
+    }
+    return c->thinking < 2048   ? CONV_EFFORT_LOW
+           : c->thinking < 8192 ? CONV_EFFORT_MEDIUM
+                                : CONV_EFFORT_HIGH;
+}
+
+/* Only some models do, and those always. */
+static int openai_write_search(struct conv *c, struct jsonw *w)
+{
+    if (c->search.field == NULL) {
+        return 0;
+    }
+    if (slice_search(c->model, SLICE("search")) == c->model.n &&
+        slice_search(c->model, SLICE("sonar")) == c->model.n) {
+        return conv_refuse_search(c);
+    }
+    jsonw_key(w, "web_search_options");
+    jsonw_obj(w);
+    if (yyjson_is_obj(c->search.place)) {
+        jsonw_key(w, "user_location");
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", "approximate");
+        conv_write(w, "approximate", c->search.place);
+        jsonw_obj_end(w);
+    }
+    jsonw_obj_end(w);
+    return 0;
+}
+
+static void openai_write_stops(struct conv *c, struct jsonw *w)
+{
+    if (c->n_stops == 0) {
+        return;
+    }
+    jsonw_key(w, "stop");
+    jsonw_arr(w);
+    for (size_t i = 0; i < c->n_stops; i++) {
+        jsonw_slice(w, c->stops[i]);
+    }
+    jsonw_arr_end(w);
+}
+
+int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+{
+    enum conv_effort effort = openai_effort(c);
+    int rv = conv_settle(c, true);
+
+    if (rv != 0) {
+        return rv;
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "model", c->model);
+    rv = openai_write_messages(c, to, w);
+    if (c->stream) {
+        jsonw_kbool(w, "stream", true);
+    }
+    if (c->max_output >= 0) {
+        jsonw_ki64(w, "max_completion_tokens", c->max_output);
+    }
+    if (c->top_k.n > 0 && !to->top_k) { /* OpenAI and many servers refuse it. */
+        conv_ignore(c, "top_k");
+        c->top_k = SLICE("");
+    }
+#define X(name) conv_write_number(w, #name, c->name);
+    OPENAI_NUMBERS(X)
+#undef X
+    openai_write_stops(c, w);
+    if (c->n > 1) {
+        jsonw_ki64(w, "n", c->n);
+    }
+    if (c->logprobs) {
+        jsonw_kbool(w, "logprobs", true);
+        if (c->top_logprobs >= 0) {
+            jsonw_ki64(w, "top_logprobs", c->top_logprobs);
+        }
+    }
+    if (c->user.n > 0) {
+        jsonw_kslice(w, "user", c->user);
+    }
+    openai_write_tools(c, w);
+    if (effort != CONV_EFFORT_UNSAID) {
+        jsonw_kstr(w, "reasoning_effort", conv_effort_name(effort));
+    }
+    openai_write_format(c, w);
+    rv = rv == 0 ? openai_write_search(c, w) : rv;
+    jsonw_obj_end(w);
+    return rv;
+}

@@ -1,0 +1,178 @@
+/* `input` for a provider, from a conversation of any dialect. */
+#include "node/llm/translate/responses/responses.h"
+
+#define ITEM_BYTES_MAX (64u << 20)
+
+static void responses_write_text(struct jsonw *w, const char *type, struct slice text)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", type);
+    jsonw_kslice(w, "text", text);
+    jsonw_obj_end(w);
+}
+
+static void responses_write_data(struct jsonw *w, const char *key, const struct conv_part *p)
+{
+    struct buf b;
+
+    buf_init(&b, ITEM_BYTES_MAX);
+    buf_printf(&b, "data:%.*s;base64,", SLICE_FMT(p->mime));
+    buf_add_slice(&b, p->data);
+    jsonw_kslice(w, key, buf_slice(&b));
+    buf_deinit(&b);
+}
+
+static void responses_write_media(struct jsonw *w, const struct conv_part *p)
+{
+    bool image = p->kind == CONV_IMAGE;
+
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", image ? "input_image" : "input_file");
+    if (p->data.n > 0) {
+        responses_write_data(w, image ? "image_url" : "file_data", p);
+    } else {
+        jsonw_kslice(w, image ? "image_url" : "file_url", p->url);
+    }
+    if (image) {
+        jsonw_kslice(w, "detail", p->detail.n > 0 ? p->detail : SLICE("auto"));
+    } else if (p->data.n > 0) {
+        jsonw_kslice(w, "filename", p->name.n > 0 ? p->name : SLICE("document.pdf"));
+    }
+    jsonw_obj_end(w);
+}
+
+static int responses_write_part(struct conv *c, struct jsonw *w, const struct conv_part *p,
+                                enum conv_role role)
+{
+    struct slice text = p->kind == CONV_FILE ? conv_file_text(c, p) : p->text;
+
+    if (p->kind == CONV_AUDIO) {
+        return conv_refuse_part(c, p, "it does not take sound");
+    }
+    if (p->kind == CONV_IMAGE || (p->kind == CONV_FILE && text.n == 0)) {
+        responses_write_media(w, p);
+    } else {
+        responses_write_text(w, role == CONV_ASSISTANT ? "output_text" : "input_text", text);
+    }
+    return 0;
+}
+
+static bool responses_is_item(const struct conv_part *p)
+{
+    return p->kind == CONV_CALL || p->kind == CONV_RESULT || p->kind == CONV_THINKING;
+}
+
+/* Parts from @p on that belong into one message; gives what comes behind them. */
+static int responses_write_message(struct conv *c, struct jsonw *w, const struct conv_turn *t,
+                                   const struct conv_part **at)
+{
+    static const char *const roles[] = {
+        [CONV_SYSTEM] = "system", [CONV_USER] = "user", [CONV_ASSISTANT] = "assistant"};
+    const struct conv_part *p = *at;
+    int rv = 0;
+
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "message");
+    jsonw_kstr(w, "role", roles[t->role]);
+    jsonw_key(w, "content");
+    jsonw_arr(w);
+    for (; p != NULL && !responses_is_item(p) && rv == 0; p = p->next) {
+        rv = responses_write_part(c, w, p, t->role);
+    }
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    *at = p;
+    return rv;
+}
+
+static void responses_write_call(struct jsonw *w, const struct conv_part *p)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", p->custom ? "custom_tool_call" : "function_call");
+    jsonw_kslice(w, "call_id", p->id);
+    jsonw_kslice(w, "name", p->tool);
+    jsonw_kslice(w, p->custom ? "input" : "arguments", p->args);
+    jsonw_obj_end(w);
+}
+
+static int responses_write_result(struct conv *c, struct jsonw *w, const struct conv_part *p,
+                                  bool custom)
+{
+    int rv = 0;
+
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", custom ? "custom_tool_call_output" : "function_call_output");
+    jsonw_kslice(w, "call_id", p->id);
+    jsonw_key(w, "output");
+    jsonw_arr(w);
+    if (p->failed) {
+        responses_write_text(w, "input_text", SLICE("Error:"));
+    }
+    for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
+        rv = responses_write_part(c, w, q, CONV_USER);
+    }
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    return rv;
+}
+
+static void responses_write_reasoning(struct jsonw *w, const struct conv_part *p)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "reasoning");
+    jsonw_key(w, "summary");
+    jsonw_arr(w);
+    if (p->text.n > 0) {
+        responses_write_text(w, "summary_text", p->text);
+    }
+    jsonw_arr_end(w);
+    jsonw_kslice(w, "encrypted_content", p->sign);
+    jsonw_obj_end(w);
+}
+
+/* A call's result has a type of its own where the call took plain text. */
+static bool responses_is_custom(const struct conv_turn *before, const struct conv_part *result)
+{
+    const struct conv_part *call =
+        before != NULL ? conv_find(before, before->parts, CONV_CALL, result->id) : NULL;
+
+    return call != NULL && call->custom;
+}
+
+static int responses_write_turn(struct conv *c, struct jsonw *w, const struct conv_turn *before,
+                                const struct conv_turn *t)
+{
+    const struct conv_part *p = t->parts;
+    int rv = 0;
+
+    while (p != NULL && rv == 0) {
+        if (!responses_is_item(p)) {
+            rv = responses_write_message(c, w, t, &p);
+            continue;
+        }
+        if (p->kind == CONV_CALL) {
+            responses_write_call(w, p);
+        } else if (p->kind == CONV_RESULT) {
+            rv = responses_write_result(c, w, p, responses_is_custom(before, p));
+        } else {
+            responses_write_reasoning(w, p);
+        }
+        p = p->next;
+    }
+    return rv;
+}
+
+int responses_write_input(struct conv *c, struct jsonw *w)
+{
+    const struct conv_turn *before = NULL;
+    int rv = 0;
+
+    jsonw_key(w, "input");
+    jsonw_arr(w);
+    for (const struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
+        rv = responses_write_turn(c, w, before, t);
+        before = t;
+    }
+    jsonw_arr_end(w);
+    return rv;
+}

@@ -1,0 +1,347 @@
+/* A request of the Responses API: one row a member, each read by a function of its own. */
+#include "node/llm/translate/responses/responses.h"
+
+#define ECHO_BYTES_MAX (16u << 20)
+
+/* --- reading --- */
+
+static int responses_read_stream(struct conv *c, yyjson_val *v)
+{
+    c->stream = yyjson_is_true(v);
+    return 0;
+}
+static int responses_read_max(struct conv *c, yyjson_val *v)
+{
+    c->max_output = conv_count(v);
+    return c->max_output >= 0 ? 0 : conv_bad(c, "a whole number", "max_output_tokens");
+}
+static int responses_read_temperature(struct conv *c, yyjson_val *v)
+{
+    c->temperature = conv_number(c, v);
+    return c->temperature.n > 0 ? 0 : conv_bad(c, "a number", "temperature");
+}
+static int responses_read_top_p(struct conv *c, yyjson_val *v)
+{
+    c->top_p = conv_number(c, v);
+    return c->top_p.n > 0 ? 0 : conv_bad(c, "a number", "top_p");
+}
+static int responses_read_logprobs(struct conv *c, yyjson_val *v)
+{
+    c->top_logprobs = conv_count(v);
+    c->logprobs = c->logprobs || c->top_logprobs > 0;
+    return c->top_logprobs >= 0 ? 0 : conv_bad(c, "a whole number", "top_logprobs");
+}
+static int responses_read_user(struct conv *c, yyjson_val *v)
+{
+    c->user = c->user.n > 0 ? c->user : json_slice(v);
+    return 0;
+}
+static int responses_read_parallel(struct conv *c, yyjson_val *v)
+{
+    c->one_call = yyjson_is_false(v);
+    return 0;
+}
+
+static int responses_read_thinking(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *effort = yyjson_obj_get(v, "effort");
+
+    c->effort = conv_effort_of(json_slice(effort));
+    return c->effort != CONV_EFFORT_UNSAID || !yyjson_is_str(effort)
+               ? 0
+               : conv_bad(c, "none, minimal, low, medium, high, xhigh or max", "reasoning.effort");
+}
+
+static int responses_read_format(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *format = yyjson_obj_get(v, "format");
+    struct slice type = json_slice(yyjson_obj_get(format, "type"));
+
+    if (yyjson_is_str(yyjson_obj_get(v, "verbosity")) &&
+        !yyjson_equals_str(yyjson_obj_get(v, "verbosity"), "medium")) {
+        conv_ignore(c, "text.verbosity");
+    }
+    if (slice_eq(type, SLICE("json_object"))) {
+        c->form = CONV_FORM_JSON;
+    } else if (slice_eq(type, SLICE("json_schema"))) {
+        c->form = CONV_FORM_SCHEMA;
+        c->form_name = json_slice(yyjson_obj_get(format, "name"));
+        c->form_about = json_slice(yyjson_obj_get(format, "description"));
+        c->form_schema = yyjson_obj_get(format, "schema");
+        c->form_strict = yyjson_is_true(yyjson_obj_get(format, "strict"));
+        if (!yyjson_is_obj(c->form_schema)) {
+            return conv_bad(c, "a JSON Schema", "text.format.schema");
+        }
+    } else if (type.n > 0 && !slice_eq(type, SLICE("text"))) {
+        return conv_bad(c, "text, json_object or json_schema", "text.format.type");
+    }
+    return 0;
+}
+
+/* What is to be told beside the answer: most of it only tools of OpenAI's give. */
+static int responses_read_include(struct conv *c, yyjson_val *v)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        c->logprobs = c->logprobs || yyjson_equals_str(one, "message.output_text.logprobs");
+    }
+    return 0;
+}
+
+#define STATE "only the account that keeps the state knows it; send the whole conversation in input"
+/* Never left out, whatever the route says: the model would not know what was said before. */
+static int responses_refuse_state(struct conv *c, const char *field)
+{
+    bool lenient = c->lenient;
+    int rv;
+
+    c->lenient = false;
+    rv = conv_refuse(c, field, STATE);
+    c->lenient = lenient;
+    return rv;
+}
+static int responses_read_previous(struct conv *c, yyjson_val *v)
+{
+    (void)v;
+    return responses_refuse_state(c, "previous_response_id");
+}
+static int responses_read_conversation(struct conv *c, yyjson_val *v)
+{
+    (void)v;
+    return responses_refuse_state(c, "conversation");
+}
+static int responses_read_prompt(struct conv *c, yyjson_val *v)
+{
+    (void)v;
+    return conv_refuse(c, "prompt", "only the account that keeps the prompt knows it");
+}
+static int responses_read_background(struct conv *c, yyjson_val *v)
+{
+    return yyjson_is_true(v)
+               ? conv_refuse(c, "background", "it answers only while the client waits")
+               : 0;
+}
+
+static int responses_skip(struct conv *c, yyjson_val *v)
+{
+    (void)c;
+    (void)v;
+    return 0;
+}
+
+/* In this order: a choice among the tools needs them. Other members are left out by name. */
+static const struct responses_member {
+    const char *name;
+    int (*read)(struct conv *c, yyjson_val *v);
+} responses_members[] = {
+    {"model", responses_skip},
+    {"previous_response_id", responses_read_previous},
+    {"conversation", responses_read_conversation},
+    {"prompt", responses_read_prompt},
+    {"background", responses_read_background},
+    {"instructions", responses_read_instructions},
+    {"input", responses_read_input},
+    {"stream", responses_read_stream},
+    {"stream_options", responses_skip}, /* To hide the lengths of pieces. */
+    {"max_output_tokens", responses_read_max},
+    {"temperature", responses_read_temperature},
+    {"top_p", responses_read_top_p},
+    {"top_logprobs", responses_read_logprobs},
+    {"safety_identifier", responses_read_user},
+    {"user", responses_read_user},
+    {"tools", responses_read_tools},
+    {"tool_choice", responses_read_choice},
+    {"parallel_tool_calls", responses_read_parallel},
+    {"reasoning", responses_read_thinking},
+    {"text", responses_read_format},
+    {"include", responses_read_include},
+    {"metadata", responses_skip}, /* It is in the answer. */
+    {"store", responses_skip},    /* Nothing is kept here. */
+    {"prompt_cache_key", responses_skip},
+};
+
+static bool responses_is_member(struct slice name)
+{
+    for (size_t i = 0; i < sizeof responses_members / sizeof responses_members[0]; i++) {
+        if (slice_eq(name, slice_str(responses_members[i].name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An answer repeats the request's settings, with defaults for what was not said. */
+static void responses_echo(struct conv *c, yyjson_val *request)
+{
+    static const struct {
+        const char *name, *otherwise;
+    } rows[] = {{"instructions", "null"},
+                {"max_output_tokens", "null"},
+                {"max_tool_calls", "null"},
+                {"metadata", "{}"},
+                {"parallel_tool_calls", "true"},
+                {"previous_response_id", "null"},
+                {"prompt_cache_key", "null"},
+                {"reasoning", "{\"effort\":null,\"summary\":null}"},
+                {"safety_identifier", "null"},
+                {"temperature", "1.0"},
+                {"text", "{\"format\":{\"type\":\"text\"}}"},
+                {"tool_choice", "\"auto\""},
+                {"tools", "[]"},
+                {"top_logprobs", "0"},
+                {"top_p", "1.0"},
+                {"truncation", "\"disabled\""},
+                {"user", "null"}};
+    struct buf b;
+
+    buf_init(&b, ECHO_BYTES_MAX);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        yyjson_val *v = yyjson_obj_get(request, rows[i].name);
+        bool said = v != NULL && !yyjson_is_null(v);
+        buf_add_str(&b, ",\"");
+        buf_add_str(&b, rows[i].name);
+        buf_add_str(&b, "\":");
+        buf_add_slice(&b, said ? conv_json(c, v) : slice_str(rows[i].otherwise));
+    }
+    c->echo = b.full ? SLICE("") : arena_slice(c->arena, buf_slice(&b));
+    buf_deinit(&b);
+}
+
+int responses_read(struct conv *c, yyjson_val *request)
+{
+    yyjson_val *key, *v;
+    size_t i, n;
+    int rv = 0;
+
+    c->include_usage = true;
+    c->turns_name = "input";
+    for (i = 0; i < sizeof responses_members / sizeof responses_members[0] && rv == 0; i++) {
+        v = yyjson_obj_get(request, responses_members[i].name);
+        rv = v != NULL && !yyjson_is_null(v) ? responses_members[i].read(c, v) : 0;
+    }
+    if (rv == 0 && yyjson_obj_get(request, "input") == NULL) {
+        return conv_bad(c, "a text, or a list of at least one item", "input");
+    }
+    yyjson_obj_foreach(request, i, n, key, v)
+    {
+        if (!responses_is_member(json_slice(key)) && !yyjson_is_null(v)) {
+            conv_ignore(c, arena_strdup(c->arena, json_slice(key)));
+        }
+    }
+    responses_echo(c, request);
+    return rv;
+}
+
+/* --- writing --- */
+
+static void responses_write_format(const struct conv *c, struct jsonw *w)
+{
+    if (c->form == CONV_FORM_TEXT) {
+        return;
+    }
+    jsonw_key(w, "text");
+    jsonw_obj(w);
+    jsonw_key(w, "format");
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", c->form == CONV_FORM_JSON ? "json_object" : "json_schema");
+    if (c->form == CONV_FORM_SCHEMA) {
+        jsonw_kslice(w, "name", c->form_name.n > 0 ? c->form_name : SLICE(FORM_TOOL));
+        if (c->form_about.n > 0) {
+            jsonw_kslice(w, "description", c->form_about);
+        }
+        conv_write_schema(w, "schema", c->form_schema);
+        jsonw_kbool(w, "strict", c->form_strict);
+    }
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+}
+
+static void responses_write_thinking(const struct conv *c, struct jsonw *w)
+{
+    enum conv_effort effort = c->effort;
+
+    if (effort == CONV_EFFORT_UNSAID && c->thinking >= 0) {
+        effort = c->thinking < 2048   ? CONV_EFFORT_LOW
+                 : c->thinking < 8192 ? CONV_EFFORT_MEDIUM
+                                      : CONV_EFFORT_HIGH;
+    }
+    if (effort != CONV_EFFORT_UNSAID) {
+        jsonw_key(w, "reasoning");
+        jsonw_obj(w);
+        jsonw_kstr(w, "effort", conv_effort_name(effort));
+        if (effort != CONV_EFFORT_NONE) {
+            jsonw_kstr(w, "summary", "auto");
+        }
+        jsonw_obj_end(w);
+    }
+}
+
+static int responses_write_sampling(struct conv *c, struct jsonw *w)
+{
+    const struct {
+        const char *name;
+        bool said;
+    } unknown[] = {{"frequency_penalty", c->frequency_penalty.n > 0},
+                   {"presence_penalty", c->presence_penalty.n > 0},
+                   {"seed", c->seed.n > 0},
+                   {"top_k", c->top_k.n > 0}};
+
+    for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++) {
+        if (unknown[i].said) {
+            conv_ignore(c, unknown[i].name);
+        }
+    }
+    conv_write_number(w, "temperature", c->temperature);
+    conv_write_number(w, "top_p", c->top_p);
+    if ((c->n > 1 && conv_refuse(c, "n", "it gives one answer at a time") != 0) ||
+        (c->n_stops > 0 && conv_refuse(c, "stop", "it knows no stop sequences") != 0)) {
+        return Q_EINVAL;
+    }
+    if (c->logprobs && c->top_logprobs >= 0) {
+        jsonw_ki64(w, "top_logprobs", c->top_logprobs);
+    }
+    return 0;
+}
+
+int responses_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+{
+    int rv;
+
+    conv_keep_thoughts(c, CONV_MAKER_OPENAI);
+    rv = conv_settle(c, true);
+    if (rv != 0) {
+        return rv;
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "model", c->model);
+    rv = responses_write_input(c, w);
+    if (to->counts) { /* It takes nothing else then. */
+        responses_write_tools(c, w);
+        responses_write_format(c, w);
+        jsonw_obj_end(w);
+        return rv;
+    }
+    if (c->stream) {
+        jsonw_kbool(w, "stream", true);
+    }
+    if (c->max_output >= 0) {
+        jsonw_ki64(w, "max_output_tokens", c->max_output);
+    }
+    rv = rv == 0 ? responses_write_sampling(c, w) : rv;
+    if (c->user.n > 0) {
+        jsonw_kslice(w, "safety_identifier", c->user);
+    }
+    responses_write_tools(c, w);
+    responses_write_thinking(c, w);
+    responses_write_format(c, w);
+    jsonw_kbool(w, "store", false); /* So thoughts come with what they need to come back. */
+    jsonw_key(w, "include");
+    jsonw_raw(w, c->logprobs ? SLICE("[\"reasoning.encrypted_content\","
+                                     "\"message.output_text.logprobs\"]")
+                             : SLICE("[\"reasoning.encrypted_content\"]"));
+    jsonw_obj_end(w);
+    return rv;
+}

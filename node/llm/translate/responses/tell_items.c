@@ -1,0 +1,163 @@
+/* Output items: each part of an answer is one. They are told when they begin, when they are done,
+ * and all of them again at the end. */
+#include <stdio.h>
+
+#include "node/llm/translate/openai/openai.h"
+#include "node/llm/translate/responses/responses.h"
+
+void responses_item_id(const struct translate *t, struct jsonw *w, const char *key,
+                       enum conv_kind kind, unsigned at)
+{
+    const char *head = kind == CONV_CALL       ? "fc"
+                       : kind == CONV_THINKING ? "rs"
+                       : kind == CONV_IMAGE    ? "ig"
+                                               : "msg";
+    char id[80];
+
+    (void)snprintf(id, sizeof id, "%s_%s_%u", head, t->id, at);
+    jsonw_kstr(w, key, id);
+}
+
+const char *responses_part_type(enum conv_kind kind)
+{
+    return kind == CONV_REFUSAL ? "refusal" : "output_text";
+}
+
+void responses_beside(struct jsonw *w, const struct said *p, bool done)
+{
+    jsonw_key(w, "annotations");
+    jsonw_arr(w);
+    for (const struct say_source *s = done ? p->sources : NULL; s != NULL; s = s->next) {
+        if (s->url.n > 0) {
+            openai_write_source(w, s, true, p->from);
+        }
+    }
+    jsonw_arr_end(w);
+    odds_write(w, "logprobs", done ? buf_slice(&p->odds) : SLICE(""));
+}
+
+static void responses_message(struct jsonw *w, const struct said *p, bool done)
+{
+    jsonw_kstr(w, "role", "assistant");
+    jsonw_key(w, "content");
+    jsonw_arr(w);
+    if (done) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", responses_part_type(p->kind));
+        jsonw_kslice(w, p->kind == CONV_REFUSAL ? "refusal" : "text", buf_slice(&p->text));
+        if (p->kind != CONV_REFUSAL) {
+            responses_beside(w, p, true);
+        }
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+static void responses_reasoning(const struct translate *t, struct jsonw *w, const struct said *p,
+                                bool done)
+{
+    jsonw_key(w, "summary");
+    jsonw_arr(w);
+    if (done && p->text.n > 0) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", "summary_text");
+        jsonw_kslice(w, "text", buf_slice(&p->text));
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+    if (done && p->sign.n > 0) {
+        jsonw_kslice(w, "encrypted_content",
+                     responses_sign(t->arena, p->maker,
+                                    p->hidden ? RESPONSES_SIGN_HIDDEN : RESPONSES_SIGN, p->sign));
+    }
+}
+
+/* As the client calls it. */
+static void responses_name(const struct translate *t, struct jsonw *w, struct slice name)
+{
+    const struct translate_tool *o = t->grouped;
+
+    while (o != NULL && !slice_eq(o->name, name)) {
+        o = o->next;
+    }
+    jsonw_kslice(w, "name", o != NULL ? o->inner : name);
+    if (o != NULL) {
+        jsonw_kslice(w, "namespace", o->space);
+    }
+}
+
+/* Cut by the answer's bound: a client must not run what was half said. */
+static bool responses_is_cut(const struct translate *t, const struct said *p)
+{
+    yyjson_doc *doc = NULL;
+    bool cut;
+
+    if (p->kind == CONV_CALL && !p->custom) {
+        cut = json_parse_loose(buf_slice(&p->text), &doc) != 0;
+        yyjson_doc_free(doc);
+        return cut;
+    }
+    return p->next == NULL && t->choices[0].finished && t->choices[0].end == SAY_END_LENGTH;
+}
+
+void responses_item(const struct translate *t, struct jsonw *w, const struct said *p, unsigned at,
+                    bool done)
+{
+    jsonw_obj(w);
+    responses_item_id(t, w, "id", p->kind, at);
+    if (p->kind == CONV_THINKING) {
+        jsonw_kstr(w, "type", "reasoning");
+        responses_reasoning(t, w, p, done);
+        jsonw_obj_end(w);
+        return;
+    }
+    jsonw_kstr(w, "type",
+               p->kind == CONV_IMAGE  ? "image_generation_call"
+               : p->kind != CONV_CALL ? "message"
+               : p->custom            ? "custom_tool_call"
+                                      : "function_call");
+    jsonw_kstr(w, "status",
+               !done                    ? "in_progress"
+               : responses_is_cut(t, p) ? "incomplete"
+                                        : "completed");
+    if (p->kind == CONV_CALL) {
+        jsonw_kslice(w, "call_id", p->id);
+        responses_name(t, w, p->name);
+        jsonw_kslice(w, p->custom ? "input" : "arguments", done ? buf_slice(&p->text) : SLICE(""));
+    } else if (p->kind == CONV_IMAGE) {
+        jsonw_kslice(w, "result", done ? buf_slice(&p->text) : SLICE(""));
+    } else {
+        responses_message(w, p, done);
+    }
+    jsonw_obj_end(w);
+}
+
+void responses_call_sign(const struct translate *t, struct jsonw *w, const struct said *p,
+                         unsigned at)
+{
+    jsonw_obj(w);
+    responses_item_id(t, w, "id", CONV_THINKING, at);
+    jsonw_kstr(w, "type", "reasoning");
+    jsonw_key(w, "summary");
+    jsonw_raw(w, SLICE("[]"));
+    jsonw_kslice(w, "encrypted_content",
+                 responses_sign(t->arena, p->maker, RESPONSES_SIGN_CALL, p->sign));
+    jsonw_obj_end(w);
+}
+
+void responses_output(const struct translate *t, struct jsonw *w)
+{
+    unsigned at = 0;
+
+    jsonw_arr(w);
+    for (const struct said *p = t->said; p != NULL; p = p->next) {
+        if (p->choice > 0) {
+            continue; /* It knows one answer alone. */
+        }
+        responses_item(t, w, p, at++, true);
+        if (p->kind == CONV_CALL && p->sign.n > 0) {
+            responses_call_sign(t, w, p, at++);
+        }
+    }
+    jsonw_arr_end(w);
+}

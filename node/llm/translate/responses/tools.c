@@ -1,0 +1,181 @@
+/* `tools` and `tool_choice`: flat, where those of chat completions are nested. */
+#include "node/llm/translate/openai/openai.h"
+#include "node/llm/translate/responses/responses.h"
+
+#define TOOL_NAME_MAX 64
+
+/* A tool of plain text may name a grammar: other models are told of it in words. */
+static struct slice responses_about(struct conv *c, yyjson_val *tool)
+{
+    struct slice about = json_slice(yyjson_obj_get(tool, "description"));
+    struct slice grammar = json_slice(yyjson_obj_get(yyjson_obj_get(tool, "format"), "definition"));
+
+    return grammar.n == 0
+               ? about
+               : slice_str(arena_printf(c->arena, "%.*s\n\nIts input follows this grammar:\n%.*s",
+                                        SLICE_FMT(about), SLICE_FMT(grammar)));
+}
+
+struct slice responses_tool_name(struct conv *c, struct slice space, struct slice name)
+{
+    return space.n == 0 || space.n + 2 + name.n > TOOL_NAME_MAX
+               ? name
+               : slice_str(arena_printf(c->arena, "%.*s__%.*s", SLICE_FMT(space), SLICE_FMT(name)));
+}
+
+static int responses_read_function(struct conv *c, yyjson_val *tool, struct slice space, size_t at)
+{
+    struct slice name = json_slice(yyjson_obj_get(tool, "name"));
+    struct conv_tool *t;
+
+    if (name.n == 0) {
+        return conv_bad(c, "the tool's name", "tools[%zu].name", at);
+    }
+    t = conv_add_tool(c, responses_tool_name(c, space, name));
+    t->space = space;
+    t->inner = name;
+    t->custom = yyjson_equals_str(yyjson_obj_get(tool, "type"), "custom");
+    t->about = responses_about(c, tool);
+    t->schema = yyjson_obj_get(tool, "parameters");
+    t->strict = yyjson_is_true(yyjson_obj_get(tool, "strict"));
+    if (t->schema != NULL && !yyjson_is_null(t->schema) && !yyjson_is_obj(t->schema)) {
+        return conv_bad(c, "a JSON Schema", "tools[%zu].parameters", at);
+    }
+    return 0;
+}
+
+/* Codex has those of each MCP server in a group of its own. */
+static int responses_read_group(struct conv *c, yyjson_val *group, size_t at)
+{
+    struct slice space = json_slice(yyjson_obj_get(group, "name"));
+    yyjson_val *tool;
+    size_t i, n;
+    int rv = 0;
+
+    yyjson_arr_foreach(yyjson_obj_get(group, "tools"), i, n, tool)
+    {
+        rv = rv != 0 ? rv : responses_read_function(c, tool, space, at);
+    }
+    return rv;
+}
+
+static int responses_read_tool(struct conv *c, yyjson_val *tool, size_t at)
+{
+    struct slice type = json_slice(yyjson_obj_get(tool, "type"));
+    char field[48];
+
+    if (slice_eq(type, SLICE("function")) || slice_eq(type, SLICE("custom"))) {
+        return responses_read_function(c, tool, SLICE(""), at);
+    }
+    if (slice_eq(type, SLICE("namespace"))) {
+        return responses_read_group(c, tool, at);
+    }
+    (void)snprintf(field, sizeof field, "tools[%zu]", at);
+    if (yyjson_is_false(yyjson_obj_get(tool, "external_web_access"))) {
+        conv_ignore(c, field); /* It may only look into what OpenAI has seen of the web. */
+        return 0;
+    }
+    if (slice_starts(type, SLICE("web_search"))) {
+        c->search.field = arena_strdup(c->arena, slice_str(field));
+        c->search.place = yyjson_obj_get(tool, "user_location");
+        c->search.allowed = yyjson_obj_get(yyjson_obj_get(tool, "filters"), "allowed_domains");
+        return 0;
+    }
+    return type.n > 0 ? conv_refuse(c, field, "only OpenAI runs tools of this type")
+                      : conv_bad(c, "function, custom or namespace", "tools[%zu].type", at);
+}
+
+int responses_read_tools(struct conv *c, yyjson_val *tools)
+{
+    yyjson_val *tool;
+    size_t i, n;
+    int rv = 0;
+
+    if (!yyjson_is_arr(tools)) {
+        return conv_bad(c, "a list", "tools");
+    }
+    yyjson_arr_foreach(tools, i, n, tool)
+    {
+        rv = rv != 0 ? rv : responses_read_tool(c, tool, i);
+    }
+    return rv;
+}
+
+int responses_read_choice(struct conv *c, yyjson_val *choice)
+{
+    struct slice type = json_slice(yyjson_obj_get(choice, "type"));
+
+    if (type.n > 0 && !slice_eq(type, SLICE("function")) && !slice_eq(type, SLICE("custom")) &&
+        !slice_eq(type, SLICE("allowed_tools"))) {
+        return conv_refuse(c, "tool_choice", "only OpenAI runs tools of this type");
+    }
+    return openai_read_choice(c, choice);
+}
+
+static void responses_write_choice(const struct conv *c, struct jsonw *w)
+{
+    static const char *const words[] = {[CONV_CHOICE_AUTO] = "auto",
+                                        [CONV_CHOICE_NONE] = "none",
+                                        [CONV_CHOICE_ANY] = "required",
+                                        [CONV_CHOICE_ONE] = ""};
+    const struct conv_tool *t = c->tools;
+
+    if (c->choice != CONV_CHOICE_ONE) {
+        jsonw_kstr(w, "tool_choice", words[c->choice]);
+        return;
+    }
+    while (t != NULL && !slice_eq(t->name, c->choice_name)) {
+        t = t->next;
+    }
+    jsonw_key(w, "tool_choice");
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", t != NULL && t->custom ? "custom" : "function");
+    jsonw_kslice(w, "name", c->choice_name);
+    jsonw_obj_end(w);
+}
+
+static void responses_write_search(const struct conv *c, struct jsonw *w)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "web_search");
+    if (yyjson_arr_size(c->search.allowed) > 0) {
+        jsonw_key(w, "filters");
+        jsonw_obj(w);
+        conv_write(w, "allowed_domains", c->search.allowed);
+        jsonw_obj_end(w);
+    }
+    conv_write_place(c, w);
+    jsonw_obj_end(w);
+}
+
+void responses_write_tools(const struct conv *c, struct jsonw *w)
+{
+    if (c->tools == NULL && c->search.field == NULL) {
+        return;
+    }
+    jsonw_key(w, "tools");
+    jsonw_arr(w);
+    for (const struct conv_tool *t = c->tools; t != NULL; t = t->next) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", t->custom ? "custom" : "function");
+        jsonw_kslice(w, "name", t->name);
+        if (t->about.n > 0) {
+            jsonw_kslice(w, "description", t->about);
+        }
+        if (!t->custom) {
+            conv_write_schema(w, "parameters", t->schema);
+            jsonw_kbool(w, "strict", t->strict); /* Here it is true unless it is said. */
+        }
+        jsonw_obj_end(w);
+    }
+    if (c->search.field != NULL) {
+        responses_write_search(c, w);
+    }
+    jsonw_arr_end(w);
+    if (c->choice_said) {
+        responses_write_choice(c, w);
+    }
+    if (c->one_call) {
+        jsonw_kbool(w, "parallel_tool_calls", false);
+    }
+}

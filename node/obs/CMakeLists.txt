@@ -1,1 +1,0 @@
-q_library(node_obs SOURCES record.c LINKS base)

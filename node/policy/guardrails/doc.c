@@ -1,0 +1,539 @@
+#include "node/policy/guardrails/doc.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "node/policy/guardrails/silence.h"
+
+#define DOC_DEPTH_MAX 256
+#define DOC_BYTES_MAX (256u << 20)
+
+/* Parts that follow one another, whose texts a client of Gemini reads as one. */
+struct doc_run {
+    yyjson_arr_iter parts; /* From the one that is looked at. */
+    bool told;
+    struct buf was, now; /* All of their texts, before and after it was told. */
+    size_t head, tail;   /* Bytes at both ends that have stayed the same. */
+    size_t at;           /* In `was`: where the next part begins. */
+};
+/* What is known of a value from where it stands. */
+struct doc_place {
+    struct slice key;
+    struct doc_text text; /* As it will be told. */
+    struct doc_run *run;  /* Of a part among several, and its text. */
+    bool hidden, in_delta;
+    unsigned depth;
+};
+struct doc_walk {
+    struct doc_edit *edit;
+    struct slice json;
+    const char *copy;
+    size_t done; /* Of @json, in @out. */
+    struct buf *out, piece;
+    bool changed, refused;
+};
+
+static bool doc_in(struct slice s, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (slice_eq(s, slice_str(words[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Names, and what only machines read. */
+static bool doc_is_name(struct slice key)
+{
+    static const char *const names[] = {"id",
+                                        "type",
+                                        "role",
+                                        "name",
+                                        "model",
+                                        "object",
+                                        "status",
+                                        "detail",
+                                        "format",
+                                        "media_type",
+                                        "mimeType",
+                                        "mime_type",
+                                        "tool_use_id",
+                                        "tool_call_id",
+                                        "call_id",
+                                        "item_id",
+                                        "response_id",
+                                        "file_id",
+                                        "signature",
+                                        "thoughtSignature",
+                                        "finish_reason",
+                                        "finishReason",
+                                        "stop_reason",
+                                        "service_tier",
+                                        "system_fingerprint",
+                                        "encrypted_content",
+                                        "modelVersion",
+                                        "responseId",
+                                        "cache_control",
+                                        "previous_response_id",
+                                        "thought_signature",
+                                        "native_finish_reason"};
+
+    return doc_in(key, names, ARRAY_LEN(names));
+}
+
+/* Of the top level of a request: what tells the provider how to answer. */
+static bool doc_is_setting(struct slice key)
+{
+    static const char *const settings[] = {
+        "tools",           "functions",         "tool_choice",
+        "response_format", "metadata",          "user",
+        "stream_options",  "generationConfig",  "safetySettings",
+        "toolConfig",      "reasoning",         "include",
+        "modalities",      "safety_identifier", "prompt_cache_key",
+        "encoding_format"};
+
+    return doc_in(key, settings, ARRAY_LEN(settings));
+}
+
+/* Of an answer, what no model has said: padding, who answered, and the request once more. */
+static bool doc_is_beside(const struct doc_walk *w, yyjson_val *o, struct slice key, unsigned depth)
+{
+    static const char *const notes[] = {"obfuscation", "provider"};
+
+    if (depth == 1 && doc_in(key, notes, ARRAY_LEN(notes))) {
+        return true;
+    }
+    return depth <= 2 && !w->edit->echoes &&
+           yyjson_equals_str(yyjson_obj_get(o, "object"), "response") &&
+           (doc_is_setting(key) || slice_eq(key, SLICE("instructions")) ||
+            slice_eq(key, SLICE("text")));
+}
+
+/* A file as a `data:` address. Where no address is expected, a text may only begin like one. */
+static bool doc_is_file(struct slice key, struct slice text)
+{
+    size_t comma;
+
+    if (!slice_starts(text, SLICE("data:"))) {
+        return false;
+    }
+    if (slice_ends(key, SLICE("url")) || slice_eq(key, SLICE("file_data"))) {
+        return true;
+    }
+    comma = slice_find(text, ',');
+    for (size_t i = 0; i < text.n; i++) {
+        unsigned char c = (unsigned char)text.p[i];
+        if (!isalnum(c) && c != '+' && c != '/' && c != '=' && (i > comma || c <= ' ')) {
+            return false;
+        }
+    }
+    return slice_ends(slice_of(text.p, comma), SLICE(";base64"));
+}
+
+/* [@from, @to) of the document has become @text. */
+static void doc_put(struct doc_walk *w, size_t from, size_t to, struct slice text)
+{
+    buf_add(w->out, w->json.p + w->done, from - w->done);
+    buf_add_slice(w->out, text);
+    w->done = to;
+    w->changed = true;
+}
+
+static size_t doc_string_end(struct slice s, size_t i)
+{
+    while (i < s.n && s.p[i] != '"') {
+        i += s.p[i] == '\\' ? 2 : 1;
+    }
+    return i;
+}
+
+/* [@from, @to) becomes @text as a string. */
+static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice text)
+{
+    struct jsonw j;
+    struct buf b;
+
+    buf_init(&b, DOC_BYTES_MAX);
+    jsonw_init(&j, &b);
+    jsonw_slice(&j, text);
+    w->refused = w->refused || b.full;
+    doc_put(w, from, to, buf_slice(&b));
+    buf_deinit(&b);
+}
+
+/* --- a text in several parts --- */
+
+static bool doc_is_thought(yyjson_val *o)
+{
+    return yyjson_is_true(yyjson_obj_get(o, "thought"));
+}
+
+/* Tells the texts of all its parts as one. False: it may not pass. */
+static bool doc_run_tell(struct doc_walk *w, struct doc_run *r, struct doc_text t)
+{
+    yyjson_val *part = yyjson_arr_iter_next(&r->parts), *text;
+    bool thought = doc_is_thought(part);
+    size_t most;
+
+    buf_clear(&r->was);
+    buf_clear(&r->now);
+    r->told = true;
+    r->head = r->tail = r->at = 0;
+    while (yyjson_is_str(text = yyjson_obj_get(part, "text"))) {
+        buf_add_slice(&r->was, doc_is_thought(part) == thought ? json_slice(text) : SLICE(""));
+        part = yyjson_arr_iter_next(&r->parts);
+    }
+    t.text = buf_slice(&r->was);
+    if (r->was.full || !w->edit->on_text(w->edit->arg, &t, &r->now) || r->now.full) {
+        return false;
+    }
+    most = r->was.n < r->now.n ? r->was.n : r->now.n;
+    while (r->head < most && r->was.p[r->head] == r->now.p[r->head]) {
+        r->head++;
+    }
+    for (size_t n = 1; r->head + n <= most && r->was.p[r->was.n - n] == r->now.p[r->now.n - n];
+         n++) {
+        r->tail = (r->now.p[r->now.n - n] & 0xc0) != 0x80 ? n : r->tail; /* Whole characters. */
+    }
+    return true;
+}
+
+/* Where @at of the old text is in the new one: what has changed is in the part where it begins. */
+static size_t doc_run_moved(const struct doc_run *r, size_t at)
+{
+    size_t left = r->was.n - at;
+
+    return at <= r->head && left > 0 ? at : r->now.n - (left < r->tail ? left : r->tail);
+}
+
+/* Puts what takes the place of @t into w->piece. False: it may not pass. */
+static bool doc_tell(struct doc_walk *w, struct doc_run *r, const struct doc_text *t)
+{
+    size_t from, to;
+
+    buf_clear(&w->piece);
+    if (r == NULL) {
+        return w->edit->on_text(w->edit->arg, t, &w->piece);
+    }
+    if (!r->told && !doc_run_tell(w, r, *t)) {
+        return false;
+    }
+    from = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    r->at += t->text.n;
+    to = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    if (to > from) {
+        buf_add(&w->piece, r->now.p + from, to - from);
+    }
+    return true;
+}
+
+/* --- values --- */
+
+static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct doc_text t = p->text;
+
+    t.text = doc_raw(v);
+    t.at = (size_t)(t.text.p - w->copy);
+    if (p->hidden) {
+        doc_put(w, t.at, doc_string_end(w->json, t.at), SLICE(""));
+        return;
+    }
+    if (!t.data && !t.part && p->run == NULL &&
+        (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
+        return;
+    }
+    if (!doc_tell(w, p->run, &t)) {
+        w->refused = true;
+    } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
+        bool number = yyjson_is_raw(v);
+        doc_replace(w, number ? t.at : t.at - 1,
+                    number ? t.at + t.text.n : doc_string_end(w->json, t.at) + 1,
+                    buf_slice(&w->piece));
+    }
+}
+
+static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v));
+    size_t at = (size_t)(raw.p - w->copy);
+    char space[SLICE_U64_BYTES];
+    uint64_t n;
+
+    if (p->hidden) {
+        doc_put(w, at, at + raw.n, SLICE("0"));
+    } else if (p->text.data && w->edit->members) {
+        doc_text(w, v, p);
+    } else if (w->edit->number != 0 && slice_eq(p->key, SLICE("sequence_number")) &&
+               scan_u64(raw, INT64_MAX, &n) == 0) {
+        doc_put(w, at, at + raw.n, slice_u64(n + (uint64_t)w->edit->number, space));
+    }
+}
+
+/* --- which text a part belongs to --- */
+
+static uint64_t doc_mix(uint64_t line, struct slice s)
+{
+    return slice_hash(s, line);
+}
+
+struct slice doc_raw(yyjson_val *v)
+{
+    return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
+}
+
+/* Some providers give an empty reason with every event. */
+static bool doc_ends(yyjson_val *o)
+{
+    struct slice google = json_slice(yyjson_obj_get(o, "finishReason"));
+
+    return json_slice(yyjson_obj_get(o, "finish_reason")).n > 0 ||
+           (google.n > 0 && !slice_eq(google, SLICE("FINISH_REASON_UNSPECIFIED")));
+}
+
+/* What an object says of all below it. */
+static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place *p)
+{
+    static const char *const places[] = {"index", "output_index", "content_index", "summary_index",
+                                         "item_id"};
+    struct doc_text *t = &p->text;
+    struct slice type = json_slice(yyjson_obj_get(o, "type"));
+    yyjson_val *index = yyjson_obj_get(o, "index");
+
+    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
+        t->line = doc_mix(t->line, doc_raw(yyjson_obj_get(o, places[i])));
+    }
+    if (w->edit->silence != NULL) {
+        silence_hear(w->edit->silence, o);
+    }
+    if (type.n > 0) {
+        (void)slice_copy_str(type, t->type, sizeof t->type);
+    }
+    if (w->edit->kind != DOC_EVENT) {
+        t->thought = t->thought || doc_is_thought(o);
+        return;
+    }
+    if (slice_eq(p->key, SLICE("tool_calls")) || slice_eq(p->key, SLICE("reasoning_details"))) {
+        (void)slice_copy_str(doc_raw(index), t->tool, sizeof t->tool);
+    } else if (index != NULL) {
+        (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
+    }
+    if (doc_is_thought(o)) {
+        t->thought = true;
+        t->line++;
+    }
+    if (doc_ends(o)) {
+        t->ends = true;
+        if (w->edit->on_end != NULL) {
+            w->edit->on_end(w->edit->arg, t->index);
+        }
+    }
+}
+
+static bool doc_opens(struct slice key)
+{
+    return slice_eq(key, SLICE("content_block"));
+}
+
+/* Texts that come in parts, by the names that they have in events. */
+static bool doc_is_part(const struct doc_place *p, struct slice key)
+{
+    static const char *const parts[] = {"content", "text",      "reasoning_content", "reasoning",
+                                        "refusal", "arguments", "thinking",          "partial_json",
+                                        "input",   "summary",   "transcript"};
+
+    return slice_eq(key, SLICE("delta")) || (p->in_delta && doc_in(key, parts, ARRAY_LEN(parts))) ||
+           (doc_opens(p->key) &&
+            (slice_eq(key, SLICE("text")) || slice_eq(key, SLICE("thinking")))) ||
+           (slice_eq(key, SLICE("text")) &&
+            (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
+}
+
+/* As a text that outlives the event. */
+static const char *doc_within(struct slice key)
+{
+    static const char *const holders[] = {
+        "delta", "choices",           "function", "custom",  "function_call",
+        "audio", "reasoning_details", "content",  "thinking"};
+
+    for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
+        if (slice_eq(key, slice_str(holders[i]))) {
+            return holders[i];
+        }
+    }
+    return "";
+}
+
+/* --- all of it --- */
+
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p);
+
+/* Its names are a tool's or a user's own: none of them means anything here. */
+static bool doc_is_data(const struct doc_place *p, struct slice type, struct slice key,
+                        yyjson_val *value)
+{
+    return slice_eq(key, SLICE("args")) ||
+           (slice_eq(key, SLICE("input")) && type.n > 0 && yyjson_is_obj(value)) ||
+           (slice_eq(key, SLICE("response")) && (slice_eq(p->key, SLICE("functionResponse")) ||
+                                                 slice_eq(p->key, SLICE("function_response")))) ||
+           (slice_eq(p->key, SLICE("variables")) && yyjson_is_str(value));
+}
+
+static void doc_data_member(struct doc_walk *w, yyjson_val *key, yyjson_val *value,
+                            const struct doc_place *p)
+{
+    struct doc_place below = *p;
+
+    below.key = json_slice(key);
+    below.text.key[0] = 0;
+    below.text.name = SLICE("");
+    if (w->edit->members && !w->refused) {
+        doc_text(w, key, &below);
+    }
+    below.text.name = below.key;
+    (void)slice_copy_str(below.key, below.text.key, sizeof below.text.key);
+    doc_value(w, value, &below);
+}
+
+static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjson_val *value,
+                       const struct doc_place *p)
+{
+    struct doc_place below = *p;
+    struct slice type = json_slice(yyjson_obj_get(o, "type"));
+
+    if (w->edit->kind == DOC_REQUEST ? p->depth == 1 && doc_is_setting(key)
+                                     : doc_is_beside(w, o, key, p->depth)) {
+        return;
+    }
+    below.text.data = doc_is_data(p, type, key, value);
+    /* Bytes of pictures and sound; a document may be a plain text. */
+    if (slice_eq(key, SLICE("data")) && !below.text.data && !slice_eq(type, SLICE("text"))) {
+        return;
+    }
+    if (slice_eq(key, SLICE("logprobs")) && w->edit->kind != DOC_REQUEST) {
+        if (!w->edit->hide_tokens) {
+            return;
+        }
+        below.hidden = true;
+    }
+    below.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
+    below.text.within = below.text.part ? doc_within(p->key) : "";
+    below.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
+    /* Anthropic: the deltas of a block go on with what it was opened with. */
+    below.text.line = doc_mix(p->text.line, doc_opens(key) ? SLICE("delta") : key);
+    below.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
+    (void)slice_copy_str(key, below.text.key, sizeof below.text.key);
+    below.key = key;
+    doc_value(w, value, &below);
+}
+
+/* Thoughts are one text and what is said another, up to a part that has none. */
+static void doc_parts(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+{
+    struct doc_run runs[2] = {{.told = false}};
+    yyjson_arr_iter next = yyjson_arr_iter_with(v), here = next;
+
+    for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
+        buf_init(&runs[i].was, DOC_BYTES_MAX);
+        buf_init(&runs[i].now, DOC_BYTES_MAX);
+    }
+    for (yyjson_val *part; (part = yyjson_arr_iter_next(&next)) != NULL; here = next) {
+        struct doc_place below = *p;
+        if (yyjson_is_str(yyjson_obj_get(part, "text"))) {
+            below.run = &runs[doc_is_thought(part)];
+            below.run->parts = here;
+        } else {
+            runs[0].told = runs[1].told = false;
+        }
+        doc_value(w, part, &below);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
+        buf_deinit(&runs[i].was);
+        buf_deinit(&runs[i].now);
+    }
+}
+
+static void doc_where(struct doc_walk *w, struct slice key, size_t index)
+{
+    if (!w->refused) {
+        (void)snprintf(w->edit->where, sizeof w->edit->where, "%.*s.%zu",
+                       (int)(key.n < 32 ? key.n : 32), key.p, index);
+    }
+}
+
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    if (++p->depth > DOC_DEPTH_MAX) {
+        w->refused = true;
+    }
+    if (w->refused) {
+        return;
+    }
+    if (p->depth == 2 && !yyjson_is_arr(v)) {
+        (void)slice_copy_str(p->key, w->edit->where, sizeof w->edit->where);
+    }
+    if (yyjson_is_str(v)) {
+        doc_text(w, v, p);
+    } else if (yyjson_is_raw(v)) {
+        doc_number(w, v, p);
+    } else if (yyjson_is_obj(v) && p->text.data) {
+        yyjson_obj_foreach(v, i, n, key, value)
+        {
+            doc_data_member(w, key, value, p);
+        }
+    } else if (yyjson_is_obj(v)) {
+        doc_object(w, v, p);
+        yyjson_obj_foreach(v, i, n, key, value)
+        {
+            doc_member(w, v, json_slice(key), value, p);
+        }
+    } else if (yyjson_arr_size(v) > 1 && slice_eq(p->key, SLICE("parts")) && !p->text.data &&
+               w->edit->kind != DOC_REQUEST) {
+        doc_parts(w, v, p);
+    } else if (yyjson_is_arr(v)) {
+        yyjson_arr_foreach(v, i, n, value)
+        {
+            struct doc_place below = *p;
+            if (p->depth == 2) {
+                doc_where(w, p->key, i);
+            }
+            doc_value(w, value, &below);
+        }
+    }
+}
+
+enum doc_is doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
+{
+    struct doc_walk w = {.edit = e, .json = json, .out = out};
+    struct doc_place top = {.depth = 0};
+    char *copy = mem_alloc(json.n + JSON_ROOM);
+    size_t was = out->n;
+    yyjson_doc *doc;
+
+    memcpy(copy, json.p, json.n);
+    if (json_parse_in_place(copy, json.n, &doc) != 0) {
+        mem_free(copy);
+        return DOC_ODD;
+    }
+    w.copy = copy;
+    buf_init(&w.piece, DOC_BYTES_MAX);
+    doc_value(&w, yyjson_doc_get_root(doc), &top);
+    if (w.changed && !w.refused) {
+        buf_add(out, json.p + w.done, json.n - w.done);
+    }
+    yyjson_doc_free(doc);
+    mem_free(copy);
+    buf_deinit(&w.piece);
+    if (w.refused || out->full) {
+        out->n = was;
+        return DOC_REFUSED;
+    }
+    return w.changed ? DOC_CHANGED : DOC_SAME;
+}

@@ -1,0 +1,55 @@
+#include "node/policy/guardrails/events.h"
+
+#include <string.h>
+
+void events_mend(char *p, size_t n, bool end)
+{
+    for (size_t i = 0; i < n; i++) {
+        i += slice_find(slice_of(p + i, n - i), '\r');
+        if (i < n && (i + 1 < n ? p[i + 1] != '\n' : end)) {
+            p[i] = '\n';
+        }
+    }
+}
+
+size_t events_end(const char *p, size_t n)
+{
+    for (size_t i = 0; i + 1 < n; i++) {
+        const char *lf = memchr(p + i, '\n', n - i - 1);
+        if (lf == NULL) {
+            return 0;
+        }
+        i = (size_t)(lf - p);
+        if (p[i + 1] == '\n') {
+            return i + 2;
+        }
+        if (p[i + 1] == '\r' && i + 2 < n && p[i + 2] == '\n') {
+            return i + 3;
+        }
+    }
+    return 0;
+}
+
+struct slice events_data(char *event, size_t n, unsigned *ret_lines)
+{
+    char *at = NULL, *to = NULL;
+    size_t i = 0;
+
+    while (i < n) {
+        const char *lf = memchr(event + i, '\n', n - i);
+        size_t end = lf != NULL ? (size_t)(lf - event) : n, from;
+        i += slice_starts(slice_of(event + i, end - i), SLICE("\xef\xbb\xbf")) ? 3 : 0; /* A BOM. */
+        from = i + 5;
+        if (end - i >= 5 && memcmp(event + i, "data:", 5) == 0) {
+            from += from < end && event[from] == ' ';
+            if (at == NULL) {
+                at = to = event + from;
+            }
+            ++*ret_lines;
+            memmove(to, event + from, end - from);
+            to += end - from;
+        }
+        i = end + 1;
+    }
+    return at != NULL ? slice_trim(slice_of(at, (size_t)(to - at))) : SLICE("");
+}

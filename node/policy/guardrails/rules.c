@@ -1,0 +1,394 @@
+#include "node/policy/guardrails/rules.h"
+
+#include <ctype.h>
+#include <hs.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/policy/guardrails/find.h"
+#include "node/policy/guardrails/schema.h"
+#include "node/policy/guardrails/slow.h"
+
+struct guard_rules {
+    _Atomic uint32_t refs;
+    _Atomic int ready; /* enum guard_ready */
+    struct arena arena;
+    struct slice name;
+    uint64_t revision;
+    struct spec_guardrail spec;
+    struct guard_patterns patterns[GUARD_CHECKS_MAX];
+};
+
+/* --- patterns --- */
+
+static bool rules_check_has(const struct spec_check *c)
+{
+    return c->type == SPEC_CHECK_REGEX || c->type == SPEC_CHECK_LIST ||
+           c->type == SPEC_CHECK_JSON_SCHEMA;
+}
+
+bool guard_rules_has_patterns(const struct spec_guardrail *spec)
+{
+    for (size_t i = 0; i < spec->n_checks; i++) {
+        if (rules_check_has(&spec->checks[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A Latin, Greek or Cyrillic letter of two bytes in small; Vectorscan reads bytes here, and the C
+ * library's answer would depend on the locales of a machine. */
+static unsigned rules_fold(unsigned c)
+{
+    static const struct {
+        unsigned first, last, step, add;
+    } capitals[] = {{0xc0, 0xd6, 1, 32},   {0xd8, 0xde, 1, 32},   {0x100, 0x12e, 2, 1},
+                    {0x132, 0x136, 2, 1},  {0x139, 0x147, 2, 1},  {0x14a, 0x176, 2, 1},
+                    {0x179, 0x17d, 2, 1},  {0x218, 0x21a, 2, 1},  {0x386, 0x386, 1, 38},
+                    {0x388, 0x38a, 1, 37}, {0x38c, 0x38c, 1, 64}, {0x38e, 0x38f, 1, 63},
+                    {0x391, 0x3ab, 1, 32}, {0x3c2, 0x3c2, 1, 1},  {0x400, 0x40f, 1, 80},
+                    {0x410, 0x42f, 1, 32}, {0x48a, 0x4be, 2, 1}};
+
+    for (size_t i = 0; i < ARRAY_LEN(capitals) && c >= capitals[i].first; i++) {
+        if (c <= capitals[i].last && (c - capitals[i].first) % capitals[i].step == 0) {
+            return c + capitals[i].add;
+        }
+    }
+    return c;
+}
+
+static void rules_add_letter(struct buf *out, const char *p)
+{
+    unsigned small = rules_fold(((unsigned)p[0] & 31) << 6 | ((unsigned)p[1] & 63));
+    const char *before = "(?:";
+
+    for (unsigned c = small - 80; c <= small; c++) { /* No capital is further away. */
+        if (c == small || rules_fold(c) == small) {
+            buf_printf(out, "%s\\x%02x\\x%02x", before, 0xc0 | c >> 6, 0x80 | (c & 63));
+            before = "|";
+        }
+    }
+    buf_add_u8(out, ')');
+}
+
+/* A word as a pattern: spaces are any, and nothing of a word stands beside it. What text.c takes
+ * off again is a line's end as it stands in JSON. */
+static void rules_add_word(struct buf *out, struct slice word)
+{
+    bool begins = isalnum((unsigned char)word.p[0]) != 0;
+    bool ends = isalnum((unsigned char)word.p[word.n - 1]) != 0;
+
+    buf_add_str(out, begins ? "(?:\\b|\\\\[nrt])" : "");
+    for (size_t i = 0; i < word.n; i++) {
+        unsigned char c = (unsigned char)word.p[i];
+        if (c == ' ') {
+            buf_add_str(out, "(?:\\s{1,4}|\\xc2\\xa0)");
+        } else if (find_leads_letter(c) && i + 1 < word.n) {
+            rules_add_letter(out, word.p + i++);
+        } else if (c < 0x80 && !isalnum(c)) {
+            buf_printf(out, "\\x%02x", c);
+        } else {
+            buf_add_u8(out, c);
+        }
+    }
+    buf_add_str(out, ends ? "\\b" : "");
+}
+
+static unsigned rules_flags(const struct spec_check *c)
+{
+    return HS_FLAG_SOM_LEFTMOST | HS_FLAG_DOTALL |
+           (c->type == SPEC_CHECK_LIST ? HS_FLAG_CASELESS : 0);
+}
+
+/* How long what it finds can be. */
+static int rules_width(const struct spec_check *c, const char *pattern, bool on_output,
+                       size_t *width, struct errmsg *err)
+{
+    hs_compile_error_t *error = NULL;
+    hs_expr_info_t *info = NULL;
+    size_t most;
+
+    if (hs_expression_info(pattern, rules_flags(c), &info, &error) != HS_SUCCESS) {
+        errmsg_set(err, "%s", error != NULL ? error->message : "cannot be used");
+        (void)hs_free_compile_error(error);
+        return Q_EINVAL;
+    }
+    most = info->max_width;
+    if (info->min_width == 0) {
+        errmsg_set(err, "finds the empty text");
+    } else if (on_output && most > GUARD_WIDTH_MAX) {
+        errmsg_set(err,
+                   "may find more than %d bytes, and so much of a stream cannot be held back; "
+                   "write {0,50} in place of * and +, or check the input alone",
+                   GUARD_WIDTH_MAX);
+    }
+    free(info);
+    *width = most > *width ? most : *width;
+    return err->text[0] != 0 ? Q_EINVAL : 0;
+}
+
+static int rules_compile_all(const struct spec_check *c, const char *const *texts, size_t n_texts,
+                             struct guard_patterns *ret, struct errmsg *err)
+{
+    unsigned *flags = mem_zalloc(n_texts * sizeof *flags);
+    unsigned *ids = mem_zalloc(n_texts * sizeof *ids);
+    hs_compile_error_t *error = NULL;
+    hs_platform_info_t platform = {0};
+    size_t size = 0;
+    int rv = 0;
+
+    (void)hs_populate_platform(&platform);
+    platform.cpu_features &= HS_CPU_FEATURES_AVX2; /* See text_scanner(). */
+    for (size_t i = 0; i < n_texts; i++) {
+        flags[i] = rules_flags(c);
+        ids[i] = (unsigned)i;
+    }
+    if (hs_compile_multi(texts, flags, ids, (unsigned)n_texts, HS_MODE_BLOCK, &platform, &ret->db,
+                         &error) != HS_SUCCESS) {
+        errmsg_set(err, "%.*s: %s", 200,
+                   error != NULL && error->expression >= 0 ? texts[error->expression] : "patterns",
+                   error != NULL ? error->message : "cannot be used");
+        (void)hs_free_compile_error(error);
+        rv = Q_EINVAL;
+    } else if (hs_database_size(ret->db, &size) != HS_SUCCESS || size > GUARD_PATTERNS_BYTES_MAX) {
+        errmsg_set(err, "takes %zu MiB of memory, at most %u", size >> 20,
+                   GUARD_PATTERNS_BYTES_MAX >> 20);
+        (void)hs_free_database(ret->db);
+        ret->db = NULL;
+        rv = Q_EINVAL;
+    }
+    mem_free(flags);
+    mem_free(ids);
+    return rv;
+}
+
+/* Can Vectorscan do it? */
+static bool rules_is_fast(const struct spec_check *c, const char *pattern)
+{
+    hs_compile_error_t *error = NULL;
+    hs_expr_info_t *info = NULL;
+    bool fast = hs_expression_info(pattern, rules_flags(c), &info, &error) == HS_SUCCESS;
+
+    (void)hs_free_compile_error(error);
+    free(info);
+    return fast;
+}
+
+static int rules_compile_one(const struct spec_check *c, bool on_output, struct slice text,
+                             struct arena *arena, const char **fast, struct guard_patterns *ret,
+                             struct errmsg *err)
+{
+    struct buf word;
+    int rv;
+
+    buf_init(&word, 32768);
+    if (c->type == SPEC_CHECK_LIST) {
+        rules_add_word(&word, text);
+    } else {
+        buf_add_slice(&word, text);
+    }
+    *fast = arena_strdup(arena, buf_slice(&word));
+    buf_deinit(&word);
+    if (rules_is_fast(c, *fast)) {
+        rv = rules_width(c, *fast, on_output, &ret->width, err);
+    } else {
+        rv = slow_new(slice_str(*fast), &ret->slow[ret->n_slow], err);
+        ret->n_slow += rv == 0;
+        *fast = NULL;
+    }
+    if (rv != 0) {
+        errmsg_wrap(err, "%.*s", (int)(text.n < 120 ? text.n : 120), text.p);
+    }
+    return rv;
+}
+
+static int rules_compile(const struct spec_check *c, bool on_output, struct guard_patterns *ret,
+                         struct errmsg *err)
+{
+    const char **texts;
+    struct arena arena;
+    size_t n = 0;
+    int rv = 0;
+
+    if (c->type == SPEC_CHECK_JSON_SCHEMA) {
+        rv = schema_new(c->schema, &ret->schema, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "schema");
+        }
+        return rv;
+    }
+    arena_init(&arena, NULL);
+    texts = mem_zalloc((c->n_texts + 1) * sizeof *texts);
+    ret->slow = mem_zalloc((c->n_texts + 1) * sizeof *ret->slow);
+    for (size_t i = 0; i < c->n_texts && rv == 0; i++) {
+        rv = rules_compile_one(c, on_output, c->texts[i], &arena, &texts[n], ret, err);
+        n += texts[n] != NULL;
+    }
+    if (rv == 0 && n > 0) {
+        rv = rules_compile_all(c, texts, n, ret, err);
+    }
+    arena_deinit(&arena);
+    mem_free(texts);
+    return rv;
+}
+
+static int rules_compile_checks(const struct spec_guardrail *spec, struct guard_patterns *ret,
+                                struct errmsg *err)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < spec->n_checks && rv == 0; i++) {
+        if (rules_check_has(&spec->checks[i])) {
+            rv = rules_compile(&spec->checks[i], (spec->on & SPEC_ON_OUTPUT) != 0, &ret[i], err);
+        }
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.checks.%zu", i);
+        }
+    }
+    return rv;
+}
+
+static void rules_free_patterns(struct guard_patterns *p)
+{
+    for (size_t i = 0; i < GUARD_CHECKS_MAX; i++) {
+        (void)hs_free_database(p[i].db);
+        for (size_t k = 0; k < p[i].n_slow; k++) {
+            slow_free(p[i].slow[k]);
+        }
+        mem_free(p[i].slow);
+        schema_free(p[i].schema);
+    }
+}
+
+int guard_rules_try(const struct spec_guardrail *spec, struct errmsg *err)
+{
+    struct guard_patterns made[GUARD_CHECKS_MAX] = {{0}};
+    int rv = rules_compile_checks(spec, made, err);
+
+    for (size_t i = 0; i < spec->n_checks && rv == 0; i++) {
+        if (made[i].schema != NULL && (rv = schema_try(spec->checks[i].schema, err)) != 0) {
+            errmsg_wrap(err, "spec.checks.%zu: schema", i);
+        }
+    }
+    rules_free_patterns(made);
+    return rv;
+}
+
+/* --- rules --- */
+
+static void *rules_thread(void *arg)
+{
+    struct guard_rules *g = arg;
+    struct errmsg err = {{0}};
+    int rv = rules_compile_checks(&g->spec, g->patterns, &err);
+
+    if (rv != 0) {
+        LOG_ERROR("a guardrail cannot be used on this node: what it is for is refused",
+                  LOG_SLICE("guardrail", g->name), LOG_STR("why", err.text));
+    }
+    atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_BROKEN);
+    guard_rules_unref(g);
+    return NULL;
+}
+
+static void rules_start(struct guard_rules *g)
+{
+    sigset_t all, old;
+    pthread_t thread;
+
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &old);
+    if (pthread_create(&thread, NULL, rules_thread, guard_rules_ref(g)) == 0) {
+        (void)pthread_detach(thread);
+    } else {
+        guard_rules_unref(g);
+        atomic_store(&g->ready, GUARD_BROKEN);
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
+}
+
+int guard_rules_new(struct slice name, struct slice json, uint64_t revision,
+                    struct guard_rules **ret, struct errmsg *err)
+{
+    struct guard_rules *g = mem_zalloc(sizeof *g);
+    struct spec s;
+    int rv;
+
+    atomic_store(&g->refs, 1);
+    arena_init(&g->arena, NULL);
+    g->name = arena_slice(&g->arena, name);
+    g->revision = revision;
+    rv = spec_parse(KIND_GUARDRAIL, name, json, &g->arena, &s, err);
+    if (rv != 0) {
+        guard_rules_unref(g);
+        return rv;
+    }
+    g->spec = s.guardrail;
+    if (guard_rules_has_patterns(&g->spec)) {
+        rules_start(g);
+    } else {
+        atomic_store(&g->ready, GUARD_READY);
+    }
+    *ret = g;
+    return 0;
+}
+
+struct guard_rules *guard_rules_ref(struct guard_rules *g)
+{
+    atomic_fetch_add_explicit(&g->refs, 1, memory_order_relaxed);
+    return g;
+}
+
+void guard_rules_unref(struct guard_rules *g)
+{
+    if (g == NULL || atomic_fetch_sub_explicit(&g->refs, 1, memory_order_acq_rel) != 1) {
+        return;
+    }
+    rules_free_patterns(g->patterns);
+    arena_deinit(&g->arena);
+    mem_free(g);
+}
+
+enum guard_ready guard_rules_ready(const struct guard_rules *g)
+{
+    return (enum guard_ready)atomic_load(&g->ready);
+}
+
+struct slice guard_rules_name(const struct guard_rules *g)
+{
+    return g->name;
+}
+
+uint64_t guard_rules_revision(const struct guard_rules *g)
+{
+    return g->revision;
+}
+
+uint64_t guard_rules_id(const struct guard_rules *g)
+{
+    return slice_hash(g->name, g->revision);
+}
+
+const struct spec_guardrail *guard_rules_spec(const struct guard_rules *g)
+{
+    return &g->spec;
+}
+
+const struct guard_patterns *guard_rules_patterns(const struct guard_rules *g, size_t check)
+{
+    return &g->patterns[check];
+}
+
+void guard_scratch_free(struct hs_scratch *s)
+{
+    (void)hs_free_scratch(s);
+}

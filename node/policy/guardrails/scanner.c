@@ -1,0 +1,110 @@
+#include "node/policy/guardrails/scanner.h"
+
+#include <hs.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "node/policy/guardrails/find.h"
+#include "node/policy/guardrails/slow.h"
+
+#define SCANNER_SPANS_MAX 100000 /* Of patterns, found in one text. */
+#define SCANNER_SLOW_MAX  1000   /* Of those that PCRE2 looks for. */
+
+#include <hs.h>
+
+/* Vectorscan 5.4.9's code for AVX-512 misses matches near the end of a text. A library that chooses
+ * its code at run time has that for AVX2 as well. */
+extern __typeof__(hs_scan) avx2_hs_scan __attribute__((weak));
+
+static int scanner_scan(const struct hs_database *db, struct slice text, struct hs_scratch *scratch,
+                        match_event_handler cb, void *arg)
+{
+#ifdef __x86_64__
+    if (avx2_hs_scan != NULL && __builtin_cpu_supports("avx512f")) {
+        return avx2_hs_scan(db, text.p, (unsigned)text.n, 0, scratch, cb, arg);
+    }
+#endif
+    return hs_scan(db, text.p, (unsigned)text.n, 0, scratch, cb, arg);
+}
+
+/* Vectorscan's \b knows only ASCII. */
+static bool scanner_splits_word(struct slice text, size_t at)
+{
+    struct find f = {.text = text};
+
+    return (find_is(&f, at, FIND_ALNUM) || find_leads_letter(find_peek(&f, at))) &&
+           (find_follows(&f, at, FIND_ALNUM) ||
+            (at > 1 && find_leads_letter(find_peek(&f, at - 2))));
+}
+
+static int scanner_on_match(unsigned id, unsigned long long from, unsigned long long to,
+                            unsigned flags, void *arg)
+{
+    struct scanner_spans *s = arg;
+
+    (void)id;
+    (void)flags;
+    if (from < s->at || scanner_splits_word(s->words, from) || scanner_splits_word(s->words, to)) {
+        return 0;
+    }
+    if (s->n > 0 && s->v[s->n - 1].from == from) { /* The same, longer. */
+        s->v[s->n - 1].to = to > s->v[s->n - 1].to ? to : s->v[s->n - 1].to;
+        return 0;
+    }
+    if (s->n == s->alloc) {
+        s->alloc = s->alloc == 0 ? 16 : 2 * s->alloc;
+        s->v = mem_realloc(s->v, s->alloc * sizeof *s->v);
+    }
+    s->v[s->n++] = (struct scanner_span){from, to};
+    return s->n > SCANNER_SPANS_MAX;
+}
+
+static int scanner_span_order(const void *a, const void *b)
+{
+    const struct scanner_span *x = a, *y = b;
+
+    return x->from != y->from ? (x->from > y->from) - (x->from < y->from)
+                              : (x->to < y->to) - (x->to > y->to);
+}
+
+/* One pattern after the other; false: it takes too long. */
+static bool scanner_match_slow(const struct guard_patterns *p, struct slice text,
+                               struct scanner_spans *all)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < p->n_slow; i++) {
+        size_t at = all->at, from, to;
+        int rv;
+        while ((rv = slow_find(p->slow[i], text, at, &from, &to)) == 0) {
+            if (to > from) {
+                (void)scanner_on_match(0, from, to, 0, all);
+            }
+            at = to > at ? to : at + 1;
+            if (++n > SCANNER_SLOW_MAX) {
+                return false;
+            }
+            if (at > text.n) {
+                break;
+            }
+        }
+        if (rv == Q_ETOOBIG) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool scanner_find(const struct guard_patterns *p, struct slice text, struct hs_scratch *scratch,
+                  struct scanner_spans *all)
+{
+    if ((p->db != NULL &&
+         scanner_scan(p->db, text, scratch, scanner_on_match, all) != HS_SUCCESS) ||
+        !scanner_match_slow(p, text, all)) {
+        return false;
+    }
+    if (all->n > 1) {
+        qsort(all->v, all->n, sizeof *all->v, scanner_span_order);
+    }
+    return true;
+}

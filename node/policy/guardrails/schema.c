@@ -1,0 +1,577 @@
+#include "node/policy/guardrails/schema.h"
+
+#include <math.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "node/policy/guardrails/form.h"
+#include "node/policy/guardrails/same.h"
+#include "node/policy/guardrails/slow.h"
+
+#define SCHEMA_DEPTH_MAX    64
+#define SCHEMA_STEPS_MAX    1000000 /* Of one text: alternatives within alternatives. */
+#define SCHEMA_PATTERNS_MAX 100
+#define SCHEMA_PATTERNS_US  300000 /* Of one text: what all patterns may take. */
+
+struct schema {
+    yyjson_doc *doc;
+    struct schema_pattern {
+        const yyjson_val *at; /* The word's value. */
+        struct slow *slow;
+    } patterns[SCHEMA_PATTERNS_MAX];
+    size_t n_patterns;
+    bool is_new;    /* It is being written; one that is stored must go on to load. */
+    unsigned steps; /* Of the search for circles. */
+};
+
+/* --- which words there are --- */
+
+enum schema_word {
+    WORD_ANY,
+    WORD_TYPE,
+    WORD_REF,
+    WORD_NUMBER,
+    WORD_COUNT,
+    WORD_BOOL,
+    WORD_VALUES,
+    WORD_NAMES,
+    WORD_PATTERN,
+    WORD_FORM,
+    WORD_SCHEMA,
+    WORD_LIST,
+    WORD_MAP
+};
+static const struct schema_row {
+    const char *name;
+    enum schema_word is; /* What stands there. */
+} schema_rows[] = {
+    {"type", WORD_TYPE},
+    {"enum", WORD_VALUES},
+    {"const", WORD_ANY},
+    {"required", WORD_NAMES},
+    {"minItems", WORD_COUNT},
+    {"maxItems", WORD_COUNT},
+    {"uniqueItems", WORD_BOOL},
+    {"minProperties", WORD_COUNT},
+    {"maxProperties", WORD_COUNT},
+    {"minLength", WORD_COUNT},
+    {"maxLength", WORD_COUNT},
+    {"minimum", WORD_NUMBER},
+    {"maximum", WORD_NUMBER},
+    {"$ref", WORD_REF},
+    {"exclusiveMinimum", WORD_NUMBER},
+    {"$schema", WORD_ANY},
+    {"$id", WORD_ANY},
+    {"exclusiveMaximum", WORD_NUMBER},
+    {"multipleOf", WORD_NUMBER},
+    {"pattern", WORD_PATTERN},
+    {"format", WORD_FORM},
+    {"title", WORD_ANY},
+    {"description", WORD_ANY},
+    {"default", WORD_ANY},
+    {"examples", WORD_ANY},
+    {"$comment", WORD_ANY},
+    {"deprecated", WORD_ANY},
+    {"readOnly", WORD_ANY},
+    {"writeOnly", WORD_ANY},
+    {"items", WORD_SCHEMA},
+    {"not", WORD_SCHEMA},
+    {"anyOf", WORD_LIST},
+    {"additionalProperties", WORD_SCHEMA},
+    {"oneOf", WORD_LIST},
+    {"allOf", WORD_LIST},
+    {"properties", WORD_MAP},
+    {"$defs", WORD_MAP},
+    {"definitions", WORD_MAP},
+};
+
+static const struct schema_row *schema_row(yyjson_val *key)
+{
+    for (size_t i = 0; i < ARRAY_LEN(schema_rows); i++) {
+        if (yyjson_equals_str(key, schema_rows[i].name)) {
+            return &schema_rows[i];
+        }
+    }
+    return NULL;
+}
+
+static yyjson_val *schema_resolve(yyjson_val *root, yyjson_val *ref)
+{
+    struct slice path = json_slice(ref);
+
+    if (slice_eq(path, SLICE("#"))) {
+        return root;
+    }
+    return slice_starts(path, SLICE("#/")) ? yyjson_ptr_getn(root, path.p + 1, path.n - 1) : NULL;
+}
+
+static bool schema_is_type_name(yyjson_val *v)
+{
+    static const char *const names[] = {"object",  "array", "string", "number",
+                                        "boolean", "null",  "integer"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (yyjson_equals_str(v, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A list of what @is says yes to; NULL: of anything. */
+static bool schema_is_list(yyjson_val *v, bool (*is)(yyjson_val *v))
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        if (is != NULL && !is(one)) {
+            return false;
+        }
+    }
+    return yyjson_is_arr(v);
+}
+
+static bool schema_is_text(yyjson_val *v)
+{
+    return yyjson_is_str(v);
+}
+
+static int schema_add_pattern(struct schema *s, yyjson_val *v, struct errmsg *err)
+{
+    struct schema_pattern *p = &s->patterns[s->n_patterns];
+    int rv;
+
+    if (s->n_patterns == SCHEMA_PATTERNS_MAX || !yyjson_is_str(v)) {
+        errmsg_set(err, "expected a pattern, at most %d in all", SCHEMA_PATTERNS_MAX);
+        return Q_EINVAL;
+    }
+    rv = slow_new_ecma(json_slice(v), &p->slow, err);
+    p->at = v;
+    s->n_patterns += rv == 0;
+    return rv;
+}
+
+/* It leads on and on without going into the value: no text would ever be allowed by it. */
+static bool schema_circles(struct schema *s, yyjson_val *v, unsigned depth)
+{
+    static const char *const lists[] = {"anyOf", "oneOf", "allOf"};
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_obj(v) || ++s->steps > SCHEMA_STEPS_MAX) {
+        return false;
+    }
+    if (depth > SCHEMA_DEPTH_MAX * 2) {
+        return true;
+    }
+    for (size_t k = 0; k < ARRAY_LEN(lists); k++) {
+        yyjson_arr_foreach(yyjson_obj_get(v, lists[k]), i, n, one)
+        {
+            if (schema_circles(s, one, depth + 1)) {
+                return true;
+            }
+        }
+    }
+    one = schema_resolve(yyjson_doc_get_root(s->doc), yyjson_obj_get(v, "$ref"));
+    return schema_circles(s, one, depth + 1) ||
+           schema_circles(s, yyjson_obj_get(v, "not"), depth + 1);
+}
+
+/* What is expected in place of @ref; NULL: it is good. */
+static const char *schema_look_ref(struct schema *s, yyjson_val *ref)
+{
+    yyjson_val *to = schema_resolve(yyjson_doc_get_root(s->doc), ref);
+
+    if (to == NULL || (s->is_new && !yyjson_is_obj(to) && !yyjson_is_bool(to))) {
+        return "a place in this schema, like #/$defs/name";
+    }
+    return s->is_new && schema_circles(s, to, 0) ? "a place that does not lead in a circle" : NULL;
+}
+
+static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err);
+
+static int schema_look_all(struct schema *s, yyjson_val *v, bool map, unsigned depth,
+                           struct errmsg *err)
+{
+    yyjson_val *key, *item;
+    size_t i, n;
+    int rv = 0;
+
+    if (map) {
+        yyjson_obj_foreach(v, i, n, key, item)
+        {
+            if (rv == 0 && (rv = schema_look(s, item, depth, err)) != 0) {
+                errmsg_wrap(err, "%.100s", yyjson_get_str(key));
+            }
+        }
+    } else {
+        yyjson_arr_foreach(v, i, n, item)
+        {
+            if (rv == 0 && (rv = schema_look(s, item, depth, err)) != 0) {
+                errmsg_wrap(err, "%zu", i);
+            }
+        }
+    }
+    if (!(map ? yyjson_is_obj(v) : yyjson_arr_size(v) > 0)) {
+        errmsg_set(err, "expected %s of JSON Schemas", map ? "a map" : "a list");
+        rv = Q_EINVAL;
+    }
+    return rv;
+}
+
+/* The value of one word. */
+static int schema_look_word(struct schema *s, enum schema_word is, yyjson_val *v, unsigned depth,
+                            struct errmsg *err)
+{
+    const char *want = NULL;
+
+    switch (is) {
+    case WORD_ANY:
+        break;
+    case WORD_TYPE:
+        want = schema_is_type_name(v) || schema_is_list(v, schema_is_type_name)
+                   ? NULL
+                   : "object, array, string, number, integer, boolean or null, or a list of them";
+        break;
+    case WORD_REF:
+        want = schema_look_ref(s, v);
+        break;
+    case WORD_NUMBER:
+        want = yyjson_is_num(v) ? NULL : "a number";
+        break;
+    case WORD_COUNT:
+        want = yyjson_is_uint(v) ? NULL : "a whole number";
+        break;
+    case WORD_BOOL:
+        want = yyjson_is_bool(v) ? NULL : "true or false";
+        break;
+    case WORD_VALUES:
+        want = schema_is_list(v, NULL) ? NULL : "a list";
+        break;
+    case WORD_NAMES:
+        want = schema_is_list(v, schema_is_text) ? NULL : "a list of names";
+        break;
+    case WORD_PATTERN:
+        return schema_add_pattern(s, v, err);
+    case WORD_FORM:
+        want = form_find(json_slice(v)) != NULL ? NULL : FORM_NAMES;
+        break;
+    case WORD_SCHEMA:
+        return schema_look(s, v, depth, err);
+    case WORD_LIST:
+    case WORD_MAP:
+        return schema_look_all(s, v, is == WORD_MAP, depth, err);
+    }
+    if (want != NULL) {
+        errmsg_set(err, "expected %s", want);
+    }
+    return want != NULL ? Q_EINVAL : 0;
+}
+
+static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+    int rv = 0;
+
+    if (yyjson_is_bool(v)) {
+        return 0;
+    }
+    if (!yyjson_is_obj(v) || depth > SCHEMA_DEPTH_MAX) {
+        errmsg_set(err, "expected a JSON Schema, at most %d levels deep", SCHEMA_DEPTH_MAX);
+        return Q_EINVAL;
+    }
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        const struct schema_row *row = schema_row(key);
+        if (row == NULL) {
+            errmsg_set(err, "%.100s is not enforced here", yyjson_get_str(key));
+            return Q_EINVAL;
+        }
+        if (rv == 0 && (rv = schema_look_word(s, row->is, value, depth + 1, err)) != 0) {
+            errmsg_wrap(err, "%s", row->name);
+        }
+    }
+    return rv;
+}
+
+static int schema_make(struct slice text, bool is_new, struct schema **ret, struct errmsg *err)
+{
+    struct schema *s = mem_zalloc(sizeof *s);
+    int rv = json_parse(text, &s->doc, err);
+
+    s->is_new = is_new;
+    rv = rv != 0 ? rv : schema_look(s, yyjson_doc_get_root(s->doc), 1, err);
+    if (rv != 0) {
+        schema_free(s);
+        return rv;
+    }
+    *ret = s;
+    return 0;
+}
+
+int schema_new(struct slice text, struct schema **ret, struct errmsg *err)
+{
+    return schema_make(text, false, ret, err);
+}
+
+int schema_try(struct slice text, struct errmsg *err)
+{
+    struct schema *s = NULL;
+    int rv = schema_make(text, true, &s, err);
+
+    schema_free(s);
+    return rv;
+}
+
+void schema_free(struct schema *s)
+{
+    for (size_t i = 0; s != NULL && i < s->n_patterns; i++) {
+        slow_free(s->patterns[i].slow);
+    }
+    if (s != NULL) {
+        yyjson_doc_free(s->doc);
+        mem_free(s);
+    }
+}
+
+/* --- what a value is --- */
+
+struct schema_walk {
+    const struct schema *schema;
+    yyjson_val *root;
+    unsigned steps, depth;
+    uint64_t patterns_us;
+};
+
+static bool schema_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v);
+
+/* From here on nothing is allowed. */
+static bool schema_give_up(struct schema_walk *w)
+{
+    w->steps = SCHEMA_STEPS_MAX;
+    return false;
+}
+
+static bool schema_is_type(struct slice type, yyjson_val *v)
+{
+    double number = yyjson_get_num(v);
+
+    return slice_eq(type, SLICE("object"))    ? yyjson_is_obj(v)
+           : slice_eq(type, SLICE("array"))   ? yyjson_is_arr(v)
+           : slice_eq(type, SLICE("string"))  ? yyjson_is_str(v)
+           : slice_eq(type, SLICE("number"))  ? yyjson_is_num(v)
+           : slice_eq(type, SLICE("boolean")) ? yyjson_is_bool(v)
+           : slice_eq(type, SLICE("null"))    ? yyjson_is_null(v)
+           : slice_eq(type, SLICE("integer"))
+               ? yyjson_is_int(v) || (yyjson_is_real(v) && number > -9e15 && number < 9e15 &&
+                                      (double)(int64_t)number == number)
+               : false;
+}
+
+static bool schema_type_ok(yyjson_val *types, yyjson_val *v)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    if (yyjson_is_str(types)) {
+        return schema_is_type(json_slice(types), v);
+    }
+    yyjson_arr_foreach(types, i, n, one)
+    {
+        if (schema_is_type(json_slice(one), v)) {
+            return true;
+        }
+    }
+    return types == NULL;
+}
+
+static bool schema_is_one(yyjson_val *list, yyjson_val *v)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        if (same_values(one, v)) {
+            return true;
+        }
+    }
+    return list == NULL;
+}
+
+static bool schema_unique(struct schema_walk *w, yyjson_val *list)
+{
+    int rv = same_twice(list);
+
+    return rv == Q_ETOOBIG ? schema_give_up(w) : rv == 0;
+}
+
+/* --- texts --- */
+
+static bool schema_matches(struct schema_walk *w, const yyjson_val *pattern, struct slice text)
+{
+    const struct schema_pattern *p = w->schema->patterns, *end = p + w->schema->n_patterns;
+    uint64_t from_us = clock_mono_us(clock_system());
+    size_t from, to;
+    int rv;
+
+    while (p < end && p->at != pattern) {
+        p++;
+    }
+    if (p == end) { /* A $ref has led to what was never read as a schema, such as a default. */
+        return schema_give_up(w);
+    }
+    rv = slow_find(p->slow, text, 0, &from, &to);
+    w->patterns_us += clock_mono_us(clock_system()) - from_us;
+    return rv == Q_ETOOBIG || w->patterns_us > SCHEMA_PATTERNS_US ? schema_give_up(w) : rv == 0;
+}
+
+static size_t schema_chars(struct slice s)
+{
+    size_t chars = 0;
+
+    for (size_t i = 0; i < s.n; i++) {
+        chars += ((unsigned char)s.p[i] & 0xc0) != 0x80;
+    }
+    return chars;
+}
+
+static bool schema_size_ok(yyjson_val *s, const char *min, const char *max, size_t n)
+{
+    yyjson_val *least = yyjson_obj_get(s, min), *most = yyjson_obj_get(s, max);
+
+    return (least == NULL || (double)n >= yyjson_get_num(least)) &&
+           (most == NULL || (double)n <= yyjson_get_num(most));
+}
+
+static bool schema_text_ok(struct schema_walk *w, yyjson_val *s, struct slice v)
+{
+    yyjson_val *pattern = yyjson_obj_get(s, "pattern"), *form = yyjson_obj_get(s, "format");
+
+    return schema_size_ok(s, "minLength", "maxLength", schema_chars(v)) &&
+           (form == NULL ||
+            (form_find(json_slice(form)) != NULL && form_find(json_slice(form))(v))) &&
+           (pattern == NULL || schema_matches(w, pattern, v));
+}
+
+/* 0.3 is a multiple of 0.1, though not to a computer. */
+static bool schema_is_multiple(double v, double of)
+{
+    double times = v / of;
+
+    return fabs(times - round(times)) <= 1e-9 * fmax(1, fabs(times));
+}
+
+static bool schema_number_ok(yyjson_val *s, double v)
+{
+    yyjson_val *min = yyjson_obj_get(s, "minimum"), *max = yyjson_obj_get(s, "maximum");
+    yyjson_val *above = yyjson_obj_get(s, "exclusiveMinimum");
+    yyjson_val *below = yyjson_obj_get(s, "exclusiveMaximum");
+    yyjson_val *of = yyjson_obj_get(s, "multipleOf");
+
+    return (of == NULL || schema_is_multiple(v, yyjson_get_num(of))) &&
+           (min == NULL || v >= yyjson_get_num(min)) && (max == NULL || v <= yyjson_get_num(max)) &&
+           (above == NULL || v > yyjson_get_num(above)) &&
+           (below == NULL || v < yyjson_get_num(below));
+}
+
+static bool schema_object_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
+{
+    yyjson_val *properties = yyjson_obj_get(s, "properties"), *key, *value, *name;
+    yyjson_val *others = yyjson_obj_get(s, "additionalProperties");
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(s, "required"), i, n, name)
+    {
+        if (yyjson_obj_getn(v, yyjson_get_str(name), yyjson_get_len(name)) == NULL) {
+            return false;
+        }
+    }
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        yyjson_val *own = yyjson_obj_getn(properties, yyjson_get_str(key), yyjson_get_len(key));
+        own = own != NULL ? own : others;
+        if (own != NULL && !schema_ok(w, own, value)) {
+            return false;
+        }
+    }
+    return schema_size_ok(s, "minProperties", "maxProperties", yyjson_obj_size(v));
+}
+
+static bool schema_array_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
+{
+    yyjson_val *items = yyjson_obj_get(s, "items"), *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        if (items != NULL && !schema_ok(w, items, item)) {
+            return false;
+        }
+    }
+    return schema_size_ok(s, "minItems", "maxItems", yyjson_arr_size(v)) &&
+           (!yyjson_is_true(yyjson_obj_get(s, "uniqueItems")) || schema_unique(w, v));
+}
+
+/* How many of them allow it. */
+static size_t schema_count(struct schema_walk *w, yyjson_val *list, yyjson_val *v)
+{
+    yyjson_val *one;
+    size_t i, n, good = 0;
+
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        good += schema_ok(w, one, v);
+    }
+    return good;
+}
+
+static bool schema_joined_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
+{
+    yyjson_val *any = yyjson_obj_get(s, "anyOf"), *one = yyjson_obj_get(s, "oneOf");
+    yyjson_val *all = yyjson_obj_get(s, "allOf"), *not_this = yyjson_obj_get(s, "not");
+    yyjson_val *ref = yyjson_obj_get(s, "$ref");
+
+    return (ref == NULL || schema_ok(w, schema_resolve(w->root, ref), v)) &&
+           (any == NULL || schema_count(w, any, v) > 0) &&
+           (one == NULL || schema_count(w, one, v) == 1) &&
+           (all == NULL || schema_count(w, all, v) == yyjson_arr_size(all)) &&
+           (not_this == NULL || !schema_ok(w, not_this, v));
+}
+
+static bool schema_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
+{
+    yyjson_val *same = yyjson_obj_get(s, "const");
+    bool ok;
+
+    if (yyjson_is_bool(s)) {
+        return yyjson_get_bool(s);
+    }
+    if (++w->steps > SCHEMA_STEPS_MAX || w->depth > SCHEMA_DEPTH_MAX * 2) {
+        return schema_give_up(w);
+    }
+    w->depth++;
+    ok = schema_type_ok(yyjson_obj_get(s, "type"), v) &&
+         schema_is_one(yyjson_obj_get(s, "enum"), v) && (same == NULL || same_values(same, v)) &&
+         (!yyjson_is_str(v) || schema_text_ok(w, s, json_slice(v))) &&
+         (!yyjson_is_num(v) || schema_number_ok(s, yyjson_get_num(v))) &&
+         (!yyjson_is_obj(v) || schema_object_ok(w, s, v)) &&
+         (!yyjson_is_arr(v) || schema_array_ok(w, s, v)) && schema_joined_ok(w, s, v);
+    w->depth--;
+    return ok;
+}
+
+bool schema_allows(const struct schema *s, struct slice text)
+{
+    struct schema_walk w = {.schema = s, .root = yyjson_doc_get_root(s->doc)};
+    yyjson_doc *t = NULL;
+    bool ok = json_parse(slice_trim(text), &t, NULL) == 0 &&
+              schema_ok(&w, w.root, yyjson_doc_get_root(t)) && w.steps < SCHEMA_STEPS_MAX;
+
+    yyjson_doc_free(t);
+    return ok;
+}

@@ -1,0 +1,294 @@
+#include "node/policy/prompts/transform.h"
+
+#include "base/check.h"
+#include "base/json.h"
+
+/* --- a look at good JSON --- */
+
+struct transform_member {
+    struct slice key, value; /* As they stand; the key without its quotes. */
+};
+
+static size_t transform_string_end(struct slice s, size_t at)
+{
+    for (at++; at < s.n && s.p[at] != '"'; at++) {
+        at += s.p[at] == '\\';
+    }
+    return at + 1 < s.n ? at + 1 : s.n;
+}
+
+static size_t transform_skip(struct slice s, size_t at)
+{
+    while (at < s.n && strchr(" \t\r\n,:", s.p[at]) != NULL && s.p[at] != 0) {
+        at++;
+    }
+    return at;
+}
+
+static size_t transform_value_end(struct slice s, size_t at)
+{
+    unsigned depth = 0;
+
+    while (at < s.n) {
+        char c = s.p[at];
+        if (c == '"') {
+            at = transform_string_end(s, at);
+        } else if (c == '{' || c == '[') {
+            depth++;
+            at++;
+        } else if ((c == '}' || c == ']') && depth > 0) {
+            depth--;
+            at++;
+        } else if (depth == 0 && (c == ',' || c == '}' || c == ']' || c <= ' ')) {
+            break;
+        } else {
+            at++;
+        }
+        if (depth == 0 && (c == '"' || c == '}' || c == ']')) {
+            break;
+        }
+    }
+    return at;
+}
+
+/* The next member of the object @s; *at is 1 before the first. */
+static bool transform_next(struct slice s, size_t *at, struct transform_member *m)
+{
+    size_t from = transform_skip(s, *at), end;
+
+    if (from >= s.n || s.p[from] != '"') {
+        return false;
+    }
+    end = transform_string_end(s, from);
+    m->key = slice_of(s.p + from + 1, end - from - 2);
+    from = transform_skip(s, end);
+    *at = transform_value_end(s, from);
+    m->value = slice_of(s.p + from, *at - from);
+    return true;
+}
+
+/* "temp\u0065rature" is one, too. */
+static bool transform_is(struct slice key, struct slice name)
+{
+    yyjson_doc *doc = NULL;
+    bool same;
+
+    if (slice_find(key, '\\') == key.n) {
+        return slice_eq(key, name);
+    }
+    same = json_parse_loose(slice_of(key.p - 1, key.n + 2), &doc) == 0 &&
+           slice_eq(json_slice(yyjson_doc_get_root(doc)), name);
+    yyjson_doc_free(doc);
+    return same;
+}
+
+static bool transform_has(const struct spec_members *list, struct slice key)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        if (transform_is(key, list->of[i].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- messages --- */
+
+static bool transform_is_beside(enum dialect d, const struct spec_said *m)
+{
+    return m->role == TRANSFORM_SYSTEM && (d == DIALECT_ANTHROPIC || d == DIALECT_GEMINI);
+}
+
+/* An item of the list where it belongs; @beside: in that of system texts. */
+static void transform_item(enum dialect d, const struct spec_said *m, bool beside, struct buf *out)
+{
+    static const char *const roles[] = {"system", "user", "assistant"};
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    if (d == DIALECT_GEMINI && !beside) {
+        jsonw_kstr(&w, "role", m->role == TRANSFORM_USER ? "user" : "model");
+        jsonw_key(&w, "parts");
+        jsonw_arr(&w);
+        jsonw_obj(&w);
+        jsonw_kslice(&w, "text", m->content);
+        jsonw_obj_end(&w);
+        jsonw_arr_end(&w);
+    } else if (beside) {
+        if (d == DIALECT_ANTHROPIC) {
+            jsonw_kstr(&w, "type", "text");
+        }
+        jsonw_kslice(&w, "text", m->content);
+    } else {
+        jsonw_kstr(&w, "role", roles[m->role]);
+        jsonw_kslice(&w, "content", m->content);
+    }
+    jsonw_obj_end(&w);
+}
+
+static void transform_items(const struct spec_said_list *list, enum dialect d, bool beside,
+                            size_t from, struct buf *out)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        if (transform_is_beside(d, &list->of[i]) == beside) {
+            if (out->n > from) {
+                buf_add_u8(out, ',');
+            }
+            transform_item(d, &list->of[i], beside, out);
+        }
+    }
+}
+
+/* @was: a list, or "" none; what is no list is one item of it. */
+static void transform_list(const struct spec_transform *t, enum dialect d, bool beside,
+                           struct slice was, struct buf *out)
+{
+    struct slice inner = was;
+    size_t from;
+
+    if (was.n > 1 && was.p[0] == '[') {
+        inner = slice_trim(slice_of(was.p + 1, was.n - 2));
+    }
+    buf_add_u8(out, '[');
+    from = out->n;
+    transform_items(&t->prepend, d, beside, from, out);
+    if (inner.n > 0) {
+        buf_add_str(out, out->n > from ? "," : "");
+        if (inner.p[0] == '"') { /* A text alone. */
+            buf_add_str(out, beside ? "{\"type\":\"text\",\"text\":"
+                                    : "{\"role\":\"user\",\"content\":");
+            buf_add_slice(out, inner);
+            buf_add_u8(out, '}');
+        } else {
+            buf_add_slice(out, inner);
+        }
+    }
+    transform_items(&t->append, d, beside, from, out);
+    buf_add_u8(out, ']');
+}
+
+/* Gemini: {"parts": [..]} */
+static void transform_instruction(const struct spec_transform *t, struct slice was, struct buf *out)
+{
+    struct slice parts = SLICE("");
+    struct transform_member m;
+    size_t at = 1;
+
+    buf_add_u8(out, '{');
+    while (was.n > 0 && transform_next(was, &at, &m)) {
+        if (transform_is(m.key, SLICE("parts"))) {
+            parts = m.value;
+            continue;
+        }
+        buf_printf(out, "\"%.*s\":", SLICE_FMT(m.key));
+        buf_add_slice(out, m.value);
+        buf_add_u8(out, ',');
+    }
+    buf_add_str(out, "\"parts\":");
+    transform_list(t, DIALECT_GEMINI, true, parts, out);
+    buf_add_u8(out, '}');
+}
+
+/* --- the body --- */
+
+struct transform_names {
+    const char *list, *beside, *other; /* Of messages; of system texts, in two spellings. */
+};
+
+static void transform_key(struct buf *out, struct slice name)
+{
+    struct jsonw w;
+
+    if (out->p[out->n - 1] != '{') {
+        buf_add_u8(out, ',');
+    }
+    jsonw_init(&w, out);
+    jsonw_slice(&w, name);
+    buf_add_u8(out, ':');
+}
+
+static void transform_beside(const struct spec_transform *t, enum dialect d, const char *name,
+                             struct slice was, struct buf *out)
+{
+    transform_key(out, slice_str(name));
+    if (d == DIALECT_GEMINI) {
+        transform_instruction(t, was, out);
+    } else {
+        transform_list(t, d, true, was, out);
+    }
+}
+
+static bool transform_any_beside(const struct spec_transform *t, enum dialect d, bool beside)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < t->prepend.n + t->append.n; i++) {
+        const struct spec_said *m =
+            i < t->prepend.n ? &t->prepend.of[i] : &t->append.of[i - t->prepend.n];
+        any = any || transform_is_beside(d, m) == beside;
+    }
+    return any;
+}
+
+static void transform_add(const struct spec_members *list, bool only_new, struct slice body,
+                          struct buf *out)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        struct transform_member m;
+        bool found = false;
+        for (size_t at = 1; only_new && !found && transform_next(body, &at, &m);) {
+            found = transform_is(m.key, list->of[i].name);
+        }
+        if (!found) {
+            transform_key(out, list->of[i].name);
+            buf_add_slice(out, list->of[i].json);
+        }
+    }
+}
+
+void transform_body(const struct spec_transform *t, enum dialect d, bool bare, struct slice body,
+                    struct buf *out)
+{
+    static const struct transform_names names[DIALECT_N_] = {
+        [DIALECT_OPENAI] = {"messages", "", ""},
+        [DIALECT_ANTHROPIC] = {"messages", "system", ""},
+        [DIALECT_RESPONSES] = {"input", "", ""},
+        [DIALECT_GEMINI] = {"contents", "systemInstruction", "system_instruction"},
+        [DIALECT_BEDROCK] = {"", "", ""}};
+    const struct transform_names *n = &names[d];
+    bool lists = !bare && transform_any_beside(t, d, false);
+    bool besides = !bare && transform_any_beside(t, d, true);
+    struct transform_member m;
+    size_t at = 1;
+
+    body = slice_trim(body);
+    buf_add_u8(out, '{');
+    while (transform_next(body, &at, &m)) {
+        struct slice was = slice_eq(m.value, SLICE("null")) ? SLICE("") : m.value;
+        if (lists && transform_is(m.key, slice_str(n->list))) {
+            transform_key(out, slice_str(n->list));
+            transform_list(t, d, false, was, out);
+            lists = false;
+        } else if (besides && (transform_is(m.key, slice_str(n->beside)) ||
+                               transform_is(m.key, slice_str(n->other)))) {
+            transform_beside(t, d, n->beside, was, out);
+            besides = false;
+        } else if (!transform_has(&t->drop, m.key) && !transform_has(&t->set, m.key)) {
+            buf_add_str(out, out->p[out->n - 1] != '{' ? ",\"" : "\"");
+            buf_add_slice(out, m.key);
+            buf_add_str(out, "\":");
+            buf_add_slice(out, m.value);
+        }
+    }
+    if (lists) {
+        transform_key(out, slice_str(n->list));
+        transform_list(t, d, false, SLICE(""), out);
+    }
+    if (besides) {
+        transform_beside(t, d, n->beside, SLICE(""), out);
+    }
+    transform_add(&t->set, false, body, out);
+    transform_add(&t->otherwise, true, body, out);
+    buf_add_u8(out, '}');
+}

@@ -1,0 +1,270 @@
+#include "node/policy/routing/checker.h"
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/strmap.h"
+#include "node/gov/lease/reserve.h"
+#include "node/llm/provider/provider.h"
+#include "node/policy/routing/route.h"
+
+#define CHECKER_TICK_MS 1000
+
+struct checker {
+    struct loop *loop;
+    struct gov_worker *gov;
+    struct upstream *upstream;
+    struct timer timer;
+    struct strmap checks; /* provider -> checker_check */
+    uint64_t tick;
+};
+struct checker_check {
+    struct checker *checker;
+    struct health_record *record; /* The provider's own. */
+    struct fetch *fetch;          /* NULL: none is under way. */
+    uint64_t tick;                /* In which the view last had it. */
+    uint64_t sent_ms;             /* 0: not since it became our job. */
+    unsigned fails;               /* In a row. */
+    size_t turn;                  /* Of its credentials. */
+    int status;
+};
+
+/* --- one check --- */
+
+/* @why NULL: it has passed. */
+static void checker_judge(struct checker_check *k, const char *why)
+{
+    struct slice name = slice_of(k->record->name, k->record->name_n);
+    int was = atomic_load(&k->record->check.verdict), is;
+
+    k->fetch = NULL;
+    k->fails = why != NULL ? k->fails + 1 : 0;
+    k->turn += why != NULL; /* One credential that is refused is not the provider's failure. */
+    is = why == NULL ? HEALTH_UP : k->fails >= CHECKER_FAILS ? HEALTH_DOWN : was;
+    if (is == was) {
+        return;
+    }
+    if (why != NULL) {
+        LOG_WARN("a provider fails its health checks", LOG_SLICE("provider", name),
+                 LOG_STR("why", why));
+    } else if (was == HEALTH_DOWN) {
+        LOG_INFO("a provider passes its health checks again", LOG_SLICE("provider", name));
+    }
+    atomic_store(&k->record->check.verdict, is);
+    gov_health_news(k->checker->gov);
+}
+
+static void checker_on_head(struct fetch *f, int status, const struct headers *h)
+{
+    struct checker_check *k = fetch_owner(f);
+
+    (void)h;
+    k->status = status;
+}
+
+static void checker_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
+{
+    (void)f;
+    (void)block;
+    (void)p;
+    (void)n;
+}
+
+/* Any other status shows that it is there: a wrong path must not take a provider out. */
+static void checker_on_end(struct fetch *f)
+{
+    struct checker_check *k = fetch_owner(f);
+
+    checker_judge(k, k->status >= 500   ? "it answers with a server error"
+                     : k->status == 401 ? "it refuses the credential"
+                                        : NULL);
+}
+
+static void checker_on_fail(struct fetch *f, const struct fetch_failure *why)
+{
+    checker_judge(fetch_owner(f), why->why);
+}
+
+static const struct fetch_ops checker_ops = {.on_head = checker_on_head,
+                                             .on_body = checker_on_body,
+                                             .on_end = checker_on_end,
+                                             .on_fail = checker_on_fail};
+
+/* False: this credential is not there now. */
+static bool checker_headers(const struct checker_check *k, const struct view_provider *p,
+                            struct arena *a, struct headers *ret)
+{
+    struct pass *pass = p->n_passes > 0 ? p->passes[k->turn % p->n_passes] : NULL;
+    int64_t now_ms = loop_wall_ms(k->checker->loop);
+    bool shown = pass != NULL && pass->kind != PASS_AWS; /* Signatures are made for POST only. */
+    bool plain = shown && view_pass_is_plain(p, pass);
+    struct cred_grant grant;
+    struct headers none;
+
+    if (shown && (pass->broken != NULL || !pass_take(pass, now_ms, a, &grant))) {
+        return false;
+    }
+    headers_init(&none, a);
+    headers_init(ret, a);
+    provider_by_dialect(route_own_dialect(p))
+        ->headers(ret, plain ? grant.token : SLICE(""), &none, false);
+    for (size_t i = 0; i < p->spec.n_headers; i++) {
+        headers_add(ret, p->spec.headers[i].key, p->spec.headers[i].value);
+    }
+    if (shown && !plain) {
+        view_pass_show(p, pass, &grant, now_ms, p->spec.health_check.path, NULL, ret);
+    }
+    return true;
+}
+
+static void checker_send(struct checker_check *k, const struct view_provider *p)
+{
+    struct headers headers;
+    const struct fetch_request q = {.origin = {.https = p->url.https,
+                                               .host = p->url.host,
+                                               .port = p->url.port,
+                                               .tls = p->tls,
+                                               .allow_private = p->spec.allow_private},
+                                    .method = SLICE("GET"),
+                                    .target = p->spec.health_check.path,
+                                    .headers = &headers,
+                                    .timeouts = {.total_ms = p->spec.health_check.timeout_ms}};
+    struct arena a;
+
+    arena_init(&a, loop_arena_pool(k->checker->loop));
+    if (checker_headers(k, p, &a, &headers)) {
+        k->sent_ms = loop_now_ms(k->checker->loop);
+        k->fetch = fetch_start(k->checker->upstream, &q, &checker_ops, k);
+    } else {
+        k->turn++;
+    }
+    arena_deinit(&a);
+}
+
+/* It is not our job: what we found will be old when it is again. */
+static void checker_rest(struct checker_check *k)
+{
+    if (k->fetch != NULL) {
+        fetch_cancel(k->fetch);
+        k->fetch = NULL;
+    }
+    k->sent_ms = 0;
+    k->fails = 0;
+    atomic_store(&k->record->check.verdict, HEALTH_UNCHECKED);
+}
+
+/* --- all of them --- */
+
+static void checker_look(struct checker *c, const struct view_provider *p)
+{
+    struct health_record *r = health_find_cell(gov_health(c->gov), p->name, true);
+    struct checker_check *k = strmap_get(&c->checks, p->name);
+    uint64_t now_us = loop_now_us(c->loop);
+
+    if (r == NULL) {
+        return;
+    }
+    if (k == NULL) {
+        k = mem_alloc(sizeof *k);
+        *k = (struct checker_check){.checker = c, .record = r};
+        (void)strmap_put(&c->checks, p->name, k);
+    }
+    k->tick = c->tick;
+    atomic_store(&r->check.offer_us, now_us + HEALTH_CHECK_US);
+    if (atomic_load(&r->check.ours_us) <= now_us) {
+        checker_rest(k);
+    } else if (k->fetch == NULL &&
+               (k->sent_ms == 0 || loop_now_ms(c->loop) + CHECKER_TICK_MS / 2 >=
+                                       k->sent_ms + p->spec.health_check.every_ms)) {
+        checker_send(k, p);
+    }
+}
+
+/* Those that were not looked at in this tick. */
+static void checker_forget(struct checker *c)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&c->checks, &i)) != NULL;) {
+        struct checker_check *k = e->value;
+        if (k->tick != c->tick) {
+            checker_rest(k);
+            atomic_store(&k->record->check.offer_us, 0);
+            mem_free(strmap_remove(&c->checks, slice_of(e->key, e->key_n)));
+        }
+    }
+}
+
+static bool checker_is_down(const struct checker *c, struct slice provider)
+{
+    const struct checker_check *k = strmap_get(&c->checks, provider);
+
+    return k != NULL && atomic_load(&k->record->check.down_us) > loop_now_us(c->loop);
+}
+
+/* A model that nobody has asked yet needs a record to be avoided. */
+static void checker_on_model(void *arg, struct slice provider, struct slice model,
+                             const struct spec_model *price)
+{
+    struct checker *c = arg;
+
+    (void)price;
+    if (checker_is_down(c, provider)) {
+        (void)health_find(gov_health(c->gov), provider, model, true);
+    }
+}
+
+/* Requests look at the record of a model only. */
+static void checker_mark(struct checker *c, const struct view *v)
+{
+    struct health_record *r;
+
+    view_prices_each(v, checker_on_model, c);
+    for (size_t i = 0; (r = health_next(gov_health(c->gov), &i)) != NULL;) {
+        size_t n = slice_find(slice_of(r->name, r->name_n), '/');
+        atomic_store(&r->down, checker_is_down(c, slice_of(r->name, n)));
+    }
+}
+
+static void checker_on_timer(struct timer *t)
+{
+    struct checker *c = CONTAINER_OF(t, struct checker, timer);
+    const struct view *v = gov_view(c->gov);
+    const struct view_provider *p;
+
+    c->tick++;
+    for (size_t i = 0; v != NULL && (p = view_provider_next(v, &i)) != NULL;) {
+        if (p->spec.health_check.path.n > 0 && p->spec.dialect != SPEC_DIALECT_SIM &&
+            p->trouble == NULL) {
+            checker_look(c, p);
+        }
+    }
+    if (v != NULL && c->checks.n_live > 0) {
+        checker_forget(c);
+        checker_mark(c, v);
+    }
+    timer_start(t, CHECKER_TICK_MS);
+}
+
+struct checker *checker_new(struct loop *l, struct gov_worker *gov, struct upstream *u)
+{
+    struct checker *c = mem_alloc(sizeof *c);
+
+    *c = (struct checker){.loop = l, .gov = gov, .upstream = u};
+    strmap_init(&c->checks);
+    timer_init(&c->timer, l, checker_on_timer);
+    timer_start(&c->timer, CHECKER_TICK_MS);
+    return c;
+}
+
+void checker_free(struct checker *c)
+{
+    if (c == NULL) {
+        return;
+    }
+    timer_stop(&c->timer);
+    c->tick++;
+    checker_forget(c);
+    strmap_deinit(&c->checks);
+    mem_free(c);
+}

@@ -1,0 +1,178 @@
+#include "node/policy/routing/route.h"
+
+#include "base/check.h"
+#include "node/policy/routing/route_i.h"
+
+#define ROUTE_SHORT_BYTES 16384 /* Prompts up to this fit everywhere. */
+
+/* The client's own where the provider speaks it: then its bytes pass untouched. */
+static inline enum dialect route_dialect(const struct view_provider *p, struct slice model,
+                                         enum dialect client)
+{
+    bool responses = p->spec.responses &&
+                     (client == DIALECT_RESPONSES || vendor_is_without_chat(p->vendor, model));
+
+    switch (p->spec.dialect) {
+    case SPEC_DIALECT_OPENAI:
+        return responses ? DIALECT_RESPONSES : DIALECT_OPENAI;
+    case SPEC_DIALECT_ANTHROPIC:
+        return DIALECT_ANTHROPIC;
+    case SPEC_DIALECT_GEMINI:
+        return DIALECT_GEMINI;
+    case SPEC_DIALECT_BEDROCK:
+        return DIALECT_BEDROCK;
+    case SPEC_DIALECT_SIM: /* It speaks two of them. */
+        return client == DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC : DIALECT_OPENAI;
+    }
+    UNREACHABLE();
+}
+
+enum dialect route_own_dialect(const struct view_provider *p)
+{
+    return route_dialect(p, SLICE(""), DIALECT_OPENAI);
+}
+
+static void route_add(struct route_plan *p, const struct view_provider *provider,
+                      struct slice model, enum dialect d)
+{
+    p->candidates[p->n++] = (struct candidate){
+        .provider = provider, .model = model, .dialect = route_dialect(provider, model, d)};
+}
+
+/* False: it lacks what is required of whoever answers. */
+static bool route_may_answer(struct route_walk *w, const struct view_provider *p,
+                             struct view_target *t)
+{
+    struct slice lacks =
+        w->n_wanted > 0 ? route_lacks(w, p, t != NULL ? t->spec : NULL) : SLICE("");
+
+    if (lacks.n == 0) {
+        return true;
+    }
+    w->plan->unmet = lacks;
+    if (w->q->notes != NULL && t != NULL) {
+        route_note(w->q->notes, t, "not asked: it lacks %.*s", SLICE_FMT(lacks));
+    }
+    return false;
+}
+
+/* By what its model is known to take; pictures are many bytes and few tokens. */
+static bool route_is_tight(const struct route_ask *q, const struct view_target *t)
+{
+    uint64_t bytes = q->chat->body_bytes;
+    const struct spec_model *m =
+        bytes > ROUTE_SHORT_BYTES && !q->chat->media ? view_model_now(t->price, q->wall_ms) : NULL;
+
+    return m != NULL && m->max_input_tokens > 0 && bytes / 4 > (uint64_t)m->max_input_tokens;
+}
+
+/* Those come last: what is known may be old. */
+static void route_put_tight_last(struct route_plan *p)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate c = p->candidates[i];
+        if (!c.tight) {
+            memmove(&p->candidates[n + 1], &p->candidates[n], (i - n) * sizeof c);
+            p->candidates[n++] = c;
+        }
+    }
+}
+
+static void route_add_target(struct route_walk *w, const struct view_route *r,
+                             struct view_target *t, const char *why)
+{
+    struct candidate *c = &w->plan->candidates[w->plan->n];
+
+    if (route_may_answer(w, t->provider, t)) {
+        route_add(w->plan, t->provider, t->spec->model, w->q->dialect);
+        c->route = r;
+        c->target = t;
+        c->tight = route_is_tight(w->q, t);
+        c->why = c->tight ? "last, for the prompt is too long for it" : why;
+        c->lenient = r->spec.unsupported == SPEC_UNSUPPORTED_DROP;
+    }
+}
+
+static void route_walk(struct route_walk *w, const struct view_route *r, int depth)
+{
+    uint8_t order[ROUTE_TARGETS_MAX];
+    size_t n = r->spec.targets.n;
+    const char *why;
+
+    ASSERT(n <= ROUTE_TARGETS_MAX);
+    route_order(w, r, order);
+    why = route_order_name(w, r);
+    for (size_t k = 0; k < r->n; k++) {
+        struct view_target *t = &r->targets[k < n ? order[k] : k];
+        const char *not = r->picky ? route_when(w->q, t) : NULL;
+        if (not != NULL) {
+            if (w->q->notes != NULL) {
+                route_note(w->q->notes, t, "not asked: %s", not );
+            }
+        } else if (t->provider != NULL) {
+            route_add_target(w, r, t, k < n ? why : "as a fallback");
+        } else if (t->route != NULL && depth < ROUTE_DEPTH_MAX) {
+            route_walk(w, t->route, depth + 1);
+        }
+    }
+}
+
+static void route_require(struct route_walk *w)
+{
+    w->n_wanted = view_requires(w->q->view, w->q->key, w->wanted) ? 2 : 0;
+    if (w->q->wants != NULL) {
+        w->wanted[w->n_wanted++] = w->q->wants;
+    }
+}
+
+int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *ret)
+{
+    const struct view_route *route = view_route_find(q->view, q->model);
+    size_t slash = slice_find(q->model, '/');
+    struct route_walk w = {.q = q, .plan = ret};
+    const struct view_provider *provider;
+
+    *ret = (struct route_plan){.retries_max = ROUTE_RETRIES_DEFAULT, .route = route};
+    route_require(&w);
+    if (route != NULL) {
+        const struct spec_route *s = &route->spec;
+        ret->candidates = arena_alloc(a, (route->n_most + 1) * sizeof *ret->candidates);
+        ret->retries_max = (unsigned)s->retries_max;
+        ret->timeouts =
+            (struct fetch_timeouts){s->connect_ms, s->first_byte_ms, s->idle_ms, s->total_ms};
+        route_walk(&w, route, 1);
+        if (q->chat->body_bytes > ROUTE_SHORT_BYTES) {
+            route_put_tight_last(ret);
+        }
+        return 0;
+    }
+    if (slash == q->model.n || slash + 1 == q->model.n) {
+        return Q_ENOTFOUND;
+    }
+    provider = view_provider_find(q->view, slice_of(q->model.p, slash));
+    if (provider == NULL) {
+        return Q_ENOTFOUND;
+    }
+    ret->candidates = arena_alloc(a, sizeof *ret->candidates);
+    if (route_may_answer(&w, provider, NULL)) {
+        route_add(ret, provider, slice_of(q->model.p + slash + 1, q->model.n - slash - 1),
+                  q->dialect);
+    }
+    return 0;
+}
+
+struct fetch_timeouts route_timeouts(const struct route_plan *p, const struct candidate *c)
+{
+    struct fetch_timeouts t = p->timeouts;
+
+    if (c->route != NULL && c->route != p->route) {
+        const struct spec_route *s = &c->route->spec;
+        t.connect_ms = s->connect_ms > 0 ? s->connect_ms : t.connect_ms;
+        t.first_byte_ms = s->first_byte_ms > 0 ? s->first_byte_ms : t.first_byte_ms;
+        t.idle_ms = s->idle_ms > 0 ? s->idle_ms : t.idle_ms;
+        t.total_ms = s->total_ms > 0 ? s->total_ms : t.total_ms;
+    }
+    return t;
+}

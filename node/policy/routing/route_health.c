@@ -1,0 +1,130 @@
+/* Candidates that answer come first; one that is asked to show whether it does again goes before
+ * them: should it fail, the next is there. */
+#include "base/check.h"
+#include "node/policy/routing/route.h"
+
+enum route_rank { RANK_TRIED, RANK_FINE, RANK_ILL, RANK_COOLING };
+
+static enum route_rank route_rank(const struct candidate *c)
+{
+    switch (c->way) {
+    case HEALTH_PROBE:
+        return RANK_TRIED;
+    case HEALTH_FINE:
+        return RANK_FINE;
+    case HEALTH_ILL:
+        return RANK_ILL;
+    case HEALTH_COOLING:
+        return RANK_COOLING;
+    }
+    UNREACHABLE();
+}
+
+/* By rank; the order of the strategy stays within one. */
+static void route_sort(struct route_plan *p)
+{
+    for (size_t i = 1; i < p->n; i++) {
+        struct candidate c = p->candidates[i];
+        size_t at = i;
+        for (; at > 0 && route_rank(&p->candidates[at - 1]) > route_rank(&c); at--) {
+            p->candidates[at] = p->candidates[at - 1];
+        }
+        p->candidates[at] = c;
+    }
+}
+
+/* Looked up once for a target of a view. */
+static struct health_record *route_record(struct health *h, const struct candidate *c)
+{
+    _Atomic(struct health_record *) *at = c->target != NULL ? &c->target->health : NULL;
+    struct health_record *r = at != NULL ? atomic_load_explicit(at, memory_order_acquire) : NULL;
+
+    if (r == NULL) {
+        r = health_find(h, c->provider->name, c->model, false);
+        if (r != NULL && at != NULL) {
+            atomic_store_explicit(at, r, memory_order_release);
+        }
+    }
+    return r;
+}
+
+/* One of those that are due, at most, is tried by this request. False: all are fine. */
+static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
+{
+    bool tries = false, troubled = false, ramps;
+
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate *c = &p->candidates[i];
+        if (c->provider->spec.dialect == SPEC_DIALECT_SIM) {
+            continue;
+        }
+        c->health = route_record(h, c);
+        if (c->health == NULL || health_is_fine(c->health, now_us)) {
+            continue;
+        }
+        troubled = true;
+        ramps = atomic_load(&c->health->gate) == HEALTH_RAMP;
+        c->way = health_way(h, c->health, now_us, ramps ? (unsigned)rng_below(rng, 100) : 99);
+        if (c->way == HEALTH_PROBE &&
+            (tries || !health_claim(h, c->health, c->way, now_us, &c->token))) {
+            c->way = HEALTH_ILL;
+        }
+        tries = tries || c->way == HEALTH_PROBE;
+    }
+    return troubled;
+}
+
+/* Every one has said "too many requests": some request finds out whether that is over. */
+static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_us)
+{
+    uint64_t soonest_us = UINT64_MAX;
+
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate c = p->candidates[i];
+        uint64_t until_us = atomic_load(&c.health->cool_until_us);
+        if (health_claim(h, c.health, c.way, now_us, &c.token)) {
+            p->candidates[i] = p->candidates[0];
+            p->candidates[0] = c;
+            p->n = 1;
+            return;
+        }
+        soonest_us = until_us < soonest_us ? until_us : soonest_us;
+    }
+    p->n = 0;
+    p->cool_us = soonest_us > now_us ? soonest_us - now_us : 1;
+}
+
+void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
+{
+    p->n_all = p->n;
+    if (!route_ask_ways(p, h, now_us, rng)) {
+        return;
+    }
+    route_sort(p);
+    if (p->n > 0 && p->candidates[0].way == HEALTH_COOLING) {
+        route_all_cool(p, h, now_us);
+        return;
+    }
+    while (p->n > 0 && p->candidates[p->n - 1].way == HEALTH_COOLING) {
+        p->n--; /* It would say no. */
+    }
+    if (p->n > 1 && p->candidates[0].way == HEALTH_PROBE) {
+        p->retries_max++; /* Who finds out for the others gets an answer too. */
+    }
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->candidates[i].way == HEALTH_ILL) { /* Without another way too: it may as well ask. */
+            atomic_fetch_add(&p->candidates[i].health->wanted, 1);
+        }
+    }
+}
+
+void route_look(struct route_plan *p, struct health *h, uint64_t now_us)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate *c = &p->candidates[i];
+        c->health = c->provider->spec.dialect != SPEC_DIALECT_SIM ? route_record(h, c) : NULL;
+        c->way = health_way(h, c->health, now_us, 99);
+    }
+    route_sort(p);
+    p->n_all = p->n;
+}

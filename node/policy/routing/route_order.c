@@ -1,0 +1,364 @@
+/* In which order a route asks its targets. Weights are shares; the other strategies give each
+ * target a number, and the smallest comes first. */
+#include <math.h>
+
+#include "base/check.h"
+#include "node/gov/lease/reserve.h"
+#include "node/gov/permit/permit_hold.h"
+#include "node/policy/routing/route_i.h"
+
+#define ORDER_OUTPUT     256      /* Tokens of an answer of which nobody knows how long it is. */
+#define ORDER_TRIES      32       /* One request in so many asks whom nobody has asked of late. */
+#define ORDER_OLD_US     2000000  /* What is known of a target is old then. */
+#define ORDER_UNKNOWN_US 100000   /* So long it may take who has never answered. */
+#define ORDER_LAST       INFINITY /* Behind all others. */
+#define ORDER_BLOCK      16       /* Keys whose counts fit into registers. */
+#define ORDER_FEW        8        /* Targets; longer lists are sorted without branches. */
+#define ORDER_PREFIX     4096     /* Providers cache prompts of about so many bytes and more. */
+
+static const struct spec_target *order_spec(const struct view_route *r, size_t i)
+{
+    return &r->spec.targets.of[i];
+}
+
+/* A client may choose another order, but for one that the operator has fixed. */
+static unsigned order_strategy(const struct route_walk *w, const struct view_route *r)
+{
+    if (w->q->sort == ROUTE_AS_SET || r->spec.strategy == SPEC_ROUTE_PRIORITY ||
+        r->spec.sticky != SPEC_STICKY_NONE) {
+        return r->spec.strategy;
+    }
+    return w->q->sort == ROUTE_BY_COST ? SPEC_ROUTE_COST : SPEC_ROUTE_LATENCY;
+}
+
+/* --- by weight --- */
+
+/* Draws one after another; targets without a weight come last, as they are listed. */
+static void order_draw(const struct view_route *r, struct rng *rng, uint8_t *order)
+{
+    size_t n = r->spec.targets.n;
+    uint64_t total = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        total += (uint64_t)order_spec(r, i)->weight;
+    }
+    for (size_t k = 0; k + 1 < n && total > 0; k++) {
+        uint64_t at = rng_below(rng, total);
+        size_t i = k;
+        uint8_t drawn;
+        while (at >= (uint64_t)order_spec(r, order[i])->weight) {
+            at -= (uint64_t)order_spec(r, order[i++])->weight;
+        }
+        drawn = order[i];
+        memmove(&order[k + 1], &order[k], i - k);
+        order[k] = drawn;
+        total -= (uint64_t)order_spec(r, drawn)->weight;
+    }
+}
+
+/* As if drawn, but always the same for one user: a change of weights moves as few as can be
+ * (rendezvous hashing). */
+static void order_hash(const struct view_route *r, struct slice who, double *ret)
+{
+    const uint64_t own = slice_hash(who, 0);
+
+    for (size_t i = 0; i < r->spec.targets.n; i++) {
+        const struct view_target *t = &r->targets[i];
+        uint64_t x = own + t->hash;
+        float u = ((float)(uint32_t)(rng_splitmix(&x) >> 41) + 0.5f) / (1 << 23);
+        ret[i] = t->spec->weight > 0 ? -logf(u) / (float)t->spec->weight : ORDER_LAST;
+    }
+}
+
+/* --- by what is known of them --- */
+
+static inline uint64_t order_output(struct route_walk *w, const struct view_target *t)
+{
+    const struct route_ask *q = w->q;
+
+    if (w->output > 0) {
+        return w->output;
+    }
+    if (q->gov != NULL) {
+        w->output = gov_output_usual(q->gov, q->key->id, t->spec->model);
+    }
+    w->output = w->output > 0 ? w->output : ORDER_OUTPUT;
+    if (q->chat->max_output > 0 && (uint64_t)q->chat->max_output < w->output) {
+        w->output = (uint64_t)q->chat->max_output;
+    }
+    return w->output;
+}
+
+static struct health *order_health(const struct route_walk *w)
+{
+    return w->q->health != NULL ? w->q->health : gov_health(w->q->gov);
+}
+
+/* How long the answer takes, times who is already waiting for one: a target that has become slow is
+ * left when its first requests hang, not when they have ended, and the load does not jump. */
+static double order_latency(struct route_walk *w, const struct view_target *t)
+{
+    struct health_record *r = atomic_load_explicit(&t->health, memory_order_acquire);
+    uint64_t first_us;
+    double open;
+
+    if (r == NULL) { /* Our first request: other nodes may have told of it. */
+        r = health_find(order_health(w), t->spec->provider, t->spec->model, false);
+    }
+    if (r == NULL) {
+        return 0;
+    }
+    if (!atomic_load(&r->ranked)) {
+        atomic_store(&r->ranked, true);
+    }
+    first_us = atomic_load(&r->first_us);
+    open = atomic_load(&r->open);
+    return first_us == 0 ? open * ORDER_UNKNOWN_US
+                         : (open + 1) * ((double)first_us +
+                                         (double)(order_output(w, t) * atomic_load(&r->token_us)));
+}
+
+static double order_cost(struct route_walk *w, const struct view_target *t)
+{
+    const struct spec_model *m = view_model_now(t->price, w->q->wall_ms);
+    double input = (double)w->q->chat->body_bytes / 4;
+    const struct spec_price *p;
+
+    if (m == NULL) {
+        return ORDER_LAST; /* Nobody knows what it costs. */
+    }
+    p = m->long_above > 0 && input > (double)m->long_above ? &m->long_price : &m->price;
+    return input * (double)p->input_pusd + (double)order_output(w, t) * (double)p->output_pusd +
+           (double)m->request_pusd;
+}
+
+/* Decides among equals. */
+static double order_dice(const struct route_walk *w)
+{
+    return (double)(rng_u64(w->q->rng) >> 11) / 9007199254740992.0;
+}
+
+static double order_busy(const struct route_walk *w, const struct view_target *t)
+{
+    const struct health_record *r = atomic_load_explicit(&t->health, memory_order_relaxed);
+    double open = r != NULL ? atomic_load(&r->open) : 0;
+
+    return t->spec->weight > 0 ? (open + order_dice(w)) / (double)t->spec->weight : ORDER_LAST;
+}
+
+/* What answers have told of its model's limits changes without the routes, so it is looked up. */
+static int64_t order_learned_ppm(const struct route_walk *w, const struct view_target *t)
+{
+    struct permit_path path;
+    struct slice name;
+    int64_t used = 0;
+
+    (void)view_permits_find(w->q->view, w->q->key, w->q->facts, t->spec->provider, t->spec->model,
+                            &path);
+    for (size_t i = 0; i < path.n; i++) {
+        int64_t one = permit_used_ppm(path.permits[i]);
+        used = one > used && permit_owner(path.permits[i], &name) == KIND_MODEL ? one : used;
+    }
+    return used;
+}
+
+/* The part of its limits that is used, of the one that is used most. */
+static double order_headroom(const struct route_walk *w, const struct view_target *t)
+{
+    int64_t used = t->provider->spec.learn_limits ? order_learned_ppm(w, t) : 0;
+
+    for (size_t i = 0; i < t->n_permits; i++) {
+        int64_t one = permit_used_ppm(t->permits[i]);
+        used = one > used ? one : used;
+    }
+    return (double)used + order_dice(w);
+}
+
+/* Of each target of @r; of one that is a route, the best of its own. Gives the best of all. */
+static double order_scores(struct route_walk *w, unsigned strategy, const struct view_route *r,
+                           double *ret)
+{
+    double best = ORDER_LAST, inner[ROUTE_TARGETS_MAX];
+
+    for (size_t i = 0; i < r->spec.targets.n; i++) {
+        const struct view_target *t = &r->targets[i];
+        if (r->spec.strategy == SPEC_ROUTE_WEIGHTED && t->spec->weight == 0) {
+            ret[i] = ORDER_LAST; /* A client's wish gives it no share either. */
+        } else if (t->provider == NULL) {
+            ret[i] = t->route != NULL ? order_scores(w, strategy, t->route, inner) : ORDER_LAST;
+        } else {
+            ret[i] = strategy == SPEC_ROUTE_LATENCY      ? order_latency(w, t)
+                     : strategy == SPEC_ROUTE_COST       ? order_cost(w, t)
+                     : strategy == SPEC_ROUTE_LEAST_BUSY ? order_busy(w, t)
+                                                         : order_headroom(w, t);
+        }
+        best = ret[i] < best ? ret[i] : best;
+    }
+    return best;
+}
+
+/* Nearly sorts, by the leading bits of the scores: a target's place is the number of smaller keys.
+ * The compiler counts them with vector instructions. */
+static void order_presort(const double *score, size_t n, uint8_t *order)
+{
+    int32_t keys[ROUTE_TARGETS_MAX] = {0}, places[ROUTE_TARGETS_MAX] = {0};
+    uint8_t was[ROUTE_TARGETS_MAX];
+
+    static_assert((ROUTE_TARGETS_MAX & (ROUTE_TARGETS_MAX - 1)) == 0, "the last bits of a key");
+    for (size_t i = 0; i < n; i++) {
+        float rough = (float)score[order[i]];
+        memcpy(&keys[i], &rough, sizeof rough);
+        keys[i] = (keys[i] & -ROUTE_TARGETS_MAX) | (int32_t)i;
+        was[i] = order[i];
+    }
+    for (size_t from = 0; from < n; from += ORDER_BLOCK) {
+        int32_t smaller[ORDER_BLOCK] = {0};
+        for (size_t k = 0; k < n; k++) {
+#pragma GCC unroll 4
+            for (size_t i = 0; i < ORDER_BLOCK; i++) {
+                smaller[i] += keys[k] < keys[from + i];
+            }
+        }
+        memcpy(places + from, smaller, sizeof smaller);
+    }
+    for (size_t i = 0; i < n; i++) {
+        order[places[i]] = was[i];
+    }
+}
+
+/* Equals stay as they are. */
+static void order_sort(const double *score, size_t n, uint8_t *order)
+{
+    if (n > ORDER_FEW) {
+        order_presort(score, n, order);
+    }
+    for (size_t i = 1; i < n; i++) {
+        uint8_t one = order[i];
+        size_t at = i;
+        for (; at > 0 && score[order[at - 1]] > score[one]; at--) {
+            order[at] = order[at - 1];
+        }
+        order[at] = one;
+    }
+}
+
+/* Who was slow may be quick again: now and then a request finds out. */
+static void order_try(const struct view_route *r, uint64_t now_us, double *score)
+{
+    uint64_t oldest_us = now_us > ORDER_OLD_US ? now_us - ORDER_OLD_US : 0;
+    size_t at = r->spec.targets.n;
+
+    for (size_t i = 0; i < r->spec.targets.n; i++) {
+        const struct health_record *h =
+            atomic_load_explicit(&r->targets[i].health, memory_order_relaxed);
+        uint64_t heard_us = h != NULL ? atomic_load(&h->heard_us) : UINT64_MAX;
+        if (heard_us < oldest_us && order_spec(r, i)->weight > 0) {
+            oldest_us = heard_us;
+            at = i;
+        }
+    }
+    if (at < r->spec.targets.n) {
+        score[at] = -1;
+    }
+}
+
+static struct slice order_prefix(struct route_walk *w)
+{
+    const struct chunkq *body = w->q->body;
+    char head[ORDER_PREFIX];
+
+    if (body == NULL || body->n_bytes < sizeof head) {
+        return SLICE("");
+    }
+    if (w->prefix == 0) {
+        w->prefix = slice_hash(slice_of(head, chunkq_peek(body, 0, head, sizeof head)), 0) | 1;
+    }
+    return slice_of((const char *)&w->prefix, sizeof w->prefix);
+}
+
+static struct slice order_who(struct route_walk *w, const struct view_route *r)
+{
+    switch (r->spec.sticky) {
+    case SPEC_STICKY_USER:
+        return w->q->facts->user;
+    case SPEC_STICKY_SESSION:
+        return w->q->facts->session;
+    case SPEC_STICKY_PREFIX:
+        return order_prefix(w);
+    case SPEC_STICKY_NONE:
+        break;
+    }
+    return SLICE("");
+}
+
+/* Our own region first, then the nearest, and who has no share last whatever its region. */
+static void order_near(const struct route_walk *w, const struct view_route *r, uint8_t *order)
+{
+    bool shares = order_strategy(w, r) != SPEC_ROUTE_PRIORITY;
+    double score[ROUTE_TARGETS_MAX];
+
+    for (size_t i = 0; i < r->spec.targets.n; i++) {
+        const struct view_target *t = &r->targets[i];
+        struct slice region = t->spec->region;
+        if (region.n == 0 && t->provider != NULL) {
+            region = t->provider->spec.region;
+        }
+        score[i] = shares && t->spec->weight == 0 ? ORDER_LAST
+                   : region.n > 0 && !slice_eq(region, w->q->region)
+                       ? (double)distance_to(&order_health(w)->distances, region)
+                       : 0;
+    }
+    order_sort(score, r->spec.targets.n, order);
+}
+
+void route_order(struct route_walk *w, const struct view_route *r, uint8_t order[ROUTE_TARGETS_MAX])
+{
+    struct slice who = order_who(w, r);
+    unsigned strategy = order_strategy(w, r);
+    size_t n = r->spec.targets.n;
+    double score[ROUTE_TARGETS_MAX];
+    uint64_t anybody;
+
+    for (size_t i = 0; i < n; i++) {
+        order[i] = (uint8_t)i;
+    }
+    if (n > ORDER_FEW && who.n == 0 && strategy == SPEC_ROUTE_WEIGHTED) {
+        anybody = rng_u64(w->q->rng); /* Drawing one after another is quadratic. */
+        who = slice_of((const char *)&anybody, sizeof anybody);
+    }
+    if (strategy == SPEC_ROUTE_WEIGHTED && who.n == 0) {
+        order_draw(r, w->q->rng, order);
+    } else if (strategy != SPEC_ROUTE_PRIORITY) {
+        if (who.n > 0) {
+            order_hash(r, who, score);
+        } else {
+            (void)order_scores(w, strategy, r, score);
+        }
+        if (strategy == SPEC_ROUTE_LATENCY && rng_below(w->q->rng, ORDER_TRIES) == 0) {
+            order_try(r, w->q->now_us, score);
+        }
+        order_sort(score, n, order);
+    }
+    if (r->picky && w->q->region.n > 0) {
+        order_near(w, r, order);
+    }
+}
+
+const char *route_order_name(struct route_walk *w, const struct view_route *r)
+{
+    static const char *const names[] = {
+        [SPEC_ROUTE_WEIGHTED] = "by weight",          [SPEC_ROUTE_PRIORITY] = "by priority",
+        [SPEC_ROUTE_LATENCY] = "by latency",          [SPEC_ROUTE_COST] = "by cost",
+        [SPEC_ROUTE_LEAST_BUSY] = "by open requests", [SPEC_ROUTE_HEADROOM] = "by headroom",
+    };
+
+    static const char *const sticky[] = {[SPEC_STICKY_NONE] = "",
+                                         [SPEC_STICKY_USER] = "by user",
+                                         [SPEC_STICKY_SESSION] = "by session",
+                                         [SPEC_STICKY_PREFIX] = "by how the prompt begins"};
+
+    if (order_who(w, r).n > 0) {
+        return sticky[r->spec.sticky];
+    }
+    return names[order_strategy(w, r)];
+}

@@ -1,2 +1,0 @@
-q_library(node_route SOURCES checker.c route.c route_health.c route_order.c route_tell.c route_when.c
-  LINKS base node_dialect node_gov node_provider node_upstream m)

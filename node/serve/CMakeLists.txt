@@ -1,4 +1,0 @@
-q_library(node_serve
-  SOURCES cors.c exchange.c h1_session.c h2_guard.c h2_session.c session.c trim.c ws_session.c
-  LINKS base base_net base_http q::nghttp2 q::wslay)
-target_sources(node_serve PRIVATE inner.c)

@@ -1,0 +1,3 @@
+q_library(node_clickhouse
+  SOURCES clickhouse.c rowbinary.c sql.c
+  LINKS base base_net base_http node_http_client node_store)

@@ -1,0 +1,427 @@
+/* One statement is written at a time:
+ *
+ *   create ─► extend ─► insert ─► insert ...     retain, in between, when the rules have changed
+ *      ▲─────── any failure, after a pause that doubles
+ *
+ * The cursor moves when an insert has been answered, and is kept in a file. Whatever is in doubt
+ * is sent again: the table makes one row of equal ones. */
+#include "node/telemetry/clickhouse/clickhouse.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/list.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/http/client/fetch.h"
+#include "node/telemetry/clickhouse/rowbinary.h"
+#include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/store/store.h"
+
+#define CLICKHOUSE_GATHER_MS      1000 /* Each insert makes a part: it wants few and large ones. */
+#define CLICKHOUSE_PAUSE_MS_MAX   16000
+#define CLICKHOUSE_WRITE_MS       30000
+#define CLICKHOUSE_ASK_MS         8000
+#define CLICKHOUSE_DOUBT_MS       2000 /* For a question while writing fails. */
+#define CLICKHOUSE_ASKS_MAX       32
+#define CLICKHOUSE_BATCH_BYTES    (8u << 20)
+#define CLICKHOUSE_BODY_BYTES     (1u << 30)
+#define CLICKHOUSE_ANSWER_BYTES   (8u << 20) /* The page ends there. */
+#define CLICKHOUSE_PASSWORD_BYTES 1024
+/* Without the first, an error may follow the status 200. */
+#define CLICKHOUSE_SETTINGS "?wait_end_of_query=1&max_query_size=16777216"
+
+enum clickhouse_step { CLICKHOUSE_CREATE, CLICKHOUSE_EXTEND, CLICKHOUSE_RETAIN, CLICKHOUSE_INSERT };
+
+struct clickhouse {
+    struct records_archive archive;
+    struct arena arena;
+    struct url url;
+    struct headers headers;
+    const char *target, *cursor_file;
+    uint64_t keep_ms;
+    uint64_t identity; /* Of URL and database: another one is sent everything. */
+    struct records *records;
+    struct upstream *upstream; /* NULL: stopped. */
+    struct list calls;
+    size_t n_calls;
+    struct timer timer;
+    uint64_t pause_ms;
+    enum clickhouse_step step;
+    struct clickhouse_progress {
+        struct store_cursor cursor;
+        uint64_t rules; /* A hash of those that the table obeys. */
+    } done, next;       /* Before and after the statement that is under way, */
+    size_t n_rows;      /* which has so many rows, */
+    bool behind;        /* and not all that there are. */
+};
+struct clickhouse_call {
+    struct clickhouse *owner;
+    struct list link;
+    struct fetch *fetch;
+    struct records_ask *ask; /* NULL: it writes. */
+    struct query query;
+    struct arena arena;
+    struct buf answer;
+};
+
+/* --- the cursor's file; without it everything is sent again --- */
+
+static void clickhouse_load(struct clickhouse *c)
+{
+    FILE *f = fopen(c->cursor_file, "re");
+    uint64_t v[3];
+
+    if (f == NULL) {
+        return;
+    }
+    if (fread(v, sizeof v, 1, f) == 1 && v[0] == c->identity) {
+        c->done = (struct clickhouse_progress){.cursor.at = v[1], .rules = v[2]};
+    }
+    (void)fclose(f);
+}
+
+static void clickhouse_save(const struct clickhouse *c)
+{
+    const uint64_t v[3] = {c->identity, c->next.cursor.at, c->next.rules};
+    FILE *f = fopen(c->cursor_file, "we");
+
+    if (f != NULL) {
+        (void)fwrite(v, sizeof v, 1, f);
+        (void)fclose(f);
+    }
+}
+
+/* --- a statement and its answer --- */
+
+static void clickhouse_written(struct clickhouse *c, int status)
+{
+    bool idle = c->step == CLICKHOUSE_INSERT && !c->behind;
+
+    if (status != 0) {
+        c->step = CLICKHOUSE_CREATE;
+        timer_start(&c->timer, c->pause_ms);
+        c->pause_ms *= c->pause_ms < CLICKHOUSE_PAUSE_MS_MAX ? 2 : 1;
+        return;
+    }
+    if (c->next.cursor.at != c->done.cursor.at || c->next.rules != c->done.rules) {
+        clickhouse_save(c);
+    }
+    c->done = c->next;
+    if (c->step == CLICKHOUSE_INSERT) {
+        metric_add(METRIC_clickhouse_sent_total, (int64_t)c->n_rows);
+        c->pause_ms = CLICKHOUSE_GATHER_MS;
+    }
+    c->step = c->step == CLICKHOUSE_CREATE ? CLICKHOUSE_EXTEND : CLICKHOUSE_INSERT;
+    timer_start(&c->timer, idle ? CLICKHOUSE_GATHER_MS : 1);
+}
+
+/* The only way a call ends. */
+static void clickhouse_finish(struct clickhouse_call *k, int status)
+{
+    struct clickhouse *c = k->owner;
+    struct records_ask *a = k->ask;
+
+    if (a != NULL && status == 0) {
+        status = (a->sums ? rowbinary_sums : rowbinary_list)(buf_slice(&k->answer), k->answer.full,
+                                                             &k->query, &a->answer);
+    } else if (status == 0 && k->answer.n > 0) {
+        LOG_WARN("records.clickhouse does not answer as ClickHouse does");
+        status = Q_EPROTO;
+    }
+    metric_add(METRIC_clickhouse_failures_total, status != 0);
+    list_remove(&k->link);
+    c->n_calls--;
+    buf_deinit(&k->answer);
+    arena_deinit(&k->arena);
+    mem_free(k);
+    if (a != NULL) {
+        records_answered(a, status);
+    } else {
+        clickhouse_written(c, status);
+    }
+}
+
+/* The text of an error may quote what was sent: only its code is logged. */
+static void clickhouse_on_head(struct fetch *f, int status, const struct headers *h)
+{
+    struct clickhouse_call *k = fetch_owner(f);
+    uint64_t code = 0;
+
+    if (status != 200) {
+        (void)scan_u64(headers_get(h, "x-clickhouse-exception-code"), UINT32_MAX, &code);
+        LOG_WARN("ClickHouse refused a statement", LOG_I64("status", status),
+                 LOG_U64("exception_code", code));
+        fetch_cancel(f);
+        clickhouse_finish(k, Q_EREFUSED);
+    }
+}
+
+static void clickhouse_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
+{
+    struct clickhouse_call *k = fetch_owner(f);
+
+    (void)block;
+    buf_add(&k->answer, p, n);
+    if (k->answer.full) {
+        fetch_cancel(f);
+        clickhouse_finish(k, 0);
+    }
+}
+
+static void clickhouse_on_end(struct fetch *f)
+{
+    clickhouse_finish(fetch_owner(f), 0);
+}
+
+static void clickhouse_on_fail(struct fetch *f, const struct fetch_failure *why)
+{
+    LOG_WARN("ClickHouse did not answer", LOG_STR("why", why->why));
+    clickhouse_finish(fetch_owner(f), why->status);
+}
+
+static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct records_ask *a)
+{
+    struct clickhouse_call *k = mem_zalloc(sizeof *k);
+
+    k->owner = c;
+    k->ask = a;
+    arena_init(&k->arena, NULL);
+    buf_init(&k->answer, CLICKHOUSE_ANSWER_BYTES);
+    list_push_back(&c->calls, &k->link);
+    c->n_calls++;
+    return k;
+}
+
+static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
+{
+    static const struct fetch_ops ops = {.on_head = clickhouse_on_head,
+                                         .on_body = clickhouse_on_body,
+                                         .on_end = clickhouse_on_end,
+                                         .on_fail = clickhouse_on_fail};
+    struct clickhouse *c = k->owner;
+    struct chunkq body;
+    struct fetch_request q = {/* Its address stands in the node's own configuration. */
+                              .origin = {.https = c->url.https,
+                                         .host = c->url.host,
+                                         .port = c->url.port,
+                                         .allow_private = true},
+                              .method = SLICE("POST"),
+                              .target = slice_str(c->target),
+                              .headers = &c->headers,
+                              .body = &body,
+                              .timeouts.total_ms = CLICKHOUSE_WRITE_MS};
+
+    if (k->ask != NULL) { /* It should not work on for long after we have stopped waiting. */
+        q.target = slice_str(arena_printf(&k->arena, "%s&max_execution_time=%d", c->target,
+                                          CLICKHOUSE_ASK_MS / 1000 + 1));
+        q.timeouts.total_ms =
+            c->step >= CLICKHOUSE_RETAIN ? CLICKHOUSE_ASK_MS : CLICKHOUSE_DOUBT_MS;
+    }
+    chunkq_init(&body);
+    chunkq_add_copy(&body, statement.p, statement.n);
+    k->fetch = fetch_start(c->upstream, &q, &ops, k);
+    chunkq_deinit(&body);
+}
+
+/* --- writing --- */
+
+static void clickhouse_batch(struct clickhouse *c, struct buf *out)
+{
+    struct buf rows;
+
+    buf_init(&rows, CLICKHOUSE_BODY_BYTES);
+    store_follow(records_store(c->records), &c->next.cursor, CLICKHOUSE_BATCH_BYTES, &rows);
+    sql_insert(out);
+    c->n_rows = rowbinary_write(buf_slice(&rows), records_rules(c->records), c->keep_ms, out);
+    c->behind = rows.n >= CLICKHOUSE_BATCH_BYTES;
+    buf_deinit(&rows);
+}
+
+static void clickhouse_on_timer(struct timer *t)
+{
+    struct clickhouse *c = CONTAINER_OF(t, struct clickhouse, timer);
+    const struct retention *rules = records_rules(c->records);
+    struct store *store = records_store(c->records);
+    struct buf sql;
+
+    if (store != NULL) {
+        store_followed(store, c->done.cursor.at);
+    }
+    if (c->step == CLICKHOUSE_INSERT && (store == NULL || rules == NULL)) {
+        timer_start(t, CLICKHOUSE_GATHER_MS);
+        return;
+    }
+    c->next = c->done;
+    buf_init(&sql, CLICKHOUSE_BODY_BYTES);
+    if (c->step == CLICKHOUSE_CREATE) {
+        sql_create(&sql);
+    } else if (c->step == CLICKHOUSE_EXTEND) {
+        sql_extend(&sql);
+    } else if (c->done.rules != rules->hash + c->keep_ms) {
+        c->step = CLICKHOUSE_RETAIN;
+        c->next.rules = rules->hash + c->keep_ms;
+        sql_retain(rules, c->keep_ms, &sql);
+    } else {
+        clickhouse_batch(c, &sql);
+    }
+    if (c->step == CLICKHOUSE_INSERT && c->n_rows == 0) {
+        clickhouse_written(c, 0);
+    } else {
+        clickhouse_send(clickhouse_call_new(c, NULL), buf_slice(&sql));
+    }
+    buf_deinit(&sql);
+}
+
+/* --- as an archive --- */
+
+static void clickhouse_ask(struct records_archive *archive, struct records_ask *a)
+{
+    struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
+    struct clickhouse_call *k = clickhouse_call_new(c, a);
+    int rv = query_read(buf_slice(&a->query), &k->arena, &k->query, &a->err);
+    struct buf sql;
+
+    if (rv != 0 || k->query.lasting) {
+        clickhouse_finish(k, rv);
+        return;
+    }
+    if (c->n_calls > CLICKHOUSE_ASKS_MAX) {
+        clickhouse_finish(k, Q_EBUSY);
+        return;
+    }
+    buf_init(&sql, CLICKHOUSE_BODY_BYTES);
+    (a->sums ? sql_sums : sql_list)(&k->query, &sql);
+    clickhouse_send(k, buf_slice(&sql));
+    buf_deinit(&sql);
+}
+
+static void clickhouse_start(struct records_archive *archive, struct records *r, struct loop *l)
+{
+    struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
+
+    c->records = r;
+    c->upstream = upstream_new(l);
+    clickhouse_load(c);
+    timer_init(&c->timer, l, clickhouse_on_timer);
+    timer_start(&c->timer, 1);
+}
+
+static void clickhouse_on_closed(void *arg)
+{
+    ((struct clickhouse *)arg)->upstream = NULL;
+}
+
+static void clickhouse_stop(struct records_archive *archive)
+{
+    struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
+
+    while (!list_empty(&c->calls)) {
+        struct clickhouse_call *k = LIST_FIRST(&c->calls, struct clickhouse_call, link);
+        fetch_cancel(k->fetch);
+        clickhouse_finish(k, Q_ECANCELED);
+    }
+    timer_stop(&c->timer);
+    upstream_close(c->upstream, clickhouse_on_closed, c);
+}
+
+/* --- life --- */
+
+static int clickhouse_header(struct clickhouse *c, const char *name, struct slice value,
+                             const char *setting, struct errmsg *err)
+{
+    if (!header_value_ok(value) || value.n >= CLICKHOUSE_PASSWORD_BYTES) {
+        errmsg_set(
+            err,
+            "records.clickhouse_%s: expected one line of under %d bytes, in UTF-8 (not UTF-16)",
+            setting, CLICKHOUSE_PASSWORD_BYTES);
+        return Q_EINVAL;
+    }
+    headers_add(&c->headers, slice_str(name), value);
+    return 0;
+}
+
+static int clickhouse_password(struct clickhouse *c, const char *file, struct errmsg *err)
+{
+    char text[2 * CLICKHOUSE_PASSWORD_BYTES];
+    struct slice password;
+    int rv;
+
+    if (textfile_read(file, text, sizeof text, &password) != 0) {
+        errmsg_set(err, "records.clickhouse_password_file: %s cannot be read, or is too long",
+                   file);
+        return Q_EIO;
+    }
+    rv = clickhouse_header(c, "x-clickhouse-key", password, "password_file", err);
+    mem_wipe(text, sizeof text);
+    return rv;
+}
+
+static int clickhouse_configure(struct clickhouse *c, const struct config *cfg, struct errmsg *err)
+{
+    const char *user = cfg->clickhouse_user != NULL ? cfg->clickhouse_user : "default";
+    int rv;
+
+    if (cfg->records_bytes_max == 0) {
+        errmsg_set(err,
+                   "records.clickhouse needs a records.size above 0: records wait on the disk");
+        return Q_EINVAL;
+    }
+    if (url_parse(slice_str(cfg->clickhouse_url), &c->url, err) !=
+        0) { /* It may hold a password. */
+        errmsg_set(err, "records.clickhouse: expected http(s)://HOST:PORT without user or query; "
+                        "see clickhouse_user and clickhouse_password_file");
+        return Q_EINVAL;
+    }
+    c->target =
+        arena_printf(&c->arena, "%s" CLICKHOUSE_SETTINGS, c->url.path[0] != 0 ? c->url.path : "/");
+    c->cursor_file = arena_printf(&c->arena, "%s/records/clickhouse.cursor", cfg->data_dir);
+    c->identity = slice_hash(slice_str(cfg->clickhouse_url), 0);
+    c->keep_ms = cfg->records_keep_ms;
+    rv = clickhouse_header(c, "x-clickhouse-user", slice_str(user), "user", err);
+    if (rv == 0 && cfg->clickhouse_database != NULL) {
+        c->identity = slice_hash(slice_str(cfg->clickhouse_database), c->identity);
+        rv = clickhouse_header(c, "x-clickhouse-database", slice_str(cfg->clickhouse_database),
+                               "database", err);
+    }
+    return rv == 0 && cfg->clickhouse_password_file != NULL
+               ? clickhouse_password(c, cfg->clickhouse_password_file, err)
+               : rv;
+}
+
+int clickhouse_new(const struct config *cfg, struct records_archive **ret, struct errmsg *err)
+{
+    struct clickhouse *c;
+    int rv;
+
+    *ret = NULL;
+    if (cfg->clickhouse_url == NULL) {
+        return 0;
+    }
+    c = mem_zalloc(sizeof *c);
+    c->archive =
+        (struct records_archive){"clickhouse", clickhouse_start, clickhouse_ask, clickhouse_stop};
+    c->pause_ms = CLICKHOUSE_GATHER_MS;
+    list_init(&c->calls);
+    arena_init(&c->arena, NULL);
+    headers_init(&c->headers, &c->arena);
+    rv = clickhouse_configure(c, cfg, err);
+    if (rv != 0) {
+        clickhouse_free(&c->archive);
+        return rv;
+    }
+    *ret = &c->archive;
+    return 0;
+}
+
+void clickhouse_free(struct records_archive *a)
+{
+    if (a != NULL) {
+        struct clickhouse *c = CONTAINER_OF(a, struct clickhouse, archive);
+        arena_deinit(&c->arena);
+        mem_free(c);
+    }
+}

@@ -1,0 +1,115 @@
+#include "node/telemetry/clickhouse/rowbinary.h"
+
+#include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/store/sums.h"
+
+static void rowbinary_put_text(struct buf *out, struct slice v)
+{
+    size_t n = v.n;
+
+    for (; n >= 0x80; n >>= 7) {
+        buf_add_u8(out, (uint8_t)(n | 0x80));
+    }
+    buf_add_u8(out, (uint8_t)n);
+    buf_add_slice(out, v);
+}
+
+static void rowbinary_put_time(struct buf *out, uint64_t s)
+{
+    buf_add_u32le(out, s < UINT32_MAX ? (uint32_t)s : UINT32_MAX);
+}
+
+size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_t keep_ms,
+                       struct buf *out)
+{
+    struct slice bytes;
+    struct row r;
+    size_t n = 0;
+
+    while (row_next(&rows, &bytes) == 1) {
+        const struct retention_rule *rule;
+        if (row_read(bytes, &r) != 0 || ROW_LASTS(r.kind)) {
+            continue;
+        }
+#define PUT_TEXT             rowbinary_put_text
+#define PUT_NUM              buf_add_u64le
+#define X(tag, type, member) PUT_##type(out, r.member);
+#include "node/telemetry/store/row.def"
+#undef X
+        /* A span and its update may come in one batch; a request is one, with content or not. */
+        buf_add_u64le(out, r.kind == ROW_REQUEST && r.source.n == 0 ? 0 : slice_hash(bytes, 0));
+        rule = retention_of(rules, r.team);
+        rowbinary_put_time(out, r.seen_us / 1000000 + sql_keep_s(rule, keep_ms, false));
+        rowbinary_put_time(out, r.seen_us / 1000000 + sql_keep_s(rule, keep_ms, true));
+        n++;
+    }
+    return n;
+}
+
+static bool rowbinary_get_text(struct slice *s, struct slice *ret)
+{
+    uint64_t n;
+
+    if (!row_varint(s, &n) || n > s->n) {
+        return false;
+    }
+    *ret = slice_of(s->p, n);
+    *s = slice_of(s->p + n, s->n - n);
+    return true;
+}
+
+/* Cuts a row and @n numbers after it off @body, if they are whole. */
+static bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n)
+{
+    struct slice s = *body;
+    bool ok = true;
+
+#define GET_TEXT(to)         rowbinary_get_text(&s, to)
+#define GET_NUM(to)          row_numbers(&s, to, 1)
+#define X(tag, type, member) ok = ok && GET_##type(&r->member);
+#include "node/telemetry/store/row.def"
+#undef X
+    if (!ok || (n > 0 && !row_numbers(&s, numbers, n))) {
+        return false;
+    }
+    *body = s;
+    return true;
+}
+
+int rowbinary_list(struct slice body, bool cut, const struct query *q, struct buf *out)
+{
+    struct row r, last = {.seen_us = 0};
+    struct slice rest = body;
+    size_t n = 0;
+
+    for (; rowbinary_next(&rest, &r, NULL, 0); n++) {
+        last.seen_us = r.seen_us;
+        last.id = r.id;
+    }
+    if (n > q->limit || (cut ? n == 0 : rest.n > 0)) {
+        return Q_EPROTO;
+    }
+    row_add(out, cut || n == q->limit ? &last : &(struct row){.seen_us = 0});
+    while (rowbinary_next(&body, &r, NULL, 0)) {
+        row_add(out, &r);
+    }
+    return 0;
+}
+
+int rowbinary_sums(struct slice body, bool cut, const struct query *q, struct buf *out)
+{
+    uint64_t v[SUMS_N_];
+    struct sums s;
+    struct row key;
+
+    sums_init(&s, q->by | QUERY_BIT(node), q->bucket_us);
+    s.partial = cut;
+    while (rowbinary_next(&body, &key, v, SUMS_N_)) {
+        sums_add(&s, &key, v);
+    }
+    if (cut || body.n == 0) {
+        sums_write(&s, out);
+    }
+    sums_deinit(&s);
+    return cut || body.n == 0 ? 0 : Q_EPROTO;
+}

@@ -1,0 +1,226 @@
+#include "node/telemetry/clickhouse/sql.h"
+
+#include <inttypes.h>
+
+#include "base/check.h"
+#include "node/telemetry/store/sums.h"
+
+#define SQL_TABLE "quorate_records"
+#define SQL_KEY   "seen_us, id, trace, digest" /* The same row from two nodes is one. */
+
+static const struct sql_column {
+    const char *name;
+    unsigned tag;
+    bool text;
+} sql_columns[] = {
+#define SQL_TEXT             true
+#define SQL_NUM              false
+#define X(tag, type, member) {"`" #member "`", tag, SQL_##type},
+#include "node/telemetry/store/row.def"
+#undef X
+};
+
+static bool sql_is_content(const struct sql_column *c)
+{
+    return c->tag == QUERY_TAG_input || c->tag == QUERY_TAG_output;
+}
+
+static void sql_text(struct slice v, struct buf *out)
+{
+    buf_add_u8(out, '\'');
+    for (size_t i = 0; i < v.n; i++) {
+        buf_printf(out, "\\x%02x", (unsigned)(uint8_t)v.p[i]);
+    }
+    buf_add_u8(out, '\'');
+}
+
+/* --- the table --- */
+
+static void sql_define(const char *before, struct buf *out)
+{
+    for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
+        const struct sql_column *c = &sql_columns[i];
+        buf_printf(out, "%s%s%s %s CODEC(ZSTD(1))%s", i > 0 ? ", " : "", before, c->name,
+                   c->text ? "String" : "UInt64", sql_is_content(c) ? " TTL content_expires" : "");
+    }
+}
+
+void sql_create(struct buf *out)
+{
+    static const char *const indexed[] = {"id", "trace", "user", "session"};
+
+    buf_add_str(out, "CREATE TABLE IF NOT EXISTS " SQL_TABLE
+                     " (digest UInt64, expires DateTime, content_expires DateTime, ");
+    sql_define("", out);
+    for (size_t i = 0; i < ARRAY_LEN(indexed); i++) {
+        buf_printf(out, ", INDEX by_%s `%s` TYPE bloom_filter GRANULARITY 1", indexed[i],
+                   indexed[i]);
+    }
+    buf_add_str(out, ") ENGINE = ReplacingMergeTree PARTITION BY intDiv(seen_us, 86400000000)"
+                     " PRIMARY KEY seen_us ORDER BY (" SQL_KEY ") TTL expires");
+}
+
+void sql_extend(struct buf *out)
+{
+    buf_add_str(out, "ALTER TABLE " SQL_TABLE " ");
+    sql_define("ADD COLUMN IF NOT EXISTS ", out);
+}
+
+void sql_insert(struct buf *out)
+{
+    buf_add_str(out, "INSERT INTO " SQL_TABLE " (");
+    for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
+        buf_printf(out, "%s, ", sql_columns[i].name);
+    }
+    buf_add_str(out, "digest, expires, content_expires)"
+                     " SETTINGS max_partitions_per_insert_block = 0 FORMAT RowBinary\n");
+}
+
+/* --- expiry --- */
+
+uint64_t sql_keep_s(const struct retention_rule *rule, uint64_t keep_ms, bool content)
+{
+    if (rule != NULL && rule->keep_ms > 0 && rule->keep_ms < keep_ms) {
+        keep_ms = rule->keep_ms;
+    }
+    if (rule != NULL && content && rule->content_ms > 0 && rule->content_ms < keep_ms) {
+        keep_ms = rule->content_ms;
+    }
+    return keep_ms / 1000 + 1;
+}
+
+/* "expires = ...", or with another operator. */
+static void sql_expiry(const struct retention *rules, uint64_t keep_ms, bool content,
+                       const char *op, struct buf *out)
+{
+    const struct strmap_entry *e;
+
+    buf_printf(out,
+               "%sexpires %s toDateTime(least(%" PRIu32 ", intDiv(seen_us, 1000000) + [%" PRIu64,
+               content ? "content_" : "", op, UINT32_MAX, sql_keep_s(NULL, keep_ms, content));
+    for (size_t i = 0; (e = strmap_next(&rules->teams, &i)) != NULL;) {
+        buf_printf(out, ", %" PRIu64, sql_keep_s(e->value, keep_ms, content));
+    }
+    buf_add_str(out, "][greatest(1, indexOf([''");
+    for (size_t i = 0; (e = strmap_next(&rules->teams, &i)) != NULL;) {
+        buf_add_str(out, ", ");
+        sql_text(slice_of(e->key, e->key_n), out);
+    }
+    buf_add_str(out, "], team))]))");
+}
+
+void sql_retain(const struct retention *rules, uint64_t keep_ms, struct buf *out)
+{
+    buf_add_str(out, "ALTER TABLE " SQL_TABLE " UPDATE ");
+    sql_expiry(rules, keep_ms, false, "=", out);
+    buf_add_str(out, ", ");
+    sql_expiry(rules, keep_ms, true, "=", out);
+    buf_add_str(out, " WHERE ");
+    sql_expiry(rules, keep_ms, false, "!=", out);
+    buf_add_str(out, " OR ");
+    sql_expiry(rules, keep_ms, true, "!=", out);
+}
+
+/* --- questions --- */
+
+/* ClickHouse deletes what has expired only when it merges, hours later. */
+static void sql_value(const struct sql_column *c, struct buf *out)
+{
+    buf_printf(out, sql_is_content(c) ? "if(content_expires > now(), %s, '')" : "%s", c->name);
+}
+
+static void sql_bound(const char *test, uint64_t v, struct buf *out)
+{
+    if (v > 0) {
+        buf_printf(out, " AND %s %" PRIu64, test, v);
+    }
+}
+
+static void sql_search(struct slice text, struct buf *out)
+{
+    buf_add_str(out, " AND (0");
+    for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
+        if (sql_columns[i].text) {
+            buf_add_str(out, " OR position(");
+            sql_value(&sql_columns[i], out);
+            buf_add_str(out, ", ");
+            sql_text(text, out);
+            buf_add_str(out, ") > 0");
+        }
+    }
+    buf_add_u8(out, ')');
+}
+
+/* As query_matches(). */
+static void sql_where(const struct query *q, struct buf *out)
+{
+    buf_add_str(out, " WHERE expires > now()");
+    sql_bound("seen_us >=", q->since_us, out);
+    sql_bound("seen_us <", q->until_us, out);
+    sql_bound("seen_us <=", q->before_us, out);
+    sql_bound("total_us >=", q->min_total_us, out);
+    sql_bound("cost_pusd >=", q->min_cost_pusd, out);
+    sql_bound("status =", q->status, out);
+    for (size_t i = 0; i < q->n_input_tokens; i++) {
+        buf_printf(out, "%s%" PRIu64 "%s", i == 0 ? " AND input_tokens IN (" : ", ",
+                   q->input_tokens[i], i + 1 == q->n_input_tokens ? ")" : "");
+    }
+    buf_add_str(out, q->errors ? " AND code != ''" : "");
+    if (q->has_kind) {
+        buf_printf(out, " AND kind = %u", (unsigned)q->kind);
+    }
+    if (q->before_us > 0) {
+        buf_printf(out, " AND (seen_us < %" PRIu64 " OR id < ", q->before_us);
+        sql_text(q->before_id, out);
+        buf_add_u8(out, ')');
+    }
+    for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
+        for (size_t t = 0; t < q->n_terms; t++) {
+            if (q->terms[t].tag == sql_columns[i].tag) {
+                buf_printf(out, " AND %s = ", sql_columns[i].name);
+                sql_text(q->terms[t].value, out);
+            }
+        }
+    }
+    if (q->text.n > 0) {
+        sql_search(q->text, out);
+    }
+}
+
+/* Every column, those that are not among @tags empty: all answers have one layout. */
+static void sql_select(uint64_t tags, uint64_t bucket_us, struct buf *out)
+{
+    for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
+        const struct sql_column *c = &sql_columns[i];
+        buf_add_str(out, i > 0 ? ", " : "SELECT ");
+        if (c->tag == QUERY_TAG_seen_us && bucket_us > 0) {
+            buf_printf(out, "toUInt64(seen_us - seen_us %% %" PRIu64 ")", bucket_us);
+        } else if ((tags >> c->tag & 1) != 0) {
+            sql_value(c, out);
+        } else {
+            buf_add_str(out, c->text ? "''" : "toUInt64(0)");
+        }
+        buf_printf(out, " AS c%u", c->tag);
+    }
+}
+
+void sql_list(const struct query *q, struct buf *out)
+{
+    sql_select(q->content ? UINT64_MAX : ~(QUERY_BIT(input) | QUERY_BIT(output)), 0, out);
+    buf_add_str(out, " FROM " SQL_TABLE);
+    sql_where(q, out);
+    buf_printf(out,
+               " ORDER BY seen_us DESC, id DESC LIMIT 1 BY " SQL_KEY " LIMIT %zu FORMAT RowBinary",
+               q->limit);
+}
+
+void sql_sums(const struct query *q, struct buf *out)
+{
+    sql_select(q->by | QUERY_BIT(node), q->bucket_us, out);
+    buf_add_str(out, ", count(), countIf(code != ''), sum(input_tokens), sum(output_tokens),"
+                     " sum(cached_tokens), toUInt64(least(sum(toUInt128(cost_pusd)),"
+                     " 18446744073709551615)), sum(total_us) FROM " SQL_TABLE " FINAL");
+    sql_where(q, out);
+    buf_printf(out, " AND kind = %d AND source = '' GROUP BY ALL LIMIT %d FORMAT RowBinary",
+               ROW_REQUEST, SUMS_CELLS_MAX + 1);
+}

@@ -1,0 +1,361 @@
+#include "node/telemetry/evals/sample.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/money.h"
+
+#define SAMPLE_BYTES_MAX   (4u << 20) /* Three recorded texts, escaped, with room. */
+#define SAMPLE_LABEL_BYTES 64
+#define SAMPLE_DECIMALS    6
+#define SAMPLE_DEPTH_MAX   8
+
+static struct slice sample_take(struct arena *a, struct buf *b)
+{
+    struct slice text = arena_slice(a, buf_slice(b));
+
+    buf_deinit(b);
+    return text;
+}
+
+/* NULL: it is no JSON. */
+static yyjson_doc *sample_parse(struct slice text)
+{
+    yyjson_doc *doc = NULL;
+
+    return text.n > 0 && json_parse_raw_numbers(text, &doc, NULL) == 0 ? doc : NULL;
+}
+
+/* The first member that is there of the blank-separated @names. */
+static yyjson_val *sample_member(yyjson_val *obj, const char *names)
+{
+    for (struct slice rest = slice_str(names); rest.n > 0;) {
+        struct slice name = scan_word(&rest);
+        yyjson_val *v = yyjson_obj_getn(obj, name.p, name.n);
+
+        if (v != NULL && !yyjson_is_null(v)) {
+            return v;
+        }
+    }
+    return NULL;
+}
+
+static struct slice sample_json(struct arena *a, yyjson_val *v)
+{
+    size_t n = 0;
+    char *json = yyjson_val_write(v, 0, &n);
+    struct slice text = json != NULL ? arena_slice(a, slice_of(json, n)) : SLICE("null");
+
+    free(json);
+    return text;
+}
+
+static struct slice sample_plain(struct arena *a, yyjson_val *v)
+{
+    return yyjson_is_str(v) ? arena_slice(a, json_slice(v)) : sample_json(a, v);
+}
+
+struct slice sample_quote(struct arena *a, struct slice text)
+{
+    struct jsonw w;
+    struct buf b;
+
+    buf_init(&b, 6 * text.n + 16);
+    jsonw_init(&w, &b);
+    jsonw_slice(&w, text);
+    return sample_take(a, &b);
+}
+
+/* --- texts --- */
+
+/* The dialects nest their texts under a few names. Pictures and reasoning are left out. */
+static void sample_content(struct arena *a, yyjson_val *v, unsigned depth, struct buf *out)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    if (v == NULL || depth == 0) {
+        return;
+    }
+    if (yyjson_is_str(v) || sample_member(v, "function functionCall arguments input") != NULL) {
+        buf_add_slice(out, sample_plain(a, v));
+        return;
+    }
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        sample_content(a, one, depth - 1, out);
+    }
+    sample_content(a, sample_member(v, "text message content parts output"), depth - 1, out);
+    sample_content(a, sample_member(v, "tool_calls"), depth - 1, out);
+}
+
+static bool sample_is_chat(yyjson_val *list)
+{
+    return sample_member(yyjson_arr_get_first(list), "role parts") != NULL;
+}
+
+struct slice sample_question(struct arena *a, struct slice recorded)
+{
+    yyjson_doc *doc = sample_parse(recorded);
+    yyjson_val *root = yyjson_doc_get_root(doc), *one;
+    yyjson_val *system = sample_member(root, "system instructions systemInstruction");
+    yyjson_val *list = yyjson_is_obj(root) ? sample_member(root, "messages contents input") : root;
+    struct buf out;
+    size_t i, n;
+
+    buf_init(&out, SAMPLE_BYTES_MAX);
+    if (yyjson_is_str(list) && sample_member(root, "model") != NULL) { /* The Responses API. */
+        if (system != NULL) {
+            buf_printf(&out, "system: %.*s\nuser: ", SLICE_FMT(json_slice(system)));
+        }
+        buf_add_slice(&out, json_slice(list));
+    } else if (!sample_is_chat(list)) {
+        buf_add_slice(&out, yyjson_is_str(root) ? json_slice(root) : recorded);
+        list = NULL;
+    } else if (system != NULL) {
+        buf_add_str(&out, "system: ");
+        sample_content(a, system, SAMPLE_DEPTH_MAX, &out);
+    }
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        if (n > 1 || system != NULL) {
+            buf_add_str(&out, out.n > 0 ? "\n" : "");
+            buf_add_slice(&out, json_slice(sample_member(one, "role type")));
+            buf_add_str(&out, ": ");
+        }
+        sample_content(a, one, SAMPLE_DEPTH_MAX, &out);
+    }
+    yyjson_doc_free(doc);
+    return sample_take(a, &out);
+}
+
+struct slice sample_answer(struct arena *a, struct slice recorded)
+{
+    yyjson_doc *doc = sample_parse(recorded);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    yyjson_val *said = yyjson_arr_get_first(sample_member(root, "choices candidates"));
+    struct buf out;
+
+    if (said == NULL && (yyjson_is_str(root) || sample_is_chat(root) ||
+                         sample_member(root, "role usage") != NULL)) {
+        said = yyjson_is_obj(root) ? sample_member(root, "content output") : root;
+    }
+    buf_init(&out, SAMPLE_BYTES_MAX);
+    if (yyjson_is_str(said) || yyjson_is_ctn(said)) {
+        sample_content(a, said, SAMPLE_DEPTH_MAX, &out);
+    } else {
+        buf_add_slice(&out, recorded);
+    }
+    yyjson_doc_free(doc);
+    return sample_take(a, &out);
+}
+
+/* --- requests --- */
+
+static void sample_begin(struct jsonw *w, struct buf *body, struct sample_target to)
+{
+    buf_init(body, SAMPLE_BYTES_MAX);
+    jsonw_init(w, body);
+    jsonw_obj(w);
+    if (to.model.n > 0) {
+        jsonw_kslice(w, "model", to.model);
+    }
+}
+
+static struct slice sample_prompt_path(struct arena *a, struct slice prompt)
+{
+    struct buf path;
+
+    buf_init(&path, SAMPLE_BYTES_MAX);
+    buf_add_str(&path, "/v1/prompts/");
+    for (size_t i = 0; i < prompt.n; i++) {
+        buf_printf(&path, "%%%02x", (unsigned)(uint8_t)prompt.p[i]);
+    }
+    buf_add_str(&path, "/completions");
+    return sample_take(a, &path);
+}
+
+static void sample_variables(struct arena *a, struct jsonw *w, yyjson_val *root, struct slice input)
+{
+    yyjson_val *key, *v;
+    size_t i, n;
+
+    jsonw_key(w, "variables");
+    jsonw_obj(w);
+    yyjson_obj_foreach(root, i, n, key, v)
+    {
+        jsonw_key_slice(w, json_slice(key));
+        jsonw_slice(w, sample_plain(a, v));
+    }
+    if (yyjson_obj_get(root, "input") == NULL) {
+        jsonw_kslice(w, "input", sample_question(a, input));
+    }
+    jsonw_obj_end(w);
+}
+
+/* A recorded request goes out again with its tools and parameters. Gives the path. */
+static struct slice sample_replay(struct arena *a, struct jsonw *w, yyjson_val *root)
+{
+    yyjson_val *tool = yyjson_arr_get_first(yyjson_obj_get(root, "tools")), *key, *v;
+    size_t i, n;
+
+    yyjson_obj_foreach(root, i, n, key, v)
+    {
+        if (!yyjson_equals_str(key, "model") && !slice_starts(json_slice(key), SLICE("stream"))) {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_raw(w, sample_json(a, v));
+        }
+    }
+    if (yyjson_obj_get(root, "messages") == NULL) {
+        return SLICE("/v1/responses");
+    }
+    return sample_member(root, "system stop_sequences thinking") != NULL ||
+                   sample_member(tool, "input_schema") != NULL
+               ? SLICE("/v1/messages")
+               : SLICE("/v1/chat/completions");
+}
+
+struct sample_request sample_run(struct arena *a, struct sample_target to, struct slice input)
+{
+    struct slice path = SLICE("/v1/chat/completions");
+    yyjson_doc *doc = sample_parse(input);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    struct buf body;
+    struct jsonw w;
+
+    sample_begin(&w, &body, to);
+    if (to.prompt.n > 0) {
+        path = sample_prompt_path(a, to.prompt);
+        sample_variables(a, &w, root, input);
+    } else if (sample_is_chat(yyjson_obj_get(root, "messages")) ||
+               (yyjson_obj_get(root, "model") != NULL && yyjson_obj_get(root, "input") != NULL)) {
+        path = sample_replay(a, &w, root);
+    } else if (sample_is_chat(root) &&
+               sample_member(yyjson_arr_get_first(root), "content") != NULL) {
+        jsonw_key(&w, "messages");
+        jsonw_raw(&w, sample_json(a, root));
+    } else {
+        jsonw_key(&w, "messages");
+        jsonw_arr(&w);
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "role", "user");
+        jsonw_kslice(&w, "content", sample_question(a, input));
+        jsonw_obj_end(&w);
+        jsonw_arr_end(&w);
+    }
+    jsonw_obj_end(&w);
+    yyjson_doc_free(doc);
+    return (struct sample_request){path, sample_take(a, &body)};
+}
+
+struct sample_request sample_judge(struct arena *a, struct sample_target to, struct slice input,
+                                   struct slice output, struct slice expected)
+{
+    struct buf body;
+    struct jsonw w;
+
+    sample_begin(&w, &body, to);
+    jsonw_key(&w, "variables");
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "input", sample_question(a, input));
+    jsonw_kslice(&w, "output", sample_answer(a, output));
+    jsonw_kslice(&w, "expected", sample_answer(a, expected));
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    return (struct sample_request){sample_prompt_path(a, to.prompt), sample_take(a, &body)};
+}
+
+/* --- what a judge says --- */
+
+/* Yes and no count as 1 and 0, so that they have a mean. */
+static bool sample_value(struct arena *a, struct slice word, struct row *score)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    i128 number;
+
+    word.n -= slice_ends(word, SLICE("."));
+    if (word.n == 0 || word.n > SAMPLE_LABEL_BYTES) {
+        return false;
+    }
+    score->model_asked = SLICE("NUMERIC");
+    if (slice_ieq(word, SLICE("true")) || slice_ieq(word, SLICE("yes"))) {
+        score->output = SLICE("1");
+    } else if (slice_ieq(word, SLICE("false")) || slice_ieq(word, SLICE("no"))) {
+        score->output = SLICE("0");
+    } else if (amount_parse_number(word, SAMPLE_DECIMALS, &number) == 0) {
+        score->output = arena_slice(a, slice_str(amount_text(number, SAMPLE_DECIMALS, text)));
+    } else {
+        score->model_asked = SLICE("CATEGORICAL");
+        score->output = arena_slice(a, word);
+    }
+    return true;
+}
+
+/* Without Markdown's emphasis and quotes. */
+static struct slice sample_bare(struct slice s)
+{
+    while (s.n > 0 && strchr("*\"' \t\r", s.p[0]) != NULL) {
+        s = slice_of(s.p + 1, s.n - 1);
+    }
+    while (s.n > 0 && strchr("*\"' \t\r.", s.p[s.n - 1]) != NULL) {
+        s.n--;
+    }
+    return s;
+}
+
+/* The one word of a line such as "**Score:** 0.8"; "" of a sentence, a heading or a tag. */
+static struct slice sample_word(struct slice line)
+{
+    size_t colon = slice_find(line, ':');
+    struct slice word = sample_bare(slice_of(line.p, colon));
+
+    if (colon < line.n) {
+        word = slice_ieq(word, SLICE("score")) || slice_ieq(word, SLICE("label"))
+                   ? sample_bare(slice_of(line.p + colon + 1, line.n - colon - 1))
+                   : SLICE("");
+    }
+    return word.n == 0 || strchr("`<#", word.p[0]) != NULL || slice_find(word, ' ') < word.n
+               ? SLICE("")
+               : word;
+}
+
+/* Open reasoning models think aloud first. */
+static struct slice sample_after_thoughts(struct slice text)
+{
+    const struct slice end = SLICE("</think>");
+    size_t at = slice_search(text, end) + end.n;
+
+    return slice_starts(text, SLICE("<think>")) && at <= text.n
+               ? slice_trim(slice_of(text.p + at, text.n - at))
+               : text;
+}
+
+bool sample_score(struct arena *a, struct slice said, struct row *score)
+{
+    struct slice text = sample_after_thoughts(slice_trim(said));
+    size_t from = slice_find(text, '{'), to = text.n;
+    yyjson_val *root, *value;
+    yyjson_doc *doc;
+    bool found;
+
+    if (text.n == 0) {
+        return false;
+    }
+    while (to > from && text.p[to - 1] != '}') { /* Models like to wrap JSON in a code fence. */
+        to--;
+    }
+    doc = sample_parse(slice_of(text.p + from, to - from));
+    root = yyjson_doc_get_root(doc);
+    value = sample_member(root, "score label Score Label");
+    if (value != NULL) {
+        score->why =
+            arena_slice(a, json_slice(sample_member(root, "reason reasoning explanation Reason")));
+        found = !yyjson_is_ctn(value) && sample_value(a, sample_plain(a, value), score);
+    } else {
+        to = slice_find(text, '\n');
+        score->why = arena_slice(a, slice_trim(slice_of(text.p + to, text.n - to)));
+        found = from >= to && sample_value(a, sample_word(slice_of(text.p, to)), score);
+    }
+    yyjson_doc_free(doc);
+    return found;
+}

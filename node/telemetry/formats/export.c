@@ -1,0 +1,281 @@
+#include "node/telemetry/formats/export.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/money.h"
+#include "node/telemetry/formats/span.h"
+
+#define EXPORT_TRACE_CHARS 32
+#define EXPORT_SPAN_CHARS  16
+
+/* A request without a `traceparent` is a trace of its own. */
+static void export_id(struct slice id, size_t chars, char *out)
+{
+    uint8_t digest[SHA256_BYTES];
+
+    crypto_sha256(id, digest);
+    hex_encode(digest, chars / 2, out);
+}
+
+/* By its trace, so that other nodes and services that do likewise keep the same ones. */
+bool export_wants(const struct export_cfg *cfg, const struct row *r)
+{
+    struct slice of = r->trace.n > 0 ? r->trace : r->id;
+
+    return r->kind == ROW_REQUEST && (r->code.n > 0 || r->status >= 400 ||
+                                      (cfg->slow_us > 0 && r->total_us >= cfg->slow_us) ||
+                                      (cfg->cost_pusd > 0 && r->cost_pusd >= cfg->cost_pusd) ||
+                                      slice_hash(of, 1) % 100 < cfg->percent);
+}
+
+/* --- attributes --- */
+
+void export_text(struct jsonw *w, const char *key, struct slice v)
+{
+    if (v.n > 0) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "key", key);
+        jsonw_key(w, "value");
+        jsonw_obj(w);
+        jsonw_kslice(w, "stringValue", v);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+}
+
+static void export_number(struct jsonw *w, const char *key, uint64_t v)
+{
+    char text[24];
+
+    if (v > 0) {
+        (void)snprintf(text, sizeof text, "%llu", (unsigned long long)v);
+        jsonw_obj(w);
+        jsonw_kstr(w, "key", key);
+        jsonw_key(w, "value");
+        jsonw_obj(w);
+        jsonw_kstr(w, "intValue", text);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+}
+
+static void export_cost(struct jsonw *w, const char *key, const struct row *r)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (r->cost_pusd > 0) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "key", key);
+        jsonw_key(w, "value");
+        jsonw_obj(w);
+        jsonw_key(w, "doubleValue");
+        jsonw_raw(w, slice_str(amount_text((i128)r->cost_pusd, 12, text)));
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+}
+
+static void export_openinference(struct jsonw *w, const struct row *r)
+{
+    export_text(w, "openinference.span.kind", SLICE("LLM"));
+    export_text(w, "llm.model_name", r->model);
+    export_text(w, "llm.provider", r->provider);
+    export_text(w, "input.value", r->input);
+    export_text(w, "output.value", r->output);
+    export_number(w, "llm.token_count.prompt", r->input_tokens);
+    export_number(w, "llm.token_count.completion", r->output_tokens);
+    export_number(w, "llm.token_count.total", r->input_tokens + r->output_tokens);
+    export_cost(w, "llm.cost.total", r);
+}
+
+/* Model, tokens, cost, user and session it reads by the GenAI names. */
+static void export_langfuse(struct jsonw *w, const struct row *r)
+{
+    export_text(w, "langfuse.observation.type", SLICE("generation"));
+    export_text(w, "langfuse.observation.input", r->input);
+    export_text(w, "langfuse.observation.output", r->output);
+    export_text(w, "langfuse.observation.prompt.name", r->prompt);
+    export_number(w, "langfuse.observation.prompt.version", r->prompt_version);
+}
+
+static void export_attributes(const struct export_cfg *cfg, struct jsonw *w, const struct row *r)
+{
+    jsonw_key(w, "attributes");
+    jsonw_arr(w);
+    export_text(w, "gen_ai.operation.name", SLICE("chat"));
+    export_text(w, "gen_ai.provider.name", r->provider);
+    export_text(w, "gen_ai.request.model", r->model_asked);
+    export_text(w, "gen_ai.response.model", r->model);
+    export_number(w, "gen_ai.usage.input_tokens", r->input_tokens);
+    export_number(w, "gen_ai.usage.output_tokens", r->output_tokens);
+    export_number(w, "gen_ai.usage.cache_read.input_tokens", r->cached_tokens);
+    export_cost(w, "gen_ai.usage.cost", r);
+    export_text(w, "gen_ai.conversation.id", r->session);
+    export_text(w, "session.id", r->session);
+    export_text(w, "user.id", r->user);
+    export_text(w, "error.type", r->code);
+    export_number(w, "http.response.status_code", r->status);
+    export_text(w, "quorate.request.id", r->id);
+    export_text(w, "quorate.team", r->team);
+    export_text(w, "quorate.key", r->key);
+    export_number(w, "quorate.attempts", r->attempts);
+    export_number(w, "quorate.overhead_us", r->overhead_us);
+    export_number(w, "quorate.first_byte_us", r->first_byte_us);
+    if (cfg->names == EXPORT_OPENINFERENCE) {
+        export_openinference(w, r);
+    } else if (cfg->names == EXPORT_LANGFUSE) {
+        export_langfuse(w, r);
+    }
+    jsonw_arr_end(w);
+}
+
+/* --- spans --- */
+
+void export_time(struct jsonw *w, const char *key, uint64_t at_us)
+{
+    char text[32];
+
+    (void)snprintf(text, sizeof text, "%llu000", (unsigned long long)at_us);
+    jsonw_kstr(w, key, text);
+}
+
+/* A backend refuses the whole batch for one id that a client has made up. */
+static bool export_is_id(struct slice id, size_t chars)
+{
+    uint8_t bytes[EXPORT_TRACE_CHARS / 2];
+
+    return id.n == chars && hex_decode(id, bytes, chars / 2) == 0 && span_is_id(id);
+}
+
+/* @attempt: which of the earlier ones it is; 0: the last. */
+static void export_span(const struct export_cfg *cfg, struct jsonw *w, const struct row *r,
+                        size_t attempt)
+{
+    char trace[EXPORT_TRACE_CHARS + 1], id[EXPORT_SPAN_CHARS + 1];
+    bool failed = r->code.n > 0 || r->status >= 400;
+    char name[300];
+
+    export_id(r->id, EXPORT_TRACE_CHARS, trace);
+    (void)snprintf(name, sizeof name, "%s/%zu", trace, attempt);
+    export_id(slice_str(name), EXPORT_SPAN_CHARS, id);
+    (void)snprintf(name, sizeof name, "chat %.*s",
+                   r->model_asked.n < 256 ? (int)r->model_asked.n : 0,
+                   r->model_asked.n > 0 ? r->model_asked.p : "");
+    jsonw_obj(w);
+    jsonw_kslice(w, "traceId",
+                 export_is_id(r->trace, EXPORT_TRACE_CHARS) ? r->trace : slice_str(trace));
+    jsonw_kstr(w, "spanId", id);
+    if (export_is_id(r->parent, EXPORT_SPAN_CHARS)) {
+        jsonw_kslice(w, "parentSpanId", r->parent);
+    }
+    jsonw_kstr(w, "name", name);
+    jsonw_ki64(w, "kind", 3);
+    export_time(w, "startTimeUnixNano", r->at_us);
+    export_time(w, "endTimeUnixNano", r->at_us + r->total_us);
+    export_attributes(cfg, w, r);
+    jsonw_key(w, "status");
+    jsonw_obj(w);
+    jsonw_ki64(w, "code", failed ? 2 : 1);
+    if (failed) {
+        jsonw_kslice(w, "message", r->why);
+    }
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+}
+
+/* One span an attempt, side by side under the client's. The last has the tokens and the cost of
+ * all. */
+static void export_request(const struct export_cfg *cfg, struct jsonw *w, struct row r)
+{
+    uint64_t begin_us = r.at_us, end_us = r.at_us + r.total_us;
+    yyjson_doc *doc = NULL;
+    yyjson_val *one;
+    size_t i, n;
+
+    if (r.attempts > 1 && r.meta.n > 0) {
+        (void)json_parse_loose(r.meta, &doc);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), EXPORT_ATTEMPTS), i, n, one)
+    {
+        uint64_t until_us = begin_us + yyjson_get_uint(yyjson_obj_get(one, "end_us"));
+        struct row tried = {.id = r.id,
+                            .trace = r.trace,
+                            .parent = r.parent,
+                            .team = r.team,
+                            .key = r.key,
+                            .model_asked = r.model_asked,
+                            .why = r.why,
+                            .at_us = r.at_us,
+                            .attempts = i + 1,
+                            .provider = json_slice(yyjson_obj_get(one, "provider")),
+                            .model = json_slice(yyjson_obj_get(one, "model")),
+                            .code = json_slice(yyjson_obj_get(one, "error"))};
+
+        r.at_us = until_us < end_us ? until_us : end_us;
+        tried.total_us = r.at_us - tried.at_us;
+        export_span(cfg, w, &tried, i + 1);
+    }
+    yyjson_doc_free(doc);
+    r.total_us = end_us - r.at_us;
+    export_span(cfg, w, &r, 0);
+}
+
+static void export_resource(struct jsonw *w, struct slice node)
+{
+    jsonw_key(w, "resource");
+    jsonw_obj(w);
+    jsonw_key(w, "attributes");
+    jsonw_arr(w);
+    export_text(w, "service.name", SLICE("quorate"));
+    export_text(w, "service.instance.id", node);
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+void export_begin(struct jsonw *w, struct buf *out, struct slice node, bool metrics)
+{
+    jsonw_init(w, out);
+    jsonw_obj(w);
+    jsonw_key(w, metrics ? "resourceMetrics" : "resourceSpans");
+    jsonw_arr(w);
+    jsonw_obj(w);
+    export_resource(w, node);
+    jsonw_key(w, metrics ? "scopeMetrics" : "scopeSpans");
+    jsonw_arr(w);
+    jsonw_obj(w);
+    jsonw_key(w, "scope");
+    jsonw_raw(w, SLICE("{\"name\":\"quorate\"}"));
+    jsonw_key(w, metrics ? "metrics" : "spans");
+    jsonw_arr(w);
+}
+
+void export_end(struct jsonw *w)
+{
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+size_t export_write(const struct export_cfg *cfg, struct slice rows, struct slice node, size_t max,
+                    struct buf *out, size_t *ret_n)
+{
+    struct slice rest = rows, bytes;
+    struct jsonw w;
+    struct row r;
+
+    *ret_n = 0;
+    export_begin(&w, out, node, false);
+    while (out->n < max && row_next(&rest, &bytes) == 1) {
+        if (row_read(bytes, &r) == 0 && export_wants(cfg, &r)) {
+            export_request(cfg, &w, r);
+            ++*ret_n;
+        }
+    }
+    export_end(&w);
+    return rows.n - rest.n;
+}

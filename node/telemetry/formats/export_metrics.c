@@ -1,0 +1,197 @@
+/* The metrics of OpenTelemetry's GenAI conventions, with their buckets; cumulative, of all requests
+ * whatever the sampling. */
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/money.h"
+#include "node/telemetry/formats/export.h"
+
+#define METRICS_SERIES_MAX 1000 /* What is beyond is counted as "other". */
+#define METRICS_BOUNDS     14
+#define METRICS_CUMULATIVE 2
+
+enum metrics_what { OF_DURATION, OF_FIRST, OF_INPUT, OF_OUTPUT, OF_COST, OF_N_ };
+
+struct metrics_series {
+    struct row labels;
+    struct metrics_histogram {
+        uint64_t buckets[METRICS_BOUNDS + 1], n;
+        i128 sum;
+    } of[OF_N_];
+};
+
+static const struct metrics_name {
+    const char *name, *unit;
+    enum metrics_what first, last;
+    int decimals;
+} metrics_names[] = {
+    {"gen_ai.client.operation.duration", "s", OF_DURATION, OF_DURATION, 6},
+    {"gen_ai.server.time_to_first_token", "s", OF_FIRST, OF_FIRST, 6},
+    {"gen_ai.client.token.usage", "{token}", OF_INPUT, OF_OUTPUT, 0},
+    {"quorate.cost", "{USD}", OF_COST, OF_COST, 12},
+};
+
+/* 10 ms doubled again and again; tokens in powers of four. */
+static uint64_t metrics_bound(unsigned what, unsigned i)
+{
+    return what < OF_INPUT ? UINT64_C(10000) << i : UINT64_C(1) << (2 * i);
+}
+
+void export_metrics_init(struct export_metrics *m, uint64_t now_us)
+{
+    strmap_init(&m->series);
+    arena_init(&m->arena, NULL);
+    m->since_us = now_us;
+}
+
+void export_metrics_deinit(struct export_metrics *m)
+{
+    strmap_deinit(&m->series);
+    arena_deinit(&m->arena);
+}
+
+static struct metrics_series *metrics_find(struct export_metrics *m, const struct row *r)
+{
+    const struct row other = {
+        .team = SLICE("other"), .provider = SLICE("other"), .model = SLICE("other")};
+    struct metrics_series *s;
+    struct slice rest, bytes;
+    struct buf key;
+
+    buf_init(&key, ROW_BYTES_MAX);
+    row_add(&key,
+            &(struct row){
+                .team = r->team, .provider = r->provider, .model = r->model, .code = r->code});
+    s = strmap_get(&m->series, buf_slice(&key));
+    if (s == NULL && m->series.n_live >= METRICS_SERIES_MAX) {
+        buf_clear(&key);
+        row_add(&key, &other);
+        s = strmap_get(&m->series, buf_slice(&key));
+    }
+    if (s == NULL) {
+        s = arena_zalloc(&m->arena, sizeof *s);
+        rest = arena_slice(&m->arena, buf_slice(&key));
+        (void)strmap_put(&m->series, rest, s);
+        if (row_next(&rest, &bytes) == 1) {
+            (void)row_read(bytes, &s->labels);
+        }
+    }
+    buf_deinit(&key);
+    return s;
+}
+
+void export_metrics_add(struct export_metrics *m, const struct row *r)
+{
+    const uint64_t values[OF_N_] = {r->total_us, r->first_byte_us, r->input_tokens,
+                                    r->output_tokens, r->cost_pusd};
+    struct metrics_series *s = metrics_find(m, r);
+
+    for (unsigned what = 0; what < OF_N_; what++) {
+        unsigned i = 0;
+
+        while (i < METRICS_BOUNDS && values[what] > metrics_bound(what, i)) {
+            i++;
+        }
+        if (values[what] > 0 || what == OF_DURATION) {
+            s->of[what].buckets[i]++;
+            s->of[what].n++;
+            s->of[what].sum += values[what];
+        }
+    }
+}
+
+static void metrics_values(struct jsonw *w, const struct metrics_series *s, unsigned what,
+                           int decimals)
+{
+    const struct metrics_histogram *h = &s->of[what];
+    char text[AMOUNT_TEXT_BYTES];
+
+    jsonw_key(w, "attributes");
+    jsonw_arr(w);
+    export_text(w, "gen_ai.operation.name", SLICE("chat"));
+    export_text(w, "gen_ai.provider.name", s->labels.provider);
+    export_text(w, "gen_ai.request.model", s->labels.model);
+    export_text(w, "error.type", s->labels.code);
+    export_text(w, "quorate.team", s->labels.team);
+    export_text(w, "gen_ai.token.type",
+                slice_str(what == OF_INPUT    ? "input"
+                          : what == OF_OUTPUT ? "output"
+                                              : ""));
+    jsonw_arr_end(w);
+    jsonw_key(w, what == OF_COST ? "asDouble" : "sum");
+    jsonw_raw(w, slice_str(amount_text(h->sum, decimals, text)));
+    if (what == OF_COST) {
+        return;
+    }
+    jsonw_ku64(w, "count", h->n);
+    jsonw_key(w, "bucketCounts");
+    jsonw_arr(w);
+    for (unsigned i = 0; i <= METRICS_BOUNDS; i++) {
+        jsonw_u64(w, h->buckets[i]);
+    }
+    jsonw_arr_end(w);
+    jsonw_key(w, "explicitBounds");
+    jsonw_arr(w);
+    for (unsigned i = 0; i < METRICS_BOUNDS; i++) {
+        jsonw_raw(w, slice_str(amount_text(metrics_bound(what, i), decimals, text)));
+    }
+    jsonw_arr_end(w);
+}
+
+static void metrics_open(struct jsonw *w, const struct metrics_name *of)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "name", of->name);
+    jsonw_kstr(w, "unit", of->unit);
+    jsonw_key(w, of->first == OF_COST ? "sum" : "histogram");
+    jsonw_obj(w);
+    jsonw_ku64(w, "aggregationTemporality", METRICS_CUMULATIVE);
+    if (of->first == OF_COST) {
+        jsonw_kbool(w, "isMonotonic", true);
+    }
+    jsonw_key(w, "dataPoints");
+    jsonw_arr(w);
+}
+
+/* A metric without points is left out: some backends refuse it. */
+static void metrics_write(struct jsonw *w, const struct export_metrics *m,
+                          const struct metrics_name *of, uint64_t now_us)
+{
+    const struct strmap_entry *e;
+    size_t n = 0;
+
+    for (size_t at = 0; (e = strmap_next(&m->series, &at)) != NULL;) {
+        const struct metrics_series *s = e->value;
+
+        for (unsigned what = of->first; what <= of->last; what++) {
+            if (s->of[what].n == 0) {
+                continue;
+            }
+            if (n++ == 0) {
+                metrics_open(w, of);
+            }
+            jsonw_obj(w);
+            export_time(w, "startTimeUnixNano", m->since_us);
+            export_time(w, "timeUnixNano", now_us);
+            metrics_values(w, s, what, of->decimals);
+            jsonw_obj_end(w);
+        }
+    }
+    if (n > 0) {
+        jsonw_arr_end(w);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+}
+
+void export_metrics_write(const struct export_metrics *m, struct slice node, uint64_t now_us,
+                          struct buf *out)
+{
+    struct jsonw w;
+
+    export_begin(&w, out, node, true);
+    for (size_t i = 0; i < ARRAY_LEN(metrics_names); i++) {
+        metrics_write(&w, m, &metrics_names[i], now_us);
+    }
+    export_end(&w);
+}

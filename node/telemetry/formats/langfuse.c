@@ -1,0 +1,275 @@
+/* An event creates or updates a trace, a span, a generation or an event. Each becomes a row of its
+ * own; rows of one id are put together when they are read, so that their order does not matter. */
+#include "node/telemetry/formats/langfuse.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+
+#define EVENT_TEXT_MAX  64    /* Of ids. */
+#define EVENT_AHEAD_MAX 10000 /* Keeps the rows of a batch near the time at which it came. */
+
+static struct slice member_text(struct spans *s, yyjson_val *body, const char *key)
+{
+    yyjson_val *v = yyjson_obj_get(body, key);
+    struct slice text;
+    char *json;
+    size_t n;
+
+    if (v == NULL || yyjson_is_null(v)) {
+        return SLICE("");
+    }
+    if (yyjson_is_str(v)) {
+        return json_slice(v);
+    }
+    json = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+    text = json != NULL ? arena_slice(&s->arena, slice_of(json, n)) : SLICE("");
+    free(json);
+    return text;
+}
+
+static uint64_t member_time(yyjson_val *body, const char *key)
+{
+    char text[64];
+    int64_t ms;
+
+    return slice_copy_str(json_slice(yyjson_obj_get(body, key)), text, sizeof text) &&
+                   civil_parse_any(text, &ms) == 0 && ms > 0
+               ? (uint64_t)ms * 1000
+               : 0;
+}
+
+static uint64_t member_count(struct spans *s, yyjson_val *body, const char *key)
+{
+    struct slice text = member_text(s, body, key);
+    uint64_t n = 0;
+
+    (void)scan_u64(text, UINT32_MAX, &n);
+    return n;
+}
+
+/* --- what all have --- */
+
+static void event_common(struct spans *s, yyjson_val *body, struct row *r)
+{
+    struct slice level = json_slice(yyjson_obj_get(body, "level"));
+
+    r->name = json_slice(yyjson_obj_get(body, "name"));
+    r->input = member_text(s, body, "input");
+    r->output = member_text(s, body, "output");
+    r->meta = member_text(s, body, "metadata");
+    r->environment = json_slice(yyjson_obj_get(body, "environment"));
+    r->release = json_slice(yyjson_obj_get(body, "release"));
+    r->code = slice_eq(level, SLICE("ERROR"))     ? SLICE("error")
+              : slice_eq(level, SLICE("WARNING")) ? SLICE("warning")
+                                                  : SLICE("");
+    r->why = json_slice(yyjson_obj_get(body, "statusMessage"));
+}
+
+static void event_trace(struct spans *s, yyjson_val *body, struct row *r)
+{
+    r->kind = ROW_TRACE;
+    r->trace = r->id;
+    r->at_us = member_time(body, "timestamp");
+    r->trace_name = r->name;
+    r->user = json_slice(yyjson_obj_get(body, "userId"));
+    r->session = json_slice(yyjson_obj_get(body, "sessionId"));
+    r->tags = member_text(s, body, "tags");
+}
+
+static void event_observation(struct spans *s, yyjson_val *body, enum row_kind kind, struct row *r)
+{
+    struct slice usage = member_text(s, body, "usageDetails");
+    struct slice cost = member_text(s, body, "costDetails");
+    uint64_t first = member_time(body, "completionStartTime");
+
+    r->kind = kind;
+    r->trace = json_slice(yyjson_obj_get(body, "traceId"));
+    r->parent = json_slice(yyjson_obj_get(body, "parentObservationId"));
+    r->at_us = member_time(body, "startTime");
+    r->end_us = member_time(body, "endTime");
+    r->total_us = r->at_us > 0 && r->end_us > r->at_us ? r->end_us - r->at_us : 0;
+    r->first_byte_us = r->at_us > 0 && first > r->at_us ? first - r->at_us : 0;
+    r->model = json_slice(yyjson_obj_get(body, "model"));
+    r->prompt = json_slice(yyjson_obj_get(body, "promptName"));
+    r->prompt_version = member_count(s, body, "promptVersion");
+    usage = usage.n > 0 ? usage : member_text(s, body, "usage");
+    if (usage.n > 0) {
+        span_usage(usage, r);
+    }
+    r->cost_pusd = cost.n > 0 ? span_cost(cost) : 0;
+}
+
+/* The value stays what it was: a number, a text or yes and no. */
+static bool event_score(struct spans *s, yyjson_val *body, struct row *r)
+{
+    yyjson_val *v = yyjson_obj_get(body, "value");
+    struct slice type = json_slice(yyjson_obj_get(body, "dataType"));
+
+    r->kind = ROW_SCORE;
+    r->trace = json_slice(yyjson_obj_get(body, "traceId"));
+    r->parent = json_slice(yyjson_obj_get(body, "observationId"));
+    r->session = json_slice(yyjson_obj_get(body, "sessionId"));
+    r->at_us = member_time(body, "timestamp");
+    r->output = member_text(s, body, "value");
+    r->model_asked = type.n > 0          ? type
+                     : yyjson_is_str(v)  ? SLICE("CATEGORICAL")
+                     : yyjson_is_bool(v) ? SLICE("BOOLEAN")
+                                         : SLICE("NUMERIC");
+    r->why = json_slice(yyjson_obj_get(body, "comment"));
+    if (r->trace.n + r->session.n == 0) { /* Of a whole run. */
+        r->trace = r->ran = json_slice(yyjson_obj_get(body, "datasetRunId"));
+    }
+    return r->name.n > 0 && r->output.n > 0 && r->trace.n + r->session.n + r->parent.n > 0;
+}
+
+/* Of rows with one id the last to come in wins, so those of a batch each get a microsecond of their
+ * own. Updates stand behind all else: some SDKs send them before what they update. */
+static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n_batch)
+{
+    size_t ahead = n_batch < EVENT_AHEAD_MAX ? n_batch : EVENT_AHEAD_MAX;
+
+    return s->like.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
+}
+
+/* NULL, or why it is not taken. */
+static const char *event_add(struct spans *s, struct slice type, yyjson_val *body, size_t n_batch)
+{
+    static const struct {
+        const char *type;
+        enum row_kind kind;
+    } types[] = {{"trace-", ROW_TRACE}, {"span-", ROW_SPAN},   {"generation-", ROW_GENERATION},
+                 {"event-", ROW_EVENT}, {"score-", ROW_SCORE}, {"observation-", ROW_SPAN}};
+    struct row r = s->like;
+
+    r.id = json_slice(yyjson_obj_get(body, "id"));
+    if (slice_eq(type, SLICE("sdk-log"))) {
+        return NULL;
+    }
+    if (r.id.n == 0 && s->like.id.n > 0) {
+        r.id = slice_str(arena_printf(&s->arena, "%.*s-%zu", SLICE_FMT(s->like.id), s->n));
+    }
+    if (r.id.n == 0 || r.id.n > EVENT_TEXT_MAX) {
+        return "expected an id of 1 to 64 bytes";
+    }
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (!slice_starts(type, slice_str(types[i].type))) {
+            continue;
+        }
+        event_common(s, body, &r);
+        if (types[i].kind == ROW_TRACE) {
+            event_trace(s, body, &r);
+        } else if (types[i].kind == ROW_SCORE) {
+            if (!event_score(s, body, &r)) {
+                return "a score has a name, a value, and what it is of: a traceId, sessionId or "
+                       "datasetRunId";
+            }
+        } else {
+            event_observation(s, body, types[i].kind, &r);
+            if (r.trace.n == 0) {
+                return "expected a traceId";
+            }
+        }
+        r.at_us = r.at_us > 0 || slice_ends(type, SLICE("-update")) ? r.at_us : r.seen_us;
+        r.seen_us = event_seen_us(s, type, n_batch);
+        spans_put(s, &r);
+        return NULL;
+    }
+    return "this type of event is not known";
+}
+
+static void events_answer(struct jsonw *w, struct slice id, const char *why, bool cut)
+{
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", id);
+    jsonw_ki64(w, "status", why != NULL ? 400 : 201);
+    if (why != NULL || cut) {
+        jsonw_kstr(w, "message", why != NULL ? why : SPAN_CUT);
+    }
+    jsonw_obj_end(w);
+}
+
+int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer, struct errmsg *err)
+{
+    yyjson_val *batch, *one;
+    struct jsonw w, bad;
+    struct buf errors;
+    yyjson_doc *doc;
+    size_t i, n;
+    int rv = json_parse_raw_numbers(body, &doc, err);
+
+    if (rv != 0) {
+        return rv;
+    }
+    batch = yyjson_obj_get(yyjson_doc_get_root(doc), "batch");
+    if (!yyjson_is_arr(batch)) {
+        yyjson_doc_free(doc);
+        errmsg_set(err, "expected an object with batch");
+        return Q_EPROTO;
+    }
+    buf_init(&errors, answer->cap);
+    jsonw_init(&bad, &errors);
+    jsonw_arr(&bad);
+    jsonw_init(&w, answer);
+    jsonw_obj(&w);
+    jsonw_key(&w, "successes");
+    jsonw_arr(&w);
+    yyjson_arr_foreach(batch, i, n, one)
+    {
+        struct slice type = json_slice(yyjson_obj_get(one, "type"));
+        size_t n_cut = s->n_cut;
+        const char *why = event_add(s, type, yyjson_obj_get(one, "body"), n);
+        if (why != NULL) {
+            spans_refuse(s, why);
+        }
+        events_answer(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why,
+                      s->n_cut > n_cut);
+    }
+    jsonw_arr_end(&w);
+    jsonw_arr_end(&bad);
+    jsonw_key(&w, "errors");
+    jsonw_raw(&w, buf_slice(&errors));
+    jsonw_obj_end(&w);
+    buf_deinit(&errors);
+    yyjson_doc_free(doc);
+    return 0;
+}
+
+/* --- scores by themselves --- */
+
+int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_id,
+                         struct errmsg *err)
+{
+    yyjson_val *root, *one;
+    yyjson_doc *doc;
+    size_t i, n;
+    int rv = json_parse_raw_numbers(body, &doc, err);
+
+    *ret_id = SLICE("");
+    if (rv != 0) {
+        return rv;
+    }
+    root = yyjson_doc_get_root(doc);
+    if (yyjson_is_arr(root)) {
+        yyjson_arr_foreach(root, i, n, one)
+        {
+            const char *why = event_add(s, SLICE("score-create"), one, n);
+            if (why != NULL) {
+                spans_refuse(s, why);
+            }
+        }
+    } else {
+        const char *why = event_add(s, SLICE("score-create"), root, 1);
+        *ret_id = arena_slice(&s->arena, json_slice(yyjson_obj_get(root, "id")));
+        if (ret_id->n == 0 && why == NULL) {
+            *ret_id = slice_str(arena_printf(&s->arena, "%.*s-0", SLICE_FMT(s->like.id)));
+        }
+        if (why != NULL) {
+            errmsg_set(err, "%s", why);
+            rv = Q_EPROTO;
+        }
+    }
+    yyjson_doc_free(doc);
+    return rv;
+}

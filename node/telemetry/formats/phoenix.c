@@ -1,0 +1,200 @@
+#include "node/telemetry/formats/phoenix.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crypto.h"
+
+#define PHOENIX_ID_CHARS 16
+#define PHOENIX_TEXT_MAX 256 /* Of names and ids. */
+
+static uint64_t pspan_time_ns(yyjson_val *v, const char *key)
+{
+    char text[64];
+    int64_t ms;
+
+    return slice_copy_str(json_slice(yyjson_obj_get(v, key)), text, sizeof text) &&
+                   civil_parse_any(text, &ms) == 0 && ms > 0
+               ? (uint64_t)ms * 1000000
+               : 0;
+}
+
+static void pspan_attr(struct spans *s, struct span *span, struct slice key, yyjson_val *v)
+{
+    size_t n = 0;
+    char *json;
+
+    if (yyjson_is_str(v)) {
+        span_add_attr(span, key, json_slice(v), false);
+    } else if (!yyjson_is_null(v)) {
+        json = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+        span_add_attr(span, key,
+                      json != NULL ? arena_slice(&s->arena, slice_of(json, n)) : SLICE("null"),
+                      true);
+        free(json);
+    }
+}
+
+static void pspan_one(struct spans *s, yyjson_val *v)
+{
+    yyjson_val *context = yyjson_obj_get(v, "context"), *key, *value;
+    struct slice kind = json_slice(yyjson_obj_get(v, "span_kind"));
+    struct span *span = s->span;
+    size_t i, n;
+
+    span_init(span);
+    span->trace = json_slice(yyjson_obj_get(context, "trace_id"));
+    span->id = json_slice(yyjson_obj_get(context, "span_id"));
+    span->parent = json_slice(yyjson_obj_get(v, "parent_id"));
+    span->name = json_slice(yyjson_obj_get(v, "name"));
+    span->message = json_slice(yyjson_obj_get(v, "status_message"));
+    span->failed = slice_eq(json_slice(yyjson_obj_get(v, "status_code")), SLICE("ERROR"));
+    span->begin_ns = pspan_time_ns(v, "start_time");
+    span->end_ns = pspan_time_ns(v, "end_time");
+    yyjson_obj_foreach(yyjson_obj_get(v, "attributes"), i, n, key, value)
+    {
+        pspan_attr(s, span, json_slice(key), value);
+    }
+    if (kind.n > 0) {
+        span_add_attr(span, SLICE("openinference.span.kind"), kind, false);
+    }
+    spans_add(s, span);
+}
+
+static int phoenix_open(struct slice body, yyjson_doc **ret, yyjson_val **ret_data,
+                        struct errmsg *err)
+{
+    int rv = json_parse_raw_numbers(body, ret, err);
+
+    if (rv == 0) {
+        *ret_data = yyjson_obj_get(yyjson_doc_get_root(*ret), "data");
+        if (!yyjson_is_arr(*ret_data) && !yyjson_is_obj(*ret_data)) {
+            yyjson_doc_free(*ret);
+            errmsg_set(err, "expected an object with data");
+            rv = Q_EPROTO;
+        }
+    }
+    return rv;
+}
+
+int phoenix_read_spans(struct spans *s, struct slice body, struct slice project, struct errmsg *err)
+{
+    yyjson_val *data, *one;
+    yyjson_doc *doc;
+    size_t i, n;
+    int rv = phoenix_open(body, &doc, &data, err);
+
+    if (rv != 0) {
+        return rv;
+    }
+    span_init(s->all);
+    if (!slice_eq(project, SLICE("default"))) {
+        span_add_attr(s->all, SLICE("openinference.project.name"), project, false);
+    }
+    yyjson_arr_foreach(data, i, n, one)
+    {
+        pspan_one(s, one);
+    }
+    yyjson_doc_free(doc);
+    return 0;
+}
+
+/* --- annotations --- */
+
+void phoenix_read_result(struct spans *s, yyjson_val *of, struct row *r)
+{
+    yyjson_val *result = yyjson_obj_get(of, "result"), *score = yyjson_obj_get(result, "score");
+    struct slice label = json_slice(yyjson_obj_get(result, "label"));
+    struct jsonw w;
+    struct buf b;
+
+    r->source = json_slice(yyjson_obj_get(of, "annotator_kind"));
+    r->why = json_slice(yyjson_obj_get(result, "explanation"));
+    if (yyjson_is_raw(score)) {
+        r->output = slice_of(yyjson_get_raw(score), yyjson_get_len(score));
+        r->model_asked = SLICE("NUMERIC");
+    } else {
+        r->output = label;
+        r->model_asked = SLICE("CATEGORICAL");
+    }
+    if (label.n > 0) {
+        buf_init(&b, 6 * label.n + 16);
+        jsonw_init(&w, &b);
+        jsonw_arr(&w);
+        jsonw_slice(&w, label);
+        jsonw_arr_end(&w);
+        r->tags = arena_slice(&s->arena, buf_slice(&b));
+        buf_deinit(&b);
+    }
+}
+
+/* The same again, of the same, takes the place of the one before. */
+static struct slice annotation_id(struct spans *s, const struct row *r, yyjson_val *v)
+{
+    char hex[2 * SHA256_BYTES + 1];
+    uint8_t digest[SHA256_BYTES];
+    struct slice other = json_slice(yyjson_obj_get(v, "identifier"));
+
+    crypto_sha256(
+        slice_str(arena_printf(&s->arena, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s", SLICE_FMT(r->parent),
+                               SLICE_FMT(r->trace), SLICE_FMT(r->session), SLICE_FMT(r->name),
+                               SLICE_FMT(other))),
+        digest);
+    hex_encode(digest, sizeof digest, hex);
+    return arena_slice(&s->arena, slice_of(hex, PHOENIX_ID_CHARS));
+}
+
+static void annotation_one(struct spans *s, yyjson_val *v)
+{
+    struct slice note = json_slice(yyjson_obj_get(v, "note"));
+    yyjson_val *meta = yyjson_obj_get(v, "metadata");
+    struct row r = s->like;
+    size_t n = 0;
+    char *json;
+
+    r.kind = ROW_SCORE;
+    r.at_us = r.seen_us;
+    r.parent = json_slice(yyjson_obj_get(v, "span_id"));
+    r.trace = json_slice(yyjson_obj_get(v, "trace_id"));
+    r.session = json_slice(yyjson_obj_get(v, "session_id"));
+    r.name = note.n > 0 ? SLICE("note") : json_slice(yyjson_obj_get(v, "name"));
+    phoenix_read_result(s, v, &r);
+    r.why = note.n > 0 ? note : r.why;
+    r.source = note.n > 0 ? SLICE("HUMAN") : r.source;
+    if (r.name.n == 0 || r.name.n > PHOENIX_TEXT_MAX || r.output.n + r.why.n == 0 ||
+        r.parent.n + r.trace.n + r.session.n == 0) {
+        spans_refuse(s,
+                     "an annotation has a name, a result, and a span_id, trace_id or session_id");
+        return;
+    }
+    if (yyjson_obj_size(meta) > 0) {
+        json = yyjson_val_write(meta, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+        r.meta = json != NULL ? arena_slice(&s->arena, slice_of(json, n)) : SLICE("");
+        free(json);
+    }
+    r.id = annotation_id(s, &r, v);
+    row_add(s->rows, &r);
+    s->n++;
+}
+
+int phoenix_read_annotations(struct spans *s, struct slice body, struct errmsg *err)
+{
+    yyjson_val *data, *one;
+    yyjson_doc *doc;
+    size_t i, n;
+    int rv = phoenix_open(body, &doc, &data, err);
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (yyjson_is_obj(data)) {
+        annotation_one(s, data);
+    }
+    yyjson_arr_foreach(data, i, n, one)
+    {
+        annotation_one(s, one);
+    }
+    yyjson_doc_free(doc);
+    return 0;
+}

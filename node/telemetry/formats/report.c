@@ -1,0 +1,263 @@
+#include "node/telemetry/formats/report.h"
+
+#include <stdlib.h>
+
+#include "base/money.h"
+#include "node/telemetry/formats/groups.h"
+
+#define REPORT_DECIMALS 6
+
+struct report { /* Of one experiment. */
+    struct row head;
+    struct groups runs;     /* By item. */
+    struct groups verdicts; /* By run. */
+    struct group all;
+};
+
+/* --- items --- */
+
+static int report_item_cmp(const void *a, const void *b)
+{
+    const struct row *x = a, *y = b;
+
+    return row_order(y->at_us, y->id, x->at_us, x->id);
+}
+
+size_t report_items(struct row *rows, size_t n)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        if (rows[i].kind == ROW_ITEM && !slice_eq(rows[i].code, SLICE(DATA_GONE))) {
+            rows[kept++] = rows[i];
+        }
+    }
+    if (kept > 0) {
+        qsort(rows, kept, sizeof *rows, report_item_cmp);
+    }
+    return kept;
+}
+
+static void report_value(struct jsonw *w, const char *key, struct slice text)
+{
+    yyjson_doc *doc;
+
+    jsonw_key(w, key);
+    if (text.n == 0) {
+        jsonw_null(w);
+    } else if (json_parse_raw_numbers(text, &doc, NULL) == 0) {
+        yyjson_doc_free(doc);
+        jsonw_raw(w, text);
+    } else {
+        jsonw_slice(w, text);
+    }
+}
+
+/* --- an experiment --- */
+
+static void report_init(struct report *e, struct group all)
+{
+    *e = (struct report){.all = all, .head = {.id = all.key}};
+    for (size_t i = 0; i < all.n; i++) {
+        struct row *r = &all.rows[i];
+
+        if (r->kind == ROW_EXPERIMENT) {
+            e->head = *r;
+        } else if (r->kind == ROW_RUN && r->attempts == 0) {
+            /* Langfuse's runs have the id of their item, and no row for the experiment. */
+            r->parent = r->id;
+            e->head.name = r->name;
+            e->head.at_us = r->at_us;
+        }
+    }
+    groups_init(&e->runs, all.rows, all.n, GROUPS_BY(parent), ROW_RUN);
+    groups_init(&e->verdicts, all.rows, all.n, GROUPS_BY(parent), ROW_VERDICT);
+}
+
+static void report_deinit(struct report *e)
+{
+    groups_deinit(&e->runs);
+    groups_deinit(&e->verdicts);
+}
+
+static uint64_t report_latency_us(const struct row *run)
+{
+    return run->end_us > run->at_us ? run->end_us - run->at_us : 0;
+}
+
+static void report_score(struct jsonw *w, const struct group *verdicts)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    uint64_t n = 0, failed = 0;
+    i128 sum = 0, one;
+
+    for (size_t i = 0; i < verdicts->n; i++) {
+        const struct row *r = &verdicts->rows[i];
+
+        failed += r->code.n > 0;
+        if (r->output.n > 0 && amount_parse_number(r->output, REPORT_DECIMALS, &one) == 0) {
+            sum += i128_to_i64_sat(one);
+            n++;
+        }
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", verdicts->key);
+    report_value(w, "mean", slice_str(n > 0 ? amount_text(sum / n, REPORT_DECIMALS, text) : ""));
+    jsonw_ku64(w, "count", n);
+    jsonw_ku64(w, "failed", failed);
+    jsonw_obj_end(w);
+}
+
+static const char *report_state(const struct report *e, uint64_t now_us)
+{
+    if (e->runs.n >= e->head.input_tokens) {
+        return "done";
+    }
+    return e->head.code.n > 0 || e->all.rows[0].seen_us + REPORT_SILENT_US < now_us ? "stopped"
+                                                                                    : "running";
+}
+
+static void report_summary(struct jsonw *w, const struct report *e, uint64_t now_us)
+{
+    uint64_t runs = 0, failed = 0, latency_us = 0;
+    char text[AMOUNT_TEXT_BYTES];
+    struct groups scores;
+    i128 cost = 0;
+
+    for (size_t i = 0; i < e->all.n; i++) {
+        const struct row *r = &e->all.rows[i];
+        if (r->kind == ROW_RUN) {
+            runs++;
+            failed += r->code.n > 0;
+            latency_us += report_latency_us(r);
+            cost += r->cost_pusd;
+        }
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", e->head.id);
+    jsonw_kslice(w, "name", e->head.name);
+    jsonw_kslice(w, "prompt", e->head.prompt);
+    jsonw_kslice(w, "model", e->head.model_asked);
+    row_json_time(w, "at", e->head.at_us);
+    jsonw_kstr(w, "state", report_state(e, now_us));
+    jsonw_ku64(w, "items", e->head.input_tokens > 0 ? e->head.input_tokens : e->runs.n);
+    jsonw_ku64(w, "runs", runs);
+    jsonw_ku64(w, "failed", failed);
+    jsonw_kstr(w, "cost_usd", amount_text(cost, 12, text));
+    jsonw_ku64(w, "mean_ms", runs > 0 ? latency_us / runs / 1000 : 0);
+    jsonw_key(w, "scores");
+    jsonw_arr(w);
+    groups_init(&scores, e->all.rows, e->all.n, GROUPS_BY(name), ROW_VERDICT);
+    for (size_t i = 0; i < scores.n; i++) {
+        report_score(w, &scores.v[i]);
+    }
+    groups_deinit(&scores);
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+void report_experiments(struct jsonw *w, const struct row *rows, size_t n, uint64_t now_us)
+{
+    struct groups all;
+    struct report e;
+
+    groups_init(&all, rows, n, GROUPS_BY(trace), GROUPS_ANY);
+    jsonw_key(w, "items");
+    jsonw_arr(w);
+    for (size_t i = 0; i < all.n; i++) {
+        if (all.v[i].rows[0].kind != ROW_ITEM) {
+            report_init(&e, all.v[i]);
+            report_summary(w, &e, now_us);
+            report_deinit(&e);
+        }
+    }
+    jsonw_arr_end(w);
+    groups_deinit(&all);
+}
+
+/* --- side by side --- */
+
+/* Of several repetitions, the newest. */
+static void report_run(struct jsonw *w, const struct report *e, struct slice item)
+{
+    const struct row *run = groups_get(&e->runs, item).rows;
+    char text[AMOUNT_TEXT_BYTES];
+    struct group verdicts;
+
+    if (run == NULL) {
+        jsonw_null(w);
+        return;
+    }
+    jsonw_obj(w);
+    report_value(w, "output", run->output);
+    jsonw_kslice(w, "error", run->code.n > 0 ? run->why : SLICE(""));
+    jsonw_kslice(w, "trace", run->ran);
+    jsonw_kstr(w, "cost_usd", amount_text((i128)run->cost_pusd, 12, text));
+    jsonw_ku64(w, "ms", report_latency_us(run) / 1000);
+    jsonw_key(w, "scores");
+    jsonw_arr(w);
+    verdicts = groups_get(&e->verdicts, run->id);
+    for (size_t i = 0; i < verdicts.n; i++) {
+        jsonw_obj(w);
+        jsonw_kslice(w, "name", verdicts.rows[i].name);
+        report_value(w, "value", verdicts.rows[i].output);
+        jsonw_kslice(w, "reason", verdicts.rows[i].why);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+static void report_item(struct jsonw *w, const struct row *item, const struct report *of, size_t n)
+{
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", item->id);
+    report_value(w, "input", item->input);
+    report_value(w, "expected", item->output);
+    report_value(w, "metadata", item->meta);
+    jsonw_kslice(w, "trace", item->ran);
+    jsonw_key(w, "runs");
+    jsonw_arr(w);
+    for (size_t i = 0; i < n; i++) {
+        report_run(w, &of[i], item->id);
+    }
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+int report_table(struct jsonw *w, struct row *rows, size_t n, const struct report_page *page,
+                 uint64_t now_us)
+{
+    struct report of[REPORT_COLUMNS_MAX];
+    char next[SLICE_U64_BYTES];
+    struct groups all;
+    size_t at;
+    int rv = 0;
+
+    groups_init(&all, rows, n, GROUPS_BY(trace), GROUPS_ANY);
+    jsonw_key(w, "experiments");
+    jsonw_arr(w);
+    for (size_t i = 0; i < page->n_ids; i++) {
+        report_init(&of[i], groups_get(&all, page->ids[i]));
+        rv = of[i].all.n == 0 ? Q_ENOTFOUND : rv;
+        report_summary(w, &of[i], now_us);
+    }
+    jsonw_arr_end(w);
+    n = report_items(rows, n);
+    jsonw_ku64(w, "total", n);
+    jsonw_key(w, "items");
+    jsonw_arr(w);
+    for (at = page->after; at < n && at - page->after < page->limit && w->out->n < w->out->cap / 2;
+         at++) {
+        report_item(w, &rows[at], of, page->n_ids);
+    }
+    jsonw_arr_end(w);
+    if (at < n) {
+        jsonw_kslice(w, "next", slice_u64(at, next));
+    }
+    for (size_t i = 0; i < page->n_ids; i++) {
+        report_deinit(&of[i]);
+    }
+    groups_deinit(&all);
+    return rv;
+}

@@ -1,0 +1,213 @@
+#include "node/telemetry/merge/fold.h"
+
+#include "base/check.h"
+#include "base/strmap.h"
+
+#define FOLD_BATCH_US  30000000u   /* How long an SDK may hold a span back, */
+#define FOLD_JUDGE_US  200000000u  /* and a judge may take. */
+#define FOLD_WINDOW_US 3600000000u /* Bounds the lookup for a page that spans days. */
+
+static void fold_go_on(struct fold *j);
+
+static bool fold_filters(const struct fold *j, const char *name)
+{
+    for (size_t i = 0; i < QUERY_NAMES; i++) {
+        for (size_t k = 0; k < j->query.n_terms; k++) {
+            if (query_names[i].tag == j->query.terms[k].tag &&
+                strcmp(query_names[i].name, name) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Whether the lookup of this step is about row @i of the page. */
+static bool fold_needs(const struct fold *j, size_t i)
+{
+    const struct row *r = &j->twins.rows[i], *other = j->twins.other[i];
+
+    if (j->step == FOLD_REQUESTS) {
+        return twins_is_call(r) && other == NULL;
+    }
+    if (j->step == FOLD_COUNTS) {
+        /* A busy team has more requests in that time than one lookup gives. */
+        return j->looks[FOLD_REQUESTS].look.more && twins_is_call(r) && other == NULL &&
+               r->input_tokens > 0 && r->input_tokens <= UINT32_MAX;
+    }
+    if (j->step == FOLD_SPANS) {
+        return r->kind == ROW_REQUEST && other == NULL && j->query.before_us > 0 &&
+               r->seen_us + FOLD_BATCH_US > j->query.before_us;
+    }
+    return twins_is_call(r) && other != NULL && !slice_eq(other->trace, r->trace) &&
+           fold_filters(j, "trace");
+}
+
+/* The same filter, on the pages before this one. */
+static void fold_query_spans(const struct fold *j, uint64_t until_us, struct buf *out)
+{
+    for (struct slice rest = j->text; rest.n > 0;) {
+        size_t end = slice_find(rest, '&');
+
+        if (!slice_starts(rest, SLICE("after=")) && !slice_starts(rest, SLICE("limit="))) {
+            buf_printf(out, "%.*s&", (int)end, rest.p);
+        }
+        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
+    }
+    until_us = j->query.until_us > 0 && j->query.until_us < until_us ? j->query.until_us : until_us;
+    buf_printf(out, "kind=generation&content=0&since=%llu&until=%llu",
+               (unsigned long long)(j->query.before_us / 1000),
+               (unsigned long long)(until_us / 1000));
+}
+
+/* False: this step has nothing to look for. */
+static bool fold_query(const struct fold *j, struct buf *out)
+{
+    uint64_t from_us = UINT64_MAX, to_us = 0;
+    struct slice team = SLICE("");
+
+    for (size_t i = 0; i < j->n; i++) {
+        const struct row *r = &j->twins.rows[i];
+        uint64_t end_us = r->at_us + r->total_us;
+
+        if (fold_needs(j, i) && end_us > FOLD_WINDOW_US + TWINS_SKEW_US &&
+            end_us < r->seen_us + TWINS_SKEW_US) {
+            team = to_us == 0 || slice_eq(team, r->team) ? r->team : SLICE("");
+            from_us = end_us < from_us ? end_us : from_us;
+            to_us = end_us > to_us ? end_us : to_us;
+        }
+    }
+    if (to_us == 0) {
+        return false;
+    }
+    if (j->step == FOLD_SPANS) {
+        fold_query_spans(j, to_us + FOLD_BATCH_US, out);
+        return !out->full;
+    }
+    from_us = (to_us - from_us > FOLD_WINDOW_US ? to_us - FOLD_WINDOW_US : from_us) - TWINS_SKEW_US;
+    to_us += j->step == FOLD_SCORES ? FOLD_JUDGE_US : TWINS_SKEW_US;
+    buf_printf(out, "%s&since=%llu&until=%llu",
+               j->step == FOLD_SCORES ? "kind=score&source=LLM&content=1" : "kind=request",
+               (unsigned long long)(from_us / 1000), (unsigned long long)(to_us / 1000));
+    if (team.n > 0) {
+        buf_printf(out, "&team=%.*s", SLICE_FMT(team));
+    }
+    for (size_t i = 0, n = 0; j->step == FOLD_COUNTS && i < j->n && n < QUERY_COUNTS_MAX; i++) {
+        if (fold_needs(j, i)) {
+            buf_printf(out, "%s%llu", n++ == 0 ? "&input_tokens=" : ",",
+                       (unsigned long long)j->twins.rows[i].input_tokens);
+        }
+    }
+    return true;
+}
+
+static void fold_found(struct look *l)
+{
+    struct fold *j = CONTAINER_OF(l, struct fold_look, look)->of;
+    size_t n = j->twins.n;
+    struct row *all = arena_alloc(&j->arena, (n + l->n) * sizeof *all);
+    struct strmap known;
+
+    strmap_init(&known);
+    for (size_t i = 0; i < n; i++) {
+        all[i] = j->twins.rows[i];
+        (void)strmap_put(&known, all[i].id, j);
+    }
+    for (size_t i = 0; i < l->n; i++) {
+        if (strmap_get(&known, l->rows[i].id) == NULL) {
+            all[n++] = l->rows[i];
+        }
+    }
+    strmap_deinit(&known);
+    twins_find(&j->twins, all, n, &j->arena);
+    j->step++;
+    fold_go_on(j);
+}
+
+/* What referred to either twin refers to the one row. */
+static bool fold_adopt(const struct strmap *joined, struct row *r)
+{
+    const struct row *parent = r->parent.n > 0 ? strmap_get(joined, r->parent) : NULL;
+
+    if (parent == NULL || !slice_eq(parent->team, r->team)) {
+        return false;
+    }
+    r->parent = parent->id;
+    r->trace = parent->trace;
+    return true;
+}
+
+static void fold_show(struct fold *j)
+{
+    const struct twins *t = &j->twins;
+    struct row *shown = arena_alloc(&j->arena, (t->n + 1) * sizeof *shown);
+    struct strmap joined;
+    size_t n = 0;
+
+    strmap_init(&joined);
+    for (size_t i = 0; i < j->n; i++) {
+        if (t->other[i] == NULL) {
+            shown[n++] = t->rows[i];
+        } else if (t->rows[i].kind != ROW_REQUEST) {
+            shown[n] = twins_join(t->other[i], &t->rows[i], j->as_span);
+            (void)strmap_put(&joined, t->other[i]->id, &shown[n]);
+            (void)strmap_put(&joined, t->rows[i].id, &shown[n++]);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        (void)fold_adopt(&joined, &shown[i]);
+    }
+    for (size_t i = j->n; i < t->n; i++) {
+        if (t->rows[i].kind == ROW_SCORE && fold_adopt(&joined, &t->rows[i])) {
+            shown[n++] = t->rows[i];
+        }
+    }
+    strmap_deinit(&joined);
+    j->rows = shown;
+    j->n = n;
+}
+
+static void fold_go_on(struct fold *j)
+{
+    for (; j->step < FOLD_STEP_N_; j->step++) {
+        struct buf query;
+
+        buf_init(&query, QUERY_BYTES_MAX - 32);
+        if (fold_query(j, &query)) {
+            j->looks[j->step].of = j;
+            look_begin(&j->looks[j->step].look, j->by, buf_slice(&query), QUERY_LIMIT_MAX, j->reply,
+                       fold_found);
+            buf_deinit(&query);
+            return;
+        }
+        buf_deinit(&query);
+    }
+    fold_show(j);
+    j->done(j);
+}
+
+void fold_begin(struct fold *j, struct slice query)
+{
+    struct errmsg err;
+
+    arena_init(&j->arena, NULL);
+    j->text = query;
+    /* Who asks for one kind, or one id, gets the rows as they were recorded. */
+    if (query_read(query, &j->arena, &j->query, &err) != 0 || j->query.has_kind ||
+        j->query.lasting || fold_filters(j, "id")) {
+        j->done(j);
+        return;
+    }
+    twins_find(&j->twins, j->rows, j->n, &j->arena);
+    fold_go_on(j);
+}
+
+void fold_end(struct fold *j)
+{
+    for (size_t i = 0; i < FOLD_STEP_N_; i++) {
+        if (j->looks[i].of != NULL) {
+            look_end(&j->looks[i].look);
+        }
+    }
+    arena_deinit(&j->arena);
+}

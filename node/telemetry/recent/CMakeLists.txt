@@ -1,0 +1,1 @@
+q_library(node_recent SOURCES record.c LINKS base)

@@ -1,0 +1,148 @@
+/* On disk: n, bytes, oldest, newest; if n has HEAD_TEAMS: rollup_from, the length of the teams and
+ * the teams; then the sieve. A team is its length, its numbers and its name. */
+#include "node/telemetry/store/head.h"
+
+#include "base/check.h"
+#include "base/strmap.h"
+
+#define HEAD_TEAMS        (1ull << 63)
+#define HEAD_TEAM_NUMBERS 5
+
+void head_write(const struct head *h, struct buf *out)
+{
+    const uint64_t v[] = {h->n | HEAD_TEAMS, h->bytes,       h->oldest_us,
+                          h->newest_us,      h->rollup_from, h->teams.n};
+
+    for (size_t i = 0; i < ARRAY_LEN(v); i++) {
+        buf_add_u64le(out, v[i]);
+    }
+    buf_add_slice(out, h->teams);
+    buf_add_slice(out, h->sieve);
+}
+
+bool head_read(struct slice s, struct head *ret)
+{
+    uint64_t v[6] = {0};
+
+    if (!row_numbers(&s, v, 4) || ((v[0] & HEAD_TEAMS) != 0 && !row_numbers(&s, v + 4, 2)) ||
+        v[5] > s.n) {
+        return false;
+    }
+    *ret = (struct head){.n = v[0] & ~HEAD_TEAMS,
+                         .bytes = v[1],
+                         .oldest_us = v[2],
+                         .newest_us = v[3],
+                         .rollup_from = v[4],
+                         .knows_teams = (v[0] & HEAD_TEAMS) != 0,
+                         .teams = slice_of(s.p, v[5]),
+                         .sieve = slice_of(s.p + v[5], s.n - v[5])};
+    return true;
+}
+
+bool head_next_team(struct slice *teams, struct head_team *ret)
+{
+    uint64_t v[HEAD_TEAM_NUMBERS];
+    struct slice one;
+
+    if (row_next(teams, &one) != 1 || !row_numbers(&one, v, ARRAY_LEN(v))) {
+        return false;
+    }
+    *ret = (struct head_team){one, v[0], v[1], v[2], v[3], v[4]};
+    return true;
+}
+
+static void head_write_team(const struct head_team *t, struct buf *out)
+{
+    const uint64_t v[HEAD_TEAM_NUMBERS] = {t->bytes, t->oldest_us, t->content_us, t->total_us,
+                                           t->cost_pusd};
+
+    buf_add_u32le(out, (uint32_t)(sizeof v + t->name.n));
+    for (size_t i = 0; i < ARRAY_LEN(v); i++) {
+        buf_add_u64le(out, v[i]);
+    }
+    buf_add_slice(out, t->name);
+}
+
+static void head_count(struct strmap *teams, struct arena *a, const struct row *r, size_t bytes)
+{
+    struct slice name = r->team.n > 0 ? r->team : SLICE("");
+    struct head_team *t = strmap_get(teams, name);
+
+    if (t == NULL) {
+        t = arena_alloc(a, sizeof *t);
+        *t = (struct head_team){.name = name, .oldest_us = UINT64_MAX, .content_us = UINT64_MAX};
+        (void)strmap_put(teams, name, t);
+    }
+    t->bytes += bytes;
+    t->oldest_us = r->seen_us < t->oldest_us ? r->seen_us : t->oldest_us;
+    t->total_us = r->total_us > t->total_us ? r->total_us : t->total_us;
+    t->cost_pusd = r->cost_pusd > t->cost_pusd ? r->cost_pusd : t->cost_pusd;
+    if (r->input.n + r->output.n > 0 && r->seen_us < t->content_us) {
+        t->content_us = r->seen_us;
+    }
+}
+
+void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const struct row *r),
+               void *arg, struct buf *out)
+{
+    struct head h = {.bytes = bytes, .oldest_us = UINT64_MAX};
+    const struct strmap_entry *e;
+    struct slice rest = rows, one;
+    struct strmap teams;
+    struct sieve sieve;
+    struct buf list;
+    struct arena a;
+    struct row r;
+
+    arena_init(&a, NULL);
+    strmap_init(&teams);
+    buf_init(&list, HEAD_BYTES_MAX);
+    sieve_begin(&sieve);
+    while (row_next(&rest, &one) == 1 && row_read(one, &r) == 0) {
+        h.n++;
+        h.oldest_us = r.seen_us < h.oldest_us ? r.seen_us : h.oldest_us;
+        h.newest_us = r.seen_us > h.newest_us ? r.seen_us : h.newest_us;
+        sieve_add(&sieve, &r);
+        if (also != NULL) {
+            also(arg, &r);
+        }
+        if (!ROW_LASTS(r.kind)) {
+            head_count(&teams, &a, &r, one.n);
+        }
+    }
+    for (size_t i = 0; rows.n > 0 && (e = strmap_next(&teams, &i)) != NULL;) {
+        struct head_team *t = e->value;
+        t->bytes = t->bytes * bytes / rows.n + 1;
+        head_write_team(t, &list);
+    }
+    h.teams = buf_slice(&list);
+    head_write(&h, out);
+    sieve_end(&sieve, out);
+    buf_deinit(&list);
+    strmap_deinit(&teams);
+    arena_deinit(&a);
+}
+
+/* Whether a team that is asked for has a row that is slow and dear enough. */
+static bool head_reaches(const struct head *h, const struct query *q)
+{
+    struct slice teams = h->teams;
+    struct head_team t;
+    bool reaches = !h->knows_teams || q->lasting || (q->min_total_us == 0 && q->min_cost_pusd == 0);
+
+    while (!reaches && head_next_team(&teams, &t)) {
+        reaches = t.total_us >= q->min_total_us && t.cost_pusd >= q->min_cost_pusd;
+        for (size_t i = 0; i < q->n_terms && reaches; i++) {
+            reaches = q->terms[i].tag != QUERY_TAG_team || slice_eq(q->terms[i].value, t.name);
+        }
+    }
+    return reaches;
+}
+
+bool head_may_match(const struct head *h, const struct query *q)
+{
+    return h->rollup_from == 0 && h->newest_us >= q->since_us &&
+           (q->until_us == 0 || h->oldest_us < q->until_us) &&
+           (q->before_us == 0 || h->oldest_us <= q->before_us) && sieve_may_match(h->sieve, q) &&
+           head_reaches(h, q);
+}

@@ -1,0 +1,273 @@
+#include "node/telemetry/store/query.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/arena.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "base/money.h"
+
+/* --- reading --- */
+
+/* As forms write it: a plus is a space. */
+static struct slice query_decode(struct arena *a, struct slice s)
+{
+    char *text = arena_dup(a, s.p, s.n);
+
+    for (size_t i = 0; i < s.n; i++) {
+        text[i] = text[i] == '+' ? ' ' : text[i];
+    }
+    return percent_decode(a, slice_of(text, s.n));
+}
+
+/* Unix milliseconds, "7d" ago, or a date. */
+static int query_time(struct slice v, uint64_t *ret_us)
+{
+    char text[64];
+    uint64_t ms;
+    int64_t at;
+
+    if (scan_u64(v, UINT64_MAX / 1000, &ms) == 0) {
+        *ret_us = ms * 1000;
+        return 0;
+    }
+    if (scan_duration_ms(v, &ms) == 0) {
+        uint64_t now = (uint64_t)clock_wall_ms(clock_system());
+        *ret_us = ms < now ? (now - ms) * 1000 : 0;
+        return 0;
+    }
+    if (!slice_copy_str(v, text, sizeof text) || civil_parse_any(text, &at) != 0 || at < 0) {
+        return Q_EINVAL;
+    }
+    *ret_us = (uint64_t)at * 1000;
+    return 0;
+}
+
+/* "1796000000000000:req_..." */
+static int query_place(struct slice v, struct query *q)
+{
+    struct slice us;
+
+    if (scan_token(&v, ':', 20, &us) != 0 || scan_u64(us, UINT64_MAX, &q->before_us) != 0 ||
+        q->before_us == 0) {
+        return Q_EINVAL;
+    }
+    q->before_id = v;
+    return 0;
+}
+
+static int query_usd(struct slice v, uint64_t *ret)
+{
+    i128 pusd;
+
+    if (amount_parse(v, 12, &pusd) != 0 || pusd < 0 || pusd > INT64_MAX) {
+        return Q_EINVAL;
+    }
+    *ret = (uint64_t)pusd;
+    return 0;
+}
+
+static int query_yes(struct slice v, bool *ret)
+{
+    *ret = slice_eq(v, SLICE("1")) || slice_eq(v, SLICE("true"));
+    return *ret || slice_eq(v, SLICE("0")) || slice_eq(v, SLICE("false")) ? 0 : Q_EINVAL;
+}
+
+static int query_ms(struct slice v, uint64_t *ret_us)
+{
+    int rv = scan_u64(v, UINT64_MAX / 1000, ret_us);
+
+    *ret_us *= 1000;
+    return rv;
+}
+
+static int query_kind(struct slice v, struct query *q)
+{
+    q->has_kind = row_kind_parse(v, &q->kind);
+    q->lasting = q->has_kind && ROW_LASTS(q->kind);
+    return q->has_kind ? 0 : Q_EINVAL;
+}
+
+static int query_limit(struct slice v, struct query *q)
+{
+    uint64_t n = 0;
+    int rv = scan_u64(v, QUERY_LIMIT_MAX, &n);
+
+    q->limit = (size_t)n;
+    return rv == 0 && n > 0 ? 0 : Q_EINVAL;
+}
+
+const struct query_name query_names[QUERY_NAMES] = {
+    {"id", 1},      {"trace", 2},   {"node", 4},     {"team", 5},         {"key", 6},
+    {"user", 7},    {"session", 8}, {"name", 9},     {"model_asked", 10}, {"provider", 11},
+    {"model", 12},  {"code", 13},   {"prompt", 15},  {"environment", 16}, {"release", 17},
+    {"source", 22}, {"parent", 3},  {"dataset", 24}, {"project", 25},
+};
+
+static int query_term(struct slice name, struct slice v, struct query *q)
+{
+    for (size_t i = 0; i < ARRAY_LEN(query_names); i++) {
+        if (slice_eq(name, slice_str(query_names[i].name)) && q->n_terms < QUERY_TERMS_MAX) {
+            q->terms[q->n_terms++] = (struct query_term){query_names[i].tag, v};
+            return 0;
+        }
+    }
+    return Q_ENOTFOUND;
+}
+
+static uint64_t query_group(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(query_names); i++) {
+        if (slice_eq(name, slice_str(query_names[i].name))) {
+            return 1ull << query_names[i].tag;
+        }
+    }
+    return slice_eq(name, SLICE("status"))           ? QUERY_BIT(status)
+           : slice_eq(name, SLICE("prompt_version")) ? QUERY_BIT(prompt_version)
+                                                     : 0;
+}
+
+/* "hour,team,model" */
+static int query_by(struct slice v, struct query *q)
+{
+    while (v.n > 0) {
+        struct slice name = slice_of(v.p, slice_find(v, ','));
+        v = name.n < v.n ? slice_of(v.p + name.n + 1, v.n - name.n - 1) : SLICE("");
+        if (slice_eq(name, SLICE("hour"))) {
+            q->bucket_us = QUERY_HOUR_US;
+        } else if (slice_eq(name, SLICE("day"))) {
+            q->bucket_us = 24 * QUERY_HOUR_US;
+        } else if (query_group(name) == 0) {
+            return Q_EINVAL;
+        }
+        q->by |= query_group(name);
+    }
+    return 0;
+}
+
+/* "12,345" */
+static int query_counts(struct slice v, struct arena *a, struct query *q)
+{
+    q->input_tokens = arena_alloc(a, (v.n / 2 + 1) * sizeof *q->input_tokens);
+    for (q->n_input_tokens = 0; v.n > 0; q->n_input_tokens++) {
+        struct slice one = slice_of(v.p, slice_find(v, ','));
+        v = one.n < v.n ? slice_of(v.p + one.n + 1, v.n - one.n - 1) : SLICE("");
+        if (q->n_input_tokens == QUERY_COUNTS_MAX ||
+            scan_u64(one, UINT32_MAX, &q->input_tokens[q->n_input_tokens]) != 0) {
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
+static int query_param(struct slice name, struct slice v, struct arena *a, struct query *q)
+{
+    return slice_eq(name, SLICE("since"))          ? query_time(v, &q->since_us)
+           : slice_eq(name, SLICE("until"))        ? query_time(v, &q->until_us)
+           : slice_eq(name, SLICE("after"))        ? query_place(v, q)
+           : slice_eq(name, SLICE("limit"))        ? query_limit(v, q)
+           : slice_eq(name, SLICE("by"))           ? query_by(v, q)
+           : slice_eq(name, SLICE("kind"))         ? query_kind(v, q)
+           : slice_eq(name, SLICE("errors"))       ? query_yes(v, &q->errors)
+           : slice_eq(name, SLICE("content"))      ? query_yes(v, &q->content)
+           : slice_eq(name, SLICE("lasting"))      ? query_yes(v, &q->lasting)
+           : slice_eq(name, SLICE("status"))       ? scan_u64(v, 999, &q->status)
+           : slice_eq(name, SLICE("min_ms"))       ? query_ms(v, &q->min_total_us)
+           : slice_eq(name, SLICE("min_cost"))     ? query_usd(v, &q->min_cost_pusd)
+           : slice_eq(name, SLICE("input_tokens")) ? query_counts(v, a, q)
+                                                   : query_term(name, v, q);
+}
+
+int query_read(struct slice text, struct arena *a, struct query *ret, struct errmsg *err)
+{
+    *ret = (struct query){.limit = QUERY_LIMIT, .until_us = 0};
+    if (text.n > QUERY_BYTES_MAX) {
+        errmsg_set(err, "The query is longer than %d bytes.", QUERY_BYTES_MAX);
+        return Q_EINVAL;
+    }
+    while (text.n > 0) {
+        size_t end = slice_find(text, '&'), eq;
+        struct slice one = slice_of(text.p, end), name, v;
+        int rv;
+        text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
+        eq = slice_find(one, '=');
+        name = slice_of(one.p, eq);
+        v = eq < one.n ? query_decode(a, slice_of(one.p + eq + 1, one.n - eq - 1)) : SLICE("");
+        if (slice_eq(name, SLICE("text"))) {
+            ret->text = v;
+            continue;
+        }
+        rv = name.n > 0 ? query_param(name, v, a, ret) : 0;
+        if (rv != 0) {
+            errmsg_set(err,
+                       rv == Q_ENOTFOUND ? "Requests are not filtered by %.*s."
+                                         : "%.*s: the value is not understood.",
+                       SLICE_FMT(name));
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
+/* --- matching --- */
+
+struct slice query_text_of(const struct row *r, unsigned tag)
+{
+#define OF_TEXT(tag, member) \
+    case tag:                \
+        return r->member;
+#define OF_NUM(tag, member)
+    switch (tag) {
+#define X(tag, type, member) OF_##type(tag, member)
+#include "node/telemetry/store/row.def"
+#undef X
+    default:
+        return SLICE("");
+    }
+}
+
+static bool query_time_fits(const struct query *q, const struct row *r)
+{
+    return r->seen_us >= q->since_us && (q->until_us == 0 || r->seen_us < q->until_us) &&
+           (q->before_us == 0 || row_order(q->before_us, q->before_id, r->seen_us, r->id) < 0);
+}
+
+static bool query_has_text(const struct row *r, struct slice text)
+{
+    bool has = false;
+
+#define HAS_TEXT(member) has = has || slice_search(r->member, text) < r->member.n;
+#define HAS_NUM(member)
+#define X(tag, type, member) HAS_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    return has;
+}
+
+static bool query_count_fits(const struct query *q, const struct row *r)
+{
+    bool fits = q->n_input_tokens == 0;
+
+    for (size_t i = 0; i < q->n_input_tokens && !fits; i++) {
+        fits = q->input_tokens[i] == r->input_tokens;
+    }
+    return fits;
+}
+
+bool query_matches(const struct query *q, const struct row *r, struct slice bytes)
+{
+    if (!query_time_fits(q, r) || r->total_us < q->min_total_us ||
+        r->cost_pusd < q->min_cost_pusd || (q->status != 0 && r->status != q->status) ||
+        (q->has_kind && r->kind != (uint64_t)q->kind) || (q->errors && r->code.n == 0) ||
+        ROW_LASTS(r->kind) != q->lasting || !query_count_fits(q, r)) {
+        return false;
+    }
+    for (size_t i = 0; i < q->n_terms; i++) {
+        if (!slice_eq(query_text_of(r, q->terms[i].tag), q->terms[i].value)) {
+            return false;
+        }
+    }
+    return q->text.n == 0 || (slice_search(bytes, q->text) < bytes.n && query_has_text(r, q->text));
+}

@@ -1,0 +1,572 @@
+#include "node/telemetry/store/records.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/telemetry/store/records_i.h"
+#include "storage/shelf.h"
+
+#define RECORDS_WAITING_BYTES (16u << 20) /* From workers, not on the disk yet; more is dropped. */
+#define RECORDS_SYNC_MS       1000
+#define RECORDS_EXPIRE_MS     2000
+#define RECORDS_SWEEP_MS      60000
+#define RECORDS_NEWS_BYTES    (256u << 20)
+#define RECORDS_AGAIN_MS      30000 /* A disk that has failed is tried again. */
+#define RECORDS_RETRY_MS      500
+#define RECORDS_SURE_MS       600000 /* A node that comes back learns of datasets one by one. */
+
+/* --- the disk --- */
+
+unsigned records_count(struct slice rows)
+{
+    struct slice bytes;
+    unsigned n = 0;
+
+    while (row_next(&rows, &bytes) == 1) {
+        n++;
+    }
+    return n;
+}
+
+static void records_drop(struct slice rows)
+{
+    metric_add(METRIC_records_dropped_total, records_count(rows));
+}
+
+static void records_open(struct records *r)
+{
+    const struct store_cfg cfg = {r->cfg.dir, r->cfg.key, r->cfg.keep_ms, r->cfg.bytes_max,
+                                  clock_system()};
+    struct errmsg err = {{0}};
+
+    if (store_open(&cfg, &r->store, &err) != 0) {
+        r->store = NULL;
+        LOG_WARN("requests are not recorded for now", LOG_STR("why", err.text));
+        timer_start(&r->again, RECORDS_AGAIN_MS);
+    }
+}
+
+static void records_on_again(struct timer *t)
+{
+    records_open(CONTAINER_OF(t, struct records, again));
+}
+
+static void records_failed(struct records *r, const struct errmsg *err)
+{
+    LOG_WARN("requests are not recorded for now", LOG_STR("why", err->text));
+    timer_stop(&r->sweep);
+    store_close(r->store);
+    r->store = NULL;
+    if (!r->closing) {
+        timer_start(&r->again, RECORDS_AGAIN_MS);
+    }
+}
+
+bool records_has_room(const struct records *r, size_t bytes)
+{
+    return r->store != NULL && (r->cfg.disk_low == NULL || !atomic_load(r->cfg.disk_low)) &&
+           shelf_has_room(r->cfg.dir, bytes);
+}
+
+int records_write_block(struct records *r, struct slice made)
+{
+    struct errmsg err = {{0}};
+    int n = store_add_block(r->store, made, &err);
+
+    if (n < 0) {
+        if (n != Q_EPROTO) {
+            records_failed(r, &err);
+        }
+        return n;
+    }
+    r->dirty = true;
+    metric_add(METRIC_records_kept_total, n);
+    loop_at_turn_end(r->loop, &r->flush);
+    return 0;
+}
+
+static int records_write(struct records *r, struct slice rows, bool sync)
+{
+    struct errmsg err = {{0}};
+
+    if (!records_has_room(r, rows.n)) {
+        return Q_ENOSPC;
+    }
+    if (store_add(r->store, rows, sync, &err) != 0) {
+        records_failed(r, &err);
+        return Q_ENOSPC;
+    }
+    r->dirty = !sync;
+    metric_add(METRIC_records_kept_total, records_count(rows));
+    return 0;
+}
+
+static void records_on_sync(struct timer *t)
+{
+    struct records *r = CONTAINER_OF(t, struct records, sync);
+    struct errmsg err = {{0}};
+
+    if (r->dirty && r->store != NULL && store_sync(r->store, &err) != 0) {
+        records_failed(r, &err);
+    }
+    r->dirty = false;
+}
+
+static void records_on_sweep(struct timer *t)
+{
+    struct records *r = CONTAINER_OF(t, struct records, sweep);
+    struct errmsg err = {{0}};
+    int rv = sweep_step(r->store, r->rules, clock_mono_us(clock_system()) + RECORDS_STEP_US, &err);
+
+    if (rv < 0) {
+        records_failed(r, &err);
+    } else if (rv > 0) {
+        timer_start(t, 1);
+    }
+}
+
+static int records_maybe_sweep(struct records *r, struct errmsg *err)
+{
+    uint64_t now_ms = loop_now_ms(r->loop);
+
+    if (r->rules == NULL || r->rules->teams.n_live == 0 || now_ms < r->sweep_ms ||
+        timer_is_running(&r->sweep)) {
+        return 0;
+    }
+    r->sweep_ms = now_ms + (r->rules->shortest_ms < RECORDS_SWEEP_MS ? r->rules->shortest_ms
+                                                                     : RECORDS_SWEEP_MS);
+    timer_start(&r->sweep, 1);
+    return sweep_begin(r->store, r->rules, loop_wall_ms(r->loop), err);
+}
+
+static void records_on_expire(struct timer *t)
+{
+    struct records *r = CONTAINER_OF(t, struct records, expire);
+    struct errmsg err = {{0}};
+    int64_t bytes;
+
+    timer_start(t, RECORDS_EXPIRE_MS);
+    if (r->cfg.tick != NULL) {
+        r->cfg.tick(r->cfg.arg);
+    }
+    if (r->store == NULL) {
+        return;
+    }
+    if (r->datasets_ms > 0 && loop_now_ms(r->loop) >= r->datasets_ms) {
+        store_datasets(r->store, buf_slice(&r->datasets));
+    }
+    if (store_expire(r->store, loop_wall_ms(r->loop), &err) != 0 ||
+        records_maybe_sweep(r, &err) != 0) {
+        records_failed(r, &err);
+        return;
+    }
+    bytes = (int64_t)store_bytes(r->store);
+    metric_add(METRIC_records_bytes, bytes - r->told_bytes);
+    r->told_bytes = bytes;
+}
+
+/* --- copies --- */
+
+static void records_copy_more(struct records *r);
+
+static void records_maybe_end(struct records *r)
+{
+    if (r->closing && r->n_copies == 0) {
+        mailbox_close(r->mailbox);
+    }
+}
+
+static void records_on_copied(struct letter *l)
+{
+    struct records_copy *c = CONTAINER_OF(l, struct records_copy, letter);
+    struct records *r = c->records;
+
+    r->n_copies--;
+    c->done(c);
+    records_maybe_end(r);
+}
+
+void records_copied(struct records_copy *c, int status)
+{
+    c->status = status;
+    c->letter.deliver = records_on_copied;
+    mailbox_send(c->records->mailbox, &c->letter);
+}
+
+static void records_copy(struct records *r, struct records_copy *c,
+                         void (*done)(struct records_copy *c))
+{
+    c->done = done;
+    c->records = r;
+    c->status = r->closing ? Q_ECANCELED : 0;
+    if (r->cfg.copy == NULL || r->closing) {
+        done(c);
+        return;
+    }
+    r->n_copies++;
+    r->cfg.copy(r->cfg.arg, c);
+}
+
+/* Nobody could take them, as while nodes start: the same ones again. */
+static void records_own_copied(struct records_copy *c)
+{
+    struct records *r = c->records;
+
+    if (c->status != 0 && !r->closing) {
+        timer_start(&r->retry, RECORDS_RETRY_MS);
+        return;
+    }
+    buf_deinit(&c->rows);
+    r->is_copying = false;
+    records_copy_more(r);
+}
+
+static void records_on_retry(struct timer *t)
+{
+    struct records *r = CONTAINER_OF(t, struct records, retry);
+
+    records_copy(r, &r->copy, records_own_copied);
+}
+
+/* As many whole rows as go into one call. */
+static size_t records_part(struct slice rows)
+{
+    struct slice rest = rows, bytes;
+    size_t n = 0;
+
+    while (row_next(&rest, &bytes) == 1 && (n == 0 || rows.n - rest.n <= RECORDS_PART_BYTES)) {
+        n = rows.n - rest.n;
+    }
+    return n;
+}
+
+/* Rows and blocks take turns. */
+static void records_copy_more(struct records *r)
+{
+    struct slice blocks = buf_slice(&r->blocks), part;
+
+    if (r->is_copying || r->closing || r->copies.n + r->blocks.n == 0) {
+        return;
+    }
+    r->is_copying = true;
+    r->copy.is_block = (r->copies.n == 0 || !r->copy.is_block) && row_next(&blocks, &part) == 1;
+    if (!r->copy.is_block) {
+        part = slice_of(r->copies.p, records_part(buf_slice(&r->copies)));
+    }
+    buf_init(&r->copy.rows, part.n + 1);
+    buf_add_slice(&r->copy.rows, part);
+    if (r->copy.is_block) {
+        buf_consume(&r->blocks, r->blocks.n - blocks.n);
+    } else {
+        buf_consume(&r->copies, part.n);
+    }
+    records_copy(r, &r->copy, records_own_copied);
+}
+
+/* --- who waits --- */
+
+static void keep_deliver(struct letter *l)
+{
+    struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
+
+    k->done(k);
+}
+
+static void keep_done(struct records_keep *k, int status)
+{
+    k->status = status;
+    k->letter.deliver = keep_deliver;
+    mailbox_send(k->reply, &k->letter);
+}
+
+static void keep_copied(struct records_copy *c);
+
+/* As much at a time as a link between nodes carries. */
+static void keep_copy_more(struct records *r, struct records_keep *k)
+{
+    struct slice rest = slice_of(k->rows.p + k->n_copied, k->rows.n - k->n_copied);
+    size_t n = records_part(rest);
+
+    k->n_copied += n;
+    buf_init(&k->copy.rows, n + 1);
+    buf_add(&k->copy.rows, rest.p, n);
+    records_copy(r, &k->copy, keep_copied);
+}
+
+static void keep_copied(struct records_copy *c)
+{
+    struct records_keep *k = c->owner;
+
+    buf_deinit(&c->rows);
+    if (c->status == 0 && k->n_copied < k->rows.n) {
+        keep_copy_more(k->records, k);
+    } else {
+        keep_done(k, c->status);
+    }
+}
+
+static void keep_written(struct records *r, struct records_keep *k)
+{
+    if (k->is_copy || k->rows.n == 0) {
+        keep_done(k, 0);
+        return;
+    }
+    k->copy.owner = k;
+    k->n_copied = 0;
+    keep_copy_more(r, k);
+}
+
+/* Everything that came in this turn, with one sync. */
+static void records_on_flush(struct loop_task *t)
+{
+    struct records *r = CONTAINER_OF(t, struct records, flush);
+    struct records_keep *k = r->keeps;
+    int rv = r->news.n > 0 ? records_write(r, buf_slice(&r->news), k != NULL) : 0;
+
+    if (rv != 0) {
+        records_drop(buf_slice(&r->news));
+        r->gap_us = ((uint64_t)clock_wall_ms(clock_system()) + 1) * 1000;
+    }
+    buf_clear(&r->news);
+    r->keeps = NULL;
+    while (k != NULL) {
+        struct records_keep *next = k->next;
+        if (rv == 0) {
+            keep_written(r, k);
+        } else {
+            keep_done(k, rv);
+        }
+        k = next;
+    }
+    if (r->dirty && !r->closing && !timer_is_running(&r->sync)) {
+        timer_start(&r->sync, RECORDS_SYNC_MS);
+    }
+    records_copy_more(r);
+}
+
+void records_flush(struct records *r)
+{
+    records_on_flush(&r->flush);
+}
+
+static void records_on_keep(struct letter *l)
+{
+    struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
+    struct records *r = k->records;
+
+    if (k->is_block) {
+        keep_done(k, records_has_room(r, k->rows.n) ? records_write_block(r, buf_slice(&k->rows))
+                                                    : Q_ENOSPC);
+        return;
+    }
+    if (r->news.n + k->rows.n > RECORDS_NEWS_BYTES - RECORDS_WAITING_BYTES) {
+        records_drop(buf_slice(&k->rows));
+        keep_done(k, Q_ENOSPC);
+        return;
+    }
+    buf_add_slice(&r->news, buf_slice(&k->rows));
+    k->next = r->keeps;
+    r->keeps = k;
+    loop_at_turn_end(r->loop, &r->flush);
+}
+
+void records_keep(struct records *r, struct records_keep *k)
+{
+    k->records = r;
+    k->letter.deliver = records_on_keep;
+    mailbox_send(r->mailbox, &k->letter);
+}
+
+/* --- workers --- */
+
+struct records_letter {
+    struct letter letter;
+    struct records *records;
+    struct buf rows;
+    struct retention *rules;
+};
+
+static void records_on_add(struct letter *l)
+{
+    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records *r = m->records;
+
+    atomic_fetch_sub(&r->waiting_bytes, m->rows.n);
+    if (r->cfg.told != NULL) {
+        r->cfg.told(r->cfg.told_arg, buf_slice(&m->rows));
+    }
+    gather_add(r, buf_slice(&m->rows));
+    buf_deinit(&m->rows);
+    mem_free(m);
+}
+
+void records_add(struct records *r, struct buf *rows)
+{
+    struct records_letter *m;
+
+    if (atomic_load(&r->waiting_bytes) + rows->n > RECORDS_WAITING_BYTES) {
+        records_drop(buf_slice(rows));
+        buf_clear(rows);
+        return;
+    }
+    m = mem_zalloc(sizeof *m);
+    m->letter.deliver = records_on_add;
+    m->records = r;
+    m->rows = *rows;
+    buf_init(rows, rows->cap);
+    atomic_fetch_add(&r->waiting_bytes, m->rows.n);
+    mailbox_send(r->mailbox, &m->letter);
+}
+
+static void records_on_datasets(struct letter *l)
+{
+    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records *r = m->records;
+
+    buf_clear(&r->datasets);
+    buf_add_slice(&r->datasets, buf_slice(&m->rows));
+    r->datasets_ms = loop_now_ms(r->loop) + RECORDS_SURE_MS;
+    buf_deinit(&m->rows);
+    mem_free(m);
+}
+
+void records_datasets(struct records *r, struct slice names)
+{
+    struct records_letter *m = mem_zalloc(sizeof *m);
+
+    m->letter.deliver = records_on_datasets;
+    m->records = r;
+    buf_init(&m->rows, names.n + 1);
+    buf_add_slice(&m->rows, names);
+    mailbox_send(r->mailbox, &m->letter);
+}
+
+static void records_on_rules(struct letter *l)
+{
+    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records *r = m->records;
+
+    if (r->rules != NULL && r->rules->hash == m->rules->hash) {
+        retention_free(m->rules);
+    } else {
+        retention_free(r->rules);
+        r->rules = m->rules;
+        r->sweep_ms = 0;
+        timer_stop(&r->sweep);
+    }
+    mem_free(m);
+}
+
+void records_retain(struct records *r, struct retention *rules)
+{
+    struct records_letter *m = mem_zalloc(sizeof *m);
+
+    *m = (struct records_letter){.letter.deliver = records_on_rules, .records = r, .rules = rules};
+    mailbox_send(r->mailbox, &m->letter);
+}
+
+struct store *records_store(struct records *r)
+{
+    return r->store;
+}
+
+const struct retention *records_rules(const struct records *r)
+{
+    return r->rules;
+}
+
+/* --- life --- */
+
+static void *records_thread(void *arg)
+{
+    struct records *r = arg;
+
+    (void)pthread_setname_np(pthread_self(), "records");
+    if (r->cfg.archive != NULL) {
+        r->cfg.archive->start(r->cfg.archive, r, r->loop);
+    }
+    loop_run(r->loop);
+    loop_free(r->loop);
+    if (r->store != NULL) {
+        store_close(r->store);
+    }
+    mailbox_send(r->closed_to, r->closed);
+    return NULL;
+}
+
+struct records *records_start(const struct records_cfg *cfg)
+{
+    struct records *r = mem_zalloc(sizeof *r);
+
+    r->cfg = *cfg;
+    r->loop = loop_new(clock_system());
+    r->mailbox = mailbox_new(r->loop);
+    buf_init(&r->news, RECORDS_NEWS_BYTES);
+    buf_init(&r->copies, RECORDS_COPIES_BYTES);
+    buf_init(&r->blocks, RECORDS_COPIES_BYTES);
+    gather_init(r);
+    buf_init(&r->datasets, 64u << 20);
+    loop_task_init(&r->flush, records_on_flush);
+    timer_init(&r->sync, r->loop, records_on_sync);
+    timer_init(&r->expire, r->loop, records_on_expire);
+    timer_init(&r->sweep, r->loop, records_on_sweep);
+    timer_init(&r->again, r->loop, records_on_again);
+    timer_init(&r->retry, r->loop, records_on_retry);
+    records_open(r);
+    timer_start(&r->expire, RECORDS_EXPIRE_MS);
+    ASSERT(pthread_create(&r->thread, NULL, records_thread, r) == 0);
+    return r;
+}
+
+static void records_on_close(struct letter *l)
+{
+    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records *r = m->records;
+
+    gather_flush(r);
+    timer_stop(&r->sync);
+    timer_stop(&r->expire);
+    timer_stop(&r->again);
+    timer_stop(&r->sweep);
+    if (r->cfg.archive != NULL) {
+        r->cfg.archive->stop(r->cfg.archive);
+    }
+    if (timer_is_running(&r->retry)) {
+        timer_stop(&r->retry);
+        buf_deinit(&r->copy.rows);
+    }
+    r->closing = true;
+    mem_free(m);
+    records_maybe_end(r);
+}
+
+void records_close(struct records *r, struct letter *closed, struct mailbox *to)
+{
+    struct records_letter *m = mem_zalloc(sizeof *m);
+
+    r->closed = closed;
+    r->closed_to = to;
+    m->letter.deliver = records_on_close;
+    m->records = r;
+    mailbox_send(r->mailbox, &m->letter);
+}
+
+void records_free(struct records *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    (void)pthread_join(r->thread, NULL);
+    retention_free(r->rules);
+    buf_deinit(&r->news);
+    buf_deinit(&r->copies);
+    buf_deinit(&r->blocks);
+    buf_deinit(&r->gather.rows);
+    buf_deinit(&r->datasets);
+    mem_free(r);
+}

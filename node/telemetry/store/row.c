@@ -1,0 +1,461 @@
+#include "node/telemetry/store/row.h"
+
+#include <endian.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/money.h"
+
+#define VARINT_BYTES_MAX 10
+
+enum { /* How many there are. */
+#define X(tag, type, member) ROW_HAS_##member,
+#include "node/telemetry/store/row.def"
+#undef X
+       ROW_FIELDS
+};
+static const char *const row_kinds[] = {
+#define X(id, name) name,
+    ROW_KINDS(X)
+#undef X
+};
+
+const char *row_kind_text(uint64_t kind)
+{
+    return kind < ROW_KIND_N_ ? row_kinds[kind] : "span";
+}
+
+bool row_kind_parse(struct slice name, enum row_kind *ret)
+{
+    for (unsigned i = 0; i < ROW_KIND_N_; i++) {
+        if (slice_ieq(name, slice_str(row_kinds[i]))) {
+            *ret = (enum row_kind)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static inline char *put_varint(char *p, uint64_t v)
+{
+    for (; v >= 0x80; v >>= 7) {
+        *p++ = (char)(v | 0x80);
+    }
+    *p++ = (char)v;
+    return p;
+}
+
+bool row_varint(struct slice *s, uint64_t *ret)
+{
+    uint64_t v = 0;
+
+    for (size_t i = 0; i < s->n && i < VARINT_BYTES_MAX; i++) {
+        v |= (uint64_t)((uint8_t)s->p[i] & 0x7f) << (7 * i);
+        if (((uint8_t)s->p[i] & 0x80) == 0) {
+            *s = slice_of(s->p + i + 1, s->n - i - 1);
+            *ret = v;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Most have one byte. Times have eight, which are gathered without a loop. */
+static inline __attribute__((always_inline)) bool read_varint(struct slice *s, uint64_t *ret)
+{
+    uint64_t v = UINT64_MAX, ends;
+    size_t n = 1;
+
+    if (s->n > 0 && (uint8_t)s->p[0] < 0x80) {
+        v = (uint8_t)s->p[0];
+    } else {
+        if (s->n >= sizeof v) {
+            memcpy(&v, s->p, sizeof v);
+        }
+        v = le64toh(v);
+        ends = ~v & 0x8080808080808080u;
+        if (ends == 0) {
+            struct slice rest = *s; /* So that the caller's stays in registers. */
+            bool good = row_varint(&rest, ret);
+            *s = rest;
+            return good;
+        }
+        n += (size_t)__builtin_ctzll(ends) / 8;
+        v &= ends ^ (ends - 1);
+        v = (v & 0x007f007f007f007fu) | (v & 0x7f007f007f007f00u) >> 1;
+        v = (v & 0x00003fff00003fffu) | (v & 0x3fff00003fff0000u) >> 2;
+        v = (v & 0x000000000fffffffu) | (v & 0x0fffffff00000000u) >> 4;
+    }
+    *ret = v;
+    *s = slice_of(s->p + n, s->n - n);
+    return true;
+}
+
+/* --- writing: a field is tag * 2 + 1 and a text, or tag * 2 and a number --- */
+
+static inline char *put_TEXT(char *p, unsigned tag, struct slice v)
+{
+    if (v.n > 0) {
+        *p++ = (char)(tag << 1 | 1);
+        p = put_varint(p, v.n);
+        memcpy(p, v.p, v.n);
+        p += v.n;
+    }
+    return p;
+}
+
+static inline char *put_NUM(char *p, unsigned tag, uint64_t v)
+{
+    if (v > 0) {
+        *p++ = (char)(tag << 1);
+        p = put_varint(p, v);
+    }
+    return p;
+}
+
+/* Whole characters: a cut in the middle of one would be shown as damage. */
+static size_t row_cut(struct slice v)
+{
+    size_t n = ROW_TEXT_BYTES_MAX;
+
+    while (n > ROW_TEXT_BYTES_MAX - 4 && ((uint8_t)v.p[n] & 0xc0) == 0x80) {
+        n--;
+    }
+    return n;
+}
+
+static void row_bound(struct slice *v)
+{
+    v->n = v->n > ROW_TEXT_BYTES_MAX ? row_cut(*v) : v->n;
+}
+
+/* Every request has one made: the space is taken once, then fields are only put in. */
+static void row_put(struct buf *out, const struct row *r, size_t texts)
+{
+    char *begin = buf_reserve(out, 4 + texts + (size_t)ROW_FIELDS * (VARINT_BYTES_MAX + 1));
+    char *p;
+    size_t n;
+
+    if (begin == NULL) {
+        return;
+    }
+    p = begin + 4;
+#define X(tag, type, member) p = put_##type(p, tag, r->member);
+#include "node/telemetry/store/row.def"
+#undef X
+    n = (size_t)(p - begin) - 4;
+    for (unsigned i = 0; i < 4; i++) {
+        begin[i] = (char)(n >> (8 * i));
+    }
+    out->n += n + 4;
+}
+
+void row_add(struct buf *out, const struct row *r)
+{
+    size_t texts = 0, longest = 0;
+    struct row bounded;
+
+#define SUM_TEXT(member)  \
+    texts += r->member.n; \
+    longest = r->member.n > longest ? r->member.n : longest;
+#define SUM_NUM(member)
+#define X(tag, type, member) SUM_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    if (longest <= ROW_TEXT_BYTES_MAX) {
+        row_put(out, r, texts);
+        return;
+    }
+    bounded = *r;
+#define BOUND_TEXT(member) row_bound(&bounded.member);
+#define BOUND_NUM(member)
+#define X(tag, type, member) BOUND_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    bounded.flags |= ROW_CUT;
+    row_put(out, &bounded, texts);
+}
+
+bool row_is_long(const struct row *r)
+{
+    bool is = false;
+
+#define LONG_TEXT(member) is = is || r->member.n > ROW_TEXT_BYTES_MAX;
+#define LONG_NUM(member)
+#define X(tag, type, member) LONG_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    return is;
+}
+
+void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us)
+{
+    size_t room = (size_t)ROW_FIELDS * (VARINT_BYTES_MAX + 1);
+    char *p;
+
+#define ROOM_TEXT(member) room += r->member.n;
+#define ROOM_NUM(member)
+#define X(tag, type, member) ROOM_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    p = buf_reserve(out, room);
+    if (p == NULL) {
+        return;
+    }
+#define X(tag, type, member)                   \
+    if (ROW_HAS_##member == ROW_HAS_seen_us) { \
+        p = put_NUM(p, tag, seen_us);          \
+    } else if ((tags >> (tag)&1) != 0) {       \
+        p = put_##type(p, tag, r->member);     \
+    }
+#include "node/telemetry/store/row.def"
+#undef X
+    out->n = (size_t)(p - out->p);
+}
+
+/* --- reading --- */
+
+int row_next(struct slice *rows, struct slice *ret_row)
+{
+    uint32_t length = 0;
+    size_t n;
+
+    if (rows->n == 0) {
+        return 0;
+    }
+    if (rows->n >= sizeof length) {
+        memcpy(&length, rows->p, sizeof length);
+    }
+    n = le32toh(length);
+    if (rows->n < 4 || n > rows->n - 4 || n > (size_t)32 * ROW_TEXT_BYTES_MAX) {
+        return Q_EPROTO;
+    }
+    *ret_row = slice_of(rows->p + 4, n);
+    *rows = slice_of(rows->p + 4 + n, rows->n - 4 - n);
+    return 1;
+}
+
+bool row_numbers(struct slice *bytes, uint64_t *ret, size_t n)
+{
+    if (bytes->n < n * sizeof *ret) {
+        return false;
+    }
+    memcpy(ret, bytes->p, n * sizeof *ret);
+    for (size_t i = 0; i < n; i++) {
+        ret[i] = le64toh(ret[i]);
+    }
+    *bytes = slice_of(bytes->p + n * sizeof *ret, bytes->n - n * sizeof *ret);
+    return true;
+}
+
+static void row_set_text(struct row *r, unsigned tag, struct slice v)
+{
+#define SET_TEXT(tag, member) \
+    case tag:                 \
+        r->member = v;        \
+        break;
+#define SET_NUM(tag, member)
+    switch (tag) {
+#define X(tag, type, member) SET_##type(tag, member)
+#include "node/telemetry/store/row.def"
+#undef X
+    default:
+        break;
+    }
+#undef SET_TEXT
+#undef SET_NUM
+}
+
+static void row_set_num(struct row *r, unsigned tag, uint64_t v)
+{
+#define SET_NUM(tag, member) \
+    case tag:                \
+        r->member = v;       \
+        break;
+#define SET_TEXT(tag, member)
+    switch (tag) {
+#define X(tag, type, member) SET_##type(tag, member)
+#include "node/telemetry/store/row.def"
+#undef X
+    default:
+        break;
+    }
+}
+
+/* The field with @tag, if it comes next and is well formed. */
+static inline __attribute__((always_inline)) uint64_t take_NUM(struct slice *s, unsigned tag)
+{
+    struct slice rest;
+    uint64_t v = 0;
+
+    if (s->n > 1 && (uint8_t)s->p[0] == tag << 1) {
+        rest = slice_of(s->p + 1, s->n - 1);
+        *s = read_varint(&rest, &v) ? rest : *s;
+    }
+    return v;
+}
+
+static inline __attribute__((always_inline)) struct slice take_TEXT(struct slice *s, unsigned tag)
+{
+    struct slice v = SLICE("");
+
+    if (s->n > 1 && (uint8_t)s->p[0] == (tag << 1 | 1) && (uint8_t)s->p[1] < 0x80 &&
+        (uint8_t)s->p[1] <= s->n - 2) {
+        v = slice_of(s->p + 2, (uint8_t)s->p[1]);
+        *s = slice_of(v.p + v.n, s->n - 2 - v.n);
+    }
+    return v;
+}
+
+/* Fields are expected in the order in which they are written. From the first that is long, unknown
+ * or out of order on, they are looked up. */
+int row_read(struct slice bytes, struct row *ret)
+{
+#define X(tag, type, member) ret->member = take_##type(&bytes, tag);
+#include "node/telemetry/store/row.def"
+#undef X
+    while (bytes.n > 0) {
+        unsigned field = (uint8_t)bytes.p[0];
+        uint64_t v;
+        bytes = slice_of(bytes.p + 1, bytes.n - 1);
+        if (!read_varint(&bytes, &v) || ((field & 1) != 0 && v > bytes.n)) {
+            return Q_EPROTO;
+        }
+        if ((field & 1) == 0) {
+            row_set_num(ret, field >> 1, v);
+            continue;
+        }
+        row_set_text(ret, field >> 1, slice_of(bytes.p, (size_t)v));
+        bytes = slice_of(bytes.p + v, bytes.n - (size_t)v);
+    }
+    return 0;
+}
+
+bool row_may_be(struct slice bytes, struct slice id)
+{
+    struct slice own = take_TEXT(&bytes, 1);
+
+    return own.n == 0 || (own.n == id.n && own.p[own.n - 1] == id.p[id.n - 1] && slice_eq(own, id));
+}
+
+void row_fill(struct row *r, const struct row *before)
+{
+#define FILL_TEXT(member)    r->member = r->member.n > 0 ? r->member : before->member;
+#define FILL_NUM(member)     r->member = r->member > 0 ? r->member : before->member;
+#define X(tag, type, member) FILL_##type(member)
+#include "node/telemetry/store/row.def"
+#undef X
+    if (r->total_us == 0 && r->at_us > 0 && r->end_us > r->at_us) {
+        r->total_us = r->end_us - r->at_us;
+    }
+}
+
+int row_order(uint64_t a_us, struct slice a_id, uint64_t b_us, struct slice b_id)
+{
+    return a_us != b_us ? (a_us > b_us ? -1 : 1) : slice_cmp(b_id, a_id);
+}
+
+/* --- as JSON: the members that a request's record has always had, then the rest where known --- */
+
+static void row_json_text(struct jsonw *w, const char *key, struct slice v)
+{
+    if (v.n > 0) {
+        jsonw_kslice(w, key, v);
+    }
+}
+
+/* What was JSON when it came; a cut one is shown as text. */
+static void row_json_raw(struct jsonw *w, const char *key, struct slice v)
+{
+    yyjson_doc *doc;
+
+    if (v.n == 0) {
+        return;
+    }
+    jsonw_key(w, key);
+    if ((v.p[0] == '{' || v.p[0] == '[') && json_parse_raw_numbers(v, &doc, NULL) == 0) {
+        yyjson_doc_free(doc);
+        jsonw_raw(w, v);
+    } else {
+        jsonw_slice(w, v);
+    }
+}
+
+void row_json_time(struct jsonw *w, const char *key, uint64_t at_us)
+{
+    char text[64];
+    struct civil c;
+
+    civil_from_ms((int64_t)(at_us / 1000), &c);
+    (void)snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d.%06u+00:00", c.year, c.month,
+                   c.day, c.hour, c.minute, c.second, (unsigned)(at_us % 1000000));
+    jsonw_kstr(w, key, text);
+}
+
+static void row_json_who(struct jsonw *w, const struct row *r)
+{
+    char at[CIVIL_TEXT_BYTES];
+
+    civil_text((int64_t)(r->at_us / 1000), at);
+    jsonw_kslice(w, "id", r->id);
+    jsonw_kstr(w, "kind", row_kind_text(r->kind));
+    jsonw_kstr(w, "at", at);
+    jsonw_ku64(w, "at_us", r->at_us);
+    jsonw_ku64(w, "seen_us", r->seen_us);
+    jsonw_kslice(w, "key", r->key);
+    jsonw_kslice(w, "team", r->team);
+    row_json_text(w, "node", r->node);
+    row_json_text(w, "source", r->source);
+    row_json_text(w, "trace", r->trace);
+    row_json_text(w, "parent", r->parent);
+    row_json_text(w, "name", r->name);
+    row_json_text(w, "user", r->user);
+    row_json_text(w, "session", r->session);
+    row_json_text(w, "trace_name", r->trace_name);
+    row_json_text(w, "prompt", r->prompt);
+    if (r->prompt_version > 0) {
+        jsonw_ku64(w, "prompt_version", r->prompt_version);
+    }
+    row_json_text(w, "environment", r->environment);
+    row_json_text(w, "release", r->release);
+    row_json_text(w, "project", r->project);
+    row_json_text(w, "dataset", r->dataset);
+    row_json_text(w, "ran", r->ran);
+}
+
+void row_json(struct jsonw *w, const struct row *r, bool content)
+{
+    char cost[AMOUNT_TEXT_BYTES];
+
+    jsonw_obj(w);
+    row_json_who(w, r);
+    jsonw_kslice(w, "model_asked", r->model_asked);
+    jsonw_kslice(w, "provider", r->provider);
+    jsonw_kslice(w, "model", r->model);
+    jsonw_ku64(w, "status", r->status);
+    jsonw_kslice(w, "code", r->code);
+    row_json_text(w, "chosen", r->chosen);
+    jsonw_kslice(w, "why", r->why);
+    jsonw_ku64(w, "attempts", r->attempts);
+    jsonw_kbool(w, "stream", (r->flags & ROW_STREAM) != 0);
+    jsonw_kbool(w, "client_left", (r->flags & ROW_CLIENT_LEFT) != 0);
+    jsonw_ku64(w, "input_tokens", r->input_tokens);
+    jsonw_ku64(w, "output_tokens", r->output_tokens);
+    jsonw_ku64(w, "cached_tokens", r->cached_tokens);
+    jsonw_kstr(w, "cost_usd", amount_text((i128)r->cost_pusd, 12, cost));
+    jsonw_ku64(w, "total_us", r->total_us);
+    jsonw_ku64(w, "first_byte_us", r->first_byte_us);
+    jsonw_ku64(w, "overhead_us", r->overhead_us);
+    row_json_raw(w, "tags", r->tags);
+    row_json_raw(w, "metadata", r->meta);
+    if ((r->flags & ROW_CUT) != 0) {
+        jsonw_kbool(w, "cut", true);
+    }
+    if (content) {
+        row_json_raw(w, "input", r->input);
+        row_json_raw(w, "output", r->output);
+    }
+    jsonw_obj_end(w);
+}

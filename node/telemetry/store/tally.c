@@ -1,0 +1,257 @@
+#include "node/telemetry/store/tally.h"
+
+#include <pthread.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/money.h"
+#include "base/strmap.h"
+#include "node/telemetry/store/row.h"
+
+#define TALLY_KEY_BYTES   2048
+#define TALLY_VALUE_BYTES 200 /* Of a name; each may take two. */
+#define TALLY_BUCKETS     12
+
+struct tally_sum {
+    uint64_t requests, input, output;
+    i128 cost_pusd;
+};
+struct tally_times {
+    uint64_t buckets[TALLY_BUCKETS + 1], n, sum_us;
+};
+enum { TALLY_TOTAL, TALLY_FIRST, TALLY_OVERHEAD, TALLY_KINDS };
+struct tally {
+    pthread_mutex_t lock;
+    struct strmap sums;   /* Its key is the text of the labels. */
+    struct strmap models; /* struct tally_times[TALLY_KINDS] */
+};
+static const struct {
+    const char *name, *help;
+    const char *le[TALLY_BUCKETS]; /* Seconds, */
+    uint64_t us[TALLY_BUCKETS];    /* and microseconds. */
+} tally_kinds[TALLY_KINDS] = {
+    {"request_seconds",
+     "From a request's head to the end of its answer.",
+     {"0.1", "0.25", "0.5", "1", "2.5", "5", "10", "20", "40", "80", "160", "320"},
+     {100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000, 20000000, 40000000, 80000000,
+      160000000, 320000000}},
+    {"first_byte_seconds",
+     "Until the first piece of an answer.",
+     {"0.05", "0.1", "0.2", "0.4", "0.8", "1.5", "3", "6", "12", "25", "50", "100"},
+     {50000, 100000, 200000, 400000, 800000, 1500000, 3000000, 6000000, 12000000, 25000000,
+      50000000, 100000000}},
+    {"overhead_seconds",
+     "What the gateway itself took of that.",
+     {"0.0001", "0.00025", "0.0005", "0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1",
+      "0.5", "1"},
+     {100, 250, 500, 1000, 2500, 5000, 10000, 25000, 50000, 100000, 500000, 1000000}},
+};
+
+struct tally *tally_new(void)
+{
+    struct tally *t = mem_zalloc(sizeof *t);
+
+    (void)pthread_mutex_init(&t->lock, NULL);
+    strmap_init(&t->sums);
+    strmap_init(&t->models);
+    return t;
+}
+
+static void tally_free_map(struct strmap *m)
+{
+    struct strmap_entry *e;
+
+    for (size_t at = 0; (e = strmap_next(m, &at)) != NULL;) {
+        mem_free(e->value);
+    }
+    strmap_deinit(m);
+}
+
+void tally_free(struct tally *t)
+{
+    if (t != NULL) {
+        tally_free_map(&t->sums);
+        tally_free_map(&t->models);
+        (void)pthread_mutex_destroy(&t->lock);
+        mem_free(t);
+    }
+}
+
+/* --- counting --- */
+
+/* @name: `provider="`, and a comma before it unless it is the first. */
+static void tally_label(struct buf *b, struct slice name, struct slice v)
+{
+    size_t from = 0;
+
+    v.n = v.n < TALLY_VALUE_BYTES ? v.n : TALLY_VALUE_BYTES;
+    buf_add_slice(b, name);
+    for (size_t i = 0; i < v.n; i++) {
+        if (v.p[i] == '\n' || v.p[i] == '"' || v.p[i] == '\\') {
+            buf_add(b, v.p + from, i - from);
+            buf_add(b, v.p[i] == '\n' ? "\\n" : v.p[i] == '"' ? "\\\"" : "\\\\", 2);
+            from = i + 1;
+        }
+    }
+    buf_add(b, v.p + from, v.n - from);
+    buf_add_u8(b, '"');
+}
+
+static void *tally_of(struct strmap *m, struct slice key, const char *other, size_t max,
+                      size_t bytes)
+{
+    void *v = strmap_get(m, key);
+
+    if (v == NULL && m->n_live >= max) {
+        key = slice_str(other);
+        v = strmap_get(m, key);
+    }
+    if (v == NULL) {
+        v = mem_zalloc(bytes);
+        (void)strmap_put(m, key, v);
+    }
+    return v;
+}
+
+static void tally_time(struct tally_times *t, unsigned kind, uint64_t us)
+{
+    size_t i = 0;
+
+    while (i < TALLY_BUCKETS && us > tally_kinds[kind].us[i]) {
+        i++;
+    }
+    t->buckets[i]++;
+    t->n++;
+    t->sum_us += us;
+}
+
+/* Where a row is counted. */
+struct tally_at {
+    struct row of;
+    struct tally_times *times;
+    struct tally_sum *sum;
+};
+
+static void tally_find(struct tally *t, const struct row *r, struct buf *key, struct tally_at *at)
+{
+    char status[SLICE_U64_BYTES];
+
+    buf_clear(key);
+    tally_label(key, SLICE("provider=\""), r->provider);
+    tally_label(key, SLICE(",model=\""), r->model);
+    at->times = tally_of(&t->models, buf_slice(key), "provider=\"other\",model=\"other\"",
+                         TALLY_MODELS_MAX, TALLY_KINDS * sizeof *at->times);
+    tally_label(key, SLICE(",team=\""), r->team);
+    tally_label(key, SLICE(",status=\""), slice_u64(r->status, status));
+    at->sum = tally_of(&t->sums, buf_slice(key),
+                       "provider=\"other\",model=\"other\",team=\"other\",status=\"other\"",
+                       TALLY_SERIES_MAX, sizeof *at->sum);
+    at->of = *r;
+}
+
+/* Most are counted where the one before was. */
+static bool tally_is_at(const struct tally_at *at, const struct row *r)
+{
+    return at->sum != NULL && at->of.status == r->status && slice_eq(at->of.model, r->model) &&
+           slice_eq(at->of.provider, r->provider) && slice_eq(at->of.team, r->team);
+}
+
+static void tally_row(const struct row *r, const struct tally_at *at)
+{
+    at->sum->requests++;
+    at->sum->input += r->input_tokens;
+    at->sum->output += r->output_tokens;
+    at->sum->cost_pusd += (i128)r->cost_pusd;
+    if (r->provider.n > 0) {
+        tally_time(&at->times[TALLY_TOTAL], TALLY_TOTAL, r->total_us);
+        tally_time(&at->times[TALLY_OVERHEAD], TALLY_OVERHEAD, r->overhead_us);
+    }
+    if (r->first_byte_us > 0) {
+        tally_time(&at->times[TALLY_FIRST], TALLY_FIRST, r->first_byte_us);
+    }
+}
+
+void tally_add(struct tally *t, struct slice rows)
+{
+    struct tally_at at = {.sum = NULL};
+    struct slice bytes;
+    struct buf key;
+    struct row r;
+
+    buf_init(&key, TALLY_KEY_BYTES);
+    (void)pthread_mutex_lock(&t->lock);
+    while (row_next(&rows, &bytes) == 1) {
+        if (row_read(bytes, &r) != 0 || r.kind != ROW_REQUEST) {
+            continue;
+        }
+        if (!tally_is_at(&at, &r)) {
+            tally_find(t, &r, &key, &at);
+        }
+        tally_row(&r, &at);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+    buf_deinit(&key);
+}
+
+/* --- telling --- */
+
+static void tally_head(struct buf *out, const char *name, const char *type, const char *help)
+{
+    buf_printf(out, "# HELP quorate_%s %s\n# TYPE quorate_%s %s\n", name, help, name, type);
+}
+
+static void tally_print_sums(struct tally *t, struct buf *out, unsigned what)
+{
+    static const char *const heads[][2] = {
+        {"model_requests_total", "Requests by provider, model, team and status."},
+        {"model_input_tokens_total", "Tokens of what was asked."},
+        {"model_output_tokens_total", "Tokens of what was answered."},
+        {"model_cost_usd_total", "What it cost."}};
+    char text[AMOUNT_TEXT_BYTES];
+    struct strmap_entry *e;
+
+    tally_head(out, heads[what][0], "counter", heads[what][1]);
+    for (size_t at = 0; (e = strmap_next(&t->sums, &at)) != NULL;) {
+        const struct tally_sum *s = e->value;
+        const i128 v[] = {s->requests, s->input, s->output, s->cost_pusd};
+        buf_printf(out, "quorate_%s{%.*s} %s\n", heads[what][0], (int)e->key_n, e->key,
+                   amount_text(v[what], what == 3 ? 12 : 0, text));
+    }
+}
+
+static void tally_print_times(struct tally *t, struct buf *out, unsigned kind)
+{
+    const char *name = tally_kinds[kind].name;
+    struct strmap_entry *e;
+
+    tally_head(out, name, "histogram", tally_kinds[kind].help);
+    for (size_t at = 0; (e = strmap_next(&t->models, &at)) != NULL;) {
+        const struct tally_times *v = &((const struct tally_times *)e->value)[kind];
+        char text[AMOUNT_TEXT_BYTES];
+        uint64_t n = 0;
+        if (v->n == 0) {
+            continue;
+        }
+        for (size_t i = 0; i <= TALLY_BUCKETS; i++) {
+            n += v->buckets[i];
+            buf_printf(out, "quorate_%s_bucket{%.*s,le=\"%s\"} %llu\n", name, (int)e->key_n, e->key,
+                       i < TALLY_BUCKETS ? tally_kinds[kind].le[i] : "+Inf", (unsigned long long)n);
+        }
+        buf_printf(out, "quorate_%s_sum{%.*s} %s\nquorate_%s_count{%.*s} %llu\n", name,
+                   (int)e->key_n, e->key, amount_text((i128)v->sum_us, 6, text), name,
+                   (int)e->key_n, e->key, (unsigned long long)v->n);
+    }
+}
+
+void tally_print(struct tally *t, struct buf *out)
+{
+    (void)pthread_mutex_lock(&t->lock);
+    for (unsigned i = 0; i < 4; i++) {
+        tally_print_sums(t, out, i);
+    }
+    for (unsigned i = 0; i < TALLY_KINDS; i++) {
+        tally_print_times(t, out, i);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+}

@@ -1,1 +1,0 @@
-q_test(login_jwt SOURCES test_jwt.c LINKS node_login)

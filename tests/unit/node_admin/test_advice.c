@@ -1,0 +1,122 @@
+/* What apply and diff warn of: named by cause, with all that is missing at once. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "node/admin/api/advice.h"
+#include "node/gov/view/view_builder.h"
+#include "tests/unit/raft_state/kit.h"
+
+#define OPENAI "{\"dialect\":\"openai\",\"base_url\":\"https://api.openai.com/v1\""
+
+/* What is said after (kind, name) was changed; "": nothing. */
+static void advises(struct kit *k, enum kind kind, const char *name, const char *text)
+{
+    const struct cmd_resource_op op = {.kind = kind, .name = slice_str(name)};
+    const struct view_secrets secrets = {NULL, NULL};
+    struct jsonw w;
+    struct buf out;
+
+    buf_init(&out, 65536);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    advice_write(k->f, &op, 1, &secrets, &w);
+    jsonw_obj_end(&w);
+    if (text[0] == 0 ? !slice_eq(buf_slice(&out), SLICE("{\"warnings\":[]}"))
+                     : slice_search(buf_slice(&out), slice_str(text)) == out.n) {
+        fail_msg("%.*s, not %s", SLICE_FMT(buf_slice(&out)), text);
+    }
+    buf_deinit(&out);
+}
+
+static void put(struct kit *k, enum kind kind, const char *name, const char *spec)
+{
+    assert_int_equal(kit_put(k, kind, name, spec), 0);
+}
+
+static void test_a_target_that_cannot_be_asked(void **state)
+{
+    struct kit k;
+
+    (void)state;
+    kit_start(&k);
+    put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"HF_TOKEN\"}}");
+    advises(&k, KIND_PROVIDER, "o",
+            "\"the provider o cannot be asked: its api_key.env is outside what this node allows: "
+            "names that end in _API_KEY");
+    put(&k, KIND_PROVIDER, "o", OPENAI "}");
+    put(&k, KIND_ROUTE, "r", "{\"targets\":[{\"provider\":\"o\",\"model\":\"gpt-4o-mni\"}]}");
+    advises(&k, KIND_ROUTE, "r", "route r: the provider o cannot be asked: it has no api_key");
+    put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"HOME\"}}");
+    advises(&k, KIND_PROVIDER, "o", "its api_key.env is outside what this node allows");
+    assert_int_equal(setenv("QUORATE_SECRET_HERE", "x", 1), 0);
+    put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"QUORATE_SECRET_HERE\"}}");
+    advises(&k, KIND_ROUTE, "r", "o/gpt-4o-mni has no price and counts as 0 USD");
+    advises(&k, KIND_ROUTE, "r", "Or is gpt-4o-mini meant?");
+    put(&k, KIND_ROUTE, "r",
+        "{\"targets\":[{\"provider\":\"o\",\"model\":\"gpt-4o-mini\"},"
+        "{\"provider\":\"sim\",\"model\":\"echo\"}]}");
+    advises(&k, KIND_ROUTE, "r", "");
+    kit_finish(&k);
+}
+
+static void test_all_that_a_model_lacks_at_once(void **state)
+{
+    struct kit k;
+
+    (void)state;
+    kit_start(&k);
+    put(&k, KIND_BUDGET, "month",
+        "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":5,\"window\":{\"every\":\"month\"}"
+        "}");
+    put(&k, KIND_PROVIDER, "own",
+        "{\"dialect\":\"openai\",\"base_url\":\"https://api.openai.com:444/v1\","
+        "\"headers\":{\"authorization\":\"x\"}}");
+    put(&k, KIND_MODEL, "own/llama", "{\"input_usd_per_mtok\":0,\"output_usd_per_mtok\":0}");
+    advises(&k, KIND_MODEL, "own/llama",
+            "own/llama cannot be used under the hard budget month: give max_output_tokens, "
+            "reasoning_bounded: true in a resource of kind model, name own/llama");
+    put(&k, KIND_MODEL, "own/llama",
+        "{\"input_usd_per_mtok\":0,\"output_usd_per_mtok\":0,\"max_output_tokens\":9,"
+        "\"reasoning_bounded\":true}");
+    advises(&k, KIND_MODEL, "own/llama", "");
+    /* A server of one's own, of which nothing is said yet. */
+    put(&k, KIND_PROVIDER, "near",
+        "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:1/v1\"}");
+    advises(&k, KIND_PROVIDER, "near",
+            "near/MODEL cannot be used under the hard budget month: give input_usd_per_mtok, "
+            "output_usd_per_mtok, max_output_tokens in a resource of kind model, name near/MODEL");
+    kit_finish(&k);
+}
+
+static void test_models_that_checks_and_caches_ask(void **state)
+{
+    struct kit k;
+
+    (void)state;
+    kit_start(&k);
+    put(&k, KIND_ROUTE, "r",
+        "{\"targets\":[{\"provider\":\"sim\",\"model\":\"echo\"}],\"cache\":{\"similar\":"
+        "{\"embeddings\":\"gone/e\",\"min_similarity\":0.9,\"verify\":\"lost\"}}}");
+    advises(&k, KIND_ROUTE, "r", "route r: there is no model gone/e");
+    advises(&k, KIND_ROUTE, "r", "route r: there is no model lost");
+    put(&k, KIND_GUARDRAIL, "g",
+        "{\"checks\":[{\"type\":\"webhook\",\"format\":\"openai\",\"provider\":\"sim\","
+        "\"model\":\"omni-moderation-latest\"}]}");
+    advises(&k, KIND_GUARDRAIL, "g", "");
+    kit_finish(&k);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_target_that_cannot_be_asked),
+        cmocka_unit_test(test_all_that_a_model_lacks_at_once),
+        cmocka_unit_test(test_models_that_checks_and_caches_ask),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

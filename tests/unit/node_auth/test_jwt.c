@@ -1,0 +1,127 @@
+/* A token of the standard itself (RFC 7515, A.3), and all that is wrong with others. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/crypto.h"
+#include "node/auth/jwt.h"
+
+#define KEY                                                                                        \
+    "{\"keys\":[{\"kty\":\"oct\",\"k\":\"AAAA\"},{\"kty\":\"EC\",\"crv\":\"P-256\",\"kid\":\"a\"," \
+    "\"x\":\"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU\","                                       \
+    "\"y\":\"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0\"}]}"
+#define TOKEN                                                                                 \
+    "eyJhbGciOiJFUzI1NiJ9.eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFt"   \
+    "cGxlLmNvbS9pc19yb290Ijp0cnVlfQ.DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djx" \
+    "La8ISlSApmWQxfKTUJqPP3-Kg6NU1Q"
+
+static bool is_signed(const char *token, const struct jwks *keys)
+{
+    struct errmsg err = {{0}};
+    struct arena a;
+    struct jwt t;
+    bool good;
+
+    arena_init(&a, NULL);
+    good = jwt_parse(slice_str(token), &a, &t, &err) == 0 &&
+           sign_verify(jwks_find(keys, t.kid), t.alg, t.text, t.signature);
+    jwt_deinit(&t);
+    arena_deinit(&a);
+    return good;
+}
+
+static void test_signature(void **state)
+{
+    char text[] = TOKEN;
+    struct jwks keys;
+
+    (void)state;
+    assert_int_equal(jwks_parse(SLICE(KEY), &keys), 0);
+    assert_int_equal(keys.n, 1); /* The other is a secret: nobody may sign with what we know. */
+    assert_non_null(jwks_find(&keys, SLICE("a")));
+    assert_null(jwks_find(&keys, SLICE("b")));
+    assert_true(is_signed(text, &keys));
+    for (size_t i = 0; i < strlen(text); i++) { /* Any other letter, anywhere. */
+        char was = text[i];
+        text[i] = was == 'A' ? 'B' : 'A';
+        assert_false(is_signed(text, &keys));
+        text[i] = was;
+    }
+    jwks_deinit(&keys);
+}
+
+/* What @claims are worth at the time 1000 to "me", who trusts "you". */
+static const char *worth(const char *claims)
+{
+    static const struct jwt_wanted wanted = {.issuer = "you", .audience = "me", .now_s = 1000};
+    static struct errmsg err;
+    struct jwt t = {.claims = NULL};
+
+    err.text[0] = 0;
+    assert_int_equal(json_parse(slice_str(claims), &t.claims, NULL), 0);
+    (void)jwt_check(&t, &wanted, &err);
+    jwt_deinit(&t);
+    return err.text;
+}
+
+static void test_claims(void **state)
+{
+    (void)state;
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":1001}"), "");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":[\"x\",\"me\"],\"exp\":941,\"iat\":1060}"),
+                        "");
+    assert_string_equal(worth("{\"iss\":\"yo\",\"aud\":\"me\",\"exp\":1001}"),
+                        "it is of another issuer");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"them\",\"exp\":1001}"),
+                        "it was made for another program");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"azp\":\"them\",\"exp\":1001}"),
+                        "it was made for another program");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":940}"), "it has expired");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\"}"), "it has expired");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":\"1001\"}"),
+                        "it has expired");
+    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":2000,\"nbf\":1061}"),
+                        "it is from the future: look at the clocks");
+}
+
+static void test_form(void **state)
+{
+    static const char *const bad[] = {
+        "",
+        ".",
+        "..",
+        "a.b",
+        "e30.e30.",
+        "eyJhbGciOiJub25lIn0.e30.",                        /* none */
+        "eyJhbGciOiJIUzI1NiJ9.e30.AAAA",                   /* HS256 */
+        "eyJhbGciOiJFUzI1NiIsImNyaXQiOlsiYSJdfQ.e30.AAAA", /* crit */
+        "eyJhbGciOiJFUzI1NiJ9.W10.AAAA",
+        "eyJhbGciOiJFUzI1NiJ9.e30=.AAAA",
+        "eyJhbGciOiJFUzI1NiJ9.e30.AA+A",
+        "eyJhbGciOiJFUzI1NiJ9.e30.AAAA.AAAA",
+    };
+    struct errmsg err = {{0}};
+    struct arena a;
+    struct jwt t;
+
+    (void)state;
+    arena_init(&a, NULL);
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        err.text[0] = 0;
+        assert_int_equal(jwt_parse(slice_str(bad[i]), &a, &t, &err), Q_EINVAL);
+        assert_true(err.text[0] != 0);
+    }
+    arena_deinit(&a);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_signature),
+                                       cmocka_unit_test(test_claims), cmocka_unit_test(test_form)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

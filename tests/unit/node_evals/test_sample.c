@@ -1,0 +1,99 @@
+/* Answers of every dialect, and of judges, are understood; texts stay texts in requests. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "base/rng.h"
+#include "node/telemetry/evals/sample.h"
+
+static struct arena arena;
+
+static void test_answers(void **state)
+{
+    static const char *const answers[] = {
+        "plain",
+        "{\"choices\":[{\"message\":{\"content\":\"plain\"}}]}",
+        "{\"role\":\"assistant\",\"content\":[{\"thinking\":\"hm\"},{\"text\":\"plain\"}]}",
+        "{\"candidates\":[{\"content\":{\"parts\":[{\"text\":\"plain\"}]}}]}",
+        "{\"text\":{},\"usage\":{},\"output\":[{\"content\":[{\"text\":\"plain\"}]}]}",
+        "\"plain\"",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(answers); i++) {
+        assert_string_equal(arena_strdup(&arena, sample_answer(&arena, slice_str(answers[i]))),
+                            "plain");
+    }
+    assert_true(slice_eq(sample_question(&arena, SLICE("{\"model\":\"m\",\"input\":\"well?\"}")),
+                         SLICE("well?")));
+}
+
+static void test_scores(void **state)
+{
+    static const char *const said[][2] = {
+        {"```json\n{\"score\": 0.50, \"reason\": \"r\"}\n```", "0.5"},
+        {"-2\nbecause", "-2"},
+        {"Yes.", "1"},
+        {"**0.8**", "0.8"},
+        {"**Score:** 0.8\r\nfine", "0.8"},
+        {"\"yes\"", "1"},
+        {"{\"Score\": 1}", "1"},
+        {"<think>\n{hm}\n</think>\n0.7", "0.7"},
+        {"<think>\ncut short", ""},
+        {"Reasoning:\nfine", ""},
+        {"{\"score\": false}", "0"},
+        {"{\"label\": \"very rude\"}", "very rude"},
+        {"I cannot judge that", ""},
+        {"{\"grade\":1}", ""},
+        {"{\"score\": [1]}", ""},
+        {"", ""},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(said); i++) {
+        struct row score = {.output = SLICE("")};
+
+        assert_int_equal(sample_score(&arena, slice_str(said[i][0]), &score), said[i][1][0] != 0);
+        assert_string_equal(arena_strdup(&arena, score.output), said[i][1]);
+    }
+}
+
+/* The question of the request for an item is the item's text, whatever it holds. */
+static void test_round_trip(void **state)
+{
+    struct rng g;
+    char text[40];
+
+    (void)state;
+    rng_init_seed(&g, 18);
+    for (int round = 0; round < 1000; round++) {
+        struct slice item = slice_of(text, 1 + rng_below(&g, sizeof text));
+        struct sample_request r;
+
+        for (size_t i = 0; i < item.n; i++) {
+            text[i] = (char)rng_below(&g, 128);
+        }
+        r = sample_run(&arena, (struct sample_target){.model = SLICE("m")},
+                       sample_quote(&arena, item));
+        assert_true(slice_eq(sample_question(&arena, r.body), item));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_scores),
+        cmocka_unit_test(test_round_trip),
+    };
+    int failed;
+
+    arena_init(&arena, NULL);
+    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_deinit(&arena);
+    return failed;
+}

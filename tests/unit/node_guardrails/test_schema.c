@@ -1,0 +1,188 @@
+/* What a JSON Schema allows, and which ones are refused because they would not be held. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "node/policy/guardrails/schema.h"
+
+static struct schema *make(const char *text)
+{
+    struct schema *s = NULL;
+    struct errmsg err = {{0}};
+
+    if (schema_new(slice_str(text), &s, &err) != 0) {
+        fail_msg("%s: %s", text, err.text);
+    }
+    return s;
+}
+
+static void test_words(void **state)
+{
+    static const struct {
+        const char *schema, *good[6], *bad[8];
+    } cases[] = {
+        {"{\"pattern\":\"^.{3}$\"}",
+         {"\"\xc3\xa4\xc3\xb6\xc3\xbc\"", "7"},
+         {"\"ab\"", "\"abcd\"", "\"abc\\n\""}},
+        {"{\"pattern\":\"b\\\\d+\"}", {"\"ab12c\""}, {"\"b\"", "\"\""}},
+        {"{\"uniqueItems\":true}",
+         {"[]", "[1,2]", "[{\"a\":1},{\"a\":2}]", "[0,false,null,\"\"]", "[[1],[[1]]]"},
+         {"[1,1.0]", "[\"a\",\"b\",\"a\"]", "[{\"a\":1,\"b\":[2]},{\"b\":[2.0],\"a\":1}]",
+          "[0,-0.0]"}},
+        {"{\"enum\":[1,\"a\"]}", {"1", "1.0", "\"a\""}, {"2", "\"1\""}},
+        {"{\"const\":{\"a\":1,\"b\":2}}",
+         {"{\"b\":2.0,\"a\":1}"},
+         {"{\"a\":1}", "{\"a\":1,\"c\":2}"}},
+        {"{\"multipleOf\":0.1}", {"0.3", "7", "-1.1"}, {"0.35"}},
+        {"{\"minProperties\":1,\"maxProperties\":2}",
+         {"{\"a\":1}", "3"},
+         {"{}", "{\"a\":1,\"b\":1,\"c\":1}"}},
+        {"{\"format\":\"date\"}",
+         {"\"2024-02-29\"", "5"},
+         {"\"2023-02-29\"", "\"2024-13-01\"", "\"2024-2-9\"", "\"2024-02-290\""}},
+        {"{\"format\":\"date-time\"}",
+         {"\"2024-02-29T23:59:60Z\"", "\"1999-12-31t00:00:00.125+14:00\""},
+         {"\"2024-02-29\"", "\"2024-02-29 10:00:00Z\"", "\"2024-02-29T10:00:00\"",
+          "\"2024-02-29T24:00:00Z\""}},
+        {"{\"format\":\"time\"}",
+         {"\"10:00:00Z\"", "\"10:00:00-05:30\""},
+         {"\"10:00\"", "\"10:00:00.Z\""}},
+        {"{\"format\":\"duration\"}",
+         {"\"P1Y2M3DT4H5M6S\"", "\"PT36H\"", "\"P2W\""},
+         {"\"P\"", "\"PT\"", "\"P1D2Y\"", "\"1D\"", "\"P1DT\"", "\"P1S\"", "\"PT1HT1M\""}},
+        {"{\"format\":\"email\"}",
+         {"\"a.b+c@mail.example.org\"", "\"x@localhost\""},
+         {"\"a@\"", "\"@b\"", "\"a b@c.d\"", "\"a..b@c.d\"", "\"a@-c.d\"", "\"a\""}},
+        {"{\"format\":\"hostname\"}",
+         {"\"a-1.example\""},
+         {"\"\"", "\"a..b\"", "\"-a\"", "\"a-.b\"", "\"a_b\"", "\"a.\""}},
+        {"{\"format\":\"ipv4\"}", {"\"192.0.2.1\""}, {"\"192.0.2\"", "\"192.0.2.256\"", "\"::1\""}},
+        {"{\"format\":\"ipv6\"}",
+         {"\"2001:db8::1\"", "\"::\""},
+         {"\"192.0.2.1\"", "\"2001::db8::1\""}},
+        {"{\"format\":\"uri\"}",
+         {"\"https://a.example/b?c=%20#d\"", "\"urn:x:y\""},
+         {"\"/a\"", "\"a b:c\"", "\"http://a b\"", "\"x:%2\""}},
+        {"{\"format\":\"uuid\"}",
+         {"\"123e4567-e89b-12d3-a456-426614174000\""},
+         {"\"123e4567e89b12d3a456426614174000\"", "\"\""}},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct schema *s = make(cases[i].schema);
+        for (size_t k = 0; k < ARRAY_LEN(cases[i].good) && cases[i].good[k] != NULL; k++) {
+            if (!schema_allows(s, slice_str(cases[i].good[k]))) {
+                fail_msg("%s does not allow %s", cases[i].schema, cases[i].good[k]);
+            }
+        }
+        for (size_t k = 0; k < ARRAY_LEN(cases[i].bad) && cases[i].bad[k] != NULL; k++) {
+            if (schema_allows(s, slice_str(cases[i].bad[k]))) {
+                fail_msg("%s allows %s", cases[i].schema, cases[i].bad[k]);
+            }
+        }
+        schema_free(s);
+    }
+}
+
+static void test_what_would_not_be_held(void **state)
+{
+    static const struct {
+        const char *schema, *why;
+    } cases[] = {
+        {"{\"properties\":{\"a\":{\"if\":{}}}}", "properties: a: if is not enforced here"},
+        {"{\"anyOf\":[{},{\"format\":\"phone\"}]}", "anyOf: 1: format: expected date-time, "},
+        {"{\"pattern\":\"a(\"}", "pattern: "},
+        {"{\"pattern\":5}", "pattern: expected a pattern"},
+        {"{\"type\":\"strin\"}", "type: expected object, "},
+        {"{\"type\":[\"string\",\"nul\"]}", "type: expected object, "},
+        {"{\"minLength\":\"5\"}", "minLength: expected a whole number"},
+        {"{\"minimum\":\"5\"}", "minimum: expected a number"},
+        {"{\"required\":[1]}", "required: expected a list of names"},
+        {"{\"enum\":5}", "enum: expected a list"},
+        {"{\"anyOf\":[]}", "anyOf: expected a list of JSON Schemas"},
+        {"{\"properties\":[]}", "properties: expected a map of JSON Schemas"},
+        {"{\"$ref\":\"#/$defs/a\"}", "$ref: expected a place"},
+        {"{\"uniqueItems\":1}", "uniqueItems: expected true or false"},
+        {"{\"items\":7}", "items: expected a JSON Schema"},
+        {"[", ""},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct schema *s = NULL;
+        struct errmsg err = {{0}};
+        assert_int_not_equal(schema_new(slice_str(cases[i].schema), &s, &err), 0);
+        if (strstr(err.text, cases[i].why) != err.text) {
+            fail_msg("%s: %s", cases[i].schema, err.text);
+        }
+    }
+}
+
+/* Such schemas may be stored: they load, and allow nothing. */
+static void test_a_ref_that_leads_to_no_schema(void **state)
+{
+    static const char *const cases[] = {"{\"$ref\":\"#\"}",
+                                        "{\"$ref\":\"#/default\",\"default\":{\"pattern\":\"a\"}}",
+                                        "{\"$ref\":\"#/default\",\"default\":{\"format\":\"a\"}}"};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct schema *s = make(cases[i]);
+        assert_false(schema_allows(s, SLICE("\"a\"")));
+        schema_free(s);
+    }
+}
+
+/* Long lists stay quick; what is deep, or takes a pattern too long, is not allowed. */
+static void test_limits(void **state)
+{
+    struct schema *s = make("{\"uniqueItems\":true}");
+    struct buf b;
+
+    (void)state;
+    buf_init(&b, 16u << 20);
+    for (unsigned i = 0; i < 200000; i++) {
+        buf_printf(&b, "%c%u", i == 0 ? '[' : ',', i);
+    }
+    buf_add_str(&b, "]");
+    assert_true(schema_allows(s, buf_slice(&b)));
+    buf_clear(&b);
+    for (unsigned i = 0; i < 100000; i++) {
+        buf_add_str(&b, "[");
+    }
+    for (unsigned i = 0; i < 100000; i++) {
+        buf_add_str(&b, "]");
+    }
+    assert_false(schema_allows(s, buf_slice(&b)));
+    schema_free(s);
+
+    s = make("{\"items\":{\"pattern\":\"^(a+)+$\"}}");
+    buf_clear(&b);
+    buf_add_str(&b, "[\"");
+    for (unsigned i = 0; i < 60; i++) {
+        buf_add_str(&b, "a");
+    }
+    buf_add_str(&b, "!\"]");
+    assert_false(schema_allows(s, buf_slice(&b)));
+    schema_free(s);
+    buf_deinit(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_words),
+        cmocka_unit_test(test_what_would_not_be_held),
+        cmocka_unit_test(test_a_ref_that_leads_to_no_schema),
+        cmocka_unit_test(test_limits),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

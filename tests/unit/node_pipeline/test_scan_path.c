@@ -1,0 +1,114 @@
+/* Requests whose model stands in the path: what is read of them in any pieces, and the one bound
+ * that is spliced in. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "node/llm/dialect/dialect.h"
+
+#define TURNS "\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]"
+
+struct path_case {
+    const char *body;
+    int64_t max_output;  /* That is read; -1 none. */
+    const char *bounded; /* What the provider gets with a bound of 7. */
+};
+
+static const struct path_case cases[] = {
+    {"{" TURNS "}", -1, "{\"generationConfig\":{\"maxOutputTokens\":7}," TURNS "}"},
+    {"{ " TURNS ", \"generationConfig\" : { } }", -1,
+     "{ " TURNS ", \"generationConfig\" : {\"maxOutputTokens\":7 } }"},
+    {"{\"generationConfig\":{\"topP\":1.0}," TURNS "}", -1,
+     "{\"generationConfig\":{\"maxOutputTokens\":7,\"topP\":1.0}," TURNS "}"},
+    {"{\"generationConfig\":{\"topP\":1,\"maxOutputTokens\": 90 }," TURNS "}", 90,
+     "{\"generationConfig\":{\"topP\":1,\"maxOutputTokens\": 7 }," TURNS "}"},
+    {"{" TURNS ",\"generation_config\":{\"max_output_tokens\":\"90\"}}", 90,
+     "{" TURNS ",\"generation_config\":{\"max_output_tokens\":7}}"},
+    {"{\"generationConfig\":{\"maxOutputTokens\":7}," TURNS "}", 7,
+     "{\"generationConfig\":{\"maxOutputTokens\":7}," TURNS "}"},
+    {"{\"generationConfig\":null," TURNS "}", -1,
+     "{\"generationConfig\":{\"maxOutputTokens\":7}," TURNS "}"},
+};
+
+static int scan(struct chat_scan *s, const char *body, size_t piece, const struct chat_facts **ret)
+{
+    size_t n = strlen(body);
+    int rv = 0;
+
+    assert_true(chat_scan_path(s, SLICE("a/b"), true));
+    for (size_t at = 0; at < n && rv == 0; at += piece) {
+        rv = chat_scan_feed(s, body + at, piece < n - at ? piece : n - at);
+    }
+    return rv == 0 ? chat_scan_end(s, ret) : rv;
+}
+
+static void check(const struct path_case *c, size_t piece)
+{
+    const struct chat_change change = {.model = SLICE("other"), .max_output = 7};
+    struct chat_scan *s = chat_scan_new(DIALECT_GEMINI);
+    const struct chat_facts *f;
+    struct chunkq body, out;
+    char text[512];
+    size_t n;
+
+    assert_int_equal(scan(s, c->body, piece, &f), 0);
+    assert_string_equal(f->model, "a/b");
+    assert_true(f->stream);
+    assert_int_equal(f->max_output, c->max_output);
+    chunkq_init(&body);
+    chunkq_init(&out);
+    chunkq_add_copy(&body, c->body, strlen(c->body));
+    chat_rewrite(s, &change, &body, &out);
+    n = chunkq_peek(&out, 0, text, sizeof text - 1);
+    text[n] = 0;
+    assert_string_equal(text, c->bounded);
+    chunkq_deinit(&body);
+    chunkq_deinit(&out);
+    chat_scan_free(s);
+}
+
+static void test_read_and_bounded(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        for (size_t piece = 1; piece <= strlen(cases[i].body); piece++) {
+            check(&cases[i], piece);
+        }
+    }
+}
+
+static void test_refused(void **state)
+{
+    static const char *const bad[][2] = {
+        {"{}", "`contents` must be an array"},
+        {"{\"generationConfig\":{},\"generation_config\":{}," TURNS "}", "given once"},
+        {"{\"generationConfig\":{\"maxOutputTokens\":1,\"max_output_tokens\":2}," TURNS "}",
+         "`maxOutputTokens` must be given once"},
+        {"{\"generationConfig\":{\"maxOutputTokens\":-1}," TURNS "}", "must be a whole number"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        for (size_t piece = 1; piece < 90; piece += 8) {
+            struct chat_scan *s = chat_scan_new(DIALECT_GEMINI);
+            const struct chat_facts *f;
+            assert_int_not_equal(scan(s, bad[i][0], piece, &f), 0);
+            assert_non_null(strstr(chat_scan_error(s), bad[i][1]));
+            chat_scan_free(s);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_read_and_bounded),
+        cmocka_unit_test(test_refused),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

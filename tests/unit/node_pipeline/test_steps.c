@@ -1,0 +1,410 @@
+/* Steps and observers on trial: the tables below take the place of those in
+ * node/pipeline/request/steps.c. The
+ * header x-trial says what they do. */
+#include "node/pipeline/request/steps.h"
+
+#include <string.h>
+
+#include "node/pipeline/request/attempt.h"
+#include "tests/unit/node_pipeline/gateway.h"
+
+#define EACH_PROTOCOL(h2) for (int h2 = 0; h2 < 2; h2++)
+
+static struct {
+    struct timer timer;
+    unsigned n_runs, n_left, n_ended;
+    struct req *req;
+    struct attempt *attempt;
+} trial;
+
+static bool trial_says(struct req *r, const char *what)
+{
+    return slice_eq(headers_get(&exchange_request(r->exchange)->headers, "x-trial"),
+                    slice_str(what));
+}
+
+static enum step_next trial_answer(struct req *r)
+{
+    static const char text[] = "from the shelf";
+    struct headers h;
+    struct chunkq q;
+
+    headers_init(&h, r->arena);
+    headers_add_str(&h, "content-type", "text/plain");
+    chunkq_init(&q);
+    chunkq_add_copy(&q, text, strlen(text));
+    return req_answer(r, 200, &h, &q);
+}
+
+/* --- before the route --- */
+
+static void trial_on_timer(struct timer *t)
+{
+    (void)t;
+    req_resume(trial.req, STEP_ON);
+}
+
+static enum step_next trial_run(struct req *r)
+{
+    assert_non_null(r->facts);
+    trial.n_runs++;
+    if (trial_says(r, "refuse")) {
+        return req_fail(r, 403, "not_here", "No %s here.", r->facts->model);
+    }
+    if (trial_says(r, "answer")) {
+        return trial_answer(r);
+    }
+    trial.req = r;
+    if (trial_says(r, "wait")) {
+        timer_init(&trial.timer, r->worker->loop, trial_on_timer);
+        timer_start(&trial.timer, 500);
+    }
+    return trial_says(r, "wait") || trial_says(r, "hang") ? STEP_WAIT : STEP_ON;
+}
+
+static void trial_leave(struct req *r)
+{
+    assert_ptr_equal(r, trial.req);
+    trial.n_left++;
+}
+
+static void trial_end(struct req *r)
+{
+    (void)r;
+    trial.n_ended++;
+}
+
+/* --- per attempt --- */
+
+static void trial_on_attempt_timer(struct timer *t)
+{
+    struct req *r = trial.attempt->req;
+
+    (void)t;
+    attempt_resume(trial.attempt, trial_says(r, "answer it later") ? trial_answer(r) : STEP_ON);
+}
+
+static void trial_on_late_refusal(struct timer *t)
+{
+    (void)t;
+    attempt_error(trial.attempt, 403, "not_there", "Not by this one.");
+    trial.attempt->req->last.elsewhere = true;
+    attempt_resume(trial.attempt, STEP_REFUSED);
+}
+
+static enum step_next trial_attempt(struct attempt *a)
+{
+    struct req *r = a->req;
+    bool late = trial_says(r, "elsewhere later") && r->attempts == 1;
+
+    trial.attempt = a;
+    if (trial_says(r, "elsewhere") && r->attempts == 1) {
+        attempt_error(a, 403, "not_there", "Not by this one.");
+        r->last.elsewhere = true;
+        return STEP_REFUSED;
+    }
+    if (trial_says(r, "answer it")) {
+        return trial_answer(r);
+    }
+    if (late || trial_says(r, "wait for it") || trial_says(r, "answer it later")) {
+        timer_init(&trial.timer, r->worker->loop,
+                   late ? trial_on_late_refusal : trial_on_attempt_timer);
+        timer_start(&trial.timer, 500);
+        return STEP_WAIT;
+    }
+    return trial_says(r, "hang on it") ? STEP_WAIT : STEP_ON;
+}
+
+static void trial_attempt_leave(struct attempt *a)
+{
+    assert_ptr_equal(a, trial.attempt);
+    trial.n_left++;
+}
+
+/* --- on the answer: "secret" is not for clients, also where it comes in two events; the end of a
+ * text that may be the beginning of it is held back --- */
+
+static const char word[] = "secret";
+
+struct mask {
+    struct chat_observer observer;
+    struct attempt *attempt;
+    size_t at, n; /* The open tail, in what is kept. */
+};
+
+static size_t mask_open_tail(struct slice text)
+{
+    for (size_t n = strlen(word) - 1; n > 0; n--) {
+        if (text.n >= n && memcmp(text.p + text.n - n, word, n) == 0) {
+            return n;
+        }
+    }
+    return 0;
+}
+
+static int mask_whole(struct chat_event *e)
+{
+    char space[1024];
+    struct slice all = slice_of(space, chunkq_peek(e->bytes, 0, space, sizeof space));
+    size_t at = slice_search(all, slice_str(word));
+
+    if (at < all.n) {
+        chat_event_put(e, at, at + strlen(word), SLICE("***"));
+    }
+    return 0;
+}
+
+static int mask_on_event(struct chat_observer *o, struct chat_event *e)
+{
+    struct mask *m = CONTAINER_OF(o, struct mask, observer);
+    char space[256];
+    struct slice text =
+        slice_of(space, chunkq_peek(e->bytes, e->text_at, space, e->text_end - e->text_at));
+    size_t rest = strlen(word) - m->n;
+
+    if (e->found == CHAT_WHOLE) {
+        return mask_whole(e);
+    }
+    if (slice_eq(text, SLICE("damn"))) {
+        return attempt_end_answer(m->attempt, 403, "rude", "That is not said here.");
+    }
+    if (m->n > 0 && text.n == 0 && (e->found & (CHAT_FINISH | CHAT_END)) == 0) {
+        chat_event_keep(e, o); /* A ping in the middle of the word. */
+        return 0;
+    }
+    chat_event_release(e, o);
+    if (m->n > 0 && text.n >= rest && memcmp(text.p, word + m->n, rest) == 0) {
+        chat_event_put(e, e->text_at, e->text_at + rest, SLICE(""));
+        chat_event_put(e, m->at, m->at + m->n, SLICE("***"));
+    }
+    m->n = mask_open_tail(text);
+    if (m->n > 0) {
+        m->at = e->text_end - m->n;
+        chat_event_keep(e, o);
+    }
+    return 0;
+}
+
+static void mask_answer(struct attempt *a)
+{
+    struct mask *m = arena_zalloc(&a->arena, sizeof *m);
+
+    m->attempt = a;
+    m->observer = (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE | CHAT_LONG,
+                                         .on_event = mask_on_event};
+    chat_answer_observe(a->answer, &m->observer);
+}
+
+const struct req_step req_steps[] = {
+    {"auth", .run = req_auth},
+    {"admit", .run = req_admit},
+    {"trial", .run = trial_run, .leave = trial_leave, .end = trial_end},
+    {"route", .run = req_route},
+    {"stream", .run = req_stream, .leave = req_stream_leave},
+    {"record", .end = req_record},
+    {0},
+};
+
+const struct attempt_step attempt_steps[] = {
+    {"match", .run = attempt_match},
+    {"measure", .run = attempt_measure},
+    {"trial", .run = trial_attempt, .leave = trial_attempt_leave},
+    {"limits", .run = attempt_limits, .leave = attempt_limits_leave, .end = attempt_limits_end},
+    {"budgets", .run = attempt_budgets, .leave = attempt_budgets_leave, .answer = attempt_meter},
+    {"mask", .answer = mask_answer},
+    {"send", .run = attempt_send},
+    {0},
+};
+
+/* --- tests --- */
+
+static struct gateway gateway;
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&trial, 0, sizeof trial);
+    gateway_init(&gateway);
+    assert_int_equal(kit_delete(&gateway.lone.kit, KIND_BUDGET, "b"), 0);
+    gateway_learn(&gateway);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    gateway_deinit(&gateway);
+    return 0;
+}
+
+static void expect(bool h2, bool stream, const char *model, const char *say, int status,
+                   const char *text)
+{
+    struct asked q;
+
+    gateway_ask(&gateway, &q, h2, stream, model, say);
+    gateway_wait(&q);
+    if (q.status != status || strstr(q.body.p, text) == NULL) {
+        fail_msg("%s, %s: %d %s, not %d %s", model, say, q.status, q.body.p, status, text);
+    }
+    asked_deinit(&q);
+}
+
+/* Each of the things that a step may say; of a stream and of none, over both protocols. */
+static void a_step_refuses_answers_or_waits(void **state)
+{
+    (void)state;
+    EACH_PROTOCOL(h2)
+    {
+        for (int stream = 0; stream < 2; stream++) {
+            gateway.n_asked = 0;
+            expect(h2, stream, "good/m", "refuse", 403, "No good/m here.");
+            expect(h2, stream, "good/m", "answer", 200, "from the shelf");
+            assert_int_equal(gateway.n_asked, 0);
+            expect(h2, stream, "good/m", "wait", 200, "is out");
+            assert_int_equal(gateway.n_asked, 1);
+        }
+    }
+    assert_int_equal(trial.n_runs, 12); /* Who has waited is not run again. */
+    assert_int_equal(trial.n_ended, 12);
+    assert_int_equal(trial.n_left, 0);
+}
+
+static void a_step_of_an_attempt_does_so_too(void **state)
+{
+    (void)state;
+    EACH_PROTOCOL(h2)
+    {
+        gateway.n_asked = 0;
+        expect(h2, true, "good/m", "elsewhere", 403, "Not by this one.");
+        expect(h2, true, "good/m", "elsewhere later", 403, "Not by this one.");
+        expect(h2, true, "good/m", "answer it", 200, "from the shelf");
+        expect(h2, true, "good/m", "answer it later", 200, "from the shelf");
+        assert_int_equal(gateway.n_asked, 0);
+        expect(h2, true, "cut-then-good", "elsewhere", 200, "is out");
+        expect(h2, true, "cut-then-good", "elsewhere later", 200, "is out");
+        expect(h2, true, "good/m", "wait for it", 200, "is out");
+        assert_int_equal(gateway.n_asked, 3);
+    }
+}
+
+static bool trial_waits(struct gateway *g)
+{
+    (void)g;
+    return trial.req != NULL;
+}
+
+static bool trial_waits_for_it(struct gateway *g)
+{
+    (void)g;
+    return trial.attempt != NULL;
+}
+
+static bool nothing_is_open(struct gateway *g)
+{
+    return g->worker.n_open == 0;
+}
+
+/* The client leaves while a step waits: it hears of that once, and everything is given back. */
+static void who_waits_hears_that_the_client_has_left(void **state)
+{
+    struct asked q;
+
+    (void)state;
+    EACH_PROTOCOL(h2)
+    {
+        memset(&trial, 0, sizeof trial);
+        gateway_ask(&gateway, &q, h2, true, "good/m", "hang");
+        gateway_until(&gateway, trial_waits);
+        gateway_leave(&q);
+        gateway_until(&gateway, nothing_is_open);
+        assert_int_equal(trial.n_left, 1);
+        asked_deinit(&q);
+        gateway_ask(&gateway, &q, h2, true, "good/m", "hang on it");
+        gateway_until(&gateway, trial_waits_for_it);
+        gateway_leave(&q);
+        gateway_until(&gateway, nothing_is_open);
+        assert_int_equal(trial.n_left, 2);
+        assert_int_equal(trial.n_ended, 2);
+        asked_deinit(&q);
+    }
+    assert_int_equal(gateway.n_asked, 0);
+}
+
+static void expect_words(bool h2, bool stream, const char *model, const char *const *words)
+{
+    struct asked q;
+    const char *at;
+
+    gateway_ask(&gateway, &q, h2, stream, model, "");
+    gateway_wait(&q);
+    at = q.body.p;
+    assert_null(strstr(at, "lost"));
+    assert_null(strstr(at, "secret"));
+    for (; *words != NULL; words++) {
+        const char *found = strstr(at, *words);
+        if (found == NULL) {
+            fail_msg("%s: %s is not in %s", model, *words, q.body.p);
+        }
+        at = found + strlen(*words);
+    }
+    assert_false(q.broken);
+    asked_deinit(&q);
+}
+
+/* What is held back has not been sent: another candidate may still answer, and then nothing of the
+ * first one is seen. */
+static void an_observer_holds_back_and_changes(void **state)
+{
+    static const char *const masked[] = {"\"the ***\"", "\" is out\"", "stop", "[DONE]", NULL};
+    static const char *const open[] = {"\"no more sec\"", "stop", "[DONE]", NULL};
+    static const char *const blocks[] = {
+        "\"the ***\"",  "event: ping", "\" is out, sec\"", "content_block_stop", "end_turn",
+        "message_stop", NULL};
+    static const char *const whole[] = {"the *** is out", NULL};
+
+    (void)state;
+    EACH_PROTOCOL(h2)
+    {
+        expect_words(h2, true, "good/m", masked);
+        expect_words(h2, true, "cut-then-good", masked);
+        expect_words(h2, true, "open/m", open);
+        expect_words(h2, true, "claude/m", blocks);
+        expect_words(h2, false, "good/m", whole);
+        expect_words(h2, false, "cut-then-good", whole);
+    }
+}
+
+/* With a status, or, where something has been sent, with an error event and no good end. */
+static void an_observer_ends_an_answer(void **state)
+{
+    struct asked q;
+
+    (void)state;
+    EACH_PROTOCOL(h2)
+    {
+        gateway_ask(&gateway, &q, h2, true, "rude/m", "");
+        gateway_wait(&q);
+        assert_true(q.broken);
+        assert_non_null(strstr(q.body.p, "well, "));
+        assert_non_null(strstr(q.body.p, "That is not said here."));
+        assert_null(strstr(q.body.p, "damn"));
+        assert_null(strstr(q.body.p, "[DONE]"));
+        asked_deinit(&q);
+        expect(h2, true, "blunt/m", "", 403, "That is not said here.");
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_step_refuses_answers_or_waits, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_step_of_an_attempt_does_so_too, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(who_waits_hears_that_the_client_has_left, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_observer_holds_back_and_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_observer_ends_an_answer, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

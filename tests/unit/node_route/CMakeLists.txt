@@ -1,4 +1,0 @@
-set(kit ../raft_state/kit.c)
-q_test(node_route SOURCES test_route.c ways.c ${kit} LINKS node_route)
-q_test(node_route_shares SOURCES test_shares.c ways.c ${kit} LINKS node_route)
-q_test(node_route_cost SOURCES test_cost.c ways.c ${kit} LINKS node_route)

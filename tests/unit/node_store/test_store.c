@@ -1,0 +1,535 @@
+/* What is stored is found again: over restarts, in pages, by filters; what is too old goes. */
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include <cmocka.h>
+
+#include "base/arena.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/rng.h"
+#include "node/telemetry/store/head.h"
+#include "node/telemetry/store/store.h"
+#include "node/telemetry/store/sums.h"
+
+#define ROWS 4500
+
+static char folder[64];
+
+static int set_up(void **state)
+{
+    (void)state;
+    (void)snprintf(folder, sizeof folder, "/tmp/records-XXXXXX");
+    return mkdtemp(folder) != NULL ? 0 : -1;
+}
+
+static int tear_down(void **state)
+{
+    char command[128];
+
+    (void)state;
+    (void)snprintf(command, sizeof command, "rm -rf %s", folder);
+    return system(command);
+}
+
+static struct store *open_store(uint64_t keep_ms, uint64_t bytes_max)
+{
+    static const uint8_t key[32] = {7};
+    const struct store_cfg cfg = {folder, key, keep_ms, bytes_max, clock_system()};
+    struct errmsg err = {{0}};
+    struct store *s = NULL;
+
+    assert_int_equal(store_open(&cfg, &s, &err), 0);
+    return s;
+}
+
+static void add(struct store *s, unsigned i, uint64_t seen_us)
+{
+    char id[32], user[32];
+    struct row r = {.seen_us = seen_us, .team = SLICE("dev")};
+    struct buf b;
+
+    (void)snprintf(id, sizeof id, "req_%05u", i);
+    (void)snprintf(user, sizeof user, "u%u", i % 7);
+    r.id = slice_str(id);
+    r.user = slice_str(user);
+    buf_init(&b, 1u << 20);
+    row_add(&b, &r);
+    assert_int_equal(store_add(s, buf_slice(&b), false, NULL), 0);
+    buf_deinit(&b);
+}
+
+/* All pages of @query, in steps that end at once: as a busy node would. */
+static size_t find_all(struct store *s, const char *query, struct arena *a)
+{
+    char next[128] = "", text[256];
+    uint64_t last = UINT64_MAX;
+    size_t found = 0;
+
+    do {
+        struct search_page page;
+        struct search *f;
+        struct slice answer;
+        struct buf out;
+        (void)snprintf(text, sizeof text, "%s%s", query, next);
+        f = search_new(slice_str(text), NULL);
+        assert_non_null(f);
+        while (!search_step(f, s, clock_mono_us(clock_system()))) {
+        }
+        buf_init(&out, 64u << 20);
+        search_answer(f, &out);
+        search_free(f);
+        answer = arena_slice(a, buf_slice(&out));
+        buf_deinit(&out);
+        search_merge(&answer, 1, 100, a, &page);
+        for (size_t i = 0; i < page.n; i++) {
+            assert_true(page.rows[i].seen_us <= last);
+            last = page.rows[i].seen_us;
+        }
+        found += page.n;
+        next[0] = 0;
+        if (page.next_us > 0) {
+            (void)snprintf(next, sizeof next, "&after=%llu:%.*s", (unsigned long long)page.next_us,
+                           SLICE_FMT(page.next_id));
+        }
+    } while (next[0] != 0);
+    return found;
+}
+
+static void test_found_again(void **state)
+{
+    uint64_t now = (uint64_t)clock_wall_ms(clock_system()) * 1000 - ROWS;
+    struct store *s = open_store(1000000, 1u << 30);
+    struct arena a;
+    struct rng g;
+
+    (void)state;
+    rng_init_seed(&g, 3);
+    arena_init(&a, NULL);
+    for (unsigned i = 0; i < ROWS; i++) {
+        add(s, i, now + i / 3 - rng_below(&g, 50)); /* Several at a time, not in order. */
+    }
+    assert_int_equal(find_all(s, "limit=100", &a), ROWS);
+    store_close(s);
+    s = open_store(1000000, 1u << 30);
+    assert_int_equal(find_all(s, "limit=100", &a), ROWS);
+    assert_int_equal(find_all(s, "limit=100&user=u3", &a), (ROWS + 3) / 7);
+    assert_int_equal(find_all(s, "limit=100&id=req_00007", &a), 1);
+    assert_int_equal(find_all(s, "limit=100&team=none", &a), 0);
+    store_close(s);
+    arena_deinit(&a);
+}
+
+/* Who has the disk alone reads nothing of it. */
+static void test_sealed(void **state)
+{
+    struct store *s = open_store(1000000, 1u << 30);
+    char command[200];
+
+    (void)state;
+    for (unsigned i = 0; i < 1500; i++) { /* A block, and some that are in none yet. */
+        add(s, i, (uint64_t)clock_wall_ms(clock_system()) * 1000);
+    }
+    store_close(s);
+    (void)snprintf(command, sizeof command, "grep -rqa req_0 %s", folder);
+    assert_int_not_equal(system(command), 0);
+}
+
+static void test_expires(void **state)
+{
+    int64_t now_ms = clock_wall_ms(clock_system());
+    struct store *s = open_store(1000000, 1u << 30);
+    uint64_t before;
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    for (unsigned i = 0; i < 2000; i++) {
+        add(s, i, (uint64_t)now_ms * 1000 + i);
+    }
+    before = store_bytes(s);
+    assert_int_equal(store_expire(s, now_ms, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100", &a), 2000);
+    assert_int_equal(store_expire(s, now_ms + 1000100, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100", &a), 0);
+    assert_true(store_bytes(s) < before / 10);
+    store_close(s);
+    s = open_store(1000000, 1); /* Hardly any room: only what is in no block yet stays. */
+    for (unsigned i = 0; i < 2500; i++) {
+        add(s, i, (uint64_t)now_ms * 1000 + i);
+    }
+    assert_int_equal(store_expire(s, now_ms, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100", &a), 500);
+    store_close(s);
+    arena_deinit(&a);
+}
+
+/* What people have put into datasets outlives the records around it. */
+static void test_lasts(void **state)
+{
+    int64_t now_ms = clock_wall_ms(clock_system());
+    struct store *s = open_store(1000000, 1u << 30);
+    struct row r = {.seen_us = (uint64_t)now_ms * 1000,
+                    .kind = ROW_ITEM,
+                    .trace = SLICE("set"),
+                    .dataset = SLICE("set"),
+                    .parent = SLICE("span"),
+                    .input = SLICE("{\"q\":1}")};
+    struct arena a;
+    struct buf b;
+    char id[32];
+
+    (void)state;
+    arena_init(&a, NULL);
+    buf_init(&b, 1u << 20);
+    for (unsigned i = 0; i < 30; i++) {
+        (void)snprintf(id, sizeof id, "item_%u", i);
+        r.id = slice_str(id);
+        row_add(&b, &r);
+    }
+    assert_int_equal(store_add(s, buf_slice(&b), true, NULL), 0);
+    buf_deinit(&b);
+    for (unsigned i = 0; i < STORE_BLOCK_ROWS - 30; i++) {
+        add(s, i, (uint64_t)now_ms * 1000 + i);
+    }
+    for (unsigned i = 0; i < 3; i++) { /* Again and again. */
+        assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
+        assert_int_equal(find_all(s, "limit=100", &a), 0);
+        assert_int_equal(find_all(s, "limit=100&kind=item&trace=set", &a), 30);
+        assert_int_equal(find_all(s, "limit=100&lasting=1&parent=span", &a), 30);
+        assert_int_equal(find_all(s, "limit=100&kind=item&trace=other", &a), 0);
+    }
+    store_close(s);
+    s = open_store(1000000, 1u << 30);
+    assert_int_equal(find_all(s, "limit=100&kind=item&id=item_7", &a), 1);
+    for (unsigned i = 0; i < STORE_BLOCK_ROWS; i++) {
+        add(s, i, (uint64_t)now_ms * 1000 + i);
+    }
+    store_datasets(s, SLICE("other\nset\n"));
+    assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100&kind=item", &a), 30);
+    for (unsigned i = 0; i < STORE_BLOCK_ROWS; i++) {
+        add(s, i, (uint64_t)now_ms * 1000 + i);
+    }
+    store_datasets(s, SLICE("other\n")); /* Theirs has been deleted. */
+    assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100&kind=item", &a), 0);
+    store_close(s);
+    arena_deinit(&a);
+}
+
+/* A node that serves little never fills a block. */
+static void test_few_expire_too(void **state)
+{
+    int64_t now_ms = clock_wall_ms(clock_system());
+    struct store *s = open_store(1000000, 1u << 30);
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    add(s, 1, (uint64_t)now_ms * 1000);
+    assert_int_equal(store_expire(s, now_ms + 1000100, NULL), 0);
+    assert_int_equal(find_all(s, "limit=100", &a), 0);
+    store_close(s);
+    arena_deinit(&a);
+}
+
+/* --- many rows, one a second, of three teams in turn --- */
+
+#define MANY     ((STORE_ROLLUP_BLOCKS + 1) * STORE_BLOCK_ROWS + 300)
+#define FIRST_MS 1700000000000ll
+#define END_MS   (FIRST_MS + MANY * 1000ll)
+
+static struct store *open_many(struct buf *rows)
+{
+    struct store *s = open_store(UINT64_MAX / 2, 1u << 30);
+    struct rng g;
+    char id[32];
+
+    rng_init_seed(&g, 18);
+    buf_init(rows, 64u << 20);
+    for (unsigned i = 0; i < MANY; i++) {
+        bool fails = rng_below(&g, 2000) == 0;
+        struct row r = {.seen_us = (uint64_t)(FIRST_MS + i * 1000ll) * 1000,
+                        .node = SLICE("n1"),
+                        .team = slice_of(&"abc"[i % 3], 1),
+                        .key = slice_of(&"vwxyz"[i % 5], 1),
+                        .model = rng_below(&g, 2000) == 0 ? SLICE("rare") : SLICE("usual"),
+                        .status = fails ? 429 : 200,
+                        .code = fails ? SLICE("limit") : SLICE(""),
+                        .input = SLICE("said"),
+                        .total_us = rng_below(&g, 1000000),
+                        .cost_pusd = rng_below(&g, 1000000)};
+        (void)snprintf(id, sizeof id, "req_%05u", i);
+        r.id = slice_str(id);
+        row_add(rows, &r);
+    }
+    assert_int_equal(store_add(s, buf_slice(rows), false, NULL), 0);
+    return s;
+}
+
+/* Of the one group there is. @ret_steps: one for each block that was passed. */
+static uint64_t sum_of(struct store *s, const char *query, enum sums_value which, size_t *ret_steps)
+{
+    struct search *f = search_new(slice_str(query), NULL);
+    const uint64_t *v;
+    struct sums all;
+    struct buf out;
+    uint64_t sum;
+
+    search_for_sums(f, 0);
+    for (*ret_steps = 0; !search_step(f, s, 0); ++*ret_steps) {
+    }
+    buf_init(&out, SUMS_BYTES_MAX);
+    search_answer(f, &out);
+    search_free(f);
+    sums_init(&all, 0, 0); /* The neighbour has the same. */
+    sums_merge(
+        &all,
+        (struct sums_answer[]){{SLICE("n2"), buf_slice(&out)}, {SLICE("n1"), buf_slice(&out)}}, 2,
+        SLICE(""));
+    assert_false(all.partial);
+    v = strmap_get(&all.cells, SLICE(""));
+    sum = v != NULL ? v[which] : 0;
+    sums_deinit(&all);
+    buf_deinit(&out);
+    return sum;
+}
+
+static uint64_t count_of(struct store *s, const char *query)
+{
+    size_t steps;
+
+    return sum_of(s, query, SUMS_REQUESTS, &steps);
+}
+
+static void test_heads_and_rollups_agree_with_rows(void **state)
+{
+    static const char *const queries[] = {"team=b",
+                                          "errors=1",
+                                          "key=x&team=a",
+                                          "key=y&status=200",
+                                          "key=x&model=usual",
+                                          "team=a&errors=1",
+                                          "status=429&team=c",
+                                          "model=rare&team=b",
+                                          "min_ms=999",
+                                          "team=a&min_cost=0.000000999",
+                                          "since=1700000000000&kind=request",
+                                          "since=1700000000001",
+                                          "until=1700000150000",
+                                          "text=req_0012",
+                                          "since=1700031990000&until=1700032010000"};
+    struct buf rows;
+    struct store *s = open_many(&rows);
+    struct arena a;
+    size_t steps;
+
+    (void)state;
+    arena_init(&a, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(queries); i++) {
+        uint64_t n = 0, cost = 0;
+        struct query q;
+        struct row r;
+        assert_int_equal(query_read(slice_str(queries[i]), &a, &q, NULL), 0);
+        for (struct slice rest = buf_slice(&rows), bytes; row_next(&rest, &bytes) == 1;) {
+            if (row_read(bytes, &r) == 0 && query_matches(&q, &r, bytes)) {
+                n++;
+                cost += r.cost_pusd;
+            }
+        }
+        assert_true(n > 0);
+        assert_int_equal(sum_of(s, queries[i], SUMS_COST_PUSD, &steps), cost);
+        assert_int_equal(n < 1000 ? find_all(s, queries[i], &a) : count_of(s, queries[i]), n);
+    }
+    assert_int_equal(sum_of(s, "node=n1", SUMS_REQUESTS, &steps), MANY);
+    assert_int_equal(steps, 2); /* The rollup, and the block after it. */
+    assert_int_equal(sum_of(s, "key=x", SUMS_REQUESTS, &steps), MANY / 5);
+    assert_int_equal(steps, 2);
+    store_close(s);
+    s = open_store((MANY - STORE_BLOCK_ROWS) * 1000ull, 1u << 30);
+    assert_int_equal(store_expire(s, END_MS, NULL), 0); /* The rollup's first block. */
+    assert_int_equal(count_of(s, ""), MANY - STORE_BLOCK_ROWS);
+    store_close(s);
+    buf_deinit(&rows);
+    arena_deinit(&a);
+}
+
+static void sweep(struct store *s, const char *team, struct retention_rule rule)
+{
+    struct retention *rules = retention_new();
+    int rv;
+
+    retention_add(rules, slice_str(team), &rule);
+    assert_int_equal(sweep_begin(s, rules, END_MS, NULL), 0);
+    while ((rv = sweep_step(s, rules, 0, NULL)) == 1) {
+    }
+    assert_int_equal(rv, 0);
+    retention_free(rules);
+}
+
+static void test_bounds_of_teams(void **state)
+{
+    struct buf rows;
+    struct store *s = open_many(&rows);
+    uint64_t before = store_bytes(s), after;
+
+    (void)state;
+    sweep(s, "c", (struct retention_rule){.bytes_max = before / 30}); /* A tenth of its third. */
+    assert_in_range(count_of(s, "team=c"), MANY / 30, MANY / 15);
+    assert_int_equal(count_of(s, "team=c&until=1700020000000"), 0);
+    sweep(s, "a", (struct retention_rule){.keep_ms = 4500000});
+    assert_int_equal(count_of(s, "team=a"), 1500);
+    sweep(s, "b", (struct retention_rule){.content_ms = 150000}); /* Also in no block yet. */
+    after = store_bytes(s);
+    assert_true(after < before * 2 / 3);
+    store_close(s);
+    s = open_store(UINT64_MAX / 2, 1u << 30);
+    assert_int_equal(store_bytes(s), after);
+    assert_int_equal(count_of(s, "team=b"), MANY / 3);
+    assert_int_equal(count_of(s, "team=b&text=said"), 50);
+    assert_int_equal(count_of(s, "team=a&text=said"), 1500);
+    store_close(s);
+    buf_deinit(&rows);
+}
+
+/* The sums that are kept for the next rollup forget what a sweep takes, and outlast a restart. */
+static void test_a_rollup_after_a_change(void **state)
+{
+    struct buf rows;
+    struct store *s = open_many(&rows);
+
+    (void)state;
+    sweep(s, "a", (struct retention_rule){.keep_ms = 1});
+    for (unsigned times = 1; times <= 2; times++) {
+        assert_int_equal(store_add(s, buf_slice(&rows), false, NULL), 0);
+        assert_int_equal(count_of(s, "team=a"), times * MANY / 3);
+        store_close(s);
+        s = open_store(UINT64_MAX / 2, 1u << 30);
+    }
+    store_close(s);
+    buf_deinit(&rows);
+}
+
+/* However writing and following take turns, the archive gets each row, and once. */
+static void test_followed(void **state)
+{
+    struct store *s = open_store(1000000, 1u << 30);
+    struct store_cursor cursor = {0};
+    unsigned added = 0, got = 0;
+    struct buf out;
+    struct rng g;
+    struct row r;
+
+    (void)state;
+    rng_init_seed(&g, 5);
+    buf_init(&out, 64u << 20);
+    for (unsigned turn = 0; turn < 30; turn++) {
+        for (uint64_t n = turn < 12 ? rng_below(&g, turn % 3 == 0 ? 2500 : 300) : 0; n > 0; n--) {
+            added++;
+            add(s, added, added);
+        }
+        buf_clear(&out);
+        store_follow(s, &cursor, 1 + rng_below(&g, 50000), &out);
+        for (struct slice rest = buf_slice(&out), bytes; row_next(&rest, &bytes) == 1;) {
+            assert_int_equal(row_read(bytes, &r), 0);
+            assert_int_equal(r.seen_us, ++got);
+        }
+    }
+    assert_int_equal(got, added);
+    buf_deinit(&out);
+    store_close(s);
+}
+
+/* It knows neither teams nor outcomes: its block is read. */
+static void test_earlier_head(void **state)
+{
+    const char bytes[41] = {[0] = 1, [8] = 99, [16] = 5, [24] = 5, [32] = 0x46};
+    const struct query q = {.errors = true, .status = 429, .min_total_us = 1};
+    struct head h;
+
+    (void)state;
+    assert_true(head_read(slice_of(bytes, sizeof bytes), &h));
+    assert_int_equal(h.bytes, 99);
+    assert_true(head_may_match(&h, &q));
+}
+
+/* @n rows with 60 KB of content each, at once. */
+static int add_large(struct store *s, unsigned n)
+{
+    static const char text[60000];
+    struct row r = {.seen_us = 1, .node = SLICE("n1"), .input = slice_of(text, sizeof text)};
+    struct buf b;
+    char id[32];
+    int rv;
+
+    buf_init(&b, 128u << 20);
+    for (unsigned i = 0; i < n; i++) {
+        (void)snprintf(id, sizeof id, "span_%u", i);
+        r.id = slice_str(id);
+        row_add(&b, &r);
+    }
+    rv = store_add(s, buf_slice(&b), true, NULL);
+    buf_deinit(&b);
+    return rv;
+}
+
+/* More than the open block has room for. */
+static void test_burst(void **state)
+{
+    struct store *s = open_store(1000000, 1u << 30);
+
+    (void)state;
+    assert_int_equal(add_large(s, 1200), 0);
+    store_close(s);
+    s = open_store(1000000, 1u << 30);
+    assert_int_equal(count_of(s, ""), 1200);
+    store_close(s);
+}
+
+static void test_failed_write(void **state)
+{
+    struct store *s = open_store(1000000, 1u << 30);
+    struct rlimit was;
+    int rv;
+
+    (void)state;
+    assert_int_equal(add_large(s, 1), 0);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){4096, was.rlim_max}), 0);
+    rv = add_large(s, 1);
+    store_close(s);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
+    assert_int_equal(rv, Q_EIO);
+    s = open_store(1000000, 1u << 30);
+    assert_int_equal(count_of(s, ""), 1);
+    store_close(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_found_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_sealed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_expires, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_lasts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_few_expire_too, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_heads_and_rollups_agree_with_rows, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_bounds_of_teams, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_rollup_after_a_change, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_followed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_burst, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_failed_write, set_up, tear_down),
+        cmocka_unit_test(test_earlier_head),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
