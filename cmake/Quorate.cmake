@@ -6,7 +6,7 @@
 #       LINKS base q::nghttp2 q::llhttp)
 #
 #   # node/CMakeLists.txt
-#   q_executable(quorated SOURCES main.c config.c LINKS node_req node_api)
+#   q_executable(quorated SOURCES main.c config.c LINKS node_request node_admin)
 #
 #   # tests/unit/http/CMakeLists.txt: a cmocka program, run by ctest as `http_sse`
 #   q_test(http_sse SOURCES test_sse.c LINKS base_http)
@@ -47,17 +47,20 @@ target_compile_options(
               -fno-omit-frame-pointer)
 
 set(Q_TEST_ENVIRONMENT "")
+# Sanitizer builds compile twice as fast with -Og and line tables alone, which is all that a
+# sanitizer's report needs. For a debugger, configure with -DQ_DEBUG_INFO=-g.
+set(Q_DEBUG_INFO -g1 CACHE STRING "debug information of the builds with sanitizers")
 if(Q_MODE STREQUAL "dev")
-    set(Q_FLAGS -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all)
+    set(Q_FLAGS -Og ${Q_DEBUG_INFO} -fsanitize=address,undefined -fno-sanitize-recover=all)
     set(Q_LINK_FLAGS -fsanitize=address,undefined)
 elseif(Q_MODE STREQUAL "tsan")
-    set(Q_FLAGS -O1 -g -fsanitize=thread)
+    set(Q_FLAGS -Og ${Q_DEBUG_INFO} -fsanitize=thread)
     set(Q_LINK_FLAGS -fsanitize=thread)
 elseif(Q_MODE STREQUAL "fuzz")
     if(NOT CMAKE_C_COMPILER_ID MATCHES "Clang")
         message(FATAL_ERROR "the fuzz preset needs clang; run script/setup test")
     endif()
-    set(Q_FLAGS -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
+    set(Q_FLAGS -O1 ${Q_DEBUG_INFO} -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
     set(Q_LINK_FLAGS -fsanitize=address,undefined)
 elseif(Q_MODE STREQUAL "release")
     set(Q_FLAGS -O2 -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
@@ -81,6 +84,11 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
     if(NOT Q_MODE STREQUAL "release")
         list(APPEND Q_FLAGS -Wno-maybe-uninitialized) # sanitizers make it cry wolf
     endif()
+endif()
+# The tests link some 200 programs, and mold is several times faster at that than the default.
+find_program(Q_MOLD mold)
+if(Q_MOLD AND NOT Q_MODE STREQUAL "release")
+    list(APPEND Q_LINK_FLAGS -fuse-ld=mold)
 endif()
 target_compile_options(q_options INTERFACE ${Q_FLAGS})
 target_link_options(q_options INTERFACE ${Q_LINK_FLAGS})
