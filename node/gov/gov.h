@@ -37,7 +37,7 @@ struct gov_cfg {
         /* Where secrets `env` and `file` may point; NULL: env any QUORATE_SECRET_*, no files. */
         *secrets_dir;
     uint64_t stale_ms; /* A cut-off node spends its escrow for so long since its last SYNC. */
-    bool watermark;    /* Journal mode: watermark instead of strict (LEDGER.md 4.2). */
+    bool watermark;    /* Journal mode: watermark (lease/mark.c) instead of strict. */
     size_t view_steps; /* Of a view that the raft loop builds in one go (view_build_some()); 0: the
                         * default. */
 };

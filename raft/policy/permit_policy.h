@@ -1,4 +1,4 @@
-/* The leader's policy of permits (LEDGER.md 6): who gets how much of a rate limit. Soft state, lost
+/* The leader's policy of permits: who gets how much of a rate limit. Soft state, lost
  * with leadership; the state machine only clips. Each node has its floor, the rest goes by what
  * nodes want; who holds more than its share is told a cap when others lack, and gives back what is
  * free. What a silent node holds above its floor is cut when it can use it no more and its last use

@@ -1,4 +1,4 @@
-/* The leader's lease policy (LEDGER.md 5.2): soft state, lost with leadership. Decides how much
+/* The leader's lease policy: soft state, lost with leadership. Decides how much
  * each SYNC is granted, keeps waiters FIFO, recalls idle credit, fences silent nodes. The ledger
  * only clips.
  *

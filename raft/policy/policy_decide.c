@@ -1,4 +1,4 @@
-/* Who gets how much (LEDGER.md 5.2).
+/* Who gets how much.
  *
  *   ample:   what is asked, or 2 % of the rest spread over the nodes,
  *            up to half of the rest per active node

@@ -1,4 +1,4 @@
-/* Tickets: requests that wait under several budgets at once (LEDGER.md 5.2, 5.4).
+/* Tickets: requests that wait under several budgets at once.
  *
  * A ticket is granted whole, in one entry of the log, or not at all: what it lacks of each of its
  * accounts beyond what its node has free. While one of them is short it keeps nothing back of the

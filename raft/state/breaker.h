@@ -1,4 +1,4 @@
-/* Circuit breakers that the cluster agrees on (LEDGER.md 7). A cell is one model at one provider as
+/* Circuit breakers that the cluster agrees on. A cell is one model at one provider as
  * the nodes of one region see it. One that fails is open: nobody sends there who has another way.
  * When its time has come one node is given a token and sends one real request:
  *

@@ -147,7 +147,7 @@ static size_t fsm_sweep_accounts(const struct fsm *f)
     return f->s.level >= CMD_LEVEL_EACH && n > LEDGER_SWEEP_ACCOUNTS ? n : LEDGER_SWEEP_ACCOUNTS;
 }
 
-/* Two replicas that disagree must not both go on (I7): the one that differs from the leader stops.
+/* Two replicas that disagree must not both go on: the one that differs from the leader stops.
  */
 static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {

@@ -89,7 +89,7 @@ static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
     }
 }
 
-/* INV-L (LEDGER.md 2.3) and the falling ceiling of a lowered limit. */
+/* INV-L and the falling ceiling of a lowered limit. */
 static void ledger_settle_ceil(struct ledger_window *w)
 {
     i128 sum = w->posted - w->overrun + w->held + w->presumed;

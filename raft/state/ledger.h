@@ -1,4 +1,4 @@
-/* The ledger (LEDGER.md 2): accounts of budgets, their windows, and what nodes hold of them.
+/* The ledger: accounts of budgets, their windows, and what nodes hold of them.
  *
  *   account 7 "research-month"              lease (7, w683, node 2, inc 5): G 90, S 60, R 10
  *     window 683 (now): limit 500           lease (7, w683, node 3, inc 2): G 50, S 20, R  0

@@ -1,11 +1,11 @@
-/* Incarnations end: REGISTER, RELEASE, FENCE, RECONCILE (LEDGER.md 2.4, 4.3-4.5).
+/* Incarnations end: REGISTER, RELEASE, FENCE, RECONCILE.
  *
  *   open -- REGISTER with journal, RELEASE ----> posted at its final
  *   open -- FENCE, REGISTER without journal ---> presumed
  *   presumed -- REGISTER with journal, RECONCILE ----> posted at its final
  *   presumed -- window's end + LEDGER_CLOSE_MS ------> posted whole
  *
- * A REGISTER without a trusted journal presumes instead of posting at once (LEDGER.md 2.4 posts):
+ * A REGISTER without a trusted journal presumes instead of posting at once:
  * it is the same to the limit, and an operator who has the provider's records can still resolve it.
  */
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* SYNC at apply: reports and returns are merged by max(), grants are clipped (LEDGER.md 2.4). */
+/* SYNC at apply: reports and returns are merged by max(), grants are clipped. */
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/ledger.h"

@@ -1,4 +1,4 @@
-/* Rate limits as permits that circulate (LEDGER.md 6.1). A limit of L per window W is a pool of L
+/* Rate limits as permits that circulate. A limit of L per window W is a pool of L
  * permits; nodes hold shares of it:
  *
  *      T = G - R of every share,   sum of T <= L,   floor <= T

@@ -1,4 +1,4 @@
-/* SYNC: what a node and the leader's policy tell each other about leases (LEDGER.md 4.7). All
+/* SYNC: what a node and the leader's policy tell each other about leases. All
  * counters are cumulative in an incarnation and merged by max(): lost, repeated and reordered
  * messages are harmless. Amounts are in the account's unit (pico-dollars or counts). These structs
  * are the decoded form; wire_sync.c encodes them. */

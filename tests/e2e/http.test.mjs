@@ -1,4 +1,4 @@
-// What the gateway says to clients that do not keep to HTTP, JSON or CONTRACT.md: a clear refusal, and no harm to anybody else.
+// What the gateway says to clients that do not keep to HTTP, JSON or the API: a clear refusal, and no harm to anybody else.
 import assert from 'node:assert';
 import http2 from 'node:http2';
 import net from 'node:net';

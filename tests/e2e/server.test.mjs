@@ -1,4 +1,4 @@
-// script/server: one command makes a cluster, and everything that CONTRACT.md says of its folder holds.
+// script/server: one command makes a cluster, and its directory holds the files that users and scripts rely on.
 import assert from 'node:assert';
 import { execFile, spawn } from 'node:child_process';
 import fs from 'node:fs';

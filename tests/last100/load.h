@@ -1,4 +1,4 @@
-/* The load of LEDGER.md 9: 100 streams a second on three nodes under the last 100 USD of a budget.
+/* The load: 100 streams a second on three nodes under the last 100 USD of a budget.
  * What each costs is drawn once a seed, so that every policy is asked the same. Money in
  * pico-dollars, time in microseconds. */
 #ifndef TESTS_LAST100_LOAD_H_

@@ -113,7 +113,7 @@ static struct check_entry *check_at(uint64_t index)
     return &check.entries[index];
 }
 
-/* I3: the ledger never knows more of a lease's returns and settlements, or less of its grants, than
+/* The ledger never knows more of a lease's returns and settlements, or less of its grants, than
  * the node that holds it. */
 static void check_slot(const struct sim_node *n, const struct slot *s)
 {

@@ -1,4 +1,4 @@
-/* What must hold after every step (LEDGER.md 10.2), and what must come true after healing. */
+/* What must hold after every step, and what must come true after healing. */
 #ifndef TESTS_SIM_CHECK_H_
 #define TESTS_SIM_CHECK_H_
 

@@ -1,5 +1,5 @@
 /* Providers that fail or ask for a pause now and then, and requests that go by what their node
- * knows of them. A probe's token is used by one request, of the node that the state names (I19). */
+ * knows of them. A probe's token is used by one request, of the node that the state names. */
 #ifndef TESTS_SIM_PROBES_H_
 #define TESTS_SIM_PROBES_H_
 

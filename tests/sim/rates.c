@@ -8,7 +8,7 @@
 #include "node/gov/lease/manager.h"
 #include "tests/sim/node.h"
 
-/* Clocks go wrong by up to 5 % here, against the 200 ppm that limits allow for (LEDGER.md, A3): a
+/* Clocks go wrong by up to 5 % here, against the 200 ppm that limits allow for: a
  * window that a node waits for may be so much shorter. Until the first does, the whole window must
  * hold. */
 #define RATES_SHORT_PERCENT 95

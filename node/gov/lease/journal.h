@@ -1,5 +1,5 @@
 /* The node's ledger journal (column family `journal`): what recovery needs to say what an
- * incarnation really used (LEDGER.md 4.2, strict mode).
+ * incarnation really used (strict mode).
  *
  *   I                                        -> inc u32 | registered u32 | seq u64       (all
  *   integers of keys big endian, of values little endian)

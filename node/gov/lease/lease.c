@@ -1,7 +1,7 @@
 /* The lease manager: what this node holds of each account, and SYNC with the leader's policy.
  *
  * When it goes well: a worker is short -> gov_deliver_need -> SYNC in a few milliseconds (its
- * number durable first, LEDGER.md 4.2) -> the reply's cumulative G is added to avail
+ * number durable first) -> the reply's cumulative G is added to avail
  * (lease_answer.c) -> parked requests are retried. Such a SYNC names the accounts that need
  * something; every second all in use report S and R. When it does not: a reply that is lost is made
  * up for by the next one; a reply that says "fenced" ends the incarnation (register.c). */

@@ -1,4 +1,4 @@
-/* The watermark journal (LEDGER.md 4.2): the disk says how much of a slot may be used, ahead of
+/* The watermark journal: the disk says how much of a slot may be used, ahead of
  * use, and a reservation writes nothing.
  *
  *   G - R = used + avail + idle        wm = used + avail        idle: known, not usable yet

@@ -6,8 +6,8 @@
  *
  * A reservation takes its bound out of avail; a settlement puts the rest back and adds the cost to
  * spent_d, which the manager harvests into S. Giving credit back takes it out of
- * avail first. So used = S + reserved <= G - R at every instant, which is all that the proof in
- * LEDGER.md 3 asks of a node. */
+ * avail first. So used = S + reserved <= G - R at every instant, which is all that a hard
+ * budget needs from a node. */
 #ifndef NODE_GOV_SLOT_H_
 #define NODE_GOV_SLOT_H_
 

@@ -1,4 +1,4 @@
-/* Standing credit (LEDGER.md 5.5): what a node holds of a budget that it does not use now, so that
+/* Standing credit: what a node holds of a budget that it does not use now, so that
  * the first request of a cold key waits for nobody.
  *
  *   home        one of at most three nodes of each region, by rendezvous hash: all of them where

@@ -94,7 +94,7 @@ struct view_provider {
     size_t n_passes;
     bool waits;          /* One of them may not be there yet. */
     struct tls_ctx *tls; /* NULL: the default. */
-    /* Why this node cannot ask it, and CONTRACT.md's code for that; NULL when it can. It is never
+    /* Why this node cannot ask it, and the API error code for that; NULL when it can. It is never
      * asked without the credential or the trust anchor that it was given. */
     const char *trouble, *trouble_code;
 };

@@ -1,6 +1,6 @@
 /* Crash points: lives with random requests, in both modes; then the disk as it was after every
  * single batch. What recovery charges must cover every request that had been let through by then,
- * and stay below the bound of LEDGER.md 4.2. */
+ * and exceed that by no more than the journal mode's margin (docs/operating.md). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

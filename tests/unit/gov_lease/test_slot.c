@@ -170,7 +170,7 @@ static void *spender_run(void *arg)
     return NULL;
 }
 
-/* N1 at every look of the manager: S + R <= G, and what is used never exceeds G - R. */
+/* At every look of the manager: S + R <= G, and what is used never exceeds G - R. */
 static void test_threads_never_use_more_than_is_granted(void **state)
 {
     struct slot *s[2] = {slot_new(1, 0, 1, UNIT_USD), slot_new(2, 0, 1, UNIT_USD)};

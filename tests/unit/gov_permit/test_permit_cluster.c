@@ -134,7 +134,7 @@ static void cluster_apply(struct cluster *c)
         buf_deinit(&c->queue[i]);
     }
     c->n_queued = 0;
-    assert_true(permit_held(c->k.f, c->pool) <= LIMIT); /* I18 */
+    assert_true(permit_held(c->k.f, c->pool) <= LIMIT); /* Never more than the pool. */
 }
 
 static void node_register(struct cluster *c, int node)

@@ -88,7 +88,7 @@ static bool load_had(const struct load_req *q, int64_t usd)
     return true;
 }
 
-/* I14 */
+/* No false refusal: a request that would have fitted is not refused. */
 static void load_refused(struct load_req *q, const struct gov_refusal *why)
 {
     if (load_had(q, q->held)) {

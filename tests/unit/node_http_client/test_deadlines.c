@@ -1,5 +1,4 @@
-/* Connecting, deadlines, cancelling, pausing: the same over both protocols. RELIABILITY.md 2.6,
- * rows 1, 2, 6, 7, 8, 10, 40, 50. */
+/* Connecting, deadlines, cancelling, pausing: the same over both protocols. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -52,7 +51,7 @@ static void expect_late(void (*on_request)(struct site_conn *, uint32_t),
     }
 }
 
-/* Row 8: a first byte, the next one, and all of them have deadlines of their own. */
+/* A first byte, the next one, and all of them have deadlines of their own. */
 static void each_stage_has_a_deadline(void **state)
 {
     (void)state;
@@ -116,7 +115,7 @@ static uint16_t closed_port(void)
     return ntohs(a.sin_port);
 }
 
-/* Row 1: all that wait learn it at once, and nothing was sent. */
+/* All that wait learn it at once, and nothing was sent. */
 static void a_refused_connection(void **state)
 {
     (void)state;
@@ -138,7 +137,7 @@ static void a_refused_connection(void **state)
     }
 }
 
-/* Rows 2, 7: TCP, TLS and waiting for a place share one deadline. */
+/* TCP, TLS and waiting for a place share one deadline. */
 static void a_handshake_that_hangs(void **state)
 {
     const struct fetch_timeouts t = {.connect_ms = 100};
@@ -162,7 +161,7 @@ static void a_handshake_that_hangs(void **state)
     site_deinit(&w);
 }
 
-/* Row 6: an authority that is not trusted; a name that is not in the certificate. */
+/* An authority that is not trusted; a name that is not in the certificate. */
 static void certificates_are_verified(void **state)
 {
     static const char *const files[][2] = {{"/stranger.pem", "/stranger.key"},
@@ -195,7 +194,7 @@ static void certificates_are_verified(void **state)
     }
 }
 
-/* Row 50: HTTP/1.1 where that is all there is, one connection for each that waits. */
+/* HTTP/1.1 where that is all there is, one connection for each that waits. */
 static void answer_when_four_are_here(struct site_conn *c, uint32_t id)
 {
     if (c->site->n_requests == 4) {
@@ -242,7 +241,7 @@ static void want_h1(struct site_conn *c, uint32_t id)
     }
 }
 
-/* Row 50: HTTP/2 that dies before it has answered anything is not offered again. */
+/* HTTP/2 that dies before it has answered anything is not offered again. */
 static void broken_h2_falls_back(void **state)
 {
     struct site w;
@@ -432,7 +431,7 @@ static void pour_on(struct site_conn *c, uint8_t type, uint8_t flags, uint32_t i
     }
 }
 
-/* Row 40: while nobody reads nothing is delivered and what is held is bounded; the idle timer
+/* While nobody reads nothing is delivered and what is held is bounded; the idle timer
  * rests; then everything arrives. Bug: the rest of the block that was being parsed was delivered to
  * a reader that had asked for a pause. */
 static void a_pause_holds_everything_back(void **state)

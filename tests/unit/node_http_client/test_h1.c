@@ -1,4 +1,4 @@
-/* What an HTTP/1.1 origin may do wrong, row by row of RELIABILITY.md 2.6, and bugs once fixed. */
+/* What an HTTP/1.1 origin may do wrong, and bugs once fixed. */
 #include <stdio.h>
 #include <string.h>
 
@@ -43,7 +43,7 @@ static void expect_bad(const char *answer, bool closes, int code, enum fetch_sta
     }
 }
 
-/* Row 41: too long is a cut; two lengths and lengths with chunked are refused. */
+/* Too long is a cut; two lengths and lengths with chunked are refused. */
 static void lengths_that_lie(void **state)
 {
     (void)state;
@@ -57,7 +57,6 @@ static void lengths_that_lie(void **state)
     expect_bad("HTTP/1.1 200 OK\r\ncontent-length: -1\r\n\r\n", false, Q_EPROTO, FETCH_SENT);
 }
 
-/* Row 42. */
 static void chunks_that_are_malformed(void **state)
 {
     static const char *const chunks[] = {"0x5\r\nhello\r\n0\r\n\r\n", "zz\r\n",
@@ -73,7 +72,7 @@ static void chunks_that_are_malformed(void **state)
     }
 }
 
-/* Row 26: a missing last chunk is never a clean end. */
+/* A missing last chunk is never a clean end. */
 static void missing_last_chunk(void **state)
 {
     (void)state;
@@ -84,7 +83,7 @@ static void missing_last_chunk(void **state)
     expect_bad("HTTP/1.1 200 OK\r\ncontent-le", true, Q_ERESET, FETCH_SENT);
 }
 
-/* Row 11: a FIN instead of an answer is told at once. */
+/* A FIN instead of an answer is told at once. */
 static void fin_instead_of_an_answer(void **state)
 {
     (void)state;
@@ -105,7 +104,7 @@ static void heads_that_are_refused(void **state)
     expect_bad(large, false, Q_ETOOBIG, FETCH_SENT);
 }
 
-/* Row 44: trailers are dropped, a gRPC failure in them is one. */
+/* Trailers are dropped, a gRPC failure in them is one. */
 static void trailers(void **state)
 {
     struct site w;
@@ -126,7 +125,7 @@ static void trailers(void **state)
                false, Q_EPROTO, FETCH_STREAMING);
 }
 
-/* Row 12: eight are swallowed, the ninth is too much. */
+/* Eight are swallowed, the ninth is too much. */
 static void interim_answers(void **state)
 {
     static const char hint[] = "HTTP/1.1 103 Early Hints\r\nlink: x\r\n\r\n";
@@ -153,7 +152,7 @@ static void interim_answers(void **state)
     expect_bad(answer, false, Q_EPROTO, FETCH_SENT);
 }
 
-/* Rows 41, 43: surplus bytes and bytes on an idle connection are never the next answer. */
+/* Surplus bytes and bytes on an idle connection are never the next answer. */
 static void surplus_bytes_close(void **state)
 {
     struct site w;
@@ -229,7 +228,7 @@ static void first_answers_then_closes(struct site_conn *c, uint32_t id)
     site_answer(c, id, "fresh");
 }
 
-/* Row 9. Bug: with several stale connections the resend met the next stale one, and failed. */
+/* Bug: with several stale connections the resend met the next stale one, and failed. */
 static void a_stale_connection_is_not_followed_by_another(void **state)
 {
     struct site w;
@@ -349,7 +348,7 @@ static void begin_early(struct site_conn *c)
     site_write(c, "HTTP/1.1 200 OK\r\n\r\nhalf");
 }
 
-/* Row 26. Bug: a RST was taken for the end of such a body. The site closes with most of the
+/* Bug: a RST was taken for the end of such a body. The site closes with most of the
  * request unread, so its kernel sends RST. */
 static void a_reset_does_not_end_a_body(void **state)
 {

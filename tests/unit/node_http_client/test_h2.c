@@ -1,4 +1,4 @@
-/* What an HTTP/2 origin may do wrong, row by row of RELIABILITY.md 2.6. */
+/* What an HTTP/2 origin may do wrong. */
 #include <string.h>
 
 #include "site.h"
@@ -33,7 +33,7 @@ static void expect_bad(void (*on_request)(struct site_conn *, uint32_t), int cod
     }
 }
 
-/* --- row 48: the stream is cut --- */
+/* --- the stream is cut --- */
 
 static void reset_before(struct site_conn *c, uint32_t id)
 {
@@ -70,7 +70,7 @@ static void a_cut_stream_never_ends_well(void **state)
     expect_bad(cut_inside, Q_ERESET, FETCH_STREAMING, 2);
 }
 
-/* --- row 41: lengths; malformed heads --- */
+/* --- lengths; malformed heads --- */
 
 static void length_too_long(struct site_conn *c, uint32_t id)
 {
@@ -116,7 +116,7 @@ static void answers_that_are_malformed(void **state)
     expect_bad(switching, Q_EPROTO, FETCH_SENT, 1);
 }
 
-/* --- row 12, 44 --- */
+/* --- informational responses and trailers --- */
 
 static void nine_interim(struct site_conn *c, uint32_t id)
 {
@@ -186,7 +186,7 @@ static void heads_have_limits(void **state)
     site_deinit(&w);
 }
 
-/* --- rows 46, 47: GOAWAY, REFUSED_STREAM --- */
+/* --- GOAWAY, REFUSED_STREAM --- */
 
 static void goaway_then_finish(struct site_conn *c, uint32_t id)
 {
@@ -284,7 +284,7 @@ static void refused_too_often_is_told_as_not_processed(void **state)
     site_deinit(&w);
 }
 
-/* Row 9 over HTTP/2: a warm connection that dies without a word is tried once more. */
+/* A warm connection that dies without a word is tried once more. */
 static void die_on_the_second(struct site_conn *c, uint32_t id)
 {
     if (c->nth == 1 && c->n_requests == 2) {

@@ -1,11 +1,11 @@
-/* Limits, windows and floods of an HTTP/2 origin: RELIABILITY.md 2.6, rows 48 and 49. */
+/* Limits, windows and floods of an HTTP/2 origin. */
 #include <string.h>
 
 #include "site.h"
 
 enum { CALM = 11 }; /* ENHANCE_YOUR_CALM */
 
-/* --- row 49 --- */
+/* --- limits, windows and floods --- */
 
 static void answer_the_last(struct site *w)
 {
@@ -226,7 +226,7 @@ static void window_updates_are_no_flood(void **state)
     site_deinit(&w);
 }
 
-/* --- row 48: ENHANCE_YOUR_CALM --- */
+/* --- ENHANCE_YOUR_CALM --- */
 
 static int running, most_running;
 

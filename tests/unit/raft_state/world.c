@@ -202,8 +202,7 @@ static void receive_sync(struct world *w, const struct message *sent)
         n->knows_fenced = n->knows_fenced || (n->is_up && sent->inc == n->inc && below(w, 2));
         return;
     }
-    if (w->mutant == MUTANT_NONE &&
-        below(w, 4) == 0) { /* I8: the same entry again changes nothing. */
+    if (w->mutant == MUTANT_NONE && below(w, 4) == 0) { /* The same entry again changes nothing. */
         uint64_t hash = fsm_hash(w->k.f);
         struct buf b;
         buf_init(&b, CMD_BYTES_MAX);
@@ -299,7 +298,7 @@ static void register_node(struct world *w, size_t i)
     const struct fsm_member *m = fsm_member_find(w->k.f, slice_str(n->name));
     struct cmd_final finals[SLOTS];
     struct cmd c = {.type = CMD_REGISTER};
-    /* A copy from which nothing was heard since cannot be told from the disk (LEDGER.md 4.3). */
+    /* A copy from which nothing was heard since cannot be told from the disk. */
     bool old_copy = !n->is_up && below(w, 4) == 0 && n->old_seq < m->pub.seq;
 
     c.reg.node = slice_str(n->name);
