@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/finish.h"
 
 #define KEY_FIELDS_MAX 128 /* Of the top level; who sends more is asked anew. */
 
@@ -226,7 +227,8 @@ bool cache_calls_tools(struct slice answer)
            key_holds(answer, SLICE("\"functionCall\""));
 }
 
-static bool key_says(struct slice s, struct slice member, const char *const *values, size_t n)
+/* Returns true if any @member in the JSON text @s has a string value that satisfies @matches. */
+static bool key_any_string(struct slice s, struct slice member, bool (*matches)(struct slice))
 {
     size_t at;
 
@@ -235,7 +237,7 @@ static bool key_says(struct slice s, struct slice member, const char *const *val
         if (i < s.n && s.p[i] == ':') {
             i = key_spaces(s, i + 1);
             if (i < s.n && s.p[i] == '"' &&
-                key_in(slice_of(s.p + i + 1, key_string(s, i + 1) - i - 1), values, n)) {
+                matches(slice_of(s.p + i + 1, key_string(s, i + 1) - i - 1))) {
                 return true;
             }
         }
@@ -244,16 +246,26 @@ static bool key_says(struct slice s, struct slice member, const char *const *val
     return false;
 }
 
+static bool key_is_openai_failure(struct slice reason)
+{
+    return finish_classify(FINISH_FIELD_OPENAI, reason) != FINISH_NORMAL;
+}
+
+static bool key_is_gemini_failure(struct slice reason)
+{
+    return finish_classify(FINISH_FIELD_GEMINI, reason) != FINISH_NORMAL;
+}
+
+/* Translation reports a failed generation with this error code. */
+static bool key_is_translated_failure(struct slice code)
+{
+    return slice_eq(code, SLICE("upstream_bad_response"));
+}
+
 bool cache_has_failed(struct slice answer)
 {
-    static const char *const chat[] = {"error", "abort", "insufficient_system_resource"};
-    static const char *const google[] = {"MALFORMED_FUNCTION_CALL",   "MALFORMED_RESPONSE",
-                                         "UNEXPECTED_TOOL_CALL",      "TOO_MANY_TOOL_CALLS",
-                                         "MISSING_THOUGHT_SIGNATURE", "OTHER"};
-    static const char *const translated[] = {"upstream_bad_response"}; /* See say_error(). */
-
-    return key_says(answer, SLICE("\"finish_reason\""), chat, ARRAY_LEN(chat)) ||
-           key_says(answer, SLICE("\"finishReason\""), google, ARRAY_LEN(google)) ||
-           key_says(answer, SLICE("\"code\""), translated, ARRAY_LEN(translated)) ||
-           key_says(answer, SLICE("\"reason\""), translated, ARRAY_LEN(translated));
+    return key_any_string(answer, SLICE("\"finish_reason\""), key_is_openai_failure) ||
+           key_any_string(answer, SLICE("\"finishReason\""), key_is_gemini_failure) ||
+           key_any_string(answer, SLICE("\"code\""), key_is_translated_failure) ||
+           key_any_string(answer, SLICE("\"reason\""), key_is_translated_failure);
 }

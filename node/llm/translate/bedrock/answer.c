@@ -1,6 +1,8 @@
 /* What Converse answers: events named in their frames, or a whole message. */
 #include "node/llm/translate/bedrock/bedrock.h"
 
+#include "node/llm/dialect/finish.h"
+
 static const struct bedrock_end {
     const char *name;
     enum say_end end;
@@ -17,7 +19,7 @@ static const struct bedrock_end {
 /* Q_EPROTO: the model failed at its own form before it said anything; another may be asked. */
 static int bedrock_hear_end(struct translate *t, struct slice reason)
 {
-    if (slice_starts(reason, SLICE("malformed_"))) {
+    if (finish_classify(FINISH_FIELD_BEDROCK, reason) == FINISH_FAILED) {
         say_error(t, 502, reason);
         return t->n_parts == 0 ? Q_EPROTO : 0;
     }

@@ -2,6 +2,8 @@
  * one. */
 #include "node/llm/translate/gemini/gemini.h"
 
+#include "node/llm/dialect/finish.h"
+
 static const struct gemini_end {
     const char *name;
     enum say_end end;
@@ -17,12 +19,6 @@ static const struct gemini_end {
     {"IMAGE_SAFETY", SAY_END_REFUSED},
     {"IMAGE_PROHIBITED_CONTENT", SAY_END_REFUSED},
     {"IMAGE_RECITATION", SAY_END_REFUSED},
-};
-
-/* The model has failed at its own form: to end as if all were well would be an empty answer. */
-static const char *const gemini_failures[] = {
-    "MALFORMED_FUNCTION_CALL", "MALFORMED_RESPONSE",        "UNEXPECTED_TOOL_CALL",
-    "TOO_MANY_TOOL_CALLS",     "MISSING_THOUGHT_SIGNATURE",
 };
 
 static void hear_part(struct translate *t, unsigned choice, yyjson_val *part)
@@ -55,14 +51,12 @@ static int hear_finish(struct translate *t, unsigned choice, yyjson_val *candida
     struct slice reason = json_slice(yyjson_obj_get(candidate, "finishReason"));
     struct slice text = json_slice(yyjson_obj_get(candidate, "finishMessage"));
 
-    for (size_t i = 0; i < sizeof gemini_failures / sizeof gemini_failures[0]; i++) {
-        if (slice_eq(reason, slice_str(gemini_failures[i]))) {
-            if (t->n_parts == 0) {
-                return Q_EPROTO;
-            }
-            say_error(t, 502, text.n > 0 ? text : reason);
-            return 0;
+    if (finish_classify(FINISH_FIELD_GEMINI, reason) == FINISH_FAILED) {
+        if (t->n_parts == 0) {
+            return Q_EPROTO;
         }
+        say_error(t, 502, text.n > 0 ? text : reason);
+        return 0;
     }
     for (size_t i = 0; i < sizeof gemini_ends / sizeof gemini_ends[0]; i++) {
         if (slice_eq(reason, slice_str(gemini_ends[i].name))) {

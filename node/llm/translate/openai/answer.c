@@ -2,6 +2,8 @@
  * one chunk that has everything. */
 #include "node/llm/translate/openai/openai.h"
 
+#include "node/llm/dialect/finish.h"
+
 static const struct openai_end {
     const char *name;
     enum say_end end;
@@ -25,8 +27,7 @@ static enum say_end openai_end_of(struct slice reason)
 /* To end as if all were well would make half an answer a whole one, which may be kept. */
 static bool openai_has_failed(struct slice reason)
 {
-    return slice_eq(reason, SLICE("error")) || slice_eq(reason, SLICE("abort")) ||
-           slice_eq(reason, SLICE("insufficient_system_resource"));
+    return finish_classify(FINISH_FIELD_OPENAI, reason) == FINISH_FAILED;
 }
 
 /* --- thoughts --- */
