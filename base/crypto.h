@@ -74,12 +74,4 @@ int base64_decode(struct slice text, struct buf *out);
 void base64url_encode(struct slice data, struct buf *out); /* "-_", without padding. */
 int base64url_decode(struct slice text, struct buf *out);  /* Without padding. */
 
-/* Notepad begins a file with a mark, and PowerShell's > writes UTF-16: both become plain UTF-8.
- * What is not whole stays, for its reader to refuse. */
-void textfile_mend(struct buf *file);
-/* Such a file of a key or a password, without the blanks around it, in @space, which the caller
- * wipes. Q_ENOTFOUND: it cannot be read, see errno; Q_ETOOBIG: it has @size bytes or more. @ret is
- * "" then. */
-int textfile_read(const char *name, char *space, size_t size, struct slice *ret);
-
 #endif /* BASE_CRYPTO_H_ */

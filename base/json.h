@@ -56,8 +56,10 @@ void jsonw_ki64(struct jsonw *w, const char *key, int64_t v);
 void jsonw_ku64(struct jsonw *w, const char *key, uint64_t v);
 void jsonw_kbool(struct jsonw *w, const char *key, bool v);
 
-/* YAML's `<<`: the members of @json, an object or an array of them, into the object that is open.
- * Its own @keys (len u32 | text, each) win, then the earlier object. False: @json is neither. */
-bool jsonw_merge(struct jsonw *w, struct slice json, struct slice keys);
+/* Writes the members of @json, an object or an array of objects, into the open object. Keys that
+ * are in @taken are skipped and written keys are added to it, so the earlier object wins. Returns
+ * false if @json has another form. */
+struct strmap;
+bool jsonw_merge(struct jsonw *w, struct slice json, struct strmap *taken);
 
 #endif /* BASE_JSON_H_ */

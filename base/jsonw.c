@@ -266,10 +266,9 @@ static bool jsonw_merge_object(struct jsonw *w, yyjson_val *obj, struct strmap *
     return yyjson_is_obj(obj);
 }
 
-bool jsonw_merge(struct jsonw *w, struct slice json, struct slice keys)
+bool jsonw_merge(struct jsonw *w, struct slice json, struct strmap *taken)
 {
     yyjson_val *root, *item;
-    struct strmap taken;
     yyjson_doc *doc;
     size_t i, n;
     bool ok;
@@ -277,20 +276,12 @@ bool jsonw_merge(struct jsonw *w, struct slice json, struct slice keys)
     if (json_parse_raw_numbers(json, &doc, NULL) != 0) {
         return false;
     }
-    strmap_init(&taken);
-    for (size_t at = 0; at < keys.n;) {
-        uint32_t bytes;
-        memcpy(&bytes, keys.p + at, sizeof bytes);
-        (void)strmap_put(&taken, slice_of(keys.p + at + sizeof bytes, bytes), w);
-        at += sizeof bytes + bytes;
-    }
     root = yyjson_doc_get_root(doc);
-    ok = yyjson_is_arr(root) || jsonw_merge_object(w, root, &taken);
+    ok = yyjson_is_arr(root) || jsonw_merge_object(w, root, taken);
     yyjson_arr_foreach(root, i, n, item)
     {
-        ok = ok && jsonw_merge_object(w, item, &taken);
+        ok = ok && jsonw_merge_object(w, item, taken);
     }
-    strmap_deinit(&taken);
     yyjson_doc_free(doc);
     return ok;
 }

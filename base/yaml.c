@@ -27,7 +27,7 @@ struct yaml_level {
     enum yaml_level_kind kind;
     size_t path_n;              /* Length of the path before this level. */
     size_t item;                /* Index in a sequence. */
-    size_t keys_from;           /* Where this map's keys begin in `keys`. */
+    struct strmap keys;         /* The keys that this map has so far. */
     size_t height;              /* Levels within it so far, with itself. */
     struct yaml_anchor *anchor; /* NULL: none. */
     bool merging;               /* The key was `<<`: its value is being written, */
@@ -43,7 +43,6 @@ struct yaml_state {
     struct buf json;
     struct yaml_level levels[YAML_DEPTH_MAX];
     size_t depth;
-    struct buf keys; /* Keys of all open maps: len u32 | text. */
     struct errmsg *err;
     char path[YAML_PATH_BYTES_MAX];
     size_t path_n;
@@ -257,29 +256,13 @@ static void yaml_plain(struct yaml_state *s, struct slice v)
     }
 }
 
-static bool yaml_key_known(const struct yaml_state *s, const struct yaml_level *l, struct slice key)
-{
-    for (size_t at = l->keys_from; at < s->keys.n;) {
-        uint32_t n;
-        memcpy(&n, s->keys.p + at, sizeof n);
-        if (slice_eq(slice_of(s->keys.p + at + sizeof n, n), key)) {
-            return true;
-        }
-        at += sizeof n + n;
-    }
-    return false;
-}
-
 static int yaml_key(struct yaml_state *s, const yaml_event_t *e, struct slice key)
 {
     struct yaml_level *l = &s->levels[s->depth - 1];
-    uint32_t n = (uint32_t)key.n;
 
-    if (yaml_key_known(s, l, key)) {
+    if (strmap_put(&l->keys, key, s) != NULL) {
         return yaml_refuse(s, &e->start_mark, "this key is given twice");
     }
-    buf_add(&s->keys, &n, sizeof n);
-    buf_add_slice(&s->keys, key);
     if (s->expands && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
         slice_eq(key, SLICE("<<"))) {
         l->merging = true;
@@ -339,7 +322,6 @@ static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map)
     yaml_value_begins(s, &e->start_mark);
     s->levels[s->depth++] = (struct yaml_level){.kind = map ? YAML_LEVEL_MAP_KEY : YAML_LEVEL_SEQ,
                                                 .path_n = s->path_n,
-                                                .keys_from = s->keys.n,
                                                 .height = 1,
                                                 .anchor = yaml_anchor_begins(s, anchor)};
     if (map) {
@@ -353,13 +335,12 @@ static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map)
 static int yaml_close(struct yaml_state *s, const yaml_event_t *e, bool map)
 {
     struct yaml_level *l = &s->levels[--s->depth];
+    bool ok = l->merged.n == 0 || jsonw_merge(&s->w, l->merged, &l->keys);
 
-    if (l->merged.n > 0 &&
-        !jsonw_merge(&s->w, l->merged,
-                     slice_of(s->keys.p + l->keys_from, s->keys.n - l->keys_from))) {
+    strmap_deinit(&l->keys);
+    if (!ok) {
         return yaml_refuse(s, &l->merge_at, "<< takes a map, or a list of maps");
     }
-    s->keys.n = l->keys_from;
     s->path_n = l->path_n;
     if (map) {
         jsonw_obj_end(&s->w);
@@ -527,7 +508,6 @@ static int yaml_run(struct yaml_state *s, struct slice text, yaml_doc_cb cb, voi
                                  text.n);
     yaml_guess_encoding(&s->parser, text);
     buf_init(&s->json, YAML_FILE_BYTES_MAX * 2);
-    buf_init(&s->keys, YAML_FILE_BYTES_MAX * 2);
     arena_init(&s->arena, NULL);
     strmap_init(&s->anchors);
     while (rv == 0 && !end) {
@@ -543,7 +523,9 @@ static int yaml_run(struct yaml_state *s, struct slice text, yaml_doc_cb cb, voi
     }
     yaml_parser_delete(&s->parser);
     buf_deinit(&s->json);
-    buf_deinit(&s->keys);
+    while (s->depth > 0) {
+        strmap_deinit(&s->levels[--s->depth].keys);
+    }
     strmap_deinit(&s->anchors);
     arena_deinit(&s->arena);
     return rv;

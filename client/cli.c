@@ -1,7 +1,7 @@
 #include "client/cli.h"
 
-#include "base/crypto.h"
 #include "base/spec/spec.h"
+#include "base/textfile.h"
 #include "client/output.h"
 
 #include <errno.h>

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/crypto.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "client/args.h"
 
 #define HTTP_LONG_US 1000000 /* From then on a terminal is told how far the work is. */

@@ -12,6 +12,7 @@
 #include "base/net/listener.h"
 #include "base/spec/mend.h"
 #include "base/spec/spec.h"
+#include "base/textfile.h"
 #include "base/yaml.h"
 #include "raft/cluster/consensus.h"
 

@@ -1,7 +1,7 @@
 #include "node/people.h"
 
-#include "base/crypto.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 
 #define PEOPLE_SECRET_BYTES 1024
 

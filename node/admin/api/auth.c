@@ -7,6 +7,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "node/admin/api/api_i.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oidc.h"

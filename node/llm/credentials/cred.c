@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/crypto.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 
 #define CRED_WHY_CHARS   160
 #define CRED_PART_BYTES  12 /* Of a secret: it is not to be seen. */
