@@ -7,10 +7,11 @@ import http from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
+import { python } from './lib/python.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { chat, post, teamsWithKeys } from './lib/records.mjs';
 
-const python = process.env.QUORATE_CHDB_PYTHON;
+const chdb = python('chdb');
 const PASSWORD = 'a password of the test';
 const ODD = ["o'brien", "' OR 1=1 --", 'back\\', '{x:String} `%_`', '名前\n\t🙂'];
 const WAIT_MS = 90000;
@@ -25,7 +26,7 @@ async function listen(t, handler) {
 // The engine, behind a relay that can be shut.
 async function startEngine(t) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chdb-'));
-  const p = spawn(python, ['-B', path.join(import.meta.dirname, 'lib/clickhouse.py'), dir, 'writer', PASSWORD], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const p = spawn(chdb, ['-B', path.join(import.meta.dirname, 'lib/clickhouse.py'), dir, 'writer', PASSWORD], { stdio: ['ignore', 'pipe', 'inherit'] });
   const gone = once(p, 'exit');
   t.after(async () => { p.kill('SIGKILL'); await gone; fs.rmSync(dir, { recursive: true }); });
   const direct = `http://127.0.0.1:${Number((await once(p.stdout, 'data'))[0])}`;
@@ -45,7 +46,7 @@ const event = (type, body) => ({ id: `${type}-${body.id}`, type, timestamp: new 
 const spans = (n, traceId, more = {}) => Array.from({ length: n }, (_, i) => event('span-create', { id: `${traceId}${i}`, traceId, name: 'step', ...more }));
 const ingest = (c, key, batch) => post(c, c.nodes[0], key, '/api/public/ingestion', { batch });
 
-test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !python && 'needs chdb from PyPI: QUORATE_CHDB_PYTHON' }, async (t) => {
+test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'needs chdb from PyPI, which script/test --only clickhouse installs' }, async (t) => {
   const engine = await startEngine(t);
   const c = await Cluster.start({ more: `records: {clickhouse: "${engine.url}", clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}` });
   t.after(() => c.stop());

@@ -204,8 +204,8 @@ test('clients of other gateways', async (t) => {
   });
 
   await t.test("LiteLLM's and Portkey's clients for Python", async (s) => {
-    const program = await python('habits', ['litellm==1.113.5', 'portkey-ai==2.3.4']);
-    if (!program) return s.skip('they cannot be installed from PyPI');
+    const program = python('clients');
+    if (!program) return s.skip('needs both from PyPI, which script/test --only python-clients installs');
     const { stdout } = await promisify(execFile)(program, [`${import.meta.dirname}/lib/habits.py`], { env: { GATEWAY: url, KEY: key, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
     return assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)), {
       litellm: { fallback: 'dear', cost: 0.0003, openai: 'one two', stream: 'one two', responses: 'hi', embedding: [0.5, 0.25], openrouter: 'cheap' },

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import http from 'node:http';
+import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
@@ -36,7 +37,7 @@ test('metrics by model, dashboard, alert rules, traces out', { timeout: 120000 }
   });
   await new Promise((r) => { backend.listen(0, '127.0.0.1', r); });
   t.after(() => backend.close());
-  const headers = path.join(fs.mkdtempSync('/tmp/traces-'), 'headers');
+  const headers = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'traces-')), 'headers');
   t.after(() => fs.rmSync(path.dirname(headers), { recursive: true }));
   fs.writeFileSync(headers, 'authorization: Bearer abc\n');
   const c = await Cluster.start({ nodes: 1, more: `traces: {export: "http://127.0.0.1:${backend.address().port}/v1/traces", headers_file: ${headers}, names: openinference, encoding: json}` });

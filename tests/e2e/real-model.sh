@@ -40,9 +40,5 @@ start_server() {
     done
 }
 
-export QUORATE_ROOT=$root QUORATE_BUILD=${QUORATE_BUILD:-$root/build/dev}
-# shellcheck source=tests/e2e/lib/run.sh
-. "$root/tests/e2e/lib/run.sh"
-need_packages
 [ -n "${QUORATE_REAL_MODEL:-}" ] || start_server
-run_node_tests real-model.test.mjs
+"$root/tests/e2e/run" real-model.test.mjs

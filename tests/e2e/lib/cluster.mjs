@@ -1,9 +1,10 @@
 // A real cluster on loopback: its own folder, certificates, free ports; nodes can be killed and started again.
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
-import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { keepLogs, watchLogs } from './logs.mjs';
+import { freePorts } from './ports.mjs';
 
 const root = process.env.QUORATE_ROOT ?? path.resolve(import.meta.dirname, '../../..');
 const binary = process.env.QUORATED ?? path.join(root, 'build/dev/bin/quorated');
@@ -14,15 +15,9 @@ const ctl = process.env.QUORATECTL ?? path.join(root, 'build/dev/bin/quoratectl'
 const nowhere = '127.0.0.1:21999';
 const identities = { AWS_EC2_METADATA_SERVICE_ENDPOINT: `http://${nowhere}`, GCE_METADATA_HOST: nowhere, AZURE_POD_IDENTITY_AUTHORITY_HOST: `http://${nowhere}` };
 
-export async function freePorts(n) {
-  const servers = await Promise.all(
-    Array.from({ length: n }, () => new Promise((ok) => {
-      const s = net.createServer().listen(0, '127.0.0.1', () => ok(s));
-    })));
-  const ports = servers.map((s) => s.address().port);
-  await Promise.all(servers.map((s) => new Promise((ok) => s.close(ok))));
-  return ports;
-}
+export { freePorts };
+
+const SANITIZER_REPORT = /^.*(ERROR: \w+Sanitizer|: runtime error: ).*(\n.*){0,40}/m;
 
 function openssl(dir, ...args) {
   execFileSync('openssl', args, { cwd: dir, stdio: ['ignore', 'ignore', 'ignore'] });
@@ -65,19 +60,27 @@ export class Cluster {
     c.nodes = [];
     for (const name of c.names) await c.configure(name);
     if (stored) fs.cpSync(stored, path.join(c.dir, 'n1-data'), { recursive: true }); // The first node goes on from there.
+    watchLogs(c);
     for (const n of c.nodes) c.run(n);
-    await c.ready();
-    await c.until('all are voters', async () => {
-      const { members } = await c.admin('GET', 'cluster', undefined, await c.leader());
-      return members.filter((m) => m.role === 'voter').length === Math.min(nodes, 3);
-    });
+    try {
+      await c.ready();
+      await c.until('all are voters', async () => {
+        const { members } = await c.admin('GET', 'cluster', undefined, await c.leader());
+        return members.filter((m) => m.role === 'voter').length === Math.min(nodes, 3);
+      });
+    } catch (e) {
+      await c.stop(); // The caller has no cluster to stop, and running nodes would keep the test process alive.
+      throw e;
+    }
     return c;
   }
 
   // Ports and a configuration for @name; its certificate exists. The first node begins the cluster.
   async configure(name, join = this.nodes.map((n) => n.peer)) {
     const taken = new Set(this.nodes.flatMap((n) => [n.gateway, n.admin, n.peer])); // Perhaps not bound yet.
-    const [gateway, admin, peer] = (await freePorts(12)).filter((p) => !taken.has(p));
+    const ports = [];
+    while (ports.length < 3) ports.push(...(await freePorts(1)).filter((p) => !taken.has(p)));
+    const [gateway, admin, peer] = ports;
     const n = { name, gateway, admin, peer, process: null };
     this.nodes.push(n);
     const advertised = await this.settings.advertise(n);
@@ -189,12 +192,21 @@ ${this.settings.more}
     });
   }
 
-  logs() {
-    return this.names.map((n) => `--- ${n}\n${fs.readFileSync(path.join(this.dir, `${n}.log`), 'utf8').slice(-3000)}`).join('\n');
+  log(name) {
+    const file = path.join(this.dir, `${name}.log`);
+    return fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '';
   }
 
+  logs() {
+    return this.names.map((n) => `--- ${n}\n${this.log(n).slice(-3000)}`).join('\n');
+  }
+
+  // Fails if a sanitizer reported anything, even on a node that the test did not miss.
   async stop() {
     await Promise.all(this.nodes.filter((n) => n.process).map((n) => this.kill(n)));
+    const report = this.names.map((n) => SANITIZER_REPORT.exec(this.log(n))?.[0]).find(Boolean);
+    keepLogs(this);
     fs.rmSync(this.dir, { recursive: true, force: true });
+    if (report) throw new Error(`a sanitizer reported:\n${report}`);
   }
 }

@@ -7,12 +7,13 @@
 
 #include "base/net/certs.h"
 #include "pair.h"
+#include "tests/unit/scratch.h"
 
-static char dir[] = "/tmp/certs-XXXXXX";
+static char dir[SCRATCH_DIR_BYTES];
 
 static const char *write_file(const char *name, const struct buf *pem)
 {
-    char path[64];
+    char path[SCRATCH_PATH_BYTES];
     FILE *f;
 
     (void)snprintf(path, sizeof path, "%s/%s", dir, name);
@@ -114,7 +115,7 @@ int main(void)
     };
     int failed;
 
-    if (mkdtemp(dir) == NULL) {
+    if (!scratch_create(dir)) {
         return 1;
     }
     failed = cmocka_run_group_tests_name("certs", tests, NULL, NULL);

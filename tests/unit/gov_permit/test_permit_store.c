@@ -14,6 +14,7 @@
 #include "base/rng.h"
 #include "node/gov/permit/permit_store.h"
 #include "tests/unit/gov_permit/permit_oracle.h"
+#include "tests/unit/scratch.h"
 
 #define LIMIT     50
 #define WINDOW_US 60000000ull
@@ -39,7 +40,7 @@ static void pass(uint64_t us)
     wall_us += us;
 }
 
-static char dir[] = "/tmp/quorate-permits-XXXXXX", path[64];
+static char dir[SCRATCH_DIR_BYTES], path[SCRATCH_PATH_BYTES];
 
 static int begin(void **state)
 {
@@ -272,7 +273,7 @@ int main(void)
     };
     int rv;
 
-    if (mkdtemp(dir) == NULL) {
+    if (!scratch_create(dir)) {
         return 1;
     }
     rv = cmocka_run_group_tests(tests, NULL, NULL);

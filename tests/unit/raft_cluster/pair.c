@@ -11,12 +11,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/unit/scratch.h"
 #include "tests/unit/storage/folder.h"
 
 #define LIFE_S 30
 
 struct pair pair;
-static char dirs[2][64];
+static char dirs[2][SCRATCH_DIR_BYTES];
 
 void pair_on_applied(void *arg)
 {
@@ -134,8 +135,7 @@ int pair_make(void **state)
 {
     (void)state;
     for (int i = 0; i < 2; i++) {
-        (void)snprintf(dirs[i], sizeof dirs[i], "/tmp/quorate-pair-XXXXXX");
-        if (mkdtemp(dirs[i]) == NULL) {
+        if (!scratch_create(dirs[i])) {
             return -1;
         }
     }

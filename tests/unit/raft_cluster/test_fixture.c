@@ -18,6 +18,7 @@
 #include "raft/engine/rlog.h"
 #include "raft/state/fsm.h"
 #include "raft/table/snapshot_file.h"
+#include "tests/unit/scratch.h"
 
 static void fixture_on_fatal(const char *why)
 {
@@ -110,19 +111,19 @@ static void fixture_line(char *text, char *version, size_t cap, struct meaning *
 
 static void one_of_each_version_opens_and_means_the_same(void **state)
 {
-    char dir[] = "/tmp/quorate-fixture-XXXXXX";
-    char text[256], version[32], remove[128];
+    char dir[SCRATCH_DIR_BYTES];
+    char text[256], version[32];
     FILE *list = fopen(FIXTURES_DIR "/data.txt", "re");
     size_t n = 0;
 
     (void)state;
     assert_non_null(list);
-    assert_non_null(mkdtemp(dir));
+    assert_true(scratch_create(dir));
     for (; fgets(text, sizeof text, list) != NULL; n++) {
-        char data[256], command[512];
+        char data[SCRATCH_PATH_BYTES], command[2 * SCRATCH_PATH_BYTES];
         struct meaning is, was;
         fixture_line(text, version, sizeof version, &was);
-        (void)snprintf(command, sizeof command, "tar -xzf " FIXTURES_DIR "/data-%s.tar.gz -C %s",
+        (void)snprintf(command, sizeof command, "tar -xzf " FIXTURES_DIR "/data-%s.tar.gz -C '%s'",
                        version, dir);
         assert_int_equal(system(command), 0);
         (void)snprintf(data, sizeof data, "%s/data-%s", dir, version);
@@ -137,8 +138,7 @@ static void one_of_each_version_opens_and_means_the_same(void **state)
     }
     assert_true(n > 0);
     (void)fclose(list);
-    (void)snprintf(remove, sizeof remove, "rm -rf %s", dir);
-    assert_int_equal(system(remove), 0);
+    assert_true(scratch_remove(dir));
 }
 
 int main(int argc, char **argv)

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/cluster/consensus_i.h"
+#include "tests/unit/scratch.h"
 
 #define LIFE_MS 30000
 #define POLL_MS 20
@@ -143,7 +144,7 @@ struct life {
     int status; /* Of the submit or the barrier; 1: not back yet. */
 };
 
-static char life_dir[] = "/tmp/quorate-gate-XXXXXX";
+static char life_dir[SCRATCH_DIR_BYTES];
 
 static void life_on_applied(void *arg)
 {
@@ -377,7 +378,7 @@ static bool step_too_old(struct life *l)
 static void a_node_that_knows_less_steps_aside(void **state)
 {
     (void)state;
-    assert_non_null(mkdtemp(life_dir));
+    assert_true(scratch_create(life_dir));
     life(step_first_then_aside, NULL);
     life(step_aside, NULL); /* Started again, it is no wiser. */
     life(step_newer, "next_level");
@@ -387,11 +388,8 @@ static void a_node_that_knows_less_steps_aside(void **state)
 
 static int life_remove(void **state)
 {
-    char command[128];
-
     (void)state;
-    (void)snprintf(command, sizeof command, "rm -rf %s", life_dir);
-    return system(command);
+    return scratch_remove(life_dir) ? 0 : -1;
 }
 
 int main(void)

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "tests/unit/scratch.h"
 
 static void folder_on_fatal(const char *why)
 {
@@ -46,10 +47,7 @@ void folder_remove(const char *dir)
 void folder_init(struct folder *f)
 {
     *f = (struct folder){.loop = loop_new(clock_system())};
-    /* In memory where there is such a place: nothing here is about how fast a disk is. */
-    (void)snprintf(f->dir, sizeof f->dir, "%s/quorate-storage-XXXXXX",
-                   access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
-    assert_non_null(mkdtemp(f->dir));
+    assert_true(scratch_create(f->dir));
     f->mailbox = mailbox_new(f->loop);
 }
 

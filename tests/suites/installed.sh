@@ -1,15 +1,9 @@
 #!/usr/bin/env bash
-# timeout: 900
-# `quorated --dev`; then what is installed, outside of the checkout: under a prefix, from the package, in the image. Each
+# Tests what is installed, outside of the checkout: under a prefix, from the package, in the image. Each
 # answers a chat and keeps a budget. script/prove-installed does it on a machine that has nothing else.
 # shellcheck disable=SC1090,SC1091,SC2016 # Settings of a node; what is quoted is for another shell.
 set -uo pipefail
-. "$(dirname "$0")/../e2e/lib/run.sh"
-out=$(run_node_tests dev.test.mjs)
-printf '%s\n' "$out"
-read -ra counts <<<"$(tail -n 1 <<<"$out" | tr -c '0-9\n' ' ')"
-passed=${counts[0]} failed=${counts[1]} skipped=${counts[2]:-0}
-
+passed=0 failed=0 skipped=0
 dir=$(mktemp -d)
 release=$QUORATE_ROOT/build/release
 trap 'kill "$node" 2>/dev/null; rm -rf "$dir"' EXIT
@@ -53,10 +47,6 @@ keeps() { # name, where quoratectl is, command that is quorated...
     wait "$node" && return $code
 }
 
-if ! env -u QUORATED "$QUORATE_ROOT/script/server" --build-only; then
-    echo "$passed passed, $((failed + 1)) failed"
-    exit 1
-fi
 cmake --install "$release" --prefix "$dir/prefix" >"$dir/install.log" || cat "$dir/install.log"
 check "a prefix" keeps prefix "$dir/prefix/bin" "$dir/prefix/bin/quorated"
 check "the manual" sh -c 'man -l "$1/man8/quorated.8" | grep -q -- "--base-port" && man -l "$1/man1/quoratectl.1" | grep -q "budget status"' sh "$dir/prefix/share/man"

@@ -1,0 +1,120 @@
+"""Tests script/test's runner on small step tables of its own."""
+import os
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+
+import plan
+from execute import Execution, can_isolate
+from results import Count, judge
+from schedule import run_all
+
+E2E = Path(__file__).resolve().parents[1] / "e2e"
+
+
+class RunnerTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for directory in ("tests/e2e", "build/test"):
+            (self.root / directory).mkdir(parents=True)
+        self.shown = []
+
+    def load(self, table):
+        (self.root / "tests/steps.toml").write_text(textwrap.dedent(table))
+        return plan.load(self.root)
+
+    def run_steps(self, *steps):
+        def prepare(step, slot):
+            return Execution(step, self.root, self.scratch, slot, self.shown.append)
+
+        return {o.step.name: o for o in run_all(list(steps), {"waiting": 2, "computing": 1}, prepare)}
+
+    def run_e2e(self, source, timeout=120):
+        file = self.root / "sample.test.mjs"
+        file.write_text(f"import test from 'node:test';\nimport {{ watchLogs }} from '{E2E}/lib/logs.mjs';\n{source}")
+        return self.run_steps(plan.Step("sample", f"'{E2E}/run' '{file}'", timeout=timeout))["sample"]
+
+    def test_tiers_and_prerequisites(self):
+        (self.root / "tests/e2e/new.test.mjs").touch()
+        steps = self.load("""
+            step.build = { run = "true", result = "none" }
+            step.tools = { run = "true", result = "none" }
+            step.long = { run = "true", slow = true, needs = ["tools"] }
+            e2e-defaults = { needs = ["build"] }""")
+        self.assertEqual([s.name for s in plan.select(steps, [], False)], ["build", "new"])
+        self.assertEqual([s.name for s in plan.select(steps, [], True)], ["build", "tools", "long", "new"])
+        self.assertEqual([s.name for s in plan.select(steps, ["long"], False)], ["tools", "long"])
+        with self.assertRaisesRegex(plan.PlanError, "Did you mean long"):
+            plan.select(steps, ["lnog"], False)
+
+    def test_mistakes_in_the_table_are_refused(self):
+        for table, message in (('step.a = { run = "true", needs = ["b"] }', "needs b"),
+                               ('step.a = { run = "true", timeuot = 1 }', "timeuot"),
+                               ('step.a = { run = "true", pool = "fast" }', "unknown pool"),
+                               ("e2e.gone = {}", "does not exist")):
+            with self.assertRaisesRegex(plan.PlanError, message):
+                self.load(table)
+        with self.assertRaisesRegex(plan.PlanError, "need each other"):
+            self.run_steps(plan.Step("a", "true", ["b"]), plan.Step("b", "true", ["a"]))
+
+    def test_a_step_passes_only_with_a_count_and_exit_code_zero(self):
+        self.assertEqual(judge("count", 0, "x\n3 passed, 0 failed, 1 skipped\n")[0], Count(3, 0, 1))
+        self.assertEqual(judge("count", 1, "3 passed, 0 failed\n")[0], Count(3, 1))
+        self.assertEqual(judge("count", 0, "3 passed, 0 failed\ncrashed\n")[0], Count(0, 1))
+        self.assertEqual(judge("count", 0, "0 passed, 0 failed\n")[0], Count(0, 1))
+        self.assertEqual(judge("ctest", 8, "***Skipped\n60% tests passed, 2 tests failed out of 5\n")[0], Count(2, 2, 1))
+        self.assertEqual(judge("unittest", 1, "Ran 5 tests in 1s\n\nFAILED (failures=1, errors=1)\n")[0], Count(3, 2))
+
+    def test_steps_run_side_by_side_on_ports_of_their_own(self):
+        os.mkfifo(self.root / "fifo")  # Opening it blocks until the other step has opened it too.
+        done = self.run_steps(plan.Step("a", "echo $QUORATE_TEST_PORTS >fifo", result="exit", timeout=60),
+                              plan.Step("b", "read -r a <fifo && [ $a != $QUORATE_TEST_PORTS ]", result="exit", timeout=60))
+        self.assertEqual((done["a"].count, done["b"].count), (Count(1), Count(1)))
+
+    def test_a_failed_or_unavailable_prerequisite_stops_its_dependents(self):
+        done = self.run_steps(plan.Step("broken", "false", result="none"), plan.Step("absent", "exit 77", result="none"),
+                              plan.Step("a", "touch ran", ["broken"]), plan.Step("b", "touch ran", ["absent"]))
+        self.assertEqual((done["a"].count, done["b"].count), (Count(failed=1), Count(skipped=1)))
+        self.assertFalse((self.root / "ran").exists())
+
+    def test_a_daemon_left_running_is_a_failure_and_is_ended(self):
+        outcome = self.run_steps(plan.Step("a", "exec 9>lock; flock 9; setsid sleep 600 >&- 2>&- &", result="exit"))["a"]
+        self.assertEqual((outcome.count.failed, outcome.problems[0][:13]), (1, "left running:"))
+        self.assertEqual(self.run_steps(plan.Step("b", "flock -n lock true", result="exit"))["b"].count, Count(1))
+
+    def test_a_failure_is_shown_with_the_log_before_the_step_ends(self):
+        outcome = self.run_e2e(f"""
+            import fs from 'node:fs';
+            test('first', () => {{ watchLogs({{ logs: () => 'what the node logged' }}); throw new Error('broken'); }});
+            test('second', async () => {{
+              while (!fs.readFileSync('{self.root}/build/test/sample.log', 'utf8').includes('logged')) {{
+                await new Promise((ok) => setTimeout(ok, 10));
+              }}
+            }});""")
+        self.assertEqual(outcome.count, Count(1, 1))
+        self.assertEqual(self.shown[0], "[sample] FAIL first")
+        self.assertEqual(self.shown[-1], "[sample]   | what the node logged")
+
+    def test_a_hung_test_is_named_when_it_is_ended(self):
+        # The test sends the signal itself, so this does not depend on how quickly Node starts.
+        outcome = self.run_e2e("""
+            test('hangs', () => new Promise(() => {
+              watchLogs({ logs: () => 'what the node logged' });
+              setInterval(() => process.kill(process.pid), 200);
+            }));""")
+        self.assertEqual(outcome.count, Count(0, 1))
+        self.assertEqual(self.shown, ["[sample] FAIL still running: hangs", "[sample]   | what the node logged"])
+
+    def test_a_step_is_ended_by_its_timeout(self):
+        outcome = self.run_steps(plan.Step("a", "sleep 600", timeout=1))["a"]
+        self.assertEqual((outcome.count, outcome.problems), (Count(0, 1), ["timed out after 1 s"]))
+
+    def test_an_isolated_step_has_only_loopback_and_its_own_directory(self):
+        if not can_isolate():
+            self.skipTest("this user cannot create namespaces")
+        os.environ["SAMPLE_API_KEY"] = "secret"
+        self.addCleanup(os.environ.pop, "SAMPLE_API_KEY")
+        checks = 'touch "$TMPDIR/a" b && [ ! -w /tmp ] && [ -z "$SAMPLE_API_KEY" ] && [ $(ip -o link show up | wc -l) = 1 ]'
+        self.assertEqual(self.run_steps(plan.Step("a", checks, result="exit"))["a"].count, Count(1))
