@@ -15,7 +15,7 @@ static const struct {
 #undef X
 };
 
-_Static_assert(OPT_COUNT_ < 63, "OPT_BIT() fits 64 bits beside COMMAND_LOCAL");
+_Static_assert(OPT_COUNT_ <= 64, "OPT_BIT() fits 64 bits");
 
 const char *args_option_name(enum args_option o)
 {
@@ -52,7 +52,7 @@ static int args_add_endpoint(struct args *a, const char *url, struct errmsg *err
         return Q_EINVAL;
     }
     if (a->n_endpoints == ARGS_ENDPOINTS_MAX) {
-        errmsg_set(err, "more than %d endpoints", ARGS_ENDPOINTS_MAX);
+        errmsg_set(err, "too many endpoints: the maximum is %d", ARGS_ENDPOINTS_MAX);
         return Q_EINVAL;
     }
     a->endpoints[a->n_endpoints++] = url;
@@ -69,14 +69,14 @@ static int args_set_output(struct args *a, const char *text, struct errmsg *err)
             return 0;
         }
     }
-    errmsg_set(err, "-o is table, json, yaml or, of usage, csv, not '%s'", text);
+    errmsg_set(err, "invalid output format '%s': use table, json, yaml or csv", text);
     return Q_EINVAL;
 }
 
 static int args_set(struct args *a, enum args_option o, const char *value, struct errmsg *err)
 {
     if (o != OPT_ENDPOINT && a->value[o]) {
-        errmsg_set(err, "%s is given twice", args_options[o].name);
+        errmsg_set(err, "%s was given more than once", args_options[o].name);
         return Q_EINVAL;
     }
     if (args_options[o].takes_value && !value[0]) {
@@ -93,7 +93,7 @@ static int args_set(struct args *a, enum args_option o, const char *value, struc
 static int args_add_word(struct args *a, const char *word, struct errmsg *err)
 {
     if (a->n_words == ARGS_WORDS_MAX) {
-        errmsg_set(err, "'%s' is one word too many", word);
+        errmsg_set(err, "unexpected argument '%s'", word);
         return Q_EINVAL;
     }
     a->words[a->n_words++] = word;
@@ -107,12 +107,13 @@ static int args_take_option(struct args *a, int argc, char **argv, int *i, struc
     enum args_option o = args_find(argv[*i], &value);
 
     if (o == OPT_COUNT_) {
-        errmsg_set(err, "there is no option '%s'", argv[*i]);
+        a->unknown_flag = argv[*i];
+        errmsg_set(err, "unknown flag '%s'", argv[*i]);
         return Q_EINVAL;
     }
     if (!args_options[o].takes_value) {
         if (value) {
-            errmsg_set(err, "%s takes no value", args_options[o].name);
+            errmsg_set(err, "%s does not take a value", args_options[o].name);
             return Q_EINVAL;
         }
         return args_set(a, o, "", err);
@@ -189,7 +190,7 @@ int args_refuse_others(const struct args *a, uint64_t allowed, struct errmsg *er
 {
     for (unsigned i = 0; i < OPT_COUNT_; i++) {
         if (a->value[i] && !(allowed & (1ull << i))) {
-            errmsg_set(err, "%s does not belong to this command", args_options[i].name);
+            errmsg_set(err, "this command does not accept %s", args_options[i].name);
             return Q_EINVAL;
         }
     }

@@ -1,5 +1,5 @@
 /* The command line: words in order, options anywhere. Which options a command takes is checked
- * against the table in main.c with args_refuse_others(). */
+ * against the table of command.h with args_refuse_others(). */
 #ifndef CLIENT_ARGS_H_
 #define CLIENT_ARGS_H_
 
@@ -70,9 +70,6 @@ enum args_option {
 
 /* A set of options, as in the command table. */
 #define OPT_BIT(id) (1ull << OPT_##id)
-#define OPT_ANYWHERE                                                              \
-    (OPT_BIT(ENDPOINT) | OPT_BIT(TOKEN_FILE) | OPT_BIT(CACERT) | OPT_BIT(PROXY) | \
-     OPT_BIT(OUTPUT) | OPT_BIT(HELP))
 
 enum output {
     OUTPUT_TABLE,
@@ -89,7 +86,8 @@ struct args {
     const char *endpoints[ARGS_ENDPOINTS_MAX];
     unsigned n_endpoints;
     enum output output;
-    char *env_endpoints; /* Owned: the cut copy of QUORATE_ENDPOINT. */
+    const char *unknown_flag; /* Set when args_init() fails because of it. */
+    char *env_endpoints;      /* Owned: the cut copy of QUORATE_ENDPOINT. */
 };
 
 /* Q_EINVAL with a sentence when an option is unknown, repeated or lacks its value. */

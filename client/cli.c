@@ -3,6 +3,7 @@
 #include "base/spec/spec.h"
 #include "base/textfile.h"
 #include "client/output.h"
+#include "client/suggest.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -15,7 +16,10 @@ const char *cli_kind(const char *word)
     enum kind kind;
 
     if (kind_parse(slice_str(word), &kind) != 0) {
-        (void)cli_fail(CLI_USAGE, "there is no kind '%s'; kinds are %s", word, kind_names());
+        struct suggest s = {.typed = slice_str(word)};
+        suggest_offer_kinds(&s);
+        (void)cli_fail(CLI_USAGE, "unknown resource kind '%s'.%s\nValid kinds: %s", word,
+                       suggest_sentence(&s), kind_names());
         return NULL;
     }
     return kind_name(kind);
@@ -52,7 +56,7 @@ void cli_warn(yyjson_val *answer)
     {
         (void)cli_fail(
             CLI_OK,
-            "warning: node %s has not confirmed the change; it follows when it has caught up",
+            "warning: node %s has not confirmed the change; it will apply it when it catches up",
             yyjson_is_str(item) ? yyjson_get_str(item) : "");
     }
 }
@@ -110,15 +114,15 @@ static int cli_fail_stranger(struct cli *cli, const struct http_call *c)
     const char *endpoint = cli->http.endpoints[cli->http.at];
 
     if (c->is_gateway) {
-        return cli_fail(
-            CLI_REFUSED,
-            "%s is the gateway port of a node, for clients; the admin API has a port of "
-            "its own (listen.admin)",
-            endpoint);
+        return cli_fail(CLI_REFUSED,
+                        "%s is the gateway port of a node; set --endpoint to the node's admin "
+                        "address (listen.admin)",
+                        endpoint);
     }
-    return cli_fail(CLI_REFUSED,
-                    "%s is not a Quorate node: %s %s was answered %ld by something else", endpoint,
-                    c->method, c->path, c->status);
+    return cli_fail(
+        CLI_REFUSED,
+        "%s is not a Quorate node: unexpected response to %s %s (HTTP %ld); check --endpoint",
+        endpoint, c->method, c->path, c->status);
 }
 
 int cli_fail_reply(struct cli *cli, const struct http_call *c)
@@ -138,8 +142,8 @@ int cli_fail_reply(struct cli *cli, const struct http_call *c)
             strcmp(cli_text(error, "code", ""), "token_expired") != 0) {
             yyjson_doc_free(doc);
             return cli_fail(exit_code,
-                            "what %s holds is not the admin token of %s: see admin_token_file in "
-                            "the configuration of the node",
+                            "the token in %s was rejected by %s; use a token from 'token create', "
+                            "or the node's admin_token_file",
                             cli_opt(cli, OPT_TOKEN_FILE), cli->http.endpoints[cli->http.at]);
         }
         if (cli_text(error, "message", NULL) && cli_text(error, "code", NULL)) {
@@ -154,8 +158,10 @@ int cli_fail_reply(struct cli *cli, const struct http_call *c)
     }
     yyjson_doc_free(doc);
     if (exit_code == CLI_UNREACHABLE) { /* A load balancer says so, too. */
-        return cli_fail(exit_code, "%s: status %ld without a reason",
-                        cli->http.endpoints[cli->http.at], c->status);
+        return cli_fail(
+            exit_code,
+            "%s returned HTTP %ld without an error message; check that the node is running",
+            cli->http.endpoints[cli->http.at], c->status);
     }
     return cli_fail_stranger(cli, c);
 }
@@ -179,7 +185,8 @@ int cli_call(struct cli *cli, const char *method, const char *path, const struct
     *ret = NULL;
     if (body) {
         if (body->full) {
-            return cli_fail(CLI_REFUSED, "the request is over %zu bytes", body->cap);
+            return cli_fail(CLI_REFUSED, "the request is larger than the limit of %zu bytes",
+                            body->cap);
         }
         c.body = buf_slice(body);
         c.content_type = "application/json";
@@ -297,7 +304,7 @@ int cli_refuse_existing(struct cli *cli, const char *kind, const char *name)
     if (rc) {
         rc = cli_fail_err(rc, &err);
     } else if (c.status == 200) {
-        rc = cli_fail(CLI_REFUSED, "%s %s exists already; nothing was changed", kind, name);
+        rc = cli_fail(CLI_REFUSED, "%s %s already exists; nothing was changed", kind, name);
     } else if (c.status != 404) {
         rc = cli_fail_reply(cli, &c);
     }
@@ -319,7 +326,8 @@ int cli_read_file(const char *name, size_t max, struct buf *ret)
         char part[16384];
         buf_add(ret, part, fread(part, 1, sizeof(part), f));
         if (ret->full) {
-            rc = cli_fail(CLI_REFUSED, "%s: over %zu bytes", name, max);
+            rc = cli_fail(CLI_REFUSED, "%s: the file is larger than the limit of %zu bytes", name,
+                          max);
             break;
         }
     }

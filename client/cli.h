@@ -71,7 +71,7 @@ void cli_add_json(struct buf *out, const yyjson_val *val);
 /* The whole file as UTF-8, "-" being stdin; @max bytes at most. The exit code. */
 int cli_read_file(const char *name, size_t max, struct buf *ret);
 
-/* cmd_*.c: one function a command, named in the table of main.c. */
+/* cmd_*.c: one function a command, named in the table of command.h. */
 int cmd_apply(struct cli *cli);
 int cmd_diff(struct cli *cli);
 int cmd_export(struct cli *cli);
@@ -120,6 +120,8 @@ int cmd_explain(struct cli *cli);
 int cmd_explain_request(struct cli *cli);
 int cmd_schema(struct cli *cli);
 int cmd_completion(struct cli *cli);
+int cmd_help(struct cli *cli);
+int cmd_version(struct cli *cli);
 int cmd_cluster_status(struct cli *cli);
 int cmd_cluster_key(struct cli *cli);
 int cmd_cluster_recover(struct cli *cli);

@@ -51,10 +51,11 @@ int cmd_budget_adjust(struct cli *cli)
     int rc;
 
     if (amount[0] != '+' && amount[0] != '-') {
-        return cli_fail(CLI_USAGE, "expected +AMOUNT (less was spent) or -AMOUNT (more was)");
+        return cli_fail(CLI_USAGE,
+                        "the amount needs a sign: +AMOUNT for a refund, or -AMOUNT for a charge");
     }
     if (!cli_opt(cli, OPT_REASON)) {
-        return cli_fail(CLI_USAGE, "why? Give --reason \"...\"; it is kept in the audit log");
+        return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
     }
     buf_init(&body, CLI_PATH_BYTES_MAX);
     jsonw_init(&w, &body);
@@ -66,7 +67,7 @@ int cmd_budget_adjust(struct cli *cli)
     rc = adjust_send(cli, cli->args.words[0], "adjust", &body);
     if (rc == CLI_OK) {
         (void)printf("budget %s: %s %s\n", cli->args.words[0],
-                     amount[0] == '-' ? "charged" : "given back", amount + strspn(amount, "+-"));
+                     amount[0] == '-' ? "charged" : "refunded", amount + strspn(amount, "+-"));
     }
     buf_deinit(&body);
     return rc;
@@ -93,10 +94,12 @@ int cmd_budget_override(struct cli *cli)
     int rc;
 
     if (clear ? cli->args.n_words != 1 : cli->args.n_words != 2 || !cli_opt(cli, OPT_UNTIL)) {
-        return cli_fail(CLI_USAGE, "expected NAME LIMIT --until 2h (or a time), or NAME --clear");
+        return cli_fail(
+            CLI_USAGE,
+            "expected NAME LIMIT --until TIME to set an override, or NAME --clear to remove it");
     }
     if (!cli_opt(cli, OPT_REASON)) {
-        return cli_fail(CLI_USAGE, "why? Give --reason \"...\"; it is kept in the audit log");
+        return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
     }
     buf_init(&body, CLI_PATH_BYTES_MAX);
     jsonw_init(&w, &body);
@@ -111,7 +114,7 @@ int cmd_budget_override(struct cli *cli)
     rc = adjust_send(cli, cli->args.words[0], "override", &body);
     if (rc == CLI_OK) {
         (void)printf("budget %s: %s\n", cli->args.words[0],
-                     clear ? "its own limit holds again" : "overridden");
+                     clear ? "override cleared" : "overridden");
     }
     buf_deinit(&body);
     return rc;
@@ -138,7 +141,7 @@ static int resolve_one(struct cli *cli, const char *name)
     jsonw_obj_end(&w);
     rc = adjust_send(cli, name, "resolve", &body);
     if (rc == CLI_OK) {
-        (void)printf("budget %s: %s resolved\n", name, node ? node : "what was unconfirmed is");
+        (void)printf("budget %s: %s resolved\n", name, node ? node : "unconfirmed spending");
     }
     buf_deinit(&body);
     return rc;
@@ -179,7 +182,7 @@ static int resolve_all(struct cli *cli, const char *node)
         }
     }
     if (rc == CLI_OK && done == 0) {
-        (void)printf("nothing is presumed of %s\n", node);
+        (void)printf("no budget has presumed spending of node %s\n", node);
     }
     yyjson_doc_free(doc);
     return rc;
@@ -191,27 +194,28 @@ int cmd_budget_resolve(struct cli *cli)
     const char *name = cli->args.n_words > 0 ? cli->args.words[0] : NULL;
 
     if (!node && (!name || cli_opt(cli, OPT_I_KNOW))) {
-        return cli_fail(CLI_USAGE,
-                        "whose credit? Give --node N; 'budget status %s' lists the nodes. What is "
-                        "unconfirmed is settled without --i-know",
-                        name ? name : "NAME");
+        return cli_fail(
+            CLI_USAGE,
+            "--node is required with --i-know or without a budget name; 'budget status %s' lists "
+            "the nodes. To settle unconfirmed spending, name the budget and omit --i-know",
+            name ? name : "NAME");
     }
     if (!name && (cli_opt(cli, OPT_KEY) || (actual && strcmp(actual, "0") != 0))) {
         return cli_fail(CLI_USAGE,
-                        "without a budget's NAME all of %s's are resolved: --key and an "
-                        "--actual other than 0 are for one",
+                        "--key and a non-zero --actual need a budget name; without one, every "
+                        "budget of node %s is resolved",
                         node);
     }
     if (!cli_opt(cli, OPT_REASON)) {
-        return cli_fail(CLI_USAGE, "why? Give --reason \"...\"; it is kept in the audit log");
+        return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
     }
     if (node && !cli_opt(cli, OPT_I_KNOW)) {
         return cli_fail(CLI_USAGE,
-                        "%s, and it cannot be undone. Add --i-know when %s is stopped for good and "
-                        "the provider's records are complete: its journal would tell what it "
-                        "really spent.",
-                        actual ? "what is given back can be spent a second time"
-                               : "this counts all that is presumed as spent",
+                        "%s, and this cannot be undone. Add --i-know only if node %s is "
+                        "permanently stopped and the provider's records are complete: if it "
+                        "restarts, its journal reports what it really spent.",
+                        actual ? "the refunded amount can be spent again"
+                               : "the whole presumed amount will count as spent",
                         node);
     }
     return name ? resolve_one(cli, name) : resolve_all(cli, node);

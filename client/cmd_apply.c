@@ -23,7 +23,7 @@ static void apply_show_keys(yyjson_val *keys)
         (void)printf("key %s: %s\n", cli_text(key, "id", "-"), cli_text(key, "secret", "-"));
     }
     if (yyjson_arr_size(keys) > 0) {
-        (void)fprintf(stderr, "Keep the secrets of keys now: they are not shown again.\n");
+        (void)fprintf(stderr, "Save these key secrets now: they will not be shown again.\n");
     }
 }
 
@@ -59,8 +59,8 @@ static int apply_parts(struct cli *cli, struct file *f)
     }
     if (rc != CLI_OK && at > 0) {
         (void)cli_fail(rc,
-                       "%u of %u resources are applied, since one change holds at most 1 MiB; "
-                       "apply the file again for the rest",
+                       "only %u of %u resources were applied, because one revision holds at most 1 "
+                       "MiB; apply the file again for the rest",
                        at, f->n);
     }
     return rc;
@@ -114,17 +114,17 @@ static void export_note(struct buf *missing, unsigned *n_keys, const char *kind,
 static void export_say(const struct buf *missing, unsigned n_keys)
 {
     if (missing->n > 0) {
-        (void)fprintf(
-            stderr,
-            "Another cluster does not have these secrets: give them in the file, or export "
-            "with\n--with-secrets KEY, which `quoratectl cluster key` prints there.\n"
-            "  %.*s\n",
-            (int)missing->n, missing->p);
+        (void)fprintf(stderr,
+                      "Another cluster cannot decrypt the following secrets. Add them to the file, "
+                      "or export with\n--with-secrets KEY, where KEY is the output of 'quoratectl "
+                      "cluster key' on that cluster.\n  %.*s\n",
+                      (int)missing->n, missing->p);
     }
     if (n_keys > 0) {
-        (void)fprintf(stderr,
-                      "Its `apply` makes a new secret for each of %u key%s and prints it.\n",
-                      n_keys, n_keys == 1 ? "" : "s");
+        (void)fprintf(
+            stderr,
+            "Applying this file to another cluster creates and prints new secrets for %u key%s.\n",
+            n_keys, n_keys == 1 ? "" : "s");
     }
 }
 
@@ -140,7 +140,7 @@ static int export_fetch(struct cli *cli, const char *kinds, yyjson_doc **ret, yy
         buf_printf(&path, "?secrets_for=%s", other);
     }
     buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "that is no key of a cluster")
+    rc = path.full ? cli_fail(CLI_USAGE, "--with-secrets: invalid cluster key")
                    : cli_list(cli, path.p, ret, items);
     buf_deinit(&path);
     return rc;
@@ -157,7 +157,7 @@ int cmd_export(struct cli *cli)
     int rc = CLI_OK;
 
     if (cli->args.output == OUTPUT_JSON) {
-        return cli_fail(CLI_USAGE, "export prints a cluster file, which is YAML");
+        return cli_fail(CLI_USAGE, "export only prints YAML; for JSON, use 'get KIND -o json'");
     }
     if (other != NULL && move_key_parse(slice_str(other), key, &err) != 0) {
         return cli_fail(CLI_USAGE, "--with-secrets: %s", err.text);
@@ -179,7 +179,10 @@ int cmd_export(struct cli *cli)
         yyjson_doc_free(doc);
     }
     if (rc == CLI_OK && out.full) {
-        rc = cli_fail(CLI_REFUSED, "the cluster is over %u bytes", OUTPUT_BYTES_MAX);
+        rc = cli_fail(
+            CLI_REFUSED,
+            "the export is larger than the limit of %u bytes; use 'get KIND -o yaml' for each kind",
+            OUTPUT_BYTES_MAX);
     }
     if (rc == CLI_OK) {
         output_flush(&out);

@@ -1,9 +1,9 @@
-/* audit, audit verify: who changed what, and whether the record of it is whole.
+/* The audit and audit verify commands.
  *
- * Each record has the SHA-256 of its text and of the hash before it. They are computed here anew,
- * from the texts that the node gives, so a record that was changed, or is missing, is named. Who
- * can write the whole state could compute all of them anew too: the last hash, kept elsewhere and
- * given to a later `audit verify`, finds that. */
+ * Each record carries the SHA-256 of its text and of the previous hash. Verification recomputes the
+ * chain from the texts, which reveals a modified or missing record. Someone who can rewrite the
+ * whole state could recompute every hash too. To detect that, the last hash is stored elsewhere and
+ * passed to a later run. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ static const struct table_column audit_columns[] = {
     {"reason", "REASON", false},
 };
 
-/* One page; *next is where the next one begins, "" when it was the last. */
+/* Fetches one page. @next is the cursor, and becomes "" after the last page. */
 static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_doc **ret)
 {
     char path[80];
@@ -31,7 +31,7 @@ static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_d
     return rc;
 }
 
-/* Adds the rows of all pages to @out, as the members of a list. */
+/* Appends the rows of all pages to @out as the elements of a JSON array. */
 static int audit_fetch(struct cli *cli, struct buf *out)
 {
     char next[24] = "0";
@@ -44,7 +44,7 @@ static int audit_fetch(struct cli *cli, struct buf *out)
         rc = audit_page(cli, "audit", next, &doc);
         root = yyjson_doc_get_root(doc);
         rows = yyjson_obj_get(root, "changes");
-        /* An older node knows those of budgets alone. */
+        /* An older node has no "changes", only the budget changes in "items". */
         yyjson_arr_foreach(rows != NULL ? rows : yyjson_obj_get(root, "items"), i, n, row)
         {
             buf_add_str(out, out->n > 1 ? "," : "");
@@ -67,7 +67,7 @@ int cmd_audit(struct cli *cli)
     rc = audit_fetch(cli, &all);
     buf_add_str(&all, "]");
     if (rc == CLI_OK && json_parse_raw_numbers(buf_slice(&all), &doc, &err) != 0) {
-        rc = cli_fail(CLI_REFUSED, "the answer cannot be read: %s", err.text);
+        rc = cli_fail(CLI_REFUSED, "cannot parse the node's response: %s", err.text);
     }
     if (rc == CLI_OK) {
         cli_show(cli, yyjson_doc_get_root(doc), audit_columns, ARRAY_LEN(audit_columns));
@@ -77,12 +77,12 @@ int cmd_audit(struct cli *cli)
     return rc;
 }
 
-struct audit_at { /* Where the walk along the chain is. */
+struct audit_position { /* A position in the hash chain. */
     uint64_t no;
     uint8_t hash[SHA256_BYTES];
 };
 
-static bool audit_read(yyjson_val *link, struct audit_at *ret)
+static bool audit_read(yyjson_val *link, struct audit_position *ret)
 {
     yyjson_val *no = yyjson_obj_get(link, "no");
 
@@ -91,12 +91,12 @@ static bool audit_read(yyjson_val *link, struct audit_at *ret)
            hex_decode(json_slice(yyjson_obj_get(link, "hash")), ret->hash, sizeof ret->hash) == 0;
 }
 
-/* Does @link follow @at? Then it is where we are. */
-static bool audit_follows(yyjson_val *link, struct audit_at *at)
+/* Advances @at to @link and returns true if @link is its valid successor. */
+static bool audit_advance(yyjson_val *link, struct audit_position *at)
 {
     struct slice text = json_slice(yyjson_obj_get(link, "text"));
     uint8_t hash[SHA256_BYTES];
-    struct audit_at next;
+    struct audit_position next;
     struct buf b;
 
     if (!audit_read(link, &next)) {
@@ -114,30 +114,30 @@ static bool audit_follows(yyjson_val *link, struct audit_at *at)
     return true;
 }
 
-/* "17:HASH", as an earlier run said. */
-static int audit_parse(const char *text, struct audit_at *ret)
+/* Parses "17:HASH", as printed by an earlier run. */
+static int audit_parse(const char *text, struct audit_position *ret)
 {
     struct slice rest = slice_str(text), no;
 
     if (scan_token(&rest, ':', 20, &no) != 0 || scan_u64(no, INT64_MAX, &ret->no) != 0 ||
         hex_decode(rest, ret->hash, sizeof ret->hash) != 0) {
-        return cli_fail(CLI_USAGE, "expected NO:HASH, as an earlier 'audit verify' has said");
+        return cli_fail(CLI_USAGE, "expected NO:HASH, as printed by an earlier 'audit verify'");
     }
     return CLI_OK;
 }
 
-/* The walk along all pages. */
+/* The state of a verification across all pages. */
 struct audit_walk {
-    struct audit_at start, at;
-    const struct audit_at *known; /* What an earlier run said; NULL: there was none. */
-    bool met;                     /* It is in the chain. */
+    struct audit_position start, at;
+    const struct audit_position *known; /* The record that an earlier run printed, or NULL. */
+    bool found;                         /* Whether `known` was found in the chain. */
     uint64_t n;
 };
 
-static void audit_look(struct audit_walk *w)
+static void audit_match_known(struct audit_walk *w)
 {
-    w->met = w->met || (w->known->no == w->at.no &&
-                        memcmp(w->known->hash, w->at.hash, sizeof w->at.hash) == 0);
+    w->found = w->found || (w->known->no == w->at.no &&
+                            memcmp(w->known->hash, w->at.hash, sizeof w->at.hash) == 0);
 }
 
 static int audit_walk_page(struct audit_walk *w, yyjson_val *root)
@@ -145,40 +145,44 @@ static int audit_walk_page(struct audit_walk *w, yyjson_val *root)
     yyjson_val *link;
     size_t i, n;
 
-    if (w->n == 0) { /* The first page. */
+    if (w->n == 0) { /* This is the first page. */
         if (!audit_read(yyjson_obj_get(root, "start"), &w->start)) {
-            return cli_fail(CLI_REFUSED, "the answer has no chain");
+            return cli_fail(CLI_REFUSED, "the node's response contains no hash chain");
         }
         w->at = w->start;
-        audit_look(w);
+        audit_match_known(w);
     }
     yyjson_arr_foreach(yyjson_obj_get(root, "links"), i, n, link)
     {
-        if (!audit_follows(link, &w->at)) {
-            return cli_fail(CLI_REFUSED,
-                            "record %s was changed, or one between it and record %llu is missing",
-                            cli_text(link, "no", "?"), (unsigned long long)w->at.no);
+        if (!audit_advance(link, &w->at)) {
+            return cli_fail(
+                CLI_REFUSED,
+                "audit record %s was modified, or a record between it and record %llu is missing",
+                cli_text(link, "no", "?"), (unsigned long long)w->at.no);
         }
         w->n++;
-        audit_look(w);
+        audit_match_known(w);
     }
     return CLI_OK;
 }
 
-static int audit_say(const struct audit_walk *w)
+static int audit_report(const struct audit_walk *w)
 {
     char hex[2 * SHA256_BYTES + 1];
 
-    if (!w->met && w->known->no < w->start.no) {
-        return cli_fail(CLI_REFUSED, "record %llu is not kept any more: the oldest follows %llu",
+    if (!w->found && w->known->no < w->start.no) {
+        return cli_fail(CLI_REFUSED,
+                        "audit record %llu is no longer retained: the log starts after record %llu",
                         (unsigned long long)w->known->no, (unsigned long long)w->start.no);
     }
-    if (!w->met) {
-        return cli_fail(CLI_REFUSED, "record %llu is not the one that had that hash",
-                        (unsigned long long)w->known->no);
+    if (!w->found) {
+        return cli_fail(
+            CLI_REFUSED,
+            "audit record %llu does not have the given hash: the log may have been rewritten",
+            (unsigned long long)w->known->no);
     }
     hex_encode(w->at.hash, sizeof w->at.hash, hex);
-    (void)printf("%llu records, whole\nlast: %llu:%s\n", (unsigned long long)w->n,
+    (void)printf("%llu records, verified\nlast: %llu:%s\n", (unsigned long long)w->n,
                  (unsigned long long)w->at.no, hex);
     return CLI_OK;
 }
@@ -186,8 +190,8 @@ static int audit_say(const struct audit_walk *w)
 int cmd_audit_verify(struct cli *cli)
 {
     bool has_known = cli->args.n_words > 0;
-    struct audit_at known;
-    struct audit_walk w = {.known = has_known ? &known : NULL, .met = !has_known};
+    struct audit_position known;
+    struct audit_walk w = {.known = has_known ? &known : NULL, .found = !has_known};
     char next[24] = "0";
     int rc = has_known ? audit_parse(cli->args.words[0], &known) : CLI_OK;
 
@@ -197,5 +201,5 @@ int cmd_audit_verify(struct cli *cli)
         rc = rc != CLI_OK ? rc : audit_walk_page(&w, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
-    return rc != CLI_OK ? rc : audit_say(&w);
+    return rc != CLI_OK ? rc : audit_report(&w);
 }

@@ -95,7 +95,7 @@ static void budget_show_overrides(yyjson_val *rows)
     yyjson_arr_foreach(rows, i, n, row)
     {
         if (yyjson_obj_get(row, "override_until")) {
-            (void)printf("\n%s: the limit %s holds until %s, then %s again\n",
+            (void)printf("\n%s: the limit is overridden to %s until %s, then returns to %s\n",
                          cli_text(row, "name", ""), cli_text(row, "limit", ""),
                          cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
         }
@@ -136,7 +136,7 @@ static int budget_status_once(struct cli *cli, bool clear)
     rc = one ? budget_add_status(cli, cli->args.words[0], &w) : budget_add_all(cli, &w);
     jsonw_arr_end(&w);
     if (rc == CLI_OK && json_parse_raw_numbers(buf_slice(&text), &doc, &err) != 0) {
-        rc = cli_fail(CLI_REFUSED, "the status is no JSON: %s", err.text);
+        rc = cli_fail(CLI_REFUSED, "the budget status is not valid JSON: %s", err.text);
     }
     if (rc == CLI_OK) {
         if (clear) {

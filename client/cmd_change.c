@@ -1,7 +1,7 @@
-/* What changes one member of a resource.
+/* Commands that patch a single field of a resource.
  *
- * cache purge: another number in a route's `cache`, and no node uses an answer from before.
- * prompt label: which versions of a prompt the names mean that applications ask for. */
+ * cache purge sets a route's `cache.purged` to the current time, which invalidates the cached
+ * responses on every node. prompt label maps a prompt's labels to its versions. */
 #include <stdio.h>
 #include <string.h>
 
@@ -47,17 +47,18 @@ int cmd_cache_purge(struct cli *cli)
     yyjson_arr_foreach(items, i, n, item)
     {
         const char *name = cli_text(item, "name", "");
-        bool wanted = only == NULL || strcmp(only, name) == 0;
-        bool has = yyjson_obj_get(yyjson_obj_get(item, "spec"), "cache") != NULL;
-        found = found || wanted;
-        if (rc == CLI_OK && wanted && has) {
+        bool selected = only == NULL || strcmp(only, name) == 0;
+        bool has_cache = yyjson_obj_get(yyjson_obj_get(item, "spec"), "cache") != NULL;
+        found = found || selected;
+        if (rc == CLI_OK && selected && has_cache) {
             rc = change_purge(cli, name);
-        } else if (rc == CLI_OK && wanted && only != NULL) {
-            rc = cli_fail(CLI_REFUSED, "route %s has no cache", name);
+        } else if (rc == CLI_OK && selected && only != NULL) {
+            rc = cli_fail(CLI_REFUSED, "route %s has no response cache to purge", name);
         }
     }
     if (rc == CLI_OK && only != NULL && !found) {
-        rc = cli_fail(CLI_REFUSED, "there is no route %s", only);
+        rc = cli_fail(CLI_REFUSED, "route %s not found; 'quoratectl get routes' lists the routes",
+                      only);
     }
     yyjson_doc_free(doc);
     return rc;
@@ -68,7 +69,7 @@ int cmd_cache_purge(struct cli *cli)
 static const struct table_column change_columns[] = {{"label", "LABEL", false},
                                                      {"version", "VERSION", true}};
 
-/* "production=3"; "production=" takes the label away. */
+/* Writes the patch for "production=3". "production=" removes the label. */
 static int change_label(const char *word, struct jsonw *w)
 {
     struct slice all = slice_str(word), label, no;
@@ -78,8 +79,10 @@ static int change_label(const char *word, struct jsonw *w)
     label = slice_of(all.p, at);
     no = at < all.n ? slice_of(all.p + at + 1, all.n - at - 1) : SLICE("x");
     if (label.n == 0 || (no.n > 0 && scan_u64(no, INT64_MAX, &v) != 0)) {
-        return cli_fail(CLI_USAGE,
-                        "%s: expected LABEL=VERSION, like production=3, or LABEL=", word);
+        return cli_fail(
+            CLI_USAGE,
+            "%s: expected LABEL=VERSION, such as production=3, or LABEL= to remove the label",
+            word);
     }
     jsonw_key_slice(w, label);
     if (no.n > 0) {

@@ -108,7 +108,7 @@ static int snapshot_check(const char *name)
     }
     return kept == 4 && said == crc
                ? CLI_OK
-               : cli_fail(CLI_REFUSED, "%s is not what the node sent; try again", name);
+               : cli_fail(CLI_REFUSED, "%s failed its checksum and was discarded; try again", name);
 }
 
 /* Under a name of its own first: FILE is a whole snapshot or what it was before. */
@@ -162,8 +162,8 @@ static int cluster_offline(struct cli *cli, const char *how, const char *value)
     char *slash;
 
     if (!config) {
-        return cli_fail(CLI_USAGE, "on which node? Give the --config FILE of its quorated, which "
-                                   "must be stopped");
+        return cli_fail(CLI_USAGE,
+                        "--config is required: pass the configuration file of the stopped node");
     }
     if (value) {
         argv[n++] = value;
@@ -179,7 +179,9 @@ static int cluster_offline(struct cli *cli, const char *how, const char *value)
         (void)execv(path, (char *const *)(uintptr_t)argv);
     }
     (void)execvp("quorated", (char *const *)(uintptr_t)argv);
-    return cli_fail(CLI_REFUSED, "quorated is not beside this program and not on the path");
+    return cli_fail(
+        CLI_REFUSED,
+        "quorated was not found next to quoratectl or in PATH; run this command on the node");
 }
 
 int cmd_snapshot_restore(struct cli *cli)

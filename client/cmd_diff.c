@@ -192,8 +192,8 @@ static int diff_show(struct cli *cli, yyjson_val *items)
     size_t i, n;
 
     if (!items) {
-        return cli_fail(CLI_REFUSED, "the node would take it, but runs an earlier version, which "
-                                     "does not tell what would change");
+        return cli_fail(CLI_REFUSED, "the file is valid, but the node's version is too old to "
+                                     "report differences; upgrade the node");
     }
     buf_init(&out, OUTPUT_BYTES_MAX);
     yyjson_arr_foreach(items, i, n, item)

@@ -77,7 +77,7 @@ static void events_line(struct events_follow *f, struct slice line)
         (void)snprintf(f->last, sizeof f->last, "%s", cli_text(root, "id", ""));
         events_print(f->cli, root);
     } else {
-        (void)fprintf(stderr, "quoratectl: events %s to %s are not kept any more\n",
+        (void)fprintf(stderr, "quoratectl: events %s to %s are no longer retained\n",
                       cli_text(root, "from", "?"), cli_text(root, "to", "?"));
     }
     yyjson_doc_free(doc);
@@ -140,7 +140,7 @@ static int events_follow(struct cli *cli)
         (void)snprintf(f.last, sizeof f.last, "%s", since);
     }
     while ((rc = events_follow_once(&f)) == CLI_UNREACHABLE && !ferror(stdout)) {
-        (void)fputs("quoratectl: the stream has ended; asking again\n", stderr);
+        (void)fputs("quoratectl: the event stream ended; reconnecting\n", stderr);
         (void)poll(NULL, 0, EVENTS_AGAIN_MS);
         cli->http.at = (cli->http.at + 1) % cli->http.n_endpoints;
     }
@@ -158,7 +158,7 @@ int cmd_events(struct cli *cli)
     int rc;
 
     if (since && scan_u64(slice_str(since), INT64_MAX, &id) != 0) {
-        return cli_fail(CLI_USAGE, "--since is the id of an event, as in the column ID, not '%s'",
+        return cli_fail(CLI_USAGE, "--since must be an event ID from the ID column, not '%s'",
                         since);
     }
     if (cli_opt(cli, OPT_FOLLOW)) {

@@ -1,4 +1,5 @@
-/* experiment run, experiment list, dataset show: what the admin API has under datasets/NAME. */
+/* The experiment run, experiment list and dataset show commands. They use the admin API under
+ * datasets/NAME. */
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,7 +17,8 @@ static const struct table_column experiment_columns[] = {
     {"mean_ms", "MEAN MS", true}, {"scores", "SCORES", false},
 };
 
-/* @ids NULL: the experiments; else a page of items with the runs of those. */
+/* Calls the dataset's experiments if @ids is NULL. Otherwise fetches a page of items with the runs
+ * of the experiments in @ids. */
 static int experiment_call(struct cli *cli, const char *ids, const char *page,
                            const struct buf *body, yyjson_doc **ret)
 {
@@ -94,9 +96,10 @@ int cmd_experiment_list(struct cli *cli)
     return rc;
 }
 
-/* --- items, with runs below each --- */
+/* --- dataset show --- */
 
-/* As JSON, which has no control characters; long values are cut between two characters. */
+/* Appends @v as JSON, which escapes control characters. Long values are truncated at a character
+ * boundary. */
 static void experiment_value(struct buf *out, yyjson_val *v)
 {
     size_t end = out->n + EXPERIMENT_CELL_BYTES;
@@ -164,9 +167,9 @@ int cmd_dataset_show(struct cli *cli)
     return rc;
 }
 
-/* --- run --- */
+/* --- experiment run --- */
 
-/* Cuts the next name off a list with commas, which is NULL after the last. */
+/* Returns the next name of a comma-separated list. *list becomes NULL after the last one. */
 static struct slice experiment_next(const char **list)
 {
     const char *name = *list != NULL ? *list : "";
@@ -176,7 +179,7 @@ static struct slice experiment_next(const char **list)
     return slice_of(name, n);
 }
 
-/* Each prompt with each model. */
+/* Writes one variant for each combination of prompt and model. */
 static void experiment_body(const struct cli *cli, struct buf *body)
 {
     const char *prompts = cli_opt(cli, OPT_PROMPT);
@@ -201,8 +204,8 @@ static void experiment_body(const struct cli *cli, struct buf *body)
     jsonw_arr_end(&w);
     jsonw_key(&w, "evaluators");
     jsonw_arr(&w);
-    for (const char *judges = cli_opt(cli, OPT_EVALUATOR); judges != NULL;) {
-        jsonw_slice(&w, experiment_next(&judges));
+    for (const char *evaluators = cli_opt(cli, OPT_EVALUATOR); evaluators != NULL;) {
+        jsonw_slice(&w, experiment_next(&evaluators));
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
@@ -237,7 +240,11 @@ static int experiment_wait(struct cli *cli, const char *ids)
         }
         yyjson_doc_free(doc);
     }
-    return failed ? cli_fail(CLI_REFUSED, "not every item got an answer") : CLI_OK;
+    return failed
+               ? cli_fail(
+                     CLI_REFUSED,
+                     "some items failed or were not run; 'quoratectl dataset show' has the details")
+               : CLI_OK;
 }
 
 int cmd_experiment_run(struct cli *cli)
@@ -250,8 +257,8 @@ int cmd_experiment_run(struct cli *cli)
 
     if (cli_opt(cli, OPT_KEY) == NULL ||
         (cli_opt(cli, OPT_PROMPT) == NULL && cli_opt(cli, OPT_MODEL) == NULL)) {
-        return cli_fail(CLI_USAGE,
-                        "give --key, the name of the key that pays, and --prompt or --model");
+        return cli_fail(CLI_USAGE, "--key (the name of the key to charge) and at least one of "
+                                   "--prompt and --model are required");
     }
     buf_init(&text, CLI_PATH_BYTES_MAX);
     experiment_body(cli, &text);
@@ -264,8 +271,8 @@ int cmd_experiment_run(struct cli *cli)
             table_add_cell(&text, id);
         }
         buf_add_u8(&text, 0);
-        (void)fprintf(stderr, "Item by item: quoratectl dataset show %s %s\n", cli->args.words[0],
-                      text.p);
+        (void)fprintf(stderr, "For the results of each item, run: quoratectl dataset show %s %s\n",
+                      cli->args.words[0], text.p);
         rc = experiment_wait(cli, text.p);
     }
     yyjson_doc_free(doc);

@@ -6,6 +6,7 @@
 #include "client/explain.h"
 #include "client/output.h"
 #include "client/schema.h"
+#include "client/suggest.h"
 
 /* A word that names no kind is the id of a request: its nodes know it. */
 int cmd_explain(struct cli *cli)
@@ -16,8 +17,17 @@ int cmd_explain(struct cli *cli)
     int rc;
 
     if (!explain_is_path(path)) {
+        struct suggest s = {.typed = slice_of(path.p, slice_find(path, '.'))};
         rc = cli_connect(cli);
-        return rc ? rc : cmd_explain_request(cli);
+        rc = rc ? rc : cmd_explain_request(cli);
+        suggest_offer_kinds(&s);
+        suggest_offer(&s, SLICE("node"));
+        if (rc != CLI_OK && s.best[0] != 0) {
+            (void)cli_fail(rc,
+                           "'%.*s' is not a resource kind, so it was treated as a request ID.%s",
+                           SLICE_FMT(s.typed), suggest_sentence(&s));
+        }
+        return rc;
     }
     buf_init(&out, OUTPUT_BYTES_MAX);
     rc = explain_add(path, &out, &err);
@@ -42,7 +52,7 @@ int cmd_schema(struct cli *cli)
         schema_add_cluster(&out);
     } else {
         buf_deinit(&out);
-        return cli_fail(CLI_USAGE, "schema is of cluster or node, not '%s'", what);
+        return cli_fail(CLI_USAGE, "unknown schema '%s': use cluster or node", what);
     }
     if (json_parse_raw_numbers(buf_slice(&out), &doc, &err) == 0) {
         output_print(OUTPUT_JSON, yyjson_doc_get_root(doc));
@@ -78,5 +88,5 @@ int cmd_completion(struct cli *cli)
             return CLI_OK;
         }
     }
-    return cli_fail(CLI_USAGE, "completion is for bash, zsh or fish, not '%s'", cli->args.words[0]);
+    return cli_fail(CLI_USAGE, "unsupported shell '%s': use bash, zsh or fish", cli->args.words[0]);
 }

@@ -23,7 +23,7 @@ static void key_show(struct cli *cli, yyjson_val *answer)
     output_flush(&out);
     buf_deinit(&out);
     if (yyjson_obj_get(answer, "secret")) {
-        (void)fprintf(stderr, "Keep the secret now: it is not shown again.\n");
+        (void)fprintf(stderr, "Save the secret now: it will not be shown again.\n");
     }
 }
 
@@ -59,7 +59,7 @@ int cmd_key_create(struct cli *cli)
     int rc;
 
     if (!cli_opt(cli, OPT_TEAM)) {
-        return cli_fail(CLI_USAGE, "a key belongs to a team: give --team T");
+        return cli_fail(CLI_USAGE, "--team is required: every key belongs to a team");
     }
     buf_init(&body, KEY_BODY_BYTES_MAX);
     jsonw_init(&w, &body);
@@ -108,8 +108,8 @@ int cmd_key_status(struct cli *cli)
     } else if (rc == CLI_OK &&
                yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at")) &&
                table_at(yyjson_doc_get_root(doc), "refused") == NULL) {
-        (void)puts("No batch has come with this key: check the SDK's address and key, and that it "
-                   "flushes.");
+        (void)puts("No spans have arrived with this key. Check the SDK's URL and key, and that it "
+                   "flushes before exiting.");
     } else if (rc == CLI_OK) {
         table_add_facts(&text, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
         output_flush(&text);

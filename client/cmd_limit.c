@@ -47,8 +47,10 @@ int cmd_limit_status(struct cli *cli)
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_list(cli, path.p, &doc, &items);
     if (rc == CLI_OK && one && yyjson_arr_size(items) == 0) {
-        rc = cli_fail(CLI_REFUSED, "there is no limit and no provider %s with a rate",
-                      cli->args.words[0]);
+        rc = cli_fail(
+            CLI_REFUSED,
+            "no limit or rate-limited provider is named %s; 'quoratectl limit status' lists them",
+            cli->args.words[0]);
     }
     if (rc == CLI_OK) {
         cli_show(cli, items, limit_columns, ARRAY_LEN(limit_columns));

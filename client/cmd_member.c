@@ -94,15 +94,16 @@ static int member_wait(struct cli *cli, const char *name, const char *role, unsi
     rc = member_watch(cli, name, role, looks, &now);
     cli->http.patient = false;
     if (rc == CLI_UNREACHABLE) {
-        return cli_fail(rc, "nobody answers any more; the wish stays: look with `quoratectl "
-                            "cluster status` at another --endpoint");
+        return cli_fail(rc, "the nodes stopped responding, but the change is still pending; run "
+                            "'quoratectl cluster status' with another --endpoint");
     }
     if (rc != CLI_OK || strcmp(now.role, role) == 0) {
         return rc;
     }
     return cli_fail(CLI_REFUSED,
-                    "%s is %s still; the wish stays, and the leader's log says what it waits for",
-                    name, now.role[0] ? now.role : "no member");
+                    "timed out waiting for node %s (current role: %s); the change is still "
+                    "pending, and the leader's log shows why",
+                    name, now.role[0] ? now.role : "none");
 }
 
 int cmd_cluster_add(struct cli *cli)
@@ -113,9 +114,9 @@ int cmd_cluster_add(struct cli *cli)
 
     rc = rc ? rc : member_post(cli, "add", name, cli_opt(cli, OPT_ROLE));
     if (rc == CLI_OK && now.role[0]) {
-        (void)printf("%s is a member already (%s)\n", name, now.role);
+        (void)printf("%s is already a member (%s)\n", name, now.role);
     } else if (rc == CLI_OK) {
-        (void)printf("%s may join: start it with cluster.join and an empty data folder\n", name);
+        (void)printf("%s may join: start it with cluster.join and an empty data directory\n", name);
     }
     return rc;
 }
@@ -165,9 +166,10 @@ int cmd_cluster_replace(struct cli *cli)
     int rc;
 
     if (strcmp(old, fresh) == 0) {
-        return cli_fail(CLI_USAGE,
-                        "%s cannot replace itself; when its disk is new and empty, just start it",
-                        old);
+        return cli_fail(
+            CLI_USAGE,
+            "%s cannot replace itself; if its disk was replaced, start it with the empty disk",
+            old);
     }
     rc = member_look(cli, old, &now);
     if (rc == CLI_OK && now.role[0] == 0) {
@@ -181,8 +183,9 @@ int cmd_cluster_replace(struct cli *cli)
     }
     rc = rc ? rc : member_post(cli, "add", fresh, "voter");
     if (rc == CLI_OK) {
-        (void)fprintf(
-            stderr, "waiting for %s: start it with cluster.join and an empty data folder\n", fresh);
+        (void)fprintf(stderr,
+                      "waiting for %s: start it with cluster.join and an empty data directory\n",
+                      fresh);
         rc = member_wait(cli, fresh, "voter", MEMBER_JOIN);
     }
     if (rc == CLI_OK) {
@@ -203,10 +206,14 @@ int cmd_cluster_transfer(struct cli *cli)
         rc = member_look(cli, to, &now);
         if (rc == CLI_OK && now.leader[0] &&
             (to[0] ? strcmp(now.leader, to) == 0 : strcmp(now.leader, before.leader) != 0)) {
-            (void)printf("%s leads\n", now.leader);
+            (void)printf("%s is the leader\n", now.leader);
             return CLI_OK;
         }
         (void)poll(NULL, 0, MEMBER_LOOK_MS);
     }
-    return rc ? rc : cli_fail(CLI_REFUSED, "%s leads still", now.leader[0] ? now.leader : "nobody");
+    return rc ? rc
+              : cli_fail(CLI_REFUSED,
+                         "the transfer timed out (current leader: %s); check 'quoratectl cluster "
+                         "status'",
+                         now.leader[0] ? now.leader : "none");
 }

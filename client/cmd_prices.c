@@ -1,4 +1,5 @@
-/* prices import: a published list becomes `pricelist` resources, in as many changes as it takes. */
+/* The prices import command converts a published price list to `pricelist` resources and applies
+ * them. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -16,19 +17,20 @@ int cmd_prices_import(struct cli *cli)
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &json);
 
     civil_text(clock_wall_ms(clock_system()), today);
-    today[10] = 0; /* The day alone. */
+    today[10] = 0; /* Keep only the date. */
     buf_init(&resources, CLI_FILE_BYTES_MAX);
     if (rc == CLI_OK && prices_parse(buf_slice(&json), today, &resources, &count, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
     }
     if (rc == CLI_OK) {
-        rc = file_read(cli, &f, name, buf_slice(&resources)); /* JSON is YAML. */
+        rc = file_read(cli, &f, name, buf_slice(&resources)); /* JSON is valid YAML. */
         rc = rc ? rc : file_apply(cli, &f);
         file_deinit(cli, &f);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
-        (void)printf("%u prices of %u vendors, as of %s; %u entries have no price of tokens\n",
-                     count.models, count.vendors, today, count.left_out);
+        (void)printf("imported %u prices of %u vendors, as of %s; skipped %u entries without a "
+                     "token price\n",
+                     count.models, count.vendors, today, count.skipped);
     }
     buf_deinit(&json);
     buf_deinit(&resources);

@@ -1,5 +1,5 @@
-/* provider add, test, status, vendors. A vendor's address and the variable that its customers keep
- * their key in are known (base/spec/vendor/vendor.def): for most, the name is enough. */
+/* The provider add, test, status and vendors commands. Each vendor's URL and usual key variable are
+ * in base/spec/vendor/vendor.def, so the name is enough to add most providers. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,14 +12,14 @@
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)
 #define PROVIDER_KEY_BYTES_MAX  65536
 
-struct provider_wish {
+struct provider_options {
     const char *name;
-    const struct vendor *vendor; /* NULL: not one that we know. */
+    const struct vendor *vendor; /* NULL for an unknown vendor. */
     struct slice url, dialect;
-    const char *env; /* Variables, "A,B"; NULL: none. */
+    const char *env; /* Comma-separated key variables, or NULL. */
 };
 
-/* Claude and Gemini have other dialects than their hosts' own, which the address tells. */
+/* A cloud can host Claude beside its own models. The URL shows which dialect is meant. */
 static struct slice provider_dialect_of(struct slice url, const struct vendor *v)
 {
     while (url.n > 0 && url.p[url.n - 1] == '/') {
@@ -32,7 +32,7 @@ static struct slice provider_dialect_of(struct slice url, const struct vendor *v
     return slice_str(v != NULL ? vendor_dialect_name(v->dialect) : "openai");
 }
 
-static int provider_find_url(struct provider_wish *w, const char *vendor)
+static int provider_find_url(struct provider_options *w, const char *vendor)
 {
     const char *url = w->vendor != NULL ? vendor_url(w->vendor, w->dialect) : NULL;
 
@@ -41,31 +41,31 @@ static int provider_find_url(struct provider_wish *w, const char *vendor)
     }
     if (w->vendor == NULL) {
         return cli_fail(CLI_USAGE,
-                        "there is no vendor '%s': `quoratectl provider vendors` lists those that "
-                        "are known; for any other server give --url",
+                        "unknown vendor '%s'; 'quoratectl provider vendors' lists the known ones. "
+                        "For any other server, pass --url",
                         vendor);
     }
     if (url == NULL && w->vendor->url_form != NULL && w->dialect.n == 0) {
-        return cli_fail(CLI_USAGE, "%s has an address for each customer: give --url %s",
+        return cli_fail(CLI_USAGE, "%s has a separate URL for each customer: pass --url %s",
                         w->vendor->name, w->vendor->url_form);
     }
     if (url == NULL) {
-        return cli_fail(CLI_USAGE, "%s has no address for the dialect %.*s: give --url",
+        return cli_fail(CLI_USAGE, "%s has no built-in URL for the dialect %.*s: pass --url",
                         w->vendor->name, SLICE_FMT(w->dialect));
     }
     w->url = slice_str(url);
     return CLI_OK;
 }
 
-static int provider_wish(struct cli *cli, struct provider_wish *w)
+static int provider_read_options(struct cli *cli, struct provider_options *w)
 {
     const char *vendor = cli_opt(cli, OPT_VENDOR) ? cli_opt(cli, OPT_VENDOR) : cli->args.words[0];
-    bool named = cli_opt(cli, OPT_KEY_FILE) || cli_opt(cli, OPT_IDENTITY);
+    bool has_other_credential = cli_opt(cli, OPT_KEY_FILE) || cli_opt(cli, OPT_IDENTITY);
     int rc;
 
-    *w = (struct provider_wish){.name = cli->args.words[0],
-                                .vendor = vendor_find(slice_str(vendor)),
-                                .env = cli_opt(cli, OPT_KEY_ENV)};
+    *w = (struct provider_options){.name = cli->args.words[0],
+                                   .vendor = vendor_find(slice_str(vendor)),
+                                   .env = cli_opt(cli, OPT_KEY_ENV)};
     w->url = slice_str(cli_opt(cli, OPT_URL) ? cli_opt(cli, OPT_URL) : "");
     w->dialect = slice_str(cli_opt(cli, OPT_DIALECT) ? cli_opt(cli, OPT_DIALECT) : "");
     rc = provider_find_url(w, vendor);
@@ -73,23 +73,24 @@ static int provider_wish(struct cli *cli, struct provider_wish *w)
         return rc;
     }
     w->dialect = w->dialect.n > 0 ? w->dialect : provider_dialect_of(w->url, w->vendor);
-    if (named && w->env) {
-        return cli_fail(CLI_USAGE, "give one of --key-env, --key-file and --identity");
+    if (has_other_credential && w->env) {
+        return cli_fail(CLI_USAGE, "use only one of --key-env, --key-file and --identity");
     }
-    if (!named && !w->env && w->vendor != NULL && w->vendor->key_env != NULL) {
+    if (!has_other_credential && !w->env && w->vendor != NULL && w->vendor->key_env != NULL) {
         w->env = w->vendor->key_env;
         if (getenv(w->env) == NULL && cli_opt(cli, OPT_URL) == NULL) {
-            return cli_fail(CLI_USAGE,
-                            "%s wants a key: set %s, or give --key-env VARIABLE or --key-file FILE",
-                            w->vendor->name, w->env);
+            return cli_fail(
+                CLI_USAGE,
+                "%s needs an API key: set %s, or pass --key-env VARIABLE or --key-file FILE",
+                w->vendor->name, w->env);
         }
         w->env = getenv(w->env) != NULL ? w->env : NULL;
     }
     return CLI_OK;
 }
 
-/* --- the credential: a variable of this shell is sent itself, and stored sealed; one that is not
- * here is left to the nodes to read --- */
+/* A variable that is set in this shell is sent by value and stored encrypted. Otherwise only its
+ * name is stored, and each node reads it from its own environment. */
 
 static void provider_add_variable(struct jsonw *w, const char *name)
 {
@@ -98,10 +99,14 @@ static void provider_add_variable(struct jsonw *w, const char *name)
     jsonw_obj(w);
     if (value != NULL && value[0] != 0) {
         jsonw_kslice(w, "value", slice_trim(slice_str(value)));
-        (void)fprintf(stderr, "The key in %s here is stored sealed; all nodes have it.\n", name);
+        (void)fprintf(stderr, "The key from %s is stored encrypted and shared with all nodes.\n",
+                      name);
     } else {
         jsonw_kstr(w, "env", name);
-        (void)fprintf(stderr, "%s is not set here: each node reads its own.\n", name);
+        (void)fprintf(
+            stderr,
+            "%s is not set in this shell: each node will read it from its own environment.\n",
+            name);
     }
     jsonw_obj_end(w);
 }
@@ -141,7 +146,7 @@ static int provider_add_file(struct jsonw *w, const char *name)
     return rc;
 }
 
-static int provider_write(struct cli *cli, const struct provider_wish *wish, struct buf *body)
+static int provider_write(struct cli *cli, const struct provider_options *options, struct buf *body)
 {
     struct jsonw w;
     int rc = CLI_OK;
@@ -152,20 +157,21 @@ static int provider_write(struct cli *cli, const struct provider_wish *wish, str
     jsonw_arr(&w);
     jsonw_obj(&w);
     jsonw_kstr(&w, "kind", "provider");
-    jsonw_kstr(&w, "name", wish->name);
+    jsonw_kstr(&w, "name", options->name);
     jsonw_key(&w, "spec");
     jsonw_obj(&w);
-    jsonw_kslice(&w, "dialect", wish->dialect);
-    jsonw_kslice(&w, "base_url", wish->url);
-    if (wish->vendor != NULL && cli_opt(cli, OPT_URL)) { /* A proxy's address tells no prices. */
-        jsonw_kstr(&w, "prices", wish->vendor->name);
+    jsonw_kslice(&w, "dialect", options->dialect);
+    jsonw_kslice(&w, "base_url", options->url);
+    /* A custom URL does not identify the vendor, so the price list is named. */
+    if (options->vendor != NULL && cli_opt(cli, OPT_URL)) {
+        jsonw_kstr(&w, "prices", options->vendor->name);
     }
     if (cli_opt(cli, OPT_KEY_FILE)) {
         rc = provider_add_file(&w, cli_opt(cli, OPT_KEY_FILE));
     } else if (cli_opt(cli, OPT_IDENTITY)) {
         jsonw_kstr(&w, "identity", cli_opt(cli, OPT_IDENTITY));
-    } else if (wish->env) {
-        provider_add_variables(&w, wish->env);
+    } else if (options->env) {
+        provider_add_variables(&w, options->env);
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
@@ -176,27 +182,28 @@ static int provider_write(struct cli *cli, const struct provider_wish *wish, str
 
 int cmd_provider_add(struct cli *cli)
 {
-    struct provider_wish wish;
+    struct provider_options options;
     yyjson_doc *doc = NULL;
     struct buf body;
-    int rc = provider_wish(cli, &wish);
+    int rc = provider_read_options(cli, &options);
 
-    rc = rc ? rc : cli_refuse_existing(cli, "provider", wish.name);
+    rc = rc ? rc : cli_refuse_existing(cli, "provider", options.name);
     if (rc != CLI_OK) {
         return rc;
     }
     buf_init(&body, PROVIDER_BODY_BYTES_MAX);
-    rc = provider_write(cli, &wish, &body);
+    rc = provider_write(cli, &options, &body);
     if (rc == CLI_OK) {
         rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     }
     if (rc == CLI_OK) {
-        (void)printf("provider %s: created, %.*s at %.*s\n", wish.name, SLICE_FMT(wish.dialect),
-                     SLICE_FMT(wish.url));
+        (void)printf("provider %s: created, %.*s at %.*s\n", options.name,
+                     SLICE_FMT(options.dialect), SLICE_FMT(options.url));
         cli_warn(yyjson_doc_get_root(doc));
         (void)fprintf(stderr,
-                      "Its models are %s/MODEL. Does it answer? quoratectl provider test %s\n",
-                      wish.name, wish.name);
+                      "Call its models as %s/MODEL. To check the connection, run: quoratectl "
+                      "provider test %s\n",
+                      options.name, options.name);
     }
     yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);
@@ -204,7 +211,7 @@ int cmd_provider_add(struct cli *cli)
     return rc;
 }
 
-/* --- how it is --- */
+/* --- test, status, vendors --- */
 
 int cmd_provider_test(struct cli *cli)
 {

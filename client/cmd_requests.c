@@ -1,4 +1,5 @@
-/* requests: what happened lately, of all nodes, the newest first; tail, --follow: from now on. */
+/* The commands that search the request log of all nodes: requests, requests export and dataset
+ * fill. */
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,8 +12,8 @@
 
 #define REQUESTS_FOLLOW_MS  1000
 #define REQUESTS_PAGES_MAX  200
-#define REQUESTS_LATE_MS    3000 /* A row may be stored so much later than a newer one. */
-#define REQUESTS_CELL_BYTES 100  /* One long name would widen its column in every line. */
+#define REQUESTS_LATE_MS    3000 /* A record can be stored this long after a newer one. */
+#define REQUESTS_CELL_BYTES 100  /* A long value would widen its whole column. */
 
 static const struct table_column requests_columns[] = {
     {"at", "AT", false},
@@ -31,15 +32,15 @@ static const struct table_column requests_columns[] = {
     {"name", "NAME", false},
 };
 
-/* "team=search,errors=1" as parameters. */
+/* Appends a filter such as "team=search,errors=1" as query parameters. */
 static int requests_add_filter(struct buf *path, const char *text)
 {
     while (text != NULL && *text != 0) {
         size_t n = strcspn(text, ","), eq = strcspn(text, "=");
         char value[1024];
         if (eq >= n || n - eq >= sizeof value) {
-            return cli_fail(CLI_USAGE, "--filter is a list like team=search,errors=1, not '%s'",
-                            text);
+            return cli_fail(CLI_USAGE,
+                            "--filter must be a list such as team=search,errors=1, not '%s'", text);
         }
         memcpy(value, text + eq + 1, n - eq - 1);
         value[n - eq - 1] = 0;
@@ -65,7 +66,7 @@ static int requests_path(const struct cli *cli, const char *since, const char *a
         buf_add_str(path, "&until=");
         http_add_query(path, cli_opt(cli, OPT_UNTIL));
     } else if (cli_opt(cli, OPT_FOLLOW)) {
-        buf_add_str(path, "&until=500ms"); /* Of the last moment, some are still with workers. */
+        buf_add_str(path, "&until=500ms"); /* Workers may not have stored the latest records yet. */
     }
     if (after != NULL) {
         buf_add_str(path, "&after=");
@@ -73,11 +74,11 @@ static int requests_path(const struct cli *cli, const char *since, const char *a
     }
     rc = requests_add_filter(path, cli_opt(cli, OPT_FILTER));
     buf_add_u8(path, 0);
-    return rc == CLI_OK && path->full ? cli_fail(CLI_USAGE, "the options are too long") : rc;
+    return rc == CLI_OK && path->full ? cli_fail(CLI_USAGE, "the flag values are too long") : rc;
 }
 
-/* The first page that has anything: a long search answers with empty ones on its way. */
-static int requests_ask(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
+/* Fetches the first non-empty page. A long search returns empty pages while it scans. */
+static int requests_fetch(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
 {
     unsigned pages = 0;
     struct buf path;
@@ -98,7 +99,7 @@ static int requests_ask(struct cli *cli, const char *since, const char *after, y
     return rc;
 }
 
-/* True: it has warned. */
+/* Warns about nodes that did not respond, and returns whether there were any. */
 static bool requests_warn_missing(yyjson_doc *page)
 {
     yyjson_val *missing = yyjson_obj_get(yyjson_doc_get_root(page), "missing"), *name;
@@ -106,7 +107,7 @@ static bool requests_warn_missing(yyjson_doc *page)
 
     yyjson_arr_foreach(missing, i, n, name)
     {
-        (void)cli_fail(CLI_OK, "warning: %s did not answer: records may be missing",
+        (void)cli_fail(CLI_OK, "warning: %s did not respond, so records may be missing",
                        yyjson_is_str(name) ? yyjson_get_str(name) : "a node");
     }
     return n > 0;
@@ -129,22 +130,23 @@ int cmd_dataset_fill(struct cli *cli)
     rc = rc == CLI_OK ? cli_call(cli, "POST", path.p, NULL, &doc) : rc;
     if (rc == CLI_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        (void)printf("%s items; %s records have no text, or only some of it\n",
-                     cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
+        (void)printf(
+            "%s items added; %s records skipped because their content was not fully recorded\n",
+            cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);
     return rc;
 }
 
-/* --- --follow: every second what has come since, the oldest first --- */
+/* --- --follow: poll every second and print new records, oldest first --- */
 
-struct requests_place {
+struct requests_cursor {
     uint64_t since_ms, newest_ms;
-    struct strmap printed; /* What the last round found, by time and id. */
+    struct strmap printed; /* The records of the previous poll, keyed by time and ID. */
 };
 
-static uint64_t requests_seen(yyjson_val *row)
+static uint64_t requests_seen_us(yyjson_val *row)
 {
     yyjson_val *v = yyjson_obj_get(row, "seen_us");
     uint64_t us = 0;
@@ -171,12 +173,12 @@ static void requests_print(const struct cli *cli, yyjson_val *row)
     buf_deinit(&out);
 }
 
-static void requests_print_new(const struct cli *cli, yyjson_val *items, struct requests_place *p,
+static void requests_print_new(const struct cli *cli, yyjson_val *items, struct requests_cursor *p,
                                struct strmap *found)
 {
     for (size_t i = yyjson_arr_size(items); i > 0; i--) {
         yyjson_val *row = yyjson_arr_get(items, i - 1);
-        uint64_t ms = requests_seen(row) / 1000;
+        uint64_t ms = requests_seen_us(row) / 1000;
         char key[320];
 
         (void)snprintf(key, sizeof key, "%llu:%s", (unsigned long long)ms, cli_text(row, "id", ""));
@@ -188,7 +190,7 @@ static void requests_print_new(const struct cli *cli, yyjson_val *items, struct 
     }
 }
 
-static int requests_round(struct cli *cli, struct requests_place *p)
+static int requests_poll(struct cli *cli, struct requests_cursor *p)
 {
     yyjson_doc *pages[REQUESTS_PAGES_MAX] = {NULL};
     const char *after = NULL;
@@ -201,11 +203,12 @@ static int requests_round(struct cli *cli, struct requests_place *p)
         (void)snprintf(since, sizeof since, "%llu", (unsigned long long)p->since_ms);
     }
     do {
-        rc = requests_ask(cli, since, after, &pages[n]);
+        rc = requests_fetch(cli, since, after, &pages[n]);
         after = cli_text(yyjson_doc_get_root(pages[n++]), "next", NULL);
     } while (rc == CLI_OK && after != NULL && n < ARRAY_LEN(pages));
     if (after != NULL) {
-        (void)cli_fail(CLI_OK, "warning: too many to follow, some are left out: use --filter");
+        (void)cli_fail(CLI_OK, "warning: too many requests to follow, so some were skipped; narrow "
+                               "them with --filter");
     }
     strmap_init(&found);
     for (; n > 0; n--) {
@@ -217,14 +220,15 @@ static int requests_round(struct cli *cli, struct requests_place *p)
     return rc;
 }
 
-/* Rounds overlap, and go by the nodes' clocks alone. */
+/* Polls overlap so that late records are not missed. Only the nodes' timestamps are used, because
+ * the local clock may differ. */
 static int requests_follow(struct cli *cli)
 {
-    struct requests_place p = {0};
+    struct requests_cursor p = {0};
     int rc;
 
     strmap_init(&p.printed);
-    while ((rc = requests_round(cli, &p)) == CLI_OK && !ferror(stdout)) {
+    while ((rc = requests_poll(cli, &p)) == CLI_OK && !ferror(stdout)) {
         p.since_ms += REQUESTS_FOLLOW_MS;
         if (p.since_ms > p.newest_ms) {
             p.since_ms = p.newest_ms;
@@ -292,8 +296,8 @@ int cmd_requests_export(struct cli *cli)
     return rc;
 }
 
-/* The short texts are in @a. */
-static void requests_shorten(yyjson_val *items, struct arena *a)
+/* Truncates long cells. The truncated strings are allocated from @a. */
+static void requests_truncate(yyjson_val *items, struct arena *a)
 {
     yyjson_val *row;
     size_t i, n;
@@ -325,19 +329,21 @@ int cmd_requests(struct cli *cli)
 
     if (cli->args.n_words > 0) {
         if (strcmp(cli->args.words[0], "tail") != 0) {
-            return cli_fail(CLI_USAGE, "expected 'tail' or nothing, not '%s'", cli->args.words[0]);
+            return cli_fail(CLI_USAGE,
+                            "unknown subcommand '%s' for 'requests': use 'tail', 'export' or none",
+                            cli->args.words[0]);
         }
         cli->args.value[OPT_FOLLOW] = "";
     }
     if (cli_opt(cli, OPT_FOLLOW)) {
         return requests_follow(cli);
     }
-    rc = requests_ask(cli, cli_opt(cli, OPT_SINCE), NULL, &doc);
+    rc = requests_fetch(cli, cli_opt(cli, OPT_SINCE), NULL, &doc);
     if (rc == CLI_OK) {
         root = yyjson_doc_get_root(doc);
         arena_init(&arena, NULL);
         if (cli->args.output == OUTPUT_TABLE) {
-            requests_shorten(yyjson_obj_get(root, "items"), &arena);
+            requests_truncate(yyjson_obj_get(root, "items"), &arena);
         }
         cli_show(cli, yyjson_obj_get(root, "items"), requests_columns, ARRAY_LEN(requests_columns));
         arena_deinit(&arena);

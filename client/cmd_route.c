@@ -1,4 +1,4 @@
-/* route explain, drill. */
+/* The route explain and drill commands. */
 #include <stdio.h>
 #include <string.h>
 
@@ -15,8 +15,8 @@ int cmd_route_explain(struct cli *cli)
     static const struct {
         enum args_option option;
         const char *name;
-    } facts[] = {{OPT_MODEL, "model"}, {OPT_TEAM, "team"}, {OPT_KEY, "key"},
-                 {OPT_USER, "user"},   {OPT_TAG, "tag"},   {OPT_PROMPT, "prompt"}};
+    } params[] = {{OPT_MODEL, "model"}, {OPT_TEAM, "team"}, {OPT_KEY, "key"},
+                  {OPT_USER, "user"},   {OPT_TAG, "tag"},   {OPT_PROMPT, "prompt"}};
     yyjson_doc *doc = NULL;
     yyjson_val *items;
     const char *sep = "?";
@@ -27,16 +27,17 @@ int cmd_route_explain(struct cli *cli)
     buf_add_str(&path, "/admin/v1/routes");
     http_add_segment(&path, cli->args.words[0]);
     buf_add_str(&path, "/explain");
-    for (size_t i = 0; i < ARRAY_LEN(facts); i++) {
-        const char *text = cli_opt(cli, facts[i].option);
+    for (size_t i = 0; i < ARRAY_LEN(params); i++) {
+        const char *text = cli_opt(cli, params[i].option);
         if (text != NULL) {
-            buf_printf(&path, "%s%s=", sep, facts[i].name);
+            buf_printf(&path, "%s%s=", sep, params[i].name);
             http_add_query(&path, text);
             sep = "&";
         }
     }
     buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "that is too long") : cli_list(cli, path.p, &doc, &items);
+    rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
+                   : cli_list(cli, path.p, &doc, &items);
     if (rc == CLI_OK) {
         cli_show(cli, items, route_columns, ARRAY_LEN(route_columns));
     }
@@ -45,8 +46,8 @@ int cmd_route_explain(struct cli *cli)
     return rc;
 }
 
-/* "fault=500" */
-static const char *drill_word(const struct cli *cli, const char *name)
+/* Returns the value of the argument NAME=VALUE, or NULL if there is none. */
+static const char *drill_argument(const struct cli *cli, const char *name)
 {
     size_t n = strlen(name);
 
@@ -60,19 +61,19 @@ static const char *drill_word(const struct cli *cli, const char *name)
 
 int cmd_drill(struct cli *cli)
 {
-    const char *provider = drill_word(cli, "provider"), *fault = drill_word(cli, "fault");
-    const char *percent = drill_word(cli, "percent"), *lasts = drill_word(cli, "for");
-    int known = (provider != NULL) + (fault != NULL) + (percent != NULL) + (lasts != NULL);
+    const char *provider = drill_argument(cli, "provider"), *fault = drill_argument(cli, "fault");
+    const char *percent = drill_argument(cli, "percent"), *duration = drill_argument(cli, "for");
+    int known = (provider != NULL) + (fault != NULL) + (percent != NULL) + (duration != NULL);
     bool ends = fault != NULL && strcmp(fault, "none") == 0;
     yyjson_doc *doc = NULL;
     struct buf path, body;
     struct jsonw w;
     int rc;
 
-    if (provider == NULL || fault == NULL || (lasts == NULL && !ends) ||
+    if (provider == NULL || fault == NULL || (duration == NULL && !ends) ||
         known != (int)cli->args.n_words) {
-        return cli_fail(CLI_USAGE,
-                        "say provider=NAME fault=500 [percent=50] for=60s, or fault=none");
+        return cli_fail(CLI_USAGE, "expected provider=NAME fault=FAULT [percent=N] for=DURATION, "
+                                   "or provider=NAME fault=none");
     }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_init(&body, CLI_PATH_BYTES_MAX);
@@ -84,15 +85,15 @@ int cmd_drill(struct cli *cli)
     jsonw_obj(&w);
     jsonw_kstr(&w, "fault", fault);
     jsonw_kstr(&w, "percent", percent != NULL ? percent : "100");
-    jsonw_kstr(&w, "for", lasts != NULL ? lasts : "");
+    jsonw_kstr(&w, "for", duration != NULL ? duration : "");
     jsonw_obj_end(&w);
-    rc = path.full || body.full ? cli_fail(CLI_USAGE, "that is too long")
+    rc = path.full || body.full ? cli_fail(CLI_USAGE, "the arguments are too long")
                                 : cli_call(cli, "POST", path.p, &body, &doc);
     if (rc == CLI_OK && ends) {
-        (void)printf("provider %s: no drill\n", provider);
+        (void)printf("provider %s: drill ended\n", provider);
     } else if (rc == CLI_OK) {
-        (void)printf("provider %s: %s %% of its requests meet %s for %s\n", provider,
-                     percent != NULL ? percent : "100", fault, lasts);
+        (void)printf("provider %s: %s%% of its requests get the fault %s for %s\n", provider,
+                     percent != NULL ? percent : "100", fault, duration);
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

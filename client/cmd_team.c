@@ -110,7 +110,7 @@ static int team_check_options(const struct cli *cli)
         }
     }
     if (cli_opt(cli, OPT_TZ) && !cli_opt(cli, OPT_BUDGET)) {
-        return cli_fail(CLI_USAGE, "--tz is of the budget's window: give --budget too");
+        return cli_fail(CLI_USAGE, "--tz sets the time zone of the budget, so it needs --budget");
     }
     return CLI_OK;
 }
@@ -171,7 +171,8 @@ int cmd_team_create(struct cli *cli)
 
     if (rc == CLI_OK && text) {
         if (team_parse_budget(text, &budget) != 0) {
-            return cli_fail(CLI_USAGE, "--budget is like 500usd/month, not '%s'", text);
+            return cli_fail(CLI_USAGE,
+                            "--budget must be AMOUNT/PERIOD, such as 500usd/month, not '%s'", text);
         }
         (void)snprintf(name, sizeof(name), "%s-%.*s", team, SLICE_FMT(budget.every));
         rc = cli_refuse_existing(cli, "budget", name);

@@ -1,4 +1,5 @@
-/* token create, list, delete: admin tokens with a name. One is printed once and kept nowhere. */
+/* The token create, list and delete commands for named admin tokens. A secret is printed once and
+ * never stored. */
 #include <stdio.h>
 #include <string.h>
 
@@ -41,8 +42,9 @@ int cmd_token_create(struct cli *cli)
         table_add_facts(&out, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
         output_flush(&out);
         buf_deinit(&out);
-        (void)fprintf(stderr, "Keep the secret now, in a file for --token-file: it is not shown "
-                              "again.\n");
+        (void)fprintf(
+            stderr,
+            "Save the secret now, in a file for --token-file: it will not be shown again.\n");
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

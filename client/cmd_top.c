@@ -1,7 +1,7 @@
-/* top: nodes, teams and providers as they are now, until Ctrl-C; once when nobody watches.
+/* The top command shows live traffic. It refreshes in a terminal and prints once otherwise.
  *
- * The sums of usage only grow while one looks, since all is asked from the same hour on: what has
- * come since the last look is the rate. */
+ * Every sample queries usage from the same starting hour, so the totals only grow. The difference
+ * between two samples gives the rate. */
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,41 +15,41 @@
 #include "client/cli.h"
 #include "client/output.h"
 
-#define TOP_LOOK_MS     2000
-#define TOP_ROWS        20 /* Teams in a table, at most. */
+#define TOP_INTERVAL_MS 2000
+#define TOP_ROWS        20 /* The most teams that the table shows. */
 #define TOP_ROWS_MIN    3
-#define TOP_FRAME_LINES 6 /* Three titles, two empty lines, the cursor. */
+#define TOP_FRAME_LINES 6 /* Three headings, two blank lines and the cursor's line. */
 #define TOP_HOUR_MS     3600000
 
-struct top_look { /* What was known at a moment. */
+struct top_sample { /* The responses of one poll. */
     yyjson_doc *nodes, *teams, *cluster, *health;
     uint64_t at_ms;
 };
 struct top_row {
     yyjson_val *sums;
-    uint64_t rate; /* Requests in ten seconds. */
+    uint64_t rate; /* Requests per ten seconds. */
 };
 
-static void top_forget(struct top_look *l)
+static void top_sample_free(struct top_sample *l)
 {
     yyjson_doc_free(l->nodes);
     yyjson_doc_free(l->teams);
     yyjson_doc_free(l->cluster);
     yyjson_doc_free(l->health);
-    *l = (struct top_look){0};
+    *l = (struct top_sample){0};
 }
 
 static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_doc **ret)
 {
     char path[128];
 
-    /* The node's own copy: who is away matters most when there is no quorum. */
+    /* A stale read works without a quorum, which is when this view is needed most. */
     (void)snprintf(path, sizeof path, "/admin/v1/usage?by=%s&from=%lld&limit=10000&stale=true", by,
                    (long long)from_ms);
     return cli_get(cli, path, ret);
 }
 
-static int top_look(struct cli *cli, int64_t from_ms, struct top_look *ret)
+static int top_take_sample(struct cli *cli, int64_t from_ms, struct top_sample *ret)
 {
     int rc = top_usage(cli, "node", from_ms, &ret->nodes);
 
@@ -88,8 +88,8 @@ static int top_by_rate(const void *a, const void *b)
     return nx < ny ? 1 : nx > ny ? -1 : 0;
 }
 
-/* The busiest first. Both answers are in the order of @key. Gives how many; *@ret is the caller's
- * to free. */
+/* Returns the number of rows and stores them, busiest first, in *ret, which the caller frees. Both
+ * responses must be sorted by @key. */
 static size_t top_rates(yyjson_doc *now, yyjson_doc *before, const char *key, uint64_t ms,
                         struct top_row **ret)
 {
@@ -102,21 +102,21 @@ static size_t top_rates(yyjson_doc *now, yyjson_doc *before, const char *key, ui
     yyjson_arr_foreach(rows, i, n, row)
     {
         const char *name = cli_text(row, key, "");
-        uint64_t had = 0, has = top_requests(row);
+        uint64_t previous = 0, current = top_requests(row);
         while (old != NULL && strcmp(cli_text(old, key, ""), name) < 0) {
             old = yyjson_arr_iter_next(&past);
         }
         if (old != NULL && strcmp(cli_text(old, key, ""), name) == 0) {
-            had = top_requests(old);
+            previous = top_requests(old);
         }
-        list[i] = (struct top_row){row, has > had ? (has - had) * 10000 / ms : 0};
+        list[i] = (struct top_row){row, current > previous ? (current - previous) * 10000 / ms : 0};
     }
     qsort(list, yyjson_arr_size(rows), sizeof *list, top_by_rate);
     *ret = list;
     return yyjson_arr_size(rows);
 }
 
-/* --- as JSON, which -o json and the tables print --- */
+/* --- the JSON document behind both -o json and the tables --- */
 
 static void top_add_rate(struct jsonw *w, uint64_t rate)
 {
@@ -128,8 +128,8 @@ static void top_add_rate(struct jsonw *w, uint64_t rate)
     jsonw_raw(w, slice_str(text));
 }
 
-static void top_add_nodes(struct jsonw *w, const struct top_look *now, const struct top_row *rates,
-                          size_t n_rates)
+static void top_add_nodes(struct jsonw *w, const struct top_sample *now,
+                          const struct top_row *rates, size_t n_rates)
 {
     yyjson_val *root = yyjson_doc_get_root(now->cluster), *m;
     const char *leader = cli_text(root, "leader", "");
@@ -168,14 +168,15 @@ static void top_add_teams(struct jsonw *w, const struct top_row *rates, size_t n
     }
 }
 
-static void top_add_providers(struct buf *out, const struct top_look *now)
+static void top_add_providers(struct buf *out, const struct top_sample *now)
 {
     yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(now->health), "items");
 
     cli_add_json(out, items);
 }
 
-static yyjson_doc *top_join(const struct top_look *now, const struct top_look *before, size_t most)
+static yyjson_doc *top_join(const struct top_sample *now, const struct top_sample *before,
+                            size_t max_teams)
 {
     uint64_t ms = now->at_ms > before->at_ms ? now->at_ms - before->at_ms : 1;
     struct top_row *nodes, *teams;
@@ -196,7 +197,7 @@ static yyjson_doc *top_join(const struct top_look *now, const struct top_look *b
     jsonw_arr_end(&w);
     jsonw_key(&w, "teams");
     jsonw_arr(&w);
-    top_add_teams(&w, teams, n_teams < most ? n_teams : most);
+    top_add_teams(&w, teams, n_teams < max_teams ? n_teams : max_teams);
     jsonw_arr_end(&w);
     jsonw_key(&w, "providers");
     top_add_providers(&health, now);
@@ -211,10 +212,10 @@ static yyjson_doc *top_join(const struct top_look *now, const struct top_look *b
     return doc;
 }
 
-/* --- on the screen --- */
+/* --- display --- */
 
-/* So many teams are shown: no more than leave the nodes on the screen. */
-static size_t top_room(const struct cli *cli, const struct top_look *l)
+/* Returns how many teams can be shown without scrolling the nodes off the screen. */
+static size_t top_max_teams(const struct cli *cli, const struct top_sample *l)
 {
     size_t taken = TOP_FRAME_LINES +
                    yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(l->cluster), "members")) +
@@ -266,29 +267,29 @@ static void top_show(struct cli *cli, yyjson_val *root, bool clear)
 
 int cmd_top(struct cli *cli)
 {
-    bool watched = cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
+    bool is_live = cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
     int64_t from_ms = clock_wall_ms(clock_system()) / TOP_HOUR_MS * TOP_HOUR_MS;
-    struct top_look before = {0}, now = {0};
-    int rc = top_look(cli, from_ms, &before);
+    struct top_sample before = {0}, now = {0};
+    int rc = top_take_sample(cli, from_ms, &before);
 
-    /* A node that is down for a while is waited for; a refusal ends it. */
-    while (rc == CLI_OK || (watched && rc == CLI_UNREACHABLE && !ferror(stdout))) {
-        (void)poll(NULL, 0, TOP_LOOK_MS);
-        top_forget(&now);
-        rc = top_look(cli, from_ms, &now);
+    /* In a terminal, an unreachable node is retried. Any other error ends the command. */
+    while (rc == CLI_OK || (is_live && rc == CLI_UNREACHABLE && !ferror(stdout))) {
+        (void)poll(NULL, 0, TOP_INTERVAL_MS);
+        top_sample_free(&now);
+        rc = top_take_sample(cli, from_ms, &now);
         if (rc == CLI_OK) {
-            yyjson_doc *doc = top_join(&now, &before, top_room(cli, &now));
-            top_show(cli, yyjson_doc_get_root(doc), watched);
+            yyjson_doc *doc = top_join(&now, &before, top_max_teams(cli, &now));
+            top_show(cli, yyjson_doc_get_root(doc), is_live);
             yyjson_doc_free(doc);
-            top_forget(&before);
+            top_sample_free(&before);
             before = now;
-            now = (struct top_look){0};
-            if (!watched) {
+            now = (struct top_sample){0};
+            if (!is_live) {
                 break;
             }
         }
     }
-    top_forget(&before);
-    top_forget(&now);
+    top_sample_free(&before);
+    top_sample_free(&now);
     return rc;
 }

@@ -67,8 +67,10 @@ static int usage_add_time(struct buf *path, const char *key, enum args_option o,
         buf_printf(path, "%lld", (long long)at);
         return CLI_OK;
     }
-    return cli_fail(CLI_USAGE, "%s is like 7d, 2026-11-01 or 2026-11-01T10:00:00Z, not '%s'",
-                    args_option_name(o), text);
+    return cli_fail(
+        CLI_USAGE,
+        "%s must be a duration or time such as 7d, 2026-11-01 or 2026-11-01T10:00:00Z, not '%s'",
+        args_option_name(o), text);
 }
 
 /* JSON of one page: the array goes on over all of them. */
@@ -152,7 +154,7 @@ static int usage_pages(struct cli *cli, const struct usage_by *by, const struct 
             buf_printf(&path, "&after=%s", next);
         }
         buf_add_u8(&path, 0);
-        rc = path.full ? cli_fail(CLI_USAGE, "the options are too long")
+        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
                        : cli_get(cli, path.p, &doc);
         if (rc == CLI_OK) {
             yyjson_val *root = yyjson_doc_get_root(doc);
@@ -177,7 +179,8 @@ int cmd_usage(struct cli *cli)
     int rc;
 
     if (usage_parse_by(by_text, &by) != 0) {
-        return cli_fail(CLI_USAGE, "--by is a list like team,model, not '%s'", by_text);
+        return cli_fail(CLI_USAGE, "--by must be a list of dimensions such as team,model, not '%s'",
+                        by_text);
     }
     buf_init(&question, CLI_PATH_BYTES_MAX);
     rc = usage_add_question(cli, by_text, &question);
@@ -252,19 +255,22 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
         if (c.status != 200) {
             rc = cli_fail_reply(cli, &c);
         } else if (json_parse_raw_numbers(buf_slice(&c.reply), &doc, &err) != 0) {
-            rc = cli_fail(CLI_REFUSED, "the record is no JSON: %s", err.text);
+            rc = cli_fail(CLI_REFUSED, "the request record is not valid JSON: %s", err.text);
         } else {
             explain_show(cli, yyjson_doc_get_root(doc));
             rc = CLI_OK;
         }
     } else if (n_down == cli->http.n_endpoints) {
-        rc = cli_fail(CLI_UNREACHABLE, "no node answered; the last: %s",
+        rc = cli_fail(CLI_UNREACHABLE, "no node responded; last error: %s",
                       err.text[0] ? err.text : "not ready (503)");
     } else if (n_down) {
-        rc = cli_fail(CLI_UNREACHABLE, "no node that answered knows %s; %u of %u did not answer",
-                      id, n_down, cli->http.n_endpoints);
+        rc = cli_fail(CLI_UNREACHABLE,
+                      "request %s was not found, but %u of %u nodes did not respond", id, n_down,
+                      cli->http.n_endpoints);
     } else {
-        rc = cli_fail(CLI_REFUSED, "no node given knows %s; name all nodes with --endpoint", id);
+        rc = cli_fail(CLI_REFUSED,
+                      "request %s was not found; check the ID, and pass every node with --endpoint",
+                      id);
     }
     yyjson_doc_free(doc);
     http_call_deinit(&c);

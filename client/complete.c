@@ -85,15 +85,31 @@ static void complete_words(struct slice words, char between, struct buf *out)
     }
 }
 
-static void complete_value(struct cli *cli, enum args_option o, struct buf *out)
+/* Returns the choices that the command on @l lists for its open flag, as "a|b", or NULL. */
+static const char *complete_choices(const struct complete_line *l)
 {
+    unsigned n;
+    const struct command *c = command_find(l->words, l->n, &n);
+
+    for (size_t i = 0; c != NULL && c->flags[i].description != NULL; i++) {
+        if (c->flags[i].option == l->open && strchr(c->flags[i].value, '|') != NULL) {
+            return c->flags[i].value;
+        }
+    }
+    return NULL;
+}
+
+static void complete_value(struct cli *cli, const struct complete_line *l, struct buf *out)
+{
+    enum args_option o = l->open;
+    const char *choices = complete_choices(l);
     const char *name = args_option_name(o);
     enum kind kind;
 
     if (o == OPT_OUTPUT) {
         complete_words(SLICE("table json yaml csv"), ' ', out);
-    } else if (o == OPT_ROLE) {
-        complete_words(SLICE("auto voter standby"), ' ', out);
+    } else if (choices != NULL) {
+        complete_words(slice_str(choices), '|', out);
     } else if (strncmp(name, "--", 2) == 0 && kind_parse(slice_str(name + 2), &kind) == 0) {
         complete_names(cli, kind_name(kind), out);
     }
@@ -129,7 +145,7 @@ static void complete_argument(struct cli *cli, const struct command *c, unsigned
 static void complete_options(const struct command *c, struct buf *out)
 {
     for (unsigned o = 0; o < OPT_COUNT_; o++) {
-        if ((c->options | OPT_ANYWHERE) & (1ull << o)) {
+        if (command_options(c) & (1ull << o)) {
             buf_printf(out, "%s\n", args_option_name((enum args_option)o));
         }
     }
@@ -157,10 +173,11 @@ void complete_add(struct cli *cli, int n_words, char **words, struct buf *out)
     struct slice begun = slice_str(n_words > 0 ? words[n_words - 1] : ""), next;
     struct complete_line l;
     struct buf all;
+    bool is_help = n_words > 1 && strcmp(words[0], "help") == 0; /* Its arguments name a command. */
     unsigned n;
 
     buf_init(&all, OUTPUT_BYTES_MAX);
-    complete_read(&l, n_words - 1, words);
+    complete_read(&l, n_words - 1 - is_help, words + is_help);
     for (size_t i = 0; l.open == OPT_COUNT_ && i < command_count; i++) {
         const struct command *c = &command_all[i];
         if (!complete_match(&l, c, &n, &next)) {
@@ -170,12 +187,12 @@ void complete_add(struct cli *cli, int n_words, char **words, struct buf *out)
             buf_printf(&all, "%.*s\n", SLICE_FMT(next));
         } else if (slice_starts(begun, SLICE("-"))) {
             complete_options(c, &all);
-        } else if (l.n - n < c->args_max) {
+        } else if (!is_help && l.n - n < c->args_max) {
             complete_argument(cli, c, l.n - n, l.n > 0 ? l.words[l.n - 1] : "", begun, &all);
         }
     }
     if (l.open != OPT_COUNT_) {
-        complete_value(cli, l.open, &all);
+        complete_value(cli, &l, &all);
     }
     complete_filter(buf_slice(&all), begun, out);
     buf_deinit(&all);

@@ -73,8 +73,9 @@ static int explain_unknown(const char *name, const struct field_table *t, struct
     if (t != NULL) {
         field_add_names(t, &known);
     }
-    errmsg_set(err, "%s has no field %.*s; known are: %.*s", name, field.n < 64 ? (int)field.n : 64,
-               field.p, SLICE_FMT(t != NULL ? buf_slice(&known) : SLICE("none")));
+    errmsg_set(err, "%s has no field %.*s; valid fields: %.*s", name,
+               field.n < 64 ? (int)field.n : 64, field.p,
+               SLICE_FMT(t != NULL ? buf_slice(&known) : SLICE("none")));
     buf_deinit(&known);
     return Q_ENOTFOUND;
 }
@@ -265,14 +266,12 @@ void explain_add_reference(struct buf *out)
 {
     buf_add_str(
         out,
-        "# Reference\n\n"
-        "Every field of a cluster file (`quoratectl apply -f FILE`) and of a node's configuration "
-        "(`quorated --config FILE`).\n"
-        "`quoratectl explain budget.window` tells the same, and `quoratectl schema` prints a JSON "
-        "Schema for editors.\n\n"
-        "Values may be written as people write them where that has one meaning: `500 USD`, "
-        "`\"600\"`, `yes`, `Month`, `10 minutes`,\n`europe/berlin`, and a single text for a list "
-        "of one. `targets[].model` is a field of each item of the list `targets`.\n");
+        "# Configuration reference\n\nThis page lists every field of a cluster file (`quoratectl "
+        "apply -f FILE`) and of the node configuration\n(`quorated --config FILE`). `quoratectl "
+        "explain budget.window` shows the same text, and `quoratectl schema` prints a\nJSON Schema "
+        "for editors.\n\nCommon spellings are accepted where they are unambiguous: `500 USD`, "
+        "`\"600\"`, `yes`, `Month`, `10 minutes`,\n`europe/berlin`, and a single string for a list "
+        "of one. `targets[].model` is a field of each item of `targets`.\n");
     for (int k = 0; k < KIND_N_; k++) {
         explain_section(kind_name((enum kind)k), kind_table((enum kind)k), out);
         if (k == KIND_PROVIDER) {

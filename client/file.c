@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/spec/spec.h"
 #include "base/yaml.h"
+#include "client/suggest.h"
 
 struct file_reader {
     struct file *f;
@@ -52,10 +53,10 @@ static bool file_is_member(struct slice key)
 static const char *file_way_out(struct slice key)
 {
     if (slice_eq(key, SLICE("apiVersion"))) {
-        return "leave it out";
+        return "remove it";
     }
-    return slice_eq(key, SLICE("metadata")) ? "write its name as name: NAME"
-                                            : "what belongs to the resource stands below spec:";
+    return slice_eq(key, SLICE("metadata")) ? "use name: NAME at the top level"
+                                            : "put the resource's fields under spec:";
 }
 
 static int file_check_members(struct file_reader *r, const char *path, yyjson_val *val)
@@ -70,7 +71,7 @@ static int file_check_members(struct file_reader *r, const char *path, yyjson_va
         (void)item;
         if (!file_is_member(name)) {
             (void)snprintf(what, sizeof what,
-                           "unknown member '%.*s'; there are kind, name and spec: %s",
+                           "unknown field '%.*s'; the top-level fields are kind, name and spec: %s",
                            name.n < 100 ? (int)name.n : 100, name.p, file_way_out(name));
             return file_mistake(r, path, name.p, what);
         }
@@ -81,17 +82,19 @@ static int file_check_members(struct file_reader *r, const char *path, yyjson_va
 static int file_check_kind(struct file_reader *r, const char *path, yyjson_val *val)
 {
     struct slice text = field_text(val);
-    char what[256];
+    char what[384];
     enum kind kind;
 
     if (yyjson_is_str(val) && kind_parse(text, &kind) == 0) {
         return 0;
     }
     if (val == NULL) {
-        (void)snprintf(what, sizeof what, "kind is missing; it is one of %s", kind_names());
+        (void)snprintf(what, sizeof what, "kind is missing; use one of: %s", kind_names());
     } else {
-        (void)snprintf(what, sizeof what, "kind: there is no '%.*s'; it is one of %s",
-                       text.n < 60 ? (int)text.n : 60, text.p, kind_names());
+        struct suggest s = {.typed = text};
+        suggest_offer_kinds(&s);
+        (void)snprintf(what, sizeof what, "kind: unknown kind '%.*s'.%s Valid kinds: %s",
+                       text.n < 60 ? (int)text.n : 60, text.p, suggest_sentence(&s), kind_names());
     }
     return file_mistake(r, path, "kind", what);
 }
@@ -107,12 +110,12 @@ static int file_check_name(struct file_reader *r, const char *path, yyjson_val *
     }
     if (text.n > 0) {
         (void)snprintf(
-            what, sizeof what, "name: expected a text, not a %s: write \"%.*s\", in quotes",
-            yyjson_is_raw(val) ? "number" : "yes or no", text.n < 60 ? (int)text.n : 60, text.p);
+            what, sizeof what, "name: expected a string, not a %s: write \"%.*s\", in quotes",
+            yyjson_is_raw(val) ? "number" : "boolean", text.n < 60 ? (int)text.n : 60, text.p);
         return file_mistake(r, path, "name", what);
     }
     return file_mistake(r, path, "name",
-                        yyjson_is_ctn(val) ? "name: expected a text, not a list or an object"
+                        yyjson_is_ctn(val) ? "name: expected a string, not a list or an object"
                                            : "name is missing");
 }
 
@@ -143,7 +146,7 @@ static int file_check_twice(struct file_reader *r, const char *path, yyjson_val 
     while (r->f->resources[i].val != first) {
         i++;
     }
-    (void)snprintf(what, sizeof what, "the file holds this resource twice, first in line %u",
+    (void)snprintf(what, sizeof what, "duplicate resource: it is already defined on line %u",
                    file_line(r->f, &r->f->resources[i], "kind"));
     return file_mistake(r, path, "name", what);
 }
@@ -155,7 +158,7 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
     int rv;
 
     if (!yyjson_is_obj(val)) {
-        return file_mistake(r, path, "", "a resource is kind, name and spec");
+        return file_mistake(r, path, "", "a resource must be an object with kind, name and spec");
     }
     rv = file_check_members(r, path, val);
     rv = rv ? rv : file_check_kind(r, path, yyjson_obj_get(val, "kind"));
@@ -164,8 +167,7 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
         return rv;
     }
     if (spec != NULL && !yyjson_is_null(spec) && !yyjson_is_obj(spec)) {
-        return file_mistake(r, path, "spec",
-                            "spec: expected an object, with a line for each field");
+        return file_mistake(r, path, "spec", "spec: expected an object, with one field per line");
     }
     rv = file_check_twice(r, path, val);
     if (rv) {
@@ -343,7 +345,7 @@ static int file_take_text(struct cli *cli, struct file *f)
     (void)file_write_body(f, 0, FILE_BODY_BYTES_MAX);
     cli->place = file_place;
     cli->place_arg = f;
-    return f->n ? CLI_OK : cli_fail(CLI_REFUSED, "%s: no resources", f->name);
+    return f->n ? CLI_OK : cli_fail(CLI_REFUSED, "%s: the file contains no resources", f->name);
 }
 
 int file_read(struct cli *cli, struct file *f, const char *name, struct slice text)
@@ -360,11 +362,11 @@ int file_load(struct cli *cli, struct file *f)
 
     file_init(f, cli_opt(cli, OPT_FILE));
     if (!f->name) {
-        return cli_fail(CLI_USAGE, "which file? Give -f FILE, or -f - for stdin");
+        return cli_fail(CLI_USAGE, "-f is required: pass -f FILE, or -f - for stdin");
     }
     rc = cli_read_file(f->name, CLI_FILE_BYTES_MAX, &f->text);
     if (rc == CLI_OK && f->text.n > YAML_FILE_BYTES_MAX) {
-        rc = cli_fail(CLI_REFUSED, "%s: %zu bytes; one file holds at most %u MiB: split it",
+        rc = cli_fail(CLI_REFUSED, "%s: the file has %zu bytes, but the limit is %u MiB; split it",
                       f->name, f->text.n, YAML_FILE_BYTES_MAX >> 20);
     }
     return rc ? rc : file_take_text(cli, f);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/textfile.h"
+#include "base/version.h"
 #include "client/args.h"
 
 #define HTTP_LONG_US 1000000 /* From then on a terminal is told how far the work is. */
@@ -28,14 +29,17 @@ static int http_read_token(struct http *h, const char *file, struct errmsg *err)
     if (rv == Q_ENOTFOUND) {
         errmsg_set(err, "token file %s: %s", file, strerror(errno));
     } else if (rv != 0 || token.n > HTTP_TOKEN_BYTES_MAX) {
-        errmsg_set(err, "token file %s: over %d bytes", file, HTTP_TOKEN_BYTES_MAX);
+        errmsg_set(err, "token file %s is larger than %d bytes", file, HTTP_TOKEN_BYTES_MAX);
     } else if (token.n == 0) {
         errmsg_set(err, "token file %s is empty", file);
     } else {
         rc = 0;
         for (size_t i = 0; i < token.n; i++) {
             if (token.p[i] <= ' ' || token.p[i] > '~') {
-                errmsg_set(err, "token file %s holds more than one token", file);
+                errmsg_set(err,
+                           "token file %s must contain only the token, but has spaces or non-ASCII "
+                           "characters",
+                           file);
                 rc = Q_EINVAL;
                 break;
             }
@@ -57,7 +61,7 @@ static int http_open(struct http *h, const char *cacert, const char *proxy, stru
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
     h->curl = curl_easy_init();
     if (!h->curl) {
-        errmsg_set(err, "libcurl does not start");
+        errmsg_set(err, "cannot initialize libcurl");
         return Q_EIO;
     }
     if (cacert) {
@@ -80,11 +84,11 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
 {
     *h = (struct http){.endpoints = a->endpoints, .n_endpoints = a->n_endpoints};
     if (a->n_endpoints == 0) {
-        errmsg_set(err, "which node? Give --endpoint URL or set QUORATE_ENDPOINT");
+        errmsg_set(err, "no endpoint: pass --endpoint URL or set QUORATE_ENDPOINT");
         return Q_EINVAL;
     }
     if (!a->value[OPT_TOKEN_FILE]) {
-        errmsg_set(err, "no token: give --token-file FILE or set QUORATE_TOKEN_FILE");
+        errmsg_set(err, "no admin token: pass --token-file FILE or set QUORATE_TOKEN_FILE");
         return Q_EINVAL;
     }
     if (a->value[OPT_CACERT] && access(a->value[OPT_CACERT], R_OK) != 0) {
@@ -186,7 +190,7 @@ static int http_restart_reply(struct http_call *c, struct errmsg *err)
     c->status = 0;
     c->is_gateway = false;
     if (c->sink && (fseek(c->sink, 0, SEEK_SET) != 0 || ftruncate(fileno(c->sink), 0) != 0)) {
-        errmsg_set(err, "the output file cannot be rewound: %s", strerror(errno));
+        errmsg_set(err, "cannot rewind the output file: %s", strerror(errno));
         return Q_EIO;
     }
     return 0;
@@ -197,12 +201,13 @@ static int http_failure(CURLcode code, const char *detail, const char *endpoint,
 {
     if (code == CURLE_WRITE_ERROR) {
         errmsg_set(err, "%s: %s", endpoint,
-                   c->reply.full ? "the answer is too long" : "the output file cannot be written");
+                   c->reply.full ? "the response is too large" : "cannot write the output file");
         return Q_EIO;
     }
     errmsg_set(err, "%s: %s", endpoint, detail[0] ? detail : curl_easy_strerror(code));
     if (strcmp(c->method, "POST") == 0 && !http_never_sent(code)) {
-        errmsg_set(err, "%s: no answer (%s). It may have been done: look before you repeat it",
+        errmsg_set(err,
+                   "%s: no response (%s). The change may have been applied: check before you retry",
                    endpoint, curl_easy_strerror(code));
         return Q_EUNKNOWN;
     }
@@ -312,7 +317,7 @@ int http_call(struct http *h, struct http_call *c, struct errmsg *err)
             return rc;
         }
         if (!is_last && !h->patient) {
-            (void)fprintf(stderr, "quoratectl: %s%s; trying the next\n",
+            (void)fprintf(stderr, "quoratectl: %s%s; trying the next endpoint\n",
                           rc ? err->text : h->endpoints[at], rc ? "" : " is not ready (503)");
         }
     }

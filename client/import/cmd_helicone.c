@@ -1,5 +1,6 @@
-/* import helicone: prompts with their versions and environments, datasets and scores of a Helicone
- * server go to a gateway. A prompt is named by its id there, which is what applications ask for. */
+/* The import helicone command copies prompts (with versions and environments), datasets and scores
+ * from a Helicone server to a gateway. A prompt is named by its Helicone ID, because applications
+ * request it by that ID. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,23 +8,23 @@
 #include "base/mem.h"
 #include "client/import/import.h"
 
-#define HC_PAGE           100
-#define HC_PAGES_MAX      1000000
-#define HC_VARIABLE_BYTES 256
+#define HELICONE_PAGE           100
+#define HELICONE_PAGES_MAX      1000000
+#define HELICONE_VARIABLE_BYTES 256
 
-static void hc_begin(struct jsonw *w, struct buf *body)
+static void helicone_begin(struct jsonw *w, struct buf *body)
 {
     buf_init(body, HTTP_REPLY_BYTES_MAX);
     jsonw_init(w, body);
     jsonw_obj(w);
 }
 
-static yyjson_val *hc_data(yyjson_doc *doc)
+static yyjson_val *helicone_data(yyjson_doc *doc)
 {
     return yyjson_obj_get(yyjson_doc_get_root(doc), "data");
 }
 
-static void hc_member(struct jsonw *w, const char *key, yyjson_val *v)
+static void helicone_member(struct jsonw *w, const char *key, yyjson_val *v)
 {
     char *json = v != NULL ? yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL) : NULL;
 
@@ -32,8 +33,8 @@ static void hc_member(struct jsonw *w, const char *key, yyjson_val *v)
     free(json);
 }
 
-/* Both end the object of @w, send it and free it. */
-static int hc_query(struct import *l, const char *path, struct jsonw *w, yyjson_doc **ret)
+/* This function and helicone_post() close the object in @w, send it and free its buffer. */
+static int helicone_query(struct import *l, const char *path, struct jsonw *w, yyjson_doc **ret)
 {
     long status;
     int rc;
@@ -41,14 +42,14 @@ static int hc_query(struct import *l, const char *path, struct jsonw *w, yyjson_
     jsonw_obj_end(w);
     rc = import_call(&l->from, "POST", path, w->out, &status, ret);
     buf_deinit(w->out);
-    if (rc == CLI_OK && (status != 200 || !yyjson_is_ctn(hc_data(*ret)))) {
-        rc = import_refused(path, status, *ret);
+    if (rc == CLI_OK && (status != 200 || !yyjson_is_ctn(helicone_data(*ret)))) {
+        rc = import_fail_status(path, status, *ret);
         *ret = NULL;
     }
     return rc;
 }
 
-static int hc_post(struct import *l, const char *where, struct jsonw *w, unsigned *count)
+static int helicone_post(struct import *l, const char *where, struct jsonw *w, unsigned *count)
 {
     int rc;
 
@@ -59,23 +60,23 @@ static int hc_post(struct import *l, const char *where, struct jsonw *w, unsigne
     return rc;
 }
 
-static int hc_query_by(struct import *l, const char *path, const char *key, const char *id,
-                       yyjson_doc **ret)
+static int helicone_query_by(struct import *l, const char *path, const char *key, const char *id,
+                             yyjson_doc **ret)
 {
     struct buf body;
     struct jsonw w;
 
-    hc_begin(&w, &body);
+    helicone_begin(&w, &body);
     jsonw_kstr(&w, key, id);
-    return hc_query(l, path, &w, ret);
+    return helicone_query(l, path, &w, ret);
 }
 
-/* Bodies are in an object store, behind signed URLs. No key goes there, and the signature into no
- * message. */
-static int hc_download(const char *url, yyjson_doc **ret)
+/* Downloads a body from a signed object store URL. No API key is sent there, and the signature is
+ * kept out of error messages. */
+static int helicone_download(const char *url, yyjson_doc **ret)
 {
-    char place[CLI_PATH_BYTES_MAX];
-    const char *endpoint = place;
+    char base_url[CLI_PATH_BYTES_MAX];
+    const char *endpoint = base_url;
     size_t n = strcspn(url, "?");
     struct errmsg err = {{0}};
     struct http h;
@@ -83,38 +84,39 @@ static int hc_download(const char *url, yyjson_doc **ret)
     int rc;
 
     if ((strncmp(url, "https://", 8) != 0 && strncmp(url, "http://", 7) != 0) ||
-        !slice_copy_str(slice_of(url, n), place, sizeof place)) {
-        return cli_fail(CLI_REFUSED, "the server gives no http(s) URL for a stored body");
+        !slice_copy_str(slice_of(url, n), base_url, sizeof base_url)) {
+        return cli_fail(CLI_REFUSED, "Helicone returned no HTTP(S) URL for a stored body");
     }
     rc = http_init_at(&h, &endpoint, NULL, "Authorization:", &err);
     rc = rc != 0 ? cli_fail_err(rc, &err) : import_call(&h, "GET", url + n, NULL, &status, ret);
     http_deinit(&h);
     return rc == CLI_OK && (status != 200 || *ret == NULL)
-               ? cli_fail(CLI_REFUSED, "%s: answered %ld without the JSON that is stored", place,
-                          status)
+               ? cli_fail(CLI_REFUSED, "%s: returned HTTP %ld instead of the stored JSON body",
+                          base_url, status)
                : rc;
 }
 
-/* Every member of a list; @page writes what asks for one page of it. */
-static int hc_each(struct import *l, const char *path, void (*page)(struct jsonw *w, uint64_t no),
-                   const char *name,
-                   int (*each)(struct import *l, yyjson_val *one, const char *name))
+/* Calls @each for every element of a list. @page writes the parameters that select a page; it is
+ * NULL for a list without pagination. */
+static int helicone_each(struct import *l, const char *path,
+                         void (*page)(struct jsonw *w, uint64_t no), const char *name,
+                         int (*each)(struct import *l, yyjson_val *one, const char *name))
 {
-    size_t i, n = HC_PAGE;
+    size_t i, n = HELICONE_PAGE;
     int rc = CLI_OK;
 
-    for (uint64_t no = 0; no < HC_PAGES_MAX && rc == CLI_OK && n == HC_PAGE; no++) {
+    for (uint64_t no = 0; no < HELICONE_PAGES_MAX && rc == CLI_OK && n == HELICONE_PAGE; no++) {
         yyjson_doc *doc;
         yyjson_val *one;
         struct buf body;
         struct jsonw w;
 
-        hc_begin(&w, &body);
+        helicone_begin(&w, &body);
         if (page != NULL) {
             page(&w, no);
         }
-        rc = hc_query(l, path, &w, &doc);
-        yyjson_arr_foreach(hc_data(doc), i, n, one)
+        rc = helicone_query(l, path, &w, &doc);
+        yyjson_arr_foreach(helicone_data(doc), i, n, one)
         {
             rc = rc == CLI_OK ? each(l, one, name) : rc;
         }
@@ -126,8 +128,8 @@ static int hc_each(struct import *l, const char *path, void (*page)(struct jsonw
 
 /* --- prompts --- */
 
-/* {{hc:name:type}} becomes {{name}}. */
-static void hc_messages(struct jsonw *w, yyjson_val *messages)
+/* Writes the messages, converting each {{hc:name:type}} to {{name}}. */
+static void helicone_messages(struct jsonw *w, yyjson_val *messages)
 {
     struct buf json, out;
 
@@ -135,8 +137,9 @@ static void hc_messages(struct jsonw *w, yyjson_val *messages)
     buf_init(&out, HTTP_REPLY_BYTES_MAX);
     cli_add_json(&json, messages);
     for (size_t at = 0; at < json.n;) {
-        struct slice rest = slice_of(
-            json.p + at, json.n - at < HC_VARIABLE_BYTES ? json.n - at : HC_VARIABLE_BYTES);
+        struct slice rest =
+            slice_of(json.p + at,
+                     json.n - at < HELICONE_VARIABLE_BYTES ? json.n - at : HELICONE_VARIABLE_BYTES);
         size_t end = slice_starts(rest, SLICE("{{")) ? slice_search(rest, SLICE("}}")) : rest.n;
         struct slice in = end < rest.n ? slice_of(rest.p + 2, end - 2) : SLICE(""), hc, name;
 
@@ -154,8 +157,8 @@ static void hc_messages(struct jsonw *w, yyjson_val *messages)
     buf_deinit(&out);
 }
 
-/* The texts of @list, and @more unless it is empty or among them. */
-static void hc_texts(struct jsonw *w, yyjson_val *list, const char *more)
+/* Writes the strings of @list, and adds @more unless it is empty or already among them. */
+static void helicone_strings(struct jsonw *w, yyjson_val *list, const char *more)
 {
     yyjson_val *one;
     size_t i, n;
@@ -171,8 +174,8 @@ static void hc_texts(struct jsonw *w, yyjson_val *list, const char *more)
     }
 }
 
-static int hc_version_post(struct import *l, yyjson_val *prompt, yyjson_val *version,
-                           yyjson_val *text, bool production)
+static int helicone_version_post(struct import *l, yyjson_val *prompt, yyjson_val *version,
+                                 yyjson_val *text, bool production)
 {
     static const char *const model[] = {"model"};
     const char *environment = cli_text(version, "environment", "");
@@ -185,10 +188,10 @@ static int hc_version_post(struct import *l, yyjson_val *prompt, yyjson_val *ver
     (void)snprintf(note, sizeof note, "v%s.%s %s", cli_text(version, "major_version", "0"),
                    cli_text(version, "minor_version", "0"),
                    cli_text(version, "commit_message", ""));
-    hc_begin(&w, &body);
+    helicone_begin(&w, &body);
     jsonw_kstr(&w, "name", cli_text(prompt, "id", ""));
     jsonw_kstr(&w, "commitMessage", note);
-    hc_messages(&w, yyjson_obj_get(text, "messages"));
+    helicone_messages(&w, yyjson_obj_get(text, "messages"));
     jsonw_key(&w, "config");
     jsonw_obj(&w);
     import_copy(&w, text, model, 1);
@@ -199,116 +202,120 @@ static int hc_version_post(struct import *l, yyjson_val *prompt, yyjson_val *ver
     {
         if (!yyjson_equals_str(key, "model") && !yyjson_equals_str(key, "messages") &&
             !yyjson_equals_str(key, "stream") && !yyjson_is_null(v)) {
-            hc_member(&w, yyjson_get_str(key), v);
+            helicone_member(&w, yyjson_get_str(key), v);
         }
     }
     jsonw_obj_end(&w);
     jsonw_key(&w, "tags");
     jsonw_arr(&w);
-    hc_texts(&w, yyjson_obj_get(prompt, "tags"), cli_text(prompt, "name", ""));
+    helicone_strings(&w, yyjson_obj_get(prompt, "tags"), cli_text(prompt, "name", ""));
     jsonw_arr_end(&w);
     jsonw_key(&w, "labels");
     jsonw_arr(&w);
-    hc_texts(&w, yyjson_obj_get(version, "environments"), production ? "production" : "");
-    hc_texts(&w, NULL, strcmp(environment, "production") != 0 ? environment : "");
+    helicone_strings(&w, yyjson_obj_get(version, "environments"), production ? "production" : "");
+    helicone_strings(&w, NULL, strcmp(environment, "production") != 0 ? environment : "");
     jsonw_arr_end(&w);
-    return hc_post(l, "v2/prompts", &w, &l->versions);
+    return helicone_post(l, "v2/prompts", &w, &l->versions);
 }
 
-static int hc_version(struct import *l, yyjson_val *prompt, yyjson_val *version,
-                      const char *production)
+static int helicone_version(struct import *l, yyjson_val *prompt, yyjson_val *version,
+                            const char *production)
 {
     const char *id = cli_text(version, "id", "");
     yyjson_doc *doc, *text = NULL;
-    int rc = hc_query_by(l, "/v1/prompt-2025/query/version", "promptVersionId", id, &doc);
+    int rc = helicone_query_by(l, "/v1/prompt-2025/query/version", "promptVersionId", id, &doc);
 
-    rc = rc != CLI_OK ? rc : hc_download(cli_text(hc_data(doc), "s3_url", ""), &text);
+    rc = rc != CLI_OK ? rc : helicone_download(cli_text(helicone_data(doc), "s3_url", ""), &text);
     if (rc == CLI_OK && !yyjson_is_arr(yyjson_obj_get(yyjson_doc_get_root(text), "messages"))) {
-        rc = cli_fail(CLI_REFUSED, "the prompt version %s has no messages", id);
+        rc = cli_fail(CLI_REFUSED, "prompt version %s has no messages", id);
     }
     rc = rc != CLI_OK ? rc
-                      : hc_version_post(l, prompt, version, yyjson_doc_get_root(text),
-                                        strcmp(id, production) == 0);
+                      : helicone_version_post(l, prompt, version, yyjson_doc_get_root(text),
+                                              strcmp(id, production) == 0);
     yyjson_doc_free(text);
     yyjson_doc_free(doc);
     return rc;
 }
 
-/* By time, not by number: 1.1 may be made after 2.0, and a second import appends. */
-static int hc_version_cmp(const void *a, const void *b)
+/* Orders by creation time, because 1.1 can be created after 2.0 and a second import only
+ * appends. */
+static int helicone_version_cmp(const void *a, const void *b)
 {
     return strcmp(cli_text(*(yyjson_val *const *)a, "created_at", ""),
                   cli_text(*(yyjson_val *const *)b, "created_at", ""));
 }
 
-static int hc_prompt(struct import *l, yyjson_val *prompt, const char *unused)
+static int helicone_prompt(struct import *l, yyjson_val *prompt, const char *unused)
 {
     const char *id = cli_text(prompt, "id", "");
     yyjson_doc *all = NULL, *production = NULL;
     yyjson_val **versions, *one;
-    uint64_t known;
+    uint64_t latest;
     size_t i, n;
-    int rc = import_known(l, id, &known);
+    int rc = import_latest_version(l, id, &latest);
 
     (void)unused;
-    rc = rc != CLI_OK ? rc : hc_query_by(l, "/v1/prompt-2025/query/versions", "promptId", id, &all);
+    rc = rc != CLI_OK
+             ? rc
+             : helicone_query_by(l, "/v1/prompt-2025/query/versions", "promptId", id, &all);
     rc = rc != CLI_OK ? rc
-                      : hc_query_by(l, "/v1/prompt-2025/query/production-version", "promptId", id,
-                                    &production);
-    versions = mem_alloc((yyjson_arr_size(hc_data(all)) + 1) * sizeof(yyjson_val *));
-    yyjson_arr_foreach(hc_data(all), i, n, one)
+                      : helicone_query_by(l, "/v1/prompt-2025/query/production-version", "promptId",
+                                          id, &production);
+    versions = mem_alloc((yyjson_arr_size(helicone_data(all)) + 1) * sizeof(yyjson_val *));
+    yyjson_arr_foreach(helicone_data(all), i, n, one)
     {
         versions[i] = one;
     }
-    qsort(versions, n, sizeof(yyjson_val *), hc_version_cmp);
-    for (i = (size_t)known; i < n && rc == CLI_OK; i++) {
-        rc = hc_version(l, prompt, versions[i], cli_text(hc_data(production), "id", ""));
+    qsort(versions, n, sizeof(yyjson_val *), helicone_version_cmp);
+    for (i = (size_t)latest; i < n && rc == CLI_OK; i++) {
+        rc =
+            helicone_version(l, prompt, versions[i], cli_text(helicone_data(production), "id", ""));
     }
-    *(known < n ? &l->prompts : &l->left) += rc == CLI_OK;
+    *(latest < n ? &l->prompts : &l->existing) += rc == CLI_OK;
     mem_free(versions);
     yyjson_doc_free(production);
     yyjson_doc_free(all);
     return rc;
 }
 
-static void hc_prompts_page(struct jsonw *w, uint64_t no)
+static void helicone_prompts_page(struct jsonw *w, uint64_t no)
 {
     jsonw_kstr(w, "search", "");
     jsonw_key(w, "tagsFilter");
     jsonw_raw(w, SLICE("[]"));
     jsonw_ku64(w, "page", no);
-    jsonw_ku64(w, "pageSize", HC_PAGE);
+    jsonw_ku64(w, "pageSize", HELICONE_PAGE);
 }
 
 /* --- datasets: a request is the input, its response the expected output --- */
 
-static void hc_rows_page(struct jsonw *w, uint64_t no)
+static void helicone_rows_page(struct jsonw *w, uint64_t no)
 {
-    jsonw_ku64(w, "offset", no * HC_PAGE);
-    jsonw_ku64(w, "limit", HC_PAGE);
+    jsonw_ku64(w, "offset", no * HELICONE_PAGE);
+    jsonw_ku64(w, "limit", HELICONE_PAGE);
 }
 
-static int hc_item(struct import *l, yyjson_val *row, const char *dataset)
+static int helicone_item(struct import *l, yyjson_val *row, const char *dataset)
 {
     yyjson_doc *doc = NULL;
     struct buf body;
     struct jsonw w;
-    int rc = hc_download(cli_text(yyjson_obj_get(row, "signed_url"), "data", ""), &doc);
+    int rc = helicone_download(cli_text(yyjson_obj_get(row, "signed_url"), "data", ""), &doc);
 
     if (rc == CLI_OK) {
-        hc_begin(&w, &body);
+        helicone_begin(&w, &body);
         jsonw_kstr(&w, "id", cli_text(row, "id", ""));
         jsonw_kstr(&w, "datasetName", dataset);
         jsonw_kstr(&w, "sourceTraceId", cli_text(row, "origin_request_id", ""));
-        hc_member(&w, "input", yyjson_obj_get(yyjson_doc_get_root(doc), "request"));
-        hc_member(&w, "expectedOutput", yyjson_obj_get(yyjson_doc_get_root(doc), "response"));
-        rc = hc_post(l, "dataset-items", &w, &l->items);
+        helicone_member(&w, "input", yyjson_obj_get(yyjson_doc_get_root(doc), "request"));
+        helicone_member(&w, "expectedOutput", yyjson_obj_get(yyjson_doc_get_root(doc), "response"));
+        rc = helicone_post(l, "dataset-items", &w, &l->items);
     }
     yyjson_doc_free(doc);
     return rc;
 }
 
-static int hc_dataset(struct import *l, yyjson_val *one, const char *unused)
+static int helicone_dataset(struct import *l, yyjson_val *one, const char *unused)
 {
     const char *id = cli_text(one, "id", ""), *name = cli_text(one, "name", id);
     struct buf body, path;
@@ -316,30 +323,32 @@ static int hc_dataset(struct import *l, yyjson_val *one, const char *unused)
     int rc;
 
     (void)unused;
-    hc_begin(&w, &body);
+    helicone_begin(&w, &body);
     jsonw_kstr(&w, "name", name);
-    rc = hc_post(l, "v2/datasets", &w, &l->datasets);
+    rc = helicone_post(l, "v2/datasets", &w, &l->datasets);
     buf_init(&path, 3 * strlen(id) + CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/v1/helicone-dataset");
     http_add_segment(&path, id);
     buf_add_str(&path, "/query");
-    rc = rc != CLI_OK ? rc : hc_each(l, import_path_end(&path), hc_rows_page, name, hc_item);
+    rc = rc != CLI_OK
+             ? rc
+             : helicone_each(l, import_path_end(&path), helicone_rows_page, name, helicone_item);
     buf_deinit(&path);
     return rc;
 }
 
-/* --- scores: they are members of requests --- */
+/* --- scores: Helicone returns them as part of requests --- */
 
-static void hc_requests_page(struct jsonw *w, uint64_t no)
+static void helicone_requests_page(struct jsonw *w, uint64_t no)
 {
-    hc_rows_page(w, no);
+    helicone_rows_page(w, no);
     jsonw_kstr(w, "filter", "all");
     jsonw_kbool(w, "isScored", true);
     jsonw_key(w, "sort");
     jsonw_raw(w, SLICE("{\"created_at\":\"asc\"}"));
 }
 
-static int hc_scores(struct import *l, yyjson_val *request, const char *unused)
+static int helicone_scores(struct import *l, yyjson_val *request, const char *unused)
 {
     const char *of = cli_text(request, "request_id", "");
     yyjson_val *key, *v;
@@ -356,14 +365,14 @@ static int hc_scores(struct import *l, yyjson_val *request, const char *unused)
 
         (void)snprintf(id, sizeof id, "%.40s:%llx", of,
                        (unsigned long long)slice_hash(json_slice(key), 0));
-        hc_begin(&w, &body);
+        helicone_begin(&w, &body);
         jsonw_kstr(&w, "id", id);
         jsonw_kstr(&w, "traceId", of);
         jsonw_kslice(&w, "name", rating ? SLICE("feedback") : json_slice(key));
         jsonw_kstr(&w, "dataType", rating ? "BOOLEAN" : "NUMERIC");
         jsonw_kstr(&w, "timestamp", cli_text(request, "request_created_at", ""));
-        hc_member(&w, "value", v);
-        rc = hc_post(l, "scores", &w, &l->scores);
+        helicone_member(&w, "value", v);
+        rc = helicone_post(l, "scores", &w, &l->scores);
         if (rc != CLI_OK) {
             break;
         }
@@ -378,15 +387,19 @@ int cmd_import_helicone(struct cli *cli)
     int rc;
 
     if (secret == NULL || key == NULL) {
-        return cli_fail(CLI_USAGE,
-                        "set HELICONE_API_KEY, and QUORATE_KEY, made with --can read,prompts");
+        return cli_fail(CLI_USAGE, "set HELICONE_API_KEY for the Helicone server, and QUORATE_KEY "
+                                   "to a key created with --can read,prompts");
     }
     rc = import_begin(&l, cli, "", secret, key);
-    rc = rc != CLI_OK ? rc : hc_each(&l, "/v1/prompt-2025/query", hc_prompts_page, NULL, hc_prompt);
-    rc = rc != CLI_OK ? rc : hc_each(&l, "/v1/helicone-dataset/query", NULL, NULL, hc_dataset);
+    rc = rc != CLI_OK ? rc
+                      : helicone_each(&l, "/v1/prompt-2025/query", helicone_prompts_page, NULL,
+                                      helicone_prompt);
     rc = rc != CLI_OK
              ? rc
-             : hc_each(&l, "/v1/request/query-clickhouse", hc_requests_page, NULL, hc_scores);
+             : helicone_each(&l, "/v1/helicone-dataset/query", NULL, NULL, helicone_dataset);
+    rc = rc != CLI_OK ? rc
+                      : helicone_each(&l, "/v1/request/query-clickhouse", helicone_requests_page,
+                                      NULL, helicone_scores);
     import_end(&l);
     return rc;
 }

@@ -1,5 +1,5 @@
-/* import litellm: another gateway's configuration as a cluster file on stdout; what is different,
- * or nowhere, on stderr. No node is asked: `diff` and `apply` do that. */
+/* The import litellm command prints a cluster file on stdout, and notes about differences on
+ * stderr. It contacts no node. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #define IMPORT_DUMP_BYTES_MAX  (256u << 20)
 #define IMPORT_NOTES_BYTES_MAX (1u << 20)
 
-/* yaml_doc_cb: the first document. */
+/* A yaml_doc_cb that keeps the first document. */
 static int import_on_doc(void *arg, struct slice json, unsigned line, struct errmsg *err)
 {
     struct buf *config = arg;
@@ -58,7 +58,7 @@ static void import_print(struct slice resources, const struct buf *notes)
     output_flush(&out);
     buf_deinit(&out);
     if (notes->n > 0) {
-        (void)fprintf(stderr, "To know before you apply it:\n");
+        (void)fprintf(stderr, "Review these notes before you apply the file:\n");
         for (struct slice rest = buf_slice(notes); rest.n > 0;) {
             size_t end = slice_find(rest, '\n');
             (void)fprintf(stderr, "  %.*s\n", (int)end, rest.p);
@@ -80,7 +80,8 @@ int cmd_import_litellm(struct cli *cli)
     if (rc == CLI_OK && cli_opt(cli, OPT_DB) != NULL) {
         rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, &dump);
         if (rc == CLI_OK && dump.n == 0) {
-            rc = cli_fail(CLI_REFUSED, "%s is empty: has pg_dump failed?", cli_opt(cli, OPT_DB));
+            rc = cli_fail(CLI_REFUSED, "%s is empty; check that pg_dump succeeded",
+                          cli_opt(cli, OPT_DB));
         }
     }
     if (rc == CLI_OK) {

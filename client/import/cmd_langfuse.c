@@ -1,6 +1,6 @@
-/* import langfuse: prompts with their versions and labels, datasets and scores of a Langfuse server
- * go to a gateway, which speaks the same API. What is there already stays as it is; an import that
- * was cut goes on where it was. */
+/* The import langfuse command copies prompts (with versions and labels), datasets and scores from a
+ * Langfuse server to a gateway. Existing prompt versions are skipped, so an interrupted import can
+ * be run again. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,22 +9,23 @@
 #include "client/import/import.h"
 #include "client/output.h"
 
-#define LF_PAGE      100
-#define LF_PAGES_MAX 100000
+#define LANGFUSE_PAGE      100
+#define LANGFUSE_PAGES_MAX 100000
 
 /* --- calls --- */
 
-static int lf_get(struct import *l, struct buf *path, yyjson_doc **ret)
+static int langfuse_get(struct import *l, struct buf *path, yyjson_doc **ret)
 {
     long status;
     int rc = import_call(&l->from, "GET", import_path_end(path), NULL, &status, ret);
 
-    return rc != CLI_OK ? rc : (status / 100 != 2 ? import_refused(path->p, status, *ret) : CLI_OK);
+    return rc != CLI_OK ? rc
+                        : (status / 100 != 2 ? import_fail_status(path->p, status, *ret) : CLI_OK);
 }
 
-/* Every member of a list, page by page: by number or by cursor. */
-static int lf_each(struct import *l, const char *list, const char *name,
-                   int (*each)(struct import *l, yyjson_val *one, const char *name))
+/* Calls @each for every element of a list that is paginated by page number or by cursor. */
+static int langfuse_each(struct import *l, const char *list, const char *name,
+                         int (*each)(struct import *l, yyjson_val *one, const char *name))
 {
     char cursor[512] = "";
     struct buf path;
@@ -32,20 +33,20 @@ static int lf_each(struct import *l, const char *list, const char *name,
     bool more = true;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
-    for (unsigned page = 1; page < LF_PAGES_MAX && rc == CLI_OK && more; page++) {
+    for (unsigned page = 1; page < LANGFUSE_PAGES_MAX && rc == CLI_OK && more; page++) {
         yyjson_doc *doc;
         yyjson_val *data, *meta, *one;
         uint64_t pages = 0;
         size_t i, n;
         import_path(&path, list);
-        buf_printf(&path, "%slimit=%d", strchr(list, '?') != NULL ? "&" : "?", LF_PAGE);
+        buf_printf(&path, "%slimit=%d", strchr(list, '?') != NULL ? "&" : "?", LANGFUSE_PAGE);
         if (cursor[0] != 0) {
             buf_add_str(&path, "&cursor=");
             http_add_query(&path, cursor);
         } else {
             buf_printf(&path, "&page=%u", page);
         }
-        rc = lf_get(l, &path, &doc);
+        rc = langfuse_get(l, &path, &doc);
         if (rc != CLI_OK) {
             break;
         }
@@ -64,10 +65,10 @@ static int lf_each(struct import *l, const char *list, const char *name,
     return rc;
 }
 
-/* --- one object with some of the members of another --- */
+/* Posts the members of @from that are named in @keys. */
 
-static int lf_post_copy(struct import *l, const char *where, yyjson_val *from,
-                        const char *const *keys, size_t n)
+static int langfuse_post_copy(struct import *l, const char *where, yyjson_val *from,
+                              const char *const *keys, size_t n)
 {
     struct jsonw w;
     struct buf body;
@@ -85,7 +86,7 @@ static int lf_post_copy(struct import *l, const char *where, yyjson_val *from,
 
 /* --- prompts --- */
 
-static int lf_version(struct import *l, const char *name, uint64_t no)
+static int langfuse_version(struct import *l, const char *name, uint64_t no)
 {
     static const char *const keys[] = {"name",   "type", "prompt",       "config",
                                        "labels", "tags", "commitMessage"};
@@ -97,9 +98,9 @@ static int lf_version(struct import *l, const char *name, uint64_t no)
     import_path(&path, "v2/prompts");
     http_add_segment(&path, name);
     buf_printf(&path, "?version=%llu", (unsigned long long)no);
-    rc = lf_get(l, &path, &doc);
+    rc = langfuse_get(l, &path, &doc);
     if (rc == CLI_OK) {
-        rc = lf_post_copy(l, "v2/prompts", yyjson_doc_get_root(doc), keys, 7);
+        rc = langfuse_post_copy(l, "v2/prompts", yyjson_doc_get_root(doc), keys, 7);
         l->versions += rc == CLI_OK;
         yyjson_doc_free(doc);
     }
@@ -107,21 +108,21 @@ static int lf_version(struct import *l, const char *name, uint64_t no)
     return rc;
 }
 
-static int lf_version_cmp(const void *a, const void *b)
+static int langfuse_version_cmp(const void *a, const void *b)
 {
     const uint64_t *x = a, *y = b;
 
     return *x < *y ? -1 : *x > *y;
 }
 
-/* In order, so that they are counted alike. */
-static int lf_prompt(struct import *l, yyjson_val *one, const char *unused)
+/* Copies the versions in ascending order, so that the gateway assigns the same numbers. */
+static int langfuse_prompt(struct import *l, yyjson_val *one, const char *unused)
 {
     yyjson_val *versions = yyjson_obj_get(one, "versions"), *v;
     const char *name = cli_text(one, "name", "");
     size_t i, n = yyjson_arr_size(versions), at = 0;
-    uint64_t *no = mem_alloc((n + 1) * sizeof *no), known;
-    int rc = import_known(l, name, &known);
+    uint64_t *no = mem_alloc((n + 1) * sizeof *no), latest;
+    int rc = import_latest_version(l, name, &latest);
 
     (void)unused;
     yyjson_arr_foreach(versions, i, n, v)
@@ -130,43 +131,45 @@ static int lf_prompt(struct import *l, yyjson_val *one, const char *unused)
               scan_u64(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), UINT32_MAX, &no[at]) == 0;
     }
     if (at > 0) {
-        qsort(no, at, sizeof *no, lf_version_cmp);
+        qsort(no, at, sizeof *no, langfuse_version_cmp);
     }
-    if (rc == CLI_OK && known >= at && at > 0) {
-        l->left++;
+    if (rc == CLI_OK && latest >= at && at > 0) {
+        l->existing++;
     }
-    for (i = (size_t)known; i < at && rc == CLI_OK; i++) {
+    for (i = (size_t)latest; i < at && rc == CLI_OK; i++) {
         if (no[i] != i + 1) {
-            (void)fprintf(stderr, "%s: version %llu is %zu here, since some before it are gone\n",
+            (void)fprintf(stderr,
+                          "prompt %s: version %llu was imported as version %zu, because earlier "
+                          "versions were deleted\n",
                           name, (unsigned long long)no[i], i + 1);
         }
-        rc = lf_version(l, name, no[i]);
+        rc = langfuse_version(l, name, no[i]);
     }
-    l->prompts += rc == CLI_OK && known < at;
+    l->prompts += rc == CLI_OK && latest < at;
     mem_free(no);
     return rc;
 }
 
 /* --- datasets --- */
 
-static int lf_item(struct import *l, yyjson_val *one, const char *unused)
+static int langfuse_item(struct import *l, yyjson_val *one, const char *unused)
 {
     static const char *const keys[] = {"id",       "datasetName",   "input",
                                        "metadata", "sourceTraceId", "sourceObservationId",
                                        "status",   "expectedOutput"};
-    int rc = lf_post_copy(l, "dataset-items", one, keys, 8);
+    int rc = langfuse_post_copy(l, "dataset-items", one, keys, 8);
 
     (void)unused;
     l->items += rc == CLI_OK;
     return rc;
 }
 
-static int lf_dataset(struct import *l, yyjson_val *one, const char *unused)
+static int langfuse_dataset(struct import *l, yyjson_val *one, const char *unused)
 {
     static const char *const keys[] = {"name", "description", "metadata", "inputSchema",
                                        "expectedOutputSchema"};
     struct buf list;
-    int rc = lf_post_copy(l, "v2/datasets", one, keys, 5);
+    int rc = langfuse_post_copy(l, "v2/datasets", one, keys, 5);
 
     (void)unused;
     l->datasets += rc == CLI_OK;
@@ -174,20 +177,21 @@ static int lf_dataset(struct import *l, yyjson_val *one, const char *unused)
     buf_add_str(&list, "dataset-items?datasetName=");
     http_add_query(&list, cli_text(one, "name", ""));
     buf_add_u8(&list, 0);
-    rc = rc != CLI_OK ? rc : lf_each(l, list.p, NULL, lf_item);
+    rc = rc != CLI_OK ? rc : langfuse_each(l, list.p, NULL, langfuse_item);
     buf_deinit(&list);
     return rc;
 }
 
-/* --- scores: a word stands beside the number --- */
+/* --- scores --- */
 
-static int lf_score(struct import *l, yyjson_val *one, const char *unused)
+static int langfuse_score(struct import *l, yyjson_val *one, const char *unused)
 {
     static const char *const keys[] = {"id",       "name",         "traceId",     "observationId",
                                        "comment",  "sessionId",    "environment", "timestamp",
                                        "metadata", "datasetRunId", "dataType"};
     static const char *const number[] = {"value"};
-    bool words = strcmp(cli_text(one, "dataType", ""), "CATEGORICAL") == 0;
+    /* A categorical score has its label in stringValue. */
+    bool is_categorical = strcmp(cli_text(one, "dataType", ""), "CATEGORICAL") == 0;
     struct jsonw w;
     struct buf body;
     int rc;
@@ -197,7 +201,7 @@ static int lf_score(struct import *l, yyjson_val *one, const char *unused)
     jsonw_init(&w, &body);
     jsonw_obj(&w);
     import_copy(&w, one, keys, 11);
-    if (words && yyjson_is_str(yyjson_obj_get(one, "stringValue"))) {
+    if (is_categorical && yyjson_is_str(yyjson_obj_get(one, "stringValue"))) {
         jsonw_kstr(&w, "value", cli_text(one, "stringValue", ""));
     } else {
         import_copy(&w, one, number, 1);
@@ -217,13 +221,14 @@ int cmd_import_langfuse(struct cli *cli)
     int rc;
 
     if (public_key == NULL || secret == NULL || key == NULL) {
-        return cli_fail(CLI_USAGE, "set LANGFUSE_PUBLIC_KEY and LANGFUSE_SECRET_KEY of the server, "
-                                   "and QUORATE_KEY, made with --can read,prompts");
+        return cli_fail(CLI_USAGE,
+                        "set LANGFUSE_PUBLIC_KEY and LANGFUSE_SECRET_KEY for the Langfuse server, "
+                        "and QUORATE_KEY to a key created with --can read,prompts");
     }
     rc = import_begin(&l, cli, public_key, secret, key);
-    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/prompts", NULL, lf_prompt);
-    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/datasets", NULL, lf_dataset);
-    rc = rc != CLI_OK ? rc : lf_each(&l, "v2/scores", NULL, lf_score);
+    rc = rc != CLI_OK ? rc : langfuse_each(&l, "v2/prompts", NULL, langfuse_prompt);
+    rc = rc != CLI_OK ? rc : langfuse_each(&l, "v2/datasets", NULL, langfuse_dataset);
+    rc = rc != CLI_OK ? rc : langfuse_each(&l, "v2/scores", NULL, langfuse_score);
     import_end(&l);
     return rc;
 }

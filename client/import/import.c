@@ -6,8 +6,8 @@
 #include "base/mem.h"
 
 #define IMPORT_PUBLIC   "/api/public/"
-#define IMPORT_AGAIN_MS 500
-#define IMPORT_TRIES    30 /* Of a node that cannot take it just now. */
+#define IMPORT_RETRY_MS 500
+#define IMPORT_TRIES    30 /* Attempts while a server returns 429 or 503. */
 
 static int import_open(struct http *h, const char *const *endpoint, const char *cacert,
                        struct slice user, struct slice secret)
@@ -51,7 +51,7 @@ int import_call(struct http *h, const char *method, const char *path, const stru
         if (rc != 0 || (c.status != 503 && c.status != 429)) {
             break;
         }
-        (void)poll(NULL, 0, IMPORT_AGAIN_MS);
+        (void)poll(NULL, 0, IMPORT_RETRY_MS);
     }
     *ret_status = c.status;
     if (rc == 0 && c.reply.n > 0) {
@@ -61,13 +61,13 @@ int import_call(struct http *h, const char *method, const char *path, const stru
     return rc != 0 ? cli_fail_err(rc, &err) : CLI_OK;
 }
 
-int import_refused(const char *what, long status, yyjson_doc *doc)
+int import_fail_status(const char *what, long status, yyjson_doc *doc)
 {
     yyjson_val *root = yyjson_doc_get_root(doc), *error = yyjson_obj_get(root, "error");
     const char *why =
         cli_text(yyjson_is_obj(error) ? error : root, "message", cli_text(root, "error", ""));
-    int rc =
-        cli_fail(CLI_REFUSED, "%s: refused with %ld%s%s", what, status, why[0] ? ": " : "", why);
+    int rc = cli_fail(CLI_REFUSED, "%s: the server returned HTTP %ld%s%s", what, status,
+                      why[0] ? ": " : "", why);
 
     yyjson_doc_free(doc);
     return rc;
@@ -97,10 +97,10 @@ int import_post(struct import *l, const char *where, const struct buf *body)
     import_path(&path, where);
     rc = import_call(&l->to, "POST", import_path_end(&path), body, &status, &doc);
     if (rc == CLI_OK && status == 413 && slice_eq(slice_str(where), SLICE("dataset-items"))) {
-        (void)import_refused("an item is left out", status, doc);
+        (void)import_fail_status("skipped a dataset item", status, doc);
         l->too_large++;
     } else if (rc == CLI_OK && status / 100 != 2) {
-        rc = import_refused(where, status, doc);
+        rc = import_fail_status(where, status, doc);
     } else {
         yyjson_doc_free(doc);
     }
@@ -124,7 +124,7 @@ void import_copy(struct jsonw *w, yyjson_val *from, const char *const *keys, siz
     }
 }
 
-int import_known(struct import *l, const char *name, uint64_t *ret)
+int import_latest_version(struct import *l, const char *name, uint64_t *ret)
 {
     struct buf path;
     yyjson_doc *doc;
@@ -142,7 +142,7 @@ int import_known(struct import *l, const char *name, uint64_t *ret)
                        ret);
     } else if (rc == CLI_OK && status != 404) {
         buf_deinit(&path);
-        return import_refused(name, status, doc);
+        return import_fail_status(name, status, doc);
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);
@@ -164,9 +164,9 @@ int import_begin(struct import *l, const struct cli *cli, const char *user, cons
 void import_end(struct import *l)
 {
     if (l->from.curl != NULL) {
-        (void)printf("%u prompts (%u versions; %u were there already), %u datasets (%u items), "
-                     "%u scores\n",
-                     l->prompts, l->versions, l->left, l->datasets, l->items - l->too_large,
+        (void)printf("%u prompts (%u versions; %u prompts already existed), %u datasets "
+                     "(%u items), %u scores imported\n",
+                     l->prompts, l->versions, l->existing, l->datasets, l->items - l->too_large,
                      l->scores);
     }
     http_deinit(&l->to);

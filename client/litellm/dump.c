@@ -1,17 +1,17 @@
-/* All goes well: a COPY line names a table and its columns, rows follow, "\." ends them. Anything
- * else between tables is passed by. A row with more or fewer fields than there are columns, or a
- * table without an end, is no dump, or half of one. */
+/* A COPY line names a table and its columns, the rows follow, and "\." ends them. Text between
+ * tables is ignored. A row with the wrong number of fields, or a table without an end, means that
+ * the dump is corrupt or truncated. */
 #include "client/litellm/dump.h"
 
 #define DUMP_COLUMNS_MAX 200
 
 struct dump {
-    struct slice text; /* What is left. */
+    struct slice text; /* The input that has not been read yet. */
     size_t line;
     struct jsonw w;
     struct slice columns[DUMP_COLUMNS_MAX];
     size_t n_columns;
-    struct buf field; /* The one that is being read. */
+    struct buf field; /* The unescaped text of the current field. */
     struct errmsg *err;
 };
 
@@ -29,15 +29,15 @@ static struct slice dump_line(struct dump *d)
     return line;
 }
 
-static int dump_refuse(struct dump *d, const char *what)
+static int dump_fail(struct dump *d, const char *what)
 {
     errmsg_set(d->err, "line %zu: %s", d->line, what);
     return Q_EPROTO;
 }
 
-/* --- the head of a table --- */
+/* --- table headers --- */
 
-/* A name, in quotes or not, up to one of @ends. */
+/* Consumes a quoted name, or an unquoted one that ends before a character of @ends. */
 static struct slice dump_name(struct slice *s, const char *ends)
 {
     struct slice name;
@@ -60,8 +60,8 @@ static struct slice dump_name(struct slice *s, const char *ends)
     return name;
 }
 
-/* COPY public."LiteLLM_TeamTable" (team_id, "budget duration") FROM stdin; */
-static bool dump_head(struct dump *d, struct slice line, struct slice *ret_table)
+/* Parses a line such as: COPY public."LiteLLM_TeamTable" (team_id, "a b") FROM stdin; */
+static bool dump_header(struct dump *d, struct slice line, struct slice *ret_table)
 {
     struct slice name;
 
@@ -70,7 +70,7 @@ static bool dump_head(struct dump *d, struct slice line, struct slice *ret_table
     }
     line = slice_of(line.p + 5, line.n - 5);
     name = dump_name(&line, ". (");
-    if (slice_starts(line, SLICE("."))) { /* That was the schema. */
+    if (slice_starts(line, SLICE("."))) { /* The first name was the schema. */
         line = slice_of(line.p + 1, line.n - 1);
         name = dump_name(&line, " (");
     }
@@ -98,7 +98,7 @@ static int dump_digit(char c, int base)
     return v < base ? v : -1;
 }
 
-/* What follows a backslash: a letter, \101 or \x41. Gives how many characters that were. */
+/* Decodes what follows a backslash (a letter, 101 or x41) and returns its length. */
 static size_t dump_escape(struct slice s, struct buf *out)
 {
     static const char from[] = "bfnrtv", to[] = "\b\f\n\r\t\v";
@@ -151,8 +151,9 @@ static int dump_row(struct dump *d, struct slice line)
         line = slice_of(line.p + end + more, line.n - end - more);
     }
     jsonw_obj_end(&d->w);
-    return more || n < d->n_columns ? dump_refuse(d, "not as many fields as its table has columns")
-                                    : 0;
+    return more || n < d->n_columns
+               ? dump_fail(d, "the number of fields does not match the table's columns")
+               : 0;
 }
 
 static int dump_table(struct dump *d, struct slice table, bool wanted)
@@ -166,7 +167,7 @@ static int dump_table(struct dump *d, struct slice table, bool wanted)
     while (rv == 0) {
         struct slice line;
         if (d->text.n == 0) {
-            return dump_refuse(d, "the file ends within a table");
+            return dump_fail(d, "the file ends in the middle of a table; create the dump again");
         }
         line = dump_line(d);
         if (slice_eq(line, SLICE("\\."))) {
@@ -190,7 +191,7 @@ int dump_parse(struct slice text, struct slice prefix, struct buf *out, struct e
     jsonw_init(&d.w, out);
     jsonw_obj(&d.w);
     while (rv == 0 && d.text.n > 0) {
-        if (dump_head(&d, dump_line(&d), &table)) {
+        if (dump_header(&d, dump_line(&d), &table)) {
             rv = dump_table(&d, table, slice_starts(table, prefix));
         }
     }

@@ -1,4 +1,5 @@
-/* Tables out of what pg_dump prints ("COPY public.x (a, b) FROM stdin;"). Pure; fuzzed. */
+/* Parses the tables in a plain-text pg_dump ("COPY public.x (a, b) FROM stdin;"). It does no I/O
+ * and is fuzzed. */
 #ifndef CLIENT_LITELLM_DUMP_H_
 #define CLIENT_LITELLM_DUMP_H_
 
@@ -7,11 +8,12 @@
 #include "base/json.h"
 #include "base/slice.h"
 
-/* Appends {"TABLE": [{"COLUMN": "text", ...}]} of the tables whose names begin with @prefix; NULLs
- * are left out. Q_EPROTO with the line that makes no sense. */
+/* Appends {"TABLE": [{"COLUMN": "text", ...}]} for the tables whose names begin with @prefix. NULL
+ * fields are omitted. Returns Q_EPROTO, with the line number, for a malformed dump. */
 int dump_parse(struct slice text, struct slice prefix, struct buf *out, struct errmsg *err);
 
-/* The next element of an array's text, `{a,"b c"}`, unquoted into @out. False: there is none. */
+/* Unquotes the next element of an array literal such as `{a,"b c"}` into @out. Returns false at the
+ * end. */
 bool dump_next_element(struct slice *array, struct buf *out);
 
 #endif /* CLIENT_LITELLM_DUMP_H_ */

@@ -9,7 +9,7 @@
 #include "client/litellm/dump.h"
 #include "client/litellm/litellm_i.h"
 
-#define LITELLM_NAME_BYTES_MAX 48 /* Of a key's name; room for "-month" behind it elsewhere. */
+#define LITELLM_NAME_BYTES_MAX 48 /* The longest name of a budget or limit. */
 #define LITELLM_TABLES_MAX     (512u << 20)
 
 /* --- reading --- */
@@ -59,14 +59,14 @@ void litellm_note(struct litellm *l, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    for (char *c = text; *c != 0; c++) { /* Names of others do not steer a terminal. */
+    for (char *c = text; *c != 0; c++) { /* Imported names must not control the terminal. */
         *c = (unsigned char)*c < 0x20 || *c == 0x7f ? '?' : *c;
     }
     buf_add_str(l->notes, text);
     buf_add_u8(l->notes, '\n');
 }
 
-bool litellm_note_first(struct litellm *l, struct slice what)
+bool litellm_first_time(struct litellm *l, struct slice what)
 {
     return strmap_put(&l->noted, what, l) == NULL;
 }
@@ -125,7 +125,7 @@ struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name)
     return &l->out;
 }
 
-/* As a node would read the spec that has just been written. */
+/* Validates the spec that was just written, as a node would. */
 static int litellm_check(struct litellm *l, struct errmsg *err)
 {
     const struct buf *out = l->out.out;
@@ -147,15 +147,15 @@ static int litellm_check(struct litellm *l, struct errmsg *err)
 bool litellm_close(struct litellm *l)
 {
     enum kind kind = l->open.kind;
-    bool alone = kind == KIND_BUDGET || kind == KIND_LIMIT || kind == KIND_MODEL;
+    bool can_drop = kind == KIND_BUDGET || kind == KIND_LIMIT || kind == KIND_MODEL;
     struct errmsg err = {{0}};
 
     jsonw_obj_end(&l->out);
-    /* Keys and providers have secrets, whose form only a node can check. */
+    /* Keys and providers contain secrets, which only a node can validate. */
     if (kind != KIND_KEY && kind != KIND_PROVIDER && litellm_check(l, &err) != 0) {
         litellm_note(l, "%s %.*s: %s: %s", kind_name(kind), SLICE_FMT(l->open.name), err.text,
-                     alone ? "left out" : "mend it before you apply the file");
-        if (alone) {
+                     can_drop ? "skipped" : "fix it before you apply the file");
+        if (can_drop) {
             l->out = l->open.before;
             l->out.out->n = l->open.from;
             return false;
@@ -174,7 +174,8 @@ void litellm_put(struct jsonw *w, const char *key, struct slice value)
 
 /* --- budgets and limits --- */
 
-/* "30d", "1mo", "24h": at the calendar's boundaries, as LiteLLM begins them anew; "": never. */
+/* Converts a budget_duration to a window, or returns NULL. Common durations such as "30d" reset at
+ * calendar boundaries, as they do in LiteLLM. "" never resets. */
 static const char *litellm_window(struct litellm *l, struct slice duration)
 {
     static const struct {
@@ -217,7 +218,7 @@ static void litellm_add_match(struct jsonw *w, const struct litellm_match *m)
 }
 
 static void litellm_budget(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                           const struct litellm_bounds *b)
+                           const struct litellm_limits *b)
 {
     const char *every = litellm_window(l, b->duration);
     char text[AMOUNT_TEXT_BYTES], spent[AMOUNT_TEXT_BYTES];
@@ -226,7 +227,7 @@ static void litellm_budget(struct litellm *l, struct slice owner, const struct l
     i128 limit, used = 0;
 
     if (amount_parse_number(b->max_budget, 6, &limit) != 0 || limit < 0 || every == NULL) {
-        litellm_note(l, "%.*s: a budget of \"%.*s\" for \"%.*s\" is not understood: left out",
+        litellm_note(l, "%.*s: cannot parse the budget \"%.*s\" per \"%.*s\": skipped",
                      SLICE_FMT(owner), SLICE_FMT(b->max_budget), SLICE_FMT(b->duration));
         return;
     }
@@ -243,13 +244,13 @@ static void litellm_budget(struct litellm *l, struct slice owner, const struct l
     jsonw_obj_end(w);
     if (litellm_close(l) && amount_parse_number(b->spent, 6, &used) == 0 && used > 0) {
         litellm_note(l,
-                     "budget %.*s begins at 0; to go on from what was spent: quoratectl budget "
-                     "adjust %.*s -%susd --reason import",
+                     "budget %.*s starts at 0; to carry over what was spent, run: quoratectl "
+                     "budget adjust %.*s -%susd --reason import",
                      SLICE_FMT(name), SLICE_FMT(name), amount_text(used, 6, spent));
     }
 }
 
-/* As LiteLLM reads a number: also 1_000_000, 600.0, and from a variable. */
+/* Parses a number as LiteLLM does, including 1_000_000, 600.0 and environment variables. */
 static bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret)
 {
     struct slice unset, value = litellm_resolve(l, text, &unset);
@@ -268,8 +269,8 @@ static bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret)
     return true;
 }
 
-void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                   const struct litellm_bounds *b)
+void litellm_add_limits(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                        const struct litellm_limits *b)
 {
     const struct {
         const char *key;
@@ -288,8 +289,8 @@ void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_m
             continue;
         }
         if (!litellm_rate(l, rates[i].value, &n)) {
-            litellm_note(l, "%.*s: a limit of \"%.*s\" is not understood: left out",
-                         SLICE_FMT(owner), SLICE_FMT(rates[i].value));
+            litellm_note(l, "%.*s: cannot parse the rate limit \"%.*s\": skipped", SLICE_FMT(owner),
+                         SLICE_FMT(rates[i].value));
             continue;
         }
         if (w == NULL) {
@@ -304,7 +305,7 @@ void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_m
     }
 }
 
-/* --- all of it --- */
+/* --- entry point --- */
 
 static int litellm_read_dump(struct litellm *l, yyjson_doc **ret, struct errmsg *err)
 {
@@ -314,7 +315,7 @@ static int litellm_read_dump(struct litellm *l, yyjson_doc **ret, struct errmsg 
     buf_init(&json, LITELLM_TABLES_MAX);
     rv = dump_parse(l->from->dump, SLICE("LiteLLM_"), &json, err);
     if (rv == 0 && (json.full || json_parse_loose(buf_slice(&json), ret) != 0)) {
-        errmsg_set(err, "its tables cannot be read");
+        errmsg_set(err, "cannot parse its tables");
         rv = Q_EINVAL;
     }
     buf_deinit(&json);
@@ -324,8 +325,8 @@ static int litellm_read_dump(struct litellm *l, yyjson_doc **ret, struct errmsg 
     }
     l->tables = yyjson_doc_get_root(*ret);
     if (yyjson_obj_size(l->tables) == 0) {
-        errmsg_set(err, "the dump has no table of LiteLLM: make it with pg_dump --data-only, as "
-                        "plain text");
+        errmsg_set(err, "the dump has no LiteLLM tables; create it with pg_dump --data-only, in "
+                        "plain text format");
         return Q_EINVAL;
     }
     return 0;
@@ -344,7 +345,7 @@ int litellm_read(const struct litellm_source *from, struct buf *resources, struc
     l.config = yyjson_doc_get_root(config);
     if (rv == 0 && litellm_at(l.config, "model_list") == NULL &&
         litellm_at(l.config, "general_settings") == NULL) {
-        errmsg_set(err, "this is no configuration of LiteLLM: it has no model_list");
+        errmsg_set(err, "this is not a LiteLLM configuration: it has no model_list");
         rv = Q_EINVAL;
     }
     if (rv == 0 && from->dump.n > 0) {

@@ -1,13 +1,13 @@
-/* A LiteLLM proxy becomes a cluster file: its config.yaml, and what its database knows of teams
- * and keys. Keys go on working: the database has their SHA-256, which `hash` of a key takes.
+/* Converts a LiteLLM proxy's config.yaml, and the teams and keys in its database, to Quorate
+ * resources. Existing keys keep working, because the database holds their SHA-256 hashes.
  *
- *   providers.c   who is asked: one provider for each address and credential
- *   models.c      model_list: providers, prices, routes, fallbacks
- *   people.c      organisations, teams, users, keys; their budgets and limits
- *   settings.c    what else the configuration says, and what becomes of it here
- *   dump.c        the text of pg_dump
+ *   providers.c   creates one provider for each URL and credential
+ *   models.c      converts model_list to prices, routes and fallbacks
+ *   people.c      converts organizations, teams, users and keys, with their budgets and limits
+ *   settings.c    reports the remaining settings and their equivalents
+ *   dump.c        parses the output of pg_dump
  *
- * Pure. What has no counterpart is a note, never an error. */
+ * It does no I/O. A setting without an equivalent produces a note, never an error. */
 #ifndef CLIENT_LITELLM_LITELLM_H_
 #define CLIENT_LITELLM_LITELLM_H_
 
@@ -18,14 +18,14 @@
 #include "base/slice.h"
 
 struct litellm_source {
-    struct slice config;               /* config.yaml as JSON. */
-    struct slice dump;                 /* Of its database; "" none. */
-    int64_t now_ms;                    /* Keys that have ended by then are left out. */
-    char *(*variable)(const char *of); /* getenv() */
+    struct slice config;                 /* The contents of config.yaml as JSON. */
+    struct slice dump;                   /* The database dump, or "". */
+    int64_t now_ms;                      /* Keys that expired before this time are skipped. */
+    char *(*variable)(const char *name); /* Looks up an environment variable, like getenv(). */
 };
 
-/* Appends a JSON list of resources to @resources, and a line for each thing to know to @notes.
- * Q_EINVAL: @err says what is wrong with the configuration, or the dump. */
+/* Appends a JSON array of resources to @resources, and one line per note for the user to @notes.
+ * Returns Q_EINVAL with a message if the configuration or the dump is invalid. */
 int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
                  struct errmsg *err);
 

@@ -1,4 +1,4 @@
-/* What the files of this folder share. */
+/* Internal declarations of the LiteLLM converter. */
 #ifndef CLIENT_LITELLM_LITELLM_I_H_
 #define CLIENT_LITELLM_LITELLM_I_H_
 
@@ -8,20 +8,20 @@
 #include "base/strmap.h"
 #include "client/litellm/litellm.h"
 
-/* An address and a credential. */
+/* A provider that was created for one combination of URL and credential. */
 struct litellm_provider {
     struct litellm_provider *next;
-    struct slice id;     /* All that tells it from others. */
-    struct slice name;   /* "": it could not be made. */
-    const char *vendor;  /* Of vendor.def; "": a server of one's own. */
-    struct slice theirs; /* What LiteLLM calls that. */
+    struct slice id;     /* The settings that distinguish it from other providers. */
+    struct slice name;   /* Empty if it could not be created. */
+    const char *vendor;  /* A name in vendor.def, or "" for a self-hosted server. */
+    struct slice theirs; /* LiteLLM's name for the vendor. */
 };
 
 struct litellm {
     const struct litellm_source *from;
     struct arena arena;
-    yyjson_val *config; /* An object. */
-    yyjson_val *tables; /* Name -> rows, whose fields are text; an object, or NULL. */
+    yyjson_val *config;
+    yyjson_val *tables; /* Maps table names to rows of strings. NULL without a dump. */
     struct strmap taken;
     struct strmap noted;
     struct litellm_provider *providers;
@@ -29,59 +29,61 @@ struct litellm {
     struct { /* The resource that is being written. */
         enum kind kind;
         struct slice name;
-        struct jsonw before;    /* `out` as it was, */
-        size_t from, spec_from; /* and where in its text the resource and its spec begin. */
+        struct jsonw before;    /* The state of `out` before the resource, for rolling back. */
+        size_t from, spec_from; /* The offsets at which the resource and its spec begin. */
     } open;
     struct buf *notes;
 };
 
-/* A member by its path, "litellm_settings.cache"; NULL. */
+/* Returns the member at a path such as "litellm_settings.cache", or NULL. */
 yyjson_val *litellm_at(yyjson_val *obj, const char *path);
-/* Text or number as text; "". */
+/* Returns the string or number at @path as text, or "". */
 struct slice litellm_text(yyjson_val *obj, const char *path);
 
-/* A line for whoever brings this over. */
+/* Adds a note for the user. */
 void litellm_note(struct litellm *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* The same, once for each @what. */
-bool litellm_note_first(struct litellm *l, struct slice what);
+/* Returns true only for the first call with @what, so that a note is not repeated. */
+bool litellm_first_time(struct litellm *l, struct slice what);
 
-/* What variables of the configuration stand for: "os.environ/X" by its `environment_variables`, or
- * those of this process. Gives @text itself when it names none; "" when the variable is not set,
- * whose name is then in @ret_name. */
+/* Resolves "os.environ/X" from the configuration's `environment_variables` or from the environment.
+ * Any other @text is returned unchanged. For a variable that the configuration does not define,
+ * @ret_name is set to its name; if it is unset, the result is "". */
 struct slice litellm_resolve(struct litellm *l, struct slice text, struct slice *ret_name);
 
-/* @wanted as a name that no other resource of @kind has, of characters that names may have. */
+/* Turns @wanted into a valid name that no other resource of @kind has. */
 struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted);
-/* {"kind":...,"name":...,"spec":{ ... } */
+/* Begins a resource, and returns the writer positioned inside its spec. */
 struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name);
-/* What `apply` would refuse is noted, and left out where nothing refers to it: false then. */
+/* Ends the resource and validates it. An invalid one gets a note. If nothing can refer to it, it is
+ * also dropped, and the result is false. */
 bool litellm_close(struct litellm *l);
-/* A member, unless it is "". */
+/* Writes a string member unless @value is empty. */
 void litellm_put(struct jsonw *w, const char *key, struct slice value);
 
-struct litellm_match { /* Of a budget or limit; the second may be {"", ""}. */
+struct litellm_match { /* The `match` of a budget or limit. The second entry may be empty. */
     struct {
         const char *key;
         struct slice value;
     } of[2];
 };
-/* What LiteLLM keeps beside whatever has a budget; "" not set. */
-struct litellm_bounds {
+/* The budget and rate limits of a LiteLLM object. Unset values are "". */
+struct litellm_limits {
     struct slice max_budget, duration, spent;
     struct slice rpm, tpm, parallel;
 };
-/* A budget and a limit, as far as there is something to hold. @owner is in their names. */
-void litellm_bound(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                   const struct litellm_bounds *b);
+/* Writes a budget and a limit for the values that are set. Their names begin with @owner. */
+void litellm_add_limits(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                        const struct litellm_limits *b);
 
-/* Who answers for a deployment, and the model's name there. NULL: nobody can; that is noted. */
+/* Returns the provider of a deployment, creating it if needed, and the model's name at that
+ * provider. Returns NULL, with a note, if the deployment cannot be converted. */
 struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *params,
                                              struct slice *ret_model);
 
 void litellm_models(struct litellm *l);
 void litellm_people(struct litellm *l);
 void litellm_settings(struct litellm *l);
-/* By what name clients ask for a model of model_list here. */
+/* Returns the name of the route for a model_name of model_list. */
 struct slice litellm_route_name(struct litellm *l, struct slice model);
 
 #endif /* CLIENT_LITELLM_LITELLM_I_H_ */

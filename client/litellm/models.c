@@ -1,16 +1,16 @@
-/* model_list: deployments of one name are a route of that name. */
+/* Converts model_list. The deployments that share a model_name become one route. */
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/money.h"
 #include "client/litellm/litellm_i.h"
 
-/* Of an answer, where nothing is known: hard budgets need a bound. */
+/* The default for max_output_tokens, because hard budgets need an upper bound. */
 #define MODELS_OUTPUT_TOKENS 32768
 
 struct deployment {
-    struct slice name; /* model_name: what clients ask for. */
+    struct slice name; /* The model_name, which clients request. */
     struct litellm_provider *provider;
-    struct slice model; /* At the provider. */
+    struct slice model; /* The model's name at the provider. */
     yyjson_val *params, *info;
 };
 struct deployments {
@@ -25,7 +25,8 @@ static struct deployments models_read(struct litellm *l)
     size_t i, n;
 
     yyjson_arr_foreach(list, i, n, item)
-    { /* Wildcards first: their clients name the provider, which must not become openai-2. */
+    /* Wildcards go first: their clients use the provider's name, so it must not become openai-2. */
+    {
         struct slice model;
         if (slice_ends(litellm_text(item, "model_name"), SLICE("/*"))) {
             (void)litellm_provider_of(l, litellm_at(item, "litellm_params"), &model);
@@ -47,14 +48,14 @@ static struct deployments models_read(struct litellm *l)
 
 /* --- prices --- */
 
-static struct slice models_said(const struct deployment *d, const char *key)
+static struct slice models_param(const struct deployment *d, const char *key)
 {
     struct slice text = litellm_text(d->params, key);
 
     return text.n > 0 ? text : litellm_text(d->info, key);
 }
 
-/* Dollars for a token as dollars for a million. */
+/* Writes a price per token as a price per million tokens. */
 static bool models_put_price(struct jsonw *w, const char *key, struct slice text)
 {
     char out[AMOUNT_TEXT_BYTES];
@@ -68,8 +69,9 @@ static bool models_put_price(struct jsonw *w, const char *key, struct slice text
     return true;
 }
 
-/* An Azure deployment has any name, and says which model it is: "azure/gpt-4o". */
-static void models_same(struct litellm *l, const struct deployment *d, struct slice name)
+/* An Azure deployment can have any name. Its base_model, such as "azure/gpt-4o", gives the
+ * price. */
+static void models_same_as(struct litellm *l, const struct deployment *d, struct slice name)
 {
     struct slice base = litellm_text(d->info, "base_model");
 
@@ -89,21 +91,21 @@ static void models_price(struct litellm *l, const struct deployment *d)
     static const char *const prices[][2] = {
         {"cache_read_input_token_cost", "cache_read_usd_per_mtok"},
         {"cache_creation_input_token_cost", "cache_write_usd_per_mtok"}};
-    struct slice input = models_said(d, "input_cost_per_token");
-    struct slice output = models_said(d, "output_cost_per_token");
+    struct slice input = models_param(d, "input_cost_per_token");
+    struct slice output = models_param(d, "output_cost_per_token");
     struct slice name = slice_str(
         arena_printf(&l->arena, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model)));
     struct jsonw *w;
     uint64_t n;
 
     if (input.n + output.n == 0 && d->provider->vendor[0] != 0) {
-        models_same(l, d, name); /* Or the built-in price. */
+        models_same_as(l, d, name); /* Without a base_model, the built-in price applies. */
         return;
     }
     if (input.n + output.n == 0 && strmap_get(&l->taken, name) == NULL) {
         litellm_note(l,
-                     "model %.*s: costs nothing, as it did there, and answers with %d tokens at "
-                     "most: see its `model`",
+                     "model %.*s: imported with a price of 0, as in LiteLLM, and at most %d output "
+                     "tokens; edit its `model` resource to change that",
                      SLICE_FMT(name), MODELS_OUTPUT_TOKENS);
     }
     if (strmap_put(&l->taken, name, l) != NULL) {
@@ -117,12 +119,12 @@ static void models_price(struct litellm *l, const struct deployment *d)
         jsonw_ki64(w, "output_usd_per_mtok", 0);
     }
     for (size_t i = 0; i < ARRAY_LEN(prices); i++) {
-        (void)models_put_price(w, prices[i][1], models_said(d, prices[i][0]));
+        (void)models_put_price(w, prices[i][1], models_param(d, prices[i][0]));
     }
-    if (scan_u64(models_said(d, "max_input_tokens"), INT32_MAX, &n) == 0 && n > 0) {
+    if (scan_u64(models_param(d, "max_input_tokens"), INT32_MAX, &n) == 0 && n > 0) {
         jsonw_ku64(w, "max_input_tokens", n);
     }
-    if (scan_u64(models_said(d, "max_output_tokens"), INT32_MAX, &n) != 0 || n == 0) {
+    if (scan_u64(models_param(d, "max_output_tokens"), INT32_MAX, &n) != 0 || n == 0) {
         n = MODELS_OUTPUT_TOKENS;
     }
     jsonw_ku64(w, "max_output_tokens", n);
@@ -134,7 +136,7 @@ static void models_price(struct litellm *l, const struct deployment *d)
 
 /* --- routes --- */
 
-static struct slice models_plain_name(struct litellm *l, struct slice model)
+static struct slice models_sanitize_name(struct litellm *l, struct slice model)
 {
     char *text = arena_strdup(&l->arena, model);
 
@@ -148,7 +150,7 @@ static struct slice models_plain_name(struct litellm *l, struct slice model)
 
 struct slice litellm_route_name(struct litellm *l, struct slice model)
 {
-    struct slice name = models_plain_name(l, model);
+    struct slice name = models_sanitize_name(l, model);
     uint8_t hash[SHA256_BYTES];
     char hex[2 * SHA256_BYTES + 1];
     yyjson_val *item;
@@ -158,9 +160,10 @@ struct slice litellm_route_name(struct litellm *l, struct slice model)
         return name;
     }
     yyjson_arr_foreach(litellm_at(l->config, "model_list"), i, n, item)
-    { /* "GPT 4" beside "GPT-4", or two names in another script. */
+    /* Names such as "GPT 4" and "GPT-4" collide once they are sanitized, so a hash is appended. */
+    {
         struct slice other = litellm_text(item, "model_name");
-        if (!slice_eq(other, model) && slice_eq(models_plain_name(l, other), name)) {
+        if (!slice_eq(other, model) && slice_eq(models_sanitize_name(l, other), name)) {
             crypto_sha256(model, hash);
             hex_encode(hash, sizeof hash, hex);
             name.n = name.n < NAME_BYTES_MAX - 7 ? name.n : NAME_BYTES_MAX - 7;
@@ -170,7 +173,7 @@ struct slice litellm_route_name(struct litellm *l, struct slice model)
     return name;
 }
 
-/* A setting of the router, wherever it stands. */
+/* Returns a setting from router_settings, or else from litellm_settings. */
 static yyjson_val *models_setting(struct litellm *l, const char *key)
 {
     yyjson_val *v = yyjson_obj_get(litellm_at(l->config, "router_settings"), key);
@@ -178,7 +181,7 @@ static yyjson_val *models_setting(struct litellm *l, const char *key)
     return v != NULL ? v : yyjson_obj_get(litellm_at(l->config, "litellm_settings"), key);
 }
 
-/* [{"gpt-4o": ["claude"]}] -> ["claude"]; of all when none are its own. */
+/* Returns the fallbacks of @name from [{"gpt-4o": ["claude"]}], or else the default fallbacks. */
 static yyjson_val *models_fallbacks(struct litellm *l, struct slice name)
 {
     yyjson_val *list = models_setting(l, "fallbacks"), *item, *found;
@@ -194,7 +197,7 @@ static yyjson_val *models_fallbacks(struct litellm *l, struct slice name)
     return models_setting(l, "default_fallbacks");
 }
 
-/* In thousandths; 1000 unless it says one. */
+/* Returns the weight in thousandths. The default is 1000. */
 static uint64_t models_weight(const struct deployment *d)
 {
     i128 v;
@@ -205,7 +208,8 @@ static uint64_t models_weight(const struct deployment *d)
     return v < 1000000000 ? (uint64_t)v : 1000000000;
 }
 
-/* Weights are whole here: beside a 0.25, all of its name are in thousandths. */
+/* Weights must be integers. If one in a route is fractional, all of them are written in
+ * thousandths. */
 static void models_add_target(struct jsonw *w, const struct deployments *all,
                               const struct deployment *d)
 {
@@ -226,7 +230,7 @@ static void models_add_target(struct jsonw *w, const struct deployments *all,
     jsonw_obj_end(w);
 }
 
-/* Those of @name, by their `order`. Gives how many there are. */
+/* Writes the deployments of @name, sorted by `order`, and returns how many it wrote. */
 static size_t models_add_targets(struct jsonw *w, const struct deployments *all, struct slice name,
                                  size_t room)
 {
@@ -312,7 +316,7 @@ static bool models_is_ordered(const struct deployments *all, struct slice name)
     return false;
 }
 
-/* Seconds, also as "600.0". */
+/* Parses a number of seconds, which may be written as "600.0". */
 static bool models_seconds(yyjson_val *v, uint64_t *ret)
 {
     i128 ms;
@@ -372,7 +376,8 @@ static void models_add_rules(struct litellm *l, struct jsonw *w, const struct de
     }
 }
 
-/* What clients call it is a model of a provider here, without any route: "groq/llama-3". */
+/* Returns whether the model_name is already provider/model ("groq/llama-3"), which needs no
+ * route. */
 static bool models_is_direct(const struct deployment *d)
 {
     size_t slash = slice_find(d->name, '/');
@@ -381,10 +386,10 @@ static bool models_is_direct(const struct deployment *d)
            slice_eq(slice_of(d->name.p + slash + 1, d->name.n - slash - 1), d->model);
 }
 
-/* Whether no route stands for this name yet. */
+/* Returns true only the first time, so that each name gets one route. */
 static bool models_is_new(struct litellm *l, struct slice name)
 {
-    return litellm_note_first(l, slice_str(arena_printf(&l->arena, "route %.*s", SLICE_FMT(name))));
+    return litellm_first_time(l, slice_str(arena_printf(&l->arena, "route %.*s", SLICE_FMT(name))));
 }
 
 static void models_route(struct litellm *l, const struct deployments *all, size_t at)
@@ -398,7 +403,8 @@ static void models_route(struct litellm *l, const struct deployments *all, size_
     }
     if (slice_find(d->name, '*') < d->name.n) {
         if (d->provider == NULL || !models_is_direct(d)) {
-            litellm_note(l, "model_name %.*s: clients ask for %.*s/MODEL here", SLICE_FMT(d->name),
+            litellm_note(l, "model_name %.*s: clients must request %.*s/MODEL instead",
+                         SLICE_FMT(d->name),
                          SLICE_FMT(d->provider != NULL ? d->provider->name : SLICE("PROVIDER")));
         }
         return;
@@ -407,7 +413,7 @@ static void models_route(struct litellm *l, const struct deployments *all, size_
         return;
     }
     if (!slice_eq(name, d->name)) {
-        litellm_note(l, "model_name %.*s: its route is called %.*s: clients have to ask for that",
+        litellm_note(l, "model_name %.*s: the route is named %.*s; clients must request that name",
                      SLICE_FMT(d->name), SLICE_FMT(name));
     }
     w = litellm_open(l, KIND_ROUTE, name);
@@ -416,7 +422,7 @@ static void models_route(struct litellm *l, const struct deployments *all, size_
     litellm_close(l);
 }
 
-/* {"gpt-4": "gpt-4o"}, or {"gpt-4": {"model": "gpt-4o"}} */
+/* Converts aliases, written as {"gpt-4": "gpt-4o"} or {"gpt-4": {"model": "gpt-4o"}}. */
 static void models_aliases(struct litellm *l, const struct deployments *all)
 {
     yyjson_val *aliases = models_setting(l, "model_group_alias"), *key, *value;
@@ -437,11 +443,11 @@ static void models_aliases(struct litellm *l, const struct deployments *all)
     }
 }
 
-/* What a deployment may be asked and may cost. */
-static void models_bounds(struct litellm *l, const struct deployment *d)
+/* Converts the budget and rate limits of a deployment. */
+static void models_limits(struct litellm *l, const struct deployment *d)
 {
     const struct litellm_match m = {{{"provider", d->provider->name}, {"model", d->model}}};
-    const struct litellm_bounds b = {
+    const struct litellm_limits b = {
         .max_budget = litellm_text(d->params, "max_budget"),
         .duration = litellm_text(d->params, "budget_duration"),
         .rpm = litellm_text(d->params, "rpm"),
@@ -451,7 +457,7 @@ static void models_bounds(struct litellm *l, const struct deployment *d)
     const char *owner =
         arena_printf(&l->arena, "%.*s-%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
 
-    litellm_bound(l, slice_str(owner), &m, &b);
+    litellm_add_limits(l, slice_str(owner), &m, &b);
 }
 
 void litellm_models(struct litellm *l)
@@ -469,7 +475,7 @@ void litellm_models(struct litellm *l)
     models_aliases(l, &all);
     for (size_t i = 0; i < all.n; i++) {
         if (all.of[i].provider != NULL && slice_find(all.of[i].model, '*') == all.of[i].model.n) {
-            models_bounds(l, &all.of[i]);
+            models_limits(l, &all.of[i]);
         }
     }
 }

@@ -1,4 +1,5 @@
-/* The tables of LiteLLM's database: who may ask, for what, and for how much. */
+/* Converts the organizations, teams, users and keys in LiteLLM's database, with their allowed
+ * models, budgets and rate limits. */
 #include <stdio.h>
 
 #include "base/check.h"
@@ -8,14 +9,15 @@
 
 #define PEOPLE_ELEMENT_BYTES_MAX (64u << 10)
 #define PEOPLE_MODELS_BYTES_MAX  (1u << 20)
-#define PEOPLE_NO_MODEL          "no-default-models" /* Matches none; an empty list is all. */
-#define PEOPLE_OTHERS            "litellm"           /* The team of keys that have none there. */
+/* Matches no model. An empty list would allow all. */
+#define PEOPLE_NO_MODEL     "no-default-models"
+#define PEOPLE_DEFAULT_TEAM "litellm" /* The team for keys without one. */
 
 struct people {
     struct litellm *l;
-    struct strmap orgs, teams;              /* Their id -> its name here, as C text in the arena. */
-    struct strmap team_models, user_models; /* Their id -> their `models`, likewise. */
-    bool has_others;
+    struct strmap orgs, teams;              /* Maps LiteLLM's IDs to resource names in the arena. */
+    struct strmap team_models, user_models; /* Maps LiteLLM's IDs to their `models` column. */
+    bool has_default_team;
 };
 
 static yyjson_val *people_table(struct litellm *l, const char *name)
@@ -30,7 +32,8 @@ static struct slice people_name(const struct strmap *names, struct slice id)
     return name != NULL ? slice_str(name) : SLICE("");
 }
 
-static void people_keep(struct people *p, struct strmap *names, struct slice id, struct slice text)
+static void people_remember(struct people *p, struct strmap *names, struct slice id,
+                            struct slice text)
 {
     (void)strmap_put(names, id, arena_strdup(&p->l->arena, text));
 }
@@ -43,13 +46,13 @@ static bool people_is_all(struct slice models)
 
 /* --- budgets --- */
 
-/* A row has its own bounds, or those of the budget that it names. */
-static struct litellm_bounds people_bounds(struct litellm *l, yyjson_val *row)
+/* Returns the row's own limits, with those of its budget_id as defaults. */
+static struct litellm_limits people_limits(struct litellm *l, yyjson_val *row)
 {
     struct slice id = litellm_text(row, "budget_id");
     yyjson_val *budget;
     size_t i, n;
-    struct litellm_bounds b = {
+    struct litellm_limits b = {
         .max_budget = litellm_text(row, "max_budget"),
         .duration = litellm_text(row, "budget_duration"),
         .spent = litellm_text(row, "spend"),
@@ -75,7 +78,7 @@ static struct litellm_bounds people_bounds(struct litellm *l, yyjson_val *row)
     return b;
 }
 
-/* {"gpt-4o": {"budget_limit": "5", "time_period": "1d"}} */
+/* Converts model_max_budget: {"gpt-4o": {"budget_limit": "5", "time_period": "1d"}}. */
 static void people_model_budgets(struct people *p, yyjson_val *row, const char *what,
                                  struct slice name)
 {
@@ -90,14 +93,14 @@ static void people_model_budgets(struct people *p, yyjson_val *row, const char *
     {
         struct slice model = json_slice(key);
         const struct litellm_match m = {{{what, name}, {"model", model}}};
-        struct litellm_bounds b = {
+        struct litellm_limits b = {
             .max_budget =
                 yyjson_is_obj(value) ? litellm_text(value, "budget_limit") : field_text(value),
             .duration = litellm_text(value, "time_period"),
         };
         b.max_budget = b.max_budget.n > 0 ? b.max_budget : litellm_text(value, "max_budget");
         b.duration = b.duration.n > 0 ? b.duration : litellm_text(value, "budget_duration");
-        litellm_bound(
+        litellm_add_limits(
             p->l,
             slice_str(arena_printf(&p->l->arena, "%.*s-%.*s", SLICE_FMT(name), SLICE_FMT(model))),
             &m, &b);
@@ -105,9 +108,9 @@ static void people_model_budgets(struct people *p, yyjson_val *row, const char *
     yyjson_doc_free(doc);
 }
 
-/* What restricts a key, team or organisation there, and does not here. */
-static void people_note_rest(struct litellm *l, yyjson_val *row, const char *what,
-                             struct slice name)
+/* Adds a note for each restriction of a key, team or organization that is not imported. */
+static void people_note_unsupported(struct litellm *l, yyjson_val *row, const char *what,
+                                    struct slice name)
 {
     static const char *const columns[] = {"aliases", "allowed_routes", "soft_budget"};
     static const char *const members[] = {"guardrails", "model_rpm_limit", "model_tpm_limit",
@@ -118,31 +121,32 @@ static void people_note_rest(struct litellm *l, yyjson_val *row, const char *wha
     for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
         struct slice text = litellm_text(row, columns[i]);
         if (text.n > 0 && !slice_eq(text, SLICE("{}")) && !slice_eq(text, SLICE("\"{}\""))) {
-            litellm_note(l, "%s %.*s: %s: not brought over", what, SLICE_FMT(name), columns[i]);
+            litellm_note(l, "%s %.*s: %s: not imported", what, SLICE_FMT(name), columns[i]);
         }
     }
     if (strcmp(what, "org") == 0 && !people_is_all(models)) {
-        litellm_note(l, "org %.*s: models: not brought over", SLICE_FMT(name));
+        litellm_note(l, "org %.*s: models: not imported", SLICE_FMT(name));
     }
     if (json_parse_loose_raw(litellm_text(row, "metadata"), &doc) != 0) {
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         if (yyjson_get_len(yyjson_obj_get(yyjson_doc_get_root(doc), members[i])) > 0) {
-            litellm_note(l, "%s %.*s: %s: not brought over", what, SLICE_FMT(name), members[i]);
+            litellm_note(l, "%s %.*s: %s: not imported", what, SLICE_FMT(name), members[i]);
         }
     }
     yyjson_doc_free(doc);
 }
 
-static void people_bound(struct people *p, yyjson_val *row, const char *what, struct slice name)
+static void people_add_limits(struct people *p, yyjson_val *row, const char *what,
+                              struct slice name)
 {
     const struct litellm_match m = {{{what, name}, {"", {"", 0}}}};
-    const struct litellm_bounds b = people_bounds(p->l, row);
+    const struct litellm_limits b = people_limits(p->l, row);
 
-    litellm_bound(p->l, name, &m, &b);
+    litellm_add_limits(p->l, name, &m, &b);
     people_model_budgets(p, row, what, name);
-    people_note_rest(p->l, row, what, name);
+    people_note_unsupported(p->l, row, what, name);
 }
 
 /* --- organisations, teams, users --- */
@@ -157,10 +161,10 @@ static void people_orgs(struct people *p)
         struct slice id = litellm_text(row, "organization_id");
         struct slice alias = litellm_text(row, "organization_alias");
         struct slice name = litellm_name(p->l, KIND_ORG, alias.n > 0 ? alias : id);
-        people_keep(p, &p->orgs, id, name);
+        people_remember(p, &p->orgs, id, name);
         (void)litellm_open(p->l, KIND_ORG, name);
         litellm_close(p->l);
-        people_bound(p, row, "org", name);
+        people_add_limits(p, row, "org", name);
     }
 }
 
@@ -179,13 +183,13 @@ static void people_teams(struct people *p)
             jsonw_kbool(w, "blocked", true);
         }
         litellm_close(p->l);
-        people_keep(p, &p->teams, id, name);
-        people_keep(p, &p->team_models, id, litellm_text(row, "models"));
-        people_bound(p, row, "team", name);
+        people_remember(p, &p->teams, id, name);
+        people_remember(p, &p->team_models, id, litellm_text(row, "models"));
+        people_add_limits(p, row, "team", name);
     }
 }
 
-/* Whom requests name, or whose keys they come with. */
+/* Converts the limits of users, who are named by a request or own its key. */
 static void people_users(struct people *p, const char *table)
 {
     yyjson_val *row;
@@ -195,18 +199,20 @@ static void people_users(struct people *p, const char *table)
     {
         struct slice id = litellm_text(row, "user_id");
         const struct litellm_match m = {{{"user", id}, {"", {"", 0}}}};
-        const struct litellm_bounds b = people_bounds(p->l, row);
+        const struct litellm_limits b = people_limits(p->l, row);
         if (id.n > 0 && id.n <= NAME_BYTES_MAX && !slice_eq(id, SLICE("default_user_id"))) {
-            litellm_bound(p->l, id, &m, &b);
+            litellm_add_limits(p->l, id, &m, &b);
         }
         if (slice_eq(litellm_text(row, "blocked"), SLICE("t"))) {
-            litellm_note(p->l, "user %.*s is blocked there: here keys and teams are",
+            litellm_note(p->l,
+                         "user %.*s is blocked in LiteLLM, but only keys and teams can be blocked "
+                         "in Quorate; disable the user's keys",
                          SLICE_FMT(id));
         }
     }
 }
 
-/* What one person may spend of a team's. */
+/* Converts the limits of each member within a team. */
 static void people_members(struct people *p)
 {
     yyjson_val *row;
@@ -217,12 +223,12 @@ static void people_members(struct people *p)
         struct slice team = people_name(&p->teams, litellm_text(row, "team_id"));
         struct slice user = litellm_text(row, "user_id");
         const struct litellm_match m = {{{"team", team}, {"user", user}}};
-        const struct litellm_bounds b = people_bounds(p->l, row);
+        const struct litellm_limits b = people_limits(p->l, row);
         if (team.n > 0 && user.n > 0 && user.n <= NAME_BYTES_MAX) {
-            litellm_bound(p->l,
-                          slice_str(arena_printf(&p->l->arena, "%.*s-%.*s", SLICE_FMT(team),
-                                                 SLICE_FMT(user))),
-                          &m, &b);
+            litellm_add_limits(p->l,
+                               slice_str(arena_printf(&p->l->arena, "%.*s-%.*s", SLICE_FMT(team),
+                                                      SLICE_FMT(user))),
+                               &m, &b);
         }
     }
 }
@@ -236,8 +242,8 @@ static void people_add_name(struct people *p, struct buf *names, struct slice na
     buf_add_u8(names, '\n');
 }
 
-/* The patterns of @models as they are called here, a line each. A group of models ("beta") stands
- * for those that are in it. */
+/* Writes the route names and patterns of @models, one per line. An access group such as "beta" is
+ * expanded to its models. */
 static void people_expand(struct people *p, struct slice models, struct buf *ret)
 {
     yyjson_val *item, *group;
@@ -268,48 +274,49 @@ static void people_expand(struct people *p, struct slice models, struct buf *ret
     buf_deinit(&one);
 }
 
-/* Those of @names that one of @patterns covers, and that are not in @told yet. */
+/* Writes each of @names that matches one of @patterns and is not in @written yet. */
 static void people_add_covered(struct jsonw *w, struct slice names, struct slice patterns,
-                               struct strmap *told)
+                               struct strmap *written)
 {
     struct slice name, pattern;
 
     while (scan_token(&names, '\n', names.n, &name) == 0) {
         for (struct slice rest = patterns; scan_token(&rest, '\n', rest.n, &pattern) == 0;) {
-            if (slice_glob(pattern, name) && strmap_put(told, name, w) == NULL) {
+            if (slice_glob(pattern, name) && strmap_put(written, name, w) == NULL) {
                 jsonw_slice(w, name);
             }
         }
     }
 }
 
-/* LiteLLM asks the key's list and its team's; of a key without a team, its user's. */
+/* LiteLLM allows a model only if the key and its team both do. For a key without a team, the user's
+ * list takes the team's place. */
 static void people_add_models(struct people *p, struct jsonw *w, yyjson_val *row)
 {
     struct slice own = litellm_text(row, "models"), team = litellm_text(row, "team_id");
-    struct slice above = team.n > 0 ? people_name(&p->team_models, team)
-                                    : people_name(&p->user_models, litellm_text(row, "user_id"));
-    struct buf owns, aboves;
-    struct strmap told;
+    struct slice parent = team.n > 0 ? people_name(&p->team_models, team)
+                                     : people_name(&p->user_models, litellm_text(row, "user_id"));
+    struct buf own_names, parent_names;
+    struct strmap written;
 
     own = slice_search(own, SLICE("all-team-models")) < own.n ? SLICE("") : own;
-    if (people_is_all(own) && people_is_all(above)) {
+    if (people_is_all(own) && people_is_all(parent)) {
         return;
     }
-    people_expand(p, own, &owns);
-    people_expand(p, above, &aboves);
-    strmap_init(&told);
+    people_expand(p, own, &own_names);
+    people_expand(p, parent, &parent_names);
+    strmap_init(&written);
     jsonw_key(w, "models");
     jsonw_arr(w);
-    people_add_covered(w, buf_slice(&owns), buf_slice(&aboves), &told);
-    people_add_covered(w, buf_slice(&aboves), buf_slice(&owns), &told);
-    if (told.n_live == 0) {
+    people_add_covered(w, buf_slice(&own_names), buf_slice(&parent_names), &written);
+    people_add_covered(w, buf_slice(&parent_names), buf_slice(&own_names), &written);
+    if (written.n_live == 0) {
         jsonw_str(w, PEOPLE_NO_MODEL);
     }
     jsonw_arr_end(w);
-    strmap_deinit(&told);
-    buf_deinit(&owns);
-    buf_deinit(&aboves);
+    strmap_deinit(&written);
+    buf_deinit(&own_names);
+    buf_deinit(&parent_names);
 }
 
 /* "2026-12-31 00:00:00" -> "2026-12-31T00:00:00Z" */
@@ -319,11 +326,12 @@ static struct slice people_time(struct litellm *l, struct slice text)
                        : slice_str(arena_printf(&l->arena, "%.10sT%.8sZ", text.p, text.p + 11));
 }
 
-static struct slice people_others(struct people *p)
+static struct slice people_default_team(struct people *p)
 {
-    if (!p->has_others) {
-        p->has_others = true;
-        people_keep(p, &p->teams, SLICE(" "), litellm_name(p->l, KIND_TEAM, SLICE(PEOPLE_OTHERS)));
+    if (!p->has_default_team) {
+        p->has_default_team = true;
+        people_remember(p, &p->teams, SLICE(" "),
+                        litellm_name(p->l, KIND_TEAM, SLICE(PEOPLE_DEFAULT_TEAM)));
         (void)litellm_open(p->l, KIND_TEAM, people_name(&p->teams, SLICE(" ")));
         litellm_close(p->l);
     }
@@ -342,9 +350,9 @@ static void people_key(struct people *p, yyjson_val *row)
     civil_text(p->l->from->now_ms, now);
     if (hash.n != 64 || slice_eq(litellm_text(row, "team_id"), SLICE("litellm-dashboard")) ||
         (expires.n > 0 && slice_cmp(expires, slice_str(now)) < 0)) {
-        return; /* Has ended, or is of somebody's visit to the dashboard. */
+        return; /* The key has expired, or it belongs to a dashboard session. */
     }
-    team = team.n > 0 ? team : people_others(p);
+    team = team.n > 0 ? team : people_default_team(p);
     alias = alias.n > 0 ? alias : slice_str(arena_printf(&p->l->arena, "key-%.8s", hash.p));
     name = litellm_name(p->l, KIND_KEY, alias);
     w = litellm_open(p->l, KIND_KEY, name);
@@ -362,10 +370,10 @@ static void people_key(struct people *p, yyjson_val *row)
     }
     people_add_models(p, w, row);
     litellm_close(p->l);
-    people_bound(p, row, "key", name);
+    people_add_limits(p, row, "key", name);
 }
 
-/* Clients may have it too; here it is a key, and no more. */
+/* Clients may use the master key, so it is imported as an ordinary key without admin rights. */
 static void people_master_key(struct people *p)
 {
     struct slice text = litellm_text(p->l->config, "general_settings.master_key"), unset, key;
@@ -379,20 +387,20 @@ static void people_master_key(struct people *p)
     }
     if (key.n == 0) {
         litellm_note(p->l,
-                     "the master key is in the variable %.*s, which is not set here: clients "
-                     "that use it will need another key",
+                     "the master key is in the variable %.*s, which is not set; clients that use "
+                     "it will need another key",
                      SLICE_FMT(unset));
         return;
     }
     crypto_sha256(key, hash);
     hex_encode(hash, sizeof hash, hex);
-    text = people_others(p);
+    text = people_default_team(p);
     w = litellm_open(p->l, KIND_KEY, litellm_name(p->l, KIND_KEY, SLICE("master")));
     jsonw_kslice(w, "team", text);
     jsonw_kstr(w, "hash", hex);
     litellm_close(p->l);
-    litellm_note(p->l, "the master key works on as the key master, for models alone: the admin API "
-                       "has tokens of its own");
+    litellm_note(p->l, "the master key was imported as the key 'master', which can only call "
+                       "models; the admin API has its own tokens");
 }
 
 void litellm_people(struct litellm *l)
@@ -407,7 +415,8 @@ void litellm_people(struct litellm *l)
     strmap_init(&p.user_models);
     yyjson_arr_foreach(people_table(l, "LiteLLM_UserTable"), i, n, row)
     {
-        people_keep(&p, &p.user_models, litellm_text(row, "user_id"), litellm_text(row, "models"));
+        people_remember(&p, &p.user_models, litellm_text(row, "user_id"),
+                        litellm_text(row, "models"));
     }
     people_orgs(&p);
     people_teams(&p);
@@ -420,7 +429,9 @@ void litellm_people(struct litellm *l)
     people_users(&p, "LiteLLM_EndUserTable");
     people_members(&p);
     if (yyjson_arr_size(people_table(l, "LiteLLM_ProxyModelTable")) > 0) {
-        litellm_note(l, "the database has models that were added in the dashboard: add them");
+        litellm_note(
+            l,
+            "models that were added in LiteLLM's dashboard were not imported; add them manually");
     }
     strmap_deinit(&p.orgs);
     strmap_deinit(&p.teams);

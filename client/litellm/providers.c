@@ -1,11 +1,12 @@
-/* litellm_params -> a provider. Deployments of one vendor, address and credential have one. */
+/* Converts litellm_params to providers. Deployments with the same vendor, URL and credential share
+ * one provider. */
 #include "base/check.h"
 #include "client/litellm/litellm_i.h"
 
 #define PROVIDER_HEADERS_BYTES_MAX (1u << 20)
 
-/* LiteLLM's names where they are not ours, and the variable that it reads when no api_key is
- * given; without a row the name is ours and the variable NAME_API_KEY. */
+/* Vendors whose name or default key variable differs in LiteLLM. Any other vendor has the same
+ * name, and its variable is NAME_API_KEY. */
 static const struct {
     const char *theirs, *ours, *variable;
 } provider_vendors[] = {
@@ -19,7 +20,7 @@ static const struct {
     {"text-completion-openai", "openai", "OPENAI_API_KEY"},
     {"together_ai", "together", "TOGETHERAI_API_KEY"},
     {"vertex_ai_beta", "vertex", ""},
-    /* Servers of one's own, of OpenAI's format: */
+    /* Self-hosted, OpenAI-compatible servers. */
     {"custom_openai", "", ""},
     {"hosted_vllm", "", "HOSTED_VLLM_API_KEY"},
     {"litellm_proxy", "", "LITELLM_PROXY_API_KEY"},
@@ -32,19 +33,19 @@ static const struct {
     {"xinference", "", ""},
 };
 
-struct provider_ask {     /* What a deployment says of who answers. */
-    struct slice theirs;  /* "azure" */
-    const char *ours;     /* A vendor of vendor.def; "": a server of one's own. */
-    const char *variable; /* With its credential, if nothing else says. */
+struct provider_params {  /* The provider settings of one deployment. */
+    struct slice theirs;  /* LiteLLM's name for the vendor. */
+    const char *ours;     /* A name in vendor.def, or "" for a self-hosted server. */
+    const char *variable; /* The default variable for the API key. */
     struct slice model;
-    struct slice base;    /* "" by its vendor. */
-    struct slice key;     /* As written. */
-    struct slice region;  /* Of AWS. */
-    const char *identity; /* The cloud whose own ways find the credential; "": none. */
-    struct slice headers; /* A JSON object; "": none. */
+    struct slice base;    /* The base URL, or "" for the vendor's default. */
+    struct slice key;     /* The API key as configured, possibly "os.environ/X". */
+    struct slice region;  /* The AWS region. */
+    const char *identity; /* The cloud whose default credential chain is used, or "". */
+    struct slice headers; /* A JSON object, or "". */
 };
 
-static bool provider_row(struct slice theirs, struct provider_ask *a)
+static bool provider_row(struct slice theirs, struct provider_params *a)
 {
     const struct vendor *v;
 
@@ -61,7 +62,7 @@ static bool provider_row(struct slice theirs, struct provider_ask *a)
     return v != NULL;
 }
 
-/* Models that LiteLLM knows without their vendor's name before them. */
+/* Returns the vendor of a model that LiteLLM recognizes without a vendor prefix, or "". */
 static struct slice provider_guess(struct slice model)
 {
     static const char *const known[][2] = {
@@ -79,21 +80,21 @@ static struct slice provider_guess(struct slice model)
     return SLICE("");
 }
 
-/* "bedrock/converse/us.anthropic.claude": the second word is how, not what. */
+/* Strips a prefix that selects an API, such as "converse/" in "converse/us.anthropic.claude". */
 static struct slice provider_model(struct slice model)
 {
-    static const char *const how[] = {"converse/", "invoke/",   "responses/",
-                                      "chat/",     "o_series/", "gpt5_series/"};
+    static const char *const prefixes[] = {"converse/", "invoke/",   "responses/",
+                                           "chat/",     "o_series/", "gpt5_series/"};
 
-    for (size_t i = 0; i < ARRAY_LEN(how); i++) {
-        if (slice_starts(model, slice_str(how[i]))) {
-            return slice_of(model.p + strlen(how[i]), model.n - strlen(how[i]));
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        if (slice_starts(model, slice_str(prefixes[i]))) {
+            return slice_of(model.p + strlen(prefixes[i]), model.n - strlen(prefixes[i]));
         }
     }
     return model;
 }
 
-/* A member of the deployment, or of the credential that it names. */
+/* Returns a member of the deployment, or else of the credential that it names. */
 static struct slice provider_text(struct litellm *l, yyjson_val *params, const char *key)
 {
     struct slice text = litellm_text(params, key), name;
@@ -126,24 +127,25 @@ static struct slice provider_cut(struct slice url, const char *const *tails, siz
     return url;
 }
 
-static bool provider_is(const struct provider_ask *a, const char *vendor)
+static bool provider_is(const struct provider_params *a, const char *vendor)
 {
     return strcmp(a->ours, vendor) == 0;
 }
 
-/* What @text stands for; "" when it names a variable that is not set, which is noted. */
+/* Resolves @text. If it names an unset variable, adds a note and returns "". */
 static struct slice provider_value(struct litellm *l, struct slice text)
 {
     struct slice unset, value = litellm_resolve(l, text, &unset);
 
-    if (unset.n > 0 && value.n == 0 && litellm_note_first(l, text)) {
-        litellm_note(l, "the variable %.*s is not set here: what it would say is missing",
-                     SLICE_FMT(unset));
+    if (unset.n > 0 && value.n == 0 && litellm_first_time(l, text)) {
+        litellm_note(
+            l, "the variable %.*s is not set, so its value is missing; set it and import again",
+            SLICE_FMT(unset));
     }
     return value;
 }
 
-/* A member of the deployment, or else the variable that LiteLLM reads in its place. */
+/* Returns a member of the deployment, or else the variable that LiteLLM reads in its place. */
 static struct slice provider_setting(struct litellm *l, yyjson_val *params, const char *key,
                                      const char *variable)
 {
@@ -167,8 +169,8 @@ static const char *provider_variable(struct litellm *l, struct slice theirs, con
     return text;
 }
 
-/* Whoever has set OPENAI_API_BASE does not mean the vendor's own address. */
-static struct slice provider_usual_base(struct litellm *l, const struct provider_ask *a)
+/* A variable such as OPENAI_API_BASE overrides the vendor's default URL. */
+static struct slice provider_default_base(struct litellm *l, const struct provider_params *a)
 {
     struct slice theirs = slice_eq(a->theirs, SLICE("ollama_chat")) ? SLICE("ollama") : a->theirs;
     struct slice base = provider_setting(l, NULL, "", provider_variable(l, theirs, "_API_BASE"));
@@ -179,7 +181,7 @@ static struct slice provider_usual_base(struct litellm *l, const struct provider
     return base;
 }
 
-static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provider_params *a)
 {
     struct slice id = provider_text(l, params, "aws_access_key_id");
     struct slice endpoint =
@@ -189,8 +191,8 @@ static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provi
     a->region = a->region.n > 0 ? a->region : provider_setting(l, NULL, "", "AWS_REGION");
     if (a->region.n == 0) {
         a->region = SLICE("us-east-1");
-        if (litellm_note_first(l, SLICE("aws region"))) {
-            litellm_note(l, "provider bedrock: no region is said: us-east-1 is taken");
+        if (litellm_first_time(l, SLICE("aws region"))) {
+            litellm_note(l, "provider bedrock: no region is configured, so us-east-1 is used");
         }
     }
     a->base = a->base.n > 0 ? a->base : endpoint;
@@ -214,8 +216,8 @@ static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provi
     a->identity = a->key.n == 0 ? "aws" : "";
 }
 
-/* Gemini and Claude. The address stays "" for other models, and without a project. */
-static void provider_vertex(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+/* Builds the URL for Gemini and Claude. It stays "" for other models, and without a project. */
+static void provider_vertex(struct litellm *l, yyjson_val *params, struct provider_params *a)
 {
     struct slice project = provider_setting(l, params, "vertex_ai_project", NULL);
     struct slice place = provider_setting(l, params, "vertex_ai_location", NULL), host = a->base;
@@ -245,33 +247,34 @@ static void provider_vertex(struct litellm *l, yyjson_val *params, struct provid
     }
     if (slice_starts(slice_trim(account), SLICE("{"))) {
         a->key = slice_trim(account);
-    } else if (account.n > 0 && litellm_note_first(l, SLICE("vertex file"))) {
+    } else if (account.n > 0 && litellm_first_time(l, SLICE("vertex file"))) {
         litellm_note(
-            l, "vertex_credentials: name its file in GOOGLE_APPLICATION_CREDENTIALS of each node");
+            l, "vertex_credentials: set GOOGLE_APPLICATION_CREDENTIALS to this file on each node");
     }
     a->identity = a->key.n == 0 ? "google" : "";
 }
 
-/* Entra, for a deployment without a key. Nodes read Azure's usual variables themselves; other
- * settings become what `az ad sp create-for-rbac` prints. False: a key is meant after all. */
-static bool provider_entra(struct litellm *l, yyjson_val *params, struct provider_ask *a,
+/* Configures Microsoft Entra for a deployment without a key. Nodes read Azure's standard variables
+ * themselves; other settings become the JSON that `az ad sp create-for-rbac` prints. Returns false
+ * if the deployment uses an API key after all. */
+static bool provider_entra(struct litellm *l, yyjson_val *params, struct provider_params *a,
                            const char *key_variable)
 {
     static const char *const parts[][3] = {
         {"tenant_id", "AZURE_TENANT_ID", "tenantId"},
         {"client_id", "AZURE_CLIENT_ID", "clientId"},
         {"client_secret", "AZURE_CLIENT_SECRET", "clientSecret"}};
-    bool meant =
+    bool uses_entra =
         provider_setting(l, NULL, "", key_variable).n == 0 &&
         (yyjson_is_true(litellm_at(l->config, "litellm_settings.enable_azure_ad_token_refresh")) ||
          provider_setting(l, NULL, "", "AZURE_CLIENT_SECRET").n > 0);
-    bool own = false, whole = true;
+    bool own = false, complete = true;
     struct jsonw w;
     struct buf out;
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         struct slice text = provider_text(l, params, parts[i][0]);
-        meant = meant || text.n > 0;
+        uses_entra = uses_entra || text.n > 0;
         own = own ||
               (text.n > 0 &&
                !slice_eq(text, slice_str(arena_printf(&l->arena, "os.environ/%s", parts[i][1]))));
@@ -281,17 +284,17 @@ static bool provider_entra(struct litellm *l, yyjson_val *params, struct provide
     jsonw_obj(&w);
     for (size_t i = 0; own && i < ARRAY_LEN(parts); i++) {
         struct slice value = provider_setting(l, params, parts[i][0], parts[i][1]);
-        whole = whole && value.n > 0;
+        complete = complete && value.n > 0;
         jsonw_kslice(&w, parts[i][2], value);
     }
     jsonw_obj_end(&w);
-    if (own && whole) {
+    if (own && complete) {
         a->key = arena_slice(&l->arena, buf_slice(&out));
-    } else if (meant) {
+    } else if (uses_entra) {
         a->identity = "azure";
     }
     buf_deinit(&out);
-    return meant;
+    return uses_entra;
 }
 
 static struct slice provider_headers(struct litellm *l, yyjson_val *params)
@@ -317,15 +320,15 @@ static struct slice provider_headers(struct litellm *l, yyjson_val *params)
     return text;
 }
 
-/* What is not said, as LiteLLM would have it: so that the same is one provider. */
-static void provider_complete(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+/* Fills in LiteLLM's defaults, so that equivalent deployments share one provider. */
+static void provider_complete(struct litellm *l, yyjson_val *params, struct provider_params *a)
 {
     static const char *const tails[] = {"/chat/completions", "/v1/messages", "/v1"};
     const char *variable = a->variable != NULL && a->variable[0] != 0
                                ? a->variable
                                : provider_variable(l, a->theirs, "_API_KEY");
 
-    a->base = a->base.n > 0 ? a->base : provider_usual_base(l, a);
+    a->base = a->base.n > 0 ? a->base : provider_default_base(l, a);
     a->base = provider_cut(a->base, tails, provider_is(a, "anthropic") ? 3 : 1);
     a->headers = provider_headers(l, params);
     if (provider_is(a, "bedrock")) {
@@ -334,29 +337,29 @@ static void provider_complete(struct litellm *l, yyjson_val *params, struct prov
         provider_vertex(l, params, a);
     } else if (provider_is(a, "azure") && a->key.n == 0 && provider_entra(l, params, a, variable)) {
         return;
-    } else if (a->key.n == 0 && /* A server of one's own may want none. */
+    } else if (a->key.n == 0 && /* A self-hosted server may need no key. */
                (a->ours[0] != 0 || provider_setting(l, NULL, "", variable).n > 0)) {
         a->key = slice_str(arena_printf(&l->arena, "os.environ/%s", variable));
     }
 }
 
-/* False: whose model it is, nobody knows. */
-static bool provider_read(struct litellm *l, yyjson_val *params, struct provider_ask *a)
+/* Returns false if the deployment's provider cannot be determined. */
+static bool provider_read(struct litellm *l, yyjson_val *params, struct provider_params *a)
 {
-    struct slice model = provider_value(l, litellm_text(params, "model")), said, unset;
+    struct slice model = provider_value(l, litellm_text(params, "model")), custom, unset;
     size_t slash = slice_find(model, '/');
 
-    *a = (struct provider_ask){.ours = "", .identity = ""};
+    *a = (struct provider_params){.ours = "", .identity = ""};
     a->base = provider_text(l, params, "api_base");
     a->base = a->base.n > 0 ? a->base : provider_text(l, params, "base_url");
     a->key = provider_text(l, params, "api_key");
-    said = litellm_text(params, "custom_llm_provider");
+    custom = litellm_text(params, "custom_llm_provider");
     if (slash < model.n && provider_row(slice_of(model.p, slash), a)) {
         a->theirs = slice_of(model.p, slash);
         model = slice_of(model.p + slash + 1, model.n - slash - 1);
     }
-    if (said.n > 0) {
-        a->theirs = said;
+    if (custom.n > 0) {
+        a->theirs = custom;
     } else if (a->theirs.n == 0) {
         a->theirs = provider_guess(model);
         a->theirs = a->theirs.n == 0 && a->base.n > 0 ? SLICE("openai") : a->theirs;
@@ -364,19 +367,21 @@ static bool provider_read(struct litellm *l, yyjson_val *params, struct provider
     a->model = provider_model(model);
     a->base = litellm_resolve(l, a->base, &unset);
     if (unset.n > 0 && a->base.n == 0) {
-        litellm_note(l, "model %.*s: its api_base is in the variable %.*s, which is not set here",
-                     SLICE_FMT(a->model), SLICE_FMT(unset));
+        litellm_note(
+            l,
+            "model %.*s: skipped, because its api_base is in the variable %.*s, which is not set",
+            SLICE_FMT(a->model), SLICE_FMT(unset));
         return false;
     }
     if (a->theirs.n == 0 || !provider_row(a->theirs, a)) {
         if (a->base.n == 0) {
             litellm_note(l,
-                         "model %.*s: its vendor is not known here: left out; a provider with "
-                         "its base_url can be added",
+                         "model %.*s: skipped, because its vendor is unknown; add a provider with "
+                         "its base_url",
                          SLICE_FMT(litellm_text(params, "model")));
             return false;
         }
-        a->ours = ""; /* A server at an address: of OpenAI's format, as most are. */
+        a->ours = ""; /* Assume that an unknown server is OpenAI-compatible. */
     }
     provider_complete(l, params, a);
     return a->model.n > 0;
@@ -384,7 +389,7 @@ static bool provider_read(struct litellm *l, yyjson_val *params, struct provider
 
 /* --- the resource --- */
 
-/* Up to the path. */
+/* Returns @url without its path. */
 static struct slice provider_host(struct slice url)
 {
     size_t at = slice_search(url, SLICE("://"));
@@ -401,7 +406,8 @@ static const struct vendor *provider_vendor_at(struct slice url)
     return at < host.n ? vendor_of_host(slice_of(host.p + at + 3, host.n - at - 3)) : NULL;
 }
 
-/* What stands before @own, which the vendor's API begins with: a proxy's path is kept. */
+/* Returns the part of @url before @own, the start of the vendor's API path. A proxy's path prefix
+ * is kept. */
 static struct slice provider_before(struct litellm *l, struct slice url, const char *own)
 {
     size_t host = provider_host(url).n;
@@ -414,7 +420,7 @@ static struct slice provider_before(struct litellm *l, struct slice url, const c
     return slice_of(url.p, host < url.n ? host : url.n);
 }
 
-static const char *provider_dialect(const struct provider_ask *a)
+static const char *provider_dialect(const struct provider_params *a)
 {
     if (provider_is(a, "vertex")) {
         return slice_ends(a->base, SLICE("/anthropic")) ? "anthropic" : "gemini";
@@ -424,8 +430,9 @@ static const char *provider_dialect(const struct provider_ask *a)
                : "openai";
 }
 
-/* dialect and base_url, or vendor. */
-static void provider_add_address(struct litellm *l, struct jsonw *w, const struct provider_ask *a)
+/* Writes dialect and base_url, or only the vendor if its default URL applies. */
+static void provider_add_address(struct litellm *l, struct jsonw *w,
+                                 const struct provider_params *a)
 {
     const char *dialect = provider_dialect(a);
     struct slice base = a->base;
@@ -448,12 +455,12 @@ static void provider_add_address(struct litellm *l, struct jsonw *w, const struc
     jsonw_kstr(w, "dialect", dialect);
     jsonw_kslice(w, "base_url", base);
     if (a->ours[0] != 0 && provider_vendor_at(base) == NULL) {
-        jsonw_kstr(w, "prices", a->ours); /* Budgets of dollars need to know. */
+        jsonw_kstr(w, "prices", a->ours); /* Budgets in USD need the vendor's prices. */
         litellm_put(w, "aws_region", a->region);
     }
 }
 
-static void provider_add_key(struct litellm *l, struct jsonw *w, const struct provider_ask *a)
+static void provider_add_key(struct litellm *l, struct jsonw *w, const struct provider_params *a)
 {
     struct slice unset = SLICE(""), key = a->key, name = SLICE("");
 
@@ -471,17 +478,17 @@ static void provider_add_key(struct litellm *l, struct jsonw *w, const struct pr
     litellm_put(w, "env", name);
     litellm_put(w, "value", key);
     jsonw_obj_end(w);
-    if (key.n > 0 && litellm_note_first(l, SLICE("credential"))) {
-        litellm_note(l, "the cluster file has credentials in the clear, as the configuration did: "
-                        "apply it, then delete it");
+    if (key.n > 0 && litellm_first_time(l, SLICE("credential"))) {
+        litellm_note(l, "the cluster file contains plaintext credentials from the configuration; "
+                        "delete it after you apply it");
     }
-    if (name.n > 0 && !slice_ends(name, SLICE("_API_KEY")) && litellm_note_first(l, name)) {
-        litellm_note(l, "nodes read the variable %.*s only when secrets.env_prefix allows it",
+    if (name.n > 0 && !slice_ends(name, SLICE("_API_KEY")) && litellm_first_time(l, name)) {
+        litellm_note(l, "nodes read the variable %.*s only if secrets.env_prefix allows it",
                      SLICE_FMT(name));
     }
 }
 
-static struct slice provider_write(struct litellm *l, const struct provider_ask *a)
+static struct slice provider_write(struct litellm *l, const struct provider_params *a)
 {
     const struct vendor *v = vendor_find(slice_str(a->ours));
     struct slice name;
@@ -489,14 +496,15 @@ static struct slice provider_write(struct litellm *l, const struct provider_ask 
 
     if (a->base.n == 0 && (v == NULL || v->base_url == NULL) &&
         !slice_starts(a->theirs, SLICE("ollama"))) {
-        litellm_note(l,
-                     "provider %.*s: its address is not in the configuration: its models are "
-                     "left out",
-                     SLICE_FMT(a->theirs));
+        litellm_note(
+            l, "provider %.*s: its URL is not in the configuration, so its models were skipped",
+            SLICE_FMT(a->theirs));
         return SLICE("");
     }
-    if (a->identity[0] != 0 && litellm_note_first(l, a->theirs)) {
-        litellm_note(l, "provider %.*s: each node needs credentials where that cloud's SDKs look",
+    if (a->identity[0] != 0 && litellm_first_time(l, a->theirs)) {
+        litellm_note(l,
+                     "provider %.*s: each node needs cloud credentials where that cloud's SDKs "
+                     "look for them",
                      SLICE_FMT(a->theirs));
     }
     name = litellm_name(l, KIND_PROVIDER, a->theirs);
@@ -515,7 +523,7 @@ struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *para
                                              struct slice *ret_model)
 {
     struct litellm_provider *p;
-    struct provider_ask a;
+    struct provider_params a;
     struct slice id;
 
     if (!provider_read(l, params, &a)) {

@@ -1,37 +1,39 @@
-/* What a configuration says beside models, and what of it is elsewhere here, or nowhere. */
+/* Converts the global budgets, and adds a note for each other setting that works differently in
+ * Quorate or has no equivalent. */
 #include "base/check.h"
 #include "base/money.h"
 #include "client/litellm/litellm_i.h"
 
-/* NULL: it is brought over, or nothing that anybody would miss. */
+/* The advice is NULL for a setting that is imported or not needed. */
 static const struct {
     const char *path, *advice;
 } settings_known[] = {
     {"environment_variables", NULL},
     {"model_list", NULL},
     {"credential_list", NULL},
-    {"include", "give the files that it includes, one by one"},
-    {"guardrails", "docs/guardrails.md: `guardrail` resources"},
-    {"mcp_servers", "there are no MCP servers here"},
-    {"search_tools", "there are no search tools here"},
-    {"vector_store_registry", "there are no vector stores here"},
+    {"include", "import each included file separately"},
+    {"guardrails", "use `guardrail` resources (docs/guardrails.md)"},
+    {"mcp_servers", "MCP servers are not supported"},
+    {"search_tools", "search tools are not supported"},
+    {"vector_store_registry", "vector stores are not supported"},
     {"general_settings.master_key", NULL},
     {"general_settings.database_url", NULL},
     {"general_settings.database_connection_pool_limit", NULL},
-    {"general_settings.store_model_in_db", "models that were added in the dashboard are not in "
-                                           "the configuration: add them"},
-    {"general_settings.alerting", "docs/alerts.md: `webhook` resources"},
-    {"general_settings.max_parallel_requests", "`concurrency` of a `limit`"},
-    {"general_settings.pass_through_endpoints", "only providers are passed through to"},
+    {"general_settings.store_model_in_db", "models that were added in LiteLLM's dashboard are not "
+                                           "in the configuration; add them manually"},
+    {"general_settings.alerting", "use `webhook` resources (docs/alerts.md)"},
+    {"general_settings.max_parallel_requests", "use `concurrency` in a `limit` resource"},
+    {"general_settings.pass_through_endpoints", "passthrough is only available for providers"},
     {"litellm_settings.drop_params", NULL},
-    {"litellm_settings.cache", "each key gets its own answers again, unless `cache.scope` says "
-                               "more (docs/cache.md)"},
+    {"litellm_settings.cache",
+     "cached responses are separate for each key unless you widen `cache.scope` (docs/cache.md)"},
     {"litellm_settings.cache_params", NULL},
     {"litellm_settings.fallbacks", NULL},
     {"litellm_settings.default_fallbacks", NULL},
-    {"litellm_settings.content_policy_fallbacks", "they are the usual fallbacks here"},
-    {"litellm_settings.context_window_fallbacks", "`when` of a target says how long a prompt may "
-                                                  "be for it (docs/routing.md)"},
+    {"litellm_settings.content_policy_fallbacks",
+     "the route's ordinary fallbacks are used instead"},
+    {"litellm_settings.context_window_fallbacks",
+     "use a target's `when` to restrict it by prompt length (docs/routing.md)"},
     {"litellm_settings.model_group_alias", NULL},
     {"litellm_settings.num_retries", NULL},
     {"litellm_settings.request_timeout", NULL},
@@ -41,9 +43,11 @@ static const struct {
     {"litellm_settings.set_verbose", NULL},
     {"litellm_settings.json_logs", NULL},
     {"litellm_settings.telemetry", NULL},
-    {"litellm_settings.callbacks", "/metrics, docs/usage.md, docs/alerts.md"},
-    {"litellm_settings.success_callback", "/metrics, docs/usage.md, docs/alerts.md"},
-    {"litellm_settings.failure_callback", "/metrics, docs/usage.md, docs/alerts.md"},
+    {"litellm_settings.callbacks", "not imported; see /metrics, docs/usage.md and docs/alerts.md"},
+    {"litellm_settings.success_callback",
+     "not imported; see /metrics, docs/usage.md and docs/alerts.md"},
+    {"litellm_settings.failure_callback",
+     "not imported; see /metrics, docs/usage.md and docs/alerts.md"},
     {"router_settings.fallbacks", NULL},
     {"router_settings.default_fallbacks", NULL},
     {"router_settings.model_group_alias", NULL},
@@ -60,7 +64,7 @@ static const struct {
     {"router_settings.enable_pre_call_checks", NULL},
 };
 
-static void settings_look(struct litellm *l, const char *path)
+static void settings_note(struct litellm *l, const char *path)
 {
     for (size_t i = 0; i < ARRAY_LEN(settings_known); i++) {
         if (strcmp(settings_known[i].path, path) == 0) {
@@ -70,10 +74,10 @@ static void settings_look(struct litellm *l, const char *path)
             return;
         }
     }
-    litellm_note(l, "%s: has no counterpart", path);
+    litellm_note(l, "%s: has no equivalent", path);
 }
 
-/* Members of litellm_params that say how a model is asked, each told once. */
+/* Adds one note for each member of litellm_params that is not imported. */
 static void settings_params(struct litellm *l)
 {
     static const char known[] =
@@ -94,34 +98,34 @@ static void settings_params(struct litellm *l)
         {
             const char *word = arena_printf(&l->arena, " %s ", yyjson_get_str(key));
             (void)value;
-            if (strstr(known, word) == NULL && litellm_note_first(l, slice_str(word))) {
-                litellm_note(l, "litellm_params.%s (of %.*s): has no counterpart",
+            if (strstr(known, word) == NULL && litellm_first_time(l, slice_str(word))) {
+                litellm_note(l, "litellm_params.%s (of %.*s): has no equivalent",
                              yyjson_get_str(key), SLICE_FMT(litellm_text(item, "model_name")));
             }
         }
     }
 }
 
-/* The budget of the whole proxy. */
+/* Converts the budget of the whole proxy. */
 static void settings_budget(struct litellm *l)
 {
     const struct litellm_match m = {{{"model", SLICE("*")}, {"", {"", 0}}}};
-    const struct litellm_bounds b = {
+    const struct litellm_limits b = {
         .max_budget = litellm_text(l->config, "litellm_settings.max_budget"),
         .duration = litellm_text(l->config, "litellm_settings.budget_duration"),
     };
 
-    litellm_bound(l, SLICE("all"), &m, &b);
+    litellm_add_limits(l, SLICE("all"), &m, &b);
 }
 
-/* There a budget is of all of a vendor's deployments; here of one provider. Equal shares never
- * come to more than it. */
-static void settings_vendor_budget(struct litellm *l, struct slice theirs, yyjson_val *said)
+/* LiteLLM's budget covers all deployments of a vendor, but a budget here matches one provider.
+ * Equal shares keep the total within the original limit. */
+static void settings_vendor_budget(struct litellm *l, struct slice theirs, yyjson_val *config)
 {
     struct slice unset;
-    struct litellm_bounds b = {.max_budget =
-                                   litellm_resolve(l, litellm_text(said, "budget_limit"), &unset),
-                               .duration = litellm_text(said, "time_period")};
+    struct litellm_limits b = {.max_budget =
+                                   litellm_resolve(l, litellm_text(config, "budget_limit"), &unset),
+                               .duration = litellm_text(config, "time_period")};
     char share[AMOUNT_TEXT_BYTES];
     unsigned n = 0;
     i128 limit;
@@ -130,19 +134,19 @@ static void settings_vendor_budget(struct litellm *l, struct slice theirs, yyjso
         n += p->name.n > 0 && slice_eq(p->theirs, theirs);
     }
     if (n == 0 || b.max_budget.n == 0) {
-        litellm_note(l, "provider_budget_config.%.*s: no %s: left out", SLICE_FMT(theirs),
-                     n == 0 ? "provider is of this vendor" : "budget_limit is known");
+        litellm_note(l, "provider_budget_config.%.*s: no %s: skipped", SLICE_FMT(theirs),
+                     n == 0 ? "provider has this vendor" : "budget_limit is set");
         return;
     }
     if (n > 1 && amount_parse_number(b.max_budget, 6, &limit) == 0) {
         b.max_budget = slice_str(amount_text(limit / n, 6, share));
-        litellm_note(l, "provider_budget_config.%.*s: %u providers here, each with an equal share",
+        litellm_note(l, "provider_budget_config.%.*s: split equally among %u providers",
                      SLICE_FMT(theirs), n);
     }
     for (const struct litellm_provider *p = l->providers; p != NULL; p = p->next) {
         const struct litellm_match m = {{{"provider", p->name}, {"", {"", 0}}}};
         if (p->name.n > 0 && slice_eq(p->theirs, theirs)) {
-            litellm_bound(l, p->name, &m, &b);
+            litellm_add_limits(l, p->name, &m, &b);
         }
     }
 }
@@ -164,13 +168,13 @@ void litellm_settings(struct litellm *l)
         const char *name = yyjson_get_str(section);
         if (strcmp(name, "general_settings") != 0 && strcmp(name, "litellm_settings") != 0 &&
             strcmp(name, "router_settings") != 0) {
-            settings_look(l, name);
+            settings_note(l, name);
             continue;
         }
         yyjson_obj_foreach(part, k, m, key, value)
         {
             (void)value;
-            settings_look(l, arena_printf(&l->arena, "%s.%s", name, yyjson_get_str(key)));
+            settings_note(l, arena_printf(&l->arena, "%s.%s", name, yyjson_get_str(key)));
         }
     }
 }

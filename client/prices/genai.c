@@ -1,4 +1,5 @@
-/* [{"id": "openai", "models": [{"id": "gpt-4o", "match": {"equals": "gpt-4o"}, "prices": ...}]}] */
+/* Reads the genai-prices format:
+ * [{"id": "openai", "models": [{"id": "gpt-4o", "match": {"equals": "gpt-4o"}, "prices": ...}]}] */
 #include "base/check.h"
 #include "base/spec/field.h"
 #include "client/prices/row.h"
@@ -29,7 +30,7 @@ static const struct {
     {"github-copilot", NULL},   {"cursor", NULL},     {"openai-decisions", NULL},
 };
 
-/* A price, or {"base": 1.25, "tiers": [{"start": 200000, "price": 2.5}]}. */
+/* Reads a plain price, or {"base": 1.25, "tiers": [{"start": 200000, "price": 2.5}]}. */
 static void genai_price(struct row_set *s, enum row_price which, yyjson_val *v)
 {
     yyjson_val *tiers = yyjson_obj_get(v, "tiers"), *tier;
@@ -46,7 +47,8 @@ static void genai_price(struct row_set *s, enum row_price which, yyjson_val *v)
             continue;
         }
         (void)row_longer(s, (uint64_t)start);
-        for (size_t k = 0; k < s->n_longer; k++) { /* And of all that are longer still. */
+        /* The price also applies to all longer prompts. */
+        for (size_t k = 0; k < s->n_longer; k++) {
             if (s->longer[k].above >= (uint64_t)start) {
                 (void)row_amount(yyjson_obj_get(tier, "price"), 6, &s->longer[k].prices.of[which]);
             }
@@ -65,9 +67,9 @@ static void genai_set(yyjson_val *prices, struct row_set *s)
     }
 }
 
-/* The days on which prices change: the last that has come counts, the next is kept. A price by the
- * time of day is no price here: the dearest holds. */
-static void genai_days(yyjson_val *sets, const char *today, struct row *r)
+/* Reads dated prices: the latest that has started is current, and the next one is kept for later.
+ * Of prices that depend on the time of day, the highest is used. */
+static void genai_dated_prices(yyjson_val *sets, const char *today, struct row *r)
 {
     yyjson_val *one;
     size_t i, n;
@@ -93,7 +95,7 @@ static void genai_variants(yyjson_val *model, struct row *r)
 {
     static const struct {
         const char *key, *value;
-        enum row_more more;
+        enum row_extra extra;
     } tiers[] = {{"service_tier", "priority", ROW_PRIORITY},
                  {"service_tier", "flex", ROW_FLEX},
                  {"processing", "batch", ROW_BATCH},
@@ -108,8 +110,8 @@ static void genai_variants(yyjson_val *model, struct row *r)
         genai_set(yyjson_obj_get(variant, "prices"), &s);
         for (size_t k = 0; k < ARRAY_LEN(tiers) && yyjson_obj_size(when) == 1; k++) {
             struct slice value = json_slice(yyjson_obj_get(when, tiers[k].key));
-            if (slice_eq(value, slice_str(tiers[k].value)) && r->more[tiers[k].more] == 0) {
-                r->more[tiers[k].more] = row_times(&r->now.base, &s.base);
+            if (slice_eq(value, slice_str(tiers[k].value)) && r->extra[tiers[k].extra] == 0) {
+                r->extra[tiers[k].extra] = row_multiplier(&r->now.base, &s.base);
             }
         }
     }
@@ -122,20 +124,20 @@ static void genai_row(yyjson_val *model, struct slice vendor, const char *today,
 
     row_init(r);
     if (yyjson_is_arr(prices)) {
-        genai_days(prices, today, r);
+        genai_dated_prices(prices, today, r);
         prices = yyjson_obj_get(yyjson_arr_get_last(prices), "prices");
     } else {
         genai_set(prices, &r->now);
     }
-    /* Of a thousand. */
-    (void)row_amount(yyjson_obj_get(prices, "requests_kcount"), 9, &r->more[ROW_REQUEST]);
-    (void)row_amount(yyjson_obj_get(prices, "web_searches_kcount"), 9, &r->more[ROW_SEARCH]);
+    /* These prices are per thousand. */
+    (void)row_amount(yyjson_obj_get(prices, "requests_kcount"), 9, &r->extra[ROW_REQUEST]);
+    (void)row_amount(yyjson_obj_get(prices, "web_searches_kcount"), 9, &r->extra[ROW_SEARCH]);
     genai_variants(model, r);
     r->context = row_amount(yyjson_obj_get(model, "context_window"), 0, &n) ? (uint64_t)n : 0;
     r->bounded = slice_eq(vendor, SLICE("openai")) || slice_eq(vendor, SLICE("anthropic"));
 }
 
-/* The names that a rule spells out: {"or": [{"equals": "a"}, ...]}. */
+/* Adds a row for each exact name in a match rule: {"or": [{"equals": "a"}, ...]}. */
 static void genai_names(struct prices *p, struct slice vendor, yyjson_val *rule,
                         const struct row *r, int depth)
 {

@@ -1,4 +1,5 @@
-/* {"azure/gpt-4o": {"litellm_provider": "azure", "input_cost_per_token": 2.5e-06, ...}, ...} */
+/* Reads LiteLLM's format:
+ * {"azure/gpt-4o": {"litellm_provider": "azure", "input_cost_per_token": 2.5e-06, ...}, ...} */
 #include "base/check.h"
 #include "base/spec/field.h"
 #include "client/prices/row.h"
@@ -22,7 +23,7 @@ static const struct {
     {"output_cost_per_image_token", ROW_IOUT},
 };
 
-/* Their names of vendors -> ours; NULL: billed by subscription. Others are called the same. */
+/* Vendors that LiteLLM names differently. NULL marks one that is billed by subscription. */
 static const struct {
     const char *theirs, *ours;
 } litellm_vendors[] = {
@@ -54,7 +55,7 @@ static const struct {
     {"opencode_go", NULL},
 };
 
-/* "": left out. */
+/* Returns Quorate's name for the vendor, or "" if it is skipped. */
 static struct slice litellm_vendor(struct slice theirs)
 {
     for (size_t i = 0; i < ARRAY_LEN(litellm_vendors); i++) {
@@ -66,7 +67,7 @@ static struct slice litellm_vendor(struct slice theirs)
     return slice_starts(theirs, SLICE("vertex_ai")) ? SLICE("vertex") : theirs;
 }
 
-/* The model as one asks it: "azure/gpt-4o" is gpt-4o of azure. */
+/* Strips the vendor prefix: "azure/gpt-4o" becomes "gpt-4o". */
 static struct slice litellm_model(struct slice name, struct slice theirs)
 {
     static const char *const heads[] = {
@@ -83,7 +84,7 @@ static struct slice litellm_model(struct slice name, struct slice theirs)
     return cut && slash < name.n ? slice_of(name.p + slash + 1, name.n - slash - 1) : name;
 }
 
-/* 0 for a cache: not known, or as that of other tokens. */
+/* Reads the prices whose keys end in @suffix. Except for input and output, 0 means unset. */
 static void litellm_set(yyjson_val *entry, const char *suffix, struct row_prices *to)
 {
     char key[LITELLM_KEY_BYTES];
@@ -103,7 +104,7 @@ static void litellm_set(yyjson_val *entry, const char *suffix, struct row_prices
     }
 }
 
-/* "input_cost_per_token_above_200k_tokens" */
+/* Reads long-context prices such as "input_cost_per_token_above_200k_tokens". */
 static void litellm_lengths(yyjson_val *entry, struct row_set *s)
 {
     static const char head[] = "input_cost_per_token_above_";
@@ -129,7 +130,7 @@ static void litellm_tiers(yyjson_val *entry, struct row *r)
 {
     static const struct {
         const char *suffix;
-        enum row_more more;
+        enum row_extra extra;
     } tiers[] = {{"_priority", ROW_PRIORITY}, {"_flex", ROW_FLEX}, {"_batches", ROW_BATCH}};
     yyjson_val *searches = yyjson_obj_get(entry, "search_context_cost_per_query"), *key, *value;
     size_t i, n;
@@ -139,14 +140,14 @@ static void litellm_tiers(yyjson_val *entry, struct row *r)
         struct row_set tier;
         row_set_init(&tier);
         litellm_set(entry, tiers[k].suffix, &tier.base);
-        r->more[tiers[k].more] = row_times(&r->now.base, &tier.base);
+        r->extra[tiers[k].extra] = row_multiplier(&r->now.base, &tier.base);
     }
-    (void)row_amount(yyjson_obj_get(entry, "input_cost_per_query"), 12, &r->more[ROW_REQUEST]);
-    (void)row_amount(yyjson_obj_get(entry, "input_cost_per_request"), 12, &r->more[ROW_REQUEST]);
+    (void)row_amount(yyjson_obj_get(entry, "input_cost_per_query"), 12, &r->extra[ROW_REQUEST]);
+    (void)row_amount(yyjson_obj_get(entry, "input_cost_per_request"), 12, &r->extra[ROW_REQUEST]);
     yyjson_obj_foreach(searches, i, n, key, value)
     {
         if (row_amount(value, 12, &v)) {
-            r->more[ROW_SEARCH] = i128_max(r->more[ROW_SEARCH], v);
+            r->extra[ROW_SEARCH] = i128_max(r->extra[ROW_SEARCH], v);
         }
     }
 }
@@ -159,7 +160,7 @@ static void litellm_row(yyjson_val *entry, struct slice vendor, struct row *r)
     row_init(r);
     litellm_set(entry, "", &r->now.base);
     litellm_lengths(entry, &r->now);
-    if (of[ROW_OUT] < 0) { /* It answers with sound, pictures, or with numbers, which are free. */
+    if (of[ROW_OUT] < 0) { /* The output is audio, images, or vectors and scores, which are free. */
         of[ROW_OUT] = i128_max(of[ROW_AOUT], of[ROW_IOUT]);
         if (of[ROW_OUT] < 0 &&
             (slice_eq(mode, SLICE("embedding")) || slice_eq(mode, SLICE("rerank")) ||
@@ -177,48 +178,48 @@ static void litellm_row(yyjson_val *entry, struct slice vendor, struct row *r)
     r->bounded = slice_eq(vendor, SLICE("openai")) || slice_eq(vendor, SLICE("anthropic"));
 }
 
-/* Larger pictures have an entry of their own there. */
-static void litellm_video(yyjson_val *entry, yyjson_val *larger, struct row *r)
+/* LiteLLM lists the high-resolution price in a separate entry, @high_res. */
+static void litellm_video(yyjson_val *entry, yyjson_val *high_res, struct row *r)
 {
     static const char second[] = "output_cost_per_video_per_second";
 
-    if (row_amount(yyjson_obj_get(entry, second), 12, &r->more[ROW_VIDEO])) {
+    if (row_amount(yyjson_obj_get(entry, second), 12, &r->extra[ROW_VIDEO])) {
         r->now.base.of[ROW_IN] = r->now.base.of[ROW_OUT] = 0;
-        (void)row_amount(yyjson_obj_get(larger, second), 12, &r->more[ROW_HD]);
+        (void)row_amount(yyjson_obj_get(high_res, second), 12, &r->extra[ROW_HD]);
     }
 }
 
 void litellm_prices_read(struct prices *p, yyjson_val *root)
 {
     const struct slice tail = SLICE("-high-res");
-    struct strmap larger;
+    struct strmap high_res;
     yyjson_val *key, *entry;
     size_t i, n;
 
-    strmap_init(&larger);
+    strmap_init(&high_res);
     yyjson_obj_foreach(root, i, n, key, entry)
     {
         struct slice name = json_slice(key);
         if (slice_ends(name, tail)) {
-            (void)strmap_put(&larger, slice_of(name.p, name.n - tail.n), entry);
+            (void)strmap_put(&high_res, slice_of(name.p, name.n - tail.n), entry);
         }
     }
     yyjson_obj_foreach(root, i, n, key, entry)
     {
         struct slice alias = json_slice(yyjson_obj_get(entry, "alias_of"));
-        yyjson_val *said = alias.n > 0 ? yyjson_obj_getn(root, alias.p, alias.n) : entry;
-        struct slice theirs = json_slice(yyjson_obj_get(said, "litellm_provider"));
+        yyjson_val *source = alias.n > 0 ? yyjson_obj_getn(root, alias.p, alias.n) : entry;
+        struct slice theirs = json_slice(yyjson_obj_get(source, "litellm_provider"));
         struct slice vendor = litellm_vendor(theirs);
         struct row r;
         if (theirs.n == 0 || vendor.n == 0 || slice_eq(json_slice(key), SLICE("sample_spec"))) {
             continue;
         }
-        litellm_row(said, vendor, &r);
+        litellm_row(source, vendor, &r);
         if (r.now.base.of[ROW_IN] < 0 &&
-            yyjson_equals_str(yyjson_obj_get(said, "mode"), "video_generation")) {
-            litellm_video(said, strmap_get(&larger, json_slice(key)), &r);
+            yyjson_equals_str(yyjson_obj_get(source, "mode"), "video_generation")) {
+            litellm_video(source, strmap_get(&high_res, json_slice(key)), &r);
         }
         prices_add(p, vendor, litellm_model(json_slice(key), theirs), &r);
     }
-    strmap_deinit(&larger);
+    strmap_deinit(&high_res);
 }

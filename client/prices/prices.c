@@ -9,7 +9,7 @@
 
 #define PRICES_ROW_BYTES_MAX 4096
 
-/* Names that a row cannot begin with. */
+/* A row is split at spaces, so a name must not contain spaces or control characters. */
 static bool prices_is_name(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -26,7 +26,7 @@ void prices_add(struct prices *p, struct slice vendor, struct slice model, const
     struct buf text;
 
     if (!prices_is_name(model) || !row_is_priced(r)) {
-        p->left_out++;
+        p->skipped++;
         return;
     }
     if (models == NULL) {
@@ -51,12 +51,12 @@ static int prices_by_name(const void *a, const void *b)
     return slice_cmp(slice_of(x->key, x->key_n), slice_of(y->key, y->key_n));
 }
 
-/* The rows of a vendor, as many as one resource holds. */
+/* Appends as many of a vendor's rows as fit into one resource, and returns their number. */
 static unsigned prices_rows(const struct strmap *models, struct buf *out)
 {
     struct strmap_entry **sorted = mem_alloc((models->n_live + 1) * sizeof(struct strmap_entry *));
     struct strmap_entry *e;
-    unsigned n = 0, told = 0;
+    unsigned n = 0, written = 0;
 
     for (size_t i = 0; (e = strmap_next(models, &i)) != NULL;) {
         sorted[n++] = e;
@@ -68,10 +68,10 @@ static unsigned prices_rows(const struct strmap *models, struct buf *out)
             continue;
         }
         buf_printf(out, "%.*s %s\n", (int)sorted[i]->key_n, sorted[i]->key, text);
-        told++;
+        written++;
     }
     mem_free((void *)sorted);
-    return told;
+    return written;
 }
 
 static void prices_write(struct prices *p, const char *source, const char *today, struct buf *out,
@@ -83,7 +83,7 @@ static void prices_write(struct prices *p, const char *source, const char *today
 
     jsonw_init(&w, out);
     jsonw_arr(&w);
-    buf_init(&rows, SPEC_BYTES_MAX - 4096); /* Escaped newlines are counted below. */
+    buf_init(&rows, SPEC_BYTES_MAX - 4096); /* Leave room for the other fields and for escaping. */
     for (size_t i = 0; (e = strmap_next(&p->vendors, &i)) != NULL;) {
         buf_clear(&rows);
         ret->models += prices_rows(e->value, &rows);
@@ -106,7 +106,7 @@ static void prices_write(struct prices *p, const char *source, const char *today
 int prices_parse(struct slice json, const char *today, struct buf *out, struct prices_count *ret,
                  struct errmsg *err)
 {
-    struct prices p = {.left_out = 0};
+    struct prices p = {.skipped = 0};
     yyjson_doc *doc = NULL;
     yyjson_val *root, *providers;
     struct strmap_entry *e;
@@ -127,7 +127,7 @@ int prices_parse(struct slice json, const char *today, struct buf *out, struct p
     } else {
         litellm_prices_read(&p, root);
     }
-    *ret = (struct prices_count){.left_out = p.left_out};
+    *ret = (struct prices_count){.skipped = p.skipped};
     prices_write(&p, is_genai ? "genai-prices" : "LiteLLM", today, out, ret);
     for (size_t i = 0; (e = strmap_next(&p.vendors, &i)) != NULL;) {
         strmap_deinit(e->value);
@@ -136,7 +136,7 @@ int prices_parse(struct slice json, const char *today, struct buf *out, struct p
     arena_deinit(&p.arena);
     yyjson_doc_free(doc);
     if (ret->models == 0) {
-        errmsg_set(err, "it has no prices of tokens: expected LiteLLM's "
+        errmsg_set(err, "the file has no token prices: expected LiteLLM's "
                         "model_prices_and_context_window.json, or genai-prices' data.json");
         return Q_EINVAL;
     }

@@ -1,12 +1,12 @@
-/* Published lists of prices become `pricelist` resources, one a vendor: LiteLLM's
- * model_prices_and_context_window.json, and the data.json of Pydantic's genai-prices.
+/* Converts a published price list to `pricelist` resources, one per vendor. It reads LiteLLM's
+ * model_prices_and_context_window.json and the data.json of Pydantic's genai-prices.
  *
- *   litellm_prices.c   a member a model, dollars for one token
- *   genai.c            vendors, their models, dollars for a million tokens, dates and tiers
- *   row.c              what one model costs, as a row of base/spec/pricelist.h
+ *   litellm_prices.c   reads one member per model, in USD per token
+ *   genai.c            reads vendors and their models, in USD per million tokens
+ *   row.c              writes one model's prices as a row of base/spec/pricelist.h
  *
- * script/prices makes the built-in list of the same; amounts are decimal text from file to row.
- * Pure; fuzzed. */
+ * script/prices builds the built-in list from the same sources. Amounts never pass through floating
+ * point. The module does no I/O and is fuzzed. */
 #ifndef CLIENT_PRICES_PRICES_H_
 #define CLIENT_PRICES_PRICES_H_
 
@@ -15,10 +15,11 @@
 #include "base/slice.h"
 
 struct prices_count {
-    unsigned vendors, models, left_out; /* The last: priced by no token or request. */
+    unsigned vendors, models, skipped; /* Entries without a usable price or name are skipped. */
 };
 
-/* Appends a JSON list of resources to @out. @today: "2026-12-18". Q_EINVAL: the file is neither. */
+/* Appends a JSON array of resources to @out. @today is a date such as "2026-12-18". Returns
+ * Q_EINVAL if the file is in neither format. */
 int prices_parse(struct slice json, const char *today, struct buf *out, struct prices_count *ret,
                  struct errmsg *err);
 

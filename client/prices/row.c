@@ -39,7 +39,7 @@ struct row_prices *row_longer(struct row_set *s, uint64_t above)
     return &s->longer[at].prices;
 }
 
-i128 row_times(const struct row_prices *usual, const struct row_prices *tier)
+i128 row_multiplier(const struct row_prices *usual, const struct row_prices *tier)
 {
     static const enum row_price kinds[] = {ROW_IN, ROW_OUT};
     i128 most = 0;
@@ -70,7 +70,7 @@ bool row_is_priced(const struct row *r)
     const i128 *of = r->now.base.of;
 
     return of[ROW_IN] >= 0 && of[ROW_OUT] >= 0 &&
-           (of[ROW_IN] + of[ROW_OUT] + r->more[ROW_REQUEST] + r->more[ROW_VIDEO] > 0);
+           (of[ROW_IN] + of[ROW_OUT] + r->extra[ROW_REQUEST] + r->extra[ROW_VIDEO] > 0);
 }
 
 static void row_word(struct buf *out, const char *key, i128 v, int decimals)
@@ -111,12 +111,12 @@ static void row_write_set(const struct row_set *s, struct buf *out)
 
 void row_write(const struct row *r, struct buf *out)
 {
-    static const char *const more[] = {"request",  "video", "hd",   "search",
-                                       "priority", "flex",  "fast", "batch"};
+    static const char *const extra[] = {"request",  "video", "hd",   "search",
+                                        "priority", "flex",  "fast", "batch"};
 
-    for (int i = 0; i < ROW_MORE_N_; i++) {
-        if (r->more[i] > 0) {
-            row_word(out, more[i], r->more[i], i <= ROW_SEARCH ? 12 : 9);
+    for (int i = 0; i < ROW_EXTRA_N_; i++) {
+        if (r->extra[i] > 0) {
+            row_word(out, extra[i], r->extra[i], i <= ROW_SEARCH ? 12 : 9);
         }
     }
     if (r->context > 0) {

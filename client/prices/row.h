@@ -1,4 +1,4 @@
-/* What one model costs, while it is read. */
+/* The prices of one model while a price list is read, and their text form as a pricelist row. */
 #ifndef CLIENT_PRICES_ROW_H_
 #define CLIENT_PRICES_ROW_H_
 
@@ -8,7 +8,7 @@
 #include "base/money.h"
 #include "base/strmap.h"
 
-/* Of a million tokens, in the order of a row; which one holds when there is none of its own. */
+/* The token prices in row order: ID, word in the row, and the price that applies if it is unset. */
 #define ROW_PRICES(X)      \
     X(IN, "in", IN)        \
     X(OUT, "out", OUT)     \
@@ -27,8 +27,9 @@ enum row_price {
 #undef X
         ROW_PRICE_N_
 };
-/* Beside tokens: dollars for one, with 12 decimals, then multipliers with 9. */
-enum row_more {
+/* The other prices: USD per unit with 12 decimals up to ROW_SEARCH, then tier multipliers with
+ * 9. */
+enum row_extra {
     ROW_REQUEST,
     ROW_VIDEO,
     ROW_HD,
@@ -37,50 +38,51 @@ enum row_more {
     ROW_FLEX,
     ROW_FAST,
     ROW_BATCH,
-    ROW_MORE_N_
+    ROW_EXTRA_N_
 };
 
 struct row_prices {
-    i128 of[ROW_PRICE_N_]; /* Pico-dollars for one token; -1: not said. */
+    i128 of[ROW_PRICE_N_]; /* Picodollars per token, or -1 if unset. */
 };
 #define ROW_LENGTHS_MAX 8
-struct row_set { /* Of a day. */
+struct row_set { /* The prices that apply from one date on. */
     struct row_prices base;
     struct {
-        uint64_t above; /* Tokens of a prompt. */
+        uint64_t above; /* These prices apply to prompts with more tokens than this. */
         struct row_prices prices;
-    } longer[ROW_LENGTHS_MAX]; /* Rising. */
+    } longer[ROW_LENGTHS_MAX]; /* Sorted by `above`. */
     size_t n_longer;
 };
 struct row {
     struct row_set now, later;
-    char later_from[11];    /* "2027-01-01"; "" never. */
-    i128 more[ROW_MORE_N_]; /* 0: not said. */
+    char later_from[11];      /* The date from which `later` applies, or "". */
+    i128 extra[ROW_EXTRA_N_]; /* 0 if unset. */
     uint64_t context, output;
-    bool bounded; /* The limit of the output holds for hidden reasoning, too. */
+    bool bounded; /* The output limit also covers hidden reasoning tokens. */
 };
 
 void row_init(struct row *r);
 void row_set_init(struct row_set *s);
-/* Prices of longer prompts, as those of shorter ones until something else is said; NULL: there are
- * too many lengths. */
+/* Returns the prices for prompts above @above tokens. A new entry starts as a copy of the next
+ * shorter one. Returns NULL if there are too many entries or @above is 0. */
 struct row_prices *row_longer(struct row_set *s, uint64_t above);
-/* By what a tier's prices are more than the usual, in ROW_MORE's decimals: the greatest. */
-i128 row_times(const struct row_prices *usual, const struct row_prices *tier);
-/* Whether there is a price that holds. */
+/* Returns the largest ratio of a tier's price to the usual one, with 9 decimals. */
+i128 row_multiplier(const struct row_prices *usual, const struct row_prices *tier);
+/* Returns whether the row has an input and an output price, and is not entirely free. */
 bool row_is_priced(const struct row *r);
-/* "ctx=128000 in=2.5 out=10" */
+/* Appends the row, such as "ctx=128000 in=2.5 out=10". */
 void row_write(const struct row *r, struct buf *out);
 
-/* Dollars as a number or text, times 10^@shift, into @ret; false: it is none. */
+/* Parses a number or numeric string, scaled by 10^@decimals. Returns false if it is not a valid
+ * amount. */
 bool row_amount(yyjson_val *v, int decimals, i128 *ret);
 
-struct prices { /* All that has been read. */
+struct prices { /* The rows that have been read so far. */
     struct arena arena;
-    struct strmap vendors; /* Name -> struct strmap of model -> row as text. */
-    unsigned left_out;
+    struct strmap vendors; /* Maps each vendor to a struct strmap from model to row text. */
+    unsigned skipped;
 };
-/* The first one counts. */
+/* Adds a model's row. If the model already has one, the first is kept. */
 void prices_add(struct prices *p, struct slice vendor, struct slice model, const struct row *r);
 void litellm_prices_read(struct prices *p, yyjson_val *root);
 void genai_read(struct prices *p, yyjson_val *providers, const char *today);

@@ -119,7 +119,7 @@ test('every change is on record: who, what, before and after; and the record can
   const [, last] = /^last: (\d+:[0-9a-f]{64})$/m.exec(whole.out);
   await does('PUT', 'teams/c', {});
   assert.equal((await c.ctl('audit', 'verify', last)).code, 0);
-  assert.match((await c.ctl('audit', 'verify', last.replace(/.$/, (x) => (x === '0' ? '1' : '0')))).err, /is not the one that had that hash/);
+  assert.match((await c.ctl('audit', 'verify', last.replace(/.$/, (x) => (x === '0' ? '1' : '0')))).err, /does not have the given hash/);
 
   // It goes along in a snapshot.
   const file = path.join(c.dir, 'state');

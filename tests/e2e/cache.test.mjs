@@ -107,7 +107,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     assert.match(out, /route kept: purged/);
     await cluster.until('it is purged', async () => (await ask('kept', 'scope')).cache === 'miss', 1000);
     assert.equal((await ask('team', 'scope')).cache, 'hit');
-    for (const [name, why] of [['kpet', /there is no route kpet/], ['plain', /route plain has no cache/]]) {
+    for (const [name, why] of [['kpet', /route kpet not found/], ['plain', /route plain has no response cache/]]) {
       const refused = await cluster.ctl('cache', 'purge', name);
       assert.notEqual(refused.code, 0);
       assert.match(refused.err, why);

@@ -36,7 +36,7 @@ test('an export moves into another cluster, with its secrets', { timeout: 120000
   // Without them: what to give is said, here and there.
   const plain = await say(here, 'export');
   assert.match(plain.err, /provider vendor: api_key, webhook pager: secret/);
-  assert.match(plain.err, /new secret for each of 1 key/);
+  assert.match(plain.err, /prints new secrets for 1 key/);
   assert.match((await there.ctl('apply', '-f', save(plain.out))).err, /provider vendor: spec.api_key: .* is not stored here .*--with-secrets/);
   await say(here, 'apply', '-f', save(plain.out)); // At home nothing changes.
   assert.equal((await here.ctl('diff', '--exit-code', '-f', save(plain.out))).code, 0);

@@ -79,9 +79,9 @@ const variants = {
   'a kind as its list is called': [swap('kind: team', 'kind: teams')],
   'a window as one word': [swap('window: {every: month, tz: Europe/Paris, anchor: 2026-01-15}', 'window: {every: monthly, tz: Europe/Paris, anchor: 2026-01-15}')],
   'thousands as k': [swap('limit: 1500.50', 'limit: 1.5005k')],
-  'a period after a keyword': [swap('kind: team', 'kind: team.'), /kind: there is no 'team\.'; it is one of provider model/],
-  'letters of full width': [swap('kind: team', 'kind: ｔｅａｍ'), /kind: there is no 'ｔｅａｍ'; it is one of provider model/],
-  'a number for a name': [swap('name: smart', 'name: 123'), /cluster\.yaml:\d+: name: expected a text, not a number: write "123", in quotes/],
+  'a period after a keyword': [swap('kind: team', 'kind: team.'), /kind: unknown kind 'team\.'\. Did you mean 'team'\? Valid kinds: provider model/],
+  'letters of full width': [swap('kind: team', 'kind: ｔｅａｍ'), /kind: unknown kind 'ｔｅａｍ'\. Valid kinds: provider model/],
+  'a number for a name': [swap('name: smart', 'name: 123'), /cluster\.yaml:\d+: name: expected a string, not a number: write "123", in quotes/],
   'no name': [swap('name: smart', 'name:'), /cluster\.yaml:\d+: name is missing/],
   'an empty file': [() => '', /no resources/],
 };
@@ -139,8 +139,8 @@ test('wrong values are refused with their line, the cause and the way out', { ti
     [budget('{team: [a, b]}', '{every: day}'), /cluster\.yaml:4: budget b: spec\.match\.team: expected the name of a team, not a list/],
     [budget('{team: a}', '{every: month, anchor: 15}'), /cluster\.yaml:7: .*spec\.window\.anchor: expected a date such as 2026-01-15/],
     ['kind: route\nname: r\nspec:\n  targets: [{provider: sim, model: echo}]\n  fallbacks: [x]\n', /cluster\.yaml:5: .*fallbacks\.0: expected an object/],
-    ['kind: team\nname: t\nteam: x\nspec: {}\n', /cluster\.yaml:3: unknown member 'team'; there are kind, name and spec/],
-    ['apiVersion: v1\nkind: team\nmetadata: {name: t}\n', /cluster\.yaml:1: unknown member 'apiVersion'.*leave it out/],
+    ['kind: team\nname: t\nteam: x\nspec: {}\n', /cluster\.yaml:3: unknown field 'team'; the top-level fields are kind, name and spec/],
+    ['apiVersion: v1\nkind: team\nmetadata: {name: t}\n', /cluster\.yaml:1: unknown field 'apiVersion'.*remove it/],
   ]) {
     for (const command of ['apply', 'diff']) {
       const r = await run(command, text);
@@ -225,8 +225,8 @@ test('quoratectl knows who answers it, and takes no proxy unasked', { timeout: 6
   }
   fs.writeFileSync(path.join(c.dir, 'other.token'), 'another-token-0123456789');
   const wrong = await c.ctlOffline('get', 'team', '--endpoint', `http://127.0.0.1:${c.nodes[0].admin}`, '--token-file', path.join(c.dir, 'other.token'));
-  assert.match(wrong.err, /what .*other\.token holds is not the admin token of http/);
-  assert.match((await ask(c.gatewayUrl(c.nodes[0]))).err, /is the gateway port of a node, for clients; the admin API has a port of its own/);
+  assert.match(wrong.err, /the token in .*other\.token was rejected by http/);
+  assert.match((await ask(c.gatewayUrl(c.nodes[0]))).err, /is the gateway port of a node; set --endpoint to the node's admin address/);
   let proxied = 0;
   const proxy = await listen((q, r) => { proxied++; r.end('{"items":[]}'); });
   t.after(() => proxy.close());

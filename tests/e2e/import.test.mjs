@@ -57,7 +57,7 @@ test('imported providers are where LiteLLM asked, with its credentials', (t) => 
   assert.match(spec('provider', 'openai-3'), /headers: x-unit: b$/);
   assert.match(spec('provider', 'azure'), /:1\/unit-a\/openai\/v1 /);
   assert.match(spec('provider', 'azure-2'), /:1\/openai\/v1 /);
-  assert.match(err, /provider azure: its address is not in the configuration/);
+  assert.match(err, /provider azure: its URL is not in the configuration/);
   assert.match(spec('provider', 'gemini'), /^dialect: gemini /);
   assert.equal(spec('provider', 'ollama'), 'dialect: openai base_url: http://localhost:11434/v1');
   assert.equal(spec('provider', 'bedrock'), 'dialect: bedrock base_url: https://bedrock-runtime.eu-west-1.amazonaws.com identity: aws');
@@ -80,7 +80,7 @@ test('imported keys may do no more than they might', (t) => {
   assert.deepEqual(['wider', 'all', 'apart', 'personal'].map(models), ['- a - groq/x', '- a - groq/*', '- no-default-models', '- b']);
   assert.match(spec('budget', 'team-ann-once'), /^match: team: team user: ann unit: usd limit: 3 /);
   assert.match(spec('limit', 'openai-a-rate'), /tokens_per_minute: 1000000$/);
-  for (const told of [/team team: guardrails: not brought over/, /key personal: allowed_routes: not/, /a limit of "many" is not understood/]) assert.match(err, told);
+  for (const told of [/team team: guardrails: not imported/, /key personal: allowed_routes: not/, /cannot parse the rate limit "many"/]) assert.match(err, told);
 });
 
 test('anchors, aliases and merges are written out', (t) => {
@@ -105,7 +105,7 @@ test('what apply would refuse is left out', (t) => {
   const { out, err } = bring(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
     ['c', { ...at, model: 'openai/c', input_cost_per_token: 1e6, max_budget: 2 }]]);
   assert.deepEqual(out.match(/(?<=kind: (budget|model)\nname: ).*/g), ['openai-c-once']);
-  for (const told of [/budget openai-a-once: spec.limit: .*left out/, /budget openai-b-rolling: spec.window.*left out/, /model openai\/c: .*left out/]) assert.match(err, told);
+  for (const told of [/budget openai-a-once: spec.limit: .*skipped/, /budget openai-b-rolling: spec.window.*skipped/, /model openai\/c: .*skipped/]) assert.match(err, told);
 });
 
 test("Entra's credentials and budgets of vendors are brought over", (t) => {
@@ -122,7 +122,7 @@ test("Entra's credentials and budgets of vendors are brought over", (t) => {
   assert.match(spec('budget', 'openai-month'), /^match: provider: openai unit: usd limit: 5 /);
   for (const name of ['azure', 'azure-2', 'azure-3']) assert.match(spec('budget', `${name}-day`), / limit: 30 /);
   for (const told of [/provider_budget_config.azure: 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, told);
-  assert.doesNotMatch(err, /no counterpart/);
+  assert.doesNotMatch(err, /no equivalent/);
   const plain = (more, env) => bring(t, JSON.stringify({ model_list: [azure('a')], ...more }), { env }).spec('provider', 'azure');
   const refresh = { litellm_settings: { enable_azure_ad_token_refresh: true } };
   assert.match(plain(refresh), /identity: azure$/);
@@ -137,7 +137,7 @@ test('an imported file is taken, and Bedrock has its price', async (t) => {
     ['claude', { model: 'bedrock/global.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: vendor.url, aws_access_key_id: 'AKIAEXAMPLE123', aws_secret_access_key: 'hush' }],
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
-  assert.doesNotMatch(err, /before you apply the file|left out/);
+  assert.doesNotMatch(err, /before you apply the file|skipped/);
   assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250$/);
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());
@@ -166,7 +166,7 @@ test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
 
   const { code, out, err } = await cluster.ctlOffline('import', 'litellm', at('config.yaml'), '--db', at('dump.sql'));
   assert.equal(code, 0, err);
-  for (const told of [/triton\/x: its vendor is not known/, /litellm_params.temperature \(of broken\): has no counterpart/, /success_callback/, /budget adjust ci-runner-week -0.25usd/]) assert.match(err, told);
+  for (const told of [/triton\/x: skipped, because its vendor is unknown/, /litellm_params.temperature \(of broken\): has no equivalent/, /success_callback/, /budget adjust ci-runner-week -0.25usd/]) assert.match(err, told);
   assert.doesNotMatch(`${out}${err}`, /sk-/, 'a key is known by its hash alone');
   fs.writeFileSync(at('cluster.yaml'), out);
   await cluster.until('it is applied', async () => {

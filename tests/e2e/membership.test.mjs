@@ -107,7 +107,7 @@ test('one node grows to three, to five, and shrinks to three under load', { time
   const asked = await c.ctlOffline('cluster', 'remove', 'n5', '--endpoint', `${c.scheme()}://127.0.0.1:${n5.admin}`,
     '--token-file', path.join(c.dir, 'admin.token')); // The one that goes, and nobody else.
   if (asked.code) assert.equal(asked.code, 3);
-  assert.match(asked.err, /^(quoratectl: nobody answers any more; the wish stays.*\n)?$/);
+  assert.match(asked.err, /^(quoratectl: the nodes stopped responding, but the change is still pending.*\n)?$/);
   await roles(c, { n1: 'voter', n2: 'voter', n3: 'voter' });
 });
 

@@ -40,7 +40,7 @@ test('newer prices are taken from a published list', async (t) => {
   fs.writeFileSync(file, '{"gpt-4o": 1}');
   const odd = await cluster.ctl('prices', 'import', file);
   assert.equal(odd.code, 1);
-  assert.match(odd.err, /it has no prices of tokens/);
+  assert.match(odd.err, /the file has no token prices/);
 });
 
 const answer = (more) => ({ body }) => ({ id: 'c1', object: 'chat.completion', created: 1, model: body.model,

@@ -32,7 +32,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
     assert.match(shown.spec.api_key.value ?? shown.spec.api_key, /^sealed:/);
     assert.equal(shown.spec.prices, 'openai', 'a proxy bills as its vendor');
     await w.cluster.until('it answers', async () => (await fetch(`${w.url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${w.secret}` }, body: JSON.stringify({ model: 'openai/gpt-a', messages: [{ role: 'user', content: 'hi' }] }) })).status === 200);
-    assert.match((await run('provider', 'add', 'openai', '--url', p.url)).err, /exists already/);
+    assert.match((await run('provider', 'add', 'openai', '--url', p.url)).err, /already exists/);
   });
   await t.test('test: says what is wrong', async () => {
     const [port] = await freePorts(1);
@@ -72,8 +72,8 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   });
   await t.test('what is missing is said', async () => {
     const says = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
-    assert.match(await says('nobody'), /no vendor 'nobody'.*give --url/);
-    assert.match(await says('azure'), /give --url https:\/\/RESOURCE\.openai\.azure\.com/);
+    assert.match(await says('nobody'), /unknown vendor 'nobody'.*pass --url/);
+    assert.match(await says('azure'), /pass --url https:\/\/RESOURCE\.openai\.azure\.com/);
     assert.match(await says('groq'), /set GROQ_API_KEY/);
     assert.ok((await w.cluster.ctlOffline('provider', 'vendors')).out.split('\n').length > 61);
   });

@@ -114,7 +114,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
     const { items, missing } = await list('team=dev&limit=1000', c.nodes[1]);
     return missing.length === 1 && ids.every((id) => items.some((x) => x.id === id));
   });
-  for (const how of [[], ['export']]) assert.match((await c.ctl('requests', ...how)).err, /n1 did not answer/);
+  for (const how of [[], ['export']]) assert.match((await c.ctl('requests', ...how)).err, /n1 did not respond/);
   await c.until('and count them', async () => (await sums()).items[0].requests === 31);
   c.run(c.nodes[0]);
   await c.ready();

@@ -76,7 +76,7 @@ test('a drill plays a fault, a route says what it would do, and a budget near it
   assert.match(r.err, /There is no route neither/);
 
   r = await cluster.ctl('drill', 'provider=dear', 'fault=500', 'for=60s');
-  assert.match(r.out, /provider dear: 100 % of its requests meet 500 for 60s/, r.err);
+  assert.match(r.out, /provider dear: 100% of its requests get the fault 500 for 60s/, r.err);
   const before = count('dear');
   const moved = await cluster.until('the drill has begun', async () => { const one = await ask('both'); return one.by === 'cheap' ? one : null; });
   assert.equal(moved.status, 200);

@@ -48,7 +48,7 @@ test('an export of more than one change holds can be applied again', { timeout: 
   const { code, err } = await run(c, 'apply', '-f', file);
   assert.equal(code, 1);
   assert.match(err, /key zz: it refers to team nobody, which does not exist/);
-  assert.match(err, /\d+ of 17402 resources are applied, since one change holds at most 1 MiB; apply the file again/);
+  assert.match(err, /\d+ of 17402 resources were applied, because one revision holds at most 1 MiB; apply the file again/);
 });
 
 test('every list has pages', { timeout: 120000 }, async (t) => {

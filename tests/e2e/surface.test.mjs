@@ -330,13 +330,13 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   const idle = await c.admin('GET', 'budgets/idle/status');
   assert.deepEqual([idle.spent, idle.left, idle.overrun, idle.exhausted_at], ['0.02', '0', '0.005', null]);
   assert.match(await ctl('budget', 'override', 'b', '2', '--until', '2h', '--reason', 'r'), /overridden/);
-  assert.match(await ctl('budget', 'status'), /\nb: the limit 2 holds until 20.*, then 1 again\n/);
-  assert.match(await ctl('budget', 'adjust', 'b', '+0.01usd', '--reason', 'r'), /^budget b: given back 0\.01usd$/m);
+  assert.match(await ctl('budget', 'status'), /\nb: the limit is overridden to 2 until 20.*, then returns to 1\n/);
+  assert.match(await ctl('budget', 'adjust', 'b', '+0.01usd', '--reason', 'r'), /^budget b: refunded 0\.01usd$/m);
   // Limits by name, whatever their rates; times and ids that would mean something else are refused.
   await c.apply(...['y', 'x'].map((name) => ({ kind: 'limit', name, spec: { match: { team: 'a' }, requests_per_minute: 9, tokens_per_minute: 900 } })));
   assert.deepEqual(JSON.parse(await ctl('limit', 'status', '-o', 'json')).map((x) => x.name), ['x', 'x', 'y', 'y']);
-  for (const [args, why] of [[['usage', '--since', '7'], /--since is like 7d/], [['usage', '--since', '1d', '--until', '2d'], /begins after its end/],
-    [['events', '--since', '1h'], /--since is the id of an event/], [['limit', 'status', 'z'], /no limit and no provider z/]]) {
+  for (const [args, why] of [[['usage', '--since', '7'], /--since must be a duration or time such as 7d/], [['usage', '--since', '1d', '--until', '2d'], /begins after its end/],
+    [['events', '--since', '1h'], /--since must be an event ID/], [['limit', 'status', 'z'], /no limit or rate-limited provider is named z/]]) {
     const r = await c.ctl(...args);
     assert.ok(r.code > 0 && why.test(r.err), `${args}: ${r.code} ${r.err}`);
   }
@@ -478,7 +478,7 @@ test('presumed credit of a node that is gone is resolved by its real figure, for
     const s = await c.admin('GET', 'budgets/other/status', undefined, leader);
     return Number(s.presumed) > 0 ? s : null;
   }, 90000);
-  for (const [why, ...bad] of [[/--reason/, 'budget', 'resolve', 'b', '--node', gone.name, '--i-know'], [/--i-know/, ...args()], [/whose credit/, 'budget', 'resolve', 'b', '--i-know', '--reason', 'r']]) {
+  for (const [why, ...bad] of [[/--reason/, 'budget', 'resolve', 'b', '--node', gone.name, '--i-know'], [/--i-know/, ...args()], [/--node is required/, 'budget', 'resolve', 'b', '--i-know', '--reason', 'r']]) {
     const r = await c.ctl(...bad);
     assert.equal(r.code, 2, r.err);
     assert.match(r.err, why);
@@ -495,9 +495,9 @@ test('presumed credit of a node that is gone is resolved by its real figure, for
   const audit = (await c.admin('GET', 'audit', undefined, leader)).items.at(-1);
   assert.deepEqual([audit.what, audit.budget, audit.amount, audit.reason], ['resolve', 'b', '0.001', 'records']);
   const rest = ['budget', 'resolve', '--node', gone.name, '--reason', 'r', '--i-know']; // All that are left.
-  assert.match((await c.ctl(...rest, '--key', 'ticket-2')).err, /are for one/);
+  assert.match((await c.ctl(...rest, '--key', 'ticket-2')).err, /need a budget name/);
   assert.equal((await c.ctl(...rest)).out, `budget other: ${gone.name} resolved\n`);
-  assert.equal((await c.ctl(...rest)).out, `nothing is presumed of ${gone.name}\n`);
+  assert.equal((await c.ctl(...rest)).out, `no budget has presumed spending of node ${gone.name}\n`);
   const whole = await c.admin('GET', 'budgets/other/status', undefined, leader);
   assert.ok(Number(whole.spent) > 0.005 && Number(whole.presumed) === 0);
   assert.equal(bill.billed, 5n * USD / 1000n);

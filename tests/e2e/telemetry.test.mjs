@@ -22,7 +22,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
   const send = (...spans) => json('/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
   const rows = async (query) => (await c.admin('GET', `requests?content=1&${query}`)).items;
   const ingest = (...events) => json('/api/public/ingestion', { batch: events.map(([type, body]) => ({ id: hex(4), type, body })) });
-  assert.match((await c.ctl('key', 'status', 'app')).out, /^No batch has come/);
+  assert.match((await c.ctl('key', 'status', 'app')).out, /^No spans have arrived/);
 
   for (const linked of [true, false]) {
     await t.test(`a request and its span are one row, ${linked ? 'with' : 'without'} traceparent`, async () => {

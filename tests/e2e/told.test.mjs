@@ -128,7 +128,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     await lf('POST', 'ingestion', { batch: [1, 2].map((i) => ({ id: `${i}`, type: 'generation-create', body: { id: `g${i}`, traceId: 'tf', name: 'ask', input: i === 1 ? { q: 1 } : 'text', output: 'out', metadata: { i } } })) });
     await c.apply({ kind: 'dataset', name: 'hard', spec: { team: 'dev', title: 'hard ones' } });
     const filled = await c.ctl('dataset', 'fill', 'hard', '--filter', 'trace=tf');
-    assert.match(filled.out, /^2 items; 0 records/, filled.err);
+    assert.match(filled.out, /^2 items added; 0 records/, filled.err);
     assert.deepEqual((await lf('GET', 'dataset-items?datasetName=hard%20ones')).json.data.map((x) => [x.input, x.expectedOutput, x.sourceTraceId]).sort((x) => (x[0] === 'text' ? 1 : -1)), [[{ q: 1 }, 'out', 'tf'], ['text', 'out', 'tf']]);
     assert.equal((await c.ctl('dataset', 'fill', 'none')).code, 1);
   });
@@ -217,7 +217,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.deepEqual((await got('dataset-items?datasetName=q%20a')).data.map((x) => x.expectedOutput), ['7', 7]);
     assert.ok((await got('v3/scores?sessionId=s9')).data.some((x) => x.value === 5));
     r = await run();
-    assert.match(r.out, /^0 prompts \(0 versions; \d+ were there already\)/);
+    assert.match(r.out, /^0 prompts \(0 versions; \d+ prompts already existed\)/);
     process.env.QUORATE_KEY = 'qk-none';
     assert.equal((await run()).code, 1);
   });
@@ -250,7 +250,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     const run = () => c.ctlOffline('import', 'helicone', url, c.gatewayUrl(c.nodes[0]));
     const r = await run();
     assert.match(r.out, /^1 prompts \(2 versions; .* 1 datasets \(1 items\), 2 scores/, r.err);
-    assert.match((await run()).out, /^0 prompts \(0 versions; 1 were/);
+    assert.match((await run()).out, /^0 prompts \(0 versions; 1 prompts already existed/);
     const render = async (id) => (await call(secret, 'POST', `/v1/prompts/${id}/render`, { variables: { name: 'Ada' } }, c.nodes[0])).json.data;
     assert.deepEqual([await render('aB3xYz'), await render('aB3xYz@staging')], [text('Hi Ada'), text('Dear Ada')]);
     const got = async (where) => (await call(secret, 'GET', `/api/public/${where}`)).json.data;

@@ -79,15 +79,15 @@ static void test_mistakes_are_named(void **state)
         const char *line;
         const char *sentence;
     } cases[] = {
-        {"get --bogus", "there is no option '--bogus'"},
-        {"get -x", "there is no option '-x'"},
+        {"get --bogus", "unknown flag '--bogus'"},
+        {"get -x", "unknown flag '-x'"},
         {"get --team", "--team needs a value"},
         {"get --team=", "--team needs a value"},
-        {"get --team a --team b", "--team is given twice"},
-        {"budget status --watch=yes", "--watch takes no value"},
-        {"get -o xml", "-o is table, json, yaml or, of usage, csv, not 'xml'"},
+        {"get --team a --team b", "--team was given more than once"},
+        {"budget status --watch=yes", "--watch does not take a value"},
+        {"get -o xml", "invalid output format 'xml': use table, json, yaml or csv"},
         {"get --endpoint n1:8443", "endpoint 'n1:8443' must begin with https:// or http://"},
-        {"a b c d e f", "'f' is one word too many"},
+        {"a b c d e f", "unexpected argument 'f'"},
     };
 
     (void)state;
@@ -109,9 +109,10 @@ static void test_foreign_options_are_refused(void **state)
 
     (void)state;
     assert_int_equal(parse(&a, line, &err), 0);
-    assert_int_equal(args_refuse_others(&a, OPT_ANYWHERE | OPT_BIT(BY), &err), Q_EINVAL);
-    assert_string_equal(err.text, "--node does not belong to this command");
-    assert_int_equal(args_refuse_others(&a, OPT_ANYWHERE | OPT_BIT(BY) | OPT_BIT(NODE), &err), 0);
+    assert_int_equal(args_refuse_others(&a, OPT_BIT(OUTPUT) | OPT_BIT(BY), &err), Q_EINVAL);
+    assert_string_equal(err.text, "this command does not accept --node");
+    assert_int_equal(args_refuse_others(&a, OPT_BIT(OUTPUT) | OPT_BIT(BY) | OPT_BIT(NODE), &err),
+                     0);
 }
 
 static void test_environment_fills_gaps(void **state)

@@ -39,9 +39,9 @@ static void test_tables(void **state)
 static void test_half_a_dump_is_none(void **state)
 {
     static const char *const cases[][2] = {
-        {"COPY L_T (a) FROM stdin;\n1\n", "line 2: the file ends within a table"},
-        {"COPY L_T (a) FROM stdin;\n1\t2\n\\.\n", "line 2: not as many fields"},
-        {"COPY L_T (a, b) FROM stdin;\n1\n\\.\n", "line 2: not as many fields"}};
+        {"COPY L_T (a) FROM stdin;\n1\n", "line 2: the file ends in the middle of a table"},
+        {"COPY L_T (a) FROM stdin;\n1\t2\n\\.\n", "line 2: the number of fields does not match"},
+        {"COPY L_T (a, b) FROM stdin;\n1\n\\.\n", "line 2: the number of fields does not match"}};
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -1,0 +1,167 @@
+#include "client/manual.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/spec/spec.h"
+#include "client/help.h"
+#include "client/output.h"
+
+#define MANUAL_COLUMNS 120
+
+/* --- Markdown --- */
+
+static void manual_markdown_flags(struct buf *out, const struct command_flag *flags)
+{
+    if (flags->description != NULL) {
+        buf_add_str(out, "\n| Flag | Description |\n|---|---|\n");
+    }
+    for (const struct command_flag *f = flags; f->description != NULL; f++) {
+        buf_printf(out, "| `%s%s", args_option_name(f->option), f->value[0] != 0 ? " " : "");
+        for (const char *p = f->value; *p != 0; p++) {
+            buf_printf(out, "%s%c", *p == '|' ? "\\" : "", *p); /* A bare '|' would end the cell. */
+        }
+        buf_printf(out, "` | %s |\n", f->description);
+    }
+}
+
+static void manual_markdown_command(struct buf *out, const struct command *c)
+{
+    buf_printf(out, "\n### %s\n\n%s.\n\n```text\n", c->words, c->summary);
+    help_add_usage(out, c);
+    buf_add_str(out, "\n```\n\n");
+    help_add_wrapped(out, c->description, 0, 0, MANUAL_COLUMNS);
+    manual_markdown_flags(out, c->flags);
+    buf_add_str(out, "\n```console\n");
+    for (const struct command_example *e = c->examples; e->purpose != NULL; e++) {
+        buf_printf(out, "# %s\n$ quoratectl %s\n", e->purpose, e->line);
+    }
+    buf_add_str(out, "```\n");
+}
+
+static void manual_markdown_index(struct buf *out)
+{
+    buf_add_str(out, "\n| Group | Commands |\n|---|---|\n");
+    for (int group = 0; group < COMMAND_GROUP_N_; group++) {
+        const char *separator = "";
+        buf_printf(out, "| %s | ", command_group_title((enum command_group)group));
+        for (const struct command *c = command_all; c < command_all + command_count; c++) {
+            if ((int)c->group != group) {
+                continue;
+            }
+            buf_printf(out, "%s[%s](#", separator, c->words);
+            for (const char *p = c->words; *p != 0; p++) {
+                buf_add_u8(out, *p == ' ' ? '-' : (uint8_t)*p);
+            }
+            buf_add_u8(out, ')');
+            separator = ", ";
+        }
+        buf_add_str(out, " |\n");
+    }
+}
+
+void manual_add_markdown(struct buf *out)
+{
+    buf_add_str(out, "# CLI reference\n\n");
+    help_add_wrapped(out,
+                     "`quoratectl` manages a Quorate cluster through the admin API of any node. "
+                     "`quoratectl COMMAND --help` and `man quoratectl` show the same text as this "
+                     "page, which is generated from the command table in `client/`. The fields of "
+                     "each resource kind are in the [configuration reference](reference.md).",
+                     0, 0, MANUAL_COLUMNS);
+    buf_add_str(out, "\n```text\n"
+                     "export QUORATE_ENDPOINT=http://127.0.0.1:8081\n"
+                     "export QUORATE_TOKEN_FILE=~/.local/state/quorate/dev/admin.token\n"
+                     "quoratectl cluster status\n"
+                     "```\n");
+    manual_markdown_index(out);
+    buf_add_str(out, "\n## Global flags\n\nEvery command accepts these flags, in any position.\n");
+    manual_markdown_flags(out, command_global_flags);
+    buf_add_str(out, "\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n");
+    for (size_t code = 0; code < ARRAY_LEN(help_exit_codes); code++) {
+        buf_printf(out, "| %zu | %s |\n", code, help_exit_codes[code]);
+    }
+    for (int group = 0; group < COMMAND_GROUP_N_; group++) {
+        buf_printf(out, "\n## %s\n", command_group_title((enum command_group)group));
+        for (size_t i = 0; i < command_count; i++) {
+            if ((int)command_all[i].group == group) {
+                manual_markdown_command(out, &command_all[i]);
+            }
+        }
+    }
+}
+
+/* --- roff --- */
+
+/* Appends @text as one line that roff prints literally, so that flags can be copied from it. */
+static void manual_roff_line(struct buf *out, struct slice text)
+{
+    buf_add_str(out, "\\&");
+    for (size_t i = 0; i < text.n; i++) {
+        const char *escape = text.p[i] == '\\'   ? "\\e"
+                             : text.p[i] == '-'  ? "\\-"
+                             : text.p[i] == '\'' ? "\\(aq"
+                                                 : NULL;
+        buf_add_slice(out, escape != NULL ? slice_str(escape) : slice_of(text.p + i, 1));
+    }
+    buf_add_u8(out, '\n');
+}
+
+/* Appends @line as the bold tag of an indented paragraph, and empties it. */
+static void manual_roff_tag(struct buf *out, struct buf *line)
+{
+    buf_add_str(out, ".TP\n.B ");
+    manual_roff_line(out, buf_slice(line));
+    buf_clear(line);
+}
+
+static void manual_roff_flags(struct buf *out, const struct command_flag *flags, struct buf *line)
+{
+    for (const struct command_flag *f = flags; f->description != NULL; f++) {
+        help_add_flag_name(line, f);
+        manual_roff_tag(out, line);
+        manual_roff_line(out, slice_str(f->description));
+    }
+}
+
+static void manual_roff_command(struct buf *out, const struct command *c, struct buf *line)
+{
+    help_add_usage(line, c);
+    manual_roff_tag(out, line);
+    buf_printf(line, "%s. %s", c->summary, c->description);
+    manual_roff_line(out, buf_slice(line));
+    buf_clear(line);
+    buf_add_str(out, ".RS\n");
+    manual_roff_flags(out, c->flags, line);
+    buf_add_str(out, ".PP\n.nf\n");
+    for (const struct command_example *e = c->examples; e->purpose != NULL; e++) {
+        buf_add_str(out, "# ");
+        manual_roff_line(out, slice_str(e->purpose));
+        buf_add_str(out, "quoratectl ");
+        manual_roff_line(out, slice_str(e->line));
+    }
+    buf_add_str(out, ".fi\n.RE\n");
+}
+
+void manual_add_roff(struct buf *out)
+{
+    struct buf line;
+
+    buf_init(&line, OUTPUT_BYTES_MAX);
+    buf_add_str(out, ".SH GLOBAL FLAGS\n");
+    manual_roff_flags(out, command_global_flags, &line);
+    buf_add_str(out, ".SH COMMANDS\n");
+    for (int group = 0; group < COMMAND_GROUP_N_; group++) {
+        buf_printf(out, ".SS %s\n", command_group_title((enum command_group)group));
+        for (size_t i = 0; i < command_count; i++) {
+            if ((int)command_all[i].group == group) {
+                manual_roff_command(out, &command_all[i], &line);
+            }
+        }
+    }
+    buf_printf(out, ".SH RESOURCE KINDS\n%s\n.SH EXIT STATUS\n", kind_names());
+    for (size_t code = 0; code < ARRAY_LEN(help_exit_codes); code++) {
+        buf_printf(out, ".TP\n.B %zu\n%s\n", code, help_exit_codes[code]);
+    }
+    buf_deinit(&line);
+}
