@@ -37,7 +37,7 @@ foreach(page quorated.8 quoratectl.1)
     set(source ${PROJECT_SOURCE_DIR}/packaging/man/${page}.in)
     add_custom_command(
         OUTPUT ${PROJECT_BINARY_DIR}/man/${page}
-        COMMAND ${CMAKE_COMMAND} -D PROGRAM=$<TARGET_FILE:${program}> -D VERSION=${PROJECT_VERSION}
+        COMMAND ${CMAKE_COMMAND} -D PROGRAM=$<TARGET_FILE:${program}> -D VERSION=${Q_VERSION}
                 -D SOURCE=${source} -D TO=${PROJECT_BINARY_DIR}/man/${page}
                 -P ${PROJECT_SOURCE_DIR}/cmake/ManPage.cmake
         DEPENDS ${program} ${source} ${PROJECT_SOURCE_DIR}/cmake/ManPage.cmake

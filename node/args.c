@@ -5,50 +5,82 @@
 #include <stdio.h>
 
 #include "base/slice.h"
+#include "base/version.h"
 #include "node/dev.h"
-#include "node/node.h"
 
-static int args_usage(FILE *out, int code)
+static void args_help(void)
 {
-    (void)fprintf(out,
-                  "quorated " NODE_VERSION "\n"
-                  "usage: quorated --config FILE [--check | --rejoin | --restore FILE |\n"
-                  "                               --recover [--i-know]]\n"
-                  "       quorated --dev [--dir DIR] [--base-port P]\n"
-                  "  --config FILE   the node's configuration (YAML)\n"
-                  "  --check         check the configuration and end\n"
-                  "  --rejoin        for a node whose data folder is damaged, once: puts aside\n"
-                  "                  everything in data_dir and joins the cluster at\n"
-                  "                  cluster.join again, under its name, as a new member that\n"
-                  "                  learns everything from the others. What was put aside\n"
-                  "                  (data_dir/rejoin-old) is deleted once the cluster has taken\n"
-                  "                  the node in. Credit that it held stays charged. Asks\n"
-                  "                  nothing, but refuses and touches nothing when cluster.join\n"
-                  "                  names nobody, when this node was the only voter, or when\n"
-                  "                  another process uses the folder\n"
-                  "  --restore FILE  begin a new cluster from a saved snapshot; the data folder\n"
-                  "                  must be empty\n"
-                  "  --recover       say what a new cluster from this node's disk would lose;\n"
-                  "  --i-know        with it, begin it: the majority is lost for good\n"
-                  "  --dev           one node for development: makes certificates and a key,\n"
-                  "                  serves the models of sim, says where everything is\n"
-                  "  --dir DIR       where its state is kept (~/.local/state/quorate/dev); a\n"
-                  "                  second start goes on with it\n"
-                  "  --base-port P   gateway at P, admin API at P+1, peers at P+2 (8080)\n"
-                  "  --version       print the version and end\n");
-    return code;
+    (void)fputs("quorated " QUORATE_VERSION " runs one node of a Quorate cluster.\n"
+                "\n"
+                "Usage:\n"
+                "  quorated --config FILE [--check | --rejoin | --restore FILE |\n"
+                "                          --recover [--i-know]]\n"
+                "  quorated --dev [--dir DIR] [--base-port P]\n"
+                "\n"
+                "Running a node:\n"
+                "  --config FILE   The node's configuration file (YAML).\n"
+                "  --check         Validate the configuration and exit.\n"
+                "\n"
+                "Development:\n"
+                "  --dev           Run a single node without a configuration file.\n"
+                "                  Creates certificates, an admin token and an API key,\n"
+                "                  and serves the simulated models (sim/*).\n"
+                "  --dir DIR       State directory, reused by later starts.\n"
+                "                  Default: ~/.local/state/quorate/dev.\n"
+                "  --base-port P   Listen on P (gateway), P+1 (admin API) and P+2\n"
+                "                  (peers). Default: 8080.\n"
+                "\n"
+                "Recovery:\n"
+                "  --rejoin        Use once, if the data directory is damaged. Moves its\n"
+                "                  contents to data_dir/rejoin-old, joins the cluster at\n"
+                "                  cluster.join as a new member with the same name, and\n"
+                "                  then deletes the old contents. Budget credit that the\n"
+                "                  node held stays charged. There is no prompt, but\n"
+                "                  nothing is changed if cluster.join is empty, if this\n"
+                "                  node was the only voter, or if the directory is in use.\n"
+                "  --restore FILE  Start a new cluster from a saved snapshot. The data\n"
+                "                  directory must be empty.\n"
+                "  --recover       After quorum is permanently lost, report what a new\n"
+                "                  cluster created from this node's disk would lose.\n"
+                "  --i-know        With --recover, create that cluster.\n"
+                "\n"
+                "Other:\n"
+                "  --version       Print the version and exit.\n"
+                "  -h, --help      Print this help and exit.\n",
+                stdout);
 }
 
-/* Whether the words go together: what else somebody may have meant is not guessed. */
-static bool args_fit(const struct node_args *a)
+/* Reports a wrong command line and returns its exit code. @problem is NULL if it has already
+ * been printed. */
+static int args_fail(const char *problem)
+{
+    if (problem != NULL) {
+        (void)fprintf(stderr, "quorated: %s\n", problem);
+    }
+    (void)fputs("Run 'quorated --help' for usage.\n", stderr);
+    return 2;
+}
+
+/* Returns why the flags cannot be combined, or NULL if they can. */
+static const char *args_conflict(const struct node_args *a)
 {
     int n = a->check + a->rejoin + (a->restore != NULL) + a->recover;
 
     if (a->dev) {
-        return n == 0 && a->file == NULL && !a->i_know;
+        return n == 0 && a->file == NULL && !a->i_know
+                   ? NULL
+                   : "--dev can only be combined with --dir and --base-port";
     }
-    return a->file != NULL && n <= 1 && (!a->i_know || a->recover) && a->dir == NULL &&
-           a->port == 0;
+    if (a->dir != NULL || a->port != 0) {
+        return "--dir and --base-port need --dev";
+    }
+    if (a->file == NULL) {
+        return "pass --config FILE, or --dev for a development node";
+    }
+    if (n > 1) {
+        return "use only one of --check, --rejoin, --restore and --recover";
+    }
+    return a->i_know && !a->recover ? "--i-know needs --recover" : NULL;
 }
 
 int args_read(int argc, char **argv, struct node_args *ret)
@@ -96,18 +128,23 @@ int args_read(int argc, char **argv, struct node_args *ret)
             break;
         case 'p':
             if (scan_u64(slice_str(optarg), DEV_PORT_MAX, &port) != 0 || port == 0) {
-                return args_usage(stderr, 2);
+                return args_fail("--base-port must be a port number up to 65533");
             }
             ret->port = (unsigned)port;
             break;
         case 'v':
-            (void)printf("quorated %s\n", NODE_VERSION);
+            (void)printf("quorated %s\n", QUORATE_VERSION);
             return 0;
         case 'h':
-            return args_usage(stdout, 0);
+            args_help();
+            return 0;
         default:
-            return args_usage(stderr, 2);
+            return args_fail(NULL);
         }
     }
-    return optind < argc || !args_fit(ret) ? args_usage(stderr, 2) : -1;
+    if (optind < argc) {
+        (void)fprintf(stderr, "quorated: unexpected argument '%s'\n", argv[optind]);
+        return args_fail(NULL);
+    }
+    return args_conflict(ret) != NULL ? args_fail(args_conflict(ret)) : -1;
 }

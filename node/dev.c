@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
+#include "base/version.h"
 #include "node/dev_files.h"
 #include "node/node.h"
 
@@ -53,10 +54,10 @@ static void dev_done(struct dev *d)
     if (dev_files_write_env(d->dir, c->advertise_gateway, admin, d->key, &err) != 0) {
         dev_fail(err.text);
     }
-    (void)printf("quorated " NODE_VERSION ": one node for development\n\n"
+    (void)printf("quorated " QUORATE_VERSION ": single-node development cluster\n\n"
                  "gateway      %s\n"
                  "admin        %s\n"
-                 "page         %s/ui/\n"
+                 "dashboard    %s/ui/\n"
                  "state        %s\n"
                  "admin token  %s/admin.token\n"
                  "key          %s\n"
@@ -64,7 +65,7 @@ static void dev_done(struct dev *d)
                  "curl %s/v1/chat/completions -H \"Authorization: Bearer %s\" \\\n"
                  "  -d '{\"model\":\"sim/echo\",\"messages\":[{\"role\":\"user\","
                  "\"content\":\"Hello\"}]}'\n\n"
-                 "Ctrl-C stops it; the next start goes on with this state.\n",
+                 "Press Ctrl-C to stop. The next start reuses this state.\n",
                  c->advertise_gateway, admin, admin, d->dir, d->dir, d->key, d->dir,
                  c->advertise_gateway, d->key);
     (void)fflush(stdout);
@@ -81,7 +82,7 @@ static void dev_on_made(struct submit *s)
         return;
     }
     if (s->result.status != 0) {
-        dev_fail("no key could be made");
+        dev_fail("cannot create the development API key");
     }
     dev_look(d);
 }
@@ -218,7 +219,9 @@ int dev_check(const struct dev *d, const struct config *c, struct errmsg *err)
     if (d->port == 0 || port == d->port) {
         return 0;
     }
-    errmsg_set(err, "%s was made with --base-port %u; another needs another --dir", d->dir, port);
+    errmsg_set(err,
+               "%s was created with --base-port %u; to use another port, pass a different --dir",
+               d->dir, port);
     return Q_EINVAL;
 }
 

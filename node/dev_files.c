@@ -87,11 +87,11 @@ static int dev_files_folder(const char *dir, char ret[DEV_PATH_BYTES], struct er
     } else if (home != NULL && home[0] == '/') {
         n = snprintf(path, sizeof path, "%s/.local/state/quorate/dev", home);
     } else {
-        errmsg_set(err, "there is no home folder to keep the state in: give one by --dir");
+        errmsg_set(err, "HOME is not set, so there is no default state directory; pass --dir");
         return Q_EINVAL;
     }
     if (n <= 0 || (size_t)n >= sizeof path) {
-        errmsg_set(err, "--dir: expected the name of a folder");
+        errmsg_set(err, "--dir: expected a directory name");
         return Q_EINVAL;
     }
     rv = dev_files_mkdir(path, err);
@@ -153,7 +153,7 @@ static int dev_files_settings(const char *dir, unsigned port, struct errmsg *err
 {
     char text[1024];
     int n = snprintf(text, sizeof text,
-                     "# Made by quorated --dev; what you change here stays.\n"
+                     "# Created by quorated --dev. Your changes to this file are kept.\n"
                      "name: " DEV_NAME "\n"
                      "region: local\n"
                      "data_dir: data\n"

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/net/signals.h"
 #include "base/prompt.h"
+#include "base/version.h"
 #include "node/args.h"
 #include "node/dev.h"
 #include "node/disk.h"
@@ -277,7 +278,7 @@ static int node_start_consensus(struct node *n, const uint8_t master[32], struct
                                 .db = n->db,
                                 .name = c->name,
                                 .region = c->region,
-                                .version = NODE_VERSION,
+                                .version = QUORATE_VERSION,
                                 .peer_listen = c->listen_peer,
                                 .peer_advertise = c->advertise_peer,
                                 .gateway_advertise = c->advertise_gateway,
@@ -320,7 +321,7 @@ static void node_start_hooks(struct node *n)
                                   .seal_key = gov_seal_key(n->gov),
                                   .poster = &n->workers[0].poster,
                                   .worker = n->workers[0].mailbox,
-                                  .version = NODE_VERSION};
+                                  .version = QUORATE_VERSION};
 
     n->hooks = hooks_new(&cfg);
     n->poller =
@@ -497,9 +498,9 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     if (dev != NULL) {
         dev_start(dev, n);
     }
-    LOG_INFO("started", LOG_STR("version", NODE_VERSION), LOG_STR("gateway", n->cfg.listen_gateway),
-             LOG_STR("admin", n->cfg.listen_admin), LOG_STR("peer", n->cfg.listen_peer),
-             LOG_U64("workers", n->n_workers));
+    LOG_INFO("started", LOG_STR("version", QUORATE_VERSION),
+             LOG_STR("gateway", n->cfg.listen_gateway), LOG_STR("admin", n->cfg.listen_admin),
+             LOG_STR("peer", n->cfg.listen_peer), LOG_U64("workers", n->n_workers));
     loop_run(n->loop);
     for (unsigned i = 0; i < n->n_workers; i++) {
         worker_join(&n->workers[i]);

@@ -22,8 +22,6 @@
 #include "node/telemetry/query/find.h"
 #include "node/telemetry/store/records.h"
 
-#define NODE_VERSION "0.1.0"
-
 struct oidc;
 struct permit_store;
 struct worker {

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "node/policy/routing/checker.h"
 
 static _Thread_local struct checker *worker_checker; /* Worker 0: of providers' health. */
@@ -132,7 +133,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .worker = w->mailbox,
                           .token_file = n->cfg.admin_token_file,
                           .node_name = n->cfg.name,
-                          .version = NODE_VERSION,
+                          .version = QUORATE_VERSION,
                           .is_draining = worker_is_draining,
                           .is_disk_low = worker_is_disk_low,
                           .is_ready = worker_is_ready,

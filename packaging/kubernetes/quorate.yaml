@@ -120,7 +120,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorated
-          image: quorate:0.1.0
+          image: quorate:0.3.0-dev
           args: [--config, /etc/quorate/nodes/$(POD_NAME).yaml]
           env:
             - name: POD_NAME

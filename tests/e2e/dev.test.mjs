@@ -91,7 +91,7 @@ test('it answers by the line that it prints, keeps a budget, and goes on where i
   assert.equal(third.status, 429);
   assert.equal((await third.json()).error.code, 'budget_exceeded');
 
-  assert.match((await refused('--dev', '--dir', dir, '--base-port', `${base + 3}`)).stderr, new RegExp(`made with --base-port ${base};`));
+  assert.match((await refused('--dev', '--dir', dir, '--base-port', `${base + 3}`)).stderr, new RegExp(`created with --base-port ${base};`));
   await exec(quoratectl, ['key', 'revoke', s.QUORATE_KEY.split('-')[1]], { env: { ...process.env, ...s } });
   assert.equal(await second.stop(), 0);
   await start(['--dir', dir]);

@@ -96,7 +96,7 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   const before = pids(dir);
   await exec(quoratectl, ['team', 'create', 'kept', '--budget', '5usd/day'], { env: { ...process.env, ...s } });
   const second = await server(dir, ['--detach'], { QUORATED: quorated, OPENAI_API_KEY: 'another', ANTHROPIC_API_KEY: 'a' });
-  assert.match(second.stdout, /there is a provider openai: it stays/);
+  assert.match(second.stdout, /provider openai already exists and was left unchanged/);
   assert.deepEqual(pids(dir), before, 'what runs is left alone');
   assert.deepEqual(await settings(dir), s);
   assert.match(JSON.stringify(await ctl(dir, 'get', 'provider')), /api\.anthropic\.com/);
@@ -135,7 +135,7 @@ test('Ctrl-C lets streams finish, then all have ended', { timeout: 180000 }, asy
   const ended = new Promise((ok) => p.once('exit', (code, signal) => ok({ code, signal })));
   let out = '';
   p.stdout.on('data', (d) => { out += d; });
-  await until('it is ready', () => out.includes('Ctrl-C drains'));
+  await until('it is ready', () => out.includes('Ctrl-C to drain'));
   const s = await settings(dir), nodes = pids(dir), [url] = s.QUORATE_GATEWAYS.split(' ');
 
   const stream = await chat(url, s.QUORATE_KEY, { stream: true, messages: [{ role: 'user', content: 'one two three four five six seven eight' }] },
@@ -146,7 +146,7 @@ test('Ctrl-C lets streams finish, then all have ended', { timeout: 180000 }, asy
   assert.match(await stream.text(), /eight[^]*data: \[DONE\]/);
   assert.deepEqual(await ended, { code: 0, signal: null });
   assert.ok(nodes.every((n) => !runs(n)));
-  assert.doesNotMatch(out, /has ended/);
+  assert.doesNotMatch(out, /exited/);
 });
 
 test('Ctrl-C at the first moment stops all too', { timeout: 180000 }, async (t) => {
@@ -156,7 +156,7 @@ test('Ctrl-C at the first moment stops all too', { timeout: 180000 }, async (t) 
   let out = '', pressed = false;
   p.stdout.on('data', (d) => {
     out += d;
-    if (out.includes('Ctrl-C drains') && !pressed) {
+    if (out.includes('Ctrl-C to drain') && !pressed) {
       pressed = process.kill(-p.pid, 'SIGINT');
     }
   });
@@ -170,7 +170,7 @@ test('a port that is taken is told, and no part of a cluster is left', { timeout
   const taken = net.createServer().listen(base + 10, '127.0.0.1');
   t.after(() => taken.close());
   const said = await refused(server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated }));
-  assert.match(said, /n2 has ended/);
+  assert.match(said, /n2 exited/);
   assert.match(said, new RegExp(`${base + 10}`));
   await nothingRuns(dir);
   // Nothing has been stored yet: another port is as good.
@@ -192,7 +192,7 @@ test('a node that was replaced is left out from then on, the first one too', { t
   for (const stopped of [false, true]) {
     if (stopped) await server(dir, ['--stop']);
     const { stdout } = await start();
-    assert.equal(/n1 was removed from the cluster and is left out/.test(stdout), !stopped);
+    assert.equal(/n1 was removed from the cluster and is skipped/.test(stdout), !stopped);
     const s = await settings(dir);
     assert.deepEqual([s.QUORATE_GATEWAYS, s.QUORATE_ENDPOINT, s.QUORATE_KEY], [`http://127.0.0.1:${base + 10}`, `http://127.0.0.1:${base + 11}`, key]);
     assert.equal(await members(), 'n2');
