@@ -2,9 +2,9 @@
 cmake_minimum_required(VERSION 3.22)
 project(quorate LANGUAGES C)
 
-file(STRINGS base/version.h Q_VERSION REGEX "^#define QUORATE_VERSION ")
+file(STRINGS base/version/version.h Q_VERSION REGEX "^#define QUORATE_VERSION ")
 string(REGEX REPLACE ".*\"(.*)\"" "\\1" Q_VERSION "${Q_VERSION}")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS base/version.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS base/version/version.h)
 
 set(Q_MODE release CACHE STRING "dev, tsan, release or fuzz; set by the presets")
 option(Q_STRICT "a target that links to a missing one is an error" OFF)

@@ -71,7 +71,7 @@ void cli_add_json(struct buf *out, const yyjson_val *val);
 /* The whole file as UTF-8, "-" being stdin; @max bytes at most. The exit code. */
 int cli_read_file(const char *name, size_t max, struct buf *ret);
 
-/* cmd_*.c: one function a command, named in the table of command.h. */
+/* cmd/, import/: one function a command, named in the table of command.h. */
 int cmd_apply(struct cli *cli);
 int cmd_diff(struct cli *cli);
 int cmd_export(struct cli *cli);

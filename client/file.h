@@ -39,7 +39,4 @@ void file_sort(struct file *f);
  * Gives the first that is left out. */
 unsigned file_write_body(struct file *f, unsigned at, size_t max);
 
-/* cmd_apply.c: sends all of it, in several changes where one does not hold it, and says so. */
-int file_apply(struct cli *cli, struct file *f);
-
 #endif /* CLIENT_FILE_H_ */

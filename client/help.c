@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/spec/spec.h"
-#include "base/version.h"
 #include "client/output.h"
 #include "client/suggest.h"
 
@@ -178,22 +177,6 @@ bool help_print(const struct args *a)
     output_flush(&out);
     buf_deinit(&out);
     return found;
-}
-
-int cmd_help(struct cli *cli)
-{
-    if (!help_print(&cli->args)) {
-        (void)help_print(&(struct args){0});
-        (void)help_fail_command(&cli->args);
-    }
-    return CLI_OK;
-}
-
-int cmd_version(struct cli *cli)
-{
-    (void)cli;
-    (void)printf("quoratectl %s\n", QUORATE_VERSION);
-    return CLI_OK;
 }
 
 /* --- mistakes --- */

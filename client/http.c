@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/textfile.h"
-#include "base/version.h"
+#include "base/version/version.h"
 #include "client/args.h"
 
 #define HTTP_LONG_US 1000000 /* From then on a terminal is told how far the work is. */

@@ -65,9 +65,9 @@ void manual_add_markdown(struct buf *out)
     buf_add_str(out, "# CLI reference\n\n");
     help_add_wrapped(out,
                      "`quoratectl` manages a Quorate cluster through the admin API of any node. "
-                     "`quoratectl COMMAND --help` and `man quoratectl` show the same text as this "
-                     "page, which is generated from the command table in `client/`. The fields of "
-                     "each resource kind are in the [configuration reference](reference.md).",
+                     "This page is generated from its command table; `quoratectl COMMAND --help` "
+                     "and the man page show the same text. The fields of each resource kind are in "
+                     "the [configuration reference](reference.md).",
                      0, 0, MANUAL_COLUMNS);
     buf_add_str(out, "\n```text\n"
                      "export QUORATE_ENDPOINT=http://127.0.0.1:8081\n"

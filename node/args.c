@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/slice.h"
-#include "base/version.h"
+#include "base/version/version.h"
 #include "node/dev.h"
 
 static void args_help(void)

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
-#include "base/version.h"
+#include "base/version/version.h"
 #include "node/dev_files.h"
 #include "node/node.h"
 

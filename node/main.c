@@ -20,7 +20,7 @@
 #include "base/mem.h"
 #include "base/net/signals.h"
 #include "base/prompt.h"
-#include "base/version.h"
+#include "base/version/version.h"
 #include "node/args.h"
 #include "node/dev.h"
 #include "node/disk.h"

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/version.h"
+#include "base/version/version.h"
 #include "node/policy/routing/checker.h"
 
 static _Thread_local struct checker *worker_checker; /* Worker 0: of providers' health. */

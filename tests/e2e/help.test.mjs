@@ -65,7 +65,7 @@ test('a mistake exits with 2 and gets a suggestion on stderr', async () => {
 });
 
 test('both binaries report the version that the deployment examples use', async () => {
-  const [, version] = /QUORATE_VERSION "(.*)"/.exec(fs.readFileSync(path.join(root, 'base/version.h'), 'utf8'));
+  const [, version] = /QUORATE_VERSION "(.*)"/.exec(fs.readFileSync(path.join(root, 'base/version/version.h'), 'utf8'));
   assert.equal((await offline('version')).out, `quoratectl ${version}\n`);
   assert.equal((await exec(daemon, ['--version'])).out, `quorated ${version}\n`);
   for (const file of ['packaging/compose/compose.yaml', 'packaging/kubernetes/quorate.yaml']) {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "client/file.h"
+#include "client/cmd/cmd_apply.h"
 #include "client/prices/prices.h"
 
 int cmd_prices_import(struct cli *cli)
@@ -24,7 +24,7 @@ int cmd_prices_import(struct cli *cli)
     }
     if (rc == CLI_OK) {
         rc = file_read(cli, &f, name, buf_slice(&resources)); /* JSON is valid YAML. */
-        rc = rc ? rc : file_apply(cli, &f);
+        rc = rc ? rc : cmd_apply_file(cli, &f);
         file_deinit(cli, &f);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {

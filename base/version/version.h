@@ -1,8 +1,8 @@
 /* The version of Quorate. The binaries report it, and CMakeLists.txt reads it from here for the man
  * pages. The "-dev" suffix marks a build between releases. */
-#ifndef BASE_VERSION_H_
-#define BASE_VERSION_H_
+#ifndef BASE_VERSION_VERSION_H_
+#define BASE_VERSION_VERSION_H_
 
 #define QUORATE_VERSION "0.3.0-dev"
 
-#endif /* BASE_VERSION_H_ */
+#endif /* BASE_VERSION_VERSION_H_ */

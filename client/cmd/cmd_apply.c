@@ -6,7 +6,7 @@
 
 #include "base/spec/move.h"
 #include "base/spec/spec.h"
-#include "client/file.h"
+#include "client/cmd/cmd_apply.h"
 #include "client/output.h"
 
 /* Sealed secrets and the hashes of new keys make a command larger than its JSON. */
@@ -66,7 +66,7 @@ static int apply_parts(struct cli *cli, struct file *f)
     return rc;
 }
 
-int file_apply(struct cli *cli, struct file *f)
+int cmd_apply_file(struct cli *cli, struct file *f)
 {
     yyjson_doc *doc = NULL;
     int rc;
@@ -88,7 +88,7 @@ int cmd_apply(struct cli *cli)
     struct file f;
     int rc = file_load(cli, &f);
 
-    rc = rc ? rc : file_apply(cli, &f);
+    rc = rc ? rc : cmd_apply_file(cli, &f);
     file_deinit(cli, &f);
     return rc;
 }

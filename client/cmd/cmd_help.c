@@ -1,0 +1,22 @@
+/* The help and version commands. */
+#include <stdio.h>
+
+#include "base/version/version.h"
+#include "client/help.h"
+
+/* An unknown topic prints the list of commands and a suggestion, and still succeeds. */
+int cmd_help(struct cli *cli)
+{
+    if (!help_print(&cli->args)) {
+        (void)help_print(&(struct args){0});
+        (void)help_fail_command(&cli->args);
+    }
+    return CLI_OK;
+}
+
+int cmd_version(struct cli *cli)
+{
+    (void)cli;
+    (void)printf("quoratectl %s\n", QUORATE_VERSION);
+    return CLI_OK;
+}
