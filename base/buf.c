@@ -106,6 +106,8 @@ void buf_printf(struct buf *b, const char *fmt, ...)
     b->cap++;
     to = buf_reserve(b, (size_t)n + 1);
     b->cap--;
+    /* The extra byte must not count as room: appends that fit in `alloc` do not check the cap. */
+    b->alloc = b->alloc > b->cap ? b->cap : b->alloc;
     va_start(ap, fmt);
     (void)vsnprintf(to, (size_t)n + 1, fmt, ap);
     va_end(ap);

@@ -46,6 +46,25 @@ static void a_buffer_stops_at_its_cap(void **state)
     buf_deinit(&b);
 }
 
+static void printf_does_not_raise_the_cap(void **state)
+{
+    struct buf b;
+
+    (void)state;
+    buf_init(&b, 4);
+    buf_printf(&b, "%d", 1); /* This allocates a fifth byte for the terminator. */
+    buf_add_str(&b, "2345");
+    assert_true(b.full);
+    assert_int_equal(b.n, 1);
+    buf_clear(&b);
+    for (int i = 0; i < 5; i++) {
+        buf_add_u8(&b, 'x');
+    }
+    assert_true(b.full);
+    assert_int_equal(b.n, 4);
+    buf_deinit(&b);
+}
+
 static void a_buffer_writes_bytes_in_order(void **state)
 {
     struct buf b;
@@ -303,6 +322,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_buffer_stops_at_its_cap),
+        cmocka_unit_test(printf_does_not_raise_the_cap),
         cmocka_unit_test(a_buffer_writes_bytes_in_order),
         cmocka_unit_test(an_arena_aligns_and_keeps),
         cmocka_unit_test(an_arena_joins_and_writes_numbers),
