@@ -9,6 +9,15 @@
 #include "base/err.h"
 #include "base/slice.h"
 
+/* Callers iterate over members that may be absent. yyjson's own macro then computes NULL + 1, which
+ * is undefined behaviour. */
+#undef yyjson_obj_foreach
+#define yyjson_obj_foreach(obj, i, n, key, val)                \
+    for ((i) = 0, (n) = yyjson_obj_size(obj),                  \
+        (key) = (n) > 0 ? unsafe_yyjson_get_first(obj) : NULL; \
+         (val) = (i) < (n) ? (key) + 1 : NULL, (i) < (n);      \
+         (i)++, (key) = unsafe_yyjson_get_next(val))
+
 /* Parses strict JSON; refuses depth over JSON_DEPTH_MAX and duplicate keys in any object.
  * Gives a document to free with yyjson_doc_free(). Q_EPROTO with line and column in @err. */
 int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
