@@ -1,5 +1,5 @@
-// Every way in, every family out, whole and streamed: what a client asks reaches the provider, and what that answers reaches
-// the client. The results are the table of docs/compatibility.md: UPDATE=1 writes it.
+// Tries every feature between every client API and provider API, with and without streaming. The results must equal the
+// table in docs/compatibility.md; UPDATE=1 rewrites that table.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -15,16 +15,16 @@ const bern = { name: 'weather', args: { city: 'Bern' } }, basel = { name: 'weath
 // What is asked, what the provider must have seen of it, what it answers; `hears` is what the client must get, if not that.
 const features = {
   text: { ask: {}, answer: { text: 'Grüezi 😀', end: 'stop' } },
-  tool: { ask: { tools: true }, answer: { text: 'Let me see.', calls: [bern], end: 'calls' } },
-  'parallel tools': { ask: { tools: true }, answer: { calls: [bern, basel], end: 'calls' } },
-  'results of tools': { ask: { tools: true, history: [{ calls: [{ ...bern, result: '12 C' }, { ...basel, result: '14 C' }] }] }, answer: { text: 'mild', end: 'stop' } },
+  'tool call': { ask: { tools: true }, answer: { text: 'Let me see.', calls: [bern], end: 'calls' } },
+  'parallel tool calls': { ask: { tools: true }, answer: { calls: [bern, basel], end: 'calls' } },
+  'tool results': { ask: { tools: true, history: [{ calls: [{ ...bern, result: '12 C' }, { ...basel, result: '14 C' }] }] }, answer: { text: 'mild', end: 'stop' } },
   image: { ask: { image: true }, answer: { text: 'a dot', end: 'stop' } },
   document: { ask: { document: true }, answer: { text: 'empty', end: 'stop' } },
   'structured output': { ask: { schema: true }, answer: { text: '{"city":"Bern"}', end: 'stop' } },
   reasoning: { ask: { effort: 'high' }, answer: { thoughts: 'hm', text: 'so', end: 'stop' } },
   truncation: { ask: { max: 7 }, answer: { text: 'and then', end: 'length' } },
   refusal: { ask: {}, answer: { text: 'I', end: 'refused' } },
-  sources: { ask: {}, answer: { text: 'Grüezi 😀, Zürich has 😀 lakes.', source: { url: 'https://example.org/lake', title: 'Lakes', said: 'Zürich has 😀' }, end: 'stop' } },
+  citations: { ask: {}, answer: { text: 'Grüezi 😀, Zürich has 😀 lakes.', source: { url: 'https://example.org/lake', title: 'Lakes', said: 'Zürich has 😀' }, end: 'stop' } },
   'web search': { ask: { search: true }, answer: { text: 'It is Bern.', source: { url: 'https://example.org/bern', title: 'Bern', said: 'Bern' }, end: 'stop' } },
   logprobs: { ask: { odds: true }, answer: { text: 'ab', odds: [-0.25, -1.5], end: 'stop' } },
   error: { ask: {}, refuse: 'the picture is too dark' },

@@ -1,47 +1,75 @@
-// Every example of the manual does what the page says.
+// Runs every example of the manual, each page on a cluster of its own. --test-name-pattern=docs/cache.md selects a page.
 import assert from 'node:assert';
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { here } from './lib/here.mjs';
 import { blocksOf, scriptOf } from './lib/examples.mjs';
+import { here } from './lib/here.mjs';
+import { python } from './lib/python.mjs';
 
 const root = path.resolve(here, '../..');
-const pages = ['README.md', ...fs.readdirSync(path.join(root, 'docs')).filter((f) => f.endsWith('.md')).map((f) => `docs/${f}`)].map((f) => path.join(root, f));
+const pages = ['README.md', ...fs.readdirSync(path.join(root, 'docs')).filter((f) => f.endsWith('.md')).map((f) => `docs/${f}`)];
+const binaries = [process.env.QUORATED, process.env.QUORATECTL].map((p) => (p ? path.dirname(p) : path.join(root, 'build/dev/bin')));
 
 // Commands whose example is not run here must be named in the test that runs them.
-function checkElsewhere(file, { line, info, text }) {
+function checkElsewhere(page, { line, info, text }) {
   const where = /^elsewhere=(\S+)$/.exec(info);
-  assert.ok(where, `${file}:${line}: expected elsewhere=FILE, not '${info}'`);
-  const test = fs.readFileSync(path.join(here, where[1]), 'utf8').replace(/[',]/g, '');
+  assert.ok(where, `${page}:${line}: expected elsewhere=FILE, not '${info}'`);
+  const source = fs.readFileSync(path.join(here, where[1]), 'utf8').replace(/[',]/g, '');
   for (const command of text.matchAll(/^quoratectl ((?:[a-z]+(?=\s|$) ?){1,2})/gm)) {
-    assert.ok(test.includes(command[1].trim()), `${file}:${line}: ${where[1]} has no test of '${command[1]}'`);
+    assert.ok(source.includes(command[1].trim()), `${page}:${line}: ${where[1]} has no test of '${command[1]}'`);
   }
 }
 
-test('the examples of the manual', { timeout: 280000 }, async (t) => {
-  for (const page of pages) {
-    const name = path.relative(root, page);
-    const script = scriptOf(page);
-    await t.test(name, async (tt) => {
-      for (const b of blocksOf(page)) if (b.lang === 'sh' && b.info) checkElsewhere(name, b);
-      if (!script.includes('echo "---')) return;
-      const c = await Cluster.start({ nodes: 1 });
-      tt.after(() => c.stop());
-      await c.until('all features are on', async () => {
-        const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
-        return on === known;
-      });
-      await c.apply({ kind: 'team', name: 'research', spec: {} });
-      const { secret } = await c.key({ team: 'research' });
-      const url = (port) => `http://127.0.0.1:${port}`;
-      const { QUORATED, QUORATECTL } = process.env;
-      const r = spawnSync('bash', [], { cwd: c.dir, input: script, encoding: 'utf8', timeout: 60000, env: {
-        ...process.env, GATEWAY: url(c.nodes[0].gateway), KEY: secret, QUORATE_ENDPOINT: url(c.nodes[0].admin), QUORATE_TOKEN_FILE: path.join(c.dir, 'admin.token'),
-        PATH: [...new Set([QUORATED, QUORATECTL].map((p) => path.dirname(p ?? path.join(root, 'build/dev/bin/x')))), process.env.PATH].join(':') } });
-      assert.equal(r.status, 0, `${r.stderr.slice(-1500)}\n${r.stdout.slice(-1500)}`);
-    });
-  }
-});
+// Starts what the manual assumes: a cluster with a team and a key, and the variables that lead to them.
+async function startCluster(t, team) {
+  const cluster = await Cluster.start({ nodes: 1 });
+  t.after(() => cluster.stop());
+  await cluster.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
+    return on === known;
+  });
+  await cluster.apply({ kind: 'team', name: team, spec: {} });
+  const [node] = cluster.nodes;
+  const env = {
+    GATEWAY: cluster.gatewayUrl(node),
+    KEY: (await cluster.key({ team })).secret,
+    QUORATE_ENDPOINT: `http://127.0.0.1:${node.admin}`,
+    QUORATE_TOKEN_FILE: path.join(cluster.dir, 'admin.token'),
+    PATH: [...binaries, process.env.PATH].join(':'),
+  };
+  return { cwd: cluster.dir, env };
+}
+
+// The script is a file, not standard input, so that a command which reads its input cannot swallow the rest of the page.
+async function runScript(script, cwd, env) {
+  const file = path.join(cwd, 'examples.sh'), log = path.join(cwd, 'examples.log');
+  fs.writeFileSync(file, script);
+  const output = fs.openSync(log, 'w');
+  const shell = spawn('bash', [file], { cwd, env: { ...process.env, ...env }, stdio: ['ignore', output, output], timeout: 60000 });
+  fs.closeSync(output);
+  const [code, signal] = await once(shell, 'exit');
+  assert.equal(signal ?? code, 0, fs.readFileSync(log, 'utf8').slice(-3000));
+}
+
+for (const page of pages) {
+  test(page, { timeout: 240000 }, async (t) => {
+    const file = path.join(root, page), blocks = blocksOf(file), script = scriptOf(file);
+    for (const block of blocks) if (block.lang === 'sh' && block.info) checkElsewhere(page, block);
+    if (script === null) return;
+    const sdks = { SDK_NODE: process.execPath, SDK_MODULES: here };
+    if (blocks.some((b) => b.lang === 'python' && b.info === 'run')) {
+      sdks.SDK_PYTHON = await python('openai', ['openai==3.76.1']);
+      if (!sdks.SDK_PYTHON) {
+        t.skip('the OpenAI SDK for Python cannot be installed');
+        return;
+      }
+    }
+    // The quick start creates the team that all other pages assume.
+    const { cwd, env } = await startCluster(t, page === 'docs/quick-start.md' ? 'demo' : 'research');
+    await runScript(script, cwd, { ...env, ...sdks });
+  });
+}

@@ -1,9 +1,10 @@
-// The examples of a page: its fenced blocks, as one shell script that does what a reader would do.
+// Turns the fenced blocks of a manual page into one shell script that does what a reader would do.
 //
-//   ```sh                     run, in the order of the page, by one shell
-//   ```sh elsewhere=FILE      not here: FILE has a test of these commands
-//   ```yaml                   resources (with `kind:`): applied, and the file that the next `-f NAME` means
-//   ```json, ```python        must parse
+//   ```sh                      is run by one shell, in the order of the page
+//   ```sh elsewhere=FILE       is not run here; FILE has a test of these commands
+//   ```yaml                    with `kind:`, is applied and becomes the file that the next `-f NAME` refers to
+//   ```python run, ```js run   is run with the official SDKs, in the shell's environment
+//   ```json, ```python         must parse
 import fs from 'node:fs';
 import path from 'node:path';
 
@@ -23,7 +24,14 @@ export function blocksOf(file) {
 
 const quoted = (text) => `<<'END_OF_EXAMPLE'\n${text}END_OF_EXAMPLE\n`;
 
-function shellOf({ lang, info, text }) {
+// The caller sets SDK_PYTHON, SDK_NODE and SDK_MODULES, the directory that contains node_modules.
+const interpreters = { python: '"$SDK_PYTHON" -', js: 'env -C "$SDK_MODULES" "$SDK_NODE" --input-type=module -' };
+
+function shellOf({ line, lang, info, text }) {
+  if (info === 'run') {
+    if (!interpreters[lang]) throw new Error(`line ${line}: only python and js blocks can be marked 'run'`);
+    return `await_key\n${interpreters[lang]} ${quoted(text)}`;
+  }
   if (lang === 'yaml' && /^kind:/m.test(text)) return `cat > example.yaml ${quoted(text)}quoratectl apply -f example.yaml\n`;
   if (lang === 'json') return `node -e 'JSON.parse(require("fs").readFileSync(0))' ${quoted(text)}`;
   if (lang === 'python') return `python3 -c 'import sys; compile(sys.stdin.read(), "example", "exec")' ${quoted(text)}`;
@@ -32,15 +40,20 @@ function shellOf({ lang, info, text }) {
   return files.join('') + text;
 }
 
-// A reader types slower than a new key travels to all nodes.
+// A script can use a new key before it has reached the gateway, which a reader is too slow to do. So curl retries.
 const prelude = `set -euo pipefail
 curl() {
     for _ in $(seq 100); do command curl -sS --fail-with-body "$@" && return; sleep 0.1; done
     return 1
 }
+await_key() { curl -o /dev/null "$GATEWAY/v1/models" -H "Authorization: Bearer $KEY"; }
 `;
 
-export const scriptOf = (file) => prelude + blocksOf(file).map((b) => {
-  const shell = shellOf(b);
-  return shell && `echo "--- ${path.basename(file)}:${b.line}" >&2\n${shell}`;
-}).join('');
+// Returns null for a page that has nothing to run.
+export function scriptOf(file) {
+  const steps = blocksOf(file).map((b) => {
+    const shell = shellOf(b);
+    return shell && `echo "--- ${path.basename(file)}:${b.line}" >&2\n${shell}`;
+  }).join('');
+  return steps ? prelude + steps : null;
+}

@@ -1,0 +1,82 @@
+// Checks the relative links and anchors of every tracked Markdown file, and that the manual's index is complete.
+import assert from 'node:assert';
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import test from 'node:test';
+import { here } from './lib/here.mjs';
+
+const root = path.resolve(here, '../..');
+const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
+
+// A source archive has no repository; there every file that is not a build product counts as tracked.
+function trackedFiles() {
+  const list = (...command) => execFileSync(command[0], command.slice(1), { cwd: root, encoding: 'utf8', maxBuffer: 1 << 26 }).split('\0').filter(Boolean);
+  if (fs.existsSync(path.join(root, '.git'))) return list('git', 'ls-files', '-z').filter((f) => fs.existsSync(path.join(root, f)));
+  return list('find', '.', '(', '-path', './build', '-o', '-name', 'node_modules', ')', '-prune', '-o', '-type', 'f', '-printf', '%P\\0');
+}
+
+// Code is blanked rather than removed, so that line numbers stay right.
+const blank = (text) => text.replace(/[^\n]/g, ' ');
+const withoutFences = (text) => text.replace(/^ *```[^]*?^ *```$/gm, blank);
+
+// Inline links, images and reference definitions that have no URL scheme.
+function linksOf(markdown) {
+  const text = withoutFences(markdown).replace(/(`+).+?\1/g, blank);
+  return [...text.matchAll(/\]\(([^)\s]+)(?: "[^"]*")?\)|^\[[^\]]+\]: +(\S+)/gm)]
+    .map((m) => ({ target: m[1] ?? m[2], line: text.slice(0, m.index).split('\n').length }))
+    .filter(({ target }) => !/^[a-z][a-z0-9+.-]*:/i.test(target));
+}
+
+// The anchors that GitHub gives to headings. A repeated heading gets -1, -2 and so on.
+function anchorsOf(markdown) {
+  const seen = new Map();
+  return [...withoutFences(markdown).matchAll(/^#{1,6} +(.+)$/gm)].map(([, heading]) => {
+    const slug = heading.trim().replace(/\]\([^)]*\)/g, '').toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, '').replaceAll(' ', '-');
+    const repeats = seen.get(slug) ?? 0;
+    seen.set(slug, repeats + 1);
+    return repeats ? `${slug}-${repeats}` : slug;
+  });
+}
+
+function resolveLink(from, target) {
+  const [file, anchor] = target.split('#').map(decodeURIComponent);
+  return { file: file ? path.join(file.startsWith('/') ? '.' : path.dirname(from), file).replace(/\/$/, '') : from, anchor };
+}
+
+function deadLinks(files, contentOf) {
+  const exists = (file) => file === '.' || files.some((f) => f === file || f.startsWith(`${file}/`));
+  return files.filter((f) => f.endsWith('.md')).flatMap((from) => linksOf(contentOf(from)).flatMap(({ target, line }) => {
+    const { file, anchor } = resolveLink(from, target);
+    if (!exists(file)) return [`${from}:${line}: ${target}: no such file`];
+    if (anchor && file.endsWith('.md') && !anchorsOf(contentOf(file)).includes(anchor)) return [`${from}:${line}: ${target}: no such heading`];
+    return [];
+  }));
+}
+
+test('the checker reports dead links and ignores code and URLs', () => {
+  const files = {
+    'README.md': '[a](docs/a.md#p95-and-max_tokens) [b](docs/a.md#limits-1) [c](docs/) `[d](code.md)` [e](https://example.com/x.md)\n' +
+      '![f](docs/gone.png)\n```\n[g](fenced.md)\n```\n[h](docs/a.md#comment)\n[i]: ../outside.md\n',
+    'docs/a.md': '# p95, and `max_tokens`\n## Limits\n## Limits\n```sh\n# comment\n```\n[up](../README.md) [j](#limits) [k](#limits-2)\n',
+  };
+  assert.deepEqual(deadLinks(Object.keys(files), (f) => files[f]), [
+    'README.md:2: docs/gone.png: no such file',
+    'README.md:6: docs/a.md#comment: no such heading',
+    'README.md:7: ../outside.md: no such file',
+    'docs/a.md:7: #limits-2: no such heading',
+  ]);
+});
+
+test('no Markdown file has a dead link', () => {
+  const files = trackedFiles();
+  assert.ok(files.includes('README.md'));
+  assert.deepEqual(deadLinks(files, read), []);
+});
+
+test('the index lists every page of the manual', () => {
+  const index = 'docs/README.md';
+  const listed = new Set([index, ...linksOf(read(index)).map(({ target }) => resolveLink(index, target).file)]);
+  const pages = fs.readdirSync(path.join(root, 'docs')).filter((f) => f.endsWith('.md')).map((f) => `docs/${f}`);
+  assert.deepEqual(pages.filter((page) => !listed.has(page)), []);
+});
