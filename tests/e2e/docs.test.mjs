@@ -14,6 +14,8 @@ const root = path.resolve(here, '../..');
 const pages = ['README.md', ...fs.readdirSync(path.join(root, 'docs')).filter((f) => f.endsWith('.md')).map((f) => `docs/${f}`)];
 const binaries = [process.env.QUORATED, process.env.QUORATECTL].map((p) => (p ? path.dirname(p) : path.join(root, 'build/dev/bin')));
 
+const sdks = { SDK_PYTHON: python('openai'), SDK_NODE: process.execPath, SDK_MODULES: here };
+
 // Commands whose example is not run here must be named in the test that runs them.
 function checkElsewhere(page, { line, info, text }) {
   const where = /^elsewhere=(\S+)$/.exec(info);
@@ -60,13 +62,9 @@ for (const page of pages) {
     const file = path.join(root, page), blocks = blocksOf(file), script = scriptOf(file);
     for (const block of blocks) if (block.lang === 'sh' && block.info) checkElsewhere(page, block);
     if (script === null) return;
-    const sdks = { SDK_NODE: process.execPath, SDK_MODULES: here };
-    if (blocks.some((b) => b.lang === 'python' && b.info === 'run')) {
-      sdks.SDK_PYTHON = await python('openai', ['openai==3.76.1']);
-      if (!sdks.SDK_PYTHON) {
-        t.skip('the OpenAI SDK for Python cannot be installed');
-        return;
-      }
+    if (!sdks.SDK_PYTHON && blocks.some((b) => b.lang === 'python' && b.info === 'run')) {
+      t.skip('the OpenAI SDK for Python is missing; see the step pip-openai in tests/steps.toml');
+      return;
     }
     // The quick start creates the team that all other pages assume.
     const { cwd, env } = await startCluster(t, page === 'docs/quick-start.md' ? 'demo' : 'research');
