@@ -121,7 +121,7 @@ test("Entra's credentials and budgets of vendors are brought over", (t) => {
   assert.match(spec('provider', 'azure-3'), /value: k$/);
   assert.match(spec('budget', 'openai-month'), /^match: provider: openai unit: usd limit: 5 /);
   for (const name of ['azure', 'azure-2', 'azure-3']) assert.match(spec('budget', `${name}-day`), / limit: 30 /);
-  for (const told of [/provider_budget_config.azure: 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, told);
+  for (const told of [/provider_budget_config.azure: split equally among 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, told);
   assert.doesNotMatch(err, /no equivalent/);
   const plain = (more, env) => bring(t, JSON.stringify({ model_list: [azure('a')], ...more }), { env }).spec('provider', 'azure');
   const refresh = { litellm_settings: { enable_azure_ad_token_refresh: true } };
@@ -137,7 +137,7 @@ test('an imported file is taken, and Bedrock has its price', async (t) => {
     ['claude', { model: 'bedrock/global.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: vendor.url, aws_access_key_id: 'AKIAEXAMPLE123', aws_secret_access_key: 'hush' }],
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
-  assert.doesNotMatch(err, /before you apply the file|skipped/);
+  assert.doesNotMatch(err, /fix it before you apply the file|skipped/);
   assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250$/);
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());
