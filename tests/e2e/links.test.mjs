@@ -71,7 +71,8 @@ test('the checker reports dead links and ignores code and URLs', () => {
 test('no Markdown file has a dead link', () => {
   const files = trackedFiles();
   assert.ok(files.includes('README.md'));
-  assert.deepEqual(deadLinks(files, read), []);
+  const dead = deadLinks(files, read);
+  assert.equal(dead.length, 0, `dead links:\n${dead.join('\n')}`);
 });
 
 test('the index lists every page of the manual', () => {
