@@ -2,7 +2,7 @@
 #   ansible-playbook site.yml -e local_dir=/tmp/quorate -e local_port=9000
 all:
   vars:
-    local_dir: "{{ inventory_dir | dirname | dirname }}/run/ansible"
+    local_dir: "{{ playbook_dir | dirname }}/run/ansible"
     local_port: 8080
     quorate_secrets_dir: "{{ local_dir }}/secrets"
   children:
