@@ -27,7 +27,7 @@ static int jwt_decode(struct slice text, struct arena *a, struct slice *ret)
     return rv;
 }
 
-/* --- the token --- */
+/* --- tokens --- */
 
 static int jwt_read_header(struct slice json, struct arena *a, struct jwt *t, struct errmsg *err)
 {
@@ -36,7 +36,7 @@ static int jwt_read_header(struct slice json, struct arena *a, struct jwt *t, st
     bool critical;
 
     if (json_parse(json, &doc, NULL) != 0) {
-        errmsg_set(err, "its header is no JSON");
+        errmsg_set(err, "its header is not valid JSON");
         return Q_EINVAL;
     }
     alg = jwt_text(doc, "alg");
@@ -48,7 +48,7 @@ static int jwt_read_header(struct slice json, struct arena *a, struct jwt *t, st
     critical = yyjson_obj_get(yyjson_doc_get_root(doc), "crit") != NULL;
     yyjson_doc_free(doc);
     if (t->alg == SIGN_ALG_N_ || critical) {
-        errmsg_set(err, "it is signed in a way that is not taken; RS256, PS256 and ES256 are");
+        errmsg_set(err, "its algorithm or crit header is not supported; use RS256, PS256 or ES256");
         return Q_EINVAL;
     }
     return 0;
@@ -69,7 +69,7 @@ int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errms
 
     *ret = (struct jwt){.claims = NULL};
     if (token.n > JWT_BYTES_MAX || dot == token.n) {
-        errmsg_set(err, "it has not the form of a token");
+        errmsg_set(err, "it is not a well-formed JWT");
         return Q_EINVAL;
     }
     rest = slice_of(token.p + dot + 1, token.n - dot - 1);
@@ -77,7 +77,7 @@ int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errms
     if (second == rest.n || jwt_decode(slice_of(token.p, dot), a, &header) != 0 ||
         jwt_decode(slice_of(rest.p, second), a, &claims) != 0 ||
         jwt_decode(slice_of(rest.p + second + 1, rest.n - second - 1), a, &ret->signature) != 0) {
-        errmsg_set(err, "it has not the form of a token");
+        errmsg_set(err, "it is not a well-formed JWT");
         return Q_EINVAL;
     }
     if (jwt_read_header(header, a, ret, err) != 0) {
@@ -86,7 +86,7 @@ int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errms
     ret->text = slice_of(token.p, dot + 1 + second);
     if (json_parse(claims, &ret->claims, NULL) != 0 ||
         !yyjson_is_obj(yyjson_doc_get_root(ret->claims))) {
-        errmsg_set(err, "what it claims is no JSON object");
+        errmsg_set(err, "its claims are not a JSON object");
         jwt_deinit(ret);
         return Q_EINVAL;
     }
@@ -99,25 +99,25 @@ void jwt_deinit(struct jwt *t)
     t->claims = NULL;
 }
 
-/* One text, or a list that has it. */
-static bool jwt_has(yyjson_val *v, const char *wanted)
+/* Matches a string, or a list that contains the string. */
+static bool jwt_has(yyjson_val *v, const char *expected)
 {
     yyjson_val *one;
     size_t i, n;
 
     if (yyjson_is_str(v)) {
-        return slice_eq(json_slice(v), slice_str(wanted));
+        return slice_eq(json_slice(v), slice_str(expected));
     }
     yyjson_arr_foreach(v, i, n, one)
     {
-        if (yyjson_is_str(one) && slice_eq(json_slice(one), slice_str(wanted))) {
+        if (yyjson_is_str(one) && slice_eq(json_slice(one), slice_str(expected))) {
             return true;
         }
     }
     return false;
 }
 
-/* A time that is missing is @otherwise; what is no whole number is none that lets anybody in. */
+/* Reads a time claim, using @otherwise if it is absent. Returns false if it is not an integer. */
 static bool jwt_time(yyjson_val *root, const char *member, int64_t otherwise, int64_t *ret)
 {
     yyjson_val *v = yyjson_obj_get(root, member);
@@ -126,23 +126,23 @@ static bool jwt_time(yyjson_val *root, const char *member, int64_t otherwise, in
     return v == NULL || yyjson_is_int(v);
 }
 
-int jwt_check(const struct jwt *t, const struct jwt_wanted *wanted, struct errmsg *err)
+int jwt_check(const struct jwt *t, const struct jwt_wanted *expected, struct errmsg *err)
 {
     yyjson_val *root = yyjson_doc_get_root(t->claims);
     struct slice party = jwt_text(t->claims, "azp");
-    int64_t expires, begins, made, now = wanted->now_s;
+    int64_t expires, not_before, issued, now = expected->now_s;
 
-    if (!slice_eq(jwt_text(t->claims, "iss"), slice_str(wanted->issuer))) {
-        errmsg_set(err, "it is of another issuer");
-    } else if (!jwt_has(yyjson_obj_get(root, "aud"), wanted->audience) ||
-               (party.n > 0 && !wanted->any_party &&
-                !slice_eq(party, slice_str(wanted->audience)))) {
-        errmsg_set(err, "it was made for another program");
+    if (!slice_eq(jwt_text(t->claims, "iss"), slice_str(expected->issuer))) {
+        errmsg_set(err, "it is from a different issuer");
+    } else if (!jwt_has(yyjson_obj_get(root, "aud"), expected->audience) ||
+               (party.n > 0 && !expected->any_party &&
+                !slice_eq(party, slice_str(expected->audience)))) {
+        errmsg_set(err, "it was issued for a different audience");
     } else if (!jwt_time(root, "exp", 0, &expires) || expires <= now - JWT_SKEW_S) {
         errmsg_set(err, "it has expired");
-    } else if (!jwt_time(root, "nbf", 0, &begins) || !jwt_time(root, "iat", 0, &made) ||
-               begins > now + JWT_SKEW_S || made > now + JWT_SKEW_S) {
-        errmsg_set(err, "it is from the future: look at the clocks");
+    } else if (!jwt_time(root, "nbf", 0, &not_before) || !jwt_time(root, "iat", 0, &issued) ||
+               not_before > now + JWT_SKEW_S || issued > now + JWT_SKEW_S) {
+        errmsg_set(err, "it is not valid yet; check the clocks of this node and the issuer");
     } else {
         return 0;
     }
@@ -204,7 +204,7 @@ void jwks_deinit(struct jwks *k)
 
 const struct sign_key *jwks_find(const struct jwks *k, struct slice kid)
 {
-    if (kid.n == 0) { /* It need not say which, when there is one. */
+    if (kid.n == 0) { /* The key ID is optional if there is only one key. */
         return k->n == 1 ? k->v[0].key : NULL;
     }
     for (size_t i = 0; i < k->n; i++) {

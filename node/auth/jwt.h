@@ -1,5 +1,5 @@
-/* JSON Web Tokens (RFC 7519) and the keys that sign them (RFC 7517), as bytes. Whoever presents one
- * is nobody until jwt_parse(), sign_verify() and jwt_check() have all said yes. Fuzzed. */
+/* Parses JSON Web Tokens (RFC 7519) and JSON Web Key Sets (RFC 7517). A token may be trusted only
+ * after jwt_parse(), sign_verify() and jwt_check() have all succeeded. The parsers are fuzzed. */
 #ifndef NODE_AUTH_JWT_H_
 #define NODE_AUTH_JWT_H_
 
@@ -8,29 +8,29 @@
 #include "node/auth/sign.h"
 
 #define JWT_BYTES_MAX 16384
-#define JWT_SKEW_S    60 /* Clocks differ. */
+#define JWT_SKEW_S    60 /* The tolerated clock skew. */
 #define JWKS_MAX      32
 #define JWT_KID_BYTES 256
 
 struct jwt {
     enum sign_alg alg;
-    struct slice kid;             /* Whose key; "": it does not say. */
-    struct slice text, signature; /* What is signed, and how. */
+    struct slice kid;             /* The signing key's ID, or empty. */
+    struct slice text, signature; /* The signed bytes and their decoded signature. */
     yyjson_doc *claims;
 };
-/* Three parts: worth a jwt_parse(). */
+/* Returns true if @token has at least two dots, and so may be a JWT. */
 bool jwt_has_form(struct slice token);
-/* Q_EINVAL says what is wrong with it. Texts are @token's or in @a. */
+/* Returns Q_EINVAL and sets @err for a malformed token. The slices point into @token or @a. */
 int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errmsg *err);
 void jwt_deinit(struct jwt *t);
 
 struct jwt_wanted {
     const char *issuer, *audience;
-    int64_t now_s;  /* Unix time. */
-    bool any_party; /* An access token: another client (azp) has asked for it, for us. */
+    int64_t now_s;  /* The current Unix time. */
+    bool any_party; /* Accept any `azp`, as for an access token that another client requested. */
 };
-/* Is it from there, for us, and of now? Q_EPERM says why not. */
-int jwt_check(const struct jwt *t, const struct jwt_wanted *wanted, struct errmsg *err);
+/* Checks the issuer, audience and validity period. Returns Q_EPERM and sets @err on failure. */
+int jwt_check(const struct jwt *t, const struct jwt_wanted *expected, struct errmsg *err);
 
 struct jwks {
     struct jwk {
@@ -39,10 +39,10 @@ struct jwks {
     } v[JWKS_MAX];
     size_t n;
 };
-/* Keys of other kinds, or for other uses, are passed over. Q_EINVAL: there is none for us. */
+/* Skips keys of unsupported types or uses. Returns Q_EINVAL if no usable key remains. */
 int jwks_parse(struct slice json, struct jwks *ret);
 void jwks_deinit(struct jwks *k);
-/* NULL: there is no such key. */
+/* Returns NULL if there is no such key. */
 const struct sign_key *jwks_find(const struct jwks *k, struct slice kid);
 
 #endif /* NODE_AUTH_JWT_H_ */

@@ -10,20 +10,21 @@
 #include "base/mem.h"
 #include "node/auth/jwt.h"
 
-#define OIDC_URL_BYTES    1024
-#define OIDC_ANSWER_BYTES (256u << 10)
-#define OIDC_AGAIN_US     5000000    /* So often at most, whatever tokens say. */
-#define OIDC_OLD_US       3600000000 /* A key that was taken back is taken for so long. */
+#define OIDC_URL_BYTES      1024
+#define OIDC_RESPONSE_BYTES (256u << 10)
+/* The minimum refresh interval, so that bad tokens cannot flood the issuer. */
+#define OIDC_REFRESH_MIN_US 5000000
+#define OIDC_KEYS_TTL_US    3600000000 /* A revoked key is accepted for at most this long. */
 
 static const struct fetch_timeouts oidc_timeouts = {
     .connect_ms = 5000, .first_byte_ms = 10000, .idle_ms = 5000, .total_ms = 15000};
 
-struct oidc_call { /* One question to the issuer. */
+struct oidc_call { /* One HTTP request to the issuer. */
     struct list link;
     struct oidc *oidc;
     struct fetch *fetch;
     struct buf body;
-    int status; /* 0: @why. */
+    int status; /* 0 if the request failed; `why` has the reason. */
     char why[160];
     void (*done)(struct oidc_call *call);
     struct oidc_redeem *redeem;
@@ -34,14 +35,15 @@ struct oidc {
     struct loop *loop;
     struct upstream *upstream;
     struct list calls, waits;
-    char authorize[OIDC_URL_BYTES], token[OIDC_URL_BYTES], keys_at[OIDC_URL_BYTES];
+    char authorize[OIDC_URL_BYTES], token[OIDC_URL_BYTES], jwks_uri[OIDC_URL_BYTES];
     struct jwks *keys;
-    uint64_t asked_us, known_us; /* 0: never. */
-    bool asking;
+    /* The last refresh attempt and the last success; 0 means never. */
+    uint64_t attempted_us, refreshed_us;
+    bool refreshing;
     char why[256];
 };
 
-/* --- a question --- */
+/* --- requests to the issuer --- */
 
 static void oidc_call_end(struct oidc_call *c)
 {
@@ -68,7 +70,7 @@ static void oidc_on_body(struct fetch *f, struct block *block, const char *p, si
     if (c->body.full) {
         fetch_cancel(f);
         c->status = 0;
-        (void)snprintf(c->why, sizeof c->why, "its answer is too long");
+        (void)snprintf(c->why, sizeof c->why, "its response is too large");
         oidc_call_end(c);
     }
 }
@@ -92,7 +94,7 @@ static const struct fetch_ops oidc_ops = {.on_head = oidc_on_head,
                                           .on_end = oidc_on_end,
                                           .on_fail = oidc_on_fail};
 
-/* The path as it stands, with a slash at its end if it has one: some issuers insist. */
+/* Returns the path verbatim, because some issuers require their trailing slash. */
 static struct slice oidc_target(const char *url)
 {
     const char *path = strchr(strstr(url, "://") + 3, '/');
@@ -100,8 +102,8 @@ static struct slice oidc_target(const char *url)
     return path != NULL ? slice_str(path) : SLICE("/");
 }
 
-static int oidc_ask(struct oidc *o, const char *url, const struct headers *h, struct slice form,
-                    void (*done)(struct oidc_call *c), struct oidc_redeem *redeem)
+static int oidc_send(struct oidc *o, const char *url, const struct headers *h, struct slice form,
+                     void (*done)(struct oidc_call *c), struct oidc_redeem *redeem)
 {
     static const struct headers none;
     struct fetch_request q = {.method = form.n > 0 ? SLICE("POST") : SLICE("GET"),
@@ -118,7 +120,7 @@ static int oidc_ask(struct oidc *o, const char *url, const struct headers *h, st
     c->oidc = o;
     c->done = done;
     c->redeem = redeem;
-    buf_init(&c->body, OIDC_ANSWER_BYTES);
+    buf_init(&c->body, OIDC_RESPONSE_BYTES);
     list_push_back(&o->calls, &c->link);
     chunkq_init(&body);
     chunkq_add_copy(&body, form.p, form.n);
@@ -132,7 +134,7 @@ static int oidc_ask(struct oidc *o, const char *url, const struct headers *h, st
     return 0;
 }
 
-/* --- its addresses and keys --- */
+/* --- discovery and keys --- */
 
 static void oidc_refreshed(struct oidc *o, const char *why)
 {
@@ -140,12 +142,12 @@ static void oidc_refreshed(struct oidc *o, const char *why)
 
     (void)snprintf(o->why, sizeof o->why, "%s", why);
     if (why[0] != 0) {
-        LOG_WARN("the issuer of logins cannot be used", LOG_STR("issuer", o->cfg.issuer),
+        LOG_WARN("the OIDC issuer is unavailable", LOG_STR("issuer", o->cfg.issuer),
                  LOG_STR("why", why));
     } else {
-        o->known_us = loop_now_us(o->loop);
+        o->refreshed_us = loop_now_us(o->loop);
     }
-    o->asking = false;
+    o->refreshing = false;
     list_init(&waits);
     list_splice_back(&waits, &o->waits);
     while (!list_empty(&waits)) {
@@ -161,7 +163,7 @@ static void oidc_on_keys(struct oidc_call *c)
     struct jwks *keys;
 
     if (c->status != 200) {
-        oidc_refreshed(o, c->status == 0 ? c->why : "it does not tell its keys");
+        oidc_refreshed(o, c->status == 0 ? c->why : "its jwks_uri returned an error");
         return;
     }
     keys = mem_zalloc(sizeof *keys);
@@ -176,7 +178,7 @@ static void oidc_on_keys(struct oidc_call *c)
     oidc_refreshed(o, "");
 }
 
-/* An address that a browser may be sent to, or we: nothing but http and https. */
+/* Accepts only http and https, because browsers are redirected to one of these URLs. */
 static bool oidc_read_url(yyjson_doc *doc, const char *member, char out[OIDC_URL_BYTES])
 {
     struct slice v = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), member));
@@ -185,35 +187,35 @@ static bool oidc_read_url(yyjson_doc *doc, const char *member, char out[OIDC_URL
            slice_copy_str(v, out, OIDC_URL_BYTES);
 }
 
-static const char *oidc_read_addresses(struct oidc *o, struct slice json)
+static const char *oidc_read_discovery(struct oidc *o, struct slice json)
 {
     const char *why = "";
     yyjson_doc *doc;
 
     if (json_parse_loose(json, &doc) != 0) {
-        return "what it tells of itself is no JSON";
+        return "its discovery document is not valid JSON";
     }
     if (!slice_eq(json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "issuer")),
                   slice_str(o->cfg.issuer))) {
-        why = "it calls itself by another name than oidc.issuer";
+        why = "the issuer in its discovery document does not match oidc.issuer";
     } else if (!oidc_read_url(doc, "authorization_endpoint", o->authorize) ||
                !oidc_read_url(doc, "token_endpoint", o->token) ||
-               !oidc_read_url(doc, "jwks_uri", o->keys_at)) {
-        why = "it does not tell all of its addresses";
+               !oidc_read_url(doc, "jwks_uri", o->jwks_uri)) {
+        why = "its discovery document lacks authorization_endpoint, token_endpoint or jwks_uri";
     }
     yyjson_doc_free(doc);
     return why;
 }
 
-static void oidc_on_addresses(struct oidc_call *c)
+static void oidc_on_discovery(struct oidc_call *c)
 {
     const char *why = c->status == 0     ? c->why
-                      : c->status == 200 ? oidc_read_addresses(c->oidc, buf_slice(&c->body))
-                                         : "it tells nothing of itself";
+                      : c->status == 200 ? oidc_read_discovery(c->oidc, buf_slice(&c->body))
+                                         : "its discovery endpoint returned an error";
 
     if (why[0] == 0 &&
-        oidc_ask(c->oidc, c->oidc->keys_at, NULL, SLICE(""), oidc_on_keys, NULL) != 0) {
-        why = "its jwks_uri cannot be asked";
+        oidc_send(c->oidc, c->oidc->jwks_uri, NULL, SLICE(""), oidc_on_keys, NULL) != 0) {
+        why = "its jwks_uri is not a valid URL";
     }
     if (why[0] != 0) {
         oidc_refreshed(c->oidc, why);
@@ -226,24 +228,24 @@ bool oidc_refresh(struct oidc *o, struct oidc_wait *w)
     char url[OIDC_URL_BYTES];
     size_t n = strlen(o->cfg.issuer);
 
-    if (!o->asking) {
-        if (o->asked_us != 0 && now_us - o->asked_us < OIDC_AGAIN_US) {
+    if (!o->refreshing) {
+        if (o->attempted_us != 0 && now_us - o->attempted_us < OIDC_REFRESH_MIN_US) {
             return false;
         }
         (void)snprintf(url, sizeof url, "%.*s/.well-known/openid-configuration",
                        (int)(n > 0 && o->cfg.issuer[n - 1] == '/' ? n - 1 : n), o->cfg.issuer);
-        o->asked_us = now_us;
-        if (oidc_ask(o, url, NULL, SLICE(""), oidc_on_addresses, NULL) != 0) {
-            (void)snprintf(o->why, sizeof o->why, "oidc.issuer is no address");
+        o->attempted_us = now_us;
+        if (oidc_send(o, url, NULL, SLICE(""), oidc_on_discovery, NULL) != 0) {
+            (void)snprintf(o->why, sizeof o->why, "oidc.issuer is not a valid URL");
             return false;
         }
-        o->asking = true;
+        o->refreshing = true;
     }
     list_push_back(&o->waits, &w->link);
     return true;
 }
 
-/* --- who somebody is --- */
+/* --- users --- */
 
 bool oidc_is_in(const struct oidc_person *p, const char *group)
 {
@@ -255,7 +257,7 @@ bool oidc_is_in(const struct oidc_person *p, const char *group)
     return group != NULL && strcmp(group, "*") == 0;
 }
 
-/* One text, or a list of them. */
+/* The claim is a string or a list of strings. */
 static void oidc_read_groups(yyjson_val *claim, struct arena *a, struct oidc_person *p)
 {
     yyjson_val *one;
@@ -274,19 +276,20 @@ static void oidc_read_groups(yyjson_val *claim, struct arena *a, struct oidc_per
     }
 }
 
-/* An address that the issuer has checked, else a name at the issuer's host: never one that an admin
- * token could have, since those have no @. */
+/* Returns the email address unless it is marked unverified, and otherwise "name@issuer-host". The
+ * result always contains @, so it cannot collide with an admin token's name. */
 static struct slice oidc_name(const struct oidc *o, yyjson_val *claims, struct arena *a)
 {
-    struct slice mail = json_slice(yyjson_obj_get(claims, "email"));
+    struct slice email = json_slice(yyjson_obj_get(claims, "email"));
     struct slice name = json_slice(yyjson_obj_get(claims, "preferred_username"));
-    yyjson_val *verified = yyjson_obj_get(claims, "email_verified"); /* Some send a string. */
+    /* Some issuers send a string. */
+    yyjson_val *verified = yyjson_obj_get(claims, "email_verified");
     struct errmsg err = {{0}};
     struct url u;
 
-    if (slice_find(mail, '@') < mail.n && mail.n <= NAME_BYTES_MAX && !yyjson_is_false(verified) &&
-        !slice_ieq(json_slice(verified), SLICE("false"))) {
-        return arena_slice(a, mail);
+    if (slice_find(email, '@') < email.n && email.n <= NAME_BYTES_MAX &&
+        !yyjson_is_false(verified) && !slice_ieq(json_slice(verified), SLICE("false"))) {
+        return arena_slice(a, email);
     }
     if (name.n == 0) {
         name = json_slice(yyjson_obj_get(claims, "sub"));
@@ -315,11 +318,11 @@ static int oidc_accept(const struct oidc *o, const struct jwt *t, enum oidc_use 
     ret->issued_ms = issued_s > 0 ? issued_s * 1000 : 0;
     oidc_read_groups(yyjson_obj_get(root, o->cfg.groups), a, ret);
     if (ret->issued_ms + LOGIN_MS_MAX <= loop_wall_ms(o->loop)) {
-        errmsg_set(err, "it is more than a day old, or does not say when it was made");
+        errmsg_set(err, "it is more than a day old, or has no iat claim");
         return Q_EPERM;
     }
     if (ret->name.n == 0) {
-        errmsg_set(err, "it does not say who you are");
+        errmsg_set(err, "it has no usable email, preferred_username or sub claim");
         return Q_EPERM;
     }
     return 0;
@@ -336,12 +339,12 @@ int oidc_person(struct oidc *o, struct slice token, enum oidc_use use, struct ar
         return Q_EPERM;
     }
     key = o->keys != NULL ? jwks_find(o->keys, t.kid) : NULL;
-    if (key == NULL || loop_now_us(o->loop) - o->known_us > OIDC_OLD_US) {
-        errmsg_set(err, "%s%s", o->why[0] != 0 ? "the issuer cannot be asked: " : "",
+    if (key == NULL || loop_now_us(o->loop) - o->refreshed_us > OIDC_KEYS_TTL_US) {
+        errmsg_set(err, "%s%s", o->why[0] != 0 ? "the issuer is unavailable: " : "",
                    o->why[0] != 0 ? o->why : "the issuer has no such key");
         rv = Q_EAGAIN;
     } else if (!sign_verify(key, t.alg, t.text, t.signature)) {
-        errmsg_set(err, "its signature is wrong");
+        errmsg_set(err, "its signature is invalid");
         rv = Q_EPERM;
     } else {
         rv = oidc_accept(o, &t, use, a, ret, err);
@@ -350,7 +353,7 @@ int oidc_person(struct oidc *o, struct slice token, enum oidc_use use, struct ar
     return rv;
 }
 
-/* --- a code becomes a token --- */
+/* --- redeeming a code --- */
 
 static void oidc_on_token(struct oidc_call *c)
 {
@@ -359,14 +362,14 @@ static void oidc_on_token(struct oidc_call *c)
     yyjson_doc *doc = NULL;
 
     if (c->status == 0) {
-        errmsg_set(&r->err, "the issuer cannot be asked: %s", c->why);
+        errmsg_set(&r->err, "the issuer is unavailable: %s", c->why);
     } else if (json_parse_loose(buf_slice(&c->body), &doc) != 0) {
-        errmsg_set(&r->err, "the issuer has answered %d", c->status);
+        errmsg_set(&r->err, "the issuer returned status %d", c->status);
     } else {
         token = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "id_token"));
         why = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "error"));
         if (token.n == 0) {
-            errmsg_set(&r->err, "the issuer refuses: %.*s", SLICE_FMT(why));
+            errmsg_set(&r->err, "the issuer rejected the login: %.*s", SLICE_FMT(why));
         }
     }
     r->cb(r, token);
@@ -388,7 +391,7 @@ static void oidc_add_form(struct buf *out, const char *name, struct slice v)
     }
 }
 
-/* RFC 6749, 2.3.1: both are encoded as in a form, then joined. */
+/* RFC 6749, 2.3.1 requires form-encoding the ID and secret before joining them. */
 static void oidc_add_secret(const struct oidc *o, struct headers *h)
 {
     struct buf id, secret, all, text;
@@ -399,7 +402,7 @@ static void oidc_add_secret(const struct oidc *o, struct headers *h)
     buf_init(&text, OIDC_URL_BYTES * 16);
     oidc_add_form(&id, "", slice_str(o->cfg.client_id));
     oidc_add_form(&secret, "", slice_str(o->cfg.client_secret));
-    buf_add(&all, id.p + 1, id.n - 1); /* Without the "=". */
+    buf_add(&all, id.p + 1, id.n - 1); /* Skip the leading "=". */
     buf_add_u8(&all, ':');
     buf_add(&all, secret.p + 1, secret.n - 1);
     buf_add_str(&text, "Basic ");
@@ -435,13 +438,13 @@ int oidc_redeem(struct oidc *o, struct oidc_redeem *r)
     oidc_add_form(&form, "code", r->code);
     oidc_add_form(&form, "code_verifier", r->verifier);
     oidc_add_form(&form, "redirect_uri", r->redirect);
-    rv = oidc_ask(o, o->token, &h, buf_slice(&form), oidc_on_token, r);
+    rv = oidc_send(o, o->token, &h, buf_slice(&form), oidc_on_token, r);
     buf_deinit(&form);
     arena_deinit(&arena);
     return rv;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 struct oidc *oidc_new(const struct oidc_cfg *cfg, struct loop *loop, struct upstream *u)
 {
@@ -458,7 +461,7 @@ struct oidc *oidc_new(const struct oidc_cfg *cfg, struct loop *loop, struct upst
 
 void oidc_cancel(struct oidc *o)
 {
-    o->asked_us = loop_now_us(o->loop); /* Nothing begins any more. */
+    o->attempted_us = loop_now_us(o->loop); /* Keep the callbacks from starting a refresh. */
     while (!list_empty(&o->calls)) {
         struct oidc_call *c = LIST_FIRST(&o->calls, struct oidc_call, link);
         fetch_cancel(c->fetch);
@@ -484,7 +487,7 @@ const struct oidc_cfg *oidc_cfg(const struct oidc *o)
 
 const char *oidc_authorize_url(const struct oidc *o)
 {
-    return o->known_us > 0 ? o->authorize : "";
+    return o->refreshed_us > 0 ? o->authorize : "";
 }
 
 const char *oidc_trouble(const struct oidc *o)

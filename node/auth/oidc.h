@@ -1,10 +1,10 @@
-/* People who log in at an issuer of OpenID Connect: where it is asked, by which keys it signs, and
- * who somebody is by what it has signed.
+/* The OpenID Connect client for single sign-on. It discovers the issuer's endpoints, fetches its
+ * signing keys, redeems authorization codes and identifies users by their tokens:
  *
- *   code (from the browser) -> oidc_redeem() -> the issuer -> a token -> oidc_person()
+ *   code (from the browser) -> oidc_redeem() -> issuer -> token -> oidc_user()
  *
- * The issuer is asked when it is needed: nobody logs in, nothing is sent. What it told holds for an
- * hour, or until a token names a key that is not known. Thread: worker. */
+ * The issuer is contacted only on demand. Its keys are cached for an hour, or until a token names
+ * an unknown key. Thread: worker. */
 #ifndef NODE_AUTH_OIDC_H_
 #define NODE_AUTH_OIDC_H_
 
@@ -18,57 +18,63 @@
 #include "base/net/loop.h"
 #include "node/http/client/fetch.h"
 
-#define LOGIN_MS_MAX 86400000 /* Whatever a token says: so long a logout is remembered. */
+/* A login lasts at most this long, whatever the token says, because logouts are remembered no
+ * longer. */
+#define LOGIN_MS_MAX 86400000
 
-struct oidc_cfg { /* Borrowed for the life of it. */
+struct oidc_cfg { /* The strings must outlive the client. */
     const char *issuer, *client_id;
-    const char *client_secret; /* NULL: none, as for a page alone. */
+    const char *client_secret; /* NULL for a public client. */
     const char *scope;
-    const char *groups;                                    /* The claim that has them. */
-    const char *admin_group, *operator_group, *read_group; /* For oidc_is_in(). */
-    const char *team_admin_prefix;                         /* NULL: no group stands for a team. */
+    const char *groups; /* The name of the claim that lists groups. */
+    const char *admin_group, *operator_group, *read_group; /* Pass these to oidc_in_group(). */
+    const char *team_admin_prefix;                         /* NULL if no groups map to teams. */
 };
 
 struct oidc;
 struct oidc *oidc_new(const struct oidc_cfg *cfg, struct loop *loop, struct upstream *u);
-/* All that is under way ends now, as failed: before upstream_close(). */
+/* Fails all requests in flight. Call it before upstream_close(). */
 void oidc_cancel(struct oidc *o);
-void oidc_free(struct oidc *o); /* After oidc_cancel(). */
+void oidc_free(struct oidc *o); /* Call oidc_cancel() first. */
 
 const struct oidc_cfg *oidc_cfg(const struct oidc *o);
-/* Where people log in; "": not known yet. */
+/* Returns the authorization endpoint, or an empty string before discovery has succeeded. */
 const char *oidc_authorize_url(const struct oidc *o);
-/* Why the issuer is not known; "": it is. */
+/* Returns why the last refresh failed, or an empty string. */
 const char *oidc_trouble(const struct oidc *o);
 
 struct oidc_wait {
     struct list link;
     void (*cb)(struct oidc_wait *w);
 };
-/* Asks the issuer for its addresses and keys; @w->cb follows, never before this has returned.
- * False, and nothing follows: it was asked a moment ago, and what is known is what it said. */
+/* Fetches the issuer's endpoints and keys, then calls @w->cb, never from within this call. Returns
+ * false, without a callback, if the last refresh was too recent or the issuer URL is invalid. */
 bool oidc_refresh(struct oidc *o, struct oidc_wait *w);
 
-struct oidc_person { /* In the arena. */
+struct oidc_person { /* Its contents are allocated in the caller's arena. */
     struct slice name;
     struct slice *groups;
     size_t n_groups;
-    int64_t issued_ms; /* Less than LOGIN_MS_MAX ago. */
+    int64_t issued_ms; /* It is less than LOGIN_MS_MAX ago. */
 };
-/* A login was asked for by us; a client of the gateway may have asked for its token itself. */
+/* A login token was issued to us. A gateway client may have obtained its token itself. */
 enum oidc_use { OIDC_LOGIN, OIDC_CLIENT };
-/* Q_EAGAIN: oidc_refresh() first. Q_EPERM says why it is nobody. */
+/* Verifies @token and identifies its user. Returns Q_EAGAIN if oidc_refresh() is needed first, or
+ * Q_EPERM with the reason in @err. */
 int oidc_person(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
                 struct oidc_person *ret, struct errmsg *err);
-/* @group "*": everybody. NULL: nobody. */
+/* The group "*" matches everyone, and NULL matches no one. */
 bool oidc_is_in(const struct oidc_person *p, const char *group);
 
 struct oidc_redeem {
-    struct slice code, verifier, redirect; /* As the browser has them. Borrowed until @cb. */
-    void (*cb)(struct oidc_redeem *r, struct slice token); /* "": @err says why not. */
+    /* These come from the browser and are borrowed until the callback. */
+    struct slice code, verifier, redirect;
+    /* On failure, @token is empty and `err` is set. */
+    void (*cb)(struct oidc_redeem *r, struct slice token);
     struct errmsg err;
 };
-/* @r->cb follows; Q_EINVAL: never. Requires that the issuer is known. */
+/* Exchanges an authorization code for an ID token. Discovery must have succeeded. @r->cb is called
+ * unless this returns Q_EINVAL. */
 int oidc_redeem(struct oidc *o, struct oidc_redeem *r);
 
 #endif /* NODE_AUTH_OIDC_H_ */

@@ -21,7 +21,7 @@ struct sign_key {
     bool is_rsa;
 };
 
-/* What failed stays in OpenSSL's queue, where TLS would take it for its own. */
+/* Clears OpenSSL's error queue, where the TLS code would mistake a leftover error for its own. */
 static struct sign_key *sign_key_new(EVP_PKEY *pkey, bool is_rsa)
 {
     struct sign_key *k = NULL;
@@ -81,7 +81,7 @@ struct sign_key *sign_key_rsa(struct slice modulus, struct slice exponent)
 
 struct sign_key *sign_key_p256(struct slice x, struct slice y)
 {
-    unsigned char point[SIGN_P256_KEY_BYTES] = {4}; /* Both coordinates follow. */
+    unsigned char point[SIGN_P256_KEY_BYTES] = {4}; /* The byte 4 marks an uncompressed point. */
     OSSL_PARAM_BLD *parts;
     EVP_PKEY *key = NULL;
 
@@ -108,7 +108,8 @@ void sign_key_free(struct sign_key *k)
     }
 }
 
-/* r and s, as OpenSSL wants them. Gives the length; 0: they are none. */
+/* Converts raw r and s to the DER form that OpenSSL expects. Returns its length, or 0 on
+ * failure. */
 static size_t sign_es_der(struct slice raw, unsigned char der[SIGN_ES_DER_BYTES])
 {
     const unsigned char *p = (const unsigned char *)raw.p;

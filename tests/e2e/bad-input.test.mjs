@@ -14,7 +14,7 @@ const chat = {
   'no messages': [{ messages: [] }, /messages/, /at least one/],
   'messages that are none': [{ messages: 'hi' }, /messages/, /array/],
   'an unknown role': [{ messages: [{ role: 'wizard', content: 'x' }] }, /messages\[0\]\.role/, /user, assistant/],
-  'empty content': [{ messages: [user('')] }, /messages\[0\]\.content/, /not empty/],
+  'empty content': [{ messages: [user('')] }, /messages\[0\]\.content/, /must be non-empty/],
   'no content': [{ messages: [{ role: 'user' }] }, /messages\[0\]\.content/, /string/],
   'half a tool call': [{ messages: [user('x'), { role: 'assistant', tool_calls: [{ id: 'a', type: 'function' }] }] }, /messages\[1\]\.tool_calls\[0\]/, /function\.name/],
   'arguments that are not JSON': [{ messages: [user('x'), { role: 'assistant', tool_calls: [{ id: 'a', type: 'function', function: { name: 'f', arguments: '{"city":' } }] }, { role: 'tool', tool_call_id: 'a', content: 'y' }] }, /messages\[1\]\.tool_calls\[0\]\.function\.arguments/, /JSON object/],
@@ -26,13 +26,13 @@ const chat = {
   'a part of no type': [{ messages: [user([{ text: 'x' }])] }, /messages\[0\]\.content\[0\]\.type/, /image_url/],
   'a tool without a name': [{ messages: [user('x')], tools: [{ type: 'function', function: {} }] }, /tools\[0\]\.function\.name/, /name/],
   'a tool that is forced and not there': [{ messages: [user('x')], tool_choice: { type: 'function', function: { name: 'f' } } }, /tool_choice/, /tools/],
-  'two tools of one name': [{ messages: [user('x')], tools: [1, 2].map(() => ({ type: 'function', function: { name: 'f', parameters: f } })) }, /tools\[1\]/, /another/],
+  'two tools of one name': [{ messages: [user('x')], tools: [1, 2].map(() => ({ type: 'function', function: { name: 'f', parameters: f } })) }, /tools\[1\]/, /unique name/],
   'a temperature in words': [{ messages: [user('x')], temperature: 'hot' }, /temperature/, /number/],
 };
 const messages = {
   'no messages': [{ messages: [] }, /messages/, /at least one/],
   'an unknown role': [{ messages: [{ role: 'wizard', content: 'x' }] }, /messages\[0\]\.role/, /user or assistant/],
-  'empty content': [{ messages: [user([])] }, /messages\[0\]\.content/, /not empty/],
+  'empty content': [{ messages: [user([])] }, /messages\[0\]\.content/, /must be non-empty/],
   'half a tool call': [{ messages: [user('x'), { role: 'assistant', content: [{ type: 'tool_use', id: 'a' }] }] }, /messages\[1\]\.content\[0\]/, /name/],
   'arguments that are no object': [{ messages: [user('x'), { role: 'assistant', content: [{ type: 'tool_use', id: 'a', name: 'f', input: '{"city":' }] }] }, /messages\[1\]\.content\[0\]\.input/, /object/],
   'a call without its result': [{ messages: [user('x'), { role: 'assistant', content: [{ type: 'tool_use', id: 'a', name: 'f', input: {} }] }, user('y')] }, /messages\[1\]/, /result/],
@@ -42,9 +42,9 @@ const messages = {
   'a tool without a schema': [{ messages: [user('x')], tools: [{ name: 'f' }] }, /tools\[0\]\.input_schema/, /Schema/],
 };
 const responses = {
-  'no input': [{}, /input/, /text/],
+  'no input': [{}, /input/, /a string or/],
   'an unknown role': [{ input: [{ role: 'wizard', content: 'x' }] }, /input\[0\]\.role/, /user, assistant/],
-  'empty content': [{ input: '' }, /input/, /not empty/],
+  'empty content': [{ input: '' }, /input/, /must be non-empty/],
   'half a tool call': [{ input: [user('x'), { type: 'function_call', call_id: 'a' }] }, /input\[1\]/, /name/],
   'a call without its result': [{ input: [user('x'), { type: 'function_call', call_id: 'a', name: 'f', arguments: '{}' }, user('y')] }, /input\[1\]/, /result/],
   'a result without its call': [{ input: [{ type: 'function_call_output', call_id: 'a', output: 'y' }] }, /input\[0\]/, /tool call/],
@@ -55,7 +55,7 @@ const parts = (...p) => ({ parts: p });
 const gemini = {
   'no contents': [{ contents: [] }, /contents/, /at least one/],
   'an unknown role': [{ contents: [{ role: 'wizard', ...parts({ text: 'x' }) }] }, /contents\[0\]\.role/, /user or model/],
-  'empty content': [{ contents: [parts()] }, /contents\[0\]\.parts/, /not empty/],
+  'empty content': [{ contents: [parts()] }, /contents\[0\]\.parts/, /must be non-empty/],
   'half a tool call': [{ contents: [parts({ text: 'x' }), { role: 'model', ...parts({ functionCall: {} }) }] }, /contents\[1\]\.parts\[0\]/, /name/],
   'a call without its result': [{ contents: [parts({ text: 'x' }), { role: 'model', ...parts({ functionCall: { name: 'f', args: {} } }) }, parts({ text: 'y' })] }, /contents\[1\]/, /result/],
   'a result without its call': [{ contents: [parts({ functionResponse: { name: 'f', response: {} } })] }, /contents\[0\]/, /functionCall/],

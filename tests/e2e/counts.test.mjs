@@ -54,7 +54,7 @@ test('vectors of OpenAI\'s and Google\'s models for clients of both', { timeout:
   assert.ok(packed.usage.prompt_tokens > 0);
   assert.deepEqual(p.asked.at(-1).body.requests[1], { model: 'models/gemini-embedding-001', content: { parts: [{ text: 'b' }] }, outputDimensionality: 3 });
   near((await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: 'a', encoding_format: 'float' })).data[0].embedding);
-  await assert.rejects(openai.embeddings.create({ model: 'g/gemini-embedding-001', input: [1, 2] }), (e) => e.status === 400 && e.param === 'input' && /texts, not tokens/.test(e.message));
+  await assert.rejects(openai.embeddings.create({ model: 'g/gemini-embedding-001', input: [1, 2] }), (e) => e.status === 400 && e.param === 'input' && /strings, not token arrays/.test(e.message));
   await assert.rejects(openai.embeddings.create({ model: 'a/claude', input: 'a' }), /dialect openai or gemini/);
 
   const both = (await google.models.embedContent({ model: 'o/text-embedding-3-small', contents: ['a', 'b'], config: { outputDimensionality: 3 } })).embeddings;

@@ -113,7 +113,7 @@ test('credentials', { timeout: 120000 }, async (t) => {
     const first = tokens;
     await w.cluster.until('it is renewed', async () => tokens > first + 1);
     google = 500;
-    await w.cluster.until('that it fails is told', async () => (await status('vertex'))[0].why?.includes('answered 500'));
+    await w.cluster.until('that it fails is told', async () => (await status('vertex'))[0].why?.includes('returned status 500'));
     google = 200;
     life = 3600;
     await w.cluster.until('it is well again', async () => (await status('vertex'))[0].why === undefined);
@@ -131,7 +131,7 @@ test('credentials', { timeout: 120000 }, async (t) => {
     await change('four');
     const r = await ask('vertex/gemini-x');
     assert.equal(r.status, 502);
-    assert.match(r.body.error.message, /identity service answered 401: invalid_grant/);
+    assert.match(r.body.error.message, /identity service returned status 401: invalid_grant/);
     assert.doesNotMatch(w.cluster.logs(), /PRIVATE|hush|host-secret/);
   });
 });

@@ -104,17 +104,17 @@ test('a token is taken for who it says, and for nothing that it does not prove',
 
   const other = await generateKeyPair('RS256');
   for (const [token, why] of [
-    [await sign({ aud: 'another' }), /made for another program/],
-    [await sign({ iss: `${issuer}/` }), /another issuer/],
+    [await sign({ aud: 'another' }), /issued for a different audience/],
+    [await sign({ iss: `${issuer}/` }), /different issuer/],
     [await sign({ exp: now() - 61 }), /has expired/],
-    [await sign({ iat: now() + 120 }), /from the future/],
+    [await sign({ iat: now() + 120 }), /not valid yet/],
     [await sign({ iat: now() - 86401 }), /more than a day old/],
-    [await sign({ azp: 'another' }), /made for another program/],
+    [await sign({ azp: 'another' }), /issued for a different audience/],
     [await sign({ groups: [] }), /in no group/],
-    [await sign({}, { key: other.privateKey }), /signature is wrong/],
-    [await sign({}, { key: new TextEncoder().encode(served.n), alg: 'HS256' }), /signed in a way that is not taken/],
-    [new UnsecuredJWT({ iss: issuer, aud: 'quorate', groups: ['platform'], exp: now() + 60 }).encode(), /signed in a way that is not taken/],
-    ['a.b.c', /not the form of a token/],
+    [await sign({}, { key: other.privateKey }), /signature is invalid/],
+    [await sign({}, { key: new TextEncoder().encode(served.n), alg: 'HS256' }), /algorithm or crit header is not supported/],
+    [new UnsecuredJWT({ iss: issuer, aud: 'quorate', groups: ['platform'], exp: now() + 60 }).encode(), /algorithm or crit header is not supported/],
+    ['a.b.c', /not a well-formed JWT/],
   ]) {
     const { status, text } = await ask(token);
     assert.equal(status, 401, text);
@@ -167,7 +167,7 @@ test('the gateway takes a JWT where a key of a team names its group, under that 
   assert.match(await chat(await of('ada'), { 'x-quorate-user': 'another' }), /^429.*budget/, 'the user is who the token says');
   assert.match(await chat(await of('ben'), { model: 'sim/echo' }), /^403/);
   assert.match(await chat(await of('ben')), /^200/);
-  for (const [claims, why] of [[{ aud: 'another' }, /another program/], [{ exp: now() - 61 }, /expired/], [{ iss: 'x' }, /another issuer/],
+  for (const [claims, why] of [[{ aud: 'another' }, /different audience/], [{ exp: now() - 61 }, /expired/], [{ iss: 'x' }, /different issuer/],
     [{ groups: ['platform'] }, /none of its groups/], [{ groups: ['reds', 'blues'] }, /x-quorate-team/]]) assert.match(await chat(await of('cy', claims)), why);
   assert.match(await chat(await of('ada', { groups: ['reds', 'blues'] }), { 'x-quorate-team': 'blue' }), /^200/);
   assert.match(await chat(await of('ada'), { 'x-quorate-team': 'blue' }), /^401/);

@@ -10,11 +10,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice text = slice_of((const char *)data + 1, n - 1);
-    struct cred_talk talk = {.step = 0};
+    struct cred_exchange exchange = {.step = 0};
     struct errmsg err = {{0}};
     struct cred_grant grant;
     struct arena arena;
-    struct cred c;
+    struct cred_source c;
 
     if (n == 0) {
         return 0;
@@ -25,9 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     } else if (c.kind == CRED_KEY && text.n > 0) {
         ASSERT(header_value_ok(text));
     }
-    c = (struct cred){.kind = (enum cred_kind)(CRED_AWS_ROLE + data[0] % 10)};
-    talk.step = data[0] / 10 % 3;
-    if (cred_hear(&c, &talk, data[0] > 200 ? 400 : 200, text, 0, &arena, &grant, &err) == 0) {
+    c = (struct cred_source){.kind = (enum cred_kind)(CRED_AWS_ROLE + data[0] % 10)};
+    exchange.step = data[0] / 10 % 3;
+    if (cred_read_response(&c, &exchange, data[0] > 200 ? 400 : 200, text, 0, &arena, &grant,
+                           &err) == 0) {
         ASSERT(header_value_ok(grant.token.n > 0 ? grant.token : grant.aws.id));
     }
     arena_deinit(&arena);

@@ -31,9 +31,9 @@ static void conn_h1_on_head(struct h1 *parser, struct h1_head *head)
     if (!h->interim && h->fetch != NULL) {
         fetch_head(h->fetch, head->status, &head->headers);
     } else if (h->fetch != NULL && head->status == 101) {
-        fetch_failed(h->fetch, Q_EPROTO, "it wants to switch protocols");
+        fetch_failed(h->fetch, Q_EPROTO, "the server tried to switch protocols");
     } else if (h->fetch != NULL && ++h->n_interim > FETCH_INTERIM_MAX) {
-        fetch_failed(h->fetch, Q_EPROTO, "too many interim answers");
+        fetch_failed(h->fetch, Q_EPROTO, "too many interim (1xx) responses");
     }
 }
 
@@ -107,7 +107,7 @@ static void conn_h1_on_eof(struct conn *c)
     if (h->fetch != NULL && h1_eof(h->parser) == 0 && h->message_done && !h->interim) {
         fetch_complete(h->fetch); /* A body that ends with the connection. */
     } else {
-        conn_h1_lost(c, Q_ERESET, "the connection was closed before the answer was complete");
+        conn_h1_lost(c, Q_ERESET, "the connection was closed before the response was complete");
     }
     conn_drop(c);
 }

@@ -145,7 +145,7 @@ static void conn_h2_on_read(struct conn *c, struct block *block, const char *p, 
 
 static void conn_h2_on_eof(struct conn *c)
 {
-    conn_h2_lost(c, Q_ERESET, "the connection was closed before the answer was complete");
+    conn_h2_lost(c, Q_ERESET, "the connection was closed before the response was complete");
     conn_drop(c);
 }
 
@@ -164,7 +164,7 @@ static void conn_h2_on_timer(struct conn *c)
         h2_client_goodbye(h->client);
         conn_h2_pump_soon(h);
     } else if (h->pinged) {
-        conn_h2_lost(c, Q_ETIMEDOUT, "the connection is dead: it does not answer a PING");
+        conn_h2_lost(c, Q_ETIMEDOUT, "the connection is dead: a PING was not acknowledged");
         conn_drop(c);
     } else if (silent_ms < CONN_PING_MS) {
         timer_start(&c->timer, CONN_PING_MS - silent_ms);

@@ -114,8 +114,9 @@ void fetch_refused(struct fetch *f, const char *why)
 static void fetch_on_stage_late(struct timer *t)
 {
     struct fetch *f = CONTAINER_OF(t, struct fetch, stage_timer);
-    static const char *const why[] = {"no connection in time", "no answer in time",
-                                      "the answer has stalled"};
+    static const char *const why[] = {"timed out while connecting",
+                                      "timed out waiting for the response",
+                                      "the response has stalled"};
 
     if (f->stage == FETCH_CONNECTING && f->pool->n_conns >= f->upstream->conns_max) {
         char own[128]; /* Not the other side's fault. */
@@ -137,7 +138,7 @@ static void fetch_on_total_late(struct timer *t)
         f->after = FETCH_AFTER_NOTHING;
         f->done = false;
     }
-    fetch_failed(f, Q_ETIMEDOUT, "the whole answer took too long");
+    fetch_failed(f, Q_ETIMEDOUT, "the response exceeded the total timeout");
 }
 
 /* What came while paused, then the end if that has come too. */
@@ -192,19 +193,19 @@ static const char *fetch_refuses(const struct fetch *f, const struct origin *o)
     size_t host_n = strlen(o->host);
 
     if (host_n == 0 || host_n > 253) {
-        return "a host name has 1 to 253 bytes";
+        return "the host name must be 1 to 253 bytes long";
     }
     if (f->headers.n_bytes + f->target.n > FETCH_SEND_HEAD_MAX) {
-        return "the request's head is too large";
+        return "the request headers are too large";
     }
     for (size_t i = 0; i < f->headers.n; i++) {
         if (!header_name_ok(f->headers.v[i].name) || !header_value_ok(f->headers.v[i].value)) {
-            return "a header of the request has characters that are not allowed";
+            return "a request header contains invalid characters";
         }
     }
     for (size_t i = 0; i < f->target.n; i++) {
         if ((unsigned char)f->target.p[i] <= ' ' || f->target.p[i] == 0x7f) {
-            return "the request's target has characters that are not allowed";
+            return "the request target contains invalid characters";
         }
     }
     return NULL;
@@ -314,7 +315,7 @@ void fetch_body(struct fetch *f, struct block *block, const char *p, size_t n)
     if (f->paused || f->held.n > 0) {
         buf_add(&f->held, p, n);
         if (f->held.full) {
-            fetch_failed(f, Q_ETOOBIG, "more of the body came than there was room for");
+            fetch_failed(f, Q_ETOOBIG, "the response body overflowed the receive buffer");
         }
         return;
     }

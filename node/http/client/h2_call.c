@@ -105,12 +105,12 @@ int h2_call_on_header(struct h2_call *call, struct slice name, struct slice valu
     call->head_bytes += name.n + value.n + 32;
     call->n_headers++;
     if (call->head_bytes > FETCH_HEAD_BYTES_MAX || call->n_headers > FETCH_HEADERS_MAX) {
-        h2_call_refuse(call, Q_ETOOBIG, "the answer's head is too large");
+        h2_call_refuse(call, Q_ETOOBIG, "the response headers are too large");
         return 0;
     }
     if (call->head_done) { /* Trailers. */
         if (slice_eq(name, SLICE("grpc-status")) && !slice_eq(value, SLICE("0"))) {
-            h2_call_refuse(call, Q_EPROTO, "the trailers say that the call failed (grpc-status)");
+            h2_call_refuse(call, Q_EPROTO, "the grpc-status trailer reports a failure");
         }
         return 0;
     }
@@ -122,7 +122,7 @@ int h2_call_on_header(struct h2_call *call, struct slice name, struct slice valu
         }
         call->status = (int)status;
     } else if (!header_name_ok(name) || !header_value_ok(value)) {
-        h2_call_refuse(call, Q_EPROTO, "a header has characters that are not allowed");
+        h2_call_refuse(call, Q_EPROTO, "a response header contains invalid characters");
     } else {
         headers_add(&call->headers, name, value);
     }
@@ -139,7 +139,7 @@ void h2_call_on_head_end(struct h2_call *call)
     c->n_control = 0;
     if (call->status / 100 == 1) {
         if (++call->n_interim > FETCH_INTERIM_MAX) {
-            h2_call_refuse(call, Q_EPROTO, "too many interim answers");
+            h2_call_refuse(call, Q_EPROTO, "too many interim (1xx) responses");
         }
         call->status = 0;
         headers_init(&call->headers, call->arena);
@@ -227,7 +227,7 @@ static void h2_call_failure(const struct h2_call *call, uint32_t code, char *tex
         ret->status = code == NGHTTP2_NO_ERROR ? Q_ERESET : Q_EPROTO;
     }
     (void)snprintf(text, cap, "the stream was %s: %s",
-                   ret->status == Q_EPROTO ? "malformed" : "cut before the answer was complete",
+                   ret->status == Q_EPROTO ? "malformed" : "reset before the response was complete",
                    nghttp2_http2_strerror(code));
 }
 

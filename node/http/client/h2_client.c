@@ -36,7 +36,7 @@ static int h2_client_on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd 
     }
     if (++c->n_control > H2_UPSTREAM_CONTROL_MAX && !c->flooded) {
         c->flooded = true;
-        h2_client_wrong(c, "too many frames that say nothing");
+        h2_client_wrong(c, "too many frames without progress");
         (void)nghttp2_session_terminate_session(ng, NGHTTP2_ENHANCE_YOUR_CALM);
     }
     return 0;
@@ -60,7 +60,7 @@ static void h2_client_on_goaway(struct h2_client *c, const nghttp2_goaway *f)
     c->calm = c->calm || f->error_code == NGHTTP2_ENHANCE_YOUR_CALM;
     if (f->error_code != NGHTTP2_NO_ERROR && f->error_code != NGHTTP2_ENHANCE_YOUR_CALM) {
         char text[128];
-        (void)snprintf(text, sizeof text, "the other side has closed the connection: %s",
+        (void)snprintf(text, sizeof text, "the server closed the connection: %s",
                        nghttp2_http2_strerror(f->error_code));
         h2_client_wrong(c, text);
     }
@@ -140,7 +140,7 @@ static int h2_client_on_error(nghttp2_session *ng, int lib_error, const char *te
     if (lib_error != NGHTTP2_ERR_SETTINGS_EXPECTED) {
         return 0;
     }
-    h2_client_wrong(arg, "it does not speak HTTP/2");
+    h2_client_wrong(arg, "the server does not support HTTP/2");
     return 0;
 }
 

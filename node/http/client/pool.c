@@ -201,7 +201,7 @@ static void pool_on_timer(struct timer *t)
 void pool_submit(struct pool *p, struct fetch *f)
 {
     if (p->n_waiting >= ORIGIN_WAITERS_MAX) {
-        fetch_failed(f, Q_EBUSY, "too many requests wait for a connection");
+        fetch_failed(f, Q_EBUSY, "too many requests are waiting for a connection");
         return;
     }
     list_push_back(&p->waiting, &f->link);

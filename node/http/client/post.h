@@ -1,5 +1,5 @@
-/* One request of our own (to a webhook, to an identity service), made by the worker that has the
- * connections, for the raft loop. */
+/* Lets the Raft loop make an HTTP request, for example to a webhook or an identity service. The
+ * request is handed to the worker that owns the connections, and comes back with its outcome. */
 #ifndef NODE_HTTP_CLIENT_POST_H_
 #define NODE_HTTP_CLIENT_POST_H_
 
@@ -12,48 +12,48 @@
 #include "node/http/client/fetch.h"
 
 #define POST_WHY_BYTES        160
-#define POST_ANSWER_BYTES_MAX 65536 /* Unless said. */
+#define POST_ANSWER_BYTES_MAX 65536 /* The default for `answer_max`. */
 
-/* The worker's side. Thread: worker. */
+/* Runs the requests. Thread: worker. */
 struct poster {
     struct upstream *upstream;
-    struct mailbox *back; /* Of the raft loop. */
-    struct list posts;    /* Under way. */
+    struct mailbox *back; /* The Raft loop's mailbox. */
+    struct list posts;    /* The requests in flight. */
 };
 void poster_init(struct poster *p, struct upstream *u, struct mailbox *back);
-/* All posts end now, as failed; before upstream_close(). */
+/* Fails all requests in flight. Call it before upstream_close(). */
 void poster_cancel(struct poster *p);
 
 struct post {
-    struct letter letter; /* Goes to the worker, and comes back with the outcome. */
+    struct letter letter; /* Carries the request to the worker and back. */
     struct poster *poster;
     struct list link;
-    struct arena arena; /* Of all texts and headers. */
+    struct arena arena; /* Holds the strings and headers. */
     struct url url;
-    struct tls_ctx *tls; /* A reference; NULL: the worker's default. */
+    struct tls_ctx *tls; /* An owned reference, or NULL for the worker's default. */
     bool allow_private;
-    const char *method; /* POST, unless said. */
-    const char *rest;   /* Of the target, after the URL's path: a query, or "". */
+    const char *method; /* The default is POST. */
+    const char *rest;   /* Appended to the URL's path: a query string, or "". */
     struct headers headers;
     struct slice body;
     struct fetch *fetch;
-    bool keeps;                                           /* The answer is wanted: */
-    struct buf answer;                                    /* wiped when freed. */
-    size_t answer_max;                                    /* More of it is not waited for. */
-    void (*on_bytes)(struct post *p, struct slice bytes); /* Or piece by piece. Thread: worker. */
-    uint64_t total_ms;                                    /* 0: 20 s. */
-    bool whole;                                           /* The answer has come to its end. */
-    int64_t date_ms; /* What time it is over there; 0: it did not say. */
-    size_t got;      /* Bytes of the answer. */
-    int status;      /* Of the answer; 0: there was none, and @why. */
-    int failure;     /* The same as a code: Q_EDNS, Q_ETLS ... */
+    bool keeps;        /* Set this to collect the response body in `answer`. */
+    struct buf answer; /* It is wiped when the request is freed. */
+    size_t answer_max; /* Reading stops after this many bytes. */
+    /* Optionally receives the body as it arrives. Thread: worker. */
+    void (*on_bytes)(struct post *p, struct slice bytes);
+    uint64_t total_ms; /* The overall timeout; 0 means 20 s. */
+    bool whole;        /* The response arrived completely. */
+    int64_t date_ms;   /* The response's Date header, or 0 if it had none. */
+    size_t got;        /* The response bytes received. */
+    int status;        /* The HTTP status, or 0 if there was no response; `why` has the reason. */
+    int failure;       /* The reason as a code, such as Q_EDNS or Q_ETLS. */
     char why[POST_WHY_BYTES];
-    void (*done)(struct post *p); /* Raft loop; frees it by post_free(). */
+    void (*done)(struct post *p); /* Runs on the Raft loop and must call post_free(). */
     void *owner;
 };
 struct post *post_new(struct poster *poster, void (*done)(struct post *p), void *owner);
-/* Thread: raft, as all of this but what poster.c does. @worker: the mailbox of the poster's loop.
- */
+/* Sends the request through @worker, the mailbox of the poster's loop. Thread: raft. */
 void post_send(struct post *p, struct mailbox *worker);
 void post_free(struct post *p);
 

@@ -15,14 +15,14 @@
 struct websocket {
     struct upstream *upstream;
     struct stream *stream;
-    const struct websocket_ops *ops; /* NULL: closed by its owner. */
+    const struct websocket_ops *ops; /* NULL after the owner has closed it. */
     void *owner;
     struct arena arena;
     struct chunkq request;
-    struct slice accept; /* What the server has to answer. */
+    struct slice accept; /* The expected Sec-WebSocket-Accept value. */
     struct h1 *parser;
     struct h1_head head;
-    wslay_event_context_ptr frames; /* NULL before the switch. */
+    wslay_event_context_ptr frames; /* NULL until the upgrade. */
     struct slice in;
 };
 
@@ -76,7 +76,7 @@ static void websocket_on_head(struct h1 *parser, struct h1_head *head)
 
 static void websocket_on_body(struct h1 *parser, struct block *block, const char *p, size_t n)
 {
-    (void)parser; /* Of a refusal: its status says enough. */
+    (void)parser; /* Only a rejected handshake has a body, and its status is enough. */
     (void)block;
     (void)p;
     (void)n;
@@ -143,7 +143,7 @@ static void websocket_request(struct websocket *w, const struct fetch_request *q
                         SLICE_FMT(key));
     chunkq_init(&head);
     h1_write_request(&head, SLICE("GET"), q->target, q->headers, H1_NO_BODY, 0);
-    chunkq_move_n(&w->request, &head, head.n_bytes - 2); /* Without the empty line. */
+    chunkq_move_n(&w->request, &head, head.n_bytes - 2); /* Omit the final empty line. */
     chunkq_add_copy(&w->request, more, strlen(more));
     chunkq_deinit(&head);
 }

@@ -1,7 +1,9 @@
-/* A WebSocket that we open (RFC 6455; wslay does the framing), on a connection of its own.
+/* A WebSocket client (RFC 6455) for providers. Each WebSocket has its own connection, outside the
+ * pools; wslay does the framing.
  *
- * on_head once; after a 101, on_message for each; on_close once, unless websocket_close() comes
- * first. Nothing is called from inside a websocket_... call. Thread: worker. */
+ * on_head is called once. After status 101, on_message is called for each text message. on_close is
+ * called once, unless websocket_close() comes first. No callback runs from within a websocket_*()
+ * call. Thread: worker. */
 #ifndef NODE_HTTP_CLIENT_WEBSOCKET_H_
 #define NODE_HTTP_CLIENT_WEBSOCKET_H_
 
@@ -9,12 +11,15 @@
 
 struct websocket;
 struct websocket_ops {
-    void (*on_head)(void *owner, int status, const struct headers *h); /* Not 101: close it. */
+    /* Unless the status is 101, the owner must call websocket_close(). */
+    void (*on_head)(void *owner, int status, const struct headers *h);
     void (*on_message)(void *owner, struct slice text);
     void (*on_drain)(void *owner);
-    void (*on_close)(void *owner, int status, const char *why); /* It is gone. */
+    /* The WebSocket is freed after this call. */
+    void (*on_close)(void *owner, int status, const char *why);
 };
-/* Takes origin, target, headers and connect_ms of @q. NULL: there is no trust store. */
+/* Uses the origin, target, headers and connect_ms of @q. Returns NULL if there is no trust
+ * store. */
 struct websocket *websocket_open(struct upstream *u, const struct fetch_request *q,
                                  const struct websocket_ops *ops, void *owner);
 void websocket_send(struct websocket *w, struct slice text);

@@ -32,8 +32,8 @@ static void cors_refuse(struct exchange *e)
 {
     exchange_reply(
         e, 403, "application/json",
-        SLICE("{\"error\":{\"message\":\"The pages of this origin may not call this gateway: "
-              "cors.origins in its configuration does not name it.\","
+        SLICE("{\"error\":{\"message\":\"This origin may not call the gateway from a browser. "
+              "Add it to cors.origins in the node's configuration.\","
               "\"type\":\"invalid_request_error\",\"param\":null,\"code\":\"invalid_request\"}}"),
         NULL);
 }

@@ -316,7 +316,7 @@ void exchange_finish(struct exchange *e, int status)
         e->ops->on_close(e, status);
     }
     if (e->talk_ops != NULL) { /* It left before the switch. */
-        e->talk_ops->on_close(e->talk);
+        e->talk_ops->on_close(e->ws_ctx);
     }
     chunkq_deinit(&e->out);
     chunkq_deinit(&e->early);

@@ -369,7 +369,7 @@ static void h1_session_on_timer(struct timer *t)
     if (h->begun && !h->exchange->responded) {
         h1_session_refuse(s, 408, "The request body did not arrive in time.");
     } else if (!h->begun && !h1_idle(h->parser)) {
-        h1_session_refuse(s, 408, "The request head did not arrive in time.");
+        h1_session_refuse(s, 408, "The request headers did not arrive in time.");
     } else {
         session_close(s);
     }

@@ -142,7 +142,7 @@ static int h2_on_frame(nghttp2_session *ng, const nghttp2_frame *f, void *arg)
             st->begun = true;
             exchange_refuse(st->exchange, st->refuse,
                             st->refuse == 414 ? "the request target is too long"
-                                              : "the head is too large");
+                                              : "the request headers are too large");
         } else {
             h2_begin(st);
         }

@@ -7,37 +7,38 @@
 #include "node/http/server/session.h"
 
 struct inner {
-    struct session session; /* Of this one exchange; the stream is the client's. */
+    struct session session; /* A session for this exchange alone. It borrows the client's stream. */
     struct exchange *exchange;
-    struct buf answer;
-    struct loop_task more, over;
+    struct buf response;
+    struct loop_task drain, done;
     inner_cb cb;
     void *owner;
-    struct slice key; /* inner_own() */
-    bool broken;
+    struct slice key; /* Set by subrequest_start_as_key(). */
+    bool aborted;
 };
 
-static struct inner *inner_of(struct exchange *e)
+static struct inner *subrequest_of(struct exchange *e)
 {
     return e->proto;
 }
 
-static void inner_free(struct inner *i)
+static void subrequest_free(struct inner *i)
 {
-    loop_task_cancel(&i->more);
-    loop_task_cancel(&i->over);
-    buf_deinit(&i->answer);
+    loop_task_cancel(&i->drain);
+    loop_task_cancel(&i->done);
+    buf_deinit(&i->response);
     mem_free(i);
 }
 
-/* --- what the exchange asks for --- */
+/* --- session operations --- */
 
-static void inner_nothing(struct exchange *e)
+static void subrequest_noop(struct exchange *e)
 {
-    (void)e; /* All of the body is there. */
+    (void)e; /* The whole request body is already in memory. */
 }
 
-static void inner_respond(struct exchange *e, int status, const struct headers *h, int64_t length)
+static void subrequest_respond(struct exchange *e, int status, const struct headers *h,
+                               int64_t length)
 {
     (void)e;
     (void)status;
@@ -45,61 +46,61 @@ static void inner_respond(struct exchange *e, int status, const struct headers *
     (void)length;
 }
 
-static void inner_send(struct exchange *e)
+static void subrequest_send(struct exchange *e)
 {
-    struct inner *i = inner_of(e);
+    struct inner *i = subrequest_of(e);
     size_t n = e->out.n_bytes;
-    char *room = buf_reserve(&i->answer, n);
+    char *room = buf_reserve(&i->response, n);
 
     if (room != NULL) {
-        i->answer.n += chunkq_peek(&e->out, 0, room, n);
+        i->response.n += chunkq_peek(&e->out, 0, room, n);
     }
     chunkq_consume(&e->out, n);
-    loop_at_turn_end(i->session.loop, &i->more);
+    loop_at_turn_end(i->session.loop, &i->drain);
 }
 
-static void inner_end(struct exchange *e, const struct headers *trailers)
+static void subrequest_end(struct exchange *e, const struct headers *trailers)
 {
     (void)trailers;
-    loop_at_turn_end(inner_of(e)->session.loop, &inner_of(e)->over);
+    loop_at_turn_end(subrequest_of(e)->session.loop, &subrequest_of(e)->done);
 }
 
-static void inner_abort(struct exchange *e)
+static void subrequest_abort(struct exchange *e)
 {
-    inner_of(e)->broken = true;
-    inner_end(e, NULL);
+    subrequest_of(e)->aborted = true;
+    subrequest_end(e, NULL);
 }
 
-static const struct session_ops inner_ops = {.pause = inner_nothing,
-                                             .resume = inner_nothing,
-                                             .wants_body = inner_nothing,
-                                             .respond = inner_respond,
-                                             .send = inner_send,
-                                             .end = inner_end,
-                                             .abort = inner_abort};
+static const struct session_ops subrequest_ops = {.pause = subrequest_noop,
+                                                  .resume = subrequest_noop,
+                                                  .wants_body = subrequest_noop,
+                                                  .respond = subrequest_respond,
+                                                  .send = subrequest_send,
+                                                  .end = subrequest_end,
+                                                  .abort = subrequest_abort};
 
-/* --- its life --- */
+/* --- lifecycle --- */
 
-/* Nothing is unsent: who waits for room goes on. */
-static void inner_on_more(struct loop_task *t)
+/* Output is consumed immediately, so a handler that waits for buffer space can resume. */
+static void subrequest_on_drain(struct loop_task *t)
 {
-    exchange_progress(CONTAINER_OF(t, struct inner, more)->exchange, 0);
+    exchange_progress(CONTAINER_OF(t, struct inner, drain)->exchange, 0);
 }
 
-static void inner_on_over(struct loop_task *t)
+static void subrequest_on_done(struct loop_task *t)
 {
-    struct inner *i = CONTAINER_OF(t, struct inner, over);
-    int status = i->broken || i->answer.full ? 0 : i->exchange->status_sent;
+    struct inner *i = CONTAINER_OF(t, struct inner, done);
+    int status = i->aborted || i->response.full ? 0 : i->exchange->status_sent;
 
     exchange_finish(i->exchange, 0);
-    i->cb(i->owner, status, buf_slice(&i->answer));
-    inner_free(i);
+    i->cb(i->owner, status, buf_slice(&i->response));
+    subrequest_free(i);
 }
 
-/* @as NULL: there is no client, and no stream. */
-static struct inner *inner_new(struct serve *to, struct exchange *as, struct slice key,
-                               struct slice path, const struct headers *h, struct slice body,
-                               inner_cb cb, void *owner)
+/* If @as is NULL, there is no client and no stream. */
+static struct inner *subrequest_new(struct serve *to, struct exchange *as, struct slice key,
+                                    struct slice path, const struct headers *h, struct slice body,
+                                    inner_cb cb, void *owner)
 {
     struct inner *i = mem_zalloc(sizeof *i);
     struct block *block = block_new(body.n + 1);
@@ -108,12 +109,12 @@ static struct inner *inner_new(struct serve *to, struct exchange *as, struct sli
     i->session.serve = to;
     i->session.loop = to->cfg.loop;
     i->session.stream = as != NULL ? as->session->stream : NULL;
-    i->session.ops = &inner_ops;
+    i->session.ops = &subrequest_ops;
     i->cb = cb;
     i->owner = owner;
-    buf_init(&i->answer, UPSTREAM_JSON_BYTES_MAX);
-    loop_task_init(&i->more, inner_on_more);
-    loop_task_init(&i->over, inner_on_over);
+    buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
+    loop_task_init(&i->drain, subrequest_on_drain);
+    loop_task_init(&i->done, subrequest_on_done);
     e = i->exchange = exchange_new(&i->session);
     e->proto = i;
     i->key = arena_slice(&e->arena, key);
@@ -137,19 +138,19 @@ static struct inner *inner_new(struct serve *to, struct exchange *as, struct sli
 
 struct slice inner_key(struct exchange *e)
 {
-    return e->session->ops == &inner_ops ? inner_of(e)->key : SLICE("");
+    return e->session->ops == &subrequest_ops ? subrequest_of(e)->key : SLICE("");
 }
 
 struct inner *inner_own(struct serve *to, struct slice key, struct slice path,
                         const struct headers *h, struct slice body, inner_cb cb, void *owner)
 {
-    return inner_new(to, NULL, key, path, h, body, cb, owner);
+    return subrequest_new(to, NULL, key, path, h, body, cb, owner);
 }
 
 struct inner *inner_relay(struct serve *to, struct exchange *as, struct slice path,
                           const struct headers *h, struct slice body, inner_cb cb, void *owner)
 {
-    return inner_new(to, as, inner_key(as), path, h, body, cb, owner);
+    return subrequest_new(to, as, inner_key(as), path, h, body, cb, owner);
 }
 
 struct inner *inner_ask(struct exchange *as, struct slice path, const struct headers *h,
@@ -161,7 +162,7 @@ struct inner *inner_ask(struct exchange *as, struct slice path, const struct hea
 void inner_cancel(struct inner *i)
 {
     exchange_finish(i->exchange, Q_ERESET);
-    inner_free(i);
+    subrequest_free(i);
 }
 
 bool exchange_is_inner(const struct exchange *e)

@@ -1,25 +1,27 @@
-/* A request of our own to the gateway itself, in the name of a client who waits meanwhile: its key,
- * so its budgets and limits. It goes the way of any other. */
+/* Subrequests: requests that the gateway makes to itself, usually on behalf of a waiting client.
+ * They pass through the normal pipeline, so the key's budgets and limits apply. */
 #ifndef NODE_HTTP_SERVER_INNER_H_
 #define NODE_HTTP_SERVER_INNER_H_
 
 #include "node/http/server/exchange.h"
 
 struct inner;
-/* @status 0: it broke off. The inner request is freed when this returns. */
-typedef void (*inner_cb)(void *owner, int status, struct slice answer);
-/* POSTs @body to @path with @h as its headers. @cb follows once, never from inside this call, or
- * inner_cancel() comes first: at the latest when @as ends. */
+/* @status is 0 if the subrequest was aborted. The subrequest is freed when this returns. */
+typedef void (*inner_cb)(void *owner, int status, struct slice response);
+/* POSTs @body to @path with headers @h on behalf of @as. @cb is called once, never from within this
+ * call, unless subrequest_cancel() comes first. The caller must cancel before @as ends. */
 struct inner *inner_ask(struct exchange *as, struct slice path, const struct headers *h,
                         struct slice body, inner_cb cb, void *owner);
-/* The same for a client of another listener of this loop: @to takes it as one from outside. */
+/* Like subrequest_start(), but sends to @to, another listener on this loop, which treats the
+ * request as external. */
 struct serve;
 struct inner *inner_relay(struct serve *to, struct exchange *as, struct slice path,
                           const struct headers *h, struct slice body, inner_cb cb, void *owner);
-/* The same without any client, in the name of the key with the id @key. */
+/* Like subrequest_start(), but without a client: it runs as the API key whose ID is @key. */
 struct inner *inner_own(struct serve *to, struct slice key, struct slice path,
                         const struct headers *h, struct slice body, inner_cb cb, void *owner);
-struct slice inner_key(struct exchange *e); /* That id; "" for what a client has sent. */
+/* Returns that key ID, or an empty slice for a client's request. */
+struct slice inner_key(struct exchange *e);
 void inner_cancel(struct inner *i);
 bool exchange_is_inner(const struct exchange *e);
 

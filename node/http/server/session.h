@@ -91,7 +91,7 @@ struct exchange {
     struct chunkq early;    /* Body that came before the handler could take it. */
     void *proto;            /* The protocol's per-exchange state. */
     const struct talk_ops *talk_ops; /* exchange_talk(), until the connection has been switched. */
-    void *talk;
+    void *ws_ctx;
 };
 
 /* While a drain begins: a connection on which nothing was asked yet may bring a request. */

@@ -1,7 +1,7 @@
-/* WebSockets, for who answers requests: a connection is switched over in answer to a GET. From then
- * on each message of the client may become a POST to the same path, with the headers of that GET,
- * and the events of what that is answered go back as messages. So a handler of requests serves
- * both, and only says here what the messages mean. Thread: worker. */
+/* Serves WebSockets on top of ordinary request handlers. After a GET is upgraded, each client
+ * message can become a POST to the same path with the headers of that GET. The events of the
+ * response go back as messages. One handler thus serves both HTTP and WebSocket clients, and the
+ * callbacks here only translate the messages. Thread: worker. */
 #ifndef NODE_HTTP_SERVER_TALK_H_
 #define NODE_HTTP_SERVER_TALK_H_
 
@@ -9,37 +9,39 @@
 #include "node/http/server/exchange.h"
 
 enum talk_next {
-    TALK_ASK,  /* @out is the body of a POST; @ret_turn is told of its answer. */
-    TALK_SAY,  /* @out is the answer: messages, each ending with a line feed. */
-    TALK_LATER /* The message waits until a request of this connection has ended. */
+    TALK_ASK,  /* POST @out as a request. The response callbacks receive *@ret_turn. */
+    TALK_SAY,  /* Send @out to the client as messages, one per line. */
+    TALK_LATER /* Offer the message again when a request on this connection has ended. */
 };
 
 struct ws_session;
-/* @talk is what was given to exchange_talk(). */
+/* @ctx is the pointer that was passed to exchange_upgrade(). */
 struct talk_ops {
-    /* For who speaks by itself, else NULL: @ws is there until on_close; nothing is unsent. */
-    void (*on_open)(void *talk, struct ws_session *ws);
-    void (*on_drain)(void *talk);
-    enum talk_next (*on_message)(void *talk, struct slice text, struct buf *out, void **ret_turn);
-    /* An event of the answer: @out is what the client gets, "" nothing. */
-    void (*on_event)(void *talk, void *turn, struct slice name, struct slice data, struct buf *out);
-    /* An answer that is no stream, as a whole. */
-    void (*on_answer)(void *talk, void *turn, int status, struct slice body, struct buf *out);
-    void (*on_turn_end)(void *talk, void *turn);
-    void (*on_close)(void *talk); /* After the last turn has ended. */
+    /* These two are optional, for handlers that send on their own. @ws is valid until on_close.
+     * on_drain reports that the send queue is empty. */
+    void (*on_open)(void *ctx, struct ws_session *ws);
+    void (*on_drain)(void *ctx);
+    enum talk_next (*on_message)(void *ctx, struct slice text, struct buf *out, void **ret_turn);
+    /* Receives an event of a streaming response. @out is sent to the client unless it is empty. */
+    void (*on_event)(void *ctx, void *turn, struct slice name, struct slice data, struct buf *out);
+    /* Receives a complete non-streaming response. */
+    void (*on_answer)(void *ctx, void *turn, int status, struct slice body, struct buf *out);
+    void (*on_turn_end)(void *ctx, void *turn);
+    void (*on_close)(void *ctx); /* Runs after the last turn has ended. */
 };
 
-/* Whether @q asks for it, and may: HTTP/1.1, version 13 of the protocol. */
+/* Returns true if @q is a valid upgrade request: HTTP/1.1 and WebSocket version 13. */
 bool exchange_may_talk(const struct exchange_request *q);
-/* Answers 101, in place of exchange_respond(), exchange_send() and exchange_end(). @h: more
- * headers. */
+/* Responds with 101 and the extra headers @h. It replaces exchange_respond(), exchange_send() and
+ * exchange_end(). */
 void exchange_talk(struct exchange *e, const struct headers *h, const struct talk_ops *ops,
-                   void *talk);
-void *exchange_turn(const struct exchange *e); /* NULL: it came by HTTP. */
+                   void *ctx);
+void *exchange_turn(const struct exchange *e); /* Returns NULL for a plain HTTP request. */
 
-void talk_ask(struct ws_session *ws, struct slice body, void *turn); /* As TALK_ASK. */
-size_t talk_say(struct ws_session *ws, struct slice text); /* Gives the bytes that are unsent. */
-void talk_pause(struct ws_session *ws, bool paused);       /* Reading. */
+/* Acts like WS_ACTION_REQUEST. */
+void talk_ask(struct ws_session *ws, struct slice body, void *turn);
+size_t talk_say(struct ws_session *ws, struct slice text); /* Returns the unsent bytes. */
+void talk_pause(struct ws_session *ws, bool paused);       /* Pauses or resumes reading. */
 void talk_end(struct ws_session *ws);
 
 #endif /* NODE_HTTP_SERVER_TALK_H_ */

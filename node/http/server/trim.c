@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-static _Atomic bool trim_runs; /* There is one allocator. */
+static _Atomic bool trim_runs; /* This is global because the allocator is. */
 
 static void *trim_run(void *arg)
 {

@@ -1,11 +1,12 @@
-/* Memory for the system: what was freed lies between other things, and the allocator keeps it. */
+/* Returns freed heap memory to the operating system. The allocator holds on to free pages that lie
+ * between live allocations unless it is asked to release them. */
 #ifndef NODE_HTTP_SERVER_TRIM_H_
 #define NODE_HTTP_SERVER_TRIM_H_
 
 #include <stdbool.h>
 
-/* Gives back what there is, which takes some milliseconds, on a thread of its own. False: that is
- * under way already. Thread: any. */
+/* Starts a trim on a separate thread, because it takes several milliseconds. Returns false if one
+ * is already running. Thread: any. */
 bool trim_memory(void);
 
 #endif /* NODE_HTTP_SERVER_TRIM_H_ */

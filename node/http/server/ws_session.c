@@ -1,11 +1,10 @@
-/* WebSocket towards clients (RFC 6455; wslay does the framing).
+/* The server side of a WebSocket (RFC 6455); wslay does the framing.
  *
- *   message -> on_message() -> an exchange of its own -> its events -> messages
+ *   message -> on_message() -> a new exchange -> response events -> messages
  *
- * Several exchanges may be under way. When it does not go well: a message of over body_bytes_max is
- * answered by a close with status 1009, bytes that are no frames by one with 1002; a client that
- * leaves ends all of its exchanges. A node that stops closes with 1001 when nothing is under way.
- */
+ * Several exchanges can be in flight at once, and a disconnect ends them all. The close status is
+ * 1009 for a message over body_bytes_max, 1002 for invalid frames, and 1001 when a stopping node
+ * has nothing left in flight. */
 #include <string.h>
 #include <wslay/wslay.h>
 
@@ -20,20 +19,20 @@
 struct ws_session {
     struct session *session;
     wslay_event_context_ptr frames;
-    struct arena arena; /* Of the head. */
+    struct arena arena; /* Holds the copy of the request head. */
     struct exchange_request head;
     const struct talk_ops *ops;
-    void *talk;
+    void *ctx;
     struct list turns;
-    struct list waiting; /* Messages that were to come later. */
+    struct list waiting; /* The deferred messages. */
     size_t waiting_bytes;
-    const char *in; /* What is being read. */
+    const char *in; /* The input being parsed. */
     size_t in_n;
     bool reading;
     bool leaving;
 };
 
-/* A request that a message has become. */
+/* One request started by a message. */
 struct ws_turn {
     struct list link;
     struct ws_session *ws;
@@ -41,8 +40,8 @@ struct ws_turn {
     void *turn;
     bool is_stream;
     struct sse events;
-    struct buf whole;      /* What is no stream. */
-    struct loop_task over; /* It has been answered. */
+    struct buf whole;      /* The body of a non-streaming response. */
+    struct loop_task done; /* Runs once the response has ended. */
 };
 
 struct ws_waiting {
@@ -50,7 +49,7 @@ struct ws_waiting {
     struct slice text;
 };
 
-static void ws_turn_over(struct loop_task *task);
+static void ws_turn_done(struct loop_task *task);
 
 static struct ws_session *ws_of(struct session *s)
 {
@@ -96,7 +95,7 @@ static void ws_flush(struct ws_session *ws)
     }
 }
 
-static void ws_say(struct ws_session *ws, struct slice text)
+static void ws_queue(struct ws_session *ws, struct slice text)
 {
     const struct wslay_event_msg m = {
         .opcode = WSLAY_TEXT_FRAME, .msg = (const uint8_t *)text.p, .msg_length = text.n};
@@ -106,12 +105,12 @@ static void ws_say(struct ws_session *ws, struct slice text)
     }
 }
 
-/* Messages, each ending with a line feed. */
-static void ws_say_lines(struct ws_session *ws, struct slice text)
+/* Sends each line of @text as a message. */
+static void ws_queue_lines(struct ws_session *ws, struct slice text)
 {
     while (text.n > 0) {
         size_t end = slice_find(text, '\n');
-        ws_say(ws, slice_of(text.p, end));
+        ws_queue(ws, slice_of(text.p, end));
         text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
     }
 }
@@ -122,7 +121,7 @@ static void ws_end(struct ws_session *ws, uint16_t status)
     ws_flush(ws);
 }
 
-static void ws_rest(struct ws_session *ws)
+static void ws_check_idle(struct ws_session *ws)
 {
     if (list_empty(&ws->turns)) {
         if (ws->leaving) {
@@ -147,7 +146,7 @@ void talk_ask(struct ws_session *ws, struct slice body, void *turn)
     t->turn = turn;
     sse_init(&t->events, SSE_EVENT_BYTES_MAX);
     buf_init(&t->whole, UPSTREAM_JSON_BYTES_MAX);
-    loop_task_init(&t->over, ws_turn_over);
+    loop_task_init(&t->done, ws_turn_done);
     list_push_back(&ws->turns, &t->link);
     timer_stop(&ws->session->timer);
     e->proto = t;
@@ -169,25 +168,25 @@ void talk_ask(struct ws_session *ws, struct slice body, void *turn)
     exchange_feed_end(e);
 }
 
-/* False: it is to wait. */
-static bool ws_take(struct ws_session *ws, struct slice text)
+/* Returns false if the handler defers the message. */
+static bool ws_dispatch(struct ws_session *ws, struct slice text)
 {
     enum talk_next next;
     void *turn = NULL;
     struct buf out;
 
     buf_init(&out, 2 * (size_t)ws->session->serve->cfg.body_bytes_max);
-    next = ws->ops->on_message(ws->talk, text, &out, &turn);
+    next = ws->ops->on_message(ws->ctx, text, &out, &turn);
     if (next == TALK_ASK) {
         talk_ask(ws, buf_slice(&out), turn);
     } else if (next == TALK_SAY) {
-        ws_say_lines(ws, buf_slice(&out));
+        ws_queue_lines(ws, buf_slice(&out));
     }
     buf_deinit(&out);
     return next != TALK_LATER;
 }
 
-static void ws_keep(struct ws_session *ws, struct slice text)
+static void ws_defer(struct ws_session *ws, struct slice text)
 {
     struct ws_waiting *w;
 
@@ -202,12 +201,12 @@ static void ws_keep(struct ws_session *ws, struct slice text)
     list_push_back(&ws->waiting, &w->link);
 }
 
-/* In their order; who still has to wait keeps its place. */
-static void ws_take_waiting(struct ws_session *ws)
+/* Retries the deferred messages in order. One that is deferred again keeps its place. */
+static void ws_dispatch_waiting(struct ws_session *ws)
 {
     LIST_EACH_SAFE (it, &ws->waiting) {
         struct ws_waiting *w = LIST_ENTRY(it, struct ws_waiting, link);
-        if (ws_take(ws, w->text)) {
+        if (ws_dispatch(ws, w->text)) {
             ws->waiting_bytes -= w->text.n;
             list_remove(&w->link);
             mem_free(w);
@@ -223,10 +222,10 @@ static void ws_on_message(wslay_event_context_ptr frames,
 
     (void)frames;
     if (wslay_is_ctrl_frame(m->opcode) || ws->leaving) {
-        return; /* wslay answers pings and closes. */
+        return; /* wslay handles pings and close frames itself. */
     }
-    if (!ws_take(ws, text)) {
-        ws_keep(ws, text);
+    if (!ws_dispatch(ws, text)) {
+        ws_defer(ws, text);
     }
 }
 
@@ -234,34 +233,34 @@ static void ws_turn_free(struct ws_turn *t)
 {
     struct ws_session *ws = t->ws;
 
-    loop_task_cancel(&t->over);
+    loop_task_cancel(&t->done);
     list_remove(&t->link);
-    ws->ops->on_turn_end(ws->talk, t->turn);
+    ws->ops->on_turn_end(ws->ctx, t->turn);
     sse_deinit(&t->events);
     buf_deinit(&t->whole);
     mem_free(t);
 }
 
-static void ws_turn_over(struct loop_task *task)
+static void ws_turn_done(struct loop_task *task)
 {
-    struct ws_turn *t = CONTAINER_OF(task, struct ws_turn, over);
+    struct ws_turn *t = CONTAINER_OF(task, struct ws_turn, done);
     struct ws_session *ws = t->ws;
 
     if (ws->session->closing) {
-        return; /* ws_on_gone() */
+        return; /* ws_on_gone() cleans up. */
     }
     exchange_finish(t->exchange, 0);
     ws_turn_free(t);
-    ws_take_waiting(ws);
-    ws_rest(ws);
+    ws_dispatch_waiting(ws);
+    ws_check_idle(ws);
     ws_flush(ws);
 }
 
-/* --- what an exchange asks for --- */
+/* --- exchange operations --- */
 
-static void ws_exchange_nothing(struct exchange *e)
+static void ws_exchange_noop(struct exchange *e)
 {
-    (void)e; /* All of the body is there. */
+    (void)e; /* The whole request body is already in memory. */
 }
 
 static void ws_exchange_respond(struct exchange *e, int status, const struct headers *h,
@@ -281,13 +280,13 @@ static void ws_on_event(void *arg, const struct sse_event *ev)
     struct ws_session *ws = t->ws;
     struct buf out;
 
-    if (ev->is_comment) { /* A sign of life. */
+    if (ev->is_comment) { /* An SSE keep-alive becomes a ping. */
         (void)wslay_event_queue_msg(ws->frames, &ping);
         return;
     }
     buf_init(&out, SSE_EVENT_BYTES_MAX + 1024);
-    ws->ops->on_event(ws->talk, t->turn, ev->event, ev->data, &out);
-    ws_say(ws, buf_slice(&out));
+    ws->ops->on_event(ws->ctx, t->turn, ev->event, ev->data, &out);
+    ws_queue(ws, buf_slice(&out));
     buf_deinit(&out);
 }
 
@@ -316,19 +315,19 @@ static void ws_exchange_end(struct exchange *e, const struct headers *trailers)
     (void)trailers;
     if (!t->is_stream) {
         buf_init(&out, UPSTREAM_JSON_BYTES_MAX);
-        ws->ops->on_answer(ws->talk, t->turn, e->status_sent, buf_slice(&t->whole), &out);
-        ws_say(ws, buf_slice(&out));
+        ws->ops->on_answer(ws->ctx, t->turn, e->status_sent, buf_slice(&t->whole), &out);
+        ws_queue(ws, buf_slice(&out));
         buf_deinit(&out);
     }
-    loop_at_turn_end(ws->session->loop, &t->over);
+    loop_at_turn_end(ws->session->loop, &t->done);
 }
 
-/* The client has been told by an event; the connection goes on. */
+/* The client has already received an error event, so the connection stays open. */
 static void ws_exchange_abort(struct exchange *e)
 {
     struct ws_turn *t = e->proto;
 
-    loop_at_turn_end(t->ws->session->loop, &t->over);
+    loop_at_turn_end(t->ws->session->loop, &t->done);
 }
 
 /* --- the session --- */
@@ -364,7 +363,7 @@ static void ws_on_drain(struct session *s)
         exchange_progress(LIST_ENTRY(it, struct ws_turn, link)->exchange, stream_unsent(s->stream));
     }
     if (ws->ops->on_drain != NULL) {
-        ws->ops->on_drain(ws->talk);
+        ws->ops->on_drain(ws->ctx);
     }
 }
 
@@ -373,7 +372,7 @@ static void ws_free(struct ws_session *ws)
     LIST_EACH_SAFE (it, &ws->waiting) {
         mem_free(LIST_ENTRY(it, struct ws_waiting, link));
     }
-    ws->ops->on_close(ws->talk);
+    ws->ops->on_close(ws->ctx);
     wslay_event_context_free(ws->frames);
     arena_deinit(&ws->arena);
     mem_free(ws);
@@ -396,7 +395,7 @@ static void ws_leave(struct session *s)
     struct ws_session *ws = ws_of(s);
 
     ws->leaving = true;
-    ws_rest(ws);
+    ws_check_idle(ws);
 }
 
 static void ws_on_timer(struct timer *t)
@@ -413,16 +412,16 @@ static const struct session_ops ws_session_ops = {
     .on_gone = ws_on_gone,
     .leave = ws_leave,
     .drain = ws_leave,
-    .pause = ws_exchange_nothing,
-    .resume = ws_exchange_nothing,
-    .wants_body = ws_exchange_nothing,
+    .pause = ws_exchange_noop,
+    .resume = ws_exchange_noop,
+    .wants_body = ws_exchange_noop,
     .respond = ws_exchange_respond,
     .send = ws_exchange_send,
     .end = ws_exchange_end,
     .abort = ws_exchange_abort,
 };
 
-/* --- for who speaks by itself --- */
+/* --- for handlers that send on their own --- */
 
 void *exchange_turn(const struct exchange *e)
 {
@@ -431,7 +430,7 @@ void *exchange_turn(const struct exchange *e)
 
 size_t talk_say(struct ws_session *ws, struct slice text)
 {
-    ws_say(ws, text);
+    ws_queue(ws, text);
     ws_flush(ws);
     return stream_unsent(ws->session->stream);
 }
@@ -448,7 +447,7 @@ void talk_end(struct ws_session *ws)
     ws_end(ws, WSLAY_CODE_GOING_AWAY);
 }
 
-/* --- the switch --- */
+/* --- the upgrade --- */
 
 bool exchange_may_talk(const struct exchange_request *q)
 {
@@ -459,7 +458,7 @@ bool exchange_may_talk(const struct exchange_request *q)
 }
 
 void exchange_talk(struct exchange *e, const struct headers *more, const struct talk_ops *ops,
-                   void *talk)
+                   void *ctx)
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"; /* RFC 6455, 1.3 */
     struct slice key = headers_get(&e->request.headers, "sec-websocket-key");
@@ -474,12 +473,13 @@ void exchange_talk(struct exchange *e, const struct headers *more, const struct 
     headers_add(&h, SLICE("sec-websocket-accept"), buf_slice(&accept));
     buf_deinit(&accept);
     e->talk_ops = ops;
-    e->talk = talk;
+    e->ws_ctx = ctx;
     exchange_respond(e, 101, &h, 0);
     exchange_end(e, NULL);
 }
 
-/* Of the head what belongs to requests; it outlives the exchange. */
+/* Copies the parts of the upgrade request that later requests reuse, since its exchange ends
+ * first. */
 static void ws_copy_head(struct ws_session *ws, const struct exchange_request *q)
 {
     ws->head = *q;
@@ -503,7 +503,7 @@ void session_ws_start(struct session *s, struct exchange *e)
 
     ws->session = s;
     ws->ops = e->talk_ops;
-    ws->talk = e->talk;
+    ws->ctx = e->ws_ctx;
     ws->leaving = s->serve->leaving;
     list_init(&ws->turns);
     list_init(&ws->waiting);
@@ -511,14 +511,14 @@ void session_ws_start(struct session *s, struct exchange *e)
     ws_copy_head(ws, &e->request);
     ASSERT(wslay_event_context_server_init(&ws->frames, &callbacks, ws) == 0);
     wslay_event_config_set_max_recv_msg_length(ws->frames, s->serve->cfg.body_bytes_max);
-    e->talk_ops = NULL; /* Ours to close. */
+    e->talk_ops = NULL; /* The session calls on_close from now on. */
     s->proto = ws;
     s->ops = &ws_session_ops;
     timer_stop(&s->timer);
     timer_init(&s->timer, s->loop, ws_on_timer);
     stream_watch(s->stream, HTTP_WRITE_STALL_MS);
     if (ws->ops->on_open != NULL) {
-        ws->ops->on_open(ws->talk, ws);
+        ws->ops->on_open(ws->ctx, ws);
     }
-    ws_rest(ws);
+    ws_check_idle(ws);
 }

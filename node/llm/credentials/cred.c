@@ -1,4 +1,4 @@
-/* What credentials look like, and what all identity services have in common. */
+/* Parses credentials, and holds the parts of the token exchange that all clouds share. */
 #include "node/llm/credentials/cred.h"
 
 #include <ctype.h>
@@ -11,9 +11,9 @@
 #include "base/textfile.h"
 
 #define CRED_WHY_CHARS   160
-#define CRED_PART_BYTES  12 /* Of a secret: it is not to be seen. */
+#define CRED_PART_BYTES  12 /* An error body that contains this much of the secret is not quoted. */
 #define CRED_LIFE_S_MAX  (400ll * 86400)
-#define CRED_ANSWER_TEXT "its identity service answered %d"
+#define CRED_STATUS_TEXT "its identity service returned status %d"
 
 struct slice cred_env(const char *name)
 {
@@ -38,7 +38,7 @@ int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errm
     return 0;
 }
 
-void cred_form(struct buf *out, const char *name, struct slice value)
+void cred_form_add(struct buf *out, const char *name, struct slice value)
 {
     buf_printf(out, "%s%s=", out->n > 0 ? "&" : "", name);
     for (size_t i = 0; i < value.n; i++) {
@@ -51,7 +51,7 @@ void cred_form(struct buf *out, const char *name, struct slice value)
     }
 }
 
-int cred_url(struct slice text, struct arena *a, struct cred_ask *ret, struct errmsg *err)
+int cred_url(struct slice text, struct arena *a, struct cred_request *ret, struct errmsg *err)
 {
     size_t query = slice_find(text, '?');
     int rv = url_parse(slice_of(text.p, query), &ret->url, err);
@@ -60,14 +60,14 @@ int cred_url(struct slice text, struct arena *a, struct cred_ask *ret, struct er
         ret->rest = arena_strdup(a, slice_of(text.p + query, text.n - query));
     }
     if (rv != 0) {
-        errmsg_wrap(err, "the address of its identity service");
+        errmsg_wrap(err, "the URL of its identity service");
     }
     return rv;
 }
 
-/* --- what somebody wrote --- */
+/* --- configured credentials --- */
 
-/* The first of @names that is there. */
+/* Returns the first of @names that has a value. */
 static struct slice cred_member(yyjson_val *obj, const char *const names[2], struct arena *a)
 {
     struct slice s = json_slice(yyjson_obj_get(obj, names[0]));
@@ -77,20 +77,21 @@ static struct slice cred_member(yyjson_val *obj, const char *const names[2], str
 #define MEMBER(obj, a, ...)   cred_member(obj, (const char *const[2]){__VA_ARGS__, ""}, a)
 #define MEMBERS(obj, a, x, y) cred_member(obj, (const char *const[2]){x, y}, a)
 
-static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a, struct cred *ret,
-                            struct errmsg *err)
+static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a,
+                            struct cred_source *ret, struct errmsg *err)
 {
     bool account = slice_eq(type, SLICE("service_account"));
 
-    if (slice_eq(type, SLICE("external_account"))) { /* It names files: not for who is elsewhere. */
-        errmsg_set(err, "credentials of type external_account are taken from each node's "
+    if (slice_eq(type, SLICE("external_account"))) {
+        /* It names local files, which a remote configuration must not be able to read. */
+        errmsg_set(err, "credentials of type external_account must be set in each node's "
                         "GOOGLE_APPLICATION_CREDENTIALS, with `identity: google`");
         return Q_EINVAL;
     }
     if (!account && !slice_eq(type, SLICE("authorized_user"))) {
         errmsg_set(err,
-                   "credentials of type %.*s are not known here; known are service_account "
-                   "and authorized_user",
+                   "credentials of type %.*s are not supported; use service_account "
+                   "or authorized_user",
                    type.n < 40 ? (int)type.n : 40, type.p);
         return Q_EINVAL;
     }
@@ -103,7 +104,7 @@ static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a,
         ret->url = SLICE("https://oauth2.googleapis.com/token");
     }
     if (ret->id.n == 0 || ret->secret.n == 0 || (!account && ret->refresh.n == 0)) {
-        errmsg_set(err, "it is no whole credential of Google's: %s is missing",
+        errmsg_set(err, "the Google credential is incomplete: %s is missing",
                    ret->id.n == 0       ? account ? "client_email" : "client_id"
                    : ret->secret.n == 0 ? account ? "private_key" : "client_secret"
                                         : "refresh_token");
@@ -112,14 +113,15 @@ static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a,
     return 0;
 }
 
-static int cred_read_object(yyjson_val *obj, struct arena *a, struct cred *ret, struct errmsg *err)
+static int cred_read_object(yyjson_val *obj, struct arena *a, struct cred_source *ret,
+                            struct errmsg *err)
 {
     struct slice type = json_slice(yyjson_obj_get(obj, "type"));
 
     if (type.n > 0) {
         return cred_read_google(obj, type, a, ret, err);
     }
-    if (yyjson_is_obj(yyjson_obj_get(obj, "Credentials"))) { /* As `aws sts` prints them. */
+    if (yyjson_is_obj(yyjson_obj_get(obj, "Credentials"))) { /* `aws sts` prints this wrapper. */
         obj = yyjson_obj_get(obj, "Credentials");
     }
     ret->aws.id = MEMBERS(obj, a, "AccessKeyId", "aws_access_key_id");
@@ -137,27 +139,26 @@ static int cred_read_object(yyjson_val *obj, struct arena *a, struct cred *ret, 
         ret->kind = CRED_AZURE_APP;
         return 0;
     }
-    errmsg_set(err, "it is a JSON object, but no credential that Google's, Azure's or AWS's tools "
-                    "write");
+    errmsg_set(err, "it is a JSON object, but not a Google, Azure or AWS credential");
     return Q_EINVAL;
 }
 
-int cred_read(struct slice text, struct arena *a, struct cred *ret, struct errmsg *err)
+int cred_read(struct slice text, struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
     yyjson_doc *doc;
     int rv;
 
-    *ret = (struct cred){.kind = CRED_KEY, .text = text};
+    *ret = (struct cred_source){.kind = CRED_KEY, .text = text};
     if (text.n == 0 || text.p[0] != '{') {
         if (!cred_aws_read(text, cred_env("AWS_PROFILE"), ret) && text.n > 0 &&
             !header_value_ok(text)) {
-            errmsg_set(err, "it fits no header, and is no file of access keys");
+            errmsg_set(err, "it is neither a valid header value nor an AWS credentials file");
             return Q_EINVAL;
         }
         return 0;
     }
     if (json_parse(text, &doc, NULL) != 0) {
-        errmsg_set(err, "it begins as a JSON object, and is none");
+        errmsg_set(err, "it starts with { but is not valid JSON");
         return Q_EINVAL;
     }
     rv = cred_read_object(yyjson_doc_get_root(doc), a, ret, err);
@@ -165,11 +166,11 @@ int cred_read(struct slice text, struct arena *a, struct cred *ret, struct errms
     return rv;
 }
 
-/* --- what this machine has --- */
+/* --- machine identity --- */
 
-int cred_find(enum cred_cloud cloud, struct arena *a, struct cred *ret, struct errmsg *err)
+int cred_find(enum cred_cloud cloud, struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
-    *ret = (struct cred){.kind = CRED_KEY};
+    *ret = (struct cred_source){.kind = CRED_KEY};
     switch (cloud) {
     case CRED_CLOUD_AWS:
         return cred_aws_find(a, ret, err);
@@ -183,17 +184,17 @@ int cred_find(enum cred_cloud cloud, struct arena *a, struct cred *ret, struct e
     UNREACHABLE();
 }
 
-/* --- the talk --- */
+/* --- token exchange --- */
 
-bool cred_is_ready(const struct cred *c)
+bool cred_is_static(const struct cred_source *c)
 {
     return c->kind == CRED_KEY || c->kind == CRED_AWS_KEY;
 }
 
-int cred_ask(const struct cred *c, const struct cred_talk *t, int64_t now_ms, struct arena *a,
-             struct cred_ask *ret, struct errmsg *err)
+int cred_build_request(const struct cred_source *c, const struct cred_exchange *t, int64_t now_ms,
+                       struct arena *a, struct cred_request *ret, struct errmsg *err)
 {
-    *ret = (struct cred_ask){.method = "POST", .rest = ""};
+    *ret = (struct cred_request){.method = "POST", .rest = ""};
     headers_init(&ret->headers, a);
     switch (c->kind) {
     case CRED_KEY:
@@ -201,24 +202,25 @@ int cred_ask(const struct cred *c, const struct cred_talk *t, int64_t now_ms, st
         break;
     case CRED_AWS_ROLE:
     case CRED_AWS_TASK:
-    case CRED_AWS_HOST:
-        return cred_aws_ask(c, t, a, ret, err);
+    case CRED_AWS_INSTANCE:
+        return cred_aws_request(c, t, a, ret, err);
     case CRED_GOOGLE_ACCOUNT:
     case CRED_GOOGLE_USER:
-    case CRED_GOOGLE_HOST:
-        return cred_google_ask(c, now_ms, a, ret, err);
-    case CRED_GOOGLE_GUEST:
-        return cred_google_ask_guest(c, t, a, ret, err);
+    case CRED_GOOGLE_METADATA:
+        return cred_google_request(c, now_ms, a, ret, err);
+    case CRED_GOOGLE_FEDERATION:
+        return cred_federation_request(c, t, a, ret, err);
     case CRED_AZURE_APP:
-    case CRED_AZURE_SITE:
-    case CRED_AZURE_HOST:
-        return cred_azure_ask(c, a, ret, err);
+    case CRED_AZURE_APP_SERVICE:
+    case CRED_AZURE_VM:
+        return cred_azure_request(c, a, ret, err);
     }
     UNREACHABLE();
 }
 
-/* What a refusal says of its reasons, unless that repeats what it was asked with. */
-static void cred_refused(const struct cred *c, int status, struct slice body, struct errmsg *err)
+/* Reports the service's reason for a rejection, unless the response echoes the secret. */
+static void cred_refused(const struct cred_source *c, int status, struct slice body,
+                         struct errmsg *err)
 {
     struct slice code = SLICE(""), why = SLICE("");
     struct slice part =
@@ -244,15 +246,15 @@ static void cred_refused(const struct cred *c, int status, struct slice body, st
     text[n] = 0;
     if (code.n == 0 || code.n > CRED_WHY_CHARS ||
         (part.n > 0 && slice_search(body, part) < body.n)) {
-        errmsg_set(err, CRED_ANSWER_TEXT, status);
+        errmsg_set(err, CRED_STATUS_TEXT, status);
     } else {
-        errmsg_set(err, CRED_ANSWER_TEXT ": %.*s%s%s", status, SLICE_FMT(code),
+        errmsg_set(err, CRED_STATUS_TEXT ": %.*s%s%s", status, SLICE_FMT(code),
                    text[0] != 0 ? ": " : "", text);
     }
     yyjson_doc_free(doc);
 }
 
-/* A number, or a text with one. */
+/* Accepts a number or a numeric string. */
 static int64_t cred_number(yyjson_val *v)
 {
     struct slice s = json_slice(v);
@@ -265,46 +267,47 @@ static int64_t cred_number(yyjson_val *v)
     return scan_u64(s, 1ull << 50, &n) == 0 ? (int64_t)n : 0;
 }
 
-int cred_hear_token(struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
+int cred_read_token(struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
                     struct errmsg *err)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *root;
-    int64_t life_s, ends_s;
+    int64_t life_s, expires_s;
 
     if (json_parse_loose(body, &doc) != 0) {
-        errmsg_set(err, "its identity service answered with no JSON");
+        errmsg_set(err, "its identity service returned invalid JSON");
         return Q_EPROTO;
     }
     root = yyjson_doc_get_root(doc);
     ret->token = arena_slice(a, json_slice(yyjson_obj_get(root, "access_token")));
     life_s = cred_number(yyjson_obj_get(root, "expires_in"));
-    ends_s = cred_number(yyjson_obj_get(root, "expires_on")); /* App Service says only this. */
+    expires_s = cred_number(yyjson_obj_get(root, "expires_on")); /* App Service sends only this. */
     yyjson_doc_free(doc);
     if (life_s > 0 && life_s < CRED_LIFE_S_MAX) {
         ret->ends_ms = now_ms + life_s * 1000;
-    } else if (ends_s > 0) {
-        ret->ends_ms = ends_s * 1000;
+    } else if (expires_s > 0) {
+        ret->ends_ms = expires_s * 1000;
     }
     if (ret->token.n == 0 || !header_value_ok(ret->token)) {
-        errmsg_set(err, "its identity service answered without a token");
+        errmsg_set(err, "its identity service returned no token");
         return Q_EPROTO;
     }
     return 0;
 }
 
-int cred_hear(const struct cred *c, struct cred_talk *t, int status, struct slice body,
-              int64_t now_ms, struct arena *a, struct cred_grant *ret, struct errmsg *err)
+int cred_read_response(const struct cred_source *c, struct cred_exchange *t, int status,
+                       struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
+                       struct errmsg *err)
 {
     *ret = (struct cred_grant){.ends_ms = 0};
     if (status != 200) {
         cred_refused(c, status, body, err);
         return Q_EPERM;
     }
-    if (c->kind == CRED_GOOGLE_GUEST) {
-        return cred_google_hear_guest(c, t, body, now_ms, a, ret, err);
+    if (c->kind == CRED_GOOGLE_FEDERATION) {
+        return cred_federation_read_response(c, t, body, now_ms, a, ret, err);
     }
-    return c->kind == CRED_AWS_ROLE || c->kind == CRED_AWS_TASK || c->kind == CRED_AWS_HOST
-               ? cred_aws_hear(c, t, body, a, ret, err)
-               : cred_hear_token(body, now_ms, a, ret, err);
+    return c->kind == CRED_AWS_ROLE || c->kind == CRED_AWS_TASK || c->kind == CRED_AWS_INSTANCE
+               ? cred_aws_read_response(c, t, body, a, ret, err)
+               : cred_read_token(body, now_ms, a, ret, err);
 }

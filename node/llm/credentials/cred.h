@@ -1,12 +1,11 @@
-/* What opens an account, as its owner wrote it or as a machine has it, and what comes of it:
+/* Parses provider credentials and implements the token protocols of AWS, Google and Azure.
  *
- *   a key                             goes into a header as it stands
- *   an AWS access key                 signs requests (sigv4.h)
- *   a service account, an app, ...    an identity service gives a token or an access key for it,
- *                                     which ends: keeper.h has it renewed
+ *   API key                      sent in a header as it is
+ *   AWS access key               signs requests (sigv4.h)
+ *   service account, app, role   exchanged for a token or access key that expires
  *
- * Everything is read as the clouds' own SDKs and tools read and write it: the same variables, the
- * same files. Here is who is asked what, and what the answers mean; who asks is elsewhere. */
+ * Credentials are found in the same variables and files that the clouds' SDKs use. This module
+ * builds the requests to identity services and parses their responses; refresher.h sends them. */
 #ifndef NODE_LLM_CREDENTIALS_CRED_H_
 #define NODE_LLM_CREDENTIALS_CRED_H_
 
@@ -21,96 +20,99 @@
 #define CRED_TEXT_BYTES_MAX 65536
 
 enum cred_kind {
-    CRED_KEY,      /* `text` is all. */
-    CRED_AWS_KEY,  /* `aws` */
-    CRED_AWS_ROLE, /* A role for a token of the cluster that this node runs in: `file`, `id`. */
-    CRED_AWS_TASK, /* ECS, EKS: `url`, `secret`. */
-    CRED_AWS_HOST, /* EC2: `url`. */
-    CRED_GOOGLE_ACCOUNT, /* A service account: `id`, `secret` is its private key. */
-    CRED_GOOGLE_USER,    /* `id`, `secret`, `refresh` */
-    CRED_GOOGLE_HOST,    /* The metadata server: also that of a GKE workload. */
-    CRED_GOOGLE_GUEST,   /* Who is known elsewhere (workload identity federation): `file`. */
-    CRED_AZURE_APP,      /* `tenant`, `id`, and `secret` or `file`. */
-    CRED_AZURE_SITE,     /* App Service, Functions, Arc: `url`, `secret`. */
-    CRED_AZURE_HOST,     /* A virtual machine's managed identity. */
+    CRED_KEY,               /* An API key in `text`. */
+    CRED_AWS_KEY,           /* An access key in `aws`. */
+    CRED_AWS_ROLE,          /* A role (`id`) assumed with the web identity token in `file`. */
+    CRED_AWS_TASK,          /* ECS or EKS container credentials: `url`, `secret`. */
+    CRED_AWS_INSTANCE,      /* The EC2 instance metadata service at `url`. */
+    CRED_GOOGLE_ACCOUNT,    /* A service account: `id`, and the private key in `secret`. */
+    CRED_GOOGLE_USER,       /* A user's OAuth credentials: `id`, `secret`, `refresh`. */
+    CRED_GOOGLE_METADATA,   /* The metadata server, also used by GKE workloads. */
+    CRED_GOOGLE_FEDERATION, /* Workload identity federation with the token in `file`. */
+    CRED_AZURE_APP,         /* An application: `tenant`, `id`, and `secret` or `file`. */
+    CRED_AZURE_APP_SERVICE, /* App Service, Functions or Arc: `url`, `secret`. */
+    CRED_AZURE_VM,          /* A virtual machine's managed identity. */
 };
 enum cred_cloud { CRED_CLOUD_NONE, CRED_CLOUD_AWS, CRED_CLOUD_GOOGLE, CRED_CLOUD_AZURE };
 
-struct cred {
+struct cred_source {
     enum cred_kind kind;
     struct slice text;
     struct sigv4_key aws;
     struct slice id, secret, refresh, tenant, file, session;
-    struct slice url; /* Who is asked. */
-    /* Of a guest: whose, what the file's token is and where in it, and whom it acts for. */
-    struct slice audience, token_type, field, acts_url;
+    struct slice url; /* The identity service. */
+    /* For federation: the audience, the subject token's type, the JSON field that holds it, and the
+     * URL for service account impersonation. */
+    struct slice audience, token_type, field, impersonation_url;
 };
 
-/* What somebody wrote as a credential: a key; ID:SECRET or ID:SECRET:SESSION of AWS; the file of
- * access keys that AWS's tools have; or a JSON object as the tools of Google, Azure and AWS write
- * one. Fuzzed. Lives in @a and borrows @text. */
-int cred_read(struct slice text, struct arena *a, struct cred *ret, struct errmsg *err);
-/* What this machine has at a cloud, found where its SDKs look, in their order. */
-int cred_find(enum cred_cloud cloud, struct arena *a, struct cred *ret, struct errmsg *err);
+/* Parses a configured credential: an API key, AWS's ID:SECRET[:SESSION], an AWS credentials file,
+ * or a JSON object from the tools of Google, Azure or AWS. The result is allocated in @a and
+ * borrows @text. It is fuzzed. */
+int cred_read(struct slice text, struct arena *a, struct cred_source *ret, struct errmsg *err);
+/* Finds this machine's identity for @cloud, searching in the same order as the cloud's SDKs. */
+int cred_find(enum cred_cloud cloud, struct arena *a, struct cred_source *ret, struct errmsg *err);
 
-/* What there is in the end; it lives in the arena of the answer. */
+/* A usable token or access key. It is allocated in the arena passed with the response. */
 struct cred_grant {
-    struct slice token;   /* A bearer token, or */
-    struct sigv4_key aws; /* an access key. */
-    int64_t ends_ms;      /* 0: it does not say. */
+    struct slice token; /* A bearer token, unless `aws` is set. */
+    struct sigv4_key aws;
+    int64_t ends_ms; /* The expiry time, or 0 if unknown. */
 };
 
-/* One question to an identity service, and where the talk is: some need several. */
-struct cred_talk {
+/* The progress of a token exchange. Some take several requests. */
+struct cred_exchange {
     unsigned step;
-    struct slice session, name; /* What was answered before. */
+    struct slice session, name; /* Values returned by earlier steps. */
 };
-struct cred_ask {
+struct cred_request {
     const char *method;
     struct url url;
-    const char *rest; /* After the URL's path: "?a=b", "/" or "". */
+    const char *rest; /* Appended to the URL's path: "?a=b", "/" or "". */
     struct headers headers;
     struct slice body;
 };
-bool cred_is_ready(const struct cred *c); /* Nobody need be asked. */
-int cred_ask(const struct cred *c, const struct cred_talk *t, int64_t now_ms, struct arena *a,
-             struct cred_ask *ret, struct errmsg *err);
-/* Q_EAGAIN: @t has changed, ask again. @err never holds a part of the answer that may be secret.
- * Fuzzed. */
-int cred_hear(const struct cred *c, struct cred_talk *t, int status, struct slice body,
-              int64_t now_ms, struct arena *a, struct cred_grant *ret, struct errmsg *err);
+bool cred_is_static(const struct cred_source *c); /* True if no exchange is needed. */
+int cred_build_request(const struct cred_source *c, const struct cred_exchange *t, int64_t now_ms,
+                       struct arena *a, struct cred_request *ret, struct errmsg *err);
+/* Returns Q_EAGAIN if @t has advanced and another request is needed. @err never quotes a part of
+ * the response that may be secret. It is fuzzed. */
+int cred_read_response(const struct cred_source *c, struct cred_exchange *t, int status,
+                       struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
+                       struct errmsg *err);
 
 /* --- for cred_*.c --- */
 
-/* The value of a variable, "" when it is not set. */
+/* Returns the trimmed value of an environment variable, or an empty slice if it is unset. */
 struct slice cred_env(const char *name);
-/* The whole file, trimmed. */
+/* Reads a whole file and trims it. */
 int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errmsg *err);
-/* "a=1&b=2%2F" */
-void cred_form(struct buf *out, const char *name, struct slice value);
-int cred_url(struct slice text, struct arena *a, struct cred_ask *ret, struct errmsg *err);
-/* {"access_token": ..., "expires_in": 3599}, with Azure's ways to say the same. */
-int cred_hear_token(struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
+/* Appends a form-encoded pair, as in "a=1&b=2%2F". */
+void cred_form_add(struct buf *out, const char *name, struct slice value);
+int cred_url(struct slice text, struct arena *a, struct cred_request *ret, struct errmsg *err);
+/* Parses {"access_token": ..., "expires_in": 3599}, including Azure's variants. */
+int cred_read_token(struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
                     struct errmsg *err);
 
-int cred_aws_find(struct arena *a, struct cred *ret, struct errmsg *err);
-bool cred_aws_read(struct slice text, struct slice profile, struct cred *ret);
-int cred_aws_ask(const struct cred *c, const struct cred_talk *t, struct arena *a,
-                 struct cred_ask *ret, struct errmsg *err);
-int cred_aws_hear(const struct cred *c, struct cred_talk *t, struct slice body, struct arena *a,
-                  struct cred_grant *ret, struct errmsg *err);
-/* cred_guest.c: 1 when @text is no such credential. */
-int cred_google_read_guest(struct slice text, struct arena *a, struct cred *ret,
-                           struct errmsg *err);
-int cred_google_ask_guest(const struct cred *c, const struct cred_talk *t, struct arena *a,
-                          struct cred_ask *ret, struct errmsg *err);
-int cred_google_hear_guest(const struct cred *c, struct cred_talk *t, struct slice body,
-                           int64_t now_ms, struct arena *a, struct cred_grant *ret,
-                           struct errmsg *err);
-int cred_google_find(struct arena *a, struct cred *ret, struct errmsg *err);
-int cred_google_ask(const struct cred *c, int64_t now_ms, struct arena *a, struct cred_ask *ret,
-                    struct errmsg *err);
-int cred_azure_find(struct cred *ret);
-int cred_azure_ask(const struct cred *c, struct arena *a, struct cred_ask *ret, struct errmsg *err);
+int cred_aws_find(struct arena *a, struct cred_source *ret, struct errmsg *err);
+bool cred_aws_read(struct slice text, struct slice profile, struct cred_source *ret);
+int cred_aws_request(const struct cred_source *c, const struct cred_exchange *t, struct arena *a,
+                     struct cred_request *ret, struct errmsg *err);
+int cred_aws_read_response(const struct cred_source *c, struct cred_exchange *t, struct slice body,
+                           struct arena *a, struct cred_grant *ret, struct errmsg *err);
+/* cred_federation.c: returns 1 if @text is not an external_account credential. */
+int cred_federation_read(struct slice text, struct arena *a, struct cred_source *ret,
+                         struct errmsg *err);
+int cred_federation_request(const struct cred_source *c, const struct cred_exchange *t,
+                            struct arena *a, struct cred_request *ret, struct errmsg *err);
+int cred_federation_read_response(const struct cred_source *c, struct cred_exchange *t,
+                                  struct slice body, int64_t now_ms, struct arena *a,
+                                  struct cred_grant *ret, struct errmsg *err);
+int cred_google_find(struct arena *a, struct cred_source *ret, struct errmsg *err);
+int cred_google_request(const struct cred_source *c, int64_t now_ms, struct arena *a,
+                        struct cred_request *ret, struct errmsg *err);
+int cred_azure_find(struct cred_source *ret);
+int cred_azure_request(const struct cred_source *c, struct arena *a, struct cred_request *ret,
+                       struct errmsg *err);
 
 #endif /* NODE_LLM_CREDENTIALS_CRED_H_ */

@@ -1,4 +1,5 @@
-/* AWS: access keys, and who gives them. */
+/* Finds AWS access keys, and obtains temporary ones from STS, container and instance metadata
+ * services. */
 #include "base/clock.h"
 #include "base/json.h"
 #include "node/llm/credentials/cred.h"
@@ -8,9 +9,10 @@
 #define AWS_HOST_URL     "http://169.254.169.254"
 #define AWS_HOST_PATH    "/latest/meta-data/iam/security-credentials/"
 
-/* --- written --- */
+/* --- configured keys --- */
 
-/* "AKIA...": no other key has this form and a colon behind it. */
+/* Recognizes an access key ID such as "AKIA...", to tell it from other API keys that contain a
+ * colon. */
 static bool aws_is_id(struct slice s)
 {
     if (s.n < AWS_ID_CHARS_MIN ||
@@ -25,8 +27,8 @@ static bool aws_is_id(struct slice s)
     return true;
 }
 
-/* "ID:SECRET", "ID:SECRET:SESSION" */
-static bool aws_read_line(struct slice text, struct cred *ret)
+/* Parses "ID:SECRET" or "ID:SECRET:SESSION". */
+static bool aws_read_line(struct slice text, struct cred_source *ret)
 {
     size_t first = slice_find(text, ':'), second;
     struct slice rest;
@@ -62,7 +64,7 @@ static void aws_read_setting(struct slice line, struct sigv4_key *k)
     }
 }
 
-/* "[default]", "[profile work]" */
+/* Matches a section header such as "[default]" or "[profile work]". */
 static bool aws_is_profile(struct slice line, struct slice profile)
 {
     struct slice name = slice_trim(slice_of(line.p + 1, slice_find(line, ']') - 1));
@@ -73,10 +75,10 @@ static bool aws_is_profile(struct slice line, struct slice profile)
     return slice_eq(name, profile.n > 0 ? profile : SLICE("default"));
 }
 
-bool cred_aws_read(struct slice text, struct slice profile, struct cred *ret)
+bool cred_aws_read(struct slice text, struct slice profile, struct cred_source *ret)
 {
     struct sigv4_key k = {.id = SLICE("")};
-    bool mine = true; /* What stands before any profile counts too. */
+    bool in_profile = true; /* Settings before the first section apply too. */
 
     if (aws_read_line(text, ret)) {
         ret->kind = CRED_AWS_KEY;
@@ -88,8 +90,8 @@ bool cred_aws_read(struct slice text, struct slice profile, struct cred *ret)
         end += end < text.n;
         text = slice_of(text.p + end, text.n - end);
         if (line.n > 1 && line.p[0] == '[') {
-            mine = aws_is_profile(line, profile);
-        } else if (mine && line.n > 0 && line.p[0] != '#' && line.p[0] != ';') {
+            in_profile = aws_is_profile(line, profile);
+        } else if (in_profile && line.n > 0 && line.p[0] != '#' && line.p[0] != ';') {
             aws_read_setting(line, &k);
         }
     }
@@ -101,9 +103,9 @@ bool cred_aws_read(struct slice text, struct slice profile, struct cred *ret)
     return true;
 }
 
-/* --- of this machine --- */
+/* --- machine identity --- */
 
-static bool aws_find_file(struct arena *a, struct cred *ret)
+static bool aws_find_file(struct arena *a, struct cred_source *ret)
 {
     struct slice name = cred_env("AWS_SHARED_CREDENTIALS_FILE"), text;
     struct errmsg ignored;
@@ -129,8 +131,8 @@ static struct slice aws_sts_url(struct arena *a)
                : SLICE("https://sts.amazonaws.com");
 }
 
-/* ECS gives a path, EKS a whole address. */
-static int aws_find_task(struct arena *a, struct cred *ret, struct errmsg *err)
+/* ECS provides a path, and EKS a full URL. */
+static int aws_find_task(struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
     struct slice path = cred_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
     struct slice file = cred_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
@@ -142,7 +144,7 @@ static int aws_find_task(struct arena *a, struct cred *ret, struct errmsg *err)
     return file.n > 0 ? cred_file(file, a, &ret->secret, err) : 0;
 }
 
-int cred_aws_find(struct arena *a, struct cred *ret, struct errmsg *err)
+int cred_aws_find(struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
     struct slice host = cred_env("AWS_EC2_METADATA_SERVICE_ENDPOINT");
 
@@ -169,18 +171,19 @@ int cred_aws_find(struct arena *a, struct cred *ret, struct errmsg *err)
         return aws_find_task(a, ret, err);
     }
     if (slice_ieq(cred_env("AWS_EC2_METADATA_DISABLED"), SLICE("true"))) {
-        errmsg_set(err, "this node has no credentials of AWS: no variables, no file, no role");
+        errmsg_set(err,
+                   "no AWS credentials found in this node's environment, credentials file or role");
         return Q_ENOTFOUND;
     }
-    ret->kind = CRED_AWS_HOST;
+    ret->kind = CRED_AWS_INSTANCE;
     ret->url = host.n > 0 ? host : SLICE(AWS_HOST_URL);
     return 0;
 }
 
-/* --- the talk --- */
+/* --- token exchange --- */
 
-static int aws_ask_role(const struct cred *c, struct arena *a, struct cred_ask *ret,
-                        struct errmsg *err)
+static int aws_request_role(const struct cred_source *c, struct arena *a, struct cred_request *ret,
+                            struct errmsg *err)
 {
     struct slice token;
     struct buf body;
@@ -189,20 +192,20 @@ static int aws_ask_role(const struct cred *c, struct arena *a, struct cred_ask *
         return Q_EINVAL;
     }
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form(&body, "Action", SLICE("AssumeRoleWithWebIdentity"));
-    cred_form(&body, "Version", SLICE("2011-06-15"));
-    cred_form(&body, "RoleArn", c->id);
-    cred_form(&body, "RoleSessionName", c->session.n > 0 ? c->session : SLICE("quorate"));
-    cred_form(&body, "WebIdentityToken", token);
+    cred_form_add(&body, "Action", SLICE("AssumeRoleWithWebIdentity"));
+    cred_form_add(&body, "Version", SLICE("2011-06-15"));
+    cred_form_add(&body, "RoleArn", c->id);
+    cred_form_add(&body, "RoleSessionName", c->session.n > 0 ? c->session : SLICE("quorate"));
+    cred_form_add(&body, "WebIdentityToken", token);
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);
     headers_add_str(&ret->headers, "content-type", "application/x-www-form-urlencoded");
     return cred_url(c->url, a, ret, err);
 }
 
-/* IMDSv2: a session, the role's name, its key. */
-static int aws_ask_host(const struct cred *c, const struct cred_talk *t, struct arena *a,
-                        struct cred_ask *ret, struct errmsg *err)
+/* IMDSv2 takes three requests: a session token, the role's name, and the role's key. */
+static int aws_request_host(const struct cred_source *c, const struct cred_exchange *t,
+                            struct arena *a, struct cred_request *ret, struct errmsg *err)
 {
     struct slice url = c->url;
 
@@ -221,14 +224,14 @@ static int aws_ask_host(const struct cred *c, const struct cred_talk *t, struct 
         a, ret, err);
 }
 
-int cred_aws_ask(const struct cred *c, const struct cred_talk *t, struct arena *a,
-                 struct cred_ask *ret, struct errmsg *err)
+int cred_aws_request(const struct cred_source *c, const struct cred_exchange *t, struct arena *a,
+                     struct cred_request *ret, struct errmsg *err)
 {
     if (c->kind == CRED_AWS_ROLE) {
-        return aws_ask_role(c, a, ret, err);
+        return aws_request_role(c, a, ret, err);
     }
-    if (c->kind == CRED_AWS_HOST) {
-        return aws_ask_host(c, t, a, ret, err);
+    if (c->kind == CRED_AWS_INSTANCE) {
+        return aws_request_host(c, t, a, ret, err);
     }
     ret->method = "GET";
     if (c->secret.n > 0) {
@@ -237,7 +240,7 @@ int cred_aws_ask(const struct cred *c, const struct cred_talk *t, struct arena *
     return cred_url(c->url, a, ret, err);
 }
 
-/* "<AccessKeyId>ASIA...</AccessKeyId>": what stands between has no markup in it. */
+/* Returns the text after the tag @begin. The elements of interest contain no markup. */
 static struct slice aws_element(struct slice xml, const char *begin, struct arena *a)
 {
     size_t at = slice_search(xml, slice_str(begin)) + strlen(begin);
@@ -249,8 +252,8 @@ static struct slice aws_element(struct slice xml, const char *begin, struct aren
     return arena_slice(a, slice_trim(slice_of(xml.p, slice_find(xml, '<'))));
 }
 
-static void aws_hear_json(struct slice body, struct arena *a, struct cred_grant *ret,
-                          struct slice *ret_ends)
+static void aws_read_json(struct slice body, struct arena *a, struct cred_grant *ret,
+                          struct slice *ret_expires)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *root;
@@ -260,19 +263,19 @@ static void aws_hear_json(struct slice body, struct arena *a, struct cred_grant 
         ret->aws.id = arena_slice(a, json_slice(yyjson_obj_get(root, "AccessKeyId")));
         ret->aws.secret = arena_slice(a, json_slice(yyjson_obj_get(root, "SecretAccessKey")));
         ret->aws.session = arena_slice(a, json_slice(yyjson_obj_get(root, "Token")));
-        *ret_ends = arena_slice(a, json_slice(yyjson_obj_get(root, "Expiration")));
+        *ret_expires = arena_slice(a, json_slice(yyjson_obj_get(root, "Expiration")));
         yyjson_doc_free(doc);
     }
 }
 
-static int aws_hear_step(struct cred_talk *t, struct slice body, struct arena *a,
+static int aws_read_step(struct cred_exchange *t, struct slice body, struct arena *a,
                          struct errmsg *err)
 {
     struct slice line = slice_trim(slice_of(body.p, slice_find(body, '\n')));
 
     if (line.n == 0 || !header_value_ok(line)) {
-        errmsg_set(err, t->step == 0 ? "this machine's identity service gave no session"
-                                     : "this machine has no role");
+        errmsg_set(err, t->step == 0 ? "the instance metadata service returned no session token"
+                                     : "this instance has no IAM role");
         return Q_EPROTO;
     }
     if (t->step == 0) {
@@ -284,28 +287,28 @@ static int aws_hear_step(struct cred_talk *t, struct slice body, struct arena *a
     return Q_EAGAIN;
 }
 
-int cred_aws_hear(const struct cred *c, struct cred_talk *t, struct slice body, struct arena *a,
-                  struct cred_grant *ret, struct errmsg *err)
+int cred_aws_read_response(const struct cred_source *c, struct cred_exchange *t, struct slice body,
+                           struct arena *a, struct cred_grant *ret, struct errmsg *err)
 {
-    struct slice ends = SLICE("");
+    struct slice expires = SLICE("");
 
-    if (c->kind == CRED_AWS_HOST && t->step < 2) {
-        return aws_hear_step(t, body, a, err);
+    if (c->kind == CRED_AWS_INSTANCE && t->step < 2) {
+        return aws_read_step(t, body, a, err);
     }
     if (c->kind == CRED_AWS_ROLE) {
         ret->aws.id = aws_element(body, "<AccessKeyId>", a);
         ret->aws.secret = aws_element(body, "<SecretAccessKey>", a);
         ret->aws.session = aws_element(body, "<SessionToken>", a);
-        ends = aws_element(body, "<Expiration>", a);
+        expires = aws_element(body, "<Expiration>", a);
     } else {
-        aws_hear_json(body, a, ret, &ends);
+        aws_read_json(body, a, ret, &expires);
     }
     if (ret->aws.id.n == 0 || ret->aws.secret.n == 0 || !header_value_ok(ret->aws.id) ||
         (ret->aws.session.n > 0 && !header_value_ok(ret->aws.session))) {
-        errmsg_set(err, "its identity service answered without an access key");
+        errmsg_set(err, "its identity service returned no access key");
         return Q_EPROTO;
     }
-    if (ends.n > 0 && civil_parse_any(arena_strdup(a, ends), &ret->ends_ms) != 0) {
+    if (expires.n > 0 && civil_parse_any(arena_strdup(a, expires), &ret->ends_ms) != 0) {
         ret->ends_ms = 0;
     }
     return 0;

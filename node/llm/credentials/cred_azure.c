@@ -1,5 +1,4 @@
-/* Azure: tokens of Entra for applications, for workloads of a cluster, and for what this machine
- * runs as. */
+/* Obtains Microsoft Entra tokens for applications, federated workloads and managed identities. */
 #include "node/llm/credentials/cred.h"
 
 #define AZURE_LOGIN     "https://login.microsoftonline.com"
@@ -7,7 +6,7 @@
 #define AZURE_RESOURCE  "https://cognitiveservices.azure.com"
 #define AZURE_ASSERTION "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
 
-int cred_azure_find(struct cred *ret)
+int cred_azure_find(struct cred_source *ret)
 {
     struct slice host = cred_env("AZURE_POD_IDENTITY_AUTHORITY_HOST");
 
@@ -22,16 +21,16 @@ int cred_azure_find(struct cred *ret)
     ret->url = cred_env("IDENTITY_ENDPOINT");
     ret->secret = cred_env("IDENTITY_HEADER");
     if (ret->url.n > 0 && ret->secret.n > 0) {
-        ret->kind = CRED_AZURE_SITE;
+        ret->kind = CRED_AZURE_APP_SERVICE;
         return 0;
     }
-    ret->kind = CRED_AZURE_HOST;
+    ret->kind = CRED_AZURE_VM;
     ret->url = host.n > 0 ? host : SLICE(AZURE_HOST_URL);
     return 0;
 }
 
-static int azure_ask_app(const struct cred *c, struct arena *a, struct cred_ask *ret,
-                         struct errmsg *err)
+static int azure_request_app(const struct cred_source *c, struct arena *a, struct cred_request *ret,
+                             struct errmsg *err)
 {
     struct slice login = c->url.n > 0 ? c->url : cred_env("AZURE_AUTHORITY_HOST"), assertion;
     struct buf body;
@@ -44,14 +43,14 @@ static int azure_ask_app(const struct cred *c, struct arena *a, struct cred_ask 
         login.n--;
     }
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form(&body, "grant_type", SLICE("client_credentials"));
-    cred_form(&body, "client_id", c->id);
-    cred_form(&body, "scope", SLICE(AZURE_RESOURCE "/.default"));
+    cred_form_add(&body, "grant_type", SLICE("client_credentials"));
+    cred_form_add(&body, "client_id", c->id);
+    cred_form_add(&body, "scope", SLICE(AZURE_RESOURCE "/.default"));
     if (c->secret.n > 0) {
-        cred_form(&body, "client_secret", c->secret);
+        cred_form_add(&body, "client_secret", c->secret);
     } else {
-        cred_form(&body, "client_assertion_type", SLICE(AZURE_ASSERTION));
-        cred_form(&body, "client_assertion", assertion);
+        cred_form_add(&body, "client_assertion_type", SLICE(AZURE_ASSERTION));
+        cred_form_add(&body, "client_assertion", assertion);
     }
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);
@@ -61,15 +60,16 @@ static int azure_ask_app(const struct cred *c, struct arena *a, struct cred_ask 
                     a, ret, err);
 }
 
-int cred_azure_ask(const struct cred *c, struct arena *a, struct cred_ask *ret, struct errmsg *err)
+int cred_azure_request(const struct cred_source *c, struct arena *a, struct cred_request *ret,
+                       struct errmsg *err)
 {
-    bool site = c->kind == CRED_AZURE_SITE;
+    bool site = c->kind == CRED_AZURE_APP_SERVICE;
     struct slice url = c->url;
     struct buf query;
     int rv;
 
     if (c->kind == CRED_AZURE_APP) {
-        return azure_ask_app(c, a, ret, err);
+        return azure_request_app(c, a, ret, err);
     }
     ret->method = "GET";
     headers_add(&ret->headers, site ? SLICE("x-identity-header") : SLICE("metadata"),
@@ -79,10 +79,10 @@ int cred_azure_ask(const struct cred *c, struct arena *a, struct cred_ask *ret, 
     }
     rv = cred_url(url, a, ret, err);
     buf_init(&query, CRED_TEXT_BYTES_MAX);
-    cred_form(&query, "api-version", site ? SLICE("2019-08-01") : SLICE("2018-02-01"));
-    cred_form(&query, "resource", SLICE(AZURE_RESOURCE));
-    if (c->id.n > 0) { /* One of several that it has. */
-        cred_form(&query, "client_id", c->id);
+    cred_form_add(&query, "api-version", site ? SLICE("2019-08-01") : SLICE("2018-02-01"));
+    cred_form_add(&query, "resource", SLICE(AZURE_RESOURCE));
+    if (c->id.n > 0) { /* Select one of several managed identities. */
+        cred_form_add(&query, "client_id", c->id);
     }
     ret->rest = arena_printf(a, "?%.*s", SLICE_FMT(buf_slice(&query)));
     buf_deinit(&query);

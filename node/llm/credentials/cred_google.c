@@ -1,4 +1,4 @@
-/* Google: tokens for service accounts, users, and what this machine runs as. */
+/* Obtains Google access tokens for service accounts, users and the machine's identity. */
 #include <inttypes.h>
 
 #include "base/json.h"
@@ -12,7 +12,7 @@
 #define GOOGLE_HOST_PATH  "/computeMetadata/v1/instance/service-accounts/default/token"
 #define GOOGLE_LOCAL_FILE "/.config/gcloud/application_default_credentials.json"
 
-int cred_google_find(struct arena *a, struct cred *ret, struct errmsg *err)
+int cred_google_find(struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
     struct slice file = cred_env("GOOGLE_APPLICATION_CREDENTIALS"), text;
     struct slice host = cred_env("GCE_METADATA_HOST");
@@ -20,21 +20,21 @@ int cred_google_find(struct arena *a, struct cred *ret, struct errmsg *err)
 
     if (file.n > 0) {
         int rv = cred_file(file, a, &text, err) != 0 ? Q_EINVAL
-                                                     : cred_google_read_guest(text, a, ret, err);
+                                                     : cred_federation_read(text, a, ret, err);
         return rv == 1 ? cred_read(text, a, ret, err) : rv;
     }
     file = slice_str(arena_join(a, cred_env("HOME"), SLICE(GOOGLE_LOCAL_FILE)));
     if (cred_file(file, a, &text, &ignored) == 0) {
         return cred_read(text, a, ret, err);
     }
-    ret->kind = CRED_GOOGLE_HOST;
+    ret->kind = CRED_GOOGLE_METADATA;
     ret->url = slice_str(arena_printf(a, "http://%.*s" GOOGLE_HOST_PATH,
                                       SLICE_FMT(host.n > 0 ? host : SLICE(GOOGLE_HOST))));
     return 0;
 }
 
-/* What the account says of itself, signed with its key: it is exchanged for a token. */
-static int google_assertion(const struct cred *c, int64_t now_s, struct buf *out,
+/* Builds the signed JWT that a service account exchanges for an access token. */
+static int google_assertion(const struct cred_source *c, int64_t now_s, struct buf *out,
                             struct errmsg *err)
 {
     struct buf claims, signature;
@@ -58,20 +58,20 @@ static int google_assertion(const struct cred *c, int64_t now_s, struct buf *out
     buf_add_u8(out, '.');
     base64url_encode(buf_slice(&signature), out);
     if (rv != 0) {
-        errmsg_set(err, "its private_key is no private key");
+        errmsg_set(err, "its private_key is not a valid private key");
     }
     buf_deinit(&claims);
     buf_deinit(&signature);
     return rv;
 }
 
-int cred_google_ask(const struct cred *c, int64_t now_ms, struct arena *a, struct cred_ask *ret,
-                    struct errmsg *err)
+int cred_google_request(const struct cred_source *c, int64_t now_ms, struct arena *a,
+                        struct cred_request *ret, struct errmsg *err)
 {
     struct buf body, assertion;
     int rv = 0;
 
-    if (c->kind == CRED_GOOGLE_HOST) {
+    if (c->kind == CRED_GOOGLE_METADATA) {
         ret->method = "GET";
         headers_add_str(&ret->headers, "metadata-flavor", "Google");
         return cred_url(c->url, a, ret, err);
@@ -80,13 +80,13 @@ int cred_google_ask(const struct cred *c, int64_t now_ms, struct arena *a, struc
     buf_init(&assertion, CRED_TEXT_BYTES_MAX);
     if (c->kind == CRED_GOOGLE_ACCOUNT) {
         rv = google_assertion(c, now_ms / 1000, &assertion, err);
-        cred_form(&body, "grant_type", SLICE(GOOGLE_GRANT));
-        cred_form(&body, "assertion", buf_slice(&assertion));
+        cred_form_add(&body, "grant_type", SLICE(GOOGLE_GRANT));
+        cred_form_add(&body, "assertion", buf_slice(&assertion));
     } else {
-        cred_form(&body, "grant_type", SLICE("refresh_token"));
-        cred_form(&body, "client_id", c->id);
-        cred_form(&body, "client_secret", c->secret);
-        cred_form(&body, "refresh_token", c->refresh);
+        cred_form_add(&body, "grant_type", SLICE("refresh_token"));
+        cred_form_add(&body, "client_id", c->id);
+        cred_form_add(&body, "client_secret", c->secret);
+        cred_form_add(&body, "refresh_token", c->refresh);
     }
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);

@@ -7,25 +7,26 @@
 #include "base/mem.h"
 #include "base/rng.h"
 
-#define KEEPER_LOOK_MS     200 /* Between two looks at what is due. */
-#define KEEPER_EARLY_MS    300000
-#define KEEPER_JITTER_MS   60000
-#define KEEPER_FILE_MS     60000 /* What is read from files and variables is read again. */
-#define KEEPER_BACKOFF_MAX 6     /* 2^6 s is over a minute. */
-#define KEEPER_SKEW_MS     30000 /* Less is how long answers take, and rounding. */
-#define KEEPER_STEPS_MAX   4
+#define REFRESHER_POLL_MS     200 /* The interval between checks for due refreshes. */
+#define REFRESHER_EARLY_MS    300000
+#define REFRESHER_JITTER_MS   60000
+#define REFRESHER_FILE_MS     60000 /* Credentials without an expiry are reread this often. */
+#define REFRESHER_BACKOFF_MAX 6     /* The backoff stops growing at 2^6 s. */
+#define REFRESHER_SKEW_MS     30000 /* Smaller differences may be latency and rounding. */
+#define REFRESHER_STEPS_MAX   4
 
-struct kept {
+struct refresh {
     struct list link;
-    struct keeper *keeper;
-    struct pass *pass;
+    struct keeper *refresher;
+    struct pass *credential;
     int64_t due_ms;
-    int64_t urgent_ms; /* From then on it waits for no turn; 0: there is no token to live on. */
+    /* From this time on, a refresh does not wait for its turn. 0 means that it never waits. */
+    int64_t urgent_ms;
     unsigned failures;
-    bool asking, corrected; /* By the other side's clock. */
-    struct arena arena;     /* Of the talk. */
-    struct cred cred;
-    struct cred_talk talk;
+    bool in_flight, corrected; /* `corrected` is set after a retry with the remote clock. */
+    struct arena arena;        /* Lives for one token exchange. */
+    struct cred_source cred;
+    struct cred_exchange exchange;
 };
 
 struct keeper {
@@ -35,189 +36,193 @@ struct keeper {
     struct list list;
     struct timer timer;
     struct rng rng;
-    size_t asking;
+    size_t in_flight;
     keeper_turn_cb turn;
     void *turn_arg;
     bool stopped;
 };
 
-int64_t keeper_due_ms(int64_t now_ms, int64_t ends_ms, uint64_t dice)
+int64_t keeper_due_ms(int64_t now_ms, int64_t ends_ms, uint64_t jitter)
 {
     int64_t life_ms = ends_ms - now_ms;
-    int64_t early_ms = KEEPER_EARLY_MS + (int64_t)(dice % KEEPER_JITTER_MS);
+    int64_t early_ms = REFRESHER_EARLY_MS + (int64_t)(jitter % REFRESHER_JITTER_MS);
 
     if (ends_ms == 0) {
-        return now_ms + KEEPER_FILE_MS;
+        return now_ms + REFRESHER_FILE_MS;
     }
     return life_ms > 2 * early_ms ? ends_ms - early_ms : now_ms + (life_ms > 0 ? life_ms / 2 : 0);
 }
 
-static void keeper_ask(struct kept *e);
+static void refresher_send(struct refresh *e);
 
-static void kept_end_talk(struct kept *e)
+static void refresh_end(struct refresh *e)
 {
     arena_deinit(&e->arena);
     arena_init(&e->arena, NULL);
-    e->cred = (struct cred){.kind = CRED_KEY};
-    e->asking = false;
-    e->keeper->asking--;
+    e->cred = (struct cred_source){.kind = CRED_KEY};
+    e->in_flight = false;
+    e->refresher->in_flight--;
 }
 
-static void kept_failed(struct kept *e, const char *why)
+static void refresh_failed(struct refresh *e, const char *why)
 {
-    int64_t now_ms = loop_wall_ms(e->keeper->loop);
+    int64_t now_ms = loop_wall_ms(e->refresher->loop);
 
     if (e->failures == 0) {
-        LOG_WARN("a credential cannot be renewed", LOG_STR("credential", e->pass->from),
+        LOG_WARN("a credential cannot be renewed", LOG_STR("credential", e->credential->from),
                  LOG_STR("why", why));
     }
-    pass_fail(e->pass, why);
+    pass_fail(e->credential, why);
     e->due_ms = now_ms + (1000ll << e->failures);
-    e->failures += e->failures < KEEPER_BACKOFF_MAX;
-    kept_end_talk(e);
+    e->failures += e->failures < REFRESHER_BACKOFF_MAX;
+    refresh_end(e);
 }
 
-static void kept_given(struct kept *e, struct cred_grant *g)
+static void refresh_succeeded(struct refresh *e, struct cred_grant *g)
 {
-    int64_t now_ms = loop_wall_ms(e->keeper->loop);
+    int64_t now_ms = loop_wall_ms(e->refresher->loop);
 
     if (g->ends_ms != 0) {
-        g->ends_ms -= atomic_load(&e->pass->skew_ms);
+        g->ends_ms -= atomic_load(&e->credential->skew_ms);
     }
     if (e->failures > 0) {
-        LOG_INFO("a credential is renewed again", LOG_STR("credential", e->pass->from));
+        LOG_INFO("credential renewal has recovered", LOG_STR("credential", e->credential->from));
     }
     e->failures = 0;
-    e->due_ms = keeper_due_ms(now_ms, g->ends_ms, rng_u64(&e->keeper->rng));
+    e->due_ms = keeper_due_ms(now_ms, g->ends_ms, rng_u64(&e->refresher->rng));
     e->due_ms = e->due_ms > now_ms + 1000 ? e->due_ms : now_ms + 1000;
     e->urgent_ms = g->ends_ms != 0 ? g->ends_ms - (g->ends_ms - e->due_ms) / 3 : 0;
-    atomic_store(&e->pass->stale, false);
-    pass_give(e->pass, g);
-    kept_end_talk(e);
+    atomic_store(&e->credential->stale, false);
+    pass_give(e->credential, g);
+    refresh_end(e);
 }
 
-/* What time it is over there. True: it is another one than we thought. */
-static bool keeper_sets_clock(struct kept *e, const struct post *p)
+/* Updates the clock skew from the Date header. Returns true if the skew changed significantly. */
+static bool refresher_update_skew(struct refresh *e, const struct post *p)
 {
-    int64_t skew_ms = p->date_ms - loop_wall_ms(e->keeper->loop), before_ms;
+    int64_t skew_ms = p->date_ms - loop_wall_ms(e->refresher->loop), before_ms;
 
     if (p->date_ms == 0) {
         return false;
     }
-    skew_ms = llabs(skew_ms) < KEEPER_SKEW_MS ? 0 : skew_ms;
-    before_ms = atomic_exchange(&e->pass->skew_ms, skew_ms);
-    return llabs(skew_ms - before_ms) >= KEEPER_SKEW_MS;
+    skew_ms = llabs(skew_ms) < REFRESHER_SKEW_MS ? 0 : skew_ms;
+    before_ms = atomic_exchange(&e->credential->skew_ms, skew_ms);
+    return llabs(skew_ms - before_ms) >= REFRESHER_SKEW_MS;
 }
 
-static void keeper_heard(struct post *p)
+static void refresher_on_response(struct post *p)
 {
-    struct kept *e = p->owner;
+    struct refresh *e = p->owner;
     struct errmsg err = {{0}};
     struct cred_grant grant;
-    bool was_late = keeper_sets_clock(e, p);
+    bool skew_changed = refresher_update_skew(e, p);
     int rv;
 
     if (p->status == 0) {
         errmsg_set(&err, "its identity service cannot be reached: %s", p->why);
         rv = Q_EREFUSED;
     } else {
-        rv = cred_hear(&e->cred, &e->talk, p->status, buf_slice(&p->answer),
-                       loop_wall_ms(e->keeper->loop) + atomic_load(&e->pass->skew_ms), &e->arena,
-                       &grant, &err);
+        rv = cred_read_response(&e->cred, &e->exchange, p->status, buf_slice(&p->answer),
+                                loop_wall_ms(e->refresher->loop) +
+                                    atomic_load(&e->credential->skew_ms),
+                                &e->arena, &grant, &err);
     }
     post_free(p);
-    if (!e->keeper->stopped && ((rv == Q_EAGAIN && e->talk.step < KEEPER_STEPS_MAX) ||
-                                (rv == Q_EPERM && was_late && !e->corrected))) {
-        e->corrected = e->corrected || rv == Q_EPERM; /* Once more, by that clock. */
-        keeper_ask(e);
+    if (!e->refresher->stopped && ((rv == Q_EAGAIN && e->exchange.step < REFRESHER_STEPS_MAX) ||
+                                   (rv == Q_EPERM && skew_changed && !e->corrected))) {
+        /* Retry only once with the corrected clock. */
+        e->corrected = e->corrected || rv == Q_EPERM;
+        refresher_send(e);
     } else if (rv == 0) {
-        kept_given(e, &grant);
+        refresh_succeeded(e, &grant);
     } else {
-        kept_failed(e, err.text);
+        refresh_failed(e, err.text);
     }
 }
 
-static void keeper_ask(struct kept *e)
+static void refresher_send(struct refresh *e)
 {
-    struct keeper *k = e->keeper;
+    struct keeper *k = e->refresher;
     struct errmsg err = {{0}};
-    struct cred_ask ask;
+    struct cred_request request;
     struct post *p;
 
-    if (cred_ask(&e->cred, &e->talk, loop_wall_ms(k->loop) + atomic_load(&e->pass->skew_ms),
-                 &e->arena, &ask, &err) != 0) {
-        kept_failed(e, err.text);
+    if (cred_build_request(&e->cred, &e->exchange,
+                           loop_wall_ms(k->loop) + atomic_load(&e->credential->skew_ms), &e->arena,
+                           &request, &err) != 0) {
+        refresh_failed(e, err.text);
         return;
     }
-    p = post_new(k->poster, keeper_heard, e);
-    p->method = ask.method;
-    p->rest = arena_strdup(&p->arena, slice_str(ask.rest));
-    p->url = ask.url;
-    /* Metadata services have private addresses, which a node's owner named, or a cloud. */
-    p->allow_private = e->pass->cloud != CRED_CLOUD_NONE;
+    p = post_new(k->poster, refresher_on_response, e);
+    p->method = request.method;
+    p->rest = arena_strdup(&p->arena, slice_str(request.rest));
+    p->url = request.url;
+    /* Metadata services have private addresses, which come from the node's environment or the
+     * cloud. */
+    p->allow_private = e->credential->cloud != CRED_CLOUD_NONE;
     p->keeps = true;
-    p->body = arena_slice(&p->arena, ask.body);
-    for (size_t i = 0; i < ask.headers.n; i++) {
-        headers_add(&p->headers, ask.headers.v[i].name, ask.headers.v[i].value);
+    p->body = arena_slice(&p->arena, request.body);
+    for (size_t i = 0; i < request.headers.n; i++) {
+        headers_add(&p->headers, request.headers.v[i].name, request.headers.v[i].value);
     }
     post_send(p, k->worker);
 }
 
-/* What needs no question is there at once. */
-static void keeper_begin(struct kept *e)
+/* Starts a refresh. A credential that needs no exchange completes immediately. */
+static void refresher_begin(struct refresh *e)
 {
     struct errmsg err = {{0}};
 
-    e->asking = true;
+    e->in_flight = true;
     e->corrected = false;
-    e->keeper->asking++;
-    e->talk = (struct cred_talk){.step = 0};
-    if (pass_read(e->pass, &e->arena, &e->cred, &err) != 0) {
-        kept_failed(e, err.text);
-    } else if (cred_is_ready(&e->cred)) {
-        kept_given(e, &(struct cred_grant){.aws = e->cred.aws, .token = e->cred.text});
-    } else if (e->keeper->poster == NULL) {
-        kept_end_talk(e); /* keeper_start() */
+    e->refresher->in_flight++;
+    e->exchange = (struct cred_exchange){.step = 0};
+    if (pass_read(e->credential, &e->arena, &e->cred, &err) != 0) {
+        refresh_failed(e, err.text);
+    } else if (cred_is_static(&e->cred)) {
+        refresh_succeeded(e, &(struct cred_grant){.aws = e->cred.aws, .token = e->cred.text});
+    } else if (e->refresher->poster == NULL) {
+        refresh_end(e); /* refresher_start() will try again. */
     } else {
-        keeper_ask(e);
+        refresher_send(e);
     }
 }
 
-static void kept_free(struct kept *e)
+static void refresh_free(struct refresh *e)
 {
     list_remove(&e->link);
     arena_deinit(&e->arena);
-    pass_unref(e->pass);
+    pass_unref(e->credential);
     mem_free(e);
 }
 
-static void keeper_look(struct timer *t)
+static void refresher_poll(struct timer *t)
 {
     struct keeper *k = CONTAINER_OF(t, struct keeper, timer);
     int64_t now_ms = loop_wall_ms(k->loop);
     bool waits = false;
 
     LIST_EACH_SAFE (it, &k->list) {
-        struct kept *e = LIST_ENTRY(it, struct kept, link);
-        if (e->asking) {
+        struct refresh *e = LIST_ENTRY(it, struct refresh, link);
+        if (e->in_flight) {
             continue;
         }
-        if (atomic_load(&e->pass->refs) == 1) {
-            kept_free(e);
-        } else if (e->failures == 0 && atomic_exchange(&e->pass->stale, false)) {
+        if (atomic_load(&e->credential->refs) == 1) {
+            refresh_free(e);
+        } else if (e->failures == 0 && atomic_exchange(&e->credential->stale, false)) {
             e->urgent_ms = 0;
-            keeper_begin(e);
+            refresher_begin(e);
         } else if (e->due_ms <= now_ms && (e->urgent_ms <= now_ms || k->turn(k->turn_arg, true))) {
-            keeper_begin(e);
+            refresher_begin(e);
         } else {
             waits = waits || e->due_ms <= now_ms;
         }
     }
-    if (!waits && k->asking == 0) {
+    if (!waits && k->in_flight == 0) {
         (void)k->turn(k->turn_arg, false);
     }
     if (!list_empty(&k->list)) {
-        timer_start(&k->timer, KEEPER_LOOK_MS);
+        timer_start(&k->timer, REFRESHER_POLL_MS);
     }
 }
 
@@ -230,7 +235,7 @@ struct keeper *keeper_new(struct loop *l, keeper_turn_cb turn, void *arg)
     k->turn = turn;
     k->turn_arg = arg;
     list_init(&k->list);
-    timer_init(&k->timer, l, keeper_look);
+    timer_init(&k->timer, l, refresher_poll);
     return k;
 }
 
@@ -238,27 +243,27 @@ void keeper_start(struct keeper *k, struct poster *poster, struct mailbox *worke
 {
     k->poster = poster;
     k->worker = worker;
-    keeper_look(&k->timer);
+    refresher_poll(&k->timer);
 }
 
-void keeper_add(void *keeper, struct pass *p)
+void keeper_add(void *refresher, struct pass *p)
 {
-    struct keeper *k = keeper;
-    struct kept *e;
+    struct keeper *k = refresher;
+    struct refresh *e;
 
     LIST_EACH (it, &k->list) {
-        if (LIST_ENTRY(it, struct kept, link)->pass == p) {
+        if (LIST_ENTRY(it, struct refresh, link)->credential == p) {
             return;
         }
     }
     e = mem_zalloc(sizeof *e);
-    e->keeper = k;
-    e->pass = pass_ref(p);
+    e->refresher = k;
+    e->credential = pass_ref(p);
     arena_init(&e->arena, NULL);
     list_push_back(&k->list, &e->link);
     if (!k->stopped) {
-        keeper_begin(e);
-        timer_start(&k->timer, KEEPER_LOOK_MS);
+        refresher_begin(e);
+        timer_start(&k->timer, REFRESHER_POLL_MS);
     }
 }
 
@@ -273,10 +278,10 @@ void keeper_free(struct keeper *k)
     if (k == NULL) {
         return;
     }
-    ASSERT(k->asking == 0);
+    ASSERT(k->in_flight == 0);
     timer_stop(&k->timer);
     while (!list_empty(&k->list)) {
-        kept_free(LIST_FIRST(&k->list, struct kept, link));
+        refresh_free(LIST_FIRST(&k->list, struct refresh, link));
     }
     mem_free(k);
 }

@@ -1,10 +1,9 @@
-/* Keeps passes good: asks identity services for tokens and access keys before the ones there end,
- * off the way of requests. Nodes ask in turns. What is there is used until its end, however
- * often asking fails; that is told in the log once, and in the pass.
+/* Refreshes tokens and access keys in the background before they expire, so that requests do not
+ * wait for identity services. Nodes take turns.
  *
- *   half of its life, or 5 minutes before the end (with jitter) -> ask -> good: again later
- *                                                                    \-> 1 s, 2 s ... 1 minute
- * Thread: raft. */
+ * A refresh is due 5 to 6 minutes before expiry, or at half the lifetime if that is later. Failures
+ * are retried after 1 s, 2 s and so on up to 64 s, while the old token stays in use. The first
+ * failure is logged, and the latest is recorded in the credential. Thread: raft. */
 #ifndef NODE_LLM_CREDENTIALS_KEEPER_H_
 #define NODE_LLM_CREDENTIALS_KEEPER_H_
 
@@ -13,20 +12,21 @@
 #include "node/llm/credentials/pass.h"
 
 struct keeper;
-/* Asked again and again: whether it is this node's turn. Not @wanted gives it back. */
+/* Polled to learn whether it is this node's turn to refresh. A false @wanted releases the turn. */
 typedef bool (*keeper_turn_cb)(void *arg, bool wanted);
 struct keeper *keeper_new(struct loop *l, keeper_turn_cb turn, void *arg);
-/* Nobody is asked before this. */
+/* No requests are sent before this call. */
 void keeper_start(struct keeper *k, struct poster *poster, struct mailbox *worker);
-/* Takes a reference, and lets go when nobody else has one. What it has already is left alone. For
- * struct view_keeper. */
-void keeper_add(void *keeper, struct pass *p);
-/* Asks nobody any more; before the worker stops that posts for it. */
+/* Takes a reference to @p and drops it once it is the last. Adding a credential twice has no
+ * effect. The signature suits the view builder's callback. */
+void keeper_add(void *refresher, struct pass *p);
+/* Stops sending requests. Call it before stopping the worker that sends them. */
 void keeper_stop(struct keeper *k);
-/* No post is under way. NULL is fine. */
+/* No request may be in flight. Accepts NULL. */
 void keeper_free(struct keeper *k);
 
-/* When to ask again for what was given at @now_ms and ends at @ends_ms; @dice: any number. */
-int64_t keeper_due_ms(int64_t now_ms, int64_t ends_ms, uint64_t dice);
+/* Returns when to refresh a token obtained at @now_ms. The random number @jitter spreads the
+ * refreshes. */
+int64_t keeper_due_ms(int64_t now_ms, int64_t ends_ms, uint64_t jitter);
 
 #endif /* NODE_LLM_CREDENTIALS_KEEPER_H_ */

@@ -6,33 +6,33 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 
-static struct slice pass_copy(struct slice s)
+static struct slice secret_copy(struct slice s)
 {
     return slice_of(mem_strndup(s.n > 0 ? s.p : "", s.n), s.n);
 }
 
-static void pass_drop(struct slice *s)
+static void secret_free(struct slice *s)
 {
     mem_free_secret((void *)(uintptr_t)s->p, s->n);
     *s = SLICE("");
     s->p = NULL;
 }
 
-static void pass_drop_grant(struct pass *p)
+static void credential_free_grant(struct pass *p)
 {
-    pass_drop(&p->token);
-    pass_drop(&p->aws.id);
-    pass_drop(&p->aws.secret);
-    pass_drop(&p->aws.session);
+    secret_free(&p->token);
+    secret_free(&p->aws.id);
+    secret_free(&p->aws.secret);
+    secret_free(&p->aws.session);
 }
 
-int pass_read(const struct pass *p, struct arena *a, struct cred *ret, struct errmsg *err)
+int pass_read(const struct pass *p, struct arena *a, struct cred_source *ret, struct errmsg *err)
 {
     return p->cloud != CRED_CLOUD_NONE ? cred_find(p->cloud, a, ret, err)
                                        : cred_read(p->text, a, ret, err);
 }
 
-static enum pass_kind pass_kind_of(enum cred_kind kind)
+static enum pass_kind credential_kind_of(enum cred_kind kind)
 {
     switch (kind) {
     case CRED_KEY:
@@ -40,15 +40,15 @@ static enum pass_kind pass_kind_of(enum cred_kind kind)
     case CRED_AWS_KEY:
     case CRED_AWS_ROLE:
     case CRED_AWS_TASK:
-    case CRED_AWS_HOST:
+    case CRED_AWS_INSTANCE:
         return PASS_AWS;
     case CRED_GOOGLE_ACCOUNT:
     case CRED_GOOGLE_USER:
-    case CRED_GOOGLE_HOST:
-    case CRED_GOOGLE_GUEST:
+    case CRED_GOOGLE_METADATA:
+    case CRED_GOOGLE_FEDERATION:
     case CRED_AZURE_APP:
-    case CRED_AZURE_SITE:
-    case CRED_AZURE_HOST:
+    case CRED_AZURE_APP_SERVICE:
+    case CRED_AZURE_VM:
         return PASS_TOKEN;
     }
     UNREACHABLE();
@@ -60,7 +60,7 @@ struct pass *pass_new(enum cred_cloud cloud, struct slice text, const char *from
     uint8_t hash[SHA256_BYTES];
     struct pass *p;
     struct arena arena;
-    struct cred c;
+    struct cred_source c;
 
     arena_init(&arena, NULL);
     if (cloud == CRED_CLOUD_NONE && cred_read(text, &arena, &c, err) != 0) {
@@ -70,7 +70,7 @@ struct pass *pass_new(enum cred_cloud cloud, struct slice text, const char *from
     p = mem_zalloc(sizeof *p);
     atomic_store(&p->refs, 1);
     p->cloud = cloud;
-    p->text = pass_copy(text);
+    p->text = secret_copy(text);
     p->from = mem_strdup(from);
     crypto_sha256(p->text, hash);
     hex_encode(hash, sizeof p->account / 2, p->account);
@@ -78,7 +78,7 @@ struct pass *pass_new(enum cred_cloud cloud, struct slice text, const char *from
     if (cloud != CRED_CLOUD_NONE) {
         p->kind = cloud == CRED_CLOUD_AWS ? PASS_AWS : PASS_TOKEN;
     } else {
-        p->kind = pass_kind_of(c.kind);
+        p->kind = credential_kind_of(c.kind);
         atomic_store(&p->ready, p->kind == PASS_KEY);
         if (c.kind == CRED_AWS_KEY) {
             pass_give(p, &(struct cred_grant){.aws = c.aws});
@@ -108,8 +108,8 @@ void pass_unref(struct pass *p)
     if (p == NULL || atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1) {
         return;
     }
-    pass_drop_grant(p);
-    pass_drop(&p->text);
+    credential_free_grant(p);
+    secret_free(&p->text);
     mem_free((void *)(uintptr_t)p->from);
     mem_free((void *)(uintptr_t)p->broken);
     (void)pthread_mutex_destroy(&p->lock);
@@ -121,14 +121,14 @@ bool pass_is(const struct pass *p, enum cred_cloud cloud, struct slice text)
     return p->broken == NULL && p->cloud == cloud && slice_eq(p->text, text);
 }
 
-struct pass *pass_of_account(struct pass *const *passes, size_t n, struct slice account)
+struct pass *pass_of_account(struct pass *const *credentials, size_t n, struct slice account)
 {
     struct pass *found = NULL;
 
     for (size_t i = 0; i < n; i++) {
-        if (passes[i]->broken == NULL &&
-            (found == NULL || slice_eq(slice_str(passes[i]->account), account))) {
-            found = passes[i];
+        if (credentials[i]->broken == NULL &&
+            (found == NULL || slice_eq(slice_str(credentials[i]->account), account))) {
+            found = credentials[i];
         }
     }
     return found;
@@ -163,11 +163,11 @@ bool pass_take(struct pass *p, int64_t now_ms, struct arena *a, struct cred_gran
 void pass_give(struct pass *p, const struct cred_grant *g)
 {
     (void)pthread_mutex_lock(&p->lock);
-    pass_drop_grant(p);
-    p->token = pass_copy(g->token);
-    p->aws = (struct sigv4_key){.id = pass_copy(g->aws.id),
-                                .secret = pass_copy(g->aws.secret),
-                                .session = pass_copy(g->aws.session)};
+    credential_free_grant(p);
+    p->token = secret_copy(g->token);
+    p->aws = (struct sigv4_key){.id = secret_copy(g->aws.id),
+                                .secret = secret_copy(g->aws.secret),
+                                .session = secret_copy(g->aws.session)};
     p->ends_ms = g->ends_ms;
     p->why[0] = 0;
     (void)pthread_mutex_unlock(&p->lock);

@@ -1,6 +1,6 @@
-/* A pass: one way into an account at a provider. It outlives the views that have it, so that what
- * requests learn of it (it was refused) and what is renewed (a token) is the same for all of them.
- * Thread: any, but for what is marked. */
+/* The runtime state of one provider credential. It outlives the configuration views that refer to
+ * it, so they all share its current token and know whether the provider has rejected it. Thread:
+ * any, unless noted. */
 #ifndef NODE_LLM_CREDENTIALS_PASS_H_
 #define NODE_LLM_CREDENTIALS_PASS_H_
 
@@ -10,53 +10,55 @@
 #include "node/llm/credentials/cred.h"
 
 #define PASS_WHY_BYTES 256
-#define PASS_REST_US   300000000 /* One that was refused, while there are others. */
+#define PASS_REST_US   300000000 /* The cooldown of a rejected credential that has alternatives. */
 
 enum pass_kind {
-    PASS_KEY,   /* Its text goes into a header as it stands. */
-    PASS_TOKEN, /* A bearer token, renewed. */
-    PASS_AWS    /* An access key that signs; it may be renewed. */
+    PASS_KEY,   /* An API key, sent in a header as it is. */
+    PASS_TOKEN, /* A bearer token that is refreshed. */
+    PASS_AWS    /* An access key that signs requests and may be refreshed. */
 };
 
 struct pass {
     _Atomic uint32_t refs;
     enum pass_kind kind;
-    enum cred_cloud cloud;    /* Found on this machine, in place of a text. */
-    struct slice text;        /* As somebody wrote it; wiped. */
-    const char *from;         /* "env OPENAI_API_KEY": for people. */
-    char account[9];          /* Tells it from a provider's others: the start of its text's hash. */
-    const char *broken;       /* Why it cannot be used on this node; NULL: it can. */
-    _Atomic uint64_t rest_us; /* Refused: it rests until then. */
-    _Atomic int refused;      /* The status that said so; 0: it is good. */
-    _Atomic bool ready;       /* Something is there to send. */
-    _Atomic bool stale;       /* What is there was refused: the keeper gets another. */
-    _Atomic int64_t skew_ms;  /* What the other side's clock is ahead of ours. */
-    pthread_mutex_t lock;     /* For the rest: not taken for a PASS_KEY. */
-    struct slice token;       /* Of a PASS_TOKEN. */
-    struct sigv4_key aws;     /* Of a PASS_AWS. */
-    int64_t ends_ms;          /* 0: it does not end. */
-    char why[PASS_WHY_BYTES]; /* It could not be renewed; "": all is well. */
+    enum cred_cloud cloud; /* Set if the machine's identity is used instead of `text`. */
+    struct slice text;     /* The configured secret. It is wiped when freed. */
+    const char *from;      /* The origin for display, such as "env OPENAI_API_KEY". */
+    char account[9]; /* A prefix of the hash of `text`, to tell a provider's credentials apart. */
+    const char *broken;       /* Why the credential is unusable on this node, or NULL. */
+    _Atomic uint64_t rest_us; /* When the cooldown after a rejection ends. */
+    _Atomic int refused;      /* The HTTP status of the rejection, or 0. */
+    _Atomic bool ready;       /* A key or token is available. */
+    _Atomic bool stale;       /* The token was rejected and must be refreshed. */
+    _Atomic int64_t skew_ms;  /* How far the remote clock is ahead of ours. */
+    pthread_mutex_t lock;     /* Guards the fields below. Plain API keys are read without it. */
+    struct slice token;       /* The current bearer token. */
+    struct sigv4_key aws;     /* The current AWS access key. */
+    int64_t ends_ms;          /* 0 means no expiry. */
+    char why[PASS_WHY_BYTES]; /* Why the last refresh failed, or empty. */
 };
 
-/* @text or @cloud; @from is copied. One reference, the caller's. */
+/* Creates a credential from @text or from the machine's identity in @cloud. @from is copied. The
+ * caller owns one reference. */
 struct pass *pass_new(enum cred_cloud cloud, struct slice text, const char *from,
                       struct errmsg *err);
 struct pass *pass_new_broken(const char *from, const char *why);
 struct pass *pass_ref(struct pass *p);
 void pass_unref(struct pass *p);
 bool pass_is(const struct pass *p, enum cred_cloud cloud, struct slice text);
-/* The one of @account; else the first that can be used here; NULL: there is none. */
-struct pass *pass_of_account(struct pass *const *passes, size_t n, struct slice account);
-/* Somebody must be asked, again and again. */
+/* Returns the usable credential for @account, else the first usable one, else NULL. */
+struct pass *pass_of_account(struct pass *const *credentials, size_t n, struct slice account);
+/* Returns true if the credential needs the refresher. */
 bool pass_is_renewed(const struct pass *p);
-/* The credential or grant as its owner wrote it: read anew each time, since files change. */
-int pass_read(const struct pass *p, struct arena *a, struct cred *ret, struct errmsg *err);
+/* Resolves the credential's source. It is read again on each call, because files change. */
+int pass_read(const struct pass *p, struct arena *a, struct cred_source *ret, struct errmsg *err);
 
-/* What is there now, copied to @a unless it is a PASS_KEY. False: nothing that is still good. */
+/* Returns the current key or token in @ret, copied to @a unless it is a plain API key. Returns
+ * false if none is valid. */
 bool pass_take(struct pass *p, int64_t now_ms, struct arena *a, struct cred_grant *ret);
-void pass_give(struct pass *p, const struct cred_grant *g); /* It is there from now on. */
-void pass_fail(struct pass *p, const char *why);            /* What was there stays. */
-void pass_why(struct pass *p, char out[PASS_WHY_BYTES]);    /* "": all is well. */
+void pass_give(struct pass *p, const struct cred_grant *g); /* Stores a new token. */
+void pass_fail(struct pass *p, const char *why);            /* Keeps the old token. */
+void pass_why(struct pass *p, char out[PASS_WHY_BYTES]);    /* Empty if there is no error. */
 
 void pass_refuse(struct pass *p, int status, uint64_t now_us, uint64_t rest_us);
 bool pass_rests(const struct pass *p, uint64_t now_us);

@@ -20,7 +20,7 @@ void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES])
                    (unsigned)c.minute % 100, (unsigned)c.second % 100);
 }
 
-/* What is escaped already is escaped once more: so does every service but S3. */
+/* Every service except S3 requires the already escaped path to be escaped again. */
 static void sigv4_path(struct slice target, struct buf *out)
 {
     for (size_t i = 0; i < target.n; i++) {
@@ -66,7 +66,7 @@ static void sigv4_scope(const struct sigv4 *q, struct buf *out)
                SLICE_FMT(q->service));
 }
 
-void sigv4_text(const struct sigv4 *q, struct slice canonical, struct buf *out)
+void sigv4_string_to_sign(const struct sigv4 *q, struct slice canonical, struct buf *out)
 {
     char date[SIGV4_DATE_BYTES], text[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
@@ -110,7 +110,7 @@ void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena
     sigv4_date(q->now_ms, ret->date);
     hex_encode(q->body, sizeof q->body, ret->body);
     sigv4_canonical(q, key->session, &canonical);
-    sigv4_text(q, buf_slice(&canonical), &text);
+    sigv4_string_to_sign(q, buf_slice(&canonical), &text);
     sigv4_derive(q, key->secret, steps);
     crypto_hmac_sha256(steps[SIGV4_STEPS - 1], SHA256_BYTES, buf_slice(&text), mac);
     hex_encode(mac, sizeof mac, signature);

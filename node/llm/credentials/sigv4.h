@@ -1,5 +1,5 @@
-/* AWS's signature, version 4: a request says who sends it, and that it is as it was sent. Its parts
- * are there for tests. Pure. */
+/* Signs POST requests with AWS Signature Version 4. The intermediate steps are exported for tests.
+ * The module does no I/O and reads no clock. */
 #ifndef NODE_LLM_CREDENTIALS_SIGV4_H_
 #define NODE_LLM_CREDENTIALS_SIGV4_H_
 
@@ -11,18 +11,19 @@
 
 struct sigv4_key {
     struct slice id, secret;
-    struct slice session; /* Of a key that ends; "" none. */
+    struct slice session; /* The session token of a temporary key, or empty. */
 };
 struct sigv4 {
-    struct slice region, service; /* "us-east-1", "bedrock" */
-    struct slice host;            /* As the header has it. */
-    struct slice target;          /* As it is sent; without a query. */
+    struct slice region, service; /* For example, "us-east-1" and "bedrock". */
+    struct slice host;            /* The value of the Host header. */
+    struct slice target;          /* The path as sent, without a query. */
     struct slice content_type;
-    uint8_t body[SHA256_BYTES]; /* Its SHA-256. */
+    uint8_t body[SHA256_BYTES]; /* The SHA-256 of the body. */
     int64_t now_ms;
 };
 #define SIGV4_DATE_BYTES 17 /* "20260102T030405Z" */
-/* Headers to send beside host and content-type; x-amz-security-token is the key's session. */
+/* The values of x-amz-date, x-amz-content-sha256 and authorization. The caller also sends host,
+ * content-type, and the key's session token as x-amz-security-token. */
 struct sigv4_said {
     char date[SIGV4_DATE_BYTES], body[2 * SHA256_BYTES + 1];
     const char *authorization;
@@ -31,11 +32,11 @@ void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena
                 struct sigv4_said *ret);
 
 void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES]);
-/* "POST\n/model/...": what is signed of a POST. */
+/* Writes the canonical request. */
 void sigv4_canonical(const struct sigv4 *q, struct slice session, struct buf *out);
-/* "AWS4-HMAC-SHA256\n20260102T030405Z\n...": its hash, and where and when it counts. */
-void sigv4_text(const struct sigv4 *q, struct slice canonical, struct buf *out);
-/* Step by step: of the day, the region, the service, and what signs. */
+/* Writes the string to sign. */
+void sigv4_string_to_sign(const struct sigv4 *q, struct slice canonical, struct buf *out);
+/* Key derivation yields the date, region, service and signing keys in turn. */
 #define SIGV4_STEPS 4
 void sigv4_derive(const struct sigv4 *q, struct slice secret,
                   uint8_t ret[SIGV4_STEPS][SHA256_BYTES]);

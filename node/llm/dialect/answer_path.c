@@ -1,8 +1,8 @@
-/* Gemini's chunks, and Bedrock's events as node/llm/provider/bedrock.c writes them. Neither has an
- * event that ends the stream. */
+/* Interprets Gemini's stream chunks and Bedrock's events (as node/llm/provider/bedrock.c writes
+ * them). Neither stream has a terminating event. */
 #include "node/llm/dialect/answer.h"
 
-/* Each chunk says what has been used so far. */
+/* Every chunk reports cumulative usage, so it is final only after a finish reason. */
 void answer_gemini_event(struct chat_answer *a, struct chat_event *e)
 {
     const struct skim *s = &a->skim;

@@ -1,8 +1,8 @@
-/* Events of OpenAI's Responses API. */
+/* Interprets the stream events of OpenAI's Responses API. */
 #include "base/check.h"
 #include "node/llm/dialect/answer.h"
 
-/* All but the last hold the usage. */
+/* These events end a stream. All except response.failed carry the usage. */
 static bool answer_is_last(struct slice type)
 {
     static const char *const names[] = {"response.completed", "response.incomplete",
@@ -21,7 +21,8 @@ void answer_responses_event(struct chat_answer *a, struct chat_event *e)
     struct slice type = slice_str(a->skim.type);
 
     a->answered = a->answered || (e->found & CHAT_ERROR) == 0;
-    if (slice_eq(type, SLICE("response.output_item.done"))) { /* A search, thoughts unseen. */
+    if (slice_eq(type, SLICE("response.output_item.done"))) {
+        /* Searches and hidden reasoning count as output too. */
         a->content_seen = true;
         e->found |= CHAT_OUTPUT;
     } else if (answer_is_last(type)) {
@@ -30,7 +31,8 @@ void answer_responses_event(struct chat_answer *a, struct chat_event *e)
         if (answer_read_usage(a)) {
             e->found |= CHAT_USAGE;
         }
-    } else if (slice_eq(type, SLICE("error")) && a->error.n == 0) { /* Its members stand alone. */
+    } else if (slice_eq(type, SLICE("error")) && a->error.n == 0) {
+        /* This event has no nested `error` object. */
         buf_add_str(&a->error, "{\"message\":\"error\"}");
         e->found |= CHAT_ERROR;
     }

@@ -195,7 +195,7 @@ uint64_t chat_answer_text_bytes(
 /* --- errors, in the dialect of the client --- */
 struct dialect_error {
     int http;
-    const char *code; /* CONTRACT.md's vocabulary. */
+    const char *code; /* The same in every dialect, such as "budget_exceeded". */
     const char *message;
     const char *param; /* OpenAI; NULL: null. */
     struct slice

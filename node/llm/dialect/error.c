@@ -1,5 +1,5 @@
-/* Errors in the client's dialect: one vocabulary (CONTRACT.md), the dialect's own type by the
- * official meaning of the status. */
+/* Writes errors in the client's dialect. The error code is the same in every dialect, while the
+ * error type follows the vendor's convention for the HTTP status. */
 #include <string.h>
 
 #include "base/check.h"
@@ -68,7 +68,7 @@ static void error_members(struct jsonw *w, enum dialect d, const struct dialect_
         jsonw_kstr(w, "code", e->code);
     }
     if (d == DIALECT_ANTHROPIC && strcmp(e->code, "thread_not_found") == 0) {
-        jsonw_key(w, "details"); /* By this its SDKs know that they are to send all of it. */
+        jsonw_key(w, "details"); /* This tells Anthropic's SDKs to resend the whole conversation. */
         jsonw_obj(w);
         jsonw_kstr(w, "error_code", e->code);
         jsonw_obj_end(w);
@@ -79,7 +79,7 @@ static void error_members(struct jsonw *w, enum dialect d, const struct dialect_
     }
 }
 
-/* --- Google's --- */
+/* --- Gemini --- */
 
 static const char *error_status_gemini(int http)
 {
@@ -160,7 +160,8 @@ void dialect_error_body(enum dialect d, const struct dialect_error *e, struct bu
     jsonw_obj_end(&w);
 }
 
-/* A stream of the Responses API ends with the response as it is then: that is what Codex reads. */
+/* Writes an `error` event and then `response.failed`, because Codex reads only the final
+ * response. */
 static void error_responses(const struct dialect_error *e, struct slice json, struct buf *out)
 {
     struct jsonw w;
@@ -196,7 +197,7 @@ static void error_responses(const struct dialect_error *e, struct slice json, st
     }
 }
 
-/* {"error": {...}}, or what the provider has in its place. */
+/* Relays the provider's `error` member, or its whole body if there is none. */
 static void error_responses_own(struct slice json, struct buf *out)
 {
     const struct dialect_error e = {.request_id = ""};
@@ -222,7 +223,7 @@ void dialect_own_error_event(enum dialect d, struct slice json, struct buf *out)
         return;
     }
     buf_add_str(out, d == DIALECT_ANTHROPIC ? "event: error\ndata: " : "data: ");
-    for (size_t i = 0; i < json.n; i++) { /* No string of good JSON has a line end in it. */
+    for (size_t i = 0; i < json.n; i++) { /* Valid JSON has line breaks only between tokens. */
         buf_add_u8(out, (uint8_t)(json.p[i] == '\n' || json.p[i] == '\r' ? ' ' : json.p[i]));
     }
     buf_add_str(out, "\n\n");

@@ -1,25 +1,26 @@
-/* Vendors scale a picture and count squares of it: tiles of 512 pixels, patches of 32 or 28. Of
- * sound they count seconds. A bound is the most that any of a dialect's ways gives. */
+/* Vendors scale an image and bill by 512-pixel tiles or by patches of 32 or 28 pixels. They bill
+ * audio by the second. A bound is the largest result of any rule that may apply. */
 #include "node/llm/dialect/media.h"
 
 #include "base/crypto.h"
 
-#define IMAGE_HEAD_BYTES (96u << 10) /* JPEG: the size may stand behind a preview of 64 KiB. */
+#define IMAGE_HEAD_BYTES (96u << 10) /* A JPEG's dimensions may follow a 64 KiB thumbnail. */
 #define IMAGE_SIDE_MAX   65535
 
-/* OpenAI, detail "original": this many patches; small models count each up to 2.46 times. The
- * newest ones take more, and count each 1.2 times. */
+/* OpenAI's patch limits for detail "original". Small models bill up to 2.46 tokens per patch. The
+ * newest models accept more patches and bill 1.2 tokens each. */
 #define OPENAI_PATCHES_MAX        10000
 #define OPENAI_PATCHES_NEWEST_MAX 30000
 #define OPENAI_TILES_MAX          8
 #define ANTHROPIC_MAX             5000
-#define GEMINI_LEAST              2240 /* The finest that a newer one makes of any picture. */
-#define GEMINI_TILE               258
+/* Newer models may bill this much for an image of any size. */
+#define GEMINI_MIN  2240
+#define GEMINI_TILE 258
 
-#define AUDIO_TOKENS_A_SECOND 32   /* Google's; OpenAI counts 10. */
-#define MP3_BYTES_A_SECOND    1000 /* The fewest that its frames can have. */
-#define WAV_HEAD_BYTES        36
-#define WAV_RATE_MAX          192000
+#define AUDIO_TOKENS_PER_SECOND 32   /* This is Google's rate; OpenAI bills 10. */
+#define MP3_BYTES_PER_SECOND    1000 /* The lowest MP3 bit rate gives the longest duration. */
+#define WAV_HEAD_BYTES          36
+#define WAV_RATE_MAX            192000
 
 static uint32_t media_be(struct slice s, size_t at, size_t n)
 {
@@ -41,7 +42,7 @@ static uint32_t media_le(struct slice s, size_t at, size_t n)
     return v;
 }
 
-/* Segments until the frame header, which has the size. */
+/* Skips segments up to the frame header, which holds the dimensions. */
 static bool image_jpeg(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
 {
     size_t at = 2;
@@ -50,7 +51,7 @@ static bool image_jpeg(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
         uint8_t marker = (uint8_t)s.p[at + 1];
         bool frame =
             marker >= 0xc0 && marker <= 0xcf && marker != 0xc4 && marker != 0xc8 && marker != 0xcc;
-        if (marker == 0xff) { /* A filling byte. */
+        if (marker == 0xff) { /* Skip a fill byte. */
             at++;
             continue;
         }
@@ -128,22 +129,22 @@ static int64_t image_squares(int64_t w, int64_t h, int64_t side)
     return ((w + side - 1) / side) * ((h + side - 1) / side);
 }
 
-static int64_t image_least(int64_t a, int64_t b)
+static int64_t image_min(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
 
-/* The short side becomes 768 pixels (OpenAI's guide has said both that small pictures grow and that
- * they do not: here they do), the long one at most 2048. */
+/* The short side is scaled to 768 pixels and the long side to at most 2048. OpenAI's guide is
+ * ambiguous about enlarging small images, so the bound assumes that it does. */
 static int64_t image_tiles(int64_t w, int64_t h)
 {
-    int64_t brief = image_least(w, h), wide = w > h ? w : h;
+    int64_t short_side = image_min(w, h), long_side = w > h ? w : h;
 
-    wide = image_least((wide * 768 + brief - 1) / brief, 2048);
-    return image_squares(768, wide, 512);
+    long_side = image_min((long_side * 768 + short_side - 1) / short_side, 2048);
+    return image_squares(768, long_side, 512);
 }
 
-/* Without what stands around it in "openai/gpt-4o" and "ft:gpt-4o:us:x:1". */
+/* Extracts "gpt-4o" from names such as "openai/gpt-4o" and "ft:gpt-4o:us:x:1". */
 static struct slice image_model(struct slice model)
 {
     size_t at = slice_starts(model, SLICE("ft:")) ? 3 : 0;
@@ -155,9 +156,10 @@ static struct slice image_model(struct slice model)
     return slice_of(model.p, slice_find(model, ':'));
 }
 
-/* gpt-4o-mini multiplies tiles by 33. That is also more than models of other vendors count that
- * speak OpenAI's format, whatever the size: so it is the bound of all but OpenAI's own. */
-static bool image_is_dear(struct slice model)
+/* gpt-4o-mini bills 33 times the usual tokens per tile. That also exceeds what other
+ * OpenAI-compatible vendors bill, so it serves as the bound for all models that are not
+ * OpenAI's. */
+static bool image_has_costly_tiles(struct slice model)
 {
     static const char *const own[] = {"gpt-", "o1", "o3", "o4"};
 
@@ -169,8 +171,8 @@ static bool image_is_dear(struct slice model)
     return true;
 }
 
-/* The models that OpenAI lists as counting tiles, with or without a date. By their whole names:
- * gpt-4.1-mini counts patches. */
+/* Matches the models that OpenAI bills by tile, with or without a date suffix. The full name
+ * matters: gpt-4.1-mini bills by patch. */
 static bool image_is_tiled(struct slice model)
 {
     static const char *const tiled[] = {"gpt-4o",  "gpt-4o-mini", "gpt-4.1", "gpt-5",
@@ -188,14 +190,14 @@ static bool image_is_tiled(struct slice model)
 
 static int64_t image_by_tile(struct slice model, int64_t tiles)
 {
-    return image_is_dear(model) ? 2833 + 5667 * tiles : 85 + 170 * tiles;
+    return image_has_costly_tiles(model) ? 2833 + 5667 * tiles : 85 + 170 * tiles;
 }
 
-/* OpenAI's own rounding may add a token. */
+/* The extra token allows for OpenAI's rounding. */
 static int64_t image_by_patch(int64_t patches)
 {
-    int64_t small = (image_least(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
-    int64_t newest = (image_least(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
+    int64_t small = (image_min(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
+    int64_t newest = (image_min(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
 
     return small > newest ? small : newest;
 }
@@ -209,13 +211,13 @@ int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base
     bool known = image_size_of_base64(base64, &w, &h);
 
     if (d == DIALECT_ANTHROPIC) {
-        return known ? image_least(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
+        return known ? image_min(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
     }
     if (d == DIALECT_GEMINI) {
         by_tile = known ? GEMINI_TILE * image_squares(w, h, 768) : -1;
-        return known && by_tile < GEMINI_LEAST ? GEMINI_LEAST : by_tile;
+        return known && by_tile < GEMINI_MIN ? GEMINI_MIN : by_tile;
     }
-    if (known && tiled) { /* What fits one tile is billed as one. */
+    if (known && tiled) { /* An image that fits one tile is billed as one. */
         return image_by_tile(model, image_squares(w, h, 512) == 1 ? 1 : image_tiles(w, h));
     }
     if (known) {
@@ -232,7 +234,7 @@ int64_t media_image_tokens_low(enum dialect d, struct slice model, struct slice 
     return image_is_tiled(model) ? image_by_tile(model, 0) : media_image_tokens(d, model, base64);
 }
 
-/* Bytes of one second of plain samples; 0: they are packed in another way. */
+/* Returns the bytes per second of PCM audio, or 0 for any other encoding. */
 static int64_t audio_wav_rate(struct slice base64)
 {
     struct buf b;
@@ -256,9 +258,9 @@ static int64_t audio_wav_rate(struct slice base64)
 int64_t media_audio_tokens(struct slice format, struct slice base64)
 {
     int64_t bytes = (int64_t)(base64.n / 4 + 1) * 3;
-    int64_t rate = slice_eq(format, SLICE("mp3"))   ? MP3_BYTES_A_SECOND
+    int64_t rate = slice_eq(format, SLICE("mp3"))   ? MP3_BYTES_PER_SECOND
                    : slice_eq(format, SLICE("wav")) ? audio_wav_rate(base64)
                                                     : 0;
 
-    return rate > 0 && base64.n > 0 ? (bytes / rate + 1) * AUDIO_TOKENS_A_SECOND : -1;
+    return rate > 0 && base64.n > 0 ? (bytes / rate + 1) * AUDIO_TOKENS_PER_SECOND : -1;
 }

@@ -1,5 +1,5 @@
-/* What a picture or a sound costs in tokens at most: by its size where its bytes are in the
- * request. Pure. */
+/* Computes upper bounds on the tokens that an image or audio clip costs, using its dimensions or
+ * duration if the data is inline. The module does no I/O. */
 #ifndef NODE_LLM_DIALECT_MEDIA_H_
 #define NODE_LLM_DIALECT_MEDIA_H_
 
@@ -9,14 +9,14 @@
 #include "base/slice.h"
 #include "node/llm/dialect/dialect.h"
 
-/* Width and height as the header of a PNG, JPEG, GIF or WebP says; false: it does not. */
+/* Reads the dimensions from a PNG, JPEG, GIF or WebP header. Returns false if it cannot. */
 bool media_image_size(struct slice bytes, uint32_t *ret_w, uint32_t *ret_h);
-/* @base64: the picture, or as much of it as there is; "" when it is elsewhere: the most that any
- * costs. @model decides between vendors' ways to count. */
+/* @base64 is the image or a prefix of it. If it is empty, as for a URL, the result is the bound for
+ * any image. @model selects the counting rule. Returns -1 if there is no bound. */
 int64_t media_image_tokens(enum dialect d, struct slice model, struct slice base64);
-/* The same of one with OpenAI's `detail: low`, which only some models bill less for. */
+/* Like media_image_tokens(), for OpenAI's `detail: low`, which only some models discount. */
 int64_t media_image_tokens_low(enum dialect d, struct slice model, struct slice base64);
-/* @format: "wav" or "mp3". -1: how long it is cannot be said. */
+/* @format is "wav" or "mp3". Returns -1 if the duration cannot be bounded. */
 int64_t media_audio_tokens(struct slice format, struct slice base64);
 
 #endif /* NODE_LLM_DIALECT_MEDIA_H_ */

@@ -1,4 +1,4 @@
-/* What observers of an answer may do with an event. */
+/* The operations that observers can perform on a response event. */
 #include "node/llm/dialect/observe.h"
 
 #include "base/check.h"
@@ -6,7 +6,7 @@
 
 static void event_shift(size_t *at, size_t *end, size_t from, size_t was, size_t now)
 {
-    if (*end >= from && *end > 0) { /* What holds the changed bytes grows with them. */
+    if (*end >= from && *end > 0) { /* A range that contains the change is resized. */
         *at = *at >= from ? *at - was + now : *at;
         *end = *end - was + now;
     }
@@ -26,7 +26,8 @@ void chat_event_drop(struct chat_event *e)
 
 void chat_event_keep(struct chat_event *e, struct chat_observer *o)
 {
-    ASSERT((o->wants & CHAT_LONG) != 0); /* Else its beginning may have passed. */
+    /* Otherwise the event's start may already have been forwarded. */
+    ASSERT((o->wants & CHAT_LONG) != 0);
     chunkq_move(&o->kept, e->bytes);
     chat_event_drop(e);
 }

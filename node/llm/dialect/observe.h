@@ -1,5 +1,6 @@
-/* An event of a stream is read once; what was found in it is told to those who want it. They may
- * change its bytes, or hold them back until a later event. */
+/* Observers of a model response. Each stream event is parsed once and passed to the observers that
+ * subscribe to its contents. An observer may modify the event, drop it, or hold it back until a
+ * later event. */
 #ifndef NODE_LLM_DIALECT_OBSERVE_H_
 #define NODE_LLM_DIALECT_OBSERVE_H_
 
@@ -11,42 +12,45 @@
 #include "base/slice.h"
 
 enum chat_found {
-    CHAT_OUTPUT = 1, /* Text, reasoning, a call, a picture: what a client can see. */
-    CHAT_FINISH = 2, /* A choice, or the message, has a reason to end. */
+    CHAT_OUTPUT = 1, /* Output that the client can see: text, reasoning, a tool call or an image. */
+    CHAT_FINISH = 2, /* A choice or the message has a finish reason. */
     CHAT_USAGE = 4,
-    CHAT_ERROR = 8,  /* In place of content. */
-    CHAT_END = 16,   /* [DONE], message_stop: always the last of a stream that is complete. */
-    CHAT_WHOLE = 32, /* No stream: the whole document. */
-    /* Nothing to be found: who wants it sees events of over 64 KiB whole, too. Of others only the
-     * end is shown, the rest has passed. For all who change or keep events. */
+    CHAT_ERROR = 8,  /* The event holds an error instead of content. */
+    CHAT_END = 16,   /* The last event of a complete stream, such as [DONE] or message_stop. */
+    CHAT_WHOLE = 32, /* The complete body of a non-streaming response. */
+    /* This is an option, not a content flag: events over 64 KiB are buffered and shown whole.
+     * Otherwise only their end is shown, the rest having been forwarded. Observers that modify or
+     * hold events need it. */
     CHAT_LONG = 64
 };
 struct chat_event {
-    unsigned found; /* enum chat_found */
+    unsigned found; /* A set of enum chat_found flags. */
     uint64_t output_bytes;
-    bool usage_only;      /* OpenAI: the extra event, without choices. */
-    struct chunkq *bytes; /* What goes on: an observer may change, keep or drop it. */
-    /* Where things stand in @bytes; 0, 0: nowhere, or it has passed. */
-    size_t usage_at, usage_end; /* The object `usage`. */
-    size_t text_at, text_end;   /* The one text that the model has made, as JSON without quotes. */
+    bool usage_only;      /* This is OpenAI's extra usage event, which has no choices. */
+    struct chunkq *bytes; /* The bytes to forward. An observer may change, hold or drop them. */
+    /* These are ranges in `bytes`. Both ends are 0 if the item is absent or already forwarded. */
+    size_t usage_at, usage_end; /* The `usage` object. */
+    size_t text_at, text_end;   /* The event's generated text, JSON-escaped and without quotes. */
 };
 struct chat_observer {
     struct chat_observer *next;
-    /* Told of events in which one of these was found; while it keeps something, of all. */
+    /* The observer receives events that match one of these flags, and all events while it holds
+     * any. */
     unsigned wants;
-    /* 0, or a code that chat_answer_feed() gives back: nothing goes on. */
+    /* Returns 0, or an error that stops forwarding and is returned by chat_answer_feed(). */
     int (*on_event)(struct chat_observer *o, struct chat_event *e);
-    struct chunkq kept; /* By chat_event_keep(); what is left in it at the end is never sent. */
+    /* Filled by chat_event_hold(). Bytes left here at the end are never sent. */
+    struct chunkq kept;
 };
-/* Nothing of it goes on. */
+/* Discards the event. */
 void chat_event_drop(struct chat_event *e);
-/* Nothing of it goes on now. */
+/* Holds the event back until chat_event_release(). */
 void chat_event_keep(struct chat_event *e, struct chat_observer *o);
-/* All that was kept goes on before it. */
+/* Forwards everything that @o holds, ahead of @e. */
 void chat_event_release(struct chat_event *e, struct chat_observer *o);
-/* @text takes the place of the bytes [@at, @end). */
+/* Replaces the bytes [@at, @end) with @text. */
 void chat_event_put(struct chat_event *e, size_t at, size_t end, struct slice text);
-/* @was bytes that end at @end have become @now: what stands there and behind moves. */
+/* Adjusts the event's ranges after @was bytes ending at @end have been replaced by @now bytes. */
 void chat_event_shift(struct chat_event *e, size_t end, size_t was, size_t now);
 
 #endif /* NODE_LLM_DIALECT_OBSERVE_H_ */

@@ -1,5 +1,5 @@
-/* The prompt's bound when there are pictures or sound in it: their bytes are no text, and do not
- * count. The scanner has seen something that may be such a part; here it is looked at. */
+/* Computes the prompt's token bound when the scanner has seen possible images or audio. Their
+ * base64 data is not text, so it is bounded by media rules instead of by length. */
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -9,10 +9,10 @@
 struct prompt {
     enum dialect dialect;
     struct slice model;
-    int64_t tokens; /* Of pictures and sound. */
-    size_t bytes;   /* That they take in the body, at least. */
-    bool cites;     /* There are texts whose sentences the provider numbers. */
-    bool other;     /* Something else is not in the bytes, or has no bound. */
+    int64_t tokens; /* The token bound of the media. */
+    size_t bytes;   /* A lower bound on the media's bytes in the body. */
+    bool cites;     /* The provider may number sentences for citations, which adds tokens. */
+    bool unbounded; /* Some content is external or has no bound. */
 };
 
 static bool prompt_is_one_of(struct slice s, const char *const *names, size_t n)
@@ -27,13 +27,14 @@ static bool prompt_is_one_of(struct slice s, const char *const *names, size_t n)
 
 static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
 {
-    p->other = p->other || tokens < 0 || tokens > 1ll << 40;
+    p->unbounded = p->unbounded || tokens < 0 || tokens > 1ll << 40;
     p->tokens += tokens < 0 ? 0 : tokens;
     p->bytes += data.n;
 }
 
-/* {"type": "image_url", "image_url": {"url": "data:image/png;base64,..."}}
- * {"type": "image", "source": {"type": "base64", "data": "..."}} */
+/* Returns the base64 data of either form, or an empty slice for a remote image:
+ *   {"type": "image_url", "image_url": {"url": "data:image/png;base64,..."}}
+ *   {"type": "image", "source": {"type": "base64", "data": "..."}} */
 static struct slice prompt_image_data(const struct prompt *p, yyjson_val *part)
 {
     yyjson_val *url = yyjson_obj_get(part, "image_url");
@@ -48,7 +49,7 @@ static struct slice prompt_image_data(const struct prompt *p, yyjson_val *part)
     return comma < text.n ? slice_of(text.p + comma + 1, text.n - comma - 1) : SLICE("");
 }
 
-/* Only where the dialect has it: elsewhere a vendor may pass over it. */
+/* `detail` counts only where the dialect defines it, because a vendor may ignore it elsewhere. */
 static bool prompt_image_is_low(const struct prompt *p, yyjson_val *part)
 {
     yyjson_val *holder = p->dialect == DIALECT_RESPONSES ? part
@@ -58,7 +59,7 @@ static bool prompt_image_is_low(const struct prompt *p, yyjson_val *part)
     return slice_eq(json_slice(yyjson_obj_get(holder, "detail")), SLICE("low"));
 }
 
-/* A part that is no text but has a bound. */
+/* Accounts for an image or audio part. Returns false for other parts. */
 static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
 {
     static const char *const images[] = {"image", "image_url", "input_image"};
@@ -80,7 +81,7 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
     return false;
 }
 
-/* {"type": "document", "source": {"type": "text", "data": "..."}} */
+/* Matches search results and documents with inline text. */
 static bool prompt_is_text(yyjson_val *part, struct slice type)
 {
     struct slice source = json_slice(yyjson_obj_get(yyjson_obj_get(part, "source"), "type"));
@@ -102,24 +103,24 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     yyjson_val *key, *val;
     size_t i, n;
 
-    /* What a model has told a tool is text, whatever its fields are called. */
+    /* Tool arguments are text, whatever their fields are called. */
     if (slice_eq(type, SLICE("tool_use")) || prompt_media(p, obj, type)) {
         return;
     }
     if (prompt_is_text(obj, type)) {
         p->cites = true;
     } else {
-        p->other = p->other || prompt_is_one_of(type, others, ARRAY_LEN(others));
+        p->unbounded = p->unbounded || prompt_is_one_of(type, others, ARRAY_LEN(others));
     }
     yyjson_obj_foreach(obj, i, n, key, val)
     {
-        p->other = p->other || (prompt_is_one_of(json_slice(key), keys, ARRAY_LEN(keys)) &&
-                                !yyjson_is_null(val));
+        p->unbounded = p->unbounded || (prompt_is_one_of(json_slice(key), keys, ARRAY_LEN(keys)) &&
+                                        !yyjson_is_null(val));
         prompt_walk(p, val);
     }
 }
 
-/* Depth is bounded by JSON_DEPTH_MAX. */
+/* JSON_DEPTH_MAX bounds the recursion. */
 static void prompt_walk(struct prompt *p, yyjson_val *v)
 {
     yyjson_val *item;
@@ -135,8 +136,8 @@ static void prompt_walk(struct prompt *p, yyjson_val *v)
     }
 }
 
-/* Everything but what is only text, or only of the answer, though fields in it may be called as
- * parts are: a tool may have a parameter `image_url`. */
+/* Skips members that are pure text or configure the response, since their fields can look like
+ * media. For example, a tool may have a parameter named `image_url`. */
 static void prompt_body(struct prompt *p, yyjson_val *body)
 {
     static const char *const plain[] = {"tools",         "functions", "audio", "response_format",
@@ -166,11 +167,11 @@ int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *bo
     }
     text = mem_alloc(body->n_bytes + 1);
     n = chunkq_peek(body, 0, text, body->n_bytes);
-    /* Strictly: of a key that is given twice nobody knows which one counts. */
+    /* Parse strictly, because a provider might use either value of a duplicate key. */
     if (!s->facts.state && json_parse(slice_of(text, n), &doc, NULL) == 0) {
         prompt_body(&p, yyjson_doc_get_root(doc));
         bound = chat_prompt_bound(&s->facts) - (int64_t)p.bytes;
-        bound = p.other ? -1 : (p.cites ? 2 * bound : bound) + p.tokens;
+        bound = p.unbounded ? -1 : (p.cites ? 2 * bound : bound) + p.tokens;
     }
     yyjson_doc_free(doc);
     mem_free(text);

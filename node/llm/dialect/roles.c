@@ -1,11 +1,11 @@
-/* The role that vendors other than OpenAI do not know. */
+/* Rewrites the "developer" role to "system" in place, for vendors that do not support it. */
 #include <string.h>
 
 #include "node/llm/dialect/scan.h"
 
-#define ROLE_DEPTH 2 /* Of a message's members, in the list. */
+#define ROLE_DEPTH 2 /* The nesting depth of a message's members in the list. */
 
-/* From the opening quote to behind the closing one. */
+/* @at is at the opening quote. Returns the position after the closing quote. */
 static size_t roles_string_end(const char *p, size_t at, size_t end)
 {
     for (at++; at < end && p[at] != '"'; at++) {
@@ -22,7 +22,7 @@ static size_t roles_skip(const char *p, size_t at, size_t end)
     return at;
 }
 
-/* @at: behind the string "role" at @key. Gives where to go on. */
+/* @at is just after a "role" key. Returns the position at which to continue. */
 static size_t roles_value(char *p, size_t at, size_t end, bool *changed)
 {
     static const char was[] = "\"developer\"", is[] = "\"system\"   ";

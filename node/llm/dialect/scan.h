@@ -1,4 +1,5 @@
-/* The inside of a chat_scan, shared by scan.c and rewrite.c. */
+/* Internal to node/llm/dialect: the request scanner's state, shared by the files that scan, bound
+ * and rewrite requests. */
 #ifndef NODE_LLM_DIALECT_SCAN_H_
 #define NODE_LLM_DIALECT_SCAN_H_
 
@@ -7,7 +8,7 @@
 #include "base/http/jsonscan.h"
 #include "node/llm/dialect/dialect.h"
 
-/* Top-level fields that are read; of all others only the grammar is checked. */
+/* The top-level fields that are read. All others are only checked for valid syntax. */
 #define CHAT_FIELDS(X)                                \
     X(MODEL, "model")                                 \
     X(STREAM, "stream")                               \
@@ -53,20 +54,20 @@ extern const char *const chat_fields[FIELD_N_];
 struct chat_scan {
     enum dialect dialect;
     struct jsonscan *json;
-    /* Dialects that have the model in the path (scan_path.c): their names, and the scanner of the
-     * object in which the output's bound stands; NULL for others. */
+    /* For dialects with the model in the URL path (scan_path.c), `path` has their field names and
+     * `config` scans the object that holds the output limit. Both are NULL otherwise. */
     const struct path_names *path;
-    bool plain;  /* There are no turns, and no output to bound. */
-    bool legacy; /* OpenAI's completions of a `prompt`. */
+    bool plain;  /* The request has no messages and no output to limit. */
+    bool legacy; /* This is OpenAI's legacy Completions API, with a `prompt`. */
     struct jsonscan *config;
     size_t n_deep_types;
     struct chat_facts facts;
-    char error[160]; /* When ours and not the scanner's. */
+    char error[160]; /* A validation error, as opposed to a JSON syntax error. */
     const char *param;
 };
 
-/* Of a model's name, which goes into headers and logs: a line's end in it would begin a header of
- * the client's. */
+/* Checks a model name for control characters. The name goes into headers and logs, where a line
+ * break would let a client inject a header. */
 bool chat_is_plain(const char *text, size_t n);
 
 /* scan_path.c */

@@ -1,6 +1,5 @@
-/* Requests whose model, and whether the answer is a stream, stand in the path: Gemini's and
- * Bedrock's. The output's bound is a member of an object, so a second scanner reads that object as
- * it passes. */
+/* Scans and rewrites Gemini and Bedrock requests, whose model and streaming mode are in the URL
+ * path. Their output limit is nested in an object, so a second scanner reads that object. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -11,7 +10,7 @@
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
 
-/* Google's JSON takes names in two spellings: an even place, and the next. */
+/* Google accepts two spellings of a name. They occupy an even index and the next one. */
 enum path_field { PATH_CONFIG = 0, PATH_CACHED = 2, PATH_TIER = 4, PATH_TURNS = 6, PATH_TOOLS };
 enum path_config { CONFIG_MAX_OUTPUT = 0, CONFIG_N = 2 };
 
@@ -24,7 +23,7 @@ static const char *const gemini_fields[] = {
     "serviceTier",      "service_tier",      "contents",      "tools"};
 static const char *const gemini_config[] = {"maxOutputTokens", "max_output_tokens",
                                             "candidateCount", "candidate_count"};
-/* What Bedrock has no word for is a name that nobody writes. */
+/* Fields that Bedrock lacks get names that no request contains. */
 static const char *const bedrock_fields[] = {"inferenceConfig", "\1",        "\2", "\3", "\4", "\5",
                                              "messages",        "toolConfig"};
 static const char *const bedrock_config[] = {"maxTokens", "\1", "\2", "\3"};
@@ -33,14 +32,14 @@ static const struct path_names path_gemini = {gemini_fields, gemini_config,
 static const struct path_names path_bedrock = {
     bedrock_fields, bedrock_config, ARRAY_LEN(bedrock_fields), ARRAY_LEN(bedrock_config)};
 
-/* Parts that are not in the bytes, or are no text. */
+/* These keys mark parts that are external or not text. */
 static const char *const path_media[] = {"inlineData", "inline_data",     "fileData",
                                          "file_data",  "image",           "document",
                                          "name",       "thoughtSignature"};
-/* The last are no such parts: one counts tools, generously. */
+/* The last two keys are not media: they detect reasoning and give an upper bound on the tools. */
 #define PATH_MEDIA_N (ARRAY_LEN(path_media) - 2)
 #define PATH_NAME    PATH_MEDIA_N
-#define PATH_SIGN    (PATH_MEDIA_N + 1)
+#define PATH_SIGNATURE    (PATH_MEDIA_N + 1)
 
 void scan_path_init(struct chat_scan *s)
 {
@@ -50,7 +49,7 @@ void scan_path_init(struct chat_scan *s)
     s->config = jsonscan_new(s->path->config, s->path->n_config, NULL, 0, NULL, 0);
 }
 
-/* The one of both spellings that was sent. */
+/* Returns the value under whichever spelling was sent. */
 static const struct jsonscan_value *path_either(const struct jsonscan *json, unsigned field)
 {
     const struct jsonscan_value *v = jsonscan_get(json, field);
@@ -65,7 +64,7 @@ static int path_bad(struct chat_scan *s, const char *name, const char *expected)
     return Q_EINVAL;
 }
 
-/* The part of a piece that lies in the object with the output's bound. */
+/* Feeds the second scanner those bytes of a chunk that lie within the configuration object. */
 static int path_feed_config(struct chat_scan *s, const struct jsonscan_value *v, const char *p,
                             size_t base, size_t n)
 {
@@ -76,7 +75,8 @@ static int path_feed_config(struct chat_scan *s, const struct jsonscan_value *v,
         return 0;
     }
     if (jsonscan_feed(s->config, p + (from - base), to - from) != 0) {
-        (void)path_bad(s, s->path->fields[PATH_CONFIG], "given once, each of its members too");
+        (void)path_bad(s, s->path->fields[PATH_CONFIG],
+                       "given only once and have no duplicate members");
         return Q_EPROTO;
     }
     return 0;
@@ -93,7 +93,7 @@ int scan_path_feed(struct chat_scan *s, const char *p, size_t n)
     return rv;
 }
 
-/* A number, also as a string: so 64 bits are written there. */
+/* Also accepts a string, which is how Google's JSON writes 64-bit integers. */
 static int path_count(struct chat_scan *s, unsigned field, int64_t *ret)
 {
     const struct jsonscan_value *v = path_either(s->config, field);
@@ -136,7 +136,7 @@ int scan_path_end(struct chat_scan *s)
     int rv = 0;
 
     if (s->plain) {
-        f->max_output = 1; /* For bounds, which need one. */
+        f->max_output = 1; /* The cost bound needs an output limit. */
         f->n = 1;
         return 0;
     }
@@ -159,14 +159,14 @@ int scan_path_end(struct chat_scan *s)
         f->refers = f->refers || jsonscan_deep(s->json, i) > 0;
     }
     f->media = f->refers;
-    f->thoughts = jsonscan_deep(s->json, PATH_SIGN) > 0;
+    f->thoughts = jsonscan_deep(s->json, PATH_SIGNATURE) > 0;
     path_tier(s);
     return rv;
 }
 
-/* --- what changes in a request --- */
+/* --- rewriting --- */
 
-/* Bytes of the object's inside, after its brace. */
+/* Inserts a member at the start of the object whose opening brace is at @at. */
 static void path_insert(struct chunkq *out, size_t at, bool empty, const char *text)
 {
     char member[128];
@@ -198,15 +198,16 @@ void scan_path_rewrite(const struct chat_scan *s, int64_t max_output, struct chu
         return;
     }
     (void)snprintf(inner, sizeof inner, "{%s}", text);
-    if (config->kind != JSONSCAN_ABSENT) { /* null */
+    if (config->kind != JSONSCAN_ABSENT) { /* The value is null. */
         answer_replace(out, config->at, config->end, slice_str(inner));
         return;
     }
     (void)snprintf(inner, sizeof inner, "\"%s\":{%s}", s->path->fields[PATH_CONFIG], text);
-    path_insert(out, jsonscan_object_at(s->json), false, inner); /* It has its turns. */
+    /* The request is never empty: it has messages. */
+    path_insert(out, jsonscan_object_at(s->json), false, inner);
 }
 
-/* --- what a hard budget must know --- */
+/* --- cost bounds for hard budgets --- */
 
 static yyjson_doc *path_parse(const struct chunkq *body)
 {
@@ -219,7 +220,7 @@ static yyjson_doc *path_parse(const struct chunkq *body)
     return doc;
 }
 
-/* Functions run at the client; all other tools at Google. */
+/* Functions run on the client. All other tools are hosted by Google. */
 bool scan_path_hosted(const struct chat_scan *s, const struct chunkq *body)
 {
     bool hosted = false;
@@ -247,11 +248,11 @@ bool scan_path_hosted(const struct chat_scan *s, const struct chunkq *body)
 struct path_prompt {
     enum dialect dialect;
     struct slice model;
-    int64_t tokens, bytes; /* Of pictures, and what they take in the body. */
-    bool other;            /* Something has no bound. */
+    int64_t tokens, bytes; /* The images' token bound and their size in the body. */
+    bool unbounded;        /* Some content has no bound. */
 };
 
-/* {"inlineData": {"mimeType": "image/png", "data": "..."}}; {"image": {"source": {"bytes"}}} */
+/* Handles {"inlineData": {"mimeType", "data"}} and Bedrock's {"image": {"source": {"bytes"}}}. */
 static void path_part(struct path_prompt *p, struct slice key, yyjson_val *val)
 {
     yyjson_val *mime = yyjson_obj_get(val, "mimeType");
@@ -262,15 +263,15 @@ static void path_part(struct path_prompt *p, struct slice key, yyjson_val *val)
         data = json_slice(yyjson_obj_get(yyjson_obj_get(val, "source"), "bytes"));
     } else {
         mime = mime != NULL ? mime : yyjson_obj_get(val, "mime_type");
-        p->other = p->other || !slice_starts(json_slice(mime), SLICE("image/"));
+        p->unbounded = p->unbounded || !slice_starts(json_slice(mime), SLICE("image/"));
     }
     tokens = media_image_tokens(p->dialect, p->model, data);
-    p->other = p->other || data.n == 0 || tokens < 0;
+    p->unbounded = p->unbounded || data.n == 0 || tokens < 0;
     p->tokens += tokens;
     p->bytes += (int64_t)data.n;
 }
 
-/* Depth is bounded by JSON_DEPTH_MAX. */
+/* JSON_DEPTH_MAX bounds the recursion. */
 static void path_walk(struct path_prompt *p, yyjson_val *v)
 {
     yyjson_val *key, *val;
@@ -289,7 +290,7 @@ static void path_walk(struct path_prompt *p, yyjson_val *v)
         }
         if (slice_eq(name, SLICE("args")) || slice_eq(name, SLICE("input")) ||
             slice_eq(name, SLICE("response"))) {
-            continue; /* Text, whatever its members are called. */
+            continue; /* Tool arguments and results are text, whatever their fields are called. */
         }
         if (k == PATH_MEDIA_N) {
             path_walk(p, val);
@@ -305,10 +306,10 @@ int64_t scan_path_prompt(const struct chat_scan *s, const struct chunkq *body, s
     yyjson_doc *doc = s->facts.state ? NULL : path_parse(body);
     yyjson_val *root = yyjson_doc_get_root(doc), *system;
 
-    p.other = doc == NULL;
+    p.unbounded = doc == NULL;
     path_walk(&p, yyjson_obj_get(root, s->path->fields[PATH_TURNS]));
     system = yyjson_obj_get(root, "systemInstruction");
     path_walk(&p, system != NULL ? system : yyjson_obj_get(root, "system_instruction"));
     yyjson_doc_free(doc);
-    return p.other ? -1 : chat_prompt_bound(&s->facts) - p.bytes + p.tokens;
+    return p.unbounded ? -1 : chat_prompt_bound(&s->facts) - p.bytes + p.tokens;
 }

@@ -6,7 +6,7 @@
 static void provider_anthropic_headers(struct headers *out, struct slice credential,
                                        const struct headers *client, bool stream)
 {
-    provider_pass_headers(out, client, stream);
+    provider_forward_headers(out, client, stream);
     if (!headers_has(client, "anthropic-version")) {
         headers_add_static(out, SLICE("anthropic-version"), SLICE("2023-06-01"));
     }

@@ -1,5 +1,5 @@
-/* Amazon Bedrock's Converse: the base URL is the region's ("https://bedrock-runtime.us-east-1.
- * amazonaws.com"), the credential one of its API keys. */
+/* The provider for Amazon Bedrock. The base URL is a regional endpoint such as
+ * https://bedrock-runtime.us-east-1.amazonaws.com, and the credential is sent as a bearer token. */
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/limits.h"
@@ -9,7 +9,7 @@
 static void provider_bedrock_headers(struct headers *out, struct slice credential,
                                      const struct headers *client, bool stream)
 {
-    provider_pass_headers(out, client, false);
+    provider_forward_headers(out, client, false);
     if (stream) {
         headers_set(out, "accept", SLICE("application/vnd.amazon.eventstream"));
     }
@@ -29,7 +29,7 @@ static char *provider_bedrock_target(struct arena *a, struct slice base, struct 
                                        : "converse");
 }
 
-/* No string of good JSON has a line end. */
+/* Valid JSON has line breaks only between tokens, so they can become spaces. */
 static void provider_bedrock_line(struct slice json, struct buf *out)
 {
     for (size_t i = 0; i < json.n; i++) {
@@ -38,7 +38,7 @@ static void provider_bedrock_line(struct slice json, struct buf *out)
     }
 }
 
-/* InvokeModel wraps the model's own events: {"bytes": base64}. */
+/* InvokeModel wraps each of the model's own events as {"bytes": base64}. */
 static void provider_bedrock_chunk(struct slice payload, struct buf *out)
 {
     yyjson_doc *doc = NULL, *own = NULL;
@@ -61,7 +61,7 @@ static void provider_bedrock_chunk(struct slice payload, struct buf *out)
     buf_deinit(&event);
 }
 
-/* One event an event: what is read elsewhere is text. */
+/* Converts one binary frame to one server-sent event, the only framing that later stages read. */
 static void provider_bedrock_event(void *arg, const struct frame *f)
 {
     struct buf *out = arg;

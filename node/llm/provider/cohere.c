@@ -8,8 +8,8 @@
 
 /* --- requests --- */
 
-/* Null is as good as absent. */
-static yyjson_mut_val *cohere_take(yyjson_mut_val *obj, const char *name)
+/* Removes and returns a member. A null value counts as absent. */
+static yyjson_mut_val *cohere_remove(yyjson_mut_val *obj, const char *name)
 {
     yyjson_mut_val *v = yyjson_mut_obj_remove_key(obj, name);
 
@@ -24,15 +24,15 @@ static void cohere_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, const char *nam
     }
 }
 
-/* Beside calls, an assistant's text is its plan. */
+/* Cohere calls the text that accompanies tool calls `tool_plan`. */
 static void cohere_message(yyjson_mut_doc *doc, yyjson_mut_val *m)
 {
     static const char *const unknown[] = {"name", "refusal", "annotations", "parsed", "audio"};
-    yyjson_mut_val *calls = cohere_take(m, "tool_calls"), *text = cohere_take(m, "content");
-    yyjson_mut_val *plan = cohere_take(m, "reasoning_content");
+    yyjson_mut_val *calls = cohere_remove(m, "tool_calls"), *text = cohere_remove(m, "content");
+    yyjson_mut_val *plan = cohere_remove(m, "reasoning_content");
 
     for (size_t i = 0; i < ARRAY_LEN(unknown); i++) {
-        (void)cohere_take(m, unknown[i]);
+        (void)cohere_remove(m, unknown[i]);
     }
     if (yyjson_mut_equals_str(yyjson_mut_obj_get(m, "role"), "developer")) {
         cohere_put(doc, m, "role", yyjson_mut_str(doc, "system"));
@@ -46,10 +46,10 @@ static void cohere_message(yyjson_mut_doc *doc, yyjson_mut_val *m)
     cohere_put(doc, m, "content", text);
 }
 
-/* A tool that is chosen by name is the only one that is offered. */
+/* Cohere cannot force a tool by name, so the other tools are removed. */
 static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
-    yyjson_mut_val *choice = cohere_take(root, "tool_choice"), *tool;
+    yyjson_mut_val *choice = cohere_remove(root, "tool_choice"), *tool;
     yyjson_mut_val *name = yyjson_mut_obj_get(yyjson_mut_obj_get(choice, "function"), "name");
     yyjson_mut_arr_iter it = {0};
 
@@ -58,7 +58,7 @@ static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
         yyjson_mut_val *function = yyjson_mut_obj_get(tool, "function");
         if (name != NULL && !yyjson_mut_equals(name, yyjson_mut_obj_get(function, "name"))) {
             json_iter_remove(&it);
-        } else if (yyjson_mut_is_true(cohere_take(function, "strict"))) {
+        } else if (yyjson_mut_is_true(cohere_remove(function, "strict"))) {
             cohere_put(doc, root, "strict_tools", yyjson_mut_true(doc));
         }
     }
@@ -73,13 +73,13 @@ static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
 static void cohere_options(yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
     yyjson_mut_val *format = yyjson_mut_obj_get(root, "response_format");
-    yyjson_mut_val *stop = cohere_take(root, "stop"), *p = cohere_take(root, "top_p");
-    yyjson_mut_val *effort = cohere_take(root, "reasoning_effort"), *n = cohere_take(root, "n");
+    yyjson_mut_val *stop = cohere_remove(root, "stop"), *p = cohere_remove(root, "top_p");
+    yyjson_mut_val *effort = cohere_remove(root, "reasoning_effort"), *n = cohere_remove(root, "n");
 
     if (yyjson_mut_equals_str(yyjson_mut_obj_get(format, "type"), "json_schema")) {
         cohere_put(doc, format, "type", yyjson_mut_str(doc, "json_object"));
         cohere_put(doc, format, "json_schema",
-                   cohere_take(cohere_take(format, "json_schema"), "schema"));
+                   cohere_remove(cohere_remove(format, "json_schema"), "schema"));
     }
     if (yyjson_mut_is_str(stop)) {
         yyjson_mut_val *list = yyjson_mut_arr(doc);
@@ -94,21 +94,21 @@ static void cohere_options(yyjson_mut_doc *doc, yyjson_mut_val *root)
     }
     cohere_put(doc, root, "stop_sequences", stop);
     cohere_put(doc, root, "p", yyjson_mut_get_num(p) > 0.99 ? yyjson_mut_raw(doc, "0.99") : p);
-    cohere_put(doc, root, "k", cohere_take(root, "top_k"));
+    cohere_put(doc, root, "k", cohere_remove(root, "top_k"));
     cohere_put(doc, root, "n", yyjson_mut_get_uint(n) > 1 ? n : NULL);
-    cohere_put(doc, root, "max_tokens", cohere_take(root, "max_completion_tokens"));
+    cohere_put(doc, root, "max_tokens", cohere_remove(root, "max_completion_tokens"));
 }
 
 void cohere_request(struct slice openai, struct buf *out)
 {
-    static const char *const idle[] = {"stream_options",
-                                       "store",
-                                       "user",
-                                       "metadata",
-                                       "service_tier",
-                                       "parallel_tool_calls",
-                                       "prompt_cache_key",
-                                       "safety_identifier"};
+    static const char *const ignored[] = {"stream_options",
+                                          "store",
+                                          "user",
+                                          "metadata",
+                                          "service_tier",
+                                          "parallel_tool_calls",
+                                          "prompt_cache_key",
+                                          "safety_identifier"};
     yyjson_mut_val *root, *message;
     yyjson_doc *read = NULL;
     yyjson_mut_doc *doc;
@@ -118,8 +118,8 @@ void cohere_request(struct slice openai, struct buf *out)
     (void)json_parse_loose(openai, &read);
     doc = yyjson_doc_mut_copy(read, NULL);
     root = yyjson_mut_doc_get_root(doc);
-    for (i = 0; i < ARRAY_LEN(idle); i++) {
-        (void)cohere_take(root, idle[i]);
+    for (i = 0; i < ARRAY_LEN(ignored); i++) {
+        (void)cohere_remove(root, ignored[i]);
     }
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(root, "messages"), i, n, message)
     {
@@ -134,7 +134,7 @@ void cohere_request(struct slice openai, struct buf *out)
     yyjson_mut_doc_free(doc);
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 void cohere_init(struct cohere *c, bool stream, struct slice model, int64_t now_s)
 {
@@ -172,7 +172,7 @@ static void cohere_call(struct jsonw *w, yyjson_val *call, yyjson_val *index)
     jsonw_obj_end(w);
 }
 
-/* @content: a list of parts, or a piece of one. */
+/* @content is a list of parts, or a delta of one part. */
 static void cohere_text(struct jsonw *w, const char *as, yyjson_val *first, yyjson_val *content,
                         const char *name)
 {
@@ -193,11 +193,11 @@ static void cohere_text(struct jsonw *w, const char *as, yyjson_val *first, yyjs
     buf_deinit(&text);
 }
 
-/* @said: a whole answer, or the delta of an event. */
-static void cohere_choice(const struct cohere *c, struct jsonw *w, yyjson_val *said,
+/* @reply is a complete response or the delta of an event. */
+static void cohere_choice(const struct cohere *c, struct jsonw *w, yyjson_val *reply,
                           yyjson_val *index)
 {
-    yyjson_val *m = yyjson_obj_get(said, "message"), *why = yyjson_obj_get(said, "finish_reason");
+    yyjson_val *m = yyjson_obj_get(reply, "message"), *why = yyjson_obj_get(reply, "finish_reason");
     yyjson_val *calls = yyjson_obj_get(m, "tool_calls"), *call;
     size_t i, n;
 
@@ -240,8 +240,9 @@ static int64_t cohere_count(yyjson_val *billed, const char *name)
     return n >= 0 && n <= INT32_MAX ? (int64_t)n : -1;
 }
 
-/* A chunk or a completion. @billed: `tokens` beside it include Cohere's template, which is free. */
-static void cohere_write(const struct cohere *c, yyjson_val *said, yyjson_val *index,
+/* Writes a chunk or completion. Usage comes from @billed, because `tokens` includes Cohere's free
+ * prompt template. */
+static void cohere_write(const struct cohere *c, yyjson_val *reply, yyjson_val *index,
                          yyjson_val *billed)
 {
     int64_t in = cohere_count(billed, "input_tokens"), out = cohere_count(billed, "output_tokens");
@@ -256,8 +257,8 @@ static void cohere_write(const struct cohere *c, yyjson_val *said, yyjson_val *i
     jsonw_kslice(&w, "model", c->model);
     jsonw_key(&w, "choices");
     jsonw_arr(&w);
-    if (said != NULL) {
-        cohere_choice(c, &w, said, index);
+    if (reply != NULL) {
+        cohere_choice(c, &w, reply, index);
     }
     jsonw_arr_end(&w);
     if (yyjson_is_num(yyjson_obj_get(billed, "input_tokens"))) {
@@ -275,23 +276,23 @@ static void cohere_write(const struct cohere *c, yyjson_val *said, yyjson_val *i
 static int cohere_read(struct cohere *c, struct slice json)
 {
     static const char broken[] =
-        "{\"error\":{\"message\":\"Cohere could not finish its answer.\"}}";
+        "{\"error\":{\"message\":\"Cohere could not finish its response.\"}}";
     yyjson_doc *doc = NULL;
     int rv = json_parse_loose(json, &doc);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    yyjson_val *said = c->stream ? yyjson_obj_get(root, "delta") : root;
-    yyjson_val *why = yyjson_obj_get(said, "finish_reason");
-    yyjson_val *billed = yyjson_obj_get(yyjson_obj_get(said, "usage"), "billed_units");
+    yyjson_val *reply = c->stream ? yyjson_obj_get(root, "delta") : root;
+    yyjson_val *why = yyjson_obj_get(reply, "finish_reason");
+    yyjson_val *billed = yyjson_obj_get(yyjson_obj_get(reply, "usage"), "billed_units");
 
     if (c->id[0] == 0) {
         (void)slice_copy_str(json_slice(yyjson_obj_get(root, "id")), c->id, sizeof c->id);
     }
     if (yyjson_equals_str(why, "ERROR") || yyjson_equals_str(why, "TIMEOUT")) {
         buf_printf(c->out, c->stream ? "data: %s\n\n" : "%s", broken);
-    } else if (said == NULL || (!c->stream && !yyjson_is_str(why))) {
+    } else if (reply == NULL || (!c->stream && !yyjson_is_str(why))) {
         rv = Q_EPROTO;
     } else {
-        cohere_write(c, said, yyjson_obj_get(root, "index"), c->stream ? NULL : billed);
+        cohere_write(c, reply, yyjson_obj_get(root, "index"), c->stream ? NULL : billed);
         if (c->stream && yyjson_is_str(why)) {
             cohere_write(c, NULL, NULL, billed);
             buf_add_str(c->out, "data: [DONE]\n\n");
@@ -304,7 +305,7 @@ static int cohere_read(struct cohere *c, struct slice json)
 static void cohere_on_event(void *arg, const struct sse_event *e)
 {
     if (!e->is_comment) {
-        (void)cohere_read(arg, e->data); /* Those without a delta say nothing. */
+        (void)cohere_read(arg, e->data); /* Events without a delta are ignored. */
     }
 }
 

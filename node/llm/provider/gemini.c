@@ -1,18 +1,19 @@
-/* Gemini: the base URL is the host ("https://generativelanguage.googleapis.com"), or what stands
- * before /models: so Vertex is reached, too. */
+/* The provider for Gemini. The base URL is the host (https://generativelanguage.googleapis.com) or
+ * any prefix of /models, which also covers Vertex AI. */
 #include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
 
 static void provider_gemini_headers(struct headers *out, struct slice credential,
                                     const struct headers *client, bool stream)
 {
-    provider_pass_headers(out, client, stream);
+    provider_forward_headers(out, client, stream);
     if (credential.n > 0) {
         headers_add_static(out, SLICE("x-goog-api-key"), arena_slice(out->arena, credential));
     }
 }
 
-/* A version in the path is kept; "/openai" behind it is where the host speaks OpenAI's form. */
+/* A version in the base URL is kept. A trailing "/openai" names the compatible API and is
+ * removed. */
 static char *provider_gemini_target(struct arena *a, struct slice base, struct slice model,
                                     bool stream, const char *method)
 {

@@ -6,7 +6,7 @@
 static void provider_openai_headers(struct headers *out, struct slice credential,
                                     const struct headers *client, bool stream)
 {
-    provider_pass_headers(out, client, stream);
+    provider_forward_headers(out, client, stream);
     if (credential.n > 0) {
         char *value = arena_printf(out->arena, "Bearer %.*s", SLICE_FMT(credential));
         headers_add_static(out, SLICE("authorization"), slice_str(value));

@@ -1,4 +1,4 @@
-/* Inside node/llm/provider. */
+/* Helpers for building the headers and URL of a request to a provider. */
 #ifndef NODE_LLM_PROVIDER_PASS_H_
 #define NODE_LLM_PROVIDER_PASS_H_
 
@@ -6,10 +6,10 @@
 
 #include "base/http/headers.h"
 
-/* Content headers, then those of the caller that may pass. */
-void provider_pass_headers(struct headers *out, const struct headers *client, bool stream);
+/* Adds the content headers and those client headers that may be forwarded. */
+void provider_forward_headers(struct headers *out, const struct headers *client, bool stream);
 
-/* "a:b" -> "a%3Ab"; letters, digits, "-_.~" and those in @also stay. */
+/* Percent-encodes @text, except for letters, digits, "-_.~" and the characters in @also. */
 struct slice provider_escape(struct arena *a, struct slice text, const char *also);
 
 #endif /* NODE_LLM_PROVIDER_PASS_H_ */

@@ -88,7 +88,7 @@ static bool provider_withholds(struct slice name)
            slice_starts(name, SLICE("x-litellm-"));
 }
 
-void provider_pass_headers(struct headers *out, const struct headers *client, bool stream)
+void provider_forward_headers(struct headers *out, const struct headers *client, bool stream)
 {
     bool named = headers_connection_names(client);
 

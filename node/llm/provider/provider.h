@@ -11,7 +11,7 @@
 #include "base/slice.h"
 #include "node/llm/dialect/dialect.h"
 
-/* What to do about an answer's status (CONTRACT.md errors, RELIABILITY.md 2.6). */
+/* The class of a response status, which decides whether to retry, fail over or report it. */
 enum provider_verdict {
     PROVIDER_OK,           /* 2xx */
     PROVIDER_CLIENT_ERROR, /* 400 404 413 422 ...: goes through as it is; not retried, not billed */

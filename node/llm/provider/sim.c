@@ -301,8 +301,9 @@ static void sim_error_text(const struct sim *s, struct buf *out, bool event)
                                           : "server_error";
     const struct dialect_error e = {.http = s->status == 200 ? 500 : s->status,
                                     .code = code,
-                                    .message = "The sim was asked to fail, or cannot read this "
-                                               "request; its models are sim/echo and sim/lorem."};
+                                    .message =
+                                        "The simulator was asked to fail, or cannot parse this "
+                                        "request; its models are sim/echo and sim/lorem."};
 
     if (event) {
         dialect_error_event(s->dialect, &e, out);

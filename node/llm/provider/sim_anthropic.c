@@ -1,4 +1,4 @@
-/* The sim in Anthropic's Messages format (PROTOCOLS.md B.3, B.4). */
+/* The sim in Anthropic's Messages format. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* The sim in OpenAI's chat format (PROTOCOLS.md A.3, A.4). */
+/* The sim in OpenAI's chat format. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-/* The smallest thing that a JSON schema takes: arguments of tools, and answers whose form the
- * request has given. */
+/* Generates a minimal value that satisfies a JSON Schema, for the simulator's tool arguments and
+ * structured output. */
 #include <stdlib.h>
 
 #include "base/json.h"

@@ -1,32 +1,33 @@
-/* Calls of tools that other models have made: each is paired with its result, and has an id that
- * the provider takes. Some models count their calls anew in each answer, or write ids such as
- * "functions.weather:0"; others refuse both. */
+/* Pairs earlier tool calls with their results and rewrites IDs that the provider would reject. Some
+ * models restart their numbering in every response or use IDs such as "functions.weather:0", and
+ * other providers accept neither. */
 #include "node/llm/translate/format.h"
 
 static const struct calls_rule {
-    size_t id_max;   /* 0: of any length. */
-    bool plain;      /* Letters, digits, _ and - alone. */
-    bool of_vendors; /* A server of one's own may need its ids back as it made them. */
+    size_t id_max; /* 0 means unlimited. */
+    bool plain;    /* Only letters, digits, _ and - are allowed. */
+    /* The limit does not apply to self-hosted servers, which may need their own IDs back. */
+    bool vendors_only;
 } calls_rules[DIALECT_N_] = {[DIALECT_OPENAI] = {40, false, true},
                              [DIALECT_RESPONSES] = {64, false, true},
                              [DIALECT_ANTHROPIC] = {0, true, false},
                              [DIALECT_BEDROCK] = {64, true, false}};
 
-/* The calls to which the client gave one id, in their order. */
+/* The calls that share one client ID, in order. */
 struct calls_slot {
     struct slice id;
-    struct conv_part *waiting, *last; /* The first without a result; the newest. */
+    struct conv_part *waiting, *last; /* The first call without a result, and the newest call. */
 };
 
 struct calls {
     struct conv *c;
     struct calls_rule rule;
-    struct calls_slot *slots; /* Four for each call: it takes two at most. */
+    struct calls_slot *slots; /* Four slots per call keep the hash table at most half full. */
     size_t n_slots;
-    unsigned n_made;
+    unsigned n_generated;
 };
 
-/* Its id is "" while it is free. */
+/* Returns the slot for @id. A free slot has an empty ID. */
 static struct calls_slot *calls_find(const struct calls *all, struct slice id)
 {
     size_t at = slice_hash(id, 7) % all->n_slots;
@@ -37,7 +38,7 @@ static struct calls_slot *calls_find(const struct calls *all, struct slice id)
     return &all->slots[at];
 }
 
-static bool calls_is_taken(const struct calls_rule *rule, struct slice id)
+static bool calls_id_is_accepted(const struct calls_rule *rule, struct slice id)
 {
     for (size_t i = 0; i < id.n && rule->plain; i++) {
         char ch = id.p[i];
@@ -49,14 +50,15 @@ static bool calls_is_taken(const struct calls_rule *rule, struct slice id)
     return rule->id_max == 0 || id.n <= rule->id_max;
 }
 
-/* It hangs only on what was said before, so that a provider finds the next turn in its cache. */
+/* The ID depends only on earlier turns, so the provider's prompt cache still hits on the next
+ * turn. */
 static struct slice calls_make_id(struct calls *all)
 {
     struct calls_slot *slot;
     struct slice id;
 
     do {
-        id = slice_str(arena_printf(all->c->arena, "call_quorate_%u", all->n_made++));
+        id = slice_str(arena_printf(all->c->arena, "call_quorate_%u", all->n_generated++));
         slot = calls_find(all, id);
     } while (slot->id.n > 0);
     slot->id = id;
@@ -72,22 +74,22 @@ static void calls_call(struct calls *all, struct conv_part *p)
     if (slot->waiting == NULL) {
         slot->waiting = p;
     } else {
-        slot->last->twin = p;
+        slot->last->next_same_id = p;
     }
     slot->last = p;
-    if (seen || !calls_is_taken(&all->rule, p->id)) {
+    if (seen || !calls_id_is_accepted(&all->rule, p->id)) {
         p->id = calls_make_id(all);
     }
 }
 
-/* One without a call stays as it is: conv_settle() refuses it. */
+/* A result without a call is left for conv_normalize() to reject. */
 static void calls_result(const struct calls *all, struct conv_part *p)
 {
     struct calls_slot *slot = calls_find(all, p->id);
     struct conv_part *call = slot->waiting;
 
     if (call != NULL) {
-        slot->waiting = call->twin;
+        slot->waiting = call->next_same_id;
         call->pair = p;
         p->pair = call;
         p->id = call->id;
@@ -108,7 +110,7 @@ void conv_pair_calls(struct conv *c, const struct translate_to *to)
     if (all.n_slots == 0) {
         return;
     }
-    if (all.rule.of_vendors && to->tools_max == 0) {
+    if (all.rule.vendors_only && to->tools_max == 0) {
         all.rule.id_max = 0;
     }
     all.slots = arena_zalloc(c->arena, all.n_slots * sizeof *all.slots);

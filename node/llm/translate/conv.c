@@ -1,4 +1,4 @@
-/* Building a conversation: what readers of all dialects share. */
+/* Helpers that the request readers of all dialects use to build a conversation. */
 #include "node/llm/translate/conv.h"
 
 #include <stdarg.h>
@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 
-static const char *const conv_efforts[] = {[CONV_EFFORT_UNSAID] = "",
+static const char *const conv_efforts[] = {[CONV_EFFORT_UNSET] = "",
 #define X(id, name) [CONV_EFFORT_##id] = name,
                                            CONV_EFFORTS(X)
 #undef X
@@ -73,7 +73,7 @@ struct conv_tool *conv_add_tool(struct conv *c, struct slice name)
     return t;
 }
 
-int conv_bad(struct conv *c, const char *expected, const char *field, ...)
+int conv_invalid(struct conv *c, const char *expected, const char *field, ...)
 {
     char name[160];
     va_list ap;
@@ -112,7 +112,7 @@ enum conv_effort conv_effort_of(struct slice name)
             return (enum conv_effort)i;
         }
     }
-    return CONV_EFFORT_UNSAID;
+    return CONV_EFFORT_UNSET;
 }
 
 const char *conv_effort_name(enum conv_effort e)
@@ -130,7 +130,7 @@ struct slice conv_json(const struct conv *c, yyjson_val *v)
     return copy;
 }
 
-/* "data:image/png;base64,iVBOR..." */
+/* Parses what follows "data:", such as "image/png;base64,iVBOR...". */
 static bool conv_read_data(struct conv_part *p, struct slice rest)
 {
     size_t comma = slice_find(rest, ',');
@@ -139,7 +139,7 @@ static bool conv_read_data(struct conv_part *p, struct slice rest)
     if (comma == rest.n || !slice_ends(head, SLICE(";base64"))) {
         return false;
     }
-    head.n = slice_find(head, ';'); /* "image/png;charset=..." */
+    head.n = slice_find(head, ';'); /* Drop parameters such as ";charset=...". */
     p->mime = head;
     p->data = slice_trim(slice_of(rest.p + comma + 1, rest.n - comma - 1));
     return p->data.n > 0;

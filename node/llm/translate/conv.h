@@ -1,6 +1,6 @@
-/* What a request says, whatever its dialect: a reader fills it, a writer makes another dialect's
- * request of it. It lives for one translation: slices lie in the request's document or in the
- * arena. */
+/* The dialect-neutral form of a chat request. A reader fills it from the client's JSON, and a
+ * writer turns it into the provider's JSON. It lives for one translation: its slices point into the
+ * parsed request or into the arena. */
 #ifndef NODE_LLM_TRANSLATE_CONV_H_
 #define NODE_LLM_TRANSLATE_CONV_H_
 
@@ -22,62 +22,71 @@ enum conv_kind {
     CONV_IMAGE,
     CONV_FILE, /* A document. */
     CONV_AUDIO,
-    CONV_CALL,  /* The model calls a tool; */
-    CONV_RESULT /* the client tells what it gave. */
+    CONV_CALL,  /* A tool call made by the model. */
+    CONV_RESULT /* A tool result supplied by the client. */
 };
 
-/* Who can read a signature: it is kept from all others. */
-enum conv_maker { CONV_MAKER_NONE, CONV_MAKER_OPENAI, CONV_MAKER_ANTHROPIC, CONV_MAKER_GOOGLE };
+/* The vendor that issued a reasoning signature. Only that vendor can verify it. */
+enum conv_vendor {
+    CONV_VENDOR_NONE,
+    CONV_VENDOR_OPENAI,
+    CONV_VENDOR_ANTHROPIC,
+    CONV_VENDOR_GOOGLE
+};
 
 struct conv_part {
     struct conv_part *next;
     enum conv_kind kind;
-    unsigned turn_at, at; /* Where the client wrote it, for messages. */
-    struct slice text;    /* TEXT, REFUSAL, THINKING; of a FILE that is plain text. */
-    /* IMAGE, FILE, AUDIO: in base64, or elsewhere. */
+    /* The message and part index in the client's request, for error messages. */
+    unsigned turn_at, at;
+    struct slice text; /* Set for TEXT, REFUSAL, THINKING and a plain-text FILE. */
+    /* Set for IMAGE, FILE and AUDIO. The content is either base64 in `data` or at `url`. */
     struct slice mime, data, url, name, detail;
-    struct slice id;                 /* CALL, RESULT: of the call. */
-    struct slice tool;               /* CALL; of a RESULT "" where the dialect goes by ids. */
-    struct slice args;               /* CALL: a JSON object, of a custom tool plain text. */
-    bool custom, failed;             /* CALL; RESULT. */
-    struct conv_part *parts, **last; /* RESULT: texts and media. */
-    struct conv_part *pair;          /* CALL: its result; RESULT: its call. */
-    struct conv_part *twin;          /* CALL: the next to which the client gave the same id. */
-    struct slice sign;               /* THINKING, CALL: to be shown to its maker again. */
-    enum conv_maker maker;
-    bool hidden;          /* THINKING of which only the signature is known. */
-    bool mark, mark_long; /* The vendor is to keep what stands up to here. */
-    bool cites;           /* FILE: the answer is to tell what it has from there. */
+    struct slice id;   /* The tool call's ID, for CALL and RESULT. */
+    struct slice tool; /* The tool's name. It is empty for a RESULT in dialects that match by ID. */
+    /* The arguments of a CALL: a JSON object, or plain text for a custom tool. */
+    struct slice args;
+    bool custom, failed;             /* `custom` applies to a CALL, `failed` to a RESULT. */
+    struct conv_part *parts, **last; /* The text and media nested in a RESULT or FILE. */
+    struct conv_part *pair;          /* Links a CALL and its RESULT to each other. */
+    struct conv_part *next_same_id;  /* The next CALL to which the client gave the same ID. */
+    struct slice signature;          /* The vendor expects this back with its THINKING or CALL. */
+    enum conv_vendor vendor;
+    bool redacted; /* The THINKING is redacted: only its signature is known. */
+    /* A prompt cache breakpoint follows this part; `cache_long` asks for the one-hour TTL. */
+    bool cache_breakpoint, cache_long;
+    bool cites; /* The client wants citations from this FILE. */
 };
 
 struct conv_turn {
     struct conv_turn *next;
     enum conv_role role;
-    unsigned at; /* Where the client wrote it. */
+    unsigned at; /* The index in the client's request. */
     struct conv_part *parts, **last;
 };
 
 struct conv_tool {
     struct conv_tool *next;
-    struct slice name, about;
-    struct slice space, inner; /* The group that it is of, and its name there; "" none. */
-    yyjson_val *schema;        /* NULL: it takes nothing, or says nothing of it. */
-    bool custom;               /* Takes plain text. */
-    bool strict, mark;
+    struct slice name, description;
+    /* The tool's namespace, if any, and its name within that namespace. */
+    struct slice group, local_name;
+    yyjson_val *schema; /* NULL if the tool declares no parameters. */
+    bool custom;        /* The tool takes plain text instead of JSON. */
+    bool strict, cache_breakpoint;
 };
 
-/* The provider is to search the web itself. */
+/* Options for web search run by the provider. */
 struct conv_search {
-    const char *field;             /* As the client calls it; NULL: it has not asked. */
-    struct slice max_uses;         /* "" any. */
-    yyjson_val *allowed, *blocked; /* Lists of domains. */
-    yyjson_val *place;             /* Of the user: {"city", "region", "country", "timezone"} */
+    const char *field;     /* The request field that asked for search, or NULL if none did. */
+    struct slice max_uses; /* Empty means unlimited. */
+    yyjson_val *allowed, *blocked; /* These are lists of domains. */
+    yyjson_val *user_location; /* The user's location: {"city", "region", "country", "timezone"}. */
 };
 
 enum conv_choice { CONV_CHOICE_AUTO, CONV_CHOICE_NONE, CONV_CHOICE_ANY, CONV_CHOICE_ONE };
-enum conv_form { CONV_FORM_TEXT, CONV_FORM_JSON, CONV_FORM_SCHEMA };
+enum conv_output_format { CONV_OUTPUT_TEXT, CONV_OUTPUT_JSON, CONV_OUTPUT_SCHEMA };
 
-/* How much a model is to think. */
+/* Reasoning effort levels, in increasing order. */
 #define CONV_EFFORTS(X)   \
     X(NONE, "none")       \
     X(MINIMAL, "minimal") \
@@ -87,118 +96,122 @@ enum conv_form { CONV_FORM_TEXT, CONV_FORM_JSON, CONV_FORM_SCHEMA };
     X(XHIGH, "xhigh")     \
     X(MAX, "max")
 enum conv_effort {
-    CONV_EFFORT_UNSAID,
+    CONV_EFFORT_UNSET,
 #define X(id, name) CONV_EFFORT_##id,
     CONV_EFFORTS(X)
 #undef X
 };
 
 #define CONV_IGNORED_BYTES 512
-#define CONV_CHOICES_MAX   8 /* Answers of one request that is translated. */
+#define CONV_CHOICES_MAX   8 /* The most choices that a translated request may ask for. */
 
 struct conv {
     struct arena *arena;
 
-    struct slice model; /* At the provider. */
+    struct slice model; /* The provider's name for the model. */
     bool stream, include_usage;
     struct conv_turn *turns, **last;
     struct conv_tool *tools, **last_tool;
     struct conv_search search;
     enum conv_choice choice;
-    bool choice_said;
+    bool choice_set;
     struct slice choice_name;
-    bool one_call;  /* At most one at a time. */
-    bool functions; /* OpenAI's older form of tools: the answer has a `function_call`. */
-    const struct conv_part *called; /* The last of those calls: results name the function. */
-    int64_t max_output;             /* -1: not said. */
-    int64_t n;                      /* Answers. */
-    /* Numbers as they were written; "" not said. */
+    bool no_parallel_calls; /* Parallel tool calls are disabled. */
+    /* The client uses OpenAI's legacy `functions`, so the response needs `function_call`. */
+    bool functions;
+    /* The latest legacy function call. Its result refers to it by name, not by ID. */
+    const struct conv_part *called;
+    int64_t max_output; /* -1 if unset. */
+    int64_t n;          /* The number of choices. */
+    /* Numbers are kept as text so that they keep their digits. Empty means unset. */
     struct slice temperature, top_p, top_k, frequency_penalty, presence_penalty, seed;
     struct slice *stops;
     size_t n_stops;
     enum conv_effort effort;
-    int64_t thinking; /* In tokens; -1 not said. */
-    enum conv_form form;
-    struct slice form_name, form_about;
-    yyjson_val *form_schema;
-    bool form_strict;
-    bool form_as_tool; /* Said by a writer: it asks for the form as a call of FORM_TOOL. */
-    struct slice user; /* An end user's name. */
+    int64_t thinking; /* The reasoning budget in tokens, or -1 if unset. */
+    enum conv_output_format output_format;
+    struct slice schema_name, schema_description;
+    yyjson_val *response_schema;
+    bool schema_strict;
+    /* Set by a writer that emulates structured output with a call of SCHEMA_TOOL. */
+    bool schema_as_tool;
+    struct slice user; /* The end user's identifier. */
     int64_t top_logprobs;
     bool logprobs;
-    bool cites;        /* Of some document. */
-    struct slice echo; /* What an answer repeats of the request: more members, as JSON. */
+    bool cites;        /* At least one document has citations enabled. */
+    struct slice echo; /* JSON members that the response must repeat from the request. */
 
-    /* What could not be said to the provider. */
-    bool lenient;                        /* `unsupported: drop`: go on without it. */
-    char ignored[CONV_IGNORED_BYTES];    /* "seed, logit_bias" */
-    struct errmsg error;                 /* A whole sentence; "" all is well. */
-    const char *param;                   /* The field that it is about; NULL none. */
-    bool unsupported;                    /* Another provider may take it. */
-    const char *turns_name, *parts_name; /* "messages", "content": how the client calls them. */
+    /* These fields report what could not be translated. */
+    bool lenient; /* The route has `unsupported: drop`, so unsupported fields are dropped. */
+    char ignored[CONV_IGNORED_BYTES]; /* The dropped fields, such as "seed, logit_bias". */
+    struct errmsg error;              /* A complete sentence, or empty if there is no error. */
+    const char *param;                /* The field that caused the error, or NULL. */
+    bool unsupported; /* The request is valid, and another provider may accept it. */
+    /* The client's names for the two lists, such as "messages" and "content". */
+    const char *turns_name, *parts_name;
 };
 
 void conv_init(struct conv *c, struct arena *a);
 
 /* --- for readers --- */
 
-/* @at: its place among what the client sent. */
+/* @at is the turn's index in the client's request. */
 struct conv_turn *conv_add_turn(struct conv *c, enum conv_role role, size_t at);
 struct conv_part *conv_add(struct conv *c, struct conv_turn *t, enum conv_kind kind);
 struct conv_part *conv_add_within(struct conv *c, struct conv_part *result, enum conv_kind kind);
 struct conv_tool *conv_add_tool(struct conv *c, struct slice name);
-/* The client is told that the field must be something else: "`messages[2].role` must be ...".
- * Gives Q_EINVAL; the first one counts. */
-int conv_bad(struct conv *c, const char *expected, const char *field, ...)
+/* Records the error "`FIELD` must be EXPECTED." and returns Q_EINVAL. The first error wins. */
+int conv_invalid(struct conv *c, const char *expected, const char *field, ...)
     __attribute__((format(printf, 3, 4)));
-/* The text of a number, as it was written; "" for anything else. */
+/* Returns a number's original text, or an empty slice if @v is not a number. */
 struct slice conv_number(const struct conv *c, yyjson_val *v);
-/* -1: it is none. */
+/* Returns a non-negative integer, or -1 if @v is not one. */
 int64_t conv_count(yyjson_val *v);
-enum conv_effort conv_effort_of(struct slice name); /* UNSAID: unknown. */
-/* A URL of a picture or a file, with its bytes ("data:...") or not. False: it is neither. */
+enum conv_effort conv_effort_of(struct slice name); /* Returns UNSET for an unknown name. */
+/* Reads a data: URL or a remote URL into @p. Returns false if @url is neither. */
 bool conv_read_url(struct conv_part *p, struct slice url);
-/* The text of a JSON value, of which the document goes. */
+/* Serializes @v into the arena, so the text outlives the document. */
 struct slice conv_json(const struct conv *c, yyjson_val *v);
 
 /* --- for writers --- */
 
 const char *conv_effort_name(enum conv_effort e);
-/* It does not change the answer: left out, and the client is told its name. */
+/* Drops a field that does not affect the response, and reports its name to the client. */
 void conv_ignore(struct conv *c, const char *field);
-/* The answer would be another one: Q_EINVAL, unless the client's route says to go on without. */
+/* Rejects a field that would affect the response, and returns Q_EINVAL. On a lenient route it drops
+ * the field instead and returns 0. */
 int conv_refuse(struct conv *c, const char *field, const char *why);
-/* The same of a part of a message. */
+/* Like conv_refuse(), for one part of a message. */
 int conv_refuse_part(struct conv *c, const struct conv_part *p, const char *why);
-/* For dialects that are strict: neighbours of one role become one turn, results stand first in
- * theirs, what a system turn says after the first of another role is said by the user, and nothing
- * is empty. Each call must have its result, each result its call. */
-int conv_settle(struct conv *c, bool late_system); /* @late_system: it knows that. */
-/* Leaves out what only other makers' models can read. */
-void conv_keep_thoughts(struct conv *c, enum conv_maker maker);
-/* Pictures must be what they say they are: a known kind, by their first bytes. */
+/* Reshapes the conversation for strict providers. It merges adjacent turns of one role, puts tool
+ * results first in their turn and removes blank text. It fails unless tool calls and results pair
+ * up. A system turn in mid-conversation becomes a user turn unless @late_system is set. */
+int conv_normalize(struct conv *c, bool late_system);
+/* Removes reasoning and signatures that @vendor did not issue. */
+void conv_filter_reasoning(struct conv *c, enum conv_vendor vendor);
+/* Sets an inline image's MIME type from its magic bytes, and rejects unknown formats. */
 int conv_check_image(struct conv *c, struct conv_part *p);
-/* The call, or the result, with this id in a turn; most stand in the same order on both sides, so
- * it is looked for from @from on first. NULL: there is none. */
+/* Returns the call or result with @id in turn @t, or NULL. The search starts at @from because calls
+ * and results are usually in the same order. */
 const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_part *from,
                                   enum conv_kind kind, struct slice id);
-/* The texts within a RESULT or FILE as one, each on a line of its own. */
+/* Appends the texts nested in a RESULT or FILE, separated by newlines. */
 void conv_add_texts(struct buf *b, const struct conv_part *p);
-/* Of a FILE that is text, in base64 too; "" for others. */
+/* Returns the content of a text FILE, decoding base64 if needed. It is empty for other files. */
 struct slice conv_file_text(const struct conv *c, const struct conv_part *p);
-void conv_write(struct jsonw *w, const char *key, yyjson_val *v); /* Numbers as they were. */
-void conv_write_number(struct jsonw *w, const char *key, struct slice text); /* Unless "". */
-/* A call's arguments as an object; what is none, since the answer was cut, as its text. */
+void conv_write(struct jsonw *w, const char *key, yyjson_val *v); /* Numbers keep their digits. */
+void conv_write_number(struct jsonw *w, const char *key, struct slice text); /* Skips empty text. */
+/* Writes tool arguments as an object. Truncated JSON is wrapped as {"_raw": text}. */
 void conv_write_args(struct jsonw *w, const char *key, struct slice text);
-/* Who cannot search refuses it. */
+/* Rejects a web search request, for providers that cannot search. */
 int conv_refuse_search(struct conv *c);
-/* "user_location", as all but chat completions write it. */
-void conv_write_place(const struct conv *c, struct jsonw *w);
-/* A tool that takes plain text is a function of one text to those who know no such tool. */
+/* Writes "user_location" in the flat form of the Messages and Responses APIs. */
+void conv_write_user_location(const struct conv *c, struct jsonw *w);
+/* Providers without custom tools get a function with a single string parameter instead. */
 #define CONV_TEXT_SCHEMA                                                                   \
     "{\"type\":\"object\",\"properties\":{\"input\":{\"type\":\"string\"}},\"required\":[" \
     "\"input\"]}"
-/* An object with nothing in it, for a tool that takes nothing. */
+/* Writes @schema, or an empty object schema if the tool has no parameters. */
 void conv_write_schema(struct jsonw *w, const char *key, yyjson_val *schema);
 
 #endif /* NODE_LLM_TRANSLATE_CONV_H_ */

@@ -1,4 +1,4 @@
-/* What writers of all dialects share: the order of turns, what cannot be said, JSON as it was. */
+/* Helpers shared by the request writers: unsupported fields, turn order, media and JSON output. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,9 +8,8 @@
 
 #define CONV_FILE_TEXT_MAX (8u << 20)
 
-/* --- what cannot be said --- */
+/* --- unsupported fields --- */
 
-/* "seed" in "seed, logit_bias". */
 static bool conv_is_ignored(const struct conv *c, struct slice field)
 {
     struct slice rest = slice_str(c->ignored), name;
@@ -23,7 +22,7 @@ static bool conv_is_ignored(const struct conv *c, struct slice field)
     return slice_eq(slice_trim(rest), field);
 }
 
-/* It goes into a header. */
+/* The name goes into a response header, so only safe characters are allowed. */
 static bool conv_is_name(struct slice field)
 {
     for (size_t i = 0; i < field.n; i++) {
@@ -72,18 +71,19 @@ int conv_refuse_part(struct conv *c, const struct conv_part *p, const char *why)
 
 int conv_refuse_search(struct conv *c)
 {
-    return c->search.field != NULL ? conv_refuse(c, c->search.field, "it does not search the web")
-                                   : 0;
+    return c->search.field != NULL
+               ? conv_refuse(c, c->search.field, "it does not support web search")
+               : 0;
 }
 
-/* --- order --- */
+/* --- turn order --- */
 
 static bool conv_is_blank(const struct conv_part *p)
 {
     return (p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) && slice_trim(p->text).n == 0;
 }
 
-/* The blank texts from @first on go before the text of @next, which follows them. */
+/* Prepends the blank texts from @first onward to the text of @next. */
 static void conv_keep_blank(struct conv *c, const struct conv_part *first, struct conv_part *next)
 {
     size_t n = 0;
@@ -103,7 +103,8 @@ static void conv_keep_blank(struct conv *c, const struct conv_part *first, struc
     next->text = slice_of(text, n);
 }
 
-/* Providers refuse a blank text; but between two others it is what keeps their words apart. */
+/* Providers reject blank text parts. Whitespace between two texts is kept, as it separates
+ * words. */
 static void conv_drop_blank(struct conv *c, struct conv_part **at)
 {
     bool after_text = false;
@@ -118,14 +119,14 @@ static void conv_drop_blank(struct conv *c, struct conv_part **at)
         }
         *at = p;
         if (p != NULL) {
-            conv_drop_blank(c, &p->parts); /* Of a result; it has no results within. */
+            conv_drop_blank(c, &p->parts); /* Results do not nest, so this recurses only once. */
             after_text = p->kind == CONV_TEXT;
             at = &p->next;
         }
     }
 }
 
-/* Results answer the calls of the turn before: strict dialects want them first. */
+/* Strict dialects require tool results at the start of their turn. */
 static void conv_results_first(struct conv_turn *t)
 {
     struct conv_part *rest = NULL, **results = &t->parts, **others = &rest;
@@ -143,7 +144,7 @@ static void conv_results_first(struct conv_turn *t)
     *results = rest;
 }
 
-/* Gives the new end of a list of parts whose end is @end, or behind it. */
+/* Appends @more to the list that contains @end, and returns a later place to resume from. */
 static struct conv_part **conv_join(struct conv_part **end, struct conv_part *more)
 {
     while (*end != NULL) {
@@ -153,8 +154,8 @@ static struct conv_part **conv_join(struct conv_part **end, struct conv_part *mo
     return end;
 }
 
-/* Google's SDKs give back each piece of a stream as a turn of its own, also one that is a space. */
-static void conv_join_pieces(struct conv_turn *t)
+/* Google's SDKs send each stream chunk back as a separate turn, even a single space. */
+static void conv_join_chunks(struct conv_turn *t)
 {
     struct conv_part **end = &t->parts;
 
@@ -177,7 +178,8 @@ const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_p
     return NULL;
 }
 
-/* Each call of @t is answered in the next turn, by nothing else. */
+/* Checks that the calls in @t and the results in the next turn match. NULL checks the first
+ * turn. */
 static int conv_check_calls(struct conv *c, const struct conv_turn *t)
 {
     static const struct conv_turn nothing;
@@ -193,8 +195,8 @@ static int conv_check_calls(struct conv *c, const struct conv_turn *t)
         }
         found = conv_find(next, at, CONV_RESULT, p->id);
         if (found == NULL) {
-            return conv_bad(c, "followed by the result of each of its tool calls", "%s[%u]",
-                            c->turns_name, p->turn_at);
+            return conv_invalid(c, "followed by the result of each of its tool calls", "%s[%u]",
+                                c->turns_name, p->turn_at);
         }
         at = found->next;
     }
@@ -205,24 +207,24 @@ static int conv_check_calls(struct conv *c, const struct conv_turn *t)
         }
         found = conv_find(t, at, CONV_CALL, p->id);
         if (found == NULL) {
-            return conv_bad(c, "the result of a tool call in the assistant's message before it",
-                            "%s[%u]", c->turns_name, p->turn_at);
+            return conv_invalid(c, "the result of a tool call in the preceding assistant message",
+                                "%s[%u]", c->turns_name, p->turn_at);
         }
         at = found->next;
     }
     return 0;
 }
 
-void conv_keep_thoughts(struct conv *c, enum conv_maker maker)
+void conv_filter_reasoning(struct conv *c, enum conv_vendor vendor)
 {
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         struct conv_part **at = &t->parts;
         while (*at != NULL) {
             struct conv_part *p = *at;
-            if (p->maker != maker) {
-                p->sign = SLICE("");
+            if (p->vendor != vendor) {
+                p->signature = SLICE("");
             }
-            if (p->kind == CONV_THINKING && p->sign.n == 0) {
+            if (p->kind == CONV_THINKING && p->signature.n == 0) {
                 *at = p->next;
             } else {
                 at = &p->next;
@@ -231,20 +233,20 @@ void conv_keep_thoughts(struct conv *c, enum conv_maker maker)
     }
 }
 
-int conv_settle(struct conv *c, bool late_system)
+int conv_normalize(struct conv *c, bool late_system)
 {
     struct conv_turn *prev = NULL, **at = &c->turns;
-    struct conv_part **end = NULL; /* Among those of @prev. */
+    struct conv_part **end = NULL; /* A position near the end of the parts of @prev. */
     int rv = 0;
 
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
-        conv_join_pieces(t);
+        conv_join_chunks(t);
         conv_drop_blank(c, &t->parts);
         if (t->role == CONV_SYSTEM && !late_system && prev != NULL && prev->role != CONV_SYSTEM) {
             t->role = CONV_USER;
         }
         if (t->parts == NULL && t->role == CONV_USER) {
-            return conv_bad(c, "not empty", "%s[%u].%s", c->turns_name, t->at, c->parts_name);
+            return conv_invalid(c, "non-empty", "%s[%u].%s", c->turns_name, t->at, c->parts_name);
         }
         if (t->parts == NULL) {
             continue;
@@ -273,7 +275,8 @@ int conv_settle(struct conv *c, bool late_system)
 
 /* --- media --- */
 
-/* By its first bytes; "" it is no picture that models take. */
+/* Returns the MIME type that the magic bytes indicate, or an empty slice for an unsupported
+ * format. */
 static struct slice conv_image_kind(struct slice base64)
 {
     struct slice kind = SLICE(""), head;
@@ -306,10 +309,10 @@ int conv_check_image(struct conv *c, struct conv_part *p)
     }
     kind = conv_image_kind(p->data);
     if (kind.n == 0) {
-        return conv_bad(c, "a picture in base64: PNG, JPEG, GIF or WebP", "%s[%u].%s[%u]",
-                        c->turns_name, p->turn_at, c->parts_name, p->at);
+        return conv_invalid(c, "a base64-encoded PNG, JPEG, GIF or WebP image", "%s[%u].%s[%u]",
+                            c->turns_name, p->turn_at, c->parts_name, p->at);
     }
-    p->mime = kind; /* Clients are often wrong about it, and providers refuse that. */
+    p->mime = kind; /* Clients often send the wrong type, which providers reject. */
     return 0;
 }
 
@@ -356,16 +359,16 @@ void conv_write(struct jsonw *w, const char *key, yyjson_val *v)
     mem_free(text);
 }
 
-void conv_write_place(const struct conv *c, struct jsonw *w)
+void conv_write_user_location(const struct conv *c, struct jsonw *w)
 {
     static const char *const names[] = {"city", "region", "country", "timezone"};
 
-    if (yyjson_is_obj(c->search.place)) {
+    if (yyjson_is_obj(c->search.user_location)) {
         jsonw_key(w, "user_location");
         jsonw_obj(w);
         jsonw_kstr(w, "type", "approximate");
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-            yyjson_val *v = yyjson_obj_get(c->search.place, names[i]);
+            yyjson_val *v = yyjson_obj_get(c->search.user_location, names[i]);
             if (yyjson_is_str(v)) {
                 jsonw_kslice(w, names[i], json_slice(v));
             }
@@ -395,11 +398,11 @@ void conv_write_schema(struct jsonw *w, const char *key, yyjson_val *schema)
 void conv_write_args(struct jsonw *w, const char *key, struct slice text)
 {
     yyjson_doc *doc = NULL;
-    bool good = json_parse_loose(text, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    bool ok = json_parse_loose(text, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
 
     yyjson_doc_free(doc);
     jsonw_key(w, key);
-    if (good) {
+    if (ok) {
         jsonw_raw(w, text);
         return;
     }

@@ -1,4 +1,4 @@
-/* How many tokens a prompt has: each dialect has a name of its own for the number. */
+/* Translates token count responses. Each dialect names the count differently. */
 #include "base/check.h"
 #include "node/llm/translate/format.h"
 
@@ -15,7 +15,7 @@ void translate_tell_count(enum dialect client, uint64_t tokens, struct buf *out)
     jsonw_obj_end(&w);
 }
 
-int count_answer(struct translate *t, yyjson_val *doc)
+int count_response(struct translate *t, yyjson_val *doc)
 {
     static const char *const names[] = {"input_tokens", "totalTokens", "inputTokens"};
 

@@ -1,8 +1,10 @@
-/* Texts become vectors. OpenAI:
+/* Translates embedding requests and responses between OpenAI and Gemini.
+ *
+ * OpenAI:
  *   {"model", "input": ["a", "b"], "dimensions": 8} -> {"data": [{"index": 0, "embedding": [...]}]}
- * Google, whose embedContent has one of `requests` alone:
+ * Gemini (embedContent takes a single element of `requests`):
  *   {"requests": [{"content": {"parts": [{"text": "a"}]}, "outputDimensionality": 8}]}
- *   -> {"embeddings": [{"values": [...]}]} */
+ *     -> {"embeddings": [{"values": [...]}]} */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,12 +12,12 @@
 #include "base/limits.h"
 #include "node/llm/translate/format.h"
 
-#define EMBED_GOOGLE_MAX 100 /* Texts in one of its requests. */
+#define EMBED_GOOGLE_MAX 100 /* Gemini's limit on texts per request. */
 #define EMBED_NUMBER_MAX 64
 
-/* --- answers --- */
+/* --- responses --- */
 
-/* Little-endian numbers of 32 bits: SDKs ask for them unasked. */
+/* Writes base64 of little-endian 32-bit floats, which OpenAI's SDKs request by default. */
 static void embed_pack(struct jsonw *w, yyjson_val *values)
 {
     struct buf raw, text;
@@ -42,7 +44,7 @@ static void embed_pack(struct jsonw *w, yyjson_val *values)
     buf_deinit(&text);
 }
 
-static int embed_tell_openai(struct translate *t, yyjson_val *doc)
+static int embed_encode_openai(struct translate *t, yyjson_val *doc)
 {
     yyjson_val *list = yyjson_obj_get(doc, "embeddings"), *one;
     uint64_t tokens = t->usage->known ? t->usage->input_tokens : t->estimate;
@@ -84,7 +86,7 @@ static void embed_values(struct jsonw *w, yyjson_val *one)
     jsonw_obj_end(w);
 }
 
-static int embed_tell_google(struct translate *t, yyjson_val *doc)
+static int embed_encode_google(struct translate *t, yyjson_val *doc)
 {
     yyjson_val *list = yyjson_obj_get(doc, "data"), *one;
     struct jsonw w;
@@ -95,7 +97,7 @@ static int embed_tell_google(struct translate *t, yyjson_val *doc)
     }
     jsonw_init(&w, &t->out);
     jsonw_obj(&w);
-    if (t->one) {
+    if (t->single) {
         jsonw_key(&w, "embedding");
         embed_values(&w, yyjson_arr_get_first(list));
     } else {
@@ -127,7 +129,7 @@ static int embed_write_google(struct conv *c, const struct translate_to *to, yyj
     const char *model = arena_join(c->arena, SLICE("models/"), to->model);
 
     if (n > EMBED_GOOGLE_MAX) {
-        return conv_refuse(c, "input", "it takes at most 100 texts at once");
+        return conv_refuse(c, "input", "it accepts at most 100 inputs per request");
     }
     jsonw_obj(w);
     jsonw_key(w, "requests");
@@ -135,7 +137,7 @@ static int embed_write_google(struct conv *c, const struct translate_to *to, yyj
     for (size_t i = 0; i < n; i++) {
         yyjson_val *text = yyjson_is_arr(input) ? yyjson_arr_get(input, i) : input;
         if (!yyjson_is_str(text)) {
-            return conv_refuse(c, "input", "it takes texts, not tokens");
+            return conv_refuse(c, "input", "it accepts strings, not token arrays");
         }
         jsonw_obj(w);
         jsonw_kstr(w, "model", model);
@@ -164,7 +166,7 @@ static int embed_from_openai(struct conv *c, const struct translate_to *to, yyjs
     yyjson_val *input = yyjson_obj_get(request, "input");
 
     if (!yyjson_is_str(input) && yyjson_arr_size(input) == 0) {
-        return conv_bad(c, "a text, or a list of at least one", "input");
+        return conv_invalid(c, "a string or a list of at least one item", "input");
     }
     if (yyjson_obj_get(request, "user") != NULL) {
         conv_ignore(c, "user");
@@ -172,7 +174,7 @@ static int embed_from_openai(struct conv *c, const struct translate_to *to, yyjs
     return embed_write_google(c, to, input, yyjson_obj_get(request, "dimensions"), w);
 }
 
-/* All that its parts say. */
+/* Writes the concatenated text of the request's parts. */
 static int embed_text(struct conv *c, yyjson_val *request, struct jsonw *w)
 {
     yyjson_val *parts = yyjson_obj_get(yyjson_obj_get(request, "content"), "parts"), *part;
@@ -184,13 +186,15 @@ static int embed_text(struct conv *c, yyjson_val *request, struct jsonw *w)
     {
         if (!yyjson_is_str(yyjson_obj_get(part, "text"))) {
             buf_deinit(&b);
-            return conv_refuse(c, "content.parts", "it makes vectors of texts alone");
+            return conv_refuse(c, "content.parts", "it can embed only text");
         }
         buf_add_slice(&b, json_slice(yyjson_obj_get(part, "text")));
     }
     jsonw_slice(w, buf_slice(&b));
     buf_deinit(&b);
-    return yyjson_arr_size(parts) > 0 ? 0 : conv_bad(c, "a list of at least one", "content.parts");
+    return yyjson_arr_size(parts) > 0
+               ? 0
+               : conv_invalid(c, "a list of at least one item", "content.parts");
 }
 
 static int embed_from_google(struct conv *c, const struct translate_to *to, yyjson_val *request,
@@ -222,7 +226,7 @@ static int embed_from_google(struct conv *c, const struct translate_to *to, yyjs
     if (yyjson_obj_get(first, "taskType") != NULL) {
         conv_ignore(c, "taskType");
     }
-    return first != NULL ? rv : conv_bad(c, "a list of at least one", "requests");
+    return first != NULL ? rv : conv_invalid(c, "a list of at least one item", "requests");
 }
 
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,
@@ -247,8 +251,8 @@ struct translate *translate_embed(struct arena *a, enum dialect from, struct sli
         if ((openai ? embed_from_openai : embed_from_google)(&c, to, request, &w) == 0 &&
             c.error.text[0] == 0) {
             t = translate_new(&c, from, to->dialect);
-            t->plain = openai ? embed_tell_openai : embed_tell_google;
-            t->one = yyjson_obj_get(request, "requests") == NULL;
+            t->convert = openai ? embed_encode_openai : embed_encode_google;
+            t->single = yyjson_obj_get(request, "requests") == NULL;
             t->base64 = yyjson_equals_str(yyjson_obj_get(request, "encoding_format"), "base64");
             t->estimate = (body.n + 3) / 4;
         }

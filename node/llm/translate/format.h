@@ -1,178 +1,190 @@
-/* Inside node/llm/translate: what each dialect brings, and what the two sides of an answer
- * share. */
+/* Internal to node/llm/translate: the interface that each dialect implements, and the state that
+ * the response decoder and encoder share. */
 #ifndef NODE_LLM_TRANSLATE_FORMAT_H_
 #define NODE_LLM_TRANSLATE_FORMAT_H_
 
 #include "base/http/sse.h"
-#include "node/llm/translate/say.h"
+#include "node/llm/dialect/finish.h"
+#include "node/llm/translate/emit.h"
 #include "node/llm/translate/translate.h"
 
 struct translate;
 
 struct format {
-    /* Requests. Q_EINVAL: c->error says why. NULL, as tell: no client speaks it. */
+    /* Read and write requests. On Q_EINVAL, c->error has the reason. A provider-only dialect leaves
+     * `read` and the encoders NULL. */
     int (*read)(struct conv *c, yyjson_val *request);
     int (*write)(struct conv *c, const struct translate_to *to, struct jsonw *w);
-    /* Answers of a provider: one event of a stream, or a whole document, becomes say_...() calls.
-     * Q_EPROTO: nobody can read it. */
-    int (*hear)(struct translate *t, struct slice event, yyjson_val *data);
-    int (*hear_whole)(struct translate *t, yyjson_val *doc);
-    /* Answers to a client: events into t->out, */
-    void (*tell)(struct translate *t, const struct say *s);
-    /* or a whole document, from what was kept. */
-    void (*tell_whole)(struct translate *t, struct jsonw *w);
-    bool keeps;  /* Its streams repeat whole parts at their end. */
-    bool cites;  /* It can tell where in a document a text is from. */
-    bool counts; /* Its sources are about bytes of the text, which is kept for them. */
+    /* Decode one stream event, or a complete response, into emit_*() calls. They return Q_EPROTO if
+     * the response is unusable. */
+    int (*decode)(struct translate *t, struct slice event, yyjson_val *data);
+    int (*decode_document)(struct translate *t, yyjson_val *doc);
+    /* Appends the client's stream events to t->out. */
+    void (*encode)(struct translate *t, const struct emit_event *s);
+    /* Writes the client's non-streaming response from the retained parts. */
+    void (*encode_document)(struct translate *t, struct jsonw *w);
+    bool needs_whole_parts; /* The encoder needs complete parts even when streaming. */
+    bool cites;             /* The provider can cite documents in the request. */
+    bool cites_by_byte; /* Citations use byte offsets, so the text is retained to convert them. */
 };
 
 extern const struct format format_openai, format_anthropic, format_responses, format_gemini,
     format_bedrock;
 
-/* A part of an answer that has been kept whole. */
-struct said {
-    struct said *next;
+/* One retained part of the response. */
+struct output_part {
+    struct output_part *next;
     unsigned choice;
     enum conv_kind kind;
-    struct slice id, name, mime, sign;
-    enum conv_maker maker;
-    bool custom, hidden;
-    struct buf text, odds;
-    int64_t from; /* Characters of the choice before it. */
-    struct say_source *sources, **last_source;
+    struct slice id, name, mime, signature;
+    enum conv_vendor vendor;
+    bool custom, redacted;
+    struct buf text, token_logprobs;
+    int64_t from; /* The number of characters in the choice before this part. */
+    struct citation *citations, **last_citation;
 };
 
-/* What is open in a choice, on the provider's side. */
-struct saying {
+/* The decoding state of one choice. */
+struct choice_state {
     bool open, finished;
-    bool called;  /* A tool of the client's. */
-    bool spoken;  /* Something of the open part has gone on. */
-    bool custom;  /* The open call takes plain text. */
-    bool hidden;  /* The open thoughts are for their maker alone. */
-    bool held;    /* It goes on when it is whole: */
-    bool is_form; /* the answer itself, asked for as a call; else the text for a custom tool. */
+    bool called;     /* The model has called one of the client's tools. */
+    bool has_output; /* The open part has produced a delta. */
+    bool custom;     /* The open tool call takes plain text. */
+    bool redacted;   /* The open reasoning part is redacted. */
+    bool held;       /* The open part is buffered until it is complete. */
+    /* The buffered call carries structured output, not a custom tool's input. */
+    bool is_structured;
     enum conv_kind kind;
-    int64_t key;           /* The provider's number of the part. */
-    struct buf text, sign; /* Of the open part: what is held, or all thoughts so far. */
+    int64_t key;                /* The provider's index of the open part. */
+    struct buf text, signature; /* The open part's buffered text or reasoning, and its signature. */
     struct slice mime;
-    unsigned n_calls, n_details; /* Told so far. */
-    struct slice head; /* What the client's events begin with, and the writer behind it. */
+    unsigned n_calls, n_details; /* Tool calls and `reasoning_details` entries emitted so far. */
+    /* The cached prefix of this choice's chunks, and the JSON writer's state after it. */
+    struct slice head;
     struct jsonw head_w;
-    enum conv_maker maker;
-    enum say_end end;
+    enum conv_vendor vendor;
+    enum stop_reason end;
     struct slice end_text;
-    struct said *said;             /* The open part, where parts are kept. */
-    int64_t chars;                 /* Of its texts so far; */
-    int64_t part_from, block_from; /* before the open part, and the provider's block. */
-    struct say_source *waiting, **last_waiting; /* Sources of a block that goes on. */
-    struct buf odds;                            /* Of the next text. */
-    struct buf shown;                           /* All texts so far, for who counts bytes. */
-    struct gemini_piece *pieces;                /* Of arguments that come in pieces, */
-    unsigned n_pieces;
-    bool partial; /* of the call that is open. */
+    struct output_part *part; /* The open part, if parts are retained. */
+    int64_t chars;            /* Characters of text emitted so far. */
+    /* The value of `chars` when the open part and the provider's current block began. */
+    int64_t part_from, block_from;
+    /* Citations that wait for the current block to end. */
+    struct citation *waiting, **last_waiting;
+    struct buf token_logprobs;         /* Log probabilities for the next text delta. */
+    struct buf all_text;               /* All text so far, if the provider cites by byte offset. */
+    struct gemini_fragment *fragments; /* Fragments of Gemini's streamed tool arguments. */
+    unsigned n_fragments;
+    bool partial; /* The open call's arguments arrive in fragments. */
 };
 
 struct translate_tool {
     struct translate_tool *next;
-    struct slice name, space, inner;
+    struct slice name, group, local_name;
 };
 
 struct translate {
     struct arena *arena;
-    const struct format *from, *to; /* The provider's; the client's. */
+    const struct format *from, *to; /* `from` is the provider's format, `to` the client's. */
     enum dialect client;
     char ignored[CONV_IGNORED_BYTES];
 
-    /* Of the request. */
+    /* These fields come from the request. */
     struct slice model, echo;
     bool stream, include_usage, logprobs, functions;
-    struct translate_tool *custom;  /* Tools that take plain text: they were sent as functions. */
-    struct translate_tool *grouped; /* Others know no groups of tools: these have longer names. */
-    bool form_as_tool; /* The answer's form was asked for as a call of FORM_TOOL; by the writer. */
+    struct translate_tool *custom;  /* Custom tools, which may have been sent as functions. */
+    struct translate_tool *grouped; /* Namespaced tools, whose names were flattened. */
+    bool schema_as_tool;            /* Structured output was requested as a call of SCHEMA_TOOL. */
 
-    /* Of what is no chat: writes the client's answer. NULL: it is one. */
-    int (*plain)(struct translate *t, yyjson_val *doc);
-    bool one, base64;  /* Vectors: there is one, not a list; they are packed. */
-    uint64_t estimate; /* Tokens, where the provider tells none. */
+    /* Converts an embedding or token count response. It is NULL for chat. */
+    int (*convert)(struct translate *t, yyjson_val *doc);
+    bool single, base64; /* The client wants a single embedding, or base64 encoding. */
+    uint64_t estimate;   /* The token count to report if the provider returns none. */
 
-    /* Of the answer. */
+    /* These fields describe the response. */
     const char *id;
     int64_t now_s;
     const struct chat_usage *usage;
-    struct slice cost; /* A JSON number in the provider's usage; "" none. */
+    struct slice cost; /* The cost in the provider's usage as a JSON number, or empty. */
     struct sse sse;
     struct buf out;
     bool started, finished, ended, failed;
     int status;
-    struct saying choices[CONV_CHOICES_MAX];
-    unsigned n_sources;
-    bool keep; /* Parts are kept in `said`. */
-    struct said *said, **last_said;
-    unsigned n_events, n_parts; /* Told to the client: some dialects number them. */
+    struct choice_state choices[CONV_CHOICES_MAX];
+    unsigned n_citations;
+    bool keep; /* Parts are retained in `parts`. */
+    struct output_part *parts, **last_part;
+    unsigned n_events, n_parts; /* Counted because some dialects number their events and parts. */
 };
 
 struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to);
-/* count.c: {"input_tokens": 5} and the like. */
-int count_answer(struct translate *t, yyjson_val *doc);
+/* count.c: converts a token count response such as {"input_tokens": 5}. */
+int count_response(struct translate *t, yyjson_val *doc);
 
-/* A function whose arguments are the answer, where the provider knows no other way to a form. */
-#define FORM_TOOL "answer"
+/* The tool that emulates structured output. Its arguments become the response text. */
+#define SCHEMA_TOOL "answer"
 
-/* tools.c: tools that the provider would refuse are not sent there. */
+/* tools.c: rejects tool definitions that the provider would reject. */
 int conv_check_tools(struct conv *c, const struct translate_to *to);
-/* calls.c: each call gets its result, and both an id that the provider takes, and no other has. */
+/* calls.c: links tool calls to their results and gives them unique IDs that the provider
+ * accepts. */
 void conv_pair_calls(struct conv *c, const struct translate_to *to);
-/* After conv_settle(): results stand in the order of their calls, for who does not go by ids. */
+/* Sorts results into call order, for providers that match by position. Call conv_normalize()
+ * first. */
 void conv_order_results(struct conv *c);
 
-/* --- say.c: what format.hear calls --- */
+/* --- emit.c: called by the decoders --- */
 
-void say_start(struct translate *t, struct slice model);
-/* Some of a text; @key tells parts of one kind apart. */
-void say_text(struct translate *t, unsigned choice, enum conv_kind kind, int64_t key,
-              struct slice text);
-/* A call begins; its arguments follow by say_args(). */
-void say_call(struct translate *t, unsigned choice, int64_t key, struct slice id,
-              struct slice tool);
-void say_args(struct translate *t, unsigned choice, struct slice text);
-void say_args_json(struct translate *t, unsigned choice, yyjson_val *args); /* All of them. */
-void say_image(struct translate *t, unsigned choice, struct slice mime, struct slice base64);
-/* Thoughts that only their maker can read. */
-void say_hidden(struct translate *t, unsigned choice, enum conv_maker maker, struct slice data);
-/* Of the part that is open. */
-void say_sign(struct translate *t, unsigned choice, enum conv_maker maker, struct slice sign);
-void say_close(struct translate *t, unsigned choice);
-void say_finish(struct translate *t, unsigned choice, enum say_end end, struct slice text);
-/* In place of the rest: the client's dialect has its own event for it. */
-void say_error(struct translate *t, int http, struct slice message);
-/* All has been said. */
-void say_end(struct translate *t);
+void emit_start(struct translate *t, struct slice model);
+/* Emits a text delta. A change of @kind or @key starts a new part. */
+void emit_text(struct translate *t, unsigned choice, enum conv_kind kind, int64_t key,
+               struct slice text);
+/* Starts a tool call. Its arguments follow through emit_args(). */
+void emit_call(struct translate *t, unsigned choice, int64_t key, struct slice id,
+               struct slice tool);
+void emit_args(struct translate *t, unsigned choice, struct slice text);
+/* Emits all arguments. */
+void emit_args_json(struct translate *t, unsigned choice, yyjson_val *args);
+void emit_image(struct translate *t, unsigned choice, struct slice mime, struct slice base64);
+/* Emits redacted reasoning, which only @vendor can read. */
+void emit_redacted(struct translate *t, unsigned choice, enum conv_vendor vendor,
+                   struct slice data);
+/* Appends to the signature of the open part. */
+void emit_signature(struct translate *t, unsigned choice, enum conv_vendor vendor,
+                    struct slice signature);
+void emit_close(struct translate *t, unsigned choice);
+void emit_finish(struct translate *t, unsigned choice, enum stop_reason end, struct slice text);
+/* Ends the response with an error event in the client's dialect. */
+void emit_error(struct translate *t, int http, struct slice message);
+/* Finishes any open choices and ends the response. */
+void emit_end(struct translate *t);
 
-/* --- source.c: what a text has something from --- */
+/* --- citation.c --- */
 
-/* Some say it of a whole block: from say_block() to say_block_end(). */
-void say_block(struct translate *t, unsigned choice);
-void say_block_end(struct translate *t, unsigned choice);
-/* @s->from < 0: it is about the block that goes on. Copied. */
-void say_source(struct translate *t, unsigned choice, const struct say_source *s);
-size_t source_chars(struct slice text);
+/* These delimit a block of text, for providers that cite whole blocks. */
+void emit_block(struct translate *t, unsigned choice);
+void emit_block_end(struct translate *t, unsigned choice);
+/* Copies @s. If @s->from is negative, the citation covers the current block. */
+void emit_citation(struct translate *t, unsigned choice, const struct citation *s);
+size_t citation_count_chars(struct slice text);
 
-/* Finds bytes by characters and back, without reading all of a long text again. */
-struct ruler {
+/* Converts between byte and character offsets without rescanning a long text. */
+struct offset_index {
     struct slice text;
-    unsigned *chars; /* Before every 256th byte. */
+    unsigned *chars; /* The character count before every 256th byte. */
 };
-void source_ruler(struct ruler *r, struct arena *a, struct slice text);
-int64_t source_chars_at(const struct ruler *r, int64_t bytes);
-int64_t source_bytes_at(const struct ruler *r, int64_t chars);
+void citation_index_init(struct offset_index *r, struct arena *a, struct slice text);
+int64_t citation_chars_at(const struct offset_index *r, int64_t bytes);
+int64_t citation_bytes_at(const struct offset_index *r, int64_t chars);
 
-/* --- odds.c: how likely tokens were, as OpenAI writes it: objects with commas between --- */
+/* --- logprobs.c: log probabilities, stored as comma-separated objects in OpenAI's format --- */
 
-/* Before the text that they are of. @list: of such objects. */
-void say_odds(struct translate *t, unsigned choice, yyjson_val *list);
-void say_odds_google(struct translate *t, unsigned choice, yyjson_val *result);
-/* {"chosenCandidates": [...], "topCandidates": [...]} */
-void odds_write_google(struct jsonw *w, struct slice odds);
-void odds_write(struct jsonw *w, const char *key, struct slice odds); /* As a list. */
+/* Call these before emitting the text that the log probabilities describe. */
+void emit_logprobs(struct translate *t, unsigned choice, yyjson_val *list);
+void emit_logprobs_google(struct translate *t, unsigned choice, yyjson_val *result);
+/* Writes {"chosenCandidates": [...], "topCandidates": [...]}. */
+void logprobs_write_google(struct jsonw *w, struct slice token_logprobs);
+/* Writes an array. */
+void logprobs_write(struct jsonw *w, const char *key, struct slice token_logprobs);
 
 #endif /* NODE_LLM_TRANSLATE_FORMAT_H_ */

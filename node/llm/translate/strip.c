@@ -1,5 +1,5 @@
-/* A conversation that changes models in the middle: thoughts that only another maker's models can
- * read would be refused. */
+/* Removes other vendors' reasoning from a conversation that has switched models, because the
+ * provider would reject it. */
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/json_iter.h"
@@ -11,23 +11,23 @@ static bool strip_begins(yyjson_mut_val *v, struct slice prefix)
            slice_starts(slice_of(yyjson_mut_get_str(v), yyjson_mut_get_len(v)), prefix);
 }
 
-/* {"type": "thinking", "signature": "quorate-google:..."}
- * {"text": "hm", "thought": true, "thoughtSignature": "..."}, the same in base64 */
+/* Matches {"type": "thinking", "signature": "quorate-google:..."}, and Gemini's `thoughtSignature`
+ * with the same prefix in base64. */
 static bool strip_is_foreign(yyjson_mut_val *block)
 {
     return strip_begins(yyjson_mut_obj_get(block, "signature"), SLICE("quorate-")) ||
            strip_begins(yyjson_mut_obj_get(block, "thoughtSignature"), SLICE("cXVvcmF0ZS"));
 }
 
-/* {"type": "reasoning", "encrypted_content": "quorate-anthropic:..."}, or thoughts without one:
- * OpenAI would look for those by the id that we gave. */
+/* Matches a reasoning item with another vendor's `encrypted_content` or with an ID that we
+ * generated. OpenAI would fail to look that ID up. */
 static bool strip_is_foreign_item(yyjson_mut_val *item)
 {
-    yyjson_mut_val *sign = yyjson_mut_obj_get(item, "encrypted_content");
+    yyjson_mut_val *signature = yyjson_mut_obj_get(item, "encrypted_content");
     yyjson_mut_val *id = yyjson_mut_obj_get(item, "id");
 
     return yyjson_mut_equals_str(yyjson_mut_obj_get(item, "type"), "reasoning") &&
-           (strip_begins(sign, SLICE("quorate-")) || strip_begins(id, SLICE("rs_req_")));
+           (strip_begins(signature, SLICE("quorate-")) || strip_begins(id, SLICE("rs_req_")));
 }
 
 static bool strip_blocks(yyjson_mut_val *content)
@@ -47,11 +47,11 @@ static bool strip_blocks(yyjson_mut_val *content)
     return any;
 }
 
-/* {"type": "text", "citations": [{"encrypted_index": "quorate-none", ...}]}: Anthropic would refuse
- * an index that it has not made. */
-static bool strip_sources(yyjson_mut_val *content)
+/* Removes citations with "encrypted_index": "quorate-none". Anthropic rejects an index that it did
+ * not issue. */
+static bool strip_citations(yyjson_mut_val *content)
 {
-    yyjson_mut_arr_iter blocks, sources;
+    yyjson_mut_arr_iter blocks, citations;
     yyjson_mut_val *block, *one;
     bool any = false;
 
@@ -59,12 +59,12 @@ static bool strip_sources(yyjson_mut_val *content)
         return false;
     }
     while ((block = yyjson_mut_arr_iter_next(&blocks)) != NULL) {
-        if (!yyjson_mut_arr_iter_init(yyjson_mut_obj_get(block, "citations"), &sources)) {
+        if (!yyjson_mut_arr_iter_init(yyjson_mut_obj_get(block, "citations"), &citations)) {
             continue;
         }
-        while ((one = yyjson_mut_arr_iter_next(&sources)) != NULL) {
+        while ((one = yyjson_mut_arr_iter_next(&citations)) != NULL) {
             if (strip_begins(yyjson_mut_obj_get(one, "encrypted_index"), SLICE("quorate-"))) {
-                json_iter_remove(&sources);
+                json_iter_remove(&citations);
                 any = true;
             }
         }
@@ -72,8 +72,8 @@ static bool strip_sources(yyjson_mut_val *content)
     return any;
 }
 
-/* {"tool_calls": [{"id": "a", "extra_content": {"google": {"thought_signature": "..."}}}]} */
-static bool strip_signs(yyjson_mut_val *calls)
+/* Removes `extra_content`, which holds Google's thought signature, from each tool call. */
+static bool strip_signatures(yyjson_mut_val *calls)
 {
     yyjson_mut_arr_iter it;
     yyjson_mut_val *call;
@@ -89,18 +89,18 @@ static bool strip_signs(yyjson_mut_val *calls)
 
 static bool strip_message(enum dialect d, bool no_signs, yyjson_mut_val *m)
 {
-    bool signs;
+    bool signatures;
 
     if (d == DIALECT_GEMINI) {
         return strip_blocks(yyjson_mut_obj_get(m, "parts"));
     }
     if (d == DIALECT_ANTHROPIC) {
-        bool sources = strip_sources(yyjson_mut_obj_get(m, "content"));
-        return strip_blocks(yyjson_mut_obj_get(m, "content")) || sources;
+        bool citations = strip_citations(yyjson_mut_obj_get(m, "content"));
+        return strip_blocks(yyjson_mut_obj_get(m, "content")) || citations;
     }
-    signs = no_signs && strip_signs(yyjson_mut_obj_get(m, "tool_calls"));
+    signatures = no_signs && strip_signatures(yyjson_mut_obj_get(m, "tool_calls"));
     if (yyjson_mut_obj_remove_key(m, "reasoning_details") == NULL) {
-        return signs;
+        return signatures;
     }
     (void)yyjson_mut_obj_remove_key(m, "reasoning_content");
     return true;
@@ -109,7 +109,7 @@ static bool strip_message(enum dialect d, bool no_signs, yyjson_mut_val *m)
 bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct buf *out)
 {
     yyjson_doc *doc = NULL;
-    yyjson_mut_doc *mine;
+    yyjson_mut_doc *copy;
     yyjson_mut_arr_iter it;
     yyjson_mut_val *messages, *m;
     bool any = false;
@@ -119,9 +119,9 @@ bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct bu
     if (json_parse_raw_numbers(body, &doc, NULL) != 0) {
         return false;
     }
-    mine = yyjson_doc_mut_copy(doc, NULL);
+    copy = yyjson_doc_mut_copy(doc, NULL);
     messages =
-        yyjson_mut_obj_get(yyjson_mut_doc_get_root(mine), d == DIALECT_RESPONSES ? "input"
+        yyjson_mut_obj_get(yyjson_mut_doc_get_root(copy), d == DIALECT_RESPONSES ? "input"
                                                           : d == DIALECT_GEMINI  ? "contents"
                                                                                  : "messages");
     if (yyjson_mut_arr_iter_init(messages, &it)) {
@@ -136,17 +136,17 @@ bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct bu
                     yyjson_mut_obj_get(m, d == DIALECT_GEMINI ? "parts" : "content");
                 any = true;
                 if (yyjson_mut_is_arr(content) && yyjson_mut_arr_size(content) == 0) {
-                    json_iter_remove(&it); /* It had thought, and said nothing. */
+                    json_iter_remove(&it); /* The message held only reasoning. */
                 }
             }
         }
     }
     if (any) {
-        text = yyjson_mut_write(mine, YYJSON_WRITE_NOFLAG, &n);
+        text = yyjson_mut_write(copy, YYJSON_WRITE_NOFLAG, &n);
         buf_add(out, text, n);
         mem_free(text);
     }
-    yyjson_mut_doc_free(mine);
+    yyjson_mut_doc_free(copy);
     yyjson_doc_free(doc);
     return any;
 }

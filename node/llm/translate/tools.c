@@ -1,5 +1,5 @@
-/* Tools as a provider takes them: not too many, each with a name of its own that it allows, and the
- * one that must be called is among them. */
+/* Validates tool definitions against the provider's limits on their number and names, and checks
+ * that a forced tool is defined. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 
 static const struct tools_rule {
     unsigned name_max;
-    const char *more; /* Characters beside letters, digits, _ and -. */
+    const char *more; /* Characters allowed besides letters, digits, _ and -. */
 } tools_rules[DIALECT_N_] = {[DIALECT_OPENAI] = {64, ""},
                              [DIALECT_RESPONSES] = {128, ""},
                              [DIALECT_ANTHROPIC] = {128, ""},
@@ -26,7 +26,7 @@ static bool tools_is_name(const struct tools_rule *rule, struct slice name)
     return name.n <= rule->name_max;
 }
 
-/* False: another tool has this name. @seen has twice as many places as there are tools. */
+/* Adds @t to the hash table @seen. Returns false if its name is already there. */
 static bool tools_remember(const struct conv_tool **seen, size_t n, const struct conv_tool *t)
 {
     size_t at = slice_hash(t->name, 7) % n;
@@ -40,7 +40,7 @@ static bool tools_remember(const struct conv_tool **seen, size_t n, const struct
     return true;
 }
 
-/* Which of them could be left out? None, whatever the route says. */
+/* No tool can safely be dropped, so this fails even on a lenient route. */
 static int tools_refuse(struct conv *c, const char *field, const char *why)
 {
     c->lenient = false;
@@ -57,12 +57,12 @@ static int tools_check_names(struct conv *c, const struct tools_rule *rule, size
         (void)snprintf(field, sizeof field, "tools[%zu]", i);
         if (!tools_is_name(rule, t->name)) {
             (void)snprintf(why, sizeof why,
-                           "names of tools have at most %u letters, digits, _ and - there",
+                           "tool names are limited to %u letters, digits, underscores and hyphens",
                            rule->name_max);
             return tools_refuse(c, field, why);
         }
         if (!tools_remember(seen, 2 * n, t)) {
-            return conv_bad(c, "another name than those of the tools before it", "%s", field);
+            return conv_invalid(c, "a tool with a unique name", "%s", field);
         }
     }
     return 0;
@@ -75,20 +75,21 @@ int conv_check_tools(struct conv *c, const struct translate_to *to)
     size_t n = 0;
 
     for (const struct conv_tool *t = c->tools; t != NULL; t = t->next, n++) {
-        if (!named && (slice_eq(t->name, c->choice_name) || slice_eq(t->inner, c->choice_name))) {
+        if (!named &&
+            (slice_eq(t->name, c->choice_name) || slice_eq(t->local_name, c->choice_name))) {
             c->choice_name = t->name;
             named = true;
         }
     }
     if (!named) {
-        return conv_bad(c, "the name of one of the tools", "tool_choice");
+        return conv_invalid(c, "the name of one of the tools", "tool_choice");
     }
     if (to->tools_max > 0 && n > to->tools_max) {
-        (void)snprintf(why, sizeof why, "it takes at most %u of them", to->tools_max);
+        (void)snprintf(why, sizeof why, "it accepts at most %u tools", to->tools_max);
         return tools_refuse(c, "tools", why);
     }
     if (n == 0 || (to->dialect == DIALECT_OPENAI && to->tools_max == 0)) {
-        return 0; /* A server of one's own: who knows what it takes? */
+        return 0; /* The rules of a self-hosted server are unknown. */
     }
     return tools_check_names(c, &tools_rules[to->dialect], n);
 }

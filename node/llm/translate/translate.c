@@ -1,4 +1,4 @@
-/* The way of a request and of its answer from one dialect into another. */
+/* The entry points of translation: they connect the client's format to the provider's. */
 #include "node/llm/translate/translate.h"
 
 #include "base/check.h"
@@ -37,13 +37,13 @@ static void translate_fault(const struct conv *c, struct translate_error *err)
 static void translate_keep_tool(struct translate *t, const struct conv_tool *tool,
                                 struct translate_tool **list)
 {
-    struct translate_tool *mine = arena_zalloc(t->arena, sizeof *mine);
+    struct translate_tool *copy = arena_zalloc(t->arena, sizeof *copy);
 
-    mine->name = arena_slice(t->arena, tool->name);
-    mine->space = arena_slice(t->arena, tool->space);
-    mine->inner = arena_slice(t->arena, tool->inner);
-    mine->next = *list;
-    *list = mine;
+    copy->name = arena_slice(t->arena, tool->name);
+    copy->group = arena_slice(t->arena, tool->group);
+    copy->local_name = arena_slice(t->arena, tool->local_name);
+    copy->next = *list;
+    *list = copy;
 }
 
 struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to)
@@ -60,14 +60,14 @@ struct translate *translate_new(const struct conv *c, enum dialect from, enum di
     t->include_usage = c->include_usage;
     t->logprobs = c->logprobs;
     t->functions = c->functions;
-    t->form_as_tool = c->form_as_tool;
-    t->last_said = &t->said;
+    t->schema_as_tool = c->schema_as_tool;
+    t->last_part = &t->parts;
     memcpy(t->ignored, c->ignored, sizeof t->ignored);
     for (const struct conv_tool *o = c->tools; o != NULL; o = o->next) {
         if (o->custom) {
             translate_keep_tool(t, o, &t->custom);
         }
-        if (o->space.n > 0) {
+        if (o->group.n > 0) {
             translate_keep_tool(t, o, &t->grouped);
         }
     }
@@ -75,9 +75,9 @@ struct translate *translate_new(const struct conv *c, enum dialect from, enum di
     sse_init(&t->sse, UPSTREAM_JSON_BYTES_MAX);
     for (size_t i = 0; i < CONV_CHOICES_MAX; i++) {
         buf_init(&t->choices[i].text, UPSTREAM_JSON_BYTES_MAX);
-        buf_init(&t->choices[i].sign, UPSTREAM_JSON_BYTES_MAX);
-        buf_init(&t->choices[i].odds, UPSTREAM_JSON_BYTES_MAX);
-        buf_init(&t->choices[i].shown, UPSTREAM_JSON_BYTES_MAX);
+        buf_init(&t->choices[i].signature, UPSTREAM_JSON_BYTES_MAX);
+        buf_init(&t->choices[i].token_logprobs, UPSTREAM_JSON_BYTES_MAX);
+        buf_init(&t->choices[i].all_text, UPSTREAM_JSON_BYTES_MAX);
         t->choices[i].last_waiting = &t->choices[i].waiting;
     }
     return t;
@@ -110,7 +110,7 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
         }
         if (translate_format(to->dialect)->write(&c, to, &w) == 0 && c.error.text[0] == 0) {
             t = translate_new(&c, from, to->dialect);
-            t->plain = to->counts ? count_answer : NULL;
+            t->convert = to->counts ? count_response : NULL;
         }
     }
     translate_fault(&c, err);
@@ -128,15 +128,15 @@ void translate_free(struct translate *t)
     if (t == NULL) {
         return;
     }
-    for (struct said *s = t->said; s != NULL; s = s->next) {
+    for (struct output_part *s = t->parts; s != NULL; s = s->next) {
         buf_deinit(&s->text);
-        buf_deinit(&s->odds);
+        buf_deinit(&s->token_logprobs);
     }
     for (size_t i = 0; i < CONV_CHOICES_MAX; i++) {
         buf_deinit(&t->choices[i].text);
-        buf_deinit(&t->choices[i].sign);
-        buf_deinit(&t->choices[i].odds);
-        buf_deinit(&t->choices[i].shown);
+        buf_deinit(&t->choices[i].signature);
+        buf_deinit(&t->choices[i].token_logprobs);
+        buf_deinit(&t->choices[i].all_text);
     }
     buf_deinit(&t->out);
     sse_deinit(&t->sse);
@@ -147,7 +147,7 @@ const char *translate_ignored(const struct translate *t)
     return t->ignored;
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 void translate_answer(struct translate *t, const char *id, const struct chat_usage *usage,
                       int64_t now_s)
@@ -155,7 +155,7 @@ void translate_answer(struct translate *t, const char *id, const struct chat_usa
     t->id = id;
     t->usage = usage;
     t->now_s = now_s;
-    t->keep = !t->stream || t->to->keeps;
+    t->keep = !t->stream || t->to->needs_whole_parts;
 }
 
 static void translate_event(void *arg, const struct sse_event *ev)
@@ -167,7 +167,7 @@ static void translate_event(void *arg, const struct sse_event *ev)
         return;
     }
     if (slice_eq(slice_trim(ev->data), SLICE("[DONE]"))) {
-        say_end(t);
+        emit_end(t);
         return;
     }
     if (slice_trim(ev->data).n == 0) {
@@ -177,7 +177,7 @@ static void translate_event(void *arg, const struct sse_event *ev)
         t->status = Q_EPROTO;
         return;
     }
-    t->status = t->from->hear(t, ev->event, yyjson_doc_get_root(doc));
+    t->status = t->from->decode(t, ev->event, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
 }
 
@@ -206,7 +206,7 @@ int translate_feed(struct translate *t, struct chunkq *in, struct chunkq *out)
 
 int translate_end(struct translate *t, struct chunkq *out)
 {
-    say_end(t);
+    emit_end(t);
     return translate_out(t, out);
 }
 
@@ -220,17 +220,17 @@ int translate_whole(struct translate *t, struct chunkq *doc)
     (void)chunkq_peek(doc, 0, text, n);
     if (json_parse_loose_raw(slice_of(text, n), &parsed) != 0) {
         t->status = Q_EPROTO;
-    } else if (t->plain != NULL) {
-        t->status = t->plain(t, yyjson_doc_get_root(parsed));
+    } else if (t->convert != NULL) {
+        t->status = t->convert(t, yyjson_doc_get_root(parsed));
     } else {
-        t->status = t->from->hear_whole(t, yyjson_doc_get_root(parsed));
+        t->status = t->from->decode_document(t, yyjson_doc_get_root(parsed));
     }
-    if (t->status == 0 && t->plain != NULL) {
+    if (t->status == 0 && t->convert != NULL) {
         chunkq_consume(doc, n);
     } else if (t->status == 0 && !t->failed) {
-        say_end(t);
+        emit_end(t);
         jsonw_init(&w, &t->out);
-        t->to->tell_whole(t, &w);
+        t->to->encode_document(t, &w);
         chunkq_consume(doc, n);
     } else {
         t->status = Q_EPROTO;
@@ -240,7 +240,8 @@ int translate_whole(struct translate *t, struct chunkq *doc)
     return translate_out(t, doc);
 }
 
-/* {"error": {"message": "..."}}, {"error": "..."}, {"message": "..."}, {"detail": "..."} */
+/* Accepts {"error": {"message": "..."}}, {"error": "..."}, {"message": "..."} and {"detail":
+ * "..."}. */
 struct slice translate_error_text(struct arena *a, struct slice body)
 {
     static const char *const names[] = {"message", "detail", "error"};

@@ -1,10 +1,10 @@
-/* A client of one dialect, a provider of another. Requests go through a neutral conversation
- * (conv.h), answers through a neutral stream (say.h); each dialect has one `struct format`, and any
- * pair of them works. Pure: no I/O, no clock.
+/* Translates between API dialects, so that any client can use any provider. Requests pass through a
+ * neutral conversation (conv.h) and responses through neutral events (emit.h). Each dialect
+ * therefore needs only one `struct format`. The module does no I/O and reads no clock.
  *
- *   translate_request()                        once an attempt
- *   translate_feed()* -> translate_end()       a stream, in whatever pieces it comes
- *   translate_whole()                          one JSON document */
+ *   translate_request()                        once per attempt
+ *   translate_feed()* -> translate_end()       a streaming response, split anywhere
+ *   translate_document()                       a non-streaming response */
 #ifndef NODE_LLM_TRANSLATE_TRANSLATE_H_
 #define NODE_LLM_TRANSLATE_TRANSLATE_H_
 
@@ -14,61 +14,62 @@
 #include "base/err.h"
 #include "node/llm/dialect/dialect.h"
 
-/* What the writer of a request must know of who is asked. */
+/* What the request writer needs to know about the target. */
 struct translate_to {
     enum dialect dialect;
     struct slice model;
-    int64_t max_output; /* For dialects that must have a bound, where the client has none. */
-    bool stream;        /* The client's path says so. */
-    bool lenient;       /* Leave out what the provider cannot do, in place of a refusal. */
-    bool replays;       /* It wants to see its own reasoning again, as plain text. */
-    bool no_signs;      /* It would refuse Google's signatures of calls. */
-    unsigned tools_max; /* 0: any number. */
-    bool top_k;         /* It takes it, beside what its dialect has. */
-    bool counts;        /* It is asked how many tokens the prompt has, not for an answer. */
+    int64_t max_output; /* The default for dialects that require an output limit. */
+    bool stream;        /* The client asked for a stream in its URL path. */
+    bool lenient;       /* Drop unsupported fields instead of rejecting the request. */
+    bool replays;       /* The provider wants earlier reasoning sent back as plain text. */
+    bool no_signs;      /* The provider rejects Google's tool call signatures. */
+    unsigned tools_max; /* 0 means unlimited. */
+    bool top_k;         /* The provider accepts `top_k` although its dialect lacks it. */
+    bool counts;        /* The request counts prompt tokens instead of generating. */
 };
 
 struct translate_error {
-    const char *param; /* In the arena; NULL none. */
-    bool unsupported;  /* By this provider; another may take it. */
+    const char *param; /* The offending field, allocated in the arena, or NULL. */
+    bool unsupported;  /* The request is valid, and another provider may accept it. */
     struct errmsg text;
 };
 
 struct translate;
 
-/* @body, in the dialect @from, becomes a request for @to at the end of @out. NULL: @err says why
- * not. The arena must live as long as what is returned. */
+/* Translates @body from dialect @from and appends the request for @to to @out. On failure it
+ * returns NULL and sets @err. The arena must outlive the returned object. */
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
                                     const struct translate_to *to, struct buf *out,
                                     struct translate_error *err);
-/* The same of texts that are to become vectors, between OpenAI's dialect and Google's. */
+/* Like translate_request(), for embeddings between the OpenAI and Gemini dialects. */
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,
                                   const struct translate_to *to, struct buf *out,
                                   struct translate_error *err);
-/* How many tokens a prompt has, in a client's own form. */
+/* Writes a token count response in the client's dialect. */
 void translate_tell_count(enum dialect client, uint64_t tokens, struct buf *out);
-void translate_free(struct translate *t); /* NULL is fine. */
-/* "seed, logit_bias": what was left out of the request; "" nothing. */
+void translate_free(struct translate *t); /* Accepts NULL. */
+/* Returns the dropped request fields, such as "seed, logit_bias", or an empty string. */
 const char *translate_ignored(const struct translate *t);
-/* How many events the client was told, for dialects that number them; NULL: 0. */
+/* Returns how many numbered events the client has been sent, or 0 if @t is NULL. */
 unsigned translate_events(const struct translate *t);
 
-/* Before the answer. @id: of the request, for dialects whose answers have one; @usage: read while
- * the answer passes, told when it ends; @now_s: for dialects that say when. */
+/* Call this before feeding the response. The request ID @id and the time @now_s go into the
+ * client's response. The caller keeps @usage up to date; it is read when the response ends. */
 void translate_answer(struct translate *t, const char *id, const struct chat_usage *usage,
                       int64_t now_s);
-/* Takes all of @in, and appends whole events to @out. Q_EPROTO: it is not what it should be. */
+/* Consumes @in and appends complete events to @out. Returns Q_EPROTO for an unusable response. */
 int translate_feed(struct translate *t, struct chunkq *in, struct chunkq *out);
-/* The provider's stream has ended as it should. */
+/* Call this when the provider's stream has ended normally. */
 int translate_end(struct translate *t, struct chunkq *out);
-/* @doc, a whole answer, becomes the client's. */
+/* Replaces the non-streaming response in @doc with its translation. */
 int translate_whole(struct translate *t, struct chunkq *doc);
 
-/* Both sides speak @d, but other makers' models have answered before: what only those can read is
- * left out. @no_signs: as above. False: there is nothing of the kind, and @out stays as it is. */
+/* Removes other vendors' reasoning from a request that otherwise needs no translation. With
+ * @no_signatures it also removes Google's tool call signatures. Returns false, and leaves @out
+ * unchanged, if there is nothing to remove. */
 bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct buf *out);
 
-/* What a provider's error says: a sentence, for the client's own dialect; "" nothing is known. */
+/* Extracts the message from a provider's error body. It is empty if none is found. */
 struct slice translate_error_text(struct arena *a, struct slice body);
 
 #endif /* NODE_LLM_TRANSLATE_TRANSLATE_H_ */

@@ -1,4 +1,4 @@
-/* A token of the standard itself (RFC 7515, A.3), and all that is wrong with others. */
+/* Tests JWT verification with the example token of RFC 7515, A.3, and with invalid tokens. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -41,11 +41,13 @@ static void test_signature(void **state)
 
     (void)state;
     assert_int_equal(jwks_parse(SLICE(KEY), &keys), 0);
-    assert_int_equal(keys.n, 1); /* The other is a secret: nobody may sign with what we know. */
+    /* The symmetric key is skipped, because anyone could sign with it. */
+    assert_int_equal(keys.n, 1);
     assert_non_null(jwks_find(&keys, SLICE("a")));
     assert_null(jwks_find(&keys, SLICE("b")));
     assert_true(is_signed(text, &keys));
-    for (size_t i = 0; i < strlen(text); i++) { /* Any other letter, anywhere. */
+    for (size_t i = 0; i < strlen(text); i++) {
+        /* Changing any character must invalidate the token. */
         char was = text[i];
         text[i] = was == 'A' ? 'B' : 'A';
         assert_false(is_signed(text, &keys));
@@ -54,16 +56,16 @@ static void test_signature(void **state)
     jwks_deinit(&keys);
 }
 
-/* What @claims are worth at the time 1000 to "me", who trusts "you". */
-static const char *worth(const char *claims)
+/* Returns the error for @claims at time 1000, with the issuer "you" and the audience "me". */
+static const char *check_claims(const char *claims)
 {
-    static const struct jwt_wanted wanted = {.issuer = "you", .audience = "me", .now_s = 1000};
+    static const struct jwt_wanted expected = {.issuer = "you", .audience = "me", .now_s = 1000};
     static struct errmsg err;
     struct jwt t = {.claims = NULL};
 
     err.text[0] = 0;
     assert_int_equal(json_parse(slice_str(claims), &t.claims, NULL), 0);
-    (void)jwt_check(&t, &wanted, &err);
+    (void)jwt_check(&t, &expected, &err);
     jwt_deinit(&t);
     return err.text;
 }
@@ -71,24 +73,26 @@ static const char *worth(const char *claims)
 static void test_claims(void **state)
 {
     (void)state;
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":1001}"), "");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":[\"x\",\"me\"],\"exp\":941,\"iat\":1060}"),
-                        "");
-    assert_string_equal(worth("{\"iss\":\"yo\",\"aud\":\"me\",\"exp\":1001}"),
-                        "it is of another issuer");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"them\",\"exp\":1001}"),
-                        "it was made for another program");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"azp\":\"them\",\"exp\":1001}"),
-                        "it was made for another program");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":940}"), "it has expired");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\"}"), "it has expired");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":\"1001\"}"),
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":1001}"), "");
+    assert_string_equal(
+        check_claims("{\"iss\":\"you\",\"aud\":[\"x\",\"me\"],\"exp\":941,\"iat\":1060}"), "");
+    assert_string_equal(check_claims("{\"iss\":\"yo\",\"aud\":\"me\",\"exp\":1001}"),
+                        "it is from a different issuer");
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"them\",\"exp\":1001}"),
+                        "it was issued for a different audience");
+    assert_string_equal(
+        check_claims("{\"iss\":\"you\",\"aud\":\"me\",\"azp\":\"them\",\"exp\":1001}"),
+        "it was issued for a different audience");
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":940}"),
                         "it has expired");
-    assert_string_equal(worth("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":2000,\"nbf\":1061}"),
-                        "it is from the future: look at the clocks");
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"me\"}"), "it has expired");
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":\"1001\"}"),
+                        "it has expired");
+    assert_string_equal(check_claims("{\"iss\":\"you\",\"aud\":\"me\",\"exp\":2000,\"nbf\":1061}"),
+                        "it is not valid yet; check the clocks of this node and the issuer");
 }
 
-static void test_form(void **state)
+static void test_malformed(void **state)
 {
     static const char *const bad[] = {
         "",
@@ -96,9 +100,9 @@ static void test_form(void **state)
         "..",
         "a.b",
         "e30.e30.",
-        "eyJhbGciOiJub25lIn0.e30.",                        /* none */
-        "eyJhbGciOiJIUzI1NiJ9.e30.AAAA",                   /* HS256 */
-        "eyJhbGciOiJFUzI1NiIsImNyaXQiOlsiYSJdfQ.e30.AAAA", /* crit */
+        "eyJhbGciOiJub25lIn0.e30.",                        /* The algorithm is "none". */
+        "eyJhbGciOiJIUzI1NiJ9.e30.AAAA",                   /* The algorithm is HS256. */
+        "eyJhbGciOiJFUzI1NiIsImNyaXQiOlsiYSJdfQ.e30.AAAA", /* The header has "crit". */
         "eyJhbGciOiJFUzI1NiJ9.W10.AAAA",
         "eyJhbGciOiJFUzI1NiJ9.e30=.AAAA",
         "eyJhbGciOiJFUzI1NiJ9.e30.AA+A",
@@ -121,7 +125,8 @@ static void test_form(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_signature),
-                                       cmocka_unit_test(test_claims), cmocka_unit_test(test_form)};
+                                       cmocka_unit_test(test_claims),
+                                       cmocka_unit_test(test_malformed)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Against what AWS's own signer makes of the same requests, step by step (sigv4.json). */
+/* Compares each signing step with the output of AWS's own signer (sigv4.json). */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -47,10 +47,10 @@ static struct sigv4 request(yyjson_val *all, yyjson_val *one)
     return q;
 }
 
-static void same(struct slice is, struct slice should)
+static void assert_same(struct slice actual, struct slice expected)
 {
-    assert_int_equal(is.n, should.n);
-    assert_memory_equal(is.p, should.p, is.n);
+    assert_int_equal(actual.n, expected.n);
+    assert_memory_equal(actual.p, expected.p, actual.n);
 }
 
 static void one_case(yyjson_val *all, yyjson_val *one)
@@ -60,7 +60,7 @@ static void one_case(yyjson_val *all, yyjson_val *one)
     struct sigv4_key key = {.id = member(all, "access_key_id"),
                             .secret = member(all, "secret_access_key"),
                             .session = json_slice(yyjson_obj_get(headers, "x-amz-security-token"))};
-    struct sigv4_said said;
+    struct sigv4_said signed_headers;
     struct buf canonical, text;
     struct arena arena;
 
@@ -68,19 +68,19 @@ static void one_case(yyjson_val *all, yyjson_val *one)
     buf_init(&canonical, 65536);
     buf_init(&text, 65536);
     sigv4_canonical(&q, key.session, &canonical);
-    same(buf_slice(&canonical), member(one, "canonical_request"));
-    sigv4_text(&q, buf_slice(&canonical), &text);
-    same(buf_slice(&text), member(one, "string_to_sign"));
-    sigv4_sign(&q, &key, &arena, &said);
-    same(slice_str(said.date), member(headers, "x-amz-date"));
-    same(slice_str(said.body), member(headers, "x-amz-content-sha256"));
-    same(slice_str(said.authorization), member(headers, "authorization"));
+    assert_same(buf_slice(&canonical), member(one, "canonical_request"));
+    sigv4_string_to_sign(&q, buf_slice(&canonical), &text);
+    assert_same(buf_slice(&text), member(one, "string_to_sign"));
+    sigv4_sign(&q, &key, &arena, &signed_headers);
+    assert_same(slice_str(signed_headers.date), member(headers, "x-amz-date"));
+    assert_same(slice_str(signed_headers.body), member(headers, "x-amz-content-sha256"));
+    assert_same(slice_str(signed_headers.authorization), member(headers, "authorization"));
     buf_deinit(&canonical);
     buf_deinit(&text);
     arena_deinit(&arena);
 }
 
-static void requests(void **state)
+static void test_requests(void **state)
 {
     yyjson_doc *doc = vectors();
     yyjson_val *all = yyjson_doc_get_root(doc), *one;
@@ -95,22 +95,22 @@ static void requests(void **state)
     yyjson_doc_free(doc);
 }
 
-static void what_signs(void **state)
+static void test_key_derivation(void **state)
 {
     yyjson_doc *doc = vectors();
     yyjson_val *all = yyjson_doc_get_root(doc), *one;
     yyjson_val *steps = yyjson_obj_get(all, "signing_key_steps_hex");
     struct sigv4 q = request(all, yyjson_arr_get_first(yyjson_obj_get(all, "cases")));
-    uint8_t is[SIGV4_STEPS][SHA256_BYTES];
+    uint8_t actual[SIGV4_STEPS][SHA256_BYTES];
     size_t i, n;
 
     (void)state;
-    sigv4_derive(&q, member(all, "secret_access_key"), is);
+    sigv4_derive(&q, member(all, "secret_access_key"), actual);
     yyjson_arr_foreach(steps, i, n, one)
     {
         char hex[2 * SHA256_BYTES + 1];
-        hex_encode(is[i], SHA256_BYTES, hex);
-        same(slice_str(hex), json_slice(yyjson_arr_get(one, 1)));
+        hex_encode(actual[i], SHA256_BYTES, hex);
+        assert_same(slice_str(hex), json_slice(yyjson_arr_get(one, 1)));
     }
     assert_int_equal(n, SIGV4_STEPS);
     yyjson_doc_free(doc);
@@ -118,7 +118,8 @@ static void what_signs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(requests), cmocka_unit_test(what_signs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_requests),
+                                       cmocka_unit_test(test_key_derivation)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

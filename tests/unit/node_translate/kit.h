@@ -1,4 +1,4 @@
-/* Tables of requests and answers on their way between two dialects. */
+/* Helpers for table-driven tests of request and response translation. */
 #ifndef TESTS_TRANSLATE_KIT_H_
 #define TESTS_TRANSLATE_KIT_H_
 
@@ -12,38 +12,37 @@
 #include "base/check.h"
 #include "node/llm/translate/translate.h"
 
-/* Requests, in Gemini's form and in that of chat completions. */
+/* These build Gemini and Chat Completions requests. */
 #define G(contents) "{\"contents\":[" contents "]}"
 #define GF(fields)  "{\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]," fields "}"
 #define O(fields)   "{\"model\":\"x\"," fields "}"
 #define HI          "\"messages\":[{\"role\":\"user\",\"content\":\"hi\"}]"
 #define PNG         "iVBORw0KGgoAAAANSUhEUgAAAAEAAAAB"
-/* A call with @rest as more members, and its result. */
+/* A history with one tool call and its result. @rest adds members to the call. */
 #define HISTORY(rest)                                                                             \
     "\"messages\":[{\"role\":\"user\",\"content\":\"hi\"},{\"role\":\"assistant\",\"content\":"   \
     "null,\"tool_calls\":[{\"id\":\"call_1\",\"type\":\"function\",\"function\":{\"name\":\"f\"," \
     "\"arguments\":\"{\\\"n\\\":1.50}\"}" rest "}]},{\"role\":\"tool\",\"tool_call_id\":"         \
     "\"call_1\",\"content\":\"sun\"}]"
 
-struct ask {
+struct request_case {
     enum dialect from, to;
     const char *model, *body;
-    const char *parts[4]; /* Must stand in what the provider is asked, in this order; */
-    const char *never;    /* this must not. */
+    const char *parts[4];  /* The translated request must contain these, in order. */
+    const char *forbidden; /* It must not contain this. */
 };
 
-/* Translates it and looks at what comes out. */
-void ask_check(const struct ask *c);
+void request_check(const struct request_case *c);
 
-struct answer {
+struct response_case {
     enum dialect client, provider;
     bool stream;
-    const char *said;
-    const char *told[6];
-    const char *never;
+    const char *input;
+    const char *expected[6];
+    const char *forbidden;
     int rv;
 };
-/* Whole, and cut into pieces of every size: the client is told the same. */
-void answer_check(const struct answer *c);
+/* Checks the translation, and that it is identical for every chunk size. */
+void response_check(const struct response_case *c);
 
 #endif /* TESTS_TRANSLATE_KIT_H_ */

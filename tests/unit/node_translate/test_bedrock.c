@@ -1,11 +1,11 @@
-/* Bedrock's Converse: what it is asked, and what its events become. */
+/* Tests translation of requests to Bedrock's Converse API, and of its responses. */
 #include "tests/unit/node_translate/kit.h"
 
 #define CLAUDE "anthropic.claude-sonnet-4-5-20250929-v1:0"
 #define TOOL \
     "\"tools\":[{\"type\":\"function\",\"function\":{\"name\":\"f\",\"description\":\"\"}}]"
 
-static const struct ask asks[] = {
+static const struct request_case requests[] = {
     {DIALECT_OPENAI,
      DIALECT_BEDROCK,
      "amazon.nova-pro-v1:0",
@@ -24,7 +24,7 @@ static const struct ask asks[] = {
       "{\"toolResult\":{\"toolUseId\":\"call_1\",\"content\":[{\"text\":\"sun\"}]}}",
       "{\"toolSpec\":{\"name\":\"f\",\"inputSchema\":{\"json\":{\"type\":\"object\""},
      "description"},
-    /* Where a tool was called there must be tools. */
+    /* A history with a tool call requires a tool definition. */
     {DIALECT_OPENAI,
      DIALECT_BEDROCK,
      CLAUDE,
@@ -68,8 +68,8 @@ static const struct ask asks[] = {
 static void test_requests(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(asks); i++) {
-        ask_check(&asks[i]);
+    for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+        request_check(&requests[i]);
     }
 }
 
@@ -80,7 +80,7 @@ static void test_requests(void **state)
     "\"usage\":{\"inputTokens\":2,\"outputTokens\":5,\"cacheReadInputTokens\":10,\"total" \
     "Tokens\":17}"
 
-static const struct answer answers[] = {
+static const struct response_case responses[] = {
     {DIALECT_OPENAI,
      DIALECT_BEDROCK,
      true,
@@ -138,11 +138,11 @@ static const struct answer answers[] = {
      0},
 };
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(answers); i++) {
-        answer_check(&answers[i]);
+    for (size_t i = 0; i < ARRAY_LEN(responses); i++) {
+        response_check(&responses[i]);
     }
 }
 
@@ -150,7 +150,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests),
-        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_responses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,11 +1,11 @@
-/* Gemini: requests of its clients for others, others' for it, and answers both ways. */
+/* Tests translation of Gemini requests and responses in both directions. */
 #include "tests/unit/node_translate/kit.h"
 
 #define USER(parts)     "{\"role\":\"user\",\"parts\":[" parts "]}"
 #define RESULT(name, r) "{\"functionResponse\":{\"name\":\"" name "\",\"response\":" r "}}"
 
-static const struct ask asks[] = {
-    /* Results find their calls by name, in their order. */
+static const struct request_case requests[] = {
+    /* Results without IDs are matched to calls by name and order. */
     {DIALECT_GEMINI,
      DIALECT_OPENAI,
      "gpt-5",
@@ -21,7 +21,7 @@ static const struct ask asks[] = {
       "\"tool_call_id\":\"call_1_2\",\"content\":\"{\\\"n\\\":1}\"",
       "\"tool_call_id\":\"call_1_0\",\"content\":\"Error: no\""},
      NULL},
-    /* Both spellings; base64 as Google's SDK for Python writes it. */
+    /* Google's Python SDK sends snake_case names and URL-safe base64. */
     {DIALECT_GEMINI,
      DIALECT_ANTHROPIC,
      "claude-opus-5",
@@ -29,7 +29,7 @@ static const struct ask asks[] = {
      "\"inline_data\":{\"mime_type\":\"image/jpeg\",\"data\":\"" PNG "-_8=\"}}]}]}",
      {"\"text\":\"brief\"", "\"media_type\":\"image/png\",\"data\":\"" PNG "+/8=\""},
      NULL},
-    /* Its own schemas become JSON Schema, but for properties that are called as their words are. */
+    /* Schemas become JSON Schema, and properties named like keywords are preserved. */
     {DIALECT_GEMINI,
      DIALECT_OPENAI,
      "gpt-5",
@@ -47,7 +47,7 @@ static const struct ask asks[] = {
         "\"thinkingBudget\":9000}}"),
      {"\"max_completion_tokens\":50", "\"top_p\":0.90", "\"reasoning_effort\":\"high\""},
      NULL},
-    /* Thoughts come back in the pieces of a stream, and with who made them. */
+    /* Reasoning comes back as stream chunks, with its vendor in the signature. */
     {DIALECT_GEMINI,
      DIALECT_ANTHROPIC,
      "claude-sonnet-4-5",
@@ -58,7 +58,7 @@ static const struct ask asks[] = {
      "xt\":\"on\"}]}]}",
      {"{\"type\":\"thinking\",\"thinking\":\"hm\",\"signature\":\"sig\"}", "\"text\":\"so\""},
      NULL},
-    /* For its providers: the name of a result's tool is looked up. */
+    /* A Gemini provider needs the tool's name in each result. */
     {DIALECT_OPENAI,
      DIALECT_GEMINI,
      "gemini-3-pro",
@@ -104,8 +104,8 @@ static const struct ask asks[] = {
 static void test_requests(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(asks); i++) {
-        ask_check(&asks[i]);
+    for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+        request_check(&requests[i]);
     }
 }
 
@@ -114,12 +114,12 @@ static void test_refused(void **state)
     static const struct {
         const char *body, *param, *why;
     } bad[] = {
-        {"{}", NULL, NULL}, /* The scanner has refused it before. */
-        {G(USER(RESULT("f", "{}"))), "contents[0].parts[0].functionResponse", "by its name"},
+        {"{}", NULL, NULL}, /* The scanner rejects this before translation. */
+        {G(USER(RESULT("f", "{}"))), "contents[0].parts[0].functionResponse", "with the same name"},
         {G(USER("{\"text\":\"a\"},{\"executableCode\":{}}")), "contents[0].parts[1]", "Google"},
         {G(USER("{\"fileData\":{\"fileUri\":\"https://generativelanguage.googleapis.com/v1beta/"
                 "files/x\",\"mimeType\":\"image/png\"}}")),
-         "contents[0].parts[0]", "kept there"},
+         "contents[0].parts[0]", "uploaded to Google"},
         {GF("\"tools\":[{\"codeExecution\":{}}]"), "tools[0]", "only Google"},
         {GF("\"cachedContent\":\"cachedContents/x\""), "cachedContent", "only Google"},
         {GF("\"generationConfig\":{\"topP\":\"high\"}"), "generationConfig.topP", "a number"},
@@ -153,7 +153,7 @@ static void test_refused(void **state)
     "data: {\"model\":\"m\",\"choices\":[{\"index\":0,\"delta\":" delta ",\"finish_reason\":" end \
     "}]}\n\n"
 
-static const struct answer answers[] = {
+static const struct response_case responses[] = {
     {DIALECT_OPENAI,
      DIALECT_GEMINI,
      true,
@@ -163,7 +163,7 @@ static const struct answer answers[] = {
               "\"c2ln\"},{\"functionCall\": {\"name\": \"g\"}}",
               "", "") PART("{\"text\": \"\"}", STOP, USED),
      {"\"reasoning_content\":\"hm\"", "\"content\":\"Gr\xc3\xbc\"",
-      /* SDKs count on `function` in every piece of a call. */
+      /* SDKs expect `function` in every delta of a tool call. */
       "\"function\":{\"arguments\":\"\"},\"extra_content\":{\"google\":{\"thought_signature\"",
       "\"name\":\"g\"", "\"finish_reason\":\"tool_calls\"", "data: [DONE]"},
      NULL,
@@ -176,7 +176,7 @@ static const struct answer answers[] = {
       "\"cache_read_input_tokens\":2,\"output_tokens\":7"},
      NULL,
      0},
-    /* It ended without a reason: it was cut. */
+    /* A stream without a finish reason was truncated. */
     {DIALECT_OPENAI,
      DIALECT_GEMINI,
      true,
@@ -184,7 +184,7 @@ static const struct answer answers[] = {
      {"\"a\""},
      "[DONE]",
      Q_ERESET},
-    /* The model failed, and nothing has been said: another one may do better. */
+    /* The model failed before any output, so failover is possible. */
     {DIALECT_OPENAI,
      DIALECT_GEMINI,
      true,
@@ -208,7 +208,7 @@ static const struct answer answers[] = {
      {"\"finish_reason\":\"length\"", "\"prompt_tokens\":9,\"completion_tokens\":7"},
      NULL,
      0},
-    /* For its clients: a call goes on when it is whole, and signatures say whose they are. */
+    /* A Gemini client gets complete tool calls, and signatures name their vendor. */
     {DIALECT_GEMINI,
      DIALECT_OPENAI,
      true,
@@ -237,11 +237,11 @@ static const struct answer answers[] = {
      0},
 };
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(answers); i++) {
-        answer_check(&answers[i]);
+    for (size_t i = 0; i < ARRAY_LEN(responses); i++) {
+        response_check(&responses[i]);
     }
 }
 
@@ -250,7 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests),
         cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_responses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Requests of one dialect as another one's provider is to see them, and what is refused. */
+/* Tests request translation between OpenAI and Anthropic, including rejected requests. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,11 +14,11 @@ struct request_case {
     const char *what;
     enum dialect from, to;
     const char *model, *body;
-    const char *path; /* "messages.0.content": what must stand there, */
-    const char *json; /* as JSON; NULL: nothing may. */
+    const char *path; /* A path into the translated request, such as "messages.0.content". */
+    const char *json; /* The JSON expected there, or NULL if it must be absent. */
 };
 
-/* Follows "tools.0.name" down. */
+/* Resolves a path such as "tools.0.name". */
 static yyjson_val *at_path(yyjson_val *v, const char *path)
 {
     struct slice rest = slice_str(path), key;
@@ -34,8 +34,8 @@ static yyjson_val *at_path(yyjson_val *v, const char *path)
     return v;
 }
 
-static struct translate *ask(struct arena *a, const struct request_case *c, struct buf *out,
-                             struct translate_error *err)
+static struct translate *translate_case(struct arena *a, const struct request_case *c,
+                                        struct buf *out, struct translate_error *err)
 {
     const struct translate_to to = {
         .dialect = c->to, .model = slice_str(c->model), .max_output = 1000};
@@ -54,7 +54,7 @@ static void check_case(const struct request_case *c)
     char *text;
 
     arena_init(&a, NULL);
-    t = ask(&a, c, &out, &err);
+    t = translate_case(&a, c, &out, &err);
     if (t == NULL) {
         fail_msg("%s: %s", c->what, err.text.text);
     }
@@ -84,18 +84,18 @@ static void check_case(const struct request_case *c)
 static const struct request_case cases[] = {
     {"the provider's own name of the model", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O(HI), "model", "\"claude-opus-5\""},
-    {"a bound where the client has none", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", O(HI),
+    {"the default output limit", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", O(HI),
      "max_tokens", "1000"},
-    {"the client's bound", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"an explicit output limit", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      OF("\"max_completion_tokens\":77"), "max_tokens", "77"},
     {"system first", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O("{\"role\":\"developer\",\"content\":\"brief\"}," HI), "system.0.text", "\"brief\""},
-    {"system later is said by the user", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"a late system message becomes user text", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O(HI ",{\"role\":\"system\",\"content\":\"now brief\"}"), "messages.0.content.1.text",
      "\"now brief\""},
-    {"what was said is kept for the next turn", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
-     O(HI), "messages.0.content.0.cache_control", "{\"type\":\"ephemeral\"}"},
-    {"a picture is what its bytes are", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"a cache breakpoint is added", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", O(HI),
+     "messages.0.content.0.cache_control", "{\"type\":\"ephemeral\"}"},
+    {"the image type comes from its bytes", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O("{\"role\":\"user\",\"content\":[{\"type\":\"image_url\",\"image_url\":{\"url\":"
        "\"data:image/jpeg;base64," PNG "\"}}]}"),
      "messages.0.content.0.source.media_type", "\"image/png\""},
@@ -111,23 +111,23 @@ static const struct request_case cases[] = {
           "{\"type\":\"tool_result\",\"tool_use_id\":\"t\",\"is_error\":true,\"content\":"
           "\"no\"}]}"),
      "messages.2", "{\"role\":\"tool\",\"tool_call_id\":\"t\",\"content\":\"Error: no\"}"},
-    {"effort of a model that decides itself", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-4-6",
+    {"effort for an adaptive model", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-4-6",
      OF("\"reasoning_effort\":\"high\""), "thinking.type", "\"adaptive\""},
-    {"effort of one that is given a number", DIALECT_OPENAI, DIALECT_ANTHROPIC,
+    {"effort for a model with a budget", DIALECT_OPENAI, DIALECT_ANTHROPIC,
      "claude-sonnet-4-5-20250929", OF("\"reasoning_effort\":\"medium\""), "thinking.budget_tokens",
      "2048"},
     {"a temperature over Anthropic's", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-sonnet-4-5",
      OF("\"temperature\":1.7"), "temperature", "1"},
     {"newer models take no temperature", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-4-8",
      OF("\"temperature\":0.2"), "temperature", NULL},
-    {"a form is closed", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"schema objects are closed", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      OF("\"response_format\":{\"type\":\"json_schema\",\"json_schema\":{\"name\":\"n\",\"schema\":"
         "{\"type\":\"object\",\"properties\":{\"minimum\":{\"type\":\"integer\",\"minimum\":"
         "3}}}}}"),
      "output_config.format.schema",
      "{\"type\":\"object\",\"properties\":{\"minimum\":{\"type\":\"integer\"}},"
      "\"additionalProperties\":false}"},
-    {"a form that the model does not know is a tool", DIALECT_OPENAI, DIALECT_ANTHROPIC,
+    {"older models get the schema as a tool", DIALECT_OPENAI, DIALECT_ANTHROPIC,
      "claude-3-7-sonnet-20250219",
      OF("\"response_format\":{\"type\":\"json_schema\",\"json_schema\":{\"name\":\"n\",\"schema\":"
         "{\"type\":\"object\"}}}"),
@@ -139,12 +139,13 @@ static const struct request_case cases[] = {
     {"Anthropic's effort", DIALECT_ANTHROPIC, DIALECT_OPENAI, "gpt-5",
      AF("\"thinking\":{\"type\":\"enabled\",\"budget_tokens\":9000}"), "reasoning_effort",
      "\"high\""},
-    {"thoughts go to who made them", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"reasoning returns to its vendor", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O(HI ",{\"role\":\"assistant\",\"content\":\"so\",\"reasoning_details\":[{\"type\":"
           "\"reasoning.text\",\"text\":\"hm\",\"signature\":\"s\",\"format\":"
           "\"anthropic-claude-v1\"}]}," HI),
      "messages.1.content.0", "{\"type\":\"thinking\",\"thinking\":\"hm\",\"signature\":\"s\"}"},
-    {"and to nobody else", DIALECT_ANTHROPIC, DIALECT_ANTHROPIC, "claude-opus-5",
+    {"reasoning is hidden from other vendors", DIALECT_ANTHROPIC, DIALECT_ANTHROPIC,
+     "claude-opus-5",
      A(HI ",{\"role\":\"assistant\",\"content\":[{\"type\":\"thinking\",\"thinking\":\"hm\","
           "\"signature\":\"quorate-google:s\"},{\"type\":\"text\",\"text\":\"so\"}]}," HI),
      "messages.1.content.0.type", "\"text\""},
@@ -158,11 +159,11 @@ static void test_requests(void **state)
     }
 }
 
-/* What no provider would take is named in the client's own words. */
+/* Errors name the offending field in the client's dialect. */
 static void test_refused(void **state)
 {
     static const struct request_case bad[] = {
-        {"half a call", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+        {"truncated arguments", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O(CALL("{\\\"city\\\": \\\"Be") DONE), "messages[1].tool_calls[0].function.arguments",
          "a JSON object as a string"},
         {"a result without its call", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
@@ -171,21 +172,21 @@ static void test_refused(void **state)
          O(CALL("") HI), "messages[1]", "followed by the result"},
         {"an unknown role", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O("{\"role\":\"robot\",\"content\":\"hi\"}"), "messages[0].role", "system, developer"},
-        {"nothing said", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
-         O("{\"role\":\"user\",\"content\":\" \"}"), "messages[0].content", "not empty"},
-        {"no picture", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+        {"blank content", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+         O("{\"role\":\"user\",\"content\":\" \"}"), "messages[0].content", "must be non-empty"},
+        {"not an image", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O("{\"role\":\"user\",\"content\":[{\"type\":\"image_url\",\"image_url\":{\"url\":"
            "\"data:image/png;base64,aGVsbG8gd29ybGQgaGVsbG8=\"}}]}"),
          "messages[0].content[0]", "PNG, JPEG"},
-        {"sound", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+        {"audio", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O("{\"role\":\"user\",\"content\":[{\"type\":\"input_audio\",\"input_audio\":{\"data\":"
            "\"AAAA\",\"format\":\"wav\"}}]}"),
-         "messages[0].content[0]", "does not take sound"},
+         "messages[0].content[0]", "does not accept audio"},
         {"a tool of Anthropic's", DIALECT_ANTHROPIC, DIALECT_OPENAI, "gpt-5",
          AF("\"tools\":[{\"type\":\"web_search_20250305\",\"name\":\"web_search\"}]"),
-         "tools[0].type", "does not search the web"},
-        {"several answers", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", OF("\"n\":2"), "n",
-         "one answer"},
+         "tools[0].type", "does not support web search"},
+        {"several choices", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", OF("\"n\":2"), "n",
+         "one choice"},
     };
 
     (void)state;
@@ -194,7 +195,7 @@ static void test_refused(void **state)
         struct arena a;
         struct buf out;
         arena_init(&a, NULL);
-        assert_null(ask(&a, &bad[i], &out, &err));
+        assert_null(translate_case(&a, &bad[i], &out, &err));
         if (err.param == NULL || strcmp(err.param, bad[i].path) != 0 ||
             strstr(err.text.text, bad[i].json) == NULL) {
             fail_msg("%s: %s: %s", bad[i].what, err.param, err.text.text);
@@ -204,7 +205,7 @@ static void test_refused(void **state)
     }
 }
 
-/* What does not change the answer is left out, and told. */
+/* Fields that do not affect the response are dropped and reported. */
 static void test_ignored(void **state)
 {
     const struct request_case c = {
@@ -222,7 +223,7 @@ static void test_ignored(void **state)
 
     (void)state;
     arena_init(&a, NULL);
-    t = ask(&a, &c, &out, &err);
+    t = translate_case(&a, &c, &out, &err);
     assert_non_null(t);
     assert_string_equal(translate_ignored(t), "logit_bias, other, seed");
     translate_free(t);
@@ -230,7 +231,7 @@ static void test_ignored(void **state)
     arena_deinit(&a);
 }
 
-/* Both sides speak the same dialect, and another maker's model has answered before. */
+/* Another vendor's reasoning is removed even when no translation is needed. */
 static void test_strip(void **state)
 {
     static const char mixed[] =

@@ -1,5 +1,5 @@
-/* The Responses API on both sides: what providers of other dialects are asked for its clients, what
- * these are told, and what comes back in the next turn. */
+/* Tests translation of the Responses API in both directions, including reasoning that is sent back
+ * on the next turn. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,24 +18,24 @@
     "{\"type\":\"function_call\",\"call_id\":\"" id "\",\"name\":\"f\",\"arguments\":\"" args "\"" \
     "}"
 #define DONE(id) "{\"type\":\"function_call_output\",\"call_id\":\"" id "\",\"output\":\"ok\"}"
-#define THOUGHT(sign)                                                                           \
+#define REASONING(signature)                                                                    \
     "{\"type\":\"reasoning\",\"id\":\"rs_1\",\"summary\":[{\"type\":\"summary_text\",\"text\":" \
-    "\"hm\"}],\"encrypted_content\":\"" sign "\"}"
+    "\"hm\"}],\"encrypted_content\":\"" signature "\"}"
 #define SCHEMA "{\"type\":\"object\"}"
 
-static const struct asked {
+static const struct request_case {
     const char *what;
     enum dialect from, to;
     const char *body;
-    const char *path; /* "messages.0.content": what must stand there, */
-    const char *json; /* as JSON; NULL: nothing may. */
-} asked[] = {
+    const char *path; /* A path into the translated request, such as "messages.0.content". */
+    const char *json; /* The JSON expected there, or NULL if it must be absent. */
+} request_cases[] = {
     {"a text", DIALECT_RESPONSES, DIALECT_OPENAI, RF("\"instructions\":\"brief\""), "messages",
      "[{\"role\":\"system\",\"content\":\"brief\"}," HI "]"},
-    {"calls at once are one message", DIALECT_RESPONSES, DIALECT_OPENAI,
+    {"parallel calls form one message", DIALECT_RESPONSES, DIALECT_OPENAI,
      R(HI "," CALL("a", "{}") "," CALL("b", "{}") "," DONE("a") "," DONE("b")),
      "messages.1.tool_calls.1.id", "\"b\""},
-    {"a half call can be answered", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
+    {"a truncated call can have a result", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
      R(HI "," CALL("a", "{\\\"n") "," DONE("a")), "messages.1.content.0.input",
      "{\"_raw\":\"{\\\"n\"}"},
     {"results of parts", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
@@ -47,7 +47,7 @@ static const struct asked {
        "\"file_data\":\"data:application/pdf;base64,JVBERg==\"}]}"),
      "messages.0.content.0.file",
      "{\"filename\":\"a.pdf\",\"file_data\":\"data:application/pdf;base64,JVBERg==\"}"},
-    {"a form", DIALECT_RESPONSES, DIALECT_OPENAI,
+    {"structured output", DIALECT_RESPONSES, DIALECT_OPENAI,
      RF("\"text\":{\"format\":{\"type\":\"json_schema\",\"name\":\"n\",\"strict\":true,"
         "\"schema\":" SCHEMA "}}"),
      "response_format",
@@ -74,15 +74,15 @@ static const struct asked {
          "a") "],\"tools\":[{\"type\":\"namespace\",\"name\":\"mcp\","
               "\"tools\":[{\"type\":\"function\",\"name\":\"f\"}]}]}",
      "tools.0.function.name", "\"mcp__f\""},
-    {"thoughts go to who made them", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
-     R(HI "," THOUGHT("quorate-anthropic:sig") "," CALL("a", "{}") "," DONE("a")),
+    {"reasoning returns to its vendor", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
+     R(HI "," REASONING("quorate-anthropic:sig") "," CALL("a", "{}") "," DONE("a")),
      "messages.1.content.0", "{\"type\":\"thinking\",\"thinking\":\"hm\",\"signature\":\"sig\"}"},
-    {"also those that nobody may read", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
+    {"redacted reasoning returns to its vendor", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
      R(HI ",{\"type\":\"reasoning\",\"summary\":[],\"encrypted_content\":"
           "\"quorate-anthropic-hidden:sig\"}," CALL("a", "{}") "," DONE("a")),
      "messages.1.content.0", "{\"type\":\"redacted_thinking\",\"data\":\"sig\"}"},
-    {"and to nobody else", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
-     R(HI "," THOUGHT("gAAA") "," CALL("a", "{}") "," DONE("a")), "messages.1.content.0.type",
+    {"reasoning is hidden from other vendors", DIALECT_RESPONSES, DIALECT_ANTHROPIC,
+     R(HI "," REASONING("gAAA") "," CALL("a", "{}") "," DONE("a")), "messages.1.content.0.type",
      "\"tool_use\""},
     {"Google's signature of a call", DIALECT_RESPONSES, DIALECT_OPENAI,
      R(HI "," CALL("a", "{}") ",{\"type\":\"reasoning\",\"summary\":[],\"encrypted_content\":"
@@ -93,7 +93,7 @@ static const struct asked {
      "\"a\",\"function\":{\"name\":\"f\",\"arguments\":\"{}\"}}]},{\"role\":\"tool\","
      "\"tool_call_id\":\"a\",\"content\":\"ok\"}]}",
      "input.2", CALL("a", "{}")},
-    {"nothing is kept there", DIALECT_ANTHROPIC, DIALECT_RESPONSES,
+    {"storage is disabled", DIALECT_ANTHROPIC, DIALECT_RESPONSES,
      "{\"max_tokens\":9,\"messages\":[" HI "]}", "store", "false"},
 };
 
@@ -115,8 +115,8 @@ static yyjson_val *at_path(yyjson_val *v, const char *path)
 static void test_requests(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(asked); i++) {
-        const struct asked *c = &asked[i];
+    for (size_t i = 0; i < ARRAY_LEN(request_cases); i++) {
+        const struct request_case *c = &request_cases[i];
         const struct translate_to to = {
             .dialect = c->to, .model = SLICE("claude-sonnet-4-5"), .max_output = 1000};
         struct translate_error err = {0};
@@ -148,7 +148,7 @@ static void test_refusals(void **state)
 {
     static const struct {
         const char *body, *param;
-        bool unsupported; /* Its own provider would take it. */
+        bool unsupported; /* A native provider would accept the request. */
     } cases[] = {
         {RF("\"previous_response_id\":\"resp_1\""), "previous_response_id", true},
         {RF("\"conversation\":{\"id\":\"conv_1\"}"), "conversation", true},
@@ -184,14 +184,14 @@ static void test_refusals(void **state)
     }
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
-struct told {
+struct response_case {
     const char *what;
     enum dialect client, provider;
     bool stream;
-    const char *answer;
-    const char *must[17]; /* Stands in what the client gets, in this order. */
+    const char *input;
+    const char *expected[17]; /* The client's response must contain these, in order. */
 };
 
 static void take_all(struct buf *out, struct chunkq *q)
@@ -206,16 +206,16 @@ static void take_all(struct buf *out, struct chunkq *q)
     "\"tools\":[{\"type\":\"namespace\",\"name\":\"mcp\",\"tools\":[{\"type\":\"function\"," \
     "\"name\":\"f\"}]}]"
 
-/* @piece bytes at a time; what the client is told is appended to @out. */
-static void tell(const struct told *c, size_t piece, struct buf *out)
+/* Feeds the response @piece bytes at a time and appends the translation to @out. */
+static void translate_response(const struct response_case *c, size_t piece, struct buf *out)
 {
     const struct translate_to to = {.dialect = c->provider, .model = SLICE("m")};
-    struct slice rest = slice_str(c->answer);
+    struct slice rest = slice_str(c->input);
     struct chat_answer *answer = chat_answer_new(c->provider);
     const char *fields =
         c->client == DIALECT_RESPONSES ? GROUP ",\"input\"" : "\"max_tokens\":9,\"messages\"";
     struct translate_error err = {0};
-    struct chunkq in, told;
+    struct chunkq in, translated;
     struct translate *t;
     struct buf request;
     struct arena a;
@@ -230,25 +230,25 @@ static void tell(const struct told *c, size_t piece, struct buf *out)
     chat_answer_begin(answer, c->stream, false, 1);
     translate_answer(t, "1", chat_answer_usage(answer), 1700000000);
     chunkq_init(&in);
-    chunkq_init(&told);
+    chunkq_init(&translated);
     while (rest.n > 0) {
         size_t n = rest.n < piece ? rest.n : piece;
         struct block *b = block_new(n);
         memcpy(b->data, rest.p, n);
         rest = slice_of(rest.p + n, rest.n - n);
         assert_int_equal(chat_answer_feed(answer, b, b->data, n, &in), 0);
-        assert_int_equal(c->stream ? translate_feed(t, &in, &told) : 0, 0);
+        assert_int_equal(c->stream ? translate_feed(t, &in, &translated) : 0, 0);
         block_unref(b);
     }
     assert_int_equal(chat_answer_end(answer, &in), 0);
     if (c->stream) {
-        assert_int_equal(translate_feed(t, &in, &told), 0);
-        assert_int_equal(translate_end(t, &told), 0);
+        assert_int_equal(translate_feed(t, &in, &translated), 0);
+        assert_int_equal(translate_end(t, &translated), 0);
     } else {
         assert_int_equal(translate_whole(t, &in), 0);
-        chunkq_move(&told, &in);
+        chunkq_move(&translated, &in);
     }
-    take_all(out, &told);
+    take_all(out, &translated);
     chunkq_deinit(&in);
     translate_free(t);
     chat_answer_free(answer);
@@ -272,7 +272,7 @@ static void tell(const struct told *c, size_t piece, struct buf *out)
     EVENT("response.output_item." when, ",\"output_index\":" at ",\"item\":" item)
 #define USED "\"usage\":{\"input_tokens\":9,\"output_tokens\":5,\"total_tokens\":14}"
 
-static const struct told told[] = {
+static const struct response_case response_cases[] = {
     {"text, then a call",
      DIALECT_RESPONSES,
      DIALECT_OPENAI,
@@ -291,7 +291,7 @@ static const struct told told[] = {
       "response.function_call_arguments.delta", "response.function_call_arguments.done",
       "\"status\":\"completed\",\"call_id\":\"a\",\"name\":\"f\",\"arguments\":\"{}\"",
       "event: response.completed", "\"text\":\"Grüzi\"", "\"arguments\":\"{}\""}},
-    {"thoughts with their signature",
+    {"reasoning with a signature",
      DIALECT_RESPONSES,
      DIALECT_ANTHROPIC,
      true,
@@ -339,7 +339,7 @@ static const struct told told[] = {
              EVENT("error", ",\"error\":{\"type\":\"overloaded_error\",\"message\":\"busy\"}"),
      {"\"delta\":\"so\"", "event: error\ndata: {\"type\":\"error\",\"sequence_number\":5",
       "failed: busy", "event: response.failed", "\"sequence_number\":6", "\"status\":\"failed\""}},
-    {"a provider's thoughts, text and calls, one only at its end",
+    {"reasoning, text and calls, one without argument deltas",
      DIALECT_OPENAI,
      DIALECT_RESPONSES,
      true,
@@ -371,29 +371,29 @@ static const struct told told[] = {
      {"\"text\":\"so\"", "\"stop_reason\":\"max_tokens\"", "\"output_tokens\":5"}},
 };
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(told); i++) {
-        const struct told *c = &told[i];
-        size_t n = strlen(c->answer);
+    for (size_t i = 0; i < ARRAY_LEN(response_cases); i++) {
+        const struct response_case *c = &response_cases[i];
+        size_t n = strlen(c->input);
         struct buf whole, cut;
         struct slice rest;
         buf_init(&whole, 1u << 20);
         buf_init(&cut, 1u << 20);
-        tell(c, n, &whole);
+        translate_response(c, n, &whole);
         rest = buf_slice(&whole);
-        for (size_t k = 0; k < ARRAY_LEN(c->must) && c->must[k] != NULL; k++) {
-            size_t at = slice_search(rest, slice_str(c->must[k]));
+        for (size_t k = 0; k < ARRAY_LEN(c->expected) && c->expected[k] != NULL; k++) {
+            size_t at = slice_search(rest, slice_str(c->expected[k]));
             if (at == rest.n) {
-                fail_msg("%s: %s is not in %.*s", c->what, c->must[k],
+                fail_msg("%s: %s is not in %.*s", c->what, c->expected[k],
                          SLICE_FMT(buf_slice(&whole)));
             }
             rest = slice_of(rest.p + at, rest.n - at);
         }
         for (size_t piece = 1; piece < n; piece++) {
             buf_clear(&cut);
-            tell(c, piece, &cut);
+            translate_response(c, piece, &cut);
             assert_true(slice_eq(buf_slice(&cut), buf_slice(&whole)));
         }
         buf_deinit(&whole);
@@ -406,7 +406,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests),
         cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_responses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Tools that a provider would refuse. */
+/* Tests tool validation, tool call IDs and the normalization of message content. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,24 +14,24 @@
 static const struct tools_case {
     const char *what;
     enum dialect to;
-    unsigned most, n;
-    const char *format; /* Of a name; %u is its number. */
+    unsigned tools_max, n;
+    const char *format; /* The pattern for tool names; %u is the tool's index. */
     const char *choice;
-    const char *why; /* NULL: all is well. */
+    const char *why; /* The expected error, or NULL. */
 } cases[] = {
     {"as many as it takes", DIALECT_OPENAI, 128, 128, "f%u", "auto", NULL},
     {"one more", DIALECT_OPENAI, 128, 129, "f%u", "auto",
-     "`tools` cannot be used with this model: it takes at most 128 of them."},
-    {"who knows how many", DIALECT_OPENAI, 0, 5000, "f%u", "auto", NULL},
-    {"one name", DIALECT_ANTHROPIC, 0, 3, "f", "auto",
-     "`tools[1]` must be another name than those of the tools before it."},
+     "`tools` cannot be used with this model: it accepts at most 128 tools."},
+    {"no known limit", DIALECT_OPENAI, 0, 5000, "f%u", "auto", NULL},
+    {"duplicate names", DIALECT_ANTHROPIC, 0, 3, "f", "auto",
+     "`tools[1]` must be a tool with a unique name."},
     {"many names", DIALECT_ANTHROPIC, 0, 5000, "f%u", "auto", NULL},
     {"a dot", DIALECT_GEMINI, 0, 1, "a.b%u", "auto", NULL},
     {"a dot for others", DIALECT_BEDROCK, 0, 1, "a.b%u", "auto",
-     "`tools[0]` cannot be used with this model: names of tools have at most 64 letters, digits, _ "
-     "and - there."},
+     "`tools[0]` cannot be used with this model: tool names are limited to 64 letters, digits, "
+     "underscores and hyphens."},
     {"a choice", DIALECT_ANTHROPIC, 0, 2, "f%u", "f1", NULL},
-    {"a choice of nothing", DIALECT_ANTHROPIC, 0, 2, "f%u", "f2",
+    {"an undefined forced tool", DIALECT_ANTHROPIC, 0, 2, "f%u", "f2",
      "`tool_choice` must be the name of one of the tools."},
 };
 
@@ -69,7 +69,7 @@ static void test_tools(void **state)
         const struct translate_to to = {.dialect = c->to,
                                         .model = SLICE("gemini-3-pro"),
                                         .max_output = 9,
-                                        .tools_max = c->most,
+                                        .tools_max = c->tools_max,
                                         .lenient = true};
         struct translate_error err = {0};
         struct translate *t;
@@ -93,7 +93,7 @@ static void test_tools(void **state)
     }
 }
 
-#define TALK(turns) \
+#define CONVERSATION(turns) \
     O("\"max_tokens\":9,\"messages\":[{\"role\":\"user\",\"content\":\"hi\"}" turns "]")
 #define CALL(id) \
     "{\"id\":\"" id "\",\"type\":\"function\",\"function\":{\"name\":\"f\",\"arguments\":\"{}\"}}"
@@ -107,95 +107,102 @@ static void test_tools(void **state)
     "id\":\"" id "\",\"content\":" content "}]}"
 #define LONG_ID "0123456789012345678901234567890123456789012345678901234567890123456789"
 
-static void check_all(const struct ask *asks, size_t n)
+static void check_all(const struct request_case *requests, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        ask_check(&asks[i]);
+        request_check(&requests[i]);
     }
 }
 
-/* Ids that another model has made become ones that this one takes; results keep their calls. */
+/* IDs from another model are rewritten for the provider, and results stay paired with their
+ * calls. */
 static void test_ids(void **state)
 {
-    static const struct ask asks[] = {
+    static const struct request_case requests[] = {
         {DIALECT_OPENAI,
          DIALECT_ANTHROPIC,
          "claude-sonnet-4-5",
-         TALK(CALLS(CALL("functions.f:0") "," CALL("b")) RESULT("b", "\"B\"")
-                  RESULT("functions.f:0", "\"A\"")),
+         CONVERSATION(CALLS(CALL("functions.f:0") "," CALL("b")) RESULT("b", "\"B\"")
+                          RESULT("functions.f:0", "\"A\"")),
          {"\"id\":\"call_quorate_0\"", "\"id\":\"b\"", "\"tool_use_id\":\"b\"",
           "\"tool_use_id\":\"call_quorate_0\""},
          "functions."},
         {DIALECT_OPENAI,
          DIALECT_ANTHROPIC,
          "claude-sonnet-4-5",
-         TALK(CALLS(CALL("call_0")) RESULT("call_0", "\"A\"") CALLS(CALL("call_0"))
-                  RESULT("call_0", "\"B\"")),
+         CONVERSATION(CALLS(CALL("call_0")) RESULT("call_0", "\"A\"") CALLS(CALL("call_0"))
+                          RESULT("call_0", "\"B\"")),
          {"\"id\":\"call_0\"", "\"tool_use_id\":\"call_0\"", "\"id\":\"call_quorate_0\"",
           "\"tool_use_id\":\"call_quorate_0\""},
          NULL},
         {DIALECT_OPENAI,
          DIALECT_ANTHROPIC,
          "claude-sonnet-4-5",
-         TALK(CALLS(CALL("a.b") "," CALL("call_quorate_0")) RESULT("call_quorate_0", "\"B\"")
-                  RESULT("a.b", "\"A\"")),
+         CONVERSATION(CALLS(CALL("a.b") "," CALL("call_quorate_0"))
+                          RESULT("call_quorate_0", "\"B\"") RESULT("a.b", "\"A\"")),
          {"\"id\":\"call_quorate_0\"", "\"id\":\"call_quorate_1\"",
           "\"tool_use_id\":\"call_quorate_1\"", "\"tool_use_id\":\"call_quorate_0\""},
          NULL},
         {DIALECT_OPENAI,
          DIALECT_BEDROCK,
          "nova",
-         TALK(CALLS(CALL(LONG_ID)) RESULT(LONG_ID, "\"A\"")),
+         CONVERSATION(CALLS(CALL(LONG_ID)) RESULT(LONG_ID, "\"A\"")),
          {"call_quorate_0"},
          LONG_ID},
-        /* A server of one's own. */
-        {DIALECT_ANTHROPIC, DIALECT_OPENAI, "m", TALK(USE(LONG_ID, "\"A\"")), {LONG_ID}, "quorate"},
+        /* A self-hosted server keeps long IDs. */
+        {DIALECT_ANTHROPIC,
+         DIALECT_OPENAI,
+         "m",
+         CONVERSATION(USE(LONG_ID, "\"A\"")),
+         {LONG_ID},
+         "quorate"},
     };
 
     (void)state;
-    check_all(asks, ARRAY_LEN(asks));
+    check_all(requests, ARRAY_LEN(requests));
 }
 
-/* Gemini is shown no ids, and takes the first result for that of the first call. */
+/* Gemini gets no IDs, so results must be in call order. */
 static void test_order_of_results(void **state)
 {
-    static const struct ask ask = {
+    static const struct request_case request = {
         DIALECT_OPENAI,
         DIALECT_GEMINI,
         "gemini-3-pro",
-        TALK(CALLS(CALL("call_a") "," CALL("call_b") "," CALL("call_c")) RESULT("call_c", "\"C\"")
-                 RESULT("call_a", "\"A\"")
-                     RESULT("call_b", "\"B\"") ",{\"role\":\"user\",\"content\":\"and?\"}"),
+        CONVERSATION(CALLS(CALL("call_a") "," CALL("call_b") "," CALL("call_c"))
+                         RESULT("call_c", "\"C\"") RESULT("call_a", "\"A\"")
+                             RESULT("call_b", "\"B\"") ",{\"role\":\"user\",\"content\":\"and?\"}"),
         {"\"output\":\"A\"", "\"output\":\"B\"", "\"output\":\"C\"", "and?"},
         NULL};
 
     (void)state;
-    ask_check(&ask);
+    request_check(&request);
 }
 
 #define PIECE(text) ",{\"role\":\"model\",\"parts\":[{\"text\":\"" text "\"}]}"
 
-/* Texts do not run into each other, and no message is without content. */
+/* Adjacent texts stay separated, and no message is left without content. */
 static void test_texts(void **state)
 {
-    static const struct ask asks[] = {
+    static const struct request_case requests[] = {
         {DIALECT_ANTHROPIC,
          DIALECT_OPENAI,
          "m",
-         TALK(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
+         CONVERSATION(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
          {"\"12\\n34\""},
          NULL},
         {DIALECT_ANTHROPIC,
          DIALECT_GEMINI,
          "m",
-         TALK(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
+         CONVERSATION(USE("a", "[" TEXT("12") "," TEXT("34") "]")),
          {"\"12\\n34\""},
          NULL},
         {DIALECT_ANTHROPIC,
          DIALECT_OPENAI,
          "m",
-         TALK(",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
-              "\"content\",\"content\":[" TEXT("12") "," TEXT("34") "]}}]}"),
+         CONVERSATION(
+             ",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
+             "\"content\",\"content\":[" TEXT("12") "," TEXT("34") "]}}]}"),
          {"\"12\\n34\""},
          NULL},
         {DIALECT_GEMINI,
@@ -208,17 +215,18 @@ static void test_texts(void **state)
         {DIALECT_ANTHROPIC,
          DIALECT_OPENAI,
          "m",
-         TALK(",{\"role\":\"assistant\",\"content\":[{\"type\":\"thinking\",\"thinking\":\"hm\","
-              "\"signature\":\"s\"}]},{\"role\":\"user\",\"content\":\"and?\"}"),
+         CONVERSATION(
+             ",{\"role\":\"assistant\",\"content\":[{\"type\":\"thinking\",\"thinking\":\"hm\","
+             "\"signature\":\"s\"}]},{\"role\":\"user\",\"content\":\"and?\"}"),
          {"hi", "and?"},
          "assistant"},
     };
 
     (void)state;
-    check_all(asks, ARRAY_LEN(asks));
+    check_all(requests, ARRAY_LEN(requests));
 }
 
-/* What the model would not be shown, or shown as something else, is refused. */
+/* Media that the model would miss or misread is rejected. */
 static void test_media_refused(void **state)
 {
     static const struct {
@@ -229,10 +237,11 @@ static void test_media_refused(void **state)
          G("{\"parts\":[{\"inlineData\":{\"mimeType\":\"audio/ogg\",\"data\":\"AAAA\"}}]}"),
          "contents[0].parts[0]"},
         {DIALECT_ANTHROPIC,
-         TALK(",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
-              "\"content\",\"content\":[" TEXT(
-                  "a") ",{\"type\":\"image\",\"source\":{\"type\":\"base64\",\"data\":\"" PNG
-                       "\"}}]}}]}"),
+         CONVERSATION(
+             ",{\"role\":\"user\",\"content\":[{\"type\":\"document\",\"source\":{\"type\":"
+             "\"content\",\"content\":[" TEXT(
+                 "a") ",{\"type\":\"image\",\"source\":{\"type\":\"base64\",\"data\":\"" PNG
+                      "\"}}]}}]}"),
          "messages[1].content[0]"},
     };
     const struct translate_to to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};

@@ -1,4 +1,4 @@
-/* `system` and `messages`, as clients of Anthropic's write them. */
+/* Reads `system` and `messages` from a Messages request. */
 #include "node/llm/translate/anthropic/anthropic.h"
 
 static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct conv_part *within,
@@ -7,7 +7,7 @@ static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct con
 static int anthropic_bad_block(struct conv *c, const struct conv_part *p, const char *expected,
                                const char *member)
 {
-    return conv_bad(c, expected, "messages[%u].content[%u].%s", p->turn_at, p->at, member);
+    return conv_invalid(c, expected, "messages[%u].content[%u].%s", p->turn_at, p->at, member);
 }
 
 static int anthropic_read_text(struct conv *c, struct conv_part *p, yyjson_val *b)
@@ -18,20 +18,20 @@ static int anthropic_read_text(struct conv *c, struct conv_part *p, yyjson_val *
     return yyjson_is_str(text) ? 0 : anthropic_bad_block(c, p, "a string", "text");
 }
 
-/* A document of blocks is one text to others. */
+/* Other dialects get a document made of blocks as one text, so all blocks must be text. */
 static int anthropic_read_pages(struct conv *c, struct conv_part *p, yyjson_val *blocks)
 {
     int rv = anthropic_read_blocks(c, NULL, p, blocks);
 
     for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
         if (q->kind != CONV_TEXT) {
-            return conv_refuse_part(c, p, "it takes only text within a document of blocks");
+            return conv_refuse_part(c, p, "it accepts only text blocks in a document");
         }
     }
     return rv;
 }
 
-/* {"type": "base64", "media_type", "data"}, "url", "text", "file". */
+/* Reads an image or document `source` of type base64, url, text, content or file. */
 static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val *b)
 {
     yyjson_val *source = yyjson_obj_get(b, "source");
@@ -46,7 +46,9 @@ static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val
         conv_ignore(c, "document.context");
     }
     if (slice_eq(type, SLICE("file"))) {
-        return conv_refuse_part(c, p, "only the provider that keeps the file knows its file_id");
+        return conv_refuse_part(
+            c, p,
+            "a file_id works only with the provider that stores the file; send the file inline");
     }
     if (slice_eq(type, SLICE("url"))) {
         p->url = json_slice(yyjson_obj_get(source, "url"));
@@ -61,7 +63,7 @@ static int anthropic_read_source(struct conv *c, struct conv_part *p, yyjson_val
     }
     p->data = data;
     if (!slice_eq(type, SLICE("base64")) || data.n == 0) {
-        return anthropic_bad_block(c, p, "a source of the type base64, url or text", "source");
+        return anthropic_bad_block(c, p, "a source of type base64, url or text", "source");
     }
     return p->kind == CONV_IMAGE ? conv_check_image(c, p) : 0;
 }
@@ -71,10 +73,10 @@ static int anthropic_read_thinking(struct conv *c, struct conv_part *p, yyjson_v
     yyjson_val *data = yyjson_obj_get(b, "data");
 
     (void)c;
-    p->hidden = yyjson_is_str(data);
+    p->redacted = yyjson_is_str(data);
     p->text = json_slice(yyjson_obj_get(b, "thinking"));
-    p->sign = json_slice(p->hidden ? data : yyjson_obj_get(b, "signature"));
-    p->maker = anthropic_sign_of(&p->sign);
+    p->signature = json_slice(p->redacted ? data : yyjson_obj_get(b, "signature"));
+    p->vendor = anthropic_signature_of(&p->signature);
     return 0;
 }
 
@@ -85,7 +87,7 @@ static int anthropic_read_call(struct conv *c, struct conv_part *p, yyjson_val *
     p->id = json_slice(yyjson_obj_get(b, "id"));
     p->tool = json_slice(yyjson_obj_get(b, "name"));
     if (p->id.n == 0 || p->tool.n == 0) {
-        return anthropic_bad_block(c, p, "the call's id, beside its name", "id");
+        return anthropic_bad_block(c, p, "set, together with the tool's name", "id");
     }
     if (input != NULL && !yyjson_is_obj(input)) {
         return anthropic_bad_block(c, p, "an object", "input");
@@ -101,7 +103,7 @@ static int anthropic_read_result(struct conv *c, struct conv_part *p, yyjson_val
     p->id = json_slice(yyjson_obj_get(b, "tool_use_id"));
     p->failed = yyjson_is_true(yyjson_obj_get(b, "is_error"));
     if (p->id.n == 0) {
-        return anthropic_bad_block(c, p, "the id of the call that it answers", "tool_use_id");
+        return anthropic_bad_block(c, p, "the ID of the corresponding tool call", "tool_use_id");
     }
     return content == NULL || yyjson_is_null(content) ? 0
                                                       : anthropic_read_blocks(c, NULL, p, content);
@@ -125,34 +127,34 @@ static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv
                                 yyjson_val *b, size_t at)
 {
     struct slice type = json_slice(yyjson_obj_get(b, "type"));
-    yyjson_val *mark = yyjson_obj_get(b, "cache_control");
+    yyjson_val *cache_control = yyjson_obj_get(b, "cache_control");
     struct conv_part *p;
 
     for (size_t i = 0; i < sizeof anthropic_blocks / sizeof anthropic_blocks[0]; i++) {
         const struct anthropic_block *row = &anthropic_blocks[i];
         if (!slice_eq(type, slice_str(row->type)) ||
-            (within != NULL && row->kind > CONV_FILE)) { /* No results within results. */
+            (within != NULL && row->kind > CONV_FILE)) { /* Only text and media may be nested. */
             continue;
         }
         p = within != NULL ? conv_add_within(c, within, row->kind) : conv_add(c, t, row->kind);
         p->at = within != NULL ? within->at : (unsigned)at;
-        p->mark = yyjson_is_obj(mark);
-        p->mark_long = slice_eq(json_slice(yyjson_obj_get(mark, "ttl")), SLICE("1h"));
+        p->cache_breakpoint = yyjson_is_obj(cache_control);
+        p->cache_long = slice_eq(json_slice(yyjson_obj_get(cache_control, "ttl")), SLICE("1h"));
         return row->read(c, p, b);
     }
     if (t != NULL && t->role == CONV_ASSISTANT &&
         (slice_eq(type, SLICE("server_tool_use")) || slice_ends(type, SLICE("_tool_result")))) {
-        conv_ignore(c, "server_tool_use"); /* What it found is told in the text behind it. */
+        conv_ignore(c, "server_tool_use"); /* The following text contains its findings. */
         return 0;
     }
-    if (type.n > 0) { /* Tools that Anthropic runs, and the like. */
+    if (type.n > 0) { /* For example, a block of a server-side tool. */
         char name[96];
         (void)snprintf(name, sizeof name, "messages[%u].content[%zu]",
                        within != NULL ? within->turn_at : t->at, at);
-        return conv_refuse(c, name, "only Anthropic's models know blocks of this type");
+        return conv_refuse(c, name, "only Anthropic models support this block type");
     }
-    return conv_bad(c, "the type of the block", "messages[%u].content[%zu].type",
-                    within != NULL ? within->turn_at : t->at, at);
+    return conv_invalid(c, "the type of the block", "messages[%u].content[%zu].type",
+                        within != NULL ? within->turn_at : t->at, at);
 }
 
 static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct conv_part *within,
@@ -169,8 +171,8 @@ static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct con
         return 0;
     }
     if (!yyjson_is_arr(blocks)) {
-        return conv_bad(c, "a string or a list of blocks", "messages[%u].content",
-                        within != NULL ? within->turn_at : t->at);
+        return conv_invalid(c, "a string or a list of blocks", "messages[%u].content",
+                            within != NULL ? within->turn_at : t->at);
     }
     yyjson_arr_foreach(blocks, i, n, b)
     {
@@ -191,7 +193,7 @@ int anthropic_read_messages(struct conv *c, yyjson_val *messages)
     int rv = 0;
 
     if (yyjson_arr_size(messages) == 0) {
-        return conv_bad(c, "a list of at least one message", "messages");
+        return conv_invalid(c, "a list of at least one message", "messages");
     }
     yyjson_arr_foreach(messages, i, n, m)
     {
@@ -200,7 +202,7 @@ int anthropic_read_messages(struct conv *c, yyjson_val *messages)
                            : slice_eq(role, SLICE("system"))  ? CONV_SYSTEM
                                                               : CONV_USER;
         if (r == CONV_USER && !slice_eq(role, SLICE("user"))) {
-            return conv_bad(c, "user or assistant", "messages[%zu].role", i);
+            return conv_invalid(c, "user or assistant", "messages[%zu].role", i);
         }
         rv = rv != 0 ? rv
                      : anthropic_read_blocks(c, conv_add_turn(c, r, i), NULL,

@@ -1,12 +1,12 @@
-/* `system` and `messages` for a provider, from a conversation of any dialect. */
+/* Writes `system` and `messages` for a Messages request. */
 #include "node/llm/translate/anthropic/anthropic.h"
 
-static void anthropic_mark(struct jsonw *w, const struct conv_part *p)
+static void anthropic_write_breakpoint(struct jsonw *w, const struct conv_part *p)
 {
-    if (p->mark) {
+    if (p->cache_breakpoint) {
         jsonw_key(w, "cache_control");
-        jsonw_raw(w, p->mark_long ? SLICE("{\"type\":\"ephemeral\",\"ttl\":\"1h\"}")
-                                  : SLICE("{\"type\":\"ephemeral\"}"));
+        jsonw_raw(w, p->cache_long ? SLICE("{\"type\":\"ephemeral\",\"ttl\":\"1h\"}")
+                                   : SLICE("{\"type\":\"ephemeral\"}"));
     }
 }
 
@@ -15,7 +15,7 @@ static void anthropic_write_text(struct jsonw *w, const struct conv_part *p)
     jsonw_obj(w);
     jsonw_kstr(w, "type", "text");
     jsonw_kslice(w, "text", p->text);
-    anthropic_mark(w, p);
+    anthropic_write_breakpoint(w, p);
     jsonw_obj_end(w);
 }
 
@@ -44,7 +44,7 @@ static int anthropic_write_media(struct conv *c, struct jsonw *w, const struct c
 
     if (p->kind == CONV_FILE && text.n == 0 && p->data.n > 0 &&
         !slice_eq(p->mime, SLICE("application/pdf"))) {
-        return conv_refuse_part(c, p, "it takes PDF and plain text only");
+        return conv_refuse_part(c, p, "it accepts only PDF and plain text documents");
     }
     jsonw_obj(w);
     jsonw_kstr(w, "type", p->kind == CONV_FILE ? "document" : "image");
@@ -52,24 +52,24 @@ static int anthropic_write_media(struct conv *c, struct jsonw *w, const struct c
     if (p->name.n > 0) {
         jsonw_kslice(w, "title", p->name);
     }
-    anthropic_mark(w, p);
+    anthropic_write_breakpoint(w, p);
     jsonw_obj_end(w);
     return 0;
 }
 
-/* Thoughts of another maker would be refused: nobody but he can read the signature. */
+/* Anthropic rejects reasoning that it did not sign, so that is skipped. */
 static void anthropic_write_thinking(struct jsonw *w, const struct conv_part *p)
 {
-    if (p->maker != CONV_MAKER_ANTHROPIC || p->sign.n == 0) {
+    if (p->vendor != CONV_VENDOR_ANTHROPIC || p->signature.n == 0) {
         return;
     }
     jsonw_obj(w);
-    jsonw_kstr(w, "type", p->hidden ? "redacted_thinking" : "thinking");
-    if (p->hidden) {
-        jsonw_kslice(w, "data", p->sign);
+    jsonw_kstr(w, "type", p->redacted ? "redacted_thinking" : "thinking");
+    if (p->redacted) {
+        jsonw_kslice(w, "data", p->signature);
     } else {
         jsonw_kslice(w, "thinking", p->text);
-        jsonw_kslice(w, "signature", p->sign);
+        jsonw_kslice(w, "signature", p->signature);
     }
     jsonw_obj_end(w);
 }
@@ -88,7 +88,7 @@ static void anthropic_write_call(struct jsonw *w, const struct conv_part *p)
     } else {
         jsonw_raw(w, p->args);
     }
-    anthropic_mark(w, p);
+    anthropic_write_breakpoint(w, p);
     jsonw_obj_end(w);
 }
 
@@ -112,7 +112,7 @@ static int anthropic_write_result(struct conv *c, struct jsonw *w, const struct 
     if (p->failed) {
         jsonw_kbool(w, "is_error", true);
     }
-    anthropic_mark(w, p);
+    anthropic_write_breakpoint(w, p);
     jsonw_obj_end(w);
     return rv;
 }
@@ -136,27 +136,27 @@ static int anthropic_write_part(struct conv *c, struct jsonw *w, const struct co
     case CONV_RESULT:
         return anthropic_write_result(c, w, p);
     case CONV_AUDIO:
-        return conv_refuse_part(c, p, "it does not take sound");
+        return conv_refuse_part(c, p, "it does not accept audio");
     }
     return 0;
 }
 
-/* What was said so far is kept by the provider, so that the next turn reads it from there: clients
- * of other dialects cannot ask for that. */
-static void anthropic_mark_last(struct conv *c)
+/* Adds a prompt cache breakpoint at the end, so that the next turn reads the conversation from the
+ * cache. Clients of other dialects usually cannot ask for one. */
+static void anthropic_add_breakpoint(struct conv *c)
 {
     struct conv_part *last = NULL;
 
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
-            if (p->mark) {
-                return; /* The client knows better. */
+            if (p->cache_breakpoint) {
+                return; /* The client has placed its own breakpoints. */
             }
             last = p->kind != CONV_THINKING ? p : last;
         }
     }
     if (last != NULL) {
-        last->mark = true;
+        last->cache_breakpoint = true;
     }
 }
 
@@ -165,7 +165,7 @@ int anthropic_write_turns(struct conv *c, struct jsonw *w)
     struct conv_turn *t = c->turns;
     int rv = 0;
 
-    anthropic_mark_last(c);
+    anthropic_add_breakpoint(c);
     if (t != NULL && t->role == CONV_SYSTEM) {
         jsonw_key(w, "system");
         jsonw_arr(w);
@@ -176,7 +176,7 @@ int anthropic_write_turns(struct conv *c, struct jsonw *w)
         t = t->next;
     }
     if (t == NULL) {
-        return conv_bad(c, "followed by a message of the user", "%s", c->turns_name);
+        return conv_invalid(c, "a list with at least one user message", "%s", c->turns_name);
     }
     jsonw_key(w, "messages");
     jsonw_arr(w);

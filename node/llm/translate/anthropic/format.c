@@ -1,38 +1,40 @@
+/* The Messages format's function table, and helpers for its readers and writers. */
 #include "node/llm/translate/anthropic/anthropic.h"
 
 const struct format format_anthropic = {.read = anthropic_read,
                                         .write = anthropic_write,
-                                        .hear = anthropic_hear,
-                                        .hear_whole = anthropic_hear_whole,
-                                        .tell = anthropic_tell,
-                                        .tell_whole = anthropic_tell_whole,
+                                        .decode = anthropic_decode,
+                                        .decode_document = anthropic_decode_document,
+                                        .encode = anthropic_encode,
+                                        .encode_document = anthropic_encode_document,
                                         .cites = true};
 
-static const char *const anthropic_makers[] = {[CONV_MAKER_NONE] = "quorate-other:",
-                                               [CONV_MAKER_OPENAI] = "quorate-openai:",
-                                               [CONV_MAKER_ANTHROPIC] = "",
-                                               [CONV_MAKER_GOOGLE] = "quorate-google:"};
+static const char *const anthropic_vendors[] = {[CONV_VENDOR_NONE] = "quorate-other:",
+                                                [CONV_VENDOR_OPENAI] = "quorate-openai:",
+                                                [CONV_VENDOR_ANTHROPIC] = "",
+                                                [CONV_VENDOR_GOOGLE] = "quorate-google:"};
 
-struct slice anthropic_sign(struct arena *a, enum conv_maker maker, struct slice sign)
+struct slice anthropic_signature(struct arena *a, enum conv_vendor vendor, struct slice signature)
 {
-    return maker == CONV_MAKER_ANTHROPIC
-               ? sign
-               : slice_str(arena_join(a, slice_str(anthropic_makers[maker]), sign));
+    return vendor == CONV_VENDOR_ANTHROPIC
+               ? signature
+               : slice_str(arena_join(a, slice_str(anthropic_vendors[vendor]), signature));
 }
 
-enum conv_maker anthropic_sign_of(struct slice *sign)
+enum conv_vendor anthropic_signature_of(struct slice *signature)
 {
-    for (int m = CONV_MAKER_NONE; m <= CONV_MAKER_GOOGLE; m++) {
-        struct slice name = slice_str(anthropic_makers[m]);
-        if (name.n > 0 && slice_starts(*sign, name)) {
-            *sign = slice_of(sign->p + name.n, sign->n - name.n);
-            return (enum conv_maker)m;
+    for (int m = CONV_VENDOR_NONE; m <= CONV_VENDOR_GOOGLE; m++) {
+        struct slice name = slice_str(anthropic_vendors[m]);
+        if (name.n > 0 && slice_starts(*signature, name)) {
+            *signature = slice_of(signature->p + name.n, signature->n - name.n);
+            return (enum conv_vendor)m;
         }
     }
-    return CONV_MAKER_ANTHROPIC; /* Base64, which has no colon. */
+    return CONV_VENDOR_ANTHROPIC; /* Anthropic's signatures are base64, so they have no colon. */
 }
 
-/* "us.anthropic.claude-opus-4-7-20260416-v1:0" is 407, "claude-opus-5" 500; 0: unknown. */
+/* Returns 407 for "us.anthropic.claude-opus-4-7-20260416-v1:0", 500 for "claude-opus-5", and 0 if
+ * there is no version. */
 static int anthropic_version(struct slice name)
 {
     size_t at = slice_search(name, SLICE("claude-"));
@@ -45,12 +47,12 @@ static int anthropic_version(struct slice name)
         }
         if (end == i) {
             if (n == 1 && name.p[i] != '-' && name.p[i] != '.') {
-                break; /* claude-3-opus */
+                break; /* There is no minor version, as in claude-3-opus. */
             }
             continue;
         }
         if (end - i > 2) {
-            break; /* A date. */
+            break; /* This number is a date. */
         }
         parts[n] = name.p[i] - '0';
         parts[n] = end - i == 2 ? parts[n] * 10 + name.p[i + 1] - '0' : parts[n];
@@ -65,11 +67,11 @@ struct anthropic_model anthropic_model_of(struct slice name)
     int v = anthropic_version(name);
     bool opus = slice_search(name, SLICE("opus")) < name.n;
 
-    if (v == 0) { /* Another maker's, behind the same form. */
+    if (v == 0) { /* This is another vendor's model behind the Messages API. */
         return (struct anthropic_model){.thinks = true, .samples = true};
     }
     return (struct anthropic_model){.adaptive = v >= 406,
                                     .thinks = v >= 307 && v < 406,
                                     .samples = v < 500 && !(opus && v >= 407),
-                                    .forms = v >= 405};
+                                    .structured_output = v >= 405};
 }

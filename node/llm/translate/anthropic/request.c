@@ -1,4 +1,4 @@
-/* A request for Messages: one row a member, each read by a function of its own. */
+/* Reads a Messages request. A table maps each top-level member to its reader. */
 #include "node/llm/translate/anthropic/anthropic.h"
 
 #define STOPS_MAX 64
@@ -11,17 +11,17 @@ static int anthropic_read_stream(struct conv *c, yyjson_val *v)
 static int anthropic_read_max(struct conv *c, yyjson_val *v)
 {
     c->max_output = conv_count(v);
-    return c->max_output >= 0 ? 0 : conv_bad(c, "a whole number", "max_tokens");
+    return c->max_output >= 0 ? 0 : conv_invalid(c, "a whole number", "max_tokens");
 }
 static int anthropic_read_temperature(struct conv *c, yyjson_val *v)
 {
     c->temperature = conv_number(c, v);
-    return c->temperature.n > 0 ? 0 : conv_bad(c, "a number", "temperature");
+    return c->temperature.n > 0 ? 0 : conv_invalid(c, "a number", "temperature");
 }
 static int anthropic_read_top_p(struct conv *c, yyjson_val *v)
 {
     c->top_p = conv_number(c, v);
-    return c->top_p.n > 0 ? 0 : conv_bad(c, "a number", "top_p");
+    return c->top_p.n > 0 ? 0 : conv_invalid(c, "a number", "top_p");
 }
 
 static int anthropic_read_stops(struct conv *c, yyjson_val *v)
@@ -30,13 +30,13 @@ static int anthropic_read_stops(struct conv *c, yyjson_val *v)
     size_t i, n;
 
     if (!yyjson_is_arr(v) || yyjson_arr_size(v) > STOPS_MAX) {
-        return conv_bad(c, "a list of at most 64 strings", "stop_sequences");
+        return conv_invalid(c, "a list of at most 64 strings", "stop_sequences");
     }
     c->stops = arena_alloc(c->arena, STOPS_MAX * sizeof *c->stops);
     yyjson_arr_foreach(v, i, n, one)
     {
         if (!yyjson_is_str(one)) {
-            return conv_bad(c, "a string", "stop_sequences[%zu]", i);
+            return conv_invalid(c, "a string", "stop_sequences[%zu]", i);
         }
         c->stops[c->n_stops++] = json_slice(one);
     }
@@ -67,22 +67,23 @@ static int anthropic_read_config(struct conv *c, yyjson_val *v)
 
     if (effort.n > 0 && c->effort != CONV_EFFORT_NONE) {
         c->effort = conv_effort_of(effort);
-        if (c->effort == CONV_EFFORT_UNSAID) {
-            return conv_bad(c, "low, medium, high, xhigh or max", "output_config.effort");
+        if (c->effort == CONV_EFFORT_UNSET) {
+            return conv_invalid(c, "low, medium, high, xhigh or max", "output_config.effort");
         }
     }
     if (yyjson_is_obj(format)) {
-        c->form = CONV_FORM_SCHEMA;
-        c->form_schema = yyjson_obj_get(format, "schema");
-        c->form_strict = true;
-        if (!yyjson_is_obj(c->form_schema)) {
-            return conv_bad(c, "a JSON Schema", "output_config.format.schema");
+        c->output_format = CONV_OUTPUT_SCHEMA;
+        c->response_schema = yyjson_obj_get(format, "schema");
+        c->schema_strict = true;
+        if (!yyjson_is_obj(c->response_schema)) {
+            return conv_invalid(c, "a JSON Schema", "output_config.format.schema");
         }
     }
     return 0;
 }
 
-/* Tools with a dated type run at Anthropic, or are known to its models alone. */
+/* Tools with a dated type are built into Anthropic's API. Only web search has an equivalent
+ * elsewhere. */
 static int anthropic_read_tool(struct conv *c, yyjson_val *tool, size_t at)
 {
     struct slice type = json_slice(yyjson_obj_get(tool, "type"));
@@ -97,21 +98,22 @@ static int anthropic_read_tool(struct conv *c, yyjson_val *tool, size_t at)
             c->search.max_uses = conv_number(c, yyjson_obj_get(tool, "max_uses"));
             c->search.allowed = yyjson_obj_get(tool, "allowed_domains");
             c->search.blocked = yyjson_obj_get(tool, "blocked_domains");
-            c->search.place = yyjson_obj_get(tool, "user_location");
+            c->search.user_location = yyjson_obj_get(tool, "user_location");
             return 0;
         }
-        return conv_refuse(c, field, "only Anthropic's models know this tool");
+        return conv_refuse(c, field, "only Anthropic models support this tool");
     }
     if (name.n == 0) {
-        return conv_bad(c, "the tool's name", "tools[%zu].name", at);
+        return conv_invalid(c, "the tool's name", "tools[%zu].name", at);
     }
     t = conv_add_tool(c, name);
-    t->about = json_slice(yyjson_obj_get(tool, "description"));
+    t->description = json_slice(yyjson_obj_get(tool, "description"));
     t->schema = yyjson_obj_get(tool, "input_schema");
     t->strict = yyjson_is_true(yyjson_obj_get(tool, "strict"));
-    t->mark = yyjson_is_obj(yyjson_obj_get(tool, "cache_control"));
-    return yyjson_is_obj(t->schema) ? 0
-                                    : conv_bad(c, "a JSON Schema", "tools[%zu].input_schema", at);
+    t->cache_breakpoint = yyjson_is_obj(yyjson_obj_get(tool, "cache_control"));
+    return yyjson_is_obj(t->schema)
+               ? 0
+               : conv_invalid(c, "a JSON Schema", "tools[%zu].input_schema", at);
 }
 
 static int anthropic_read_tools(struct conv *c, yyjson_val *tools)
@@ -121,7 +123,7 @@ static int anthropic_read_tools(struct conv *c, yyjson_val *tools)
     int rv = 0;
 
     if (!yyjson_is_arr(tools)) {
-        return conv_bad(c, "a list", "tools");
+        return conv_invalid(c, "a list", "tools");
     }
     yyjson_arr_foreach(tools, i, n, tool)
     {
@@ -141,17 +143,17 @@ static int anthropic_read_choice(struct conv *c, yyjson_val *v)
                 {"none", CONV_CHOICE_NONE}};
     struct slice type = json_slice(yyjson_obj_get(v, "type"));
 
-    c->one_call = yyjson_is_true(yyjson_obj_get(v, "disable_parallel_tool_use"));
+    c->no_parallel_calls = yyjson_is_true(yyjson_obj_get(v, "disable_parallel_tool_use"));
     c->choice_name = json_slice(yyjson_obj_get(v, "name"));
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (slice_eq(type, slice_str(rows[i].type))) {
             c->choice = rows[i].choice;
-            c->choice_said = true;
+            c->choice_set = true;
         }
     }
-    return c->choice_said && (c->choice != CONV_CHOICE_ONE || c->choice_name.n > 0)
+    return c->choice_set && (c->choice != CONV_CHOICE_ONE || c->choice_name.n > 0)
                ? 0
-               : conv_bad(c, "auto, any, none or a tool by its name", "tool_choice");
+               : conv_invalid(c, "auto, any, none or a named tool", "tool_choice");
 }
 
 static int anthropic_skip(struct conv *c, yyjson_val *v)
@@ -178,7 +180,7 @@ static const struct anthropic_member {
     {"output_config", anthropic_read_config},
     {"tools", anthropic_read_tools},
     {"tool_choice", anthropic_read_choice},
-    {"cache_control", anthropic_skip}, /* What may be kept is the provider's business. */
+    {"cache_control", anthropic_skip}, /* Prompt caching is left to the provider. */
 };
 
 static bool anthropic_is_member(struct slice name)

@@ -1,20 +1,20 @@
-/* A request for a provider that speaks Messages, from a conversation of any dialect. */
+/* Writes a request for a provider of Anthropic's Messages API. */
 #include "base/limits.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 
-#define THINKING_MIN   1024  /* Anthropic's least budget. */
-#define OUTPUT_DEFAULT 32768 /* Where nobody knows how long the model's answers may be. */
+#define THINKING_MIN   1024  /* Anthropic's minimum thinking budget. */
+#define OUTPUT_DEFAULT 32768 /* Used when the model's output limit is unknown. */
 
 /* --- thinking --- */
 
 enum conv_effort anthropic_effort(const struct conv *c, const struct anthropic_model *m)
 {
-    if (c->effort == CONV_EFFORT_UNSAID && c->thinking >= 0) {
+    if (c->effort == CONV_EFFORT_UNSET && c->thinking >= 0) {
         return c->thinking < 2048   ? CONV_EFFORT_LOW
                : c->thinking < 8192 ? CONV_EFFORT_MEDIUM
                                     : CONV_EFFORT_HIGH;
     }
-    if (c->effort == CONV_EFFORT_XHIGH && m->samples) { /* Newer ones know it. */
+    if (c->effort == CONV_EFFORT_XHIGH && m->samples) { /* Only newer models accept xhigh. */
         return CONV_EFFORT_HIGH;
     }
     return c->effort == CONV_EFFORT_MINIMAL ? CONV_EFFORT_LOW : c->effort;
@@ -33,24 +33,25 @@ static int64_t anthropic_budget(const struct conv *c)
     return c->effort > CONV_EFFORT_NONE ? by_effort[c->effort] : 0;
 }
 
-/* With a budget, a turn that calls tools must begin with its thoughts, and none may be forced. */
+/* A thinking budget is allowed only if no tool is forced and the last assistant turn has reasoning
+ * with its tool calls. */
 static bool anthropic_may_think(const struct conv *c)
 {
     const struct conv_turn *last = NULL;
-    bool calls = false, thoughts = false;
+    bool calls = false, has_reasoning = false;
 
     for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         last = t->role == CONV_ASSISTANT ? t : last;
     }
     for (const struct conv_part *p = last != NULL ? last->parts : NULL; p != NULL; p = p->next) {
         calls = calls || p->kind == CONV_CALL;
-        thoughts = thoughts || p->kind == CONV_THINKING;
+        has_reasoning = has_reasoning || p->kind == CONV_THINKING;
     }
-    return (!calls || thoughts) && !c->form_as_tool && c->choice != CONV_CHOICE_ANY &&
+    return (!calls || has_reasoning) && !c->schema_as_tool && c->choice != CONV_CHOICE_ANY &&
            c->choice != CONV_CHOICE_ONE;
 }
 
-/* Gives how many tokens of thinking come on top of the answer's bound. */
+/* Returns the thinking budget, which is added to the client's output limit. */
 static int64_t anthropic_write_thinking(struct conv *c, const struct anthropic_model *m,
                                         struct jsonw *w)
 {
@@ -79,10 +80,10 @@ static int64_t anthropic_write_thinking(struct conv *c, const struct anthropic_m
 
 static void anthropic_write_config(struct conv *c, const struct anthropic_model *m, struct jsonw *w)
 {
-    enum conv_effort effort = m->adaptive ? anthropic_effort(c, m) : CONV_EFFORT_UNSAID;
-    bool form = c->form == CONV_FORM_SCHEMA && !c->form_as_tool;
+    enum conv_effort effort = m->adaptive ? anthropic_effort(c, m) : CONV_EFFORT_UNSET;
+    bool has_schema = c->output_format == CONV_OUTPUT_SCHEMA && !c->schema_as_tool;
 
-    if (!form && effort <= CONV_EFFORT_NONE) {
+    if (!has_schema && effort <= CONV_EFFORT_NONE) {
         return;
     }
     jsonw_key(w, "output_config");
@@ -90,11 +91,11 @@ static void anthropic_write_config(struct conv *c, const struct anthropic_model 
     if (effort > CONV_EFFORT_NONE) {
         jsonw_kstr(w, "effort", conv_effort_name(effort));
     }
-    if (form) {
+    if (has_schema) {
         jsonw_key(w, "format");
         jsonw_obj(w);
         jsonw_kstr(w, "type", "json_schema");
-        anthropic_write_form(w, "schema", c->form_schema);
+        anthropic_write_strict_schema(w, "schema", c->response_schema);
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);
@@ -106,19 +107,19 @@ static void anthropic_write_tool(struct jsonw *w, const struct conv_tool *t)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "name", t->name);
-    if (t->about.n > 0) {
-        jsonw_kslice(w, "description", t->about);
+    if (t->description.n > 0) {
+        jsonw_kslice(w, "description", t->description);
     }
     if (t->custom) {
         jsonw_key(w, "input_schema");
         jsonw_raw(w, SLICE(CONV_TEXT_SCHEMA));
     } else if (t->strict) {
-        anthropic_write_form(w, "input_schema", t->schema);
+        anthropic_write_strict_schema(w, "input_schema", t->schema);
         jsonw_kbool(w, "strict", true);
     } else {
         conv_write_schema(w, "input_schema", t->schema);
     }
-    if (t->mark) {
+    if (t->cache_breakpoint) {
         jsonw_key(w, "cache_control");
         jsonw_raw(w, SLICE("{\"type\":\"ephemeral\"}"));
     }
@@ -134,10 +135,10 @@ static void anthropic_write_choice(const struct conv *c, struct jsonw *w)
     enum conv_choice choice = c->choice;
     struct slice name = c->choice_name;
 
-    if (c->form_as_tool && choice != CONV_CHOICE_ONE) {
+    if (c->schema_as_tool && choice != CONV_CHOICE_ONE) {
         choice = c->tools->next == NULL ? CONV_CHOICE_ONE : CONV_CHOICE_ANY;
-        name = SLICE(FORM_TOOL);
-    } else if (!c->choice_said && !c->one_call) {
+        name = SLICE(SCHEMA_TOOL);
+    } else if (!c->choice_set && !c->no_parallel_calls) {
         return;
     }
     jsonw_key(w, "tool_choice");
@@ -146,7 +147,7 @@ static void anthropic_write_choice(const struct conv *c, struct jsonw *w)
     if (choice == CONV_CHOICE_ONE) {
         jsonw_kslice(w, "name", name);
     }
-    if (c->one_call && choice != CONV_CHOICE_NONE) {
+    if (c->no_parallel_calls && choice != CONV_CHOICE_NONE) {
         jsonw_kbool(w, "disable_parallel_tool_use", true);
     }
     jsonw_obj_end(w);
@@ -163,7 +164,7 @@ static void anthropic_write_search(const struct conv *c, struct jsonw *w)
     } else if (yyjson_arr_size(c->search.blocked) > 0) {
         conv_write(w, "blocked_domains", c->search.blocked);
     }
-    conv_write_place(c, w);
+    conv_write_user_location(c, w);
     jsonw_obj_end(w);
 }
 
@@ -184,17 +185,18 @@ static void anthropic_write_tools(const struct conv *c, struct jsonw *w)
     anthropic_write_choice(c, w);
 }
 
-/* Models that know no form are made to call a tool with it; the answer is read from the call. */
-static void anthropic_form(struct conv *c, const struct anthropic_model *m)
+/* Emulates structured output: with a forced tool call for a schema that the model cannot enforce,
+ * and with a system instruction for JSON mode. */
+static void anthropic_emulate_schema(struct conv *c, const struct anthropic_model *m)
 {
     struct conv_tool *t;
 
-    if (c->form == CONV_FORM_SCHEMA && !m->forms) {
-        t = conv_add_tool(c, SLICE(FORM_TOOL));
-        t->about = SLICE("Gives the answer, in the form that was asked for.");
-        t->schema = c->form_schema;
-        c->form_as_tool = true;
-    } else if (c->form == CONV_FORM_JSON) {
+    if (c->output_format == CONV_OUTPUT_SCHEMA && !m->structured_output) {
+        t = conv_add_tool(c, SLICE(SCHEMA_TOOL));
+        t->description = SLICE("Gives the answer, in the form that was asked for.");
+        t->schema = c->response_schema;
+        c->schema_as_tool = true;
+    } else if (c->output_format == CONV_OUTPUT_JSON) {
         struct conv_turn *first = c->turns;
         struct conv_part *p;
         if (first == NULL || first->role != CONV_SYSTEM) {
@@ -209,14 +211,14 @@ static void anthropic_form(struct conv *c, const struct anthropic_model *m)
     }
 }
 
-/* --- the rest --- */
+/* --- other parameters --- */
 
 static void anthropic_write_stops(struct conv *c, struct jsonw *w)
 {
     bool any = false;
 
     for (size_t i = 0; i < c->n_stops; i++) {
-        if (slice_trim(c->stops[i]).n == 0) { /* It takes none of blanks alone. */
+        if (slice_trim(c->stops[i]).n == 0) { /* Anthropic rejects blank stop sequences. */
             conv_ignore(c, "stop");
             continue;
         }
@@ -263,10 +265,10 @@ static int anthropic_write_sampling(struct conv *c, const struct anthropic_model
         conv_write_number(w, "top_p", c->temperature.n > 0 ? SLICE("") : c->top_p);
         conv_write_number(w, "top_k", c->top_k);
     }
-    if (c->n > 1 && conv_refuse(c, "n", "it gives one answer at a time") != 0) {
+    if (c->n > 1 && conv_refuse(c, "n", "it returns only one choice per request") != 0) {
         return Q_EINVAL;
     }
-    return c->logprobs ? conv_refuse(c, "logprobs", "it does not tell them") : 0;
+    return c->logprobs ? conv_refuse(c, "logprobs", "it does not return log probabilities") : 0;
 }
 
 int anthropic_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
@@ -275,9 +277,9 @@ int anthropic_write(struct conv *c, const struct translate_to *to, struct jsonw 
     int64_t max = c->max_output >= 0 ? c->max_output : to->max_output, budget;
     int rv;
 
-    anthropic_form(c, &m);
-    conv_keep_thoughts(c, CONV_MAKER_ANTHROPIC);
-    rv = conv_settle(c, false);
+    anthropic_emulate_schema(c, &m);
+    conv_filter_reasoning(c, CONV_VENDOR_ANTHROPIC);
+    rv = conv_normalize(c, false);
     if (rv != 0) {
         return rv;
     }
@@ -287,7 +289,7 @@ int anthropic_write(struct conv *c, const struct translate_to *to, struct jsonw 
     rv = anthropic_write_turns(c, w);
     anthropic_write_config(c, &m, w);
     anthropic_write_tools(c, w);
-    if (to->counts) { /* It takes nothing else then. */
+    if (to->counts) { /* Token counting accepts no other fields. */
         jsonw_obj_end(w);
         return rv;
     }

@@ -1,6 +1,6 @@
-/* Structured outputs take a part of JSON Schema and refuse the rest (Anthropic's "schema rules"):
- * objects must be closed, `oneOf` is `anyOf`, and bounds of numbers and lengths are left out, which
- * clients check by themselves. */
+/* Reduces a JSON Schema to the subset that Anthropic's structured outputs accept. Objects are
+ * closed, `oneOf` becomes `anyOf`, and numeric and length constraints are removed. Clients validate
+ * those themselves. */
 #include "base/mem.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 
@@ -32,8 +32,8 @@ static void schema_close_object(yyjson_mut_doc *doc, yyjson_mut_val *v)
     }
 }
 
-/* @names: the keys of @v are a schema's own, not names of properties. The depth is that of the
- * request: JSON_DEPTH_MAX. */
+/* @names is true if the keys of @v are schema keywords, not property names. JSON_DEPTH_MAX bounds
+ * the recursion. */
 static void schema_close(yyjson_mut_doc *doc, yyjson_mut_val *v, bool names)
 {
     yyjson_mut_val *key, *child;
@@ -65,7 +65,7 @@ static void schema_close(yyjson_mut_doc *doc, yyjson_mut_val *v, bool names)
     }
 }
 
-void anthropic_write_form(struct jsonw *w, const char *key, yyjson_val *schema)
+void anthropic_write_strict_schema(struct jsonw *w, const char *key, yyjson_val *schema)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
     yyjson_mut_val *root = yyjson_val_mut_copy(doc, schema);

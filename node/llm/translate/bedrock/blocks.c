@@ -1,4 +1,4 @@
-/* `system` and `messages` of Converse. */
+/* Writes `system` and `messages` for a Converse request. */
 #include <ctype.h>
 #include <string.h>
 
@@ -11,7 +11,7 @@ static void write_text(struct jsonw *w, struct slice text)
     jsonw_obj_end(w);
 }
 
-/* "image/png" -> "png"; "" none that it knows. */
+/* Maps a MIME type to Bedrock's format name, such as "png". It is empty for an unsupported type. */
 static struct slice write_format(const struct conv_part *p)
 {
     static const struct {
@@ -35,7 +35,7 @@ static struct slice write_format(const struct conv_part *p)
     return SLICE("");
 }
 
-/* Letters, digits, single spaces and a few signs are all that it takes. */
+/* Bedrock allows few characters in a document name, so others become hyphens. */
 static struct slice write_name(const struct conv *c, const struct conv_part *p)
 {
     char *name = arena_strdup(c->arena, p->name);
@@ -57,13 +57,13 @@ static int write_media(struct conv *c, struct jsonw *w, const struct conv_part *
         return 0;
     }
     if (p->kind == CONV_AUDIO) {
-        return conv_refuse_part(c, p, "it does not take sound");
+        return conv_refuse_part(c, p, "it does not accept audio");
     }
     if (p->data.n == 0) {
-        return conv_refuse_part(c, p, "it takes pictures and documents only with their bytes");
+        return conv_refuse_part(c, p, "it accepts only inline images and documents, not URLs");
     }
     if (format.n == 0) {
-        return conv_refuse_part(c, p, "it takes PDF, Word, Excel and plain text only");
+        return conv_refuse_part(c, p, "it accepts only PDF, Word, Excel and plain text documents");
     }
     jsonw_obj(w);
     jsonw_key(w, p->kind == CONV_IMAGE ? "image" : "document");
@@ -121,7 +121,7 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
             rv = write_media(c, w, q);
         }
     }
-    if (p->parts == NULL) { /* It must not be empty. */
+    if (p->parts == NULL) { /* Bedrock rejects empty content. */
         jsonw_raw(w, SLICE("{\"json\":{}}"));
     }
     jsonw_arr_end(w);
@@ -133,18 +133,18 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
     return rv;
 }
 
-static void write_thoughts(struct jsonw *w, const struct conv_part *p)
+static void write_reasoning(struct jsonw *w, const struct conv_part *p)
 {
     jsonw_obj(w);
     jsonw_key(w, "reasoningContent");
     jsonw_obj(w);
-    if (p->hidden) {
-        jsonw_kslice(w, "redactedContent", p->sign);
+    if (p->redacted) {
+        jsonw_kslice(w, "redactedContent", p->signature);
     } else {
         jsonw_key(w, "reasoningText");
         jsonw_obj(w);
         jsonw_kslice(w, "text", p->text);
-        jsonw_kslice(w, "signature", p->sign);
+        jsonw_kslice(w, "signature", p->signature);
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);
@@ -163,7 +163,7 @@ static int write_block(struct conv *c, struct jsonw *w, const struct conv_part *
     case CONV_AUDIO:
         return write_media(c, w, p);
     case CONV_THINKING:
-        write_thoughts(w, p);
+        write_reasoning(w, p);
         return 0;
     case CONV_CALL:
         write_call(w, p);
@@ -181,7 +181,7 @@ static int write_blocks(struct conv *c, struct jsonw *w, const struct conv_turn 
     jsonw_arr(w);
     for (const struct conv_part *p = t->parts; p != NULL && rv == 0; p = p->next) {
         rv = write_block(c, w, p);
-        if (p->mark) { /* What stands up to here is kept by the provider. */
+        if (p->cache_breakpoint) {
             jsonw_raw(w, SLICE("{\"cachePoint\":{\"type\":\"default\"}}"));
         }
     }
@@ -200,7 +200,7 @@ int bedrock_write_turns(struct conv *c, struct jsonw *w)
         t = t->next;
     }
     if (t == NULL) {
-        return conv_bad(c, "followed by a message of the user", "%s", c->turns_name);
+        return conv_invalid(c, "a list with at least one user message", "%s", c->turns_name);
     }
     jsonw_key(w, "messages");
     jsonw_arr(w);

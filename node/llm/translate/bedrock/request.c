@@ -1,9 +1,11 @@
-/* A request for Converse, from a conversation of any dialect. */
+/* Writes a request for Bedrock's Converse API. */
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
 
-const struct format format_bedrock = {
-    .write = bedrock_write, .hear = bedrock_hear, .hear_whole = bedrock_hear_whole, .cites = true};
+const struct format format_bedrock = {.write = bedrock_write,
+                                      .decode = bedrock_decode,
+                                      .decode_document = bedrock_decode_document,
+                                      .cites = true};
 
 /* --- tools --- */
 
@@ -25,8 +27,8 @@ static void bedrock_write_tool(struct jsonw *w, const struct conv_tool *t)
     jsonw_key(w, "toolSpec");
     jsonw_obj(w);
     jsonw_kslice(w, "name", t->name);
-    if (t->about.n > 0) {
-        jsonw_kslice(w, "description", t->about);
+    if (t->description.n > 0) {
+        jsonw_kslice(w, "description", t->description);
     }
     jsonw_key(w, "inputSchema");
     jsonw_obj(w);
@@ -44,26 +46,27 @@ static void bedrock_write_tool(struct jsonw *w, const struct conv_tool *t)
 
 static void bedrock_write_choice(const struct conv *c, struct jsonw *w)
 {
-    bool one = c->choice == CONV_CHOICE_ONE || (c->form_as_tool && c->tools->next == NULL);
+    bool one = c->choice == CONV_CHOICE_ONE || (c->schema_as_tool && c->tools->next == NULL);
 
     if (one) {
         jsonw_key(w, "toolChoice");
         jsonw_obj(w);
         jsonw_key(w, "tool");
         jsonw_obj(w);
-        jsonw_kslice(w, "name", c->choice == CONV_CHOICE_ONE ? c->choice_name : SLICE(FORM_TOOL));
+        jsonw_kslice(w, "name", c->choice == CONV_CHOICE_ONE ? c->choice_name : SLICE(SCHEMA_TOOL));
         jsonw_obj_end(w);
         jsonw_obj_end(w);
-    } else if (c->choice == CONV_CHOICE_ANY || c->form_as_tool) {
+    } else if (c->choice == CONV_CHOICE_ANY || c->schema_as_tool) {
         jsonw_key(w, "toolChoice");
         jsonw_raw(w, SLICE("{\"any\":{}}"));
     }
 }
 
-/* It knows no way to forbid tools but to have none, yet wants some wherever one was called. */
+/* Converse can forbid tool use only by defining no tools, yet requires some if the history has a
+ * call. A placeholder tool satisfies both rules. */
 static void bedrock_write_tools(struct conv *c, struct jsonw *w)
 {
-    bool none = c->tools == NULL || (c->choice == CONV_CHOICE_NONE && !c->form_as_tool);
+    bool none = c->tools == NULL || (c->choice == CONV_CHOICE_NONE && !c->schema_as_tool);
 
     if (none && !bedrock_has_calls(c)) {
         return;
@@ -84,27 +87,28 @@ static void bedrock_write_tools(struct conv *c, struct jsonw *w)
         bedrock_write_choice(c, w);
     }
     jsonw_obj_end(w);
-    if (c->one_call) {
+    if (c->no_parallel_calls) {
         conv_ignore(c, "parallel_tool_calls");
     }
 }
 
-/* A form is asked for as a call, whatever the model. */
-static void bedrock_form(struct conv *c)
+/* Structured output is emulated with a tool call for every model. */
+static void bedrock_emulate_schema(struct conv *c)
 {
     struct conv_tool *t;
 
-    if (c->form != CONV_FORM_TEXT) {
-        t = conv_add_tool(c, SLICE(FORM_TOOL));
-        t->about = SLICE("Gives the answer, in the form that was asked for.");
-        t->schema = c->form_schema;
-        c->form_as_tool = true;
+    if (c->output_format != CONV_OUTPUT_TEXT) {
+        t = conv_add_tool(c, SLICE(SCHEMA_TOOL));
+        t->description = SLICE("Gives the answer, in the form that was asked for.");
+        t->schema = c->response_schema;
+        c->schema_as_tool = true;
     }
 }
 
-/* --- thinking: of Claude's models alone, in their own words --- */
+/* --- thinking, for Claude models only --- */
 
-/* With a budget, a turn that calls tools must begin with its thoughts, and none may be forced. */
+/* Thinking is allowed only if no tool is forced and the last assistant turn has reasoning with its
+ * tool calls. */
 static bool bedrock_may_think(const struct conv *c)
 {
     const struct conv_turn *last = NULL;
@@ -115,23 +119,23 @@ static bool bedrock_may_think(const struct conv *c)
     }
     for (const struct conv_part *p = last != NULL ? last->parts : NULL; p != NULL; p = p->next) {
         if (p->kind == CONV_THINKING) {
-            return !c->form_as_tool && c->choice <= CONV_CHOICE_NONE;
+            return !c->schema_as_tool && c->choice <= CONV_CHOICE_NONE;
         }
         calls = calls || p->kind == CONV_CALL;
     }
-    return !calls && !c->form_as_tool && c->choice <= CONV_CHOICE_NONE;
+    return !calls && !c->schema_as_tool && c->choice <= CONV_CHOICE_NONE;
 }
 
-/* In tokens; 0: it is not asked to think. */
+/* Returns the thinking budget in tokens, or 0 if thinking is off. */
 static int64_t bedrock_budget(struct conv *c, const struct anthropic_model *m, bool claude)
 {
-    bool asked = c->effort > CONV_EFFORT_NONE || c->thinking > 0;
+    bool requested = c->effort > CONV_EFFORT_NONE || c->thinking > 0;
     int64_t budget = c->thinking > 0                   ? c->thinking
                      : c->effort >= CONV_EFFORT_HIGH   ? 4096
                      : c->effort == CONV_EFFORT_MEDIUM ? 2048
                                                        : 1024;
 
-    if (!asked || c->effort == CONV_EFFORT_NONE) {
+    if (!requested || c->effort == CONV_EFFORT_NONE) {
         return 0;
     }
     if (!claude || !(m->thinks || m->adaptive) || !bedrock_may_think(c)) {
@@ -166,7 +170,7 @@ static void bedrock_write_more(const struct conv *c, const struct anthropic_mode
     jsonw_obj_end(w);
 }
 
-/* --- the rest --- */
+/* --- other parameters --- */
 
 static void bedrock_write_config(const struct conv *c, const struct anthropic_model *m,
                                  int64_t budget, struct jsonw *w)
@@ -197,7 +201,7 @@ static void bedrock_ignore(struct conv *c, const struct anthropic_model *m, bool
 {
     const struct {
         const char *name;
-        bool said;
+        bool is_set;
     } unknown[] = {{"frequency_penalty", c->frequency_penalty.n > 0},
                    {"presence_penalty", c->presence_penalty.n > 0},
                    {"seed", c->seed.n > 0},
@@ -206,7 +210,7 @@ static void bedrock_ignore(struct conv *c, const struct anthropic_model *m, bool
                    {"top_k", c->top_k.n > 0 && (!claude || budget > 0 || !m->samples)}};
 
     for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++) {
-        if (unknown[i].said) {
+        if (unknown[i].is_set) {
             conv_ignore(c, unknown[i].name);
         }
     }
@@ -219,15 +223,15 @@ int bedrock_write(struct conv *c, const struct translate_to *to, struct jsonw *w
     int64_t budget;
     int rv;
 
-    bedrock_form(c);
-    conv_keep_thoughts(c, claude ? CONV_MAKER_ANTHROPIC : CONV_MAKER_NONE);
-    rv = conv_settle(c, false);
+    bedrock_emulate_schema(c);
+    conv_filter_reasoning(c, claude ? CONV_VENDOR_ANTHROPIC : CONV_VENDOR_NONE);
+    rv = conv_normalize(c, false);
     rv = rv == 0 ? conv_refuse_search(c) : rv;
     if (rv == 0 && c->n > 1) {
-        rv = conv_refuse(c, "n", "it gives one answer at a time");
+        rv = conv_refuse(c, "n", "it returns only one choice per request");
     }
     if (rv == 0 && c->logprobs) {
-        rv = conv_refuse(c, "logprobs", "it does not tell them");
+        rv = conv_refuse(c, "logprobs", "it does not return log probabilities");
     }
     if (rv != 0) {
         return rv;

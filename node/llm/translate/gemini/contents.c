@@ -1,11 +1,10 @@
-/* `contents` and `systemInstruction`, as clients of Gemini's write them. */
+/* Reads `contents` and `systemInstruction` from a Gemini request. */
 #include "base/json.h"
 #include "node/llm/translate/gemini/gemini.h"
 
-#define THOUGHTS_BYTES_MAX (64u << 20)
+#define REASONING_BYTES_MAX (64u << 20)
 
-/* Clients give back a stream's pieces as they came: thoughts go on until they are signed, or
- * something else follows. */
+/* An earlier tool call, remembered so that a result without an ID can be matched to it. */
 struct contents_call {
     struct contents_call *next;
     const struct conv_part *part;
@@ -14,18 +13,20 @@ struct contents_call {
 struct contents {
     struct conv *c;
     struct conv_turn *turn;
-    struct conv_part *thoughts; /* Going on; NULL none. */
-    struct buf text;            /* Of them. */
-    /* Calls since the last result but one; results mostly come in their order, so the next is
-     * looked for from @from on first. */
+    /* Clients send stream chunks back unmerged, so reasoning accumulates here until a signature or
+     * another kind of part ends it. */
+    struct conv_part *reasoning;
+    struct buf text; /* The text of that reasoning. */
+    /* The latest group of tool calls. Results usually follow in order, so searches start at
+     * `from`. */
     struct contents_call *calls, **last, *from;
-    bool answering;
+    bool in_results;
 };
 
 static int contents_bad(const struct contents *r, size_t at, const char *expected,
                         const char *member)
 {
-    return conv_bad(r->c, expected, "contents[%u].parts[%zu]%s", r->turn->at, at, member);
+    return conv_invalid(r->c, expected, "contents[%u].parts[%zu]%s", r->turn->at, at, member);
 }
 
 static struct conv_part *contents_add(struct contents *r, enum conv_kind kind, size_t at)
@@ -36,34 +37,35 @@ static struct conv_part *contents_add(struct contents *r, enum conv_kind kind, s
     return p;
 }
 
-/* --- thoughts --- */
+/* --- reasoning --- */
 
-static void contents_thoughts_end(struct contents *r)
+static void contents_reasoning_end(struct contents *r)
 {
-    if (r->thoughts != NULL) {
-        r->thoughts->text = arena_slice(r->c->arena, buf_slice(&r->text));
-        r->thoughts = NULL;
+    if (r->reasoning != NULL) {
+        r->reasoning->text = arena_slice(r->c->arena, buf_slice(&r->text));
+        r->reasoning = NULL;
         buf_clear(&r->text);
     }
 }
 
-static void contents_thoughts(struct contents *r, size_t at, struct slice text, struct slice sign)
+static void contents_reasoning(struct contents *r, size_t at, struct slice text,
+                               struct slice signature)
 {
-    bool hidden;
+    bool redacted;
 
-    if (r->thoughts == NULL) {
-        r->thoughts = contents_add(r, CONV_THINKING, at);
+    if (r->reasoning == NULL) {
+        r->reasoning = contents_add(r, CONV_THINKING, at);
     }
     buf_add_slice(&r->text, text);
-    if (sign.n > 0) {
-        r->thoughts->maker = gemini_sign_of(r->c->arena, &sign, &hidden);
-        r->thoughts->sign = sign;
-        r->thoughts->hidden = hidden;
-        contents_thoughts_end(r);
+    if (signature.n > 0) {
+        r->reasoning->vendor = gemini_signature_of(r->c->arena, &signature, &redacted);
+        r->reasoning->signature = signature;
+        r->reasoning->redacted = redacted;
+        contents_reasoning_end(r);
     }
 }
 
-/* --- pictures, sound, documents --- */
+/* --- images, audio and documents --- */
 
 static enum conv_kind contents_kind(struct slice mime)
 {
@@ -86,7 +88,7 @@ static int contents_blob(struct contents *r, struct conv_part *within, yyjson_va
         return contents_bad(r, at, "an object with mimeType and data", ".inlineData");
     }
     if (slice_starts(mime, SLICE("video/"))) {
-        return conv_refuse_part(r->c, p, "it does not take video");
+        return conv_refuse_part(r->c, p, "it does not accept video");
     }
     return kind == CONV_IMAGE ? conv_check_image(r->c, p) : 0;
 }
@@ -99,19 +101,20 @@ static int contents_file(struct contents *r, yyjson_val *file, size_t at)
 
     p->mime = mime;
     if (slice_search(uri, SLICE("generativelanguage.googleapis.com/")) < uri.n) {
-        return conv_refuse_part(r->c, p, "only Google knows the files that are kept there");
+        return conv_refuse_part(
+            r->c, p, "only Google models can read files uploaded to Google; send the file inline");
     }
     return conv_read_url(p, uri) ? 0 : contents_bad(r, at, "a URL", ".fileData.fileUri");
 }
 
-/* --- calls and their results --- */
+/* --- tool calls and results --- */
 
 static void contents_called(struct contents *r, const struct conv_part *p)
 {
     struct contents_call *call = arena_zalloc(r->c->arena, sizeof *call);
 
-    if (r->answering || r->calls == NULL) {
-        r->answering = false;
+    if (r->in_results || r->calls == NULL) {
+        r->in_results = false;
         r->last = &r->calls;
         r->from = call;
     }
@@ -120,7 +123,7 @@ static void contents_called(struct contents *r, const struct conv_part *p)
     r->last = &call->next;
 }
 
-static int contents_call(struct contents *r, yyjson_val *call, size_t at, struct slice sign)
+static int contents_call(struct contents *r, yyjson_val *call, size_t at, struct slice signature)
 {
     yyjson_val *args = yyjson_obj_get(call, "args");
     struct conv_part *p = contents_add(r, CONV_CALL, at);
@@ -130,23 +133,22 @@ static int contents_call(struct contents *r, yyjson_val *call, size_t at, struct
     if (p->id.n == 0) {
         p->id = slice_str(arena_printf(r->c->arena, "call_%u_%zu", r->turn->at, at));
     }
-    if (sign.n > 0) {
-        p->maker = gemini_sign_of(r->c->arena, &sign, &p->hidden);
-        p->sign = sign;
+    if (signature.n > 0) {
+        p->vendor = gemini_signature_of(r->c->arena, &signature, &p->redacted);
+        p->signature = signature;
     }
     if (p->tool.n == 0 || (args != NULL && !yyjson_is_obj(args) && !yyjson_is_null(args))) {
-        return contents_bad(r, at, "an object with a name, and args that are an object",
-                            ".functionCall");
+        return contents_bad(r, at, "an object with a name and an args object", ".functionCall");
     }
     p->args = yyjson_is_obj(args) ? conv_json(r->c, args) : SLICE("{}");
     contents_called(r, p);
     return 0;
 }
 
-/* Ids are optional: then a result is of the first call of its name that has none. */
+/* IDs are optional. A result without one belongs to the next unanswered call of the same name. */
 static struct slice contents_id_of(struct contents *r, struct slice tool)
 {
-    r->answering = true;
+    r->in_results = true;
     while (r->calls != NULL && r->calls->answered) {
         r->calls = r->calls->next;
     }
@@ -162,7 +164,7 @@ static struct slice contents_id_of(struct contents *r, struct slice tool)
     return SLICE("");
 }
 
-/* {"result": "..."} is how SDKs wrap what is no object. */
+/* SDKs wrap a value that is not an object, as in {"result": "..."}. This unwraps it. */
 static struct slice contents_output(struct contents *r, yyjson_val *response, bool *ret_failed)
 {
     static const char *const names[] = {"error", "result", "output"};
@@ -188,7 +190,7 @@ static int contents_result(struct contents *r, yyjson_val *result, size_t at)
     p->id = json_slice(yyjson_obj_get(result, "id"));
     p->id = p->id.n > 0 ? p->id : contents_id_of(r, p->tool);
     if (p->id.n == 0) {
-        return contents_bad(r, at, "the result of a functionCall before it, by its name",
+        return contents_bad(r, at, "the result of an earlier functionCall with the same name",
                             ".functionResponse");
     }
     conv_add_within(r->c, p, CONV_TEXT)->text =
@@ -205,19 +207,19 @@ static int contents_result(struct contents *r, yyjson_val *result, size_t at)
 static int contents_part(struct contents *r, yyjson_val *part, size_t at)
 {
     yyjson_val *text = yyjson_obj_get(part, "text"), *v;
-    struct slice sign = json_slice(gemini_get(part, "thoughtSignature"));
+    struct slice signature = json_slice(gemini_get(part, "thoughtSignature"));
     bool call = (v = gemini_get(part, "functionCall")) != NULL;
 
     if (yyjson_is_true(yyjson_obj_get(part, "thought")) && !call) {
-        contents_thoughts(r, at, json_slice(text), sign);
+        contents_reasoning(r, at, json_slice(text), signature);
         return 0;
     }
     if (yyjson_is_str(text) && yyjson_get_len(text) == 0) {
-        return 0; /* The end of a stream. */
+        return 0; /* The last chunk of a stream has an empty text. */
     }
-    contents_thoughts_end(r);
+    contents_reasoning_end(r);
     if (call) {
-        return contents_call(r, v, at, sign);
+        return contents_call(r, v, at, signature);
     }
     if (yyjson_is_str(text)) {
         contents_add(r, CONV_TEXT, at)->text = json_slice(text);
@@ -232,14 +234,14 @@ static int contents_part(struct contents *r, yyjson_val *part, size_t at)
     if ((v = gemini_get(part, "fileData")) != NULL) {
         return contents_file(r, v, at);
     }
-    if (yyjson_obj_size(part) > 0) { /* Tools that Google runs, and the like. */
+    if (yyjson_obj_size(part) > 0) { /* For example, a part of a server-side tool. */
         return conv_refuse_part(r->c, contents_add(r, CONV_TEXT, at),
-                                "only Google's models know parts of this kind");
+                                "only Google models support this kind of part");
     }
     return contents_bad(r, at, "an object with text, inlineData, functionCall or the like", "");
 }
 
-/* A text stands for a list of one part. */
+/* A bare string is accepted as a single text part. */
 static int contents_parts(struct contents *r, yyjson_val *content)
 {
     yyjson_val *parts = yyjson_obj_get(content, "parts"), *part;
@@ -265,7 +267,7 @@ int gemini_read_system(struct conv *c, yyjson_val *content)
     struct contents r = {.c = c, .turn = conv_add_turn(c, CONV_SYSTEM, 0)};
     int rv;
 
-    buf_init(&r.text, THOUGHTS_BYTES_MAX);
+    buf_init(&r.text, REASONING_BYTES_MAX);
     rv = contents_parts(&r, content);
     buf_deinit(&r.text);
     return rv;
@@ -279,9 +281,9 @@ int gemini_read_contents(struct conv *c, yyjson_val *contents)
     int rv = 0;
 
     if (yyjson_arr_size(contents) == 0) {
-        return conv_bad(c, "a list of at least one content", "contents");
+        return conv_invalid(c, "a list of at least one item", "contents");
     }
-    buf_init(&r.text, THOUGHTS_BYTES_MAX);
+    buf_init(&r.text, REASONING_BYTES_MAX);
     yyjson_arr_foreach(contents, i, n, content)
     {
         struct slice role = json_slice(yyjson_obj_get(content, "role"));
@@ -291,16 +293,16 @@ int gemini_read_contents(struct conv *c, yyjson_val *contents)
         }
         if (!model && role.n > 0 && !slice_eq(role, SLICE("user")) &&
             !slice_eq(role, SLICE("function")) && !slice_eq(role, SLICE("tool"))) {
-            rv = conv_bad(c, "user or model", "contents[%zu].role", i);
+            rv = conv_invalid(c, "user or model", "contents[%zu].role", i);
             break;
         }
         if (!model) {
-            contents_thoughts_end(&r);
+            contents_reasoning_end(&r);
         }
         r.turn = conv_add_turn(c, model ? CONV_ASSISTANT : CONV_USER, i);
         rv = contents_parts(&r, content);
     }
-    contents_thoughts_end(&r);
+    contents_reasoning_end(&r);
     buf_deinit(&r.text);
     return rv;
 }

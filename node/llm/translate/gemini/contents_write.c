@@ -1,4 +1,4 @@
-/* `contents` and `systemInstruction` for a provider, from a conversation of any dialect. */
+/* Writes `contents` and `systemInstruction` for a Gemini request. */
 #include "base/json.h"
 #include "node/llm/translate/gemini/gemini.h"
 
@@ -11,8 +11,8 @@ static void write_text(struct jsonw *w, struct slice text)
     jsonw_obj_end(w);
 }
 
-/* Of what is elsewhere nobody has said the kind but its name. */
-static struct slice write_kind(const struct conv_part *p)
+/* Gemini requires a MIME type, so for a URL it is guessed from the extension. */
+static struct slice guess_mime_type(const struct conv_part *p)
 {
     static const struct {
         const char *end, *mime;
@@ -41,7 +41,7 @@ static int write_media(struct conv *c, struct jsonw *w, const struct conv_part *
         return 0;
     }
     if (mime.n == 0) {
-        mime = write_kind(p);
+        mime = guess_mime_type(p);
     }
     jsonw_obj(w);
     jsonw_key(w, p->data.n > 0 ? "inlineData" : "fileData");
@@ -53,9 +53,9 @@ static int write_media(struct conv *c, struct jsonw *w, const struct conv_part *
     return 0;
 }
 
-/* --- calls and results --- */
+/* --- tool calls and results --- */
 
-/* An id that Google's model gave; it knows no others. */
+/* IDs that look like another vendor's or our own are omitted, because Gemini did not issue them. */
 static void write_id(struct jsonw *w, struct slice id)
 {
     if (!slice_starts(id, SLICE("call_")) && !slice_starts(id, SLICE("toolu_"))) {
@@ -79,13 +79,14 @@ static void write_call(struct jsonw *w, const struct conv_part *p, bool first)
         jsonw_raw(w, p->args);
     }
     jsonw_obj_end(w);
-    if (p->sign.n > 0 || first) {
-        jsonw_kslice(w, "thoughtSignature", p->sign.n > 0 ? p->sign : SLICE(GEMINI_SIGN_LOST));
+    if (p->signature.n > 0 || first) {
+        jsonw_kslice(w, "thoughtSignature",
+                     p->signature.n > 0 ? p->signature : SLICE(GEMINI_SIGNATURE_PLACEHOLDER));
     }
     jsonw_obj_end(w);
 }
 
-/* An object as it is, else {"output": text}. */
+/* Writes a JSON object as it is, and wraps anything else as {"output": text} or {"error": text}. */
 static void write_response(struct jsonw *w, const struct conv_part *p, struct slice text)
 {
     yyjson_doc *doc = NULL;
@@ -103,7 +104,7 @@ static void write_response(struct jsonw *w, const struct conv_part *p, struct sl
     jsonw_obj_end(w);
 }
 
-/* @calls: the turn before. Pictures of a result follow it. */
+/* @calls is the previous turn. Media in the result is written as separate parts after it. */
 static int write_result(struct conv *c, struct jsonw *w, const struct conv_part *p,
                         const struct conv_turn *calls, const struct conv_part **at)
 {
@@ -111,7 +112,7 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
     struct buf text;
     int rv = 0;
 
-    *at = call->next; /* conv_settle() has seen to it that there is one. */
+    *at = call->next; /* conv_normalize() has checked that the call exists. */
     buf_init(&text, RESULT_BYTES_MAX);
     conv_add_texts(&text, p);
     jsonw_obj(w);
@@ -132,7 +133,7 @@ static int write_result(struct conv *c, struct jsonw *w, const struct conv_part 
 /* --- turns --- */
 
 static int write_parts(struct conv *c, struct jsonw *w, const struct conv_turn *t,
-                       const struct conv_turn *before, bool signs)
+                       const struct conv_turn *before, bool needs_signatures)
 {
     const struct conv_part *at = before != NULL ? before->parts : NULL;
     bool called = false;
@@ -152,13 +153,13 @@ static int write_parts(struct conv *c, struct jsonw *w, const struct conv_turn *
             rv = write_media(c, w, p);
             break;
         case CONV_CALL:
-            write_call(w, p, signs && !called);
+            write_call(w, p, needs_signatures && !called);
             called = true;
             break;
         case CONV_RESULT:
             rv = write_result(c, w, p, before, &at);
             break;
-        case CONV_THINKING: /* It needs only the signatures of calls. */
+        case CONV_THINKING: /* Gemini needs only the signatures of tool calls. */
             break;
         }
     }
@@ -166,7 +167,7 @@ static int write_parts(struct conv *c, struct jsonw *w, const struct conv_turn *
     return rv;
 }
 
-static bool has_words(const struct conv_turn *t)
+static bool has_content(const struct conv_turn *t)
 {
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
         if (p->kind != CONV_THINKING) {
@@ -176,7 +177,7 @@ static bool has_words(const struct conv_turn *t)
     return false;
 }
 
-int gemini_write_contents(struct conv *c, bool signs, struct jsonw *w)
+int gemini_write_contents(struct conv *c, bool needs_signatures, struct jsonw *w)
 {
     const struct conv_turn *t = c->turns, *before = NULL;
     int rv = 0;
@@ -184,22 +185,22 @@ int gemini_write_contents(struct conv *c, bool signs, struct jsonw *w)
     if (t != NULL && t->role == CONV_SYSTEM) {
         jsonw_key(w, "systemInstruction");
         jsonw_obj(w);
-        rv = write_parts(c, w, t, NULL, signs);
+        rv = write_parts(c, w, t, NULL, needs_signatures);
         jsonw_obj_end(w);
         t = t->next;
     }
     jsonw_key(w, "contents");
     jsonw_arr(w);
-    if (t == NULL) { /* It wants to be asked something. */
+    if (t == NULL) { /* Gemini requires at least one user turn. */
         jsonw_raw(w, SLICE("{\"role\":\"user\",\"parts\":[{\"text\":\" \"}]}"));
     }
     for (; t != NULL && rv == 0; before = t, t = t->next) {
-        if (!has_words(t)) {
+        if (!has_content(t)) {
             continue;
         }
         jsonw_obj(w);
         jsonw_kstr(w, "role", t->role == CONV_ASSISTANT ? "model" : "user");
-        rv = write_parts(c, w, t, before, signs);
+        rv = write_parts(c, w, t, before, needs_signatures);
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);

@@ -1,26 +1,26 @@
-/* Arguments of a call that come in pieces, each with its place:
+/* Reassembles tool call arguments that Gemini streams as fragments with JSON paths:
  *
  *   {"name": "weather", "willContinue": true}
  *   {"partialArgs": [{"jsonPath": "$.city", "stringValue": "Be", "willContinue": true}], ...}
  *   {"partialArgs": [{"jsonPath": "$.city", "stringValue": "rn"}], "willContinue": true}
  *   {}
  *
- * They go on when the call is whole. */
+ * The arguments are emitted once the call is complete. */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/translate/gemini/gemini.h"
 
-#define PARTIAL_PIECES_MAX 4096 /* Of a call, each at another place. */
+#define PARTIAL_FRAGMENTS_MAX 4096 /* The limit on values per call. */
 
-struct gemini_piece {
-    struct gemini_piece *next; /* The one before it. */
+struct gemini_fragment {
+    struct gemini_fragment *next; /* The list runs from newest to oldest. */
     struct slice path;
-    struct slice text; /* Of a string, or some of it; else a value in JSON. */
+    struct slice text; /* Part of a string, or the JSON text of another value. */
     bool string;
-    bool more; /* It goes on from the one before. */
+    bool more; /* This fragment continues the previous string. */
 };
 
-/* --- hearing --- */
+/* --- collecting --- */
 
 static struct slice partial_value(yyjson_val *arg)
 {
@@ -35,29 +35,30 @@ static struct slice partial_value(yyjson_val *arg)
                                    : SLICE("null");
 }
 
-static void partial_add(struct translate *t, struct saying *c, yyjson_val *arg)
+static void partial_add(struct translate *t, struct choice_state *c, yyjson_val *arg)
 {
     struct slice path = json_slice(yyjson_obj_get(arg, "jsonPath"));
     yyjson_val *string = yyjson_obj_get(arg, "stringValue");
-    bool more =
-        string != NULL && c->pieces != NULL && c->pieces->string && slice_eq(c->pieces->path, path);
-    struct gemini_piece *p;
+    bool more = string != NULL && c->fragments != NULL && c->fragments->string &&
+                slice_eq(c->fragments->path, path);
+    struct gemini_fragment *p;
 
-    if (!more && ++c->n_pieces > PARTIAL_PIECES_MAX) {
+    if (!more && ++c->n_fragments > PARTIAL_FRAGMENTS_MAX) {
         return;
     }
     p = arena_zalloc(t->arena, sizeof *p);
     p->more = more;
     p->string = string != NULL;
-    p->path = more ? c->pieces->path : arena_slice(t->arena, path);
+    p->path = more ? c->fragments->path : arena_slice(t->arena, path);
     p->text = arena_slice(t->arena, string != NULL ? json_slice(string) : partial_value(arg));
-    p->next = c->pieces;
-    c->pieces = p;
+    p->next = c->fragments;
+    c->fragments = p;
 }
 
-/* --- putting them together --- */
+/* --- assembling --- */
 
-/* The first step of "$.city", ".a[0]" or "['a']"; "" and -1: there is none. */
+/* One step of a path such as "$.city", ".a[0]" or "['a']". An empty name with index -1 ends the
+ * path. */
 struct partial_step {
     struct slice name;
     int64_t index;
@@ -77,10 +78,10 @@ static struct partial_step partial_next(struct slice *path)
     if (path->p[0] == '[') {
         end = slice_find(*path, ']');
         s.name = slice_of(path->p + 1, end > 0 ? end - 1 : 0);
-        if (scan_u64(s.name, PARTIAL_PIECES_MAX, &n) == 0) {
+        if (scan_u64(s.name, PARTIAL_FRAGMENTS_MAX, &n) == 0) {
             s.index = (int64_t)n;
             s.name = SLICE("");
-        } else if (s.name.n >= 2) { /* In quotes. */
+        } else if (s.name.n >= 2) { /* Strip the quotes. */
             s.name = slice_of(s.name.p + 1, s.name.n - 2);
         }
         from = end < path->n ? end + 1 : end;
@@ -126,10 +127,11 @@ static void partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *
     }
 }
 
-/* The value that begins with @p; gives the next one. */
-static const struct gemini_piece *partial_whole(yyjson_mut_doc *doc, const struct gemini_piece *p)
+/* Joins and stores the value that starts at @p. Returns the first fragment of the next value. */
+static const struct gemini_fragment *partial_whole(yyjson_mut_doc *doc,
+                                                   const struct gemini_fragment *p)
 {
-    const struct gemini_piece *first = p;
+    const struct gemini_fragment *first = p;
     yyjson_mut_val *v;
     struct buf b;
 
@@ -145,31 +147,31 @@ static const struct gemini_piece *partial_whole(yyjson_mut_doc *doc, const struc
     return p;
 }
 
-static void partial_tell(struct translate *t, unsigned choice, struct gemini_piece *last)
+static void partial_emit(struct translate *t, unsigned choice, struct gemini_fragment *last)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
-    struct gemini_piece *first = NULL, *next;
+    struct gemini_fragment *first = NULL, *next;
     size_t n = 0;
     char *text;
 
-    for (; last != NULL; last = next) { /* They were added at the front. */
+    for (; last != NULL; last = next) { /* Reverse the list into arrival order. */
         next = last->next;
         last->next = first;
         first = last;
     }
     yyjson_mut_doc_set_root(doc, yyjson_mut_obj(doc));
-    for (const struct gemini_piece *p = first; p != NULL;) {
+    for (const struct gemini_fragment *p = first; p != NULL;) {
         p = partial_whole(doc, p);
     }
     text = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
-    say_args(t, choice, slice_of(text, text != NULL ? n : 0));
+    emit_args(t, choice, slice_of(text, text != NULL ? n : 0));
     mem_free(text);
     yyjson_mut_doc_free(doc);
 }
 
-bool gemini_hear_partial(struct translate *t, unsigned choice, yyjson_val *call)
+bool gemini_decode_partial(struct translate *t, unsigned choice, yyjson_val *call)
 {
-    struct saying *c = choice < CONV_CHOICES_MAX ? &t->choices[choice] : NULL;
+    struct choice_state *c = choice < CONV_CHOICES_MAX ? &t->choices[choice] : NULL;
     bool more = yyjson_is_true(yyjson_obj_get(call, "willContinue"));
     yyjson_val *arg;
     size_t i, n;
@@ -178,8 +180,8 @@ bool gemini_hear_partial(struct translate *t, unsigned choice, yyjson_val *call)
         return false;
     }
     if (!c->partial) {
-        say_call(t, choice, 0, json_slice(yyjson_obj_get(call, "id")),
-                 json_slice(yyjson_obj_get(call, "name")));
+        emit_call(t, choice, 0, json_slice(yyjson_obj_get(call, "id")),
+                  json_slice(yyjson_obj_get(call, "name")));
         c->partial = true;
     }
     yyjson_arr_foreach(yyjson_obj_get(call, "partialArgs"), i, n, arg)
@@ -187,10 +189,10 @@ bool gemini_hear_partial(struct translate *t, unsigned choice, yyjson_val *call)
         partial_add(t, c, arg);
     }
     if (!more) {
-        partial_tell(t, choice, c->pieces);
-        say_close(t, choice);
-        c->pieces = NULL;
-        c->n_pieces = 0;
+        partial_emit(t, choice, c->fragments);
+        emit_close(t, choice);
+        c->fragments = NULL;
+        c->n_fragments = 0;
         c->partial = false;
     }
     return true;

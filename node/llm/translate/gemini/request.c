@@ -1,14 +1,14 @@
-/* A request for generateContent: one row a member, each read by a function of its own. */
+/* Reads a generateContent request. Tables map each member to its reader. */
 #include "node/llm/translate/gemini/gemini.h"
 
 #define STOPS_MAX 64
 
 struct gemini_member {
     const char *name;
-    int (*read)(struct conv *c, yyjson_val *v); /* NULL: it does not matter to others. */
+    int (*read)(struct conv *c, yyjson_val *v); /* NULL skips the member silently. */
 };
 
-/* Also "top_p" for "topP". */
+/* Also matches the snake_case spelling: "top_p" for "topP". */
 static bool gemini_is_name(struct slice key, const char *name)
 {
     size_t i = 0;
@@ -33,7 +33,7 @@ static bool gemini_is_member(const struct gemini_member *rows, size_t n, struct 
     return false;
 }
 
-/* In the order of @rows; other members are left out by name. */
+/* Reads members in the order of @rows, and reports all others as ignored. */
 static int gemini_read_members(struct conv *c, yyjson_val *obj, const struct gemini_member *rows,
                                size_t n_rows)
 {
@@ -59,7 +59,7 @@ static int gemini_read_members(struct conv *c, yyjson_val *obj, const struct gem
 static int gemini_number(struct conv *c, yyjson_val *v, const char *name, struct slice *ret)
 {
     *ret = conv_number(c, v);
-    return ret->n > 0 ? 0 : conv_bad(c, "a number", "generationConfig.%s", name);
+    return ret->n > 0 ? 0 : conv_invalid(c, "a number", "generationConfig.%s", name);
 }
 #define GEMINI_NUMBERS(X)                    \
     X(temperature, "temperature")            \
@@ -80,20 +80,22 @@ static int gemini_read_max(struct conv *c, yyjson_val *v)
 {
     uint64_t n;
 
-    if (scan_u64(json_slice(v), 1ull << 40, &n) == 0) { /* "100" */
+    if (scan_u64(json_slice(v), 1ull << 40, &n) == 0) {
+        /* Google also accepts the number as a string. */
         c->max_output = (int64_t)n;
     } else {
         c->max_output = conv_count(v);
     }
-    return c->max_output >= 0 ? 0
-                              : conv_bad(c, "a whole number", "generationConfig.maxOutputTokens");
+    return c->max_output >= 0
+               ? 0
+               : conv_invalid(c, "a whole number", "generationConfig.maxOutputTokens");
 }
 
 static int gemini_read_n(struct conv *c, yyjson_val *v)
 {
     c->n = conv_count(v);
     if (c->n < 1 || c->n > CONV_CHOICES_MAX) {
-        return conv_bad(c, "a whole number from 1 to 8", "generationConfig.candidateCount");
+        return conv_invalid(c, "a whole number from 1 to 8", "generationConfig.candidateCount");
     }
     return 0;
 }
@@ -104,7 +106,7 @@ static int gemini_read_stops(struct conv *c, yyjson_val *v)
     size_t i, n;
 
     if (!yyjson_is_arr(v) || yyjson_arr_size(v) > STOPS_MAX) {
-        return conv_bad(c, "a list of at most 64", "generationConfig.stopSequences");
+        return conv_invalid(c, "a list of at most 64 strings", "generationConfig.stopSequences");
     }
     c->stops = arena_alloc(c->arena, STOPS_MAX * sizeof *c->stops);
     yyjson_arr_foreach(v, i, n, one)
@@ -117,24 +119,26 @@ static int gemini_read_stops(struct conv *c, yyjson_val *v)
 static int gemini_read_mime(struct conv *c, yyjson_val *v)
 {
     if (slice_eq(json_slice(v), SLICE("application/json"))) {
-        c->form = CONV_FORM_JSON;
+        c->output_format = CONV_OUTPUT_JSON;
     } else if (!slice_eq(json_slice(v), SLICE("text/plain"))) {
-        return conv_refuse(c, "generationConfig.responseMimeType", "its answers are text or JSON");
+        return conv_refuse(c, "generationConfig.responseMimeType",
+                           "it can return only text or JSON");
     }
     return 0;
 }
 
 static int gemini_read_own_schema(struct conv *c, yyjson_val *v)
 {
-    c->form = CONV_FORM_SCHEMA;
-    c->form_schema = gemini_read_schema(c, v);
-    return yyjson_is_obj(v) ? 0 : conv_bad(c, "a schema", "generationConfig.responseSchema");
+    c->output_format = CONV_OUTPUT_SCHEMA;
+    c->response_schema = gemini_read_schema(c, v);
+    return yyjson_is_obj(v) ? 0 : conv_invalid(c, "a schema", "generationConfig.responseSchema");
 }
 static int gemini_read_json_schema(struct conv *c, yyjson_val *v)
 {
-    c->form = CONV_FORM_SCHEMA;
-    c->form_schema = v;
-    return yyjson_is_obj(v) ? 0 : conv_bad(c, "a schema", "generationConfig.responseJsonSchema");
+    c->output_format = CONV_OUTPUT_SCHEMA;
+    c->response_schema = v;
+    return yyjson_is_obj(v) ? 0
+                            : conv_invalid(c, "a schema", "generationConfig.responseJsonSchema");
 }
 
 static int gemini_read_modalities(struct conv *c, yyjson_val *v)
@@ -142,10 +146,11 @@ static int gemini_read_modalities(struct conv *c, yyjson_val *v)
     bool text =
         yyjson_arr_size(v) == 1 && slice_ieq(json_slice(yyjson_arr_get_first(v)), SLICE("text"));
 
-    return text ? 0 : conv_refuse(c, "generationConfig.responseModalities", "its answers are text");
+    return text ? 0
+                : conv_refuse(c, "generationConfig.responseModalities", "it can return only text");
 }
 
-/* {"thinkingBudget": 0 off, -1 as the model likes} or {"thinkingLevel": "LOW"} */
+/* Reads `thinkingBudget` (0 is off, -1 lets the model decide) or `thinkingLevel`. */
 static int gemini_read_thinking(struct conv *c, yyjson_val *v)
 {
     yyjson_val *budget = gemini_get(v, "thinkingBudget"), *level = gemini_get(v, "thinkingLevel");
@@ -175,7 +180,8 @@ static int gemini_read_logprobs(struct conv *c, yyjson_val *v)
 static int gemini_read_top_logprobs(struct conv *c, yyjson_val *v)
 {
     c->top_logprobs = conv_count(v);
-    return c->top_logprobs >= 0 ? 0 : conv_bad(c, "a whole number", "generationConfig.logprobs");
+    return c->top_logprobs >= 0 ? 0
+                                : conv_invalid(c, "a whole number", "generationConfig.logprobs");
 }
 
 static const struct gemini_member gemini_config[] = {
@@ -198,18 +204,19 @@ static int gemini_read_config(struct conv *c, yyjson_val *v)
 {
     return yyjson_is_obj(v) ? gemini_read_members(c, v, gemini_config,
                                                   sizeof gemini_config / sizeof gemini_config[0])
-                            : conv_bad(c, "an object", "generationConfig");
+                            : conv_invalid(c, "an object", "generationConfig");
 }
 
-/* --- all --- */
+/* --- top-level members --- */
 
 static int gemini_read_cached(struct conv *c, yyjson_val *v)
 {
     (void)v;
-    return conv_refuse(c, "cachedContent", "only Google knows what is kept there");
+    return conv_refuse(c, "cachedContent",
+                       "only Google models can read cached content; send the content inline");
 }
 
-/* In this order: a choice among the tools needs them. */
+/* The order matters: `toolConfig` refers to `tools`. */
 static const struct gemini_member gemini_members[] = {
     {"systemInstruction", gemini_read_system},
     {"contents", gemini_read_contents},
@@ -223,7 +230,8 @@ static const struct gemini_member gemini_members[] = {
 
 int gemini_read(struct conv *c, yyjson_val *request)
 {
-    yyjson_val *inner = gemini_get(request, "generateContentRequest"); /* To count its tokens. */
+    /* countTokens wraps the request in this member. */
+    yyjson_val *inner = gemini_get(request, "generateContentRequest");
 
     request = inner != NULL ? inner : request;
     c->turns_name = "contents";

@@ -1,9 +1,9 @@
-/* A request for a provider that speaks generateContent, from a conversation of any dialect. */
+/* Writes a request for a provider of Gemini's generateContent API. */
 #include "node/llm/translate/gemini/gemini.h"
 
-#define STOPS_MAX 5 /* Google's. */
+#define STOPS_MAX 5 /* Gemini's limit on stop sequences. */
 
-/* What a model takes, by its name. */
+/* How a model generation configures thinking: not at all, by token budget, or by level. */
 enum gemini_model { GEMINI_OLD, GEMINI_BUDGETS, GEMINI_LEVELS };
 
 static enum gemini_model gemini_model_of(struct slice name)
@@ -23,8 +23,8 @@ static void gemini_write_tool(struct jsonw *w, const struct conv_tool *t)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "name", t->name);
-    if (t->about.n > 0) {
-        jsonw_kslice(w, "description", t->about);
+    if (t->description.n > 0) {
+        jsonw_kslice(w, "description", t->description);
     }
     if (t->custom) {
         jsonw_key(w, "parametersJsonSchema");
@@ -32,7 +32,7 @@ static void gemini_write_tool(struct jsonw *w, const struct conv_tool *t)
                            "\"required\":[\"input\"]}"));
     } else if (yyjson_obj_size(yyjson_obj_get(t->schema, "properties")) > 0) {
         conv_write(w, "parametersJsonSchema", t->schema);
-    } /* An object with nothing in it would be refused. */
+    } /* Gemini rejects an object schema without properties. */
     jsonw_obj_end(w);
 }
 
@@ -43,9 +43,9 @@ static void gemini_write_choice(const struct conv *c, struct jsonw *w)
                                         [CONV_CHOICE_ANY] = "ANY",
                                         [CONV_CHOICE_ONE] = "ANY"};
     enum conv_choice choice =
-        c->form_as_tool && c->choice != CONV_CHOICE_ONE ? CONV_CHOICE_ANY : c->choice;
+        c->schema_as_tool && c->choice != CONV_CHOICE_ONE ? CONV_CHOICE_ANY : c->choice;
 
-    if (!c->choice_said && !c->form_as_tool) {
+    if (!c->choice_set && !c->schema_as_tool) {
         return;
     }
     jsonw_key(w, "toolConfig");
@@ -63,13 +63,13 @@ static void gemini_write_choice(const struct conv *c, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-/* Older models do one or the other. */
+/* Older models cannot combine search with function calling. */
 static int gemini_check_search(struct conv *c, enum gemini_model m)
 {
     if (c->search.field == NULL || c->tools == NULL || m == GEMINI_LEVELS) {
         return 0;
     }
-    if (conv_refuse(c, c->search.field, "it searches only where no functions are offered") != 0) {
+    if (conv_refuse(c, c->search.field, "it cannot combine web search with function tools") != 0) {
         return Q_EINVAL;
     }
     c->search.field = NULL;
@@ -100,21 +100,22 @@ static void gemini_write_tools(struct conv *c, struct jsonw *w)
     jsonw_obj_end(w);
     jsonw_arr_end(w);
     gemini_write_choice(c, w);
-    if (c->one_call) {
+    if (c->no_parallel_calls) {
         conv_ignore(c, "parallel_tool_calls");
     }
 }
 
-/* Older models take no form beside functions: there it is one of them. */
-static void gemini_form(struct conv *c, enum gemini_model m)
+/* Older models cannot combine a response schema with functions, so the schema becomes a
+ * function. */
+static void gemini_emulate_schema(struct conv *c, enum gemini_model m)
 {
     struct conv_tool *t;
 
-    if (c->form == CONV_FORM_SCHEMA && c->tools != NULL && m != GEMINI_LEVELS) {
-        t = conv_add_tool(c, SLICE(FORM_TOOL));
-        t->about = SLICE("Gives the answer, in the form that was asked for.");
-        t->schema = c->form_schema;
-        c->form_as_tool = true;
+    if (c->output_format == CONV_OUTPUT_SCHEMA && c->tools != NULL && m != GEMINI_LEVELS) {
+        t = conv_add_tool(c, SLICE(SCHEMA_TOOL));
+        t->description = SLICE("Gives the answer, in the form that was asked for.");
+        t->schema = c->response_schema;
+        c->schema_as_tool = true;
     }
 }
 
@@ -122,7 +123,7 @@ static void gemini_form(struct conv *c, enum gemini_model m)
 
 static enum conv_effort gemini_effort(const struct conv *c)
 {
-    if (c->effort != CONV_EFFORT_UNSAID || c->thinking < 0) {
+    if (c->effort != CONV_EFFORT_UNSET || c->thinking < 0) {
         return c->effort;
     }
     return c->thinking < 2048   ? CONV_EFFORT_LOW
@@ -139,7 +140,7 @@ static int64_t gemini_budget(const struct conv *c, enum conv_effort effort)
     bool pro = slice_search(c->model, SLICE("-pro")) < c->model.n;
 
     if (effort == CONV_EFFORT_NONE) {
-        return pro ? 128 : 0; /* It cannot but think. */
+        return pro ? 128 : 0; /* Pro models cannot turn thinking off. */
     }
     return c->thinking > 0 ? c->thinking : by_effort[effort];
 }
@@ -153,7 +154,7 @@ static void gemini_write_thinking(struct conv *c, enum gemini_model m, struct js
         [CONV_EFFORT_MAX] = "high"};
     enum conv_effort effort = gemini_effort(c);
 
-    if (effort == CONV_EFFORT_UNSAID) {
+    if (effort == CONV_EFFORT_UNSET) {
         return;
     }
     if (m == GEMINI_OLD) {
@@ -208,10 +209,10 @@ static void gemini_write_config(struct conv *c, enum gemini_model m, struct json
         jsonw_ki64(w, "candidateCount", c->n);
     }
     gemini_write_stops(c, w);
-    if (c->form != CONV_FORM_TEXT && !c->form_as_tool) {
+    if (c->output_format != CONV_OUTPUT_TEXT && !c->schema_as_tool) {
         jsonw_kstr(w, "responseMimeType", "application/json");
-        if (c->form == CONV_FORM_SCHEMA) {
-            conv_write(w, "responseJsonSchema", c->form_schema);
+        if (c->output_format == CONV_OUTPUT_SCHEMA) {
+            conv_write(w, "responseJsonSchema", c->response_schema);
         }
     }
     gemini_write_thinking(c, m, w);
@@ -229,16 +230,16 @@ int gemini_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
     enum gemini_model m = gemini_model_of(c->model);
     int rv;
 
-    gemini_form(c, m);
-    conv_keep_thoughts(c, CONV_MAKER_GOOGLE);
-    rv = conv_settle(c, false);
+    gemini_emulate_schema(c, m);
+    conv_filter_reasoning(c, CONV_VENDOR_GOOGLE);
+    rv = conv_normalize(c, false);
     rv = rv == 0 ? gemini_check_search(c, m) : rv;
     if (rv != 0) {
         return rv;
     }
     conv_order_results(c);
     jsonw_obj(w);
-    if (to->counts) { /* All that it would be asked for, not the contents alone. */
+    if (to->counts) { /* Wrap the full request, so that tools are counted too. */
         jsonw_key(w, "generateContentRequest");
         jsonw_obj(w);
         jsonw_kstr(w, "model", arena_join(c->arena, SLICE("models/"), c->model));

@@ -1,5 +1,5 @@
-/* Google's schemas are OpenAPI's: types in capitals, `nullable`, counts as strings. Others take
- * JSON Schema. */
+/* Converts Google's OpenAPI-style schemas (uppercase types, `nullable`, counts as strings) to JSON
+ * Schema. */
 #include "base/mem.h"
 #include "node/llm/translate/gemini/gemini.h"
 
@@ -8,7 +8,7 @@ static const char *const schema_dropped[] = {"nullable", "propertyOrdering", "pr
 static const char *const schema_counts[] = {"minItems",  "maxItems",      "minLength",
                                             "maxLength", "minProperties", "maxProperties"};
 
-/* "STRING" -> "string", nullable: ["string", "null"] */
+/* Turns "STRING" into "string", or into ["string", "null"] if it is nullable. */
 static void schema_type(yyjson_mut_doc *doc, yyjson_mut_val *v)
 {
     yyjson_mut_val *type = yyjson_mut_obj_get(v, "type"), *list;
@@ -51,8 +51,8 @@ static void schema_object(yyjson_mut_doc *doc, yyjson_mut_val *v)
     }
 }
 
-/* @names: the keys of @v are a schema's own, not names of properties. The depth is that of the
- * request: JSON_DEPTH_MAX. */
+/* @names is true if the keys of @v are schema keywords, not property names. JSON_DEPTH_MAX bounds
+ * the recursion. */
 static void schema_convert(yyjson_mut_doc *doc, yyjson_mut_val *v, bool names)
 {
     yyjson_mut_val *key, *child;

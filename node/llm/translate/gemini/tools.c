@@ -1,4 +1,4 @@
-/* `tools` and `toolConfig`. */
+/* Reads `tools` and `toolConfig` from a Gemini request. */
 #include "node/llm/translate/gemini/gemini.h"
 
 static int tools_function(struct conv *c, yyjson_val *f, size_t tool, size_t at)
@@ -9,11 +9,11 @@ static int tools_function(struct conv *c, yyjson_val *f, size_t tool, size_t at)
     struct conv_tool *t;
 
     if (name.n == 0) {
-        return conv_bad(c, "the function's name", "tools[%zu].functionDeclarations[%zu].name", tool,
-                        at);
+        return conv_invalid(c, "the function's name", "tools[%zu].functionDeclarations[%zu].name",
+                            tool, at);
     }
     t = conv_add_tool(c, name);
-    t->about = json_slice(yyjson_obj_get(f, "description"));
+    t->description = json_slice(yyjson_obj_get(f, "description"));
     t->schema = yyjson_is_obj(plain) ? plain
                 : yyjson_is_obj(own) ? gemini_read_schema(c, own)
                                      : NULL;
@@ -27,7 +27,7 @@ int gemini_read_tools(struct conv *c, yyjson_val *tools)
     int rv = 0;
 
     if (!yyjson_is_arr(tools)) {
-        return conv_bad(c, "a list", "tools");
+        return conv_invalid(c, "a list", "tools");
     }
     yyjson_arr_foreach(tools, i, n, tool)
     {
@@ -65,7 +65,7 @@ static bool tools_allows(yyjson_val *names, struct slice name)
     return false;
 }
 
-/* Only some of the tools: the others are not told of. */
+/* Removes the tools that are not in @names, so the provider never sees them. */
 static void tools_allow(struct conv *c, yyjson_val *names)
 {
     struct conv_tool **at = &c->tools;
@@ -89,14 +89,15 @@ int gemini_read_tool_config(struct conv *c, yyjson_val *config)
     if (calling == NULL || mode.n == 0) {
         return 0;
     }
-    c->choice_said = true;
+    c->choice_set = true;
     if (slice_eq(mode, SLICE("NONE"))) {
         c->choice = CONV_CHOICE_NONE;
     } else if (slice_eq(mode, SLICE("ANY"))) {
         c->choice = CONV_CHOICE_ANY;
     } else if (!slice_eq(mode, SLICE("AUTO")) && !slice_eq(mode, SLICE("VALIDATED")) &&
                !slice_eq(mode, SLICE("MODE_UNSPECIFIED"))) {
-        return conv_bad(c, "AUTO, ANY, NONE or VALIDATED", "toolConfig.functionCallingConfig.mode");
+        return conv_invalid(c, "AUTO, ANY, NONE or VALIDATED",
+                            "toolConfig.functionCallingConfig.mode");
     }
     if (yyjson_arr_size(names) == 1 && c->choice == CONV_CHOICE_ANY) {
         c->choice = CONV_CHOICE_ONE;

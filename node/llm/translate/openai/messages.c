@@ -1,15 +1,16 @@
-/* `messages`: what was said so far. */
+/* Reads `messages` from a Chat Completions request. */
 #include "node/llm/translate/openai/openai.h"
 
-/* --- reading: parts --- */
+/* --- content parts --- */
 
-/* Some clients of gateways mark what a vendor is to keep, in Anthropic's way. */
-static void openai_read_mark(struct conv_part *p, yyjson_val *part)
+/* Some clients put Anthropic-style prompt cache breakpoints in OpenAI requests. */
+static void openai_read_breakpoint(struct conv_part *p, yyjson_val *part)
 {
-    yyjson_val *mark = yyjson_obj_get(part, "cache_control");
+    yyjson_val *cache_control = yyjson_obj_get(part, "cache_control");
 
-    p->mark = yyjson_is_obj(mark) || yyjson_is_obj(yyjson_obj_get(part, "prompt_cache_breakpoint"));
-    p->mark_long = slice_eq(json_slice(yyjson_obj_get(mark, "ttl")), SLICE("1h"));
+    p->cache_breakpoint = yyjson_is_obj(cache_control) ||
+                          yyjson_is_obj(yyjson_obj_get(part, "prompt_cache_breakpoint"));
+    p->cache_long = slice_eq(json_slice(yyjson_obj_get(cache_control, "ttl")), SLICE("1h"));
 }
 
 static int openai_read_file(struct conv *c, struct conv_part *p, yyjson_val *file)
@@ -18,16 +19,18 @@ static int openai_read_file(struct conv *c, struct conv_part *p, yyjson_val *fil
 
     p->name = json_slice(yyjson_obj_get(file, "filename"));
     if (yyjson_is_str(yyjson_obj_get(file, "file_id"))) {
-        return conv_refuse_part(c, p, "only the provider that keeps the file knows its file_id");
+        return conv_refuse_part(
+            c, p,
+            "a file_id works only with the provider that stores the file; send the file inline");
     }
-    if (!conv_read_url(p, data)) { /* Or the bare bytes. */
+    if (!conv_read_url(p, data)) { /* Treat it as bare base64. */
         p->url = SLICE("");
         p->data = data;
         p->mime = SLICE("application/pdf");
     }
     return data.n > 0 ? 0
-                      : conv_bad(c, "an object with file_data", "messages[%u].content[%u].file",
-                                 p->turn_at, p->at);
+                      : conv_invalid(c, "an object with file_data", "messages[%u].content[%u].file",
+                                     p->turn_at, p->at);
 }
 
 static int openai_read_image(struct conv *c, struct conv_part *p, yyjson_val *image)
@@ -36,8 +39,9 @@ static int openai_read_image(struct conv *c, struct conv_part *p, yyjson_val *im
 
     p->detail = json_slice(yyjson_obj_get(image, "detail"));
     if (!conv_read_url(p, url)) {
-        return conv_bad(c, "a URL (https:) or a picture in base64 (data:image/png;base64,...)",
-                        "messages[%u].content[%u].image_url", p->turn_at, p->at);
+        return conv_invalid(c,
+                            "an https: URL or a base64-encoded image (data:image/png;base64,...)",
+                            "messages[%u].content[%u].image_url", p->turn_at, p->at);
     }
     return conv_check_image(c, p);
 }
@@ -49,8 +53,8 @@ static int openai_read_audio(struct conv *c, struct conv_part *p, yyjson_val *au
                   ? SLICE("audio/mpeg")
                   : SLICE("audio/wav");
     return p->data.n > 0 ? 0
-                         : conv_bad(c, "an object with data and format",
-                                    "messages[%u].content[%u].input_audio", p->turn_at, p->at);
+                         : conv_invalid(c, "an object with data and format",
+                                        "messages[%u].content[%u].input_audio", p->turn_at, p->at);
 }
 
 static const struct openai_part {
@@ -79,20 +83,20 @@ static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_par
         }
         p = within != NULL ? conv_add_within(c, within, row->kind) : conv_add(c, t, row->kind);
         p->at = (unsigned)at;
-        openai_read_mark(p, part);
+        openai_read_breakpoint(p, part);
         if (row->read != NULL) {
             return row->read(c, p, value);
         }
         p->text = json_slice(value);
-        return yyjson_is_str(value)
-                   ? 0
-                   : conv_bad(c, "a string", "messages[%u].content[%zu].%s", t->at, at, row->value);
+        return yyjson_is_str(value) ? 0
+                                    : conv_invalid(c, "a string", "messages[%u].content[%zu].%s",
+                                                   t->at, at, row->value);
     }
-    return conv_bad(c, "text, image_url, file, input_audio or refusal",
-                    "messages[%u].content[%zu].type", t->at, at);
+    return conv_invalid(c, "text, image_url, file, input_audio or refusal",
+                        "messages[%u].content[%zu].type", t->at, at);
 }
 
-/* A text, a list of parts, or nothing. */
+/* Reads a string or a list of parts. */
 static int openai_read_content(struct conv *c, struct conv_turn *t, struct conv_part *within,
                                yyjson_val *content)
 {
@@ -107,7 +111,7 @@ static int openai_read_content(struct conv *c, struct conv_turn *t, struct conv_
         return 0;
     }
     if (!yyjson_is_arr(content)) {
-        return conv_bad(c, "a string or a list of parts", "messages[%u].content", t->at);
+        return conv_invalid(c, "a string or a list of parts", "messages[%u].content", t->at);
     }
     yyjson_arr_foreach(content, i, n, part)
     {
@@ -116,9 +120,9 @@ static int openai_read_content(struct conv *c, struct conv_turn *t, struct conv_
     return rv;
 }
 
-/* --- reading: what an assistant has said --- */
+/* --- assistant messages --- */
 
-/* With the maker's signature; clients give back what they were given. */
+/* Reads the signed reasoning that the client received in an earlier response. */
 static bool openai_read_details(struct conv *c, struct conv_turn *t, yyjson_val *details)
 {
     yyjson_val *one;
@@ -128,16 +132,16 @@ static bool openai_read_details(struct conv *c, struct conv_turn *t, yyjson_val 
     {
         struct slice type = json_slice(yyjson_obj_get(one, "type"));
         struct conv_part *p = conv_add(c, t, CONV_THINKING);
-        p->hidden = slice_eq(type, SLICE("reasoning.encrypted"));
+        p->redacted = slice_eq(type, SLICE("reasoning.encrypted"));
         p->text = json_slice(
             yyjson_obj_get(one, slice_eq(type, SLICE("reasoning.summary")) ? "summary" : "text"));
-        p->sign = json_slice(yyjson_obj_get(one, p->hidden ? "data" : "signature"));
-        p->maker = openai_maker_of(json_slice(yyjson_obj_get(one, "format")));
+        p->signature = json_slice(yyjson_obj_get(one, p->redacted ? "data" : "signature"));
+        p->vendor = openai_vendor_of(json_slice(yyjson_obj_get(one, "format")));
     }
     return yyjson_arr_size(details) > 0;
 }
 
-/* Anthropic's own blocks, as some SDKs keep them. */
+/* Some SDKs keep Anthropic's thinking blocks unchanged in `thinking_blocks`. */
 static bool openai_read_blocks(struct conv *c, struct conv_turn *t, yyjson_val *blocks)
 {
     yyjson_val *one;
@@ -147,15 +151,15 @@ static bool openai_read_blocks(struct conv *c, struct conv_turn *t, yyjson_val *
     {
         struct conv_part *p = conv_add(c, t, CONV_THINKING);
         yyjson_val *data = yyjson_obj_get(one, "data");
-        p->hidden = yyjson_is_str(data);
+        p->redacted = yyjson_is_str(data);
         p->text = json_slice(yyjson_obj_get(one, "thinking"));
-        p->sign = json_slice(p->hidden ? data : yyjson_obj_get(one, "signature"));
-        p->maker = CONV_MAKER_ANTHROPIC;
+        p->signature = json_slice(p->redacted ? data : yyjson_obj_get(one, "signature"));
+        p->vendor = CONV_VENDOR_ANTHROPIC;
     }
     return yyjson_arr_size(blocks) > 0;
 }
 
-static void openai_read_thoughts(struct conv *c, struct conv_turn *t, yyjson_val *m)
+static void openai_read_reasoning(struct conv *c, struct conv_turn *t, yyjson_val *m)
 {
     static const char *const names[] = {"reasoning_content", "reasoning"};
 
@@ -172,18 +176,18 @@ static void openai_read_thoughts(struct conv *c, struct conv_turn *t, yyjson_val
     }
 }
 
-/* "" stands for no arguments; anything else must be an object. */
+/* An empty string means no arguments. Anything else must be a JSON object. */
 static int openai_read_args(struct conv *c, struct conv_part *p, struct slice args, size_t at)
 {
     yyjson_doc *doc = NULL;
-    bool good;
+    bool ok;
 
     p->args = slice_trim(args).n > 0 ? args : SLICE("{}");
-    good = json_parse(p->args, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    ok = json_parse(p->args, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
-    return good ? 0
-                : conv_bad(c, "a JSON object as a string",
-                           "messages[%u].tool_calls[%zu].function.arguments", p->turn_at, at);
+    return ok ? 0
+              : conv_invalid(c, "a JSON object as a string",
+                             "messages[%u].tool_calls[%zu].function.arguments", p->turn_at, at);
 }
 
 static int openai_read_call(struct conv *c, struct conv_turn *t, yyjson_val *call, size_t at)
@@ -196,11 +200,11 @@ static int openai_read_call(struct conv *c, struct conv_turn *t, yyjson_val *cal
     p->at = (unsigned)at;
     p->id = json_slice(yyjson_obj_get(call, "id"));
     p->tool = json_slice(yyjson_obj_get(body, "name"));
-    p->sign = json_slice(yyjson_obj_get(google, "thought_signature"));
-    p->maker = p->sign.n > 0 ? CONV_MAKER_GOOGLE : CONV_MAKER_NONE;
+    p->signature = json_slice(yyjson_obj_get(google, "thought_signature"));
+    p->vendor = p->signature.n > 0 ? CONV_VENDOR_GOOGLE : CONV_VENDOR_NONE;
     if (p->id.n == 0 || p->tool.n == 0) {
-        return conv_bad(c, "an object with id and function.name", "messages[%u].tool_calls[%zu]",
-                        t->at, at);
+        return conv_invalid(c, "an object with id and function.name",
+                            "messages[%u].tool_calls[%zu]", t->at, at);
     }
     if (custom != NULL) {
         p->custom = true;
@@ -218,9 +222,10 @@ static int openai_read_assistant(struct conv *c, struct conv_turn *t, yyjson_val
     size_t i, n;
     int rv = 0;
 
-    openai_read_thoughts(c, t, m);
+    openai_read_reasoning(c, t, m);
     if (yyjson_is_obj(yyjson_obj_get(m, "audio"))) {
-        return conv_refuse(c, "audio", "only the provider that made the sound knows its id");
+        return conv_refuse(c, "audio",
+                           "an audio ID works only with the provider that generated the audio");
     }
     if (content != NULL && !yyjson_is_null(content)) {
         rv = openai_read_content(c, t, NULL, content);
@@ -234,7 +239,8 @@ static int openai_read_assistant(struct conv *c, struct conv_turn *t, yyjson_val
     }
     if (yyjson_is_obj(old) && rv == 0) {
         struct conv_part *p = conv_add(c, t, CONV_CALL);
-        p->id = slice_str(arena_printf(c->arena, "call_%u", t->at)); /* It has none. */
+        /* A legacy function call has no ID. */
+        p->id = slice_str(arena_printf(c->arena, "call_%u", t->at));
         p->tool = json_slice(yyjson_obj_get(old, "name"));
         c->called = p;
         rv = openai_read_args(c, p, json_slice(yyjson_obj_get(old, "arguments")), 0);
@@ -248,13 +254,13 @@ static int openai_read_result(struct conv *c, size_t at, yyjson_val *m, const ch
     struct conv_part *p = conv_add(c, t, CONV_RESULT);
     yyjson_val *content = yyjson_obj_get(m, "content");
 
-    openai_read_mark(p, m);
+    openai_read_breakpoint(p, m);
     p->id = json_slice(yyjson_obj_get(m, id));
     if (c->called != NULL && strcmp(id, "name") == 0 && slice_eq(p->id, c->called->tool)) {
         p->id = c->called->id;
     }
     if (p->id.n == 0) {
-        return conv_bad(c, "the id of the call that it answers", "messages[%zu].%s", at, id);
+        return conv_invalid(c, "the ID of the corresponding tool call", "messages[%zu].%s", at, id);
     }
     return content == NULL || yyjson_is_null(content) ? 0 : openai_read_content(c, t, p, content);
 }
@@ -279,7 +285,7 @@ static int openai_read_message(struct conv *c, yyjson_val *m, size_t at)
     if (slice_eq(role, SLICE("function"))) {
         return openai_read_result(c, at, m, "name");
     }
-    return conv_bad(c, "system, developer, user, assistant or tool", "messages[%zu].role", at);
+    return conv_invalid(c, "system, developer, user, assistant or tool", "messages[%zu].role", at);
 }
 
 int openai_read_messages(struct conv *c, yyjson_val *messages)
@@ -289,7 +295,7 @@ int openai_read_messages(struct conv *c, yyjson_val *messages)
     int rv = 0;
 
     if (yyjson_arr_size(messages) == 0) {
-        return conv_bad(c, "a list of at least one message", "messages");
+        return conv_invalid(c, "a list of at least one message", "messages");
     }
     yyjson_arr_foreach(messages, i, n, m)
     {

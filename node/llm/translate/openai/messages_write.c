@@ -1,4 +1,4 @@
-/* `messages` for a provider, from a conversation of any dialect. */
+/* Writes `messages` for a Chat Completions request. */
 #include "node/llm/translate/openai/openai.h"
 
 #define MESSAGE_BYTES_MAX (64u << 20)
@@ -49,7 +49,7 @@ static int openai_write_file(struct conv *c, struct jsonw *w, const struct conv_
         return 0;
     }
     if (p->data.n == 0) {
-        return conv_refuse_part(c, p, "it takes documents only with their bytes");
+        return conv_refuse_part(c, p, "it accepts only inline documents, not URLs");
     }
     jsonw_obj(w);
     jsonw_kstr(w, "type", "file");
@@ -65,10 +65,11 @@ static int openai_write_file(struct conv *c, struct jsonw *w, const struct conv_
 static int openai_write_audio(struct conv *c, struct jsonw *w, const struct conv_part *p)
 {
     bool mp3 = slice_eq(p->mime, SLICE("audio/mpeg")) || slice_eq(p->mime, SLICE("audio/mp3"));
-    bool wav = slice_search(p->mime, SLICE("wav")) < p->mime.n; /* audio/x-wav, audio/wave */
+    /* This also matches audio/x-wav and audio/wave. */
+    bool wav = slice_search(p->mime, SLICE("wav")) < p->mime.n;
 
     if (p->data.n == 0 || (!mp3 && !wav)) {
-        return conv_refuse_part(c, p, "it takes sound only as WAV or MP3, with its bytes");
+        return conv_refuse_part(c, p, "it accepts only inline WAV or MP3 audio");
     }
     jsonw_obj(w);
     jsonw_kstr(w, "type", "input_audio");
@@ -103,7 +104,7 @@ static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_
     return 0;
 }
 
-/* --- results of tools: messages of their own, which hold text alone --- */
+/* --- tool results --- */
 
 static void openai_join_text(struct buf *b, const struct conv_part *p)
 {
@@ -129,8 +130,9 @@ static void openai_write_result(struct jsonw *w, const struct conv_part *p)
     buf_deinit(&b);
 }
 
-/* Pictures and files of a result are shown by the user, behind it. */
-static int openai_write_shown(struct conv *c, struct jsonw *w, const struct conv_part *result)
+/* A tool message holds only text, so its media goes into the following user message. */
+static int openai_write_result_media(struct conv *c, struct jsonw *w,
+                                     const struct conv_part *result)
 {
     int rv = 0;
 
@@ -140,7 +142,7 @@ static int openai_write_shown(struct conv *c, struct jsonw *w, const struct conv
     return rv;
 }
 
-static bool openai_says_more(const struct conv_turn *t)
+static bool openai_has_user_content(const struct conv_turn *t)
 {
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
         for (const struct conv_part *q = p->parts; q != NULL; q = q->next) {
@@ -167,7 +169,7 @@ static int openai_write_user(struct conv *c, struct jsonw *w, const struct conv_
             openai_write_result(w, p);
         }
     }
-    if (!openai_says_more(t)) {
+    if (!openai_has_user_content(t)) {
         return 0;
     }
     jsonw_obj(w);
@@ -180,14 +182,15 @@ static int openai_write_user(struct conv *c, struct jsonw *w, const struct conv_
     jsonw_key(w, "content");
     jsonw_arr(w);
     for (const struct conv_part *p = t->parts; p != NULL && rv == 0; p = p->next) {
-        rv = p->kind == CONV_RESULT ? openai_write_shown(c, w, p) : openai_write_part(c, w, p);
+        rv = p->kind == CONV_RESULT ? openai_write_result_media(c, w, p)
+                                    : openai_write_part(c, w, p);
     }
     jsonw_arr_end(w);
     jsonw_obj_end(w);
     return rv;
 }
 
-/* {"input": "..."}, for a tool that takes plain text and is told of as a function. */
+/* Wraps a custom tool's input as {"input": "..."}, because the tool was declared as a function. */
 static void openai_write_text_args(struct jsonw *w, struct slice text)
 {
     struct jsonw args;
@@ -217,20 +220,20 @@ static void openai_write_call(const struct translate_to *to, struct jsonw *w,
         jsonw_kslice(w, "arguments", p->args);
     }
     jsonw_obj_end(w);
-    if (p->maker == CONV_MAKER_GOOGLE && p->sign.n > 0 && !to->no_signs) {
-        /* Google's own way to OpenAI's form. */
+    if (p->vendor == CONV_VENDOR_GOOGLE && p->signature.n > 0 && !to->no_signs) {
+        /* This is Google's extension to the OpenAI format. */
         jsonw_key(w, "extra_content");
         jsonw_obj(w);
         jsonw_key(w, "google");
         jsonw_obj(w);
-        jsonw_kslice(w, "thought_signature", p->sign);
+        jsonw_kslice(w, "thought_signature", p->signature);
         jsonw_obj_end(w);
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);
 }
 
-static void openai_write_kept(struct jsonw *w, const struct conv_turn *t)
+static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
 {
     struct buf b;
 
@@ -255,7 +258,7 @@ static void openai_write_assistant(const struct translate_to *to, struct jsonw *
     jsonw_obj(w);
     jsonw_kstr(w, "role", "assistant");
     if (to->replays) {
-        openai_write_kept(w, t);
+        openai_write_reasoning(w, t);
     }
     jsonw_key(w, "content");
     if (b.n > 0) {
@@ -281,8 +284,8 @@ static void openai_write_assistant(const struct translate_to *to, struct jsonw *
     jsonw_obj_end(w);
 }
 
-/* An answer that reached its bound while it thought: a message without content is refused. */
-static bool openai_only_thinks(const struct conv_turn *t)
+/* A response truncated during reasoning leaves a turn without content, which providers reject. */
+static bool openai_is_reasoning_only(const struct conv_turn *t)
 {
     const struct conv_part *p = t->parts;
 
@@ -301,7 +304,7 @@ int openai_write_messages(struct conv *c, const struct translate_to *to, struct 
     for (const struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
         if (t->role != CONV_ASSISTANT) {
             rv = openai_write_user(c, w, t);
-        } else if (!openai_only_thinks(t)) {
+        } else if (!openai_is_reasoning_only(t)) {
             openai_write_assistant(to, w, t);
         }
     }

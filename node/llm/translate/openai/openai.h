@@ -1,4 +1,4 @@
-/* Inside node/llm/translate/openai: chat completions. */
+/* Internal declarations for translating to and from OpenAI's Chat Completions API. */
 #ifndef NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_
 #define NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_
 
@@ -9,27 +9,28 @@ int openai_read_messages(struct conv *c, yyjson_val *messages);
 int openai_write_messages(struct conv *c, const struct translate_to *to, struct jsonw *w);
 /* tools.c */
 int openai_read_tools(struct conv *c, yyjson_val *tools);
-int openai_read_functions(struct conv *c, yyjson_val *functions); /* The old way. */
+/* Reads the legacy `functions`. */
+int openai_read_functions(struct conv *c, yyjson_val *functions);
 int openai_read_choice(struct conv *c, yyjson_val *choice);
 void openai_write_tools(struct conv *c, struct jsonw *w);
 /* request.c */
 int openai_read(struct conv *c, yyjson_val *request);
 int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
-/* answer.c */
-int openai_hear(struct translate *t, struct slice event, yyjson_val *data);
-int openai_hear_whole(struct translate *t, yyjson_val *doc);
-/* tell.c */
-void openai_tell(struct translate *t, const struct say *s);
-void openai_tell_whole(struct translate *t, struct jsonw *w);
+/* decode.c */
+int openai_decode(struct translate *t, struct slice event, yyjson_val *data);
+int openai_decode_document(struct translate *t, yyjson_val *doc);
+/* encode.c */
+void openai_encode(struct translate *t, const struct emit_event *s);
+void openai_encode_document(struct translate *t, struct jsonw *w);
 
-/* A source on the web: {"type": "url_citation", ...}, flat in the Responses API. @before:
- * characters that do not count. */
-void openai_write_source(struct jsonw *w, const struct say_source *s, bool flat, int64_t before);
-/* Gives false for sources of other kinds. */
-bool openai_read_source(yyjson_val *annotation, struct say_source *ret);
+/* Writes a "url_citation" annotation. The Responses API uses the @flat form. @before is subtracted
+ * from the offsets. */
+void openai_write_citation(struct jsonw *w, const struct citation *s, bool flat, int64_t before);
+/* Returns false if the annotation has no URL. */
+bool openai_read_citation(yyjson_val *annotation, struct citation *ret);
 
-/* OpenRouter's `reasoning_details`: thoughts with the signature of who made them. */
-const char *openai_maker_name(enum conv_maker m);
-enum conv_maker openai_maker_of(struct slice format);
+/* These map vendors to and from the `format` of OpenRouter's `reasoning_details`. */
+const char *openai_vendor_name(enum conv_vendor m);
+enum conv_vendor openai_vendor_of(struct slice format);
 
 #endif /* NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_ */

@@ -1,4 +1,4 @@
-/* A chat completion's request: one row a member, each read by a function of its own. */
+/* Reads and writes Chat Completions requests. A table maps each top-level member to its reader. */
 #include "node/llm/translate/openai/openai.h"
 
 #define STOPS_MAX 64
@@ -20,13 +20,13 @@ static int openai_read_max(struct conv *c, yyjson_val *v)
     int64_t max = conv_count(v);
 
     c->max_output = c->max_output < 0 || (max >= 0 && max < c->max_output) ? max : c->max_output;
-    return max >= 0 ? 0 : conv_bad(c, "a whole number", "max_completion_tokens");
+    return max >= 0 ? 0 : conv_invalid(c, "a whole number", "max_completion_tokens");
 }
 
 static int openai_number(struct conv *c, yyjson_val *v, const char *name, struct slice *ret)
 {
     *ret = conv_number(c, v);
-    return ret->n > 0 ? 0 : conv_bad(c, "a number", "%s", name);
+    return ret->n > 0 ? 0 : conv_invalid(c, "a number", "%s", name);
 }
 #define OPENAI_NUMBERS(X) \
     X(temperature)        \
@@ -54,12 +54,12 @@ static int openai_read_stop(struct conv *c, yyjson_val *v)
         return 0;
     }
     if (!yyjson_is_arr(v) || yyjson_arr_size(v) > STOPS_MAX) {
-        return conv_bad(c, "a string or a list of at most 64", "stop");
+        return conv_invalid(c, "a string or a list of at most 64 strings", "stop");
     }
     yyjson_arr_foreach(v, i, n, one)
     {
         if (!yyjson_is_str(one)) {
-            return conv_bad(c, "a string", "stop[%zu]", i);
+            return conv_invalid(c, "a string", "stop[%zu]", i);
         }
         c->stops[c->n_stops++] = json_slice(one);
     }
@@ -70,11 +70,11 @@ static int openai_read_n(struct conv *c, yyjson_val *v)
 {
     c->n = conv_count(v);
     if (c->n < 1) {
-        return conv_bad(c, "a whole number from 1", "n");
+        return conv_invalid(c, "a whole number of at least 1", "n");
     }
     if (c->n > CONV_CHOICES_MAX) {
         c->n = 1;
-        return conv_refuse(c, "n", "it gives at most 8 answers at once");
+        return conv_refuse(c, "n", "it returns at most 8 choices per request");
     }
     return 0;
 }
@@ -95,18 +95,19 @@ static int openai_read_user(struct conv *c, yyjson_val *v)
 }
 static int openai_read_parallel(struct conv *c, yyjson_val *v)
 {
-    c->one_call = yyjson_is_false(v);
+    c->no_parallel_calls = yyjson_is_false(v);
     return 0;
 }
 static int openai_read_effort(struct conv *c, yyjson_val *v)
 {
     c->effort = conv_effort_of(json_slice(v));
-    return c->effort != CONV_EFFORT_UNSAID
+    return c->effort != CONV_EFFORT_UNSET
                ? 0
-               : conv_bad(c, "none, minimal, low, medium, high, xhigh or max", "reasoning_effort");
+               : conv_invalid(c, "none, minimal, low, medium, high, xhigh or max",
+                              "reasoning_effort");
 }
 
-/* OpenRouter's: {"effort": "high"} or {"max_tokens": 2000}; {"enabled": false}. */
+/* Reads OpenRouter's {"effort": "high"}, {"max_tokens": 2000} or {"enabled": false}. */
 static int openai_read_reasoning(struct conv *c, yyjson_val *v)
 {
     yyjson_val *effort = yyjson_obj_get(v, "effort");
@@ -118,7 +119,7 @@ static int openai_read_reasoning(struct conv *c, yyjson_val *v)
     return yyjson_is_str(effort) ? openai_read_effort(c, effort) : 0;
 }
 
-/* Anthropic's, as some SDKs pass it on. */
+/* Some SDKs pass Anthropic's `thinking` parameter through. */
 static int openai_read_thinking(struct conv *c, yyjson_val *v)
 {
     c->thinking = conv_count(yyjson_obj_get(v, "budget_tokens"));
@@ -134,18 +135,18 @@ static int openai_read_format(struct conv *c, yyjson_val *v)
     yyjson_val *schema = yyjson_obj_get(v, "json_schema");
 
     if (slice_eq(type, SLICE("json_object"))) {
-        c->form = CONV_FORM_JSON;
+        c->output_format = CONV_OUTPUT_JSON;
     } else if (slice_eq(type, SLICE("json_schema"))) {
-        c->form = CONV_FORM_SCHEMA;
-        c->form_name = json_slice(yyjson_obj_get(schema, "name"));
-        c->form_about = json_slice(yyjson_obj_get(schema, "description"));
-        c->form_schema = yyjson_obj_get(schema, "schema");
-        c->form_strict = yyjson_is_true(yyjson_obj_get(schema, "strict"));
-        if (!yyjson_is_obj(c->form_schema)) {
-            return conv_bad(c, "a JSON Schema", "response_format.json_schema.schema");
+        c->output_format = CONV_OUTPUT_SCHEMA;
+        c->schema_name = json_slice(yyjson_obj_get(schema, "name"));
+        c->schema_description = json_slice(yyjson_obj_get(schema, "description"));
+        c->response_schema = yyjson_obj_get(schema, "schema");
+        c->schema_strict = yyjson_is_true(yyjson_obj_get(schema, "strict"));
+        if (!yyjson_is_obj(c->response_schema)) {
+            return conv_invalid(c, "a JSON Schema", "response_format.json_schema.schema");
         }
     } else if (!slice_eq(type, SLICE("text"))) {
-        return conv_bad(c, "text, json_object or json_schema", "response_format.type");
+        return conv_invalid(c, "text, json_object or json_schema", "response_format.type");
     }
     return 0;
 }
@@ -155,14 +156,14 @@ static int openai_read_modalities(struct conv *c, yyjson_val *v)
     bool text =
         yyjson_arr_size(v) == 1 && slice_eq(json_slice(yyjson_arr_get_first(v)), SLICE("text"));
 
-    return text ? 0 : conv_refuse(c, "modalities", "its answers are text");
+    return text ? 0 : conv_refuse(c, "modalities", "it can return only text");
 }
 static int openai_read_search(struct conv *c, yyjson_val *v)
 {
-    yyjson_val *place = yyjson_obj_get(v, "user_location");
+    yyjson_val *location = yyjson_obj_get(v, "user_location");
 
     c->search.field = "web_search_options";
-    c->search.place = yyjson_obj_get(place, "approximate");
+    c->search.user_location = yyjson_obj_get(location, "approximate");
     return 0;
 }
 
@@ -173,7 +174,7 @@ static int openai_skip(struct conv *c, yyjson_val *v)
     return 0;
 }
 
-/* In this order: a choice among the tools needs them. Other members are left out by name. */
+/* The order matters: `tool_choice` refers to `tools`. Other members are reported as ignored. */
 static const struct openai_member {
     const char *name;
     int (*read)(struct conv *c, yyjson_val *v);
@@ -204,7 +205,7 @@ static const struct openai_member {
     {"response_format", openai_read_format},
     {"modalities", openai_read_modalities},
     {"web_search_options", openai_read_search},
-    {"store", openai_skip}, /* Nothing is kept here. */
+    {"store", openai_skip}, /* Translated requests are never stored. */
 };
 
 static bool openai_is_member(struct slice name)
@@ -240,30 +241,30 @@ int openai_read(struct conv *c, yyjson_val *request)
 
 static void openai_write_format(const struct conv *c, struct jsonw *w)
 {
-    if (c->form == CONV_FORM_TEXT) {
+    if (c->output_format == CONV_OUTPUT_TEXT) {
         return;
     }
     jsonw_key(w, "response_format");
     jsonw_obj(w);
-    jsonw_kstr(w, "type", c->form == CONV_FORM_JSON ? "json_object" : "json_schema");
-    if (c->form == CONV_FORM_SCHEMA) {
+    jsonw_kstr(w, "type", c->output_format == CONV_OUTPUT_JSON ? "json_object" : "json_schema");
+    if (c->output_format == CONV_OUTPUT_SCHEMA) {
         jsonw_key(w, "json_schema");
         jsonw_obj(w);
-        jsonw_kslice(w, "name", c->form_name.n > 0 ? c->form_name : SLICE(FORM_TOOL));
-        if (c->form_about.n > 0) {
-            jsonw_kslice(w, "description", c->form_about);
+        jsonw_kslice(w, "name", c->schema_name.n > 0 ? c->schema_name : SLICE(SCHEMA_TOOL));
+        if (c->schema_description.n > 0) {
+            jsonw_kslice(w, "description", c->schema_description);
         }
-        conv_write_schema(w, "schema", c->form_schema);
-        jsonw_kbool(w, "strict", c->form_strict);
+        conv_write_schema(w, "schema", c->response_schema);
+        jsonw_kbool(w, "strict", c->schema_strict);
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);
 }
 
-/* How hard it is to think, where only a number of tokens was said. */
+/* Derives an effort level if the client gave only a token budget. */
 static enum conv_effort openai_effort(const struct conv *c)
 {
-    if (c->effort != CONV_EFFORT_UNSAID || c->thinking < 0) {
+    if (c->effort != CONV_EFFORT_UNSET || c->thinking < 0) {
         return c->effort;
     }
     return c->thinking < 2048   ? CONV_EFFORT_LOW
@@ -271,7 +272,7 @@ static enum conv_effort openai_effort(const struct conv *c)
                                 : CONV_EFFORT_HIGH;
 }
 
-/* Only some models do, and those always. */
+/* Only dedicated search models can search, and they always do. */
 static int openai_write_search(struct conv *c, struct jsonw *w)
 {
     if (c->search.field == NULL) {
@@ -283,11 +284,11 @@ static int openai_write_search(struct conv *c, struct jsonw *w)
     }
     jsonw_key(w, "web_search_options");
     jsonw_obj(w);
-    if (yyjson_is_obj(c->search.place)) {
+    if (yyjson_is_obj(c->search.user_location)) {
         jsonw_key(w, "user_location");
         jsonw_obj(w);
         jsonw_kstr(w, "type", "approximate");
-        conv_write(w, "approximate", c->search.place);
+        conv_write(w, "approximate", c->search.user_location);
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);
@@ -310,7 +311,7 @@ static void openai_write_stops(struct conv *c, struct jsonw *w)
 int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
 {
     enum conv_effort effort = openai_effort(c);
-    int rv = conv_settle(c, true);
+    int rv = conv_normalize(c, true);
 
     if (rv != 0) {
         return rv;
@@ -324,7 +325,7 @@ int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
     if (c->max_output >= 0) {
         jsonw_ki64(w, "max_completion_tokens", c->max_output);
     }
-    if (c->top_k.n > 0 && !to->top_k) { /* OpenAI and many servers refuse it. */
+    if (c->top_k.n > 0 && !to->top_k) { /* OpenAI and many compatible servers reject it. */
         conv_ignore(c, "top_k");
         c->top_k = SLICE("");
     }
@@ -345,7 +346,7 @@ int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
         jsonw_kslice(w, "user", c->user);
     }
     openai_write_tools(c, w);
-    if (effort != CONV_EFFORT_UNSAID) {
+    if (effort != CONV_EFFORT_UNSET) {
         jsonw_kstr(w, "reasoning_effort", conv_effort_name(effort));
     }
     openai_write_format(c, w);

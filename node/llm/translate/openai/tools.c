@@ -1,4 +1,4 @@
-/* `tools` and `tool_choice`. */
+/* Reads and writes `tools` and `tool_choice` of Chat Completions. */
 #include "node/llm/translate/openai/openai.h"
 
 static int openai_read_tool(struct conv *c, yyjson_val *tool, size_t at)
@@ -10,20 +10,20 @@ static int openai_read_tool(struct conv *c, yyjson_val *tool, size_t at)
     struct conv_tool *t;
 
     if (!custom && !slice_eq(type, SLICE("function"))) {
-        return conv_bad(c, "function or custom", "tools[%zu].type", at);
+        return conv_invalid(c, "function or custom", "tools[%zu].type", at);
     }
     if (name.n == 0) {
-        return conv_bad(c, "the tool's name", "tools[%zu].%s.name", at,
-                        custom ? "custom" : "function");
+        return conv_invalid(c, "the tool's name", "tools[%zu].%s.name", at,
+                            custom ? "custom" : "function");
     }
     t = conv_add_tool(c, name);
     t->custom = custom;
-    t->about = json_slice(yyjson_obj_get(body, "description"));
+    t->description = json_slice(yyjson_obj_get(body, "description"));
     t->schema = yyjson_obj_get(body, "parameters");
     t->strict = yyjson_is_true(yyjson_obj_get(body, "strict"));
-    t->mark = yyjson_is_obj(yyjson_obj_get(tool, "cache_control"));
+    t->cache_breakpoint = yyjson_is_obj(yyjson_obj_get(tool, "cache_control"));
     if (t->schema != NULL && !yyjson_is_null(t->schema) && !yyjson_is_obj(t->schema)) {
-        return conv_bad(c, "a JSON Schema", "tools[%zu].function.parameters", at);
+        return conv_invalid(c, "a JSON Schema", "tools[%zu].function.parameters", at);
     }
     return 0;
 }
@@ -35,7 +35,7 @@ int openai_read_tools(struct conv *c, yyjson_val *tools)
     int rv = 0;
 
     if (!yyjson_is_arr(tools)) {
-        return conv_bad(c, "a list", "tools");
+        return conv_invalid(c, "a list", "tools");
     }
     yyjson_arr_foreach(tools, i, n, tool)
     {
@@ -49,25 +49,25 @@ int openai_read_functions(struct conv *c, yyjson_val *functions)
     yyjson_val *f;
     size_t i, n;
 
-    c->functions = c->one_call = yyjson_arr_size(functions) > 0;
+    c->functions = c->no_parallel_calls = yyjson_arr_size(functions) > 0;
     yyjson_arr_foreach(functions, i, n, f)
     {
         struct slice name = json_slice(yyjson_obj_get(f, "name"));
         struct conv_tool *t;
         if (name.n == 0) {
-            return conv_bad(c, "the function's name", "functions[%zu].name", i);
+            return conv_invalid(c, "the function's name", "functions[%zu].name", i);
         }
         t = conv_add_tool(c, name);
-        t->about = json_slice(yyjson_obj_get(f, "description"));
+        t->description = json_slice(yyjson_obj_get(f, "description"));
         t->schema = yyjson_obj_get(f, "parameters");
     }
     return 0;
 }
 
-/* "none", "auto", "required" (Mistral: "any"). */
+/* Accepts "none", "auto", "required" and Mistral's "any". */
 static bool openai_read_word(struct conv *c, struct slice word)
 {
-    c->choice_said = true;
+    c->choice_set = true;
     c->choice = slice_eq(word, SLICE("none")) ? CONV_CHOICE_NONE
                 : slice_eq(word, SLICE("required")) || slice_eq(word, SLICE("any"))
                     ? CONV_CHOICE_ANY
@@ -91,7 +91,7 @@ static bool openai_is_allowed(yyjson_val *allowed, struct slice name)
     return false;
 }
 
-/* Only some of the tools: the others are not told of. */
+/* Removes the tools that are not allowed, so the provider never sees them. */
 static bool openai_read_allowed(struct conv *c, yyjson_val *allowed)
 {
     yyjson_val *tools = yyjson_obj_get(allowed, "tools");
@@ -113,25 +113,25 @@ int openai_read_choice(struct conv *c, yyjson_val *choice)
     struct slice type = json_slice(yyjson_obj_get(choice, "type"));
     yyjson_val *named = yyjson_obj_get(choice, "function");
     yyjson_val *allowed = yyjson_obj_get(choice, "allowed_tools");
-    bool good;
+    bool ok;
 
     if (yyjson_is_str(choice)) {
-        good = openai_read_word(c, json_slice(choice));
-    } else if (slice_eq(type, SLICE("allowed_tools"))) { /* Flat in the Responses API. */
-        good = openai_read_allowed(c, allowed != NULL ? allowed : choice);
+        ok = openai_read_word(c, json_slice(choice));
+    } else if (slice_eq(type, SLICE("allowed_tools"))) { /* The Responses API does not nest it. */
+        ok = openai_read_allowed(c, allowed != NULL ? allowed : choice);
     } else {
         named = named != NULL ? named : yyjson_obj_get(choice, "custom");
         c->choice = CONV_CHOICE_ONE;
-        c->choice_said = true;
+        c->choice_set = true;
         c->choice_name = json_slice(yyjson_obj_get(named != NULL ? named : choice, "name"));
-        good = c->choice_name.n > 0;
+        ok = c->choice_name.n > 0;
     }
-    return good ? 0 : conv_bad(c, "none, auto, required or a tool by its name", "tool_choice");
+    return ok ? 0 : conv_invalid(c, "none, auto, required or a named tool", "tool_choice");
 }
 
 /* --- writing --- */
 
-/* Most that speak this dialect know functions alone. */
+/* Most compatible providers support only functions, so a custom tool is written as one. */
 static void openai_write_tool(struct jsonw *w, const struct conv_tool *t)
 {
     jsonw_obj(w);
@@ -139,8 +139,8 @@ static void openai_write_tool(struct jsonw *w, const struct conv_tool *t)
     jsonw_key(w, "function");
     jsonw_obj(w);
     jsonw_kslice(w, "name", t->name);
-    if (t->about.n > 0) {
-        jsonw_kslice(w, "description", t->about);
+    if (t->description.n > 0) {
+        jsonw_kslice(w, "description", t->description);
     }
     if (t->custom) {
         jsonw_key(w, "parameters");
@@ -191,10 +191,10 @@ void openai_write_tools(struct conv *c, struct jsonw *w)
         openai_write_tool(w, t);
     }
     jsonw_arr_end(w);
-    if (c->choice_said) {
+    if (c->choice_set) {
         openai_write_choice(c, w);
     }
-    if (c->one_call) {
+    if (c->no_parallel_calls) {
         jsonw_kbool(w, "parallel_tool_calls", false);
     }
 }

@@ -1,50 +1,52 @@
+/* The Responses format's function table, and helpers for its readers and writers. */
 #include "base/check.h"
 #include "node/llm/translate/responses/responses.h"
 
 const struct format format_responses = {.read = responses_read,
                                         .write = responses_write,
-                                        .hear = responses_hear,
-                                        .hear_whole = responses_hear_whole,
-                                        .tell = responses_tell,
-                                        .tell_whole = responses_tell_whole,
-                                        .keeps = true};
+                                        .decode = responses_decode,
+                                        .decode_document = responses_decode_document,
+                                        .encode = responses_encode,
+                                        .encode_document = responses_encode_document,
+                                        .needs_whole_parts = true};
 
-static const char *const responses_makers[] = {[CONV_MAKER_NONE] = "other",
-                                               [CONV_MAKER_OPENAI] = "openai",
-                                               [CONV_MAKER_ANTHROPIC] = "anthropic",
-                                               [CONV_MAKER_GOOGLE] = "google"};
-static const char *const responses_signs[] = {
-    [RESPONSES_SIGN] = "", [RESPONSES_SIGN_HIDDEN] = "-hidden", [RESPONSES_SIGN_CALL] = "-call"};
+static const char *const responses_vendors[] = {[CONV_VENDOR_NONE] = "other",
+                                                [CONV_VENDOR_OPENAI] = "openai",
+                                                [CONV_VENDOR_ANTHROPIC] = "anthropic",
+                                                [CONV_VENDOR_GOOGLE] = "google"};
+static const char *const responses_signatures[] = {[RESPONSES_SIGNATURE] = "",
+                                                   [RESPONSES_SIGNATURE_REDACTED] = "-hidden",
+                                                   [RESPONSES_SIGNATURE_CALL] = "-call"};
 
-struct slice responses_sign(struct arena *a, enum conv_maker maker, enum responses_sign kind,
-                            struct slice sign)
+struct slice responses_signature(struct arena *a, enum conv_vendor vendor,
+                                 enum responses_signature kind, struct slice signature)
 {
     char head[48];
 
-    if (maker == CONV_MAKER_OPENAI && kind != RESPONSES_SIGN_CALL) {
-        return sign;
+    if (vendor == CONV_VENDOR_OPENAI && kind != RESPONSES_SIGNATURE_CALL) {
+        return signature;
     }
-    (void)snprintf(head, sizeof head, "quorate-%s%s:", responses_makers[maker],
-                   responses_signs[kind]);
-    return slice_str(arena_join(a, slice_str(head), sign));
+    (void)snprintf(head, sizeof head, "quorate-%s%s:", responses_vendors[vendor],
+                   responses_signatures[kind]);
+    return slice_str(arena_join(a, slice_str(head), signature));
 }
 
-enum conv_maker responses_sign_of(struct slice *sign, enum responses_sign *ret_kind)
+enum conv_vendor responses_signature_of(struct slice *signature, enum responses_signature *ret_kind)
 {
-    size_t colon = slice_find(*sign, ':');
+    size_t colon = slice_find(*signature, ':');
     char head[48];
 
-    *ret_kind = RESPONSES_SIGN;
-    for (size_t m = 0; m < ARRAY_LEN(responses_makers) && colon < sign->n; m++) {
-        for (size_t k = 0; k < ARRAY_LEN(responses_signs); k++) {
-            (void)snprintf(head, sizeof head, "quorate-%s%s", responses_makers[m],
-                           responses_signs[k]);
-            if (slice_eq(slice_of(sign->p, colon), slice_str(head))) {
-                *sign = slice_of(sign->p + colon + 1, sign->n - colon - 1);
-                *ret_kind = (enum responses_sign)k;
-                return (enum conv_maker)m;
+    *ret_kind = RESPONSES_SIGNATURE;
+    for (size_t m = 0; m < ARRAY_LEN(responses_vendors) && colon < signature->n; m++) {
+        for (size_t k = 0; k < ARRAY_LEN(responses_signatures); k++) {
+            (void)snprintf(head, sizeof head, "quorate-%s%s", responses_vendors[m],
+                           responses_signatures[k]);
+            if (slice_eq(slice_of(signature->p, colon), slice_str(head))) {
+                *signature = slice_of(signature->p + colon + 1, signature->n - colon - 1);
+                *ret_kind = (enum responses_signature)k;
+                return (enum conv_vendor)m;
             }
         }
     }
-    return CONV_MAKER_OPENAI; /* Base64, which has no colon. */
+    return CONV_VENDOR_OPENAI; /* OpenAI's signatures are base64, so they have no colon. */
 }

@@ -1,16 +1,16 @@
-/* `input`: what was said so far, as a list of items. Each is a turn of its own here; conv_settle()
- * joins them. */
+/* Reads `input` from a Responses request. Each item becomes a turn, and conv_normalize() merges
+ * them. */
 #include "base/check.h"
 #include "node/llm/translate/responses/responses.h"
 
 #define ITEM_TEXT_MAX (64u << 20)
 
-/* --- parts of messages and of results --- */
+/* --- parts of messages and tool results --- */
 
 static int responses_bad_part(struct conv *c, const struct conv_part *p, const char *expected,
                               const char *member)
 {
-    return conv_bad(c, expected, "input[%u].content[%u].%s", p->turn_at, p->at, member);
+    return conv_invalid(c, expected, "input[%u].content[%u].%s", p->turn_at, p->at, member);
 }
 
 static int responses_read_text(struct conv *c, struct conv_part *p, yyjson_val *part)
@@ -23,7 +23,8 @@ static int responses_read_text(struct conv *c, struct conv_part *p, yyjson_val *
 
 static int responses_refuse_id(struct conv *c, const struct conv_part *p)
 {
-    return conv_refuse_part(c, p, "only the provider that keeps the file knows its file_id");
+    return conv_refuse_part(
+        c, p, "a file_id works only with the provider that stores the file; send the file inline");
 }
 
 static int responses_read_image(struct conv *c, struct conv_part *p, yyjson_val *part)
@@ -34,7 +35,8 @@ static int responses_read_image(struct conv *c, struct conv_part *p, yyjson_val 
     }
     if (!conv_read_url(p, json_slice(yyjson_obj_get(part, "image_url")))) {
         return responses_bad_part(
-            c, p, "a URL (https:) or a picture in base64 (data:image/png;base64,...)", "image_url");
+            c, p, "an https: URL or a base64-encoded image (data:image/png;base64,...)",
+            "image_url");
     }
     return conv_check_image(c, p);
 }
@@ -51,7 +53,7 @@ static int responses_read_file(struct conv *c, struct conv_part *p, yyjson_val *
     if (url.n > 0) {
         return conv_read_url(p, url) ? 0 : responses_bad_part(c, p, "a URL (https:)", "file_url");
     }
-    if (!conv_read_url(p, data)) { /* Or the bare bytes. */
+    if (!conv_read_url(p, data)) { /* Treat it as bare base64. */
         p->url = SLICE("");
         p->data = data;
         p->mime = SLICE("application/pdf");
@@ -85,7 +87,7 @@ static const struct responses_part {
     {"input_audio", CONV_AUDIO, responses_read_audio},
 };
 
-/* @within: the result of a tool that it belongs to; NULL: a message. */
+/* @within is the enclosing tool result, or NULL for a part of a message. */
 static struct conv_part *responses_add(struct conv *c, struct conv_turn *t,
                                        struct conv_part *within, enum conv_kind kind)
 {
@@ -105,11 +107,12 @@ static int responses_read_part(struct conv *c, struct conv_turn *t, struct conv_
             return row->read(c, p, part);
         }
     }
-    return conv_bad(c, "input_text, input_image, input_file, input_audio, output_text or refusal",
-                    "input[%u].content[%zu].type", t->at, at);
+    return conv_invalid(c,
+                        "input_text, input_image, input_file, input_audio, output_text or refusal",
+                        "input[%u].content[%zu].type", t->at, at);
 }
 
-/* A text or a list of parts. */
+/* Reads a string or a list of parts. */
 static int responses_read_content(struct conv *c, struct conv_turn *t, struct conv_part *within,
                                   yyjson_val *content)
 {
@@ -122,8 +125,8 @@ static int responses_read_content(struct conv *c, struct conv_turn *t, struct co
         return 0;
     }
     if (!yyjson_is_arr(content)) {
-        return conv_bad(c, "a string or a list of parts", "input[%u].%s", t->at,
-                        within != NULL ? "output" : "content");
+        return conv_invalid(c, "a string or a list of parts", "input[%u].%s", t->at,
+                            within != NULL ? "output" : "content");
     }
     yyjson_arr_foreach(content, i, n, part)
     {
@@ -151,23 +154,24 @@ static int responses_read_message(struct conv *c, yyjson_val *item, size_t at)
                                           yyjson_obj_get(item, "content"));
         }
     }
-    return conv_bad(c, "user, assistant, system or developer", "input[%zu].role", at);
+    return conv_invalid(c, "user, assistant, system or developer", "input[%zu].role", at);
 }
 
-/* An object; what a model has left unfinished is kept as its text, so that the talk can go on. */
+/* Returns a JSON object. Truncated arguments are wrapped as {"_raw": text}, so that the
+ * conversation can continue. */
 static struct slice responses_args(struct conv *c, struct slice text)
 {
     yyjson_doc *doc = NULL;
-    bool good;
+    bool ok;
     struct jsonw w;
     struct buf b;
 
     if (slice_trim(text).n == 0) {
         return SLICE("{}");
     }
-    good = json_parse(text, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    ok = json_parse(text, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
-    if (!good) {
+    if (!ok) {
         buf_init(&b, 6 * text.n + 64);
         jsonw_init(&w, &b);
         jsonw_obj(&w);
@@ -191,7 +195,7 @@ static int responses_read_call(struct conv *c, yyjson_val *item, size_t at)
                         : responses_args(c, json_slice(yyjson_obj_get(item, "arguments")));
     return p->id.n > 0 && p->tool.n > 0
                ? 0
-               : conv_bad(c, "an object with call_id and name", "input[%zu]", at);
+               : conv_invalid(c, "an object with call_id and name", "input[%zu]", at);
 }
 
 static int responses_read_result(struct conv *c, yyjson_val *item, size_t at)
@@ -202,11 +206,11 @@ static int responses_read_result(struct conv *c, yyjson_val *item, size_t at)
     p->id = json_slice(yyjson_obj_get(item, "call_id"));
     return p->id.n > 0
                ? responses_read_content(c, t, p, yyjson_obj_get(item, "output"))
-               : conv_bad(c, "the id of the call that it answers", "input[%zu].call_id", at);
+               : conv_invalid(c, "the ID of the corresponding tool call", "input[%zu].call_id", at);
 }
 
-/* {"summary": [{"type": "summary_text", "text"}], "content": [{"type": "reasoning_text", ...}]} */
-static struct slice responses_thoughts(struct conv *c, yyjson_val *item)
+/* Joins the texts of a reasoning item's `summary`, or of its `content` if there is no summary. */
+static struct slice responses_reasoning(struct conv *c, yyjson_val *item)
 {
     yyjson_val *summary = yyjson_obj_get(item, "summary"), *part;
     yyjson_val *list = yyjson_arr_size(summary) > 0 ? summary : yyjson_obj_get(item, "content");
@@ -225,7 +229,7 @@ static struct slice responses_thoughts(struct conv *c, yyjson_val *item)
     return text;
 }
 
-/* What is open at the end of the conversation, if it is a call. */
+/* Returns the conversation's last part if it is a tool call, or NULL. */
 static struct conv_part *responses_last_call(struct conv *c)
 {
     struct conv_turn *t = c->turns != NULL ? CONTAINER_OF(c->last, struct conv_turn, next) : NULL;
@@ -237,23 +241,24 @@ static struct conv_part *responses_last_call(struct conv *c)
 
 static int responses_read_reasoning(struct conv *c, yyjson_val *item, size_t at)
 {
-    struct slice sign = json_slice(yyjson_obj_get(item, "encrypted_content"));
-    enum responses_sign kind;
-    enum conv_maker maker = responses_sign_of(&sign, &kind);
+    struct slice signature = json_slice(yyjson_obj_get(item, "encrypted_content"));
+    enum responses_signature kind;
+    enum conv_vendor vendor = responses_signature_of(&signature, &kind);
     struct conv_part *p = responses_last_call(c);
 
-    if (kind == RESPONSES_SIGN_CALL) {
+    if (kind == RESPONSES_SIGNATURE_CALL) {
         if (p != NULL) {
-            p->sign = sign;
-            p->maker = maker;
+            p->signature = signature;
+            p->vendor = vendor;
         }
         return 0;
     }
     p = conv_add(c, conv_add_turn(c, CONV_ASSISTANT, at), CONV_THINKING);
-    p->text = responses_thoughts(c, item);
-    p->sign = sign;
-    p->maker = sign.n > 0 ? maker : CONV_MAKER_NONE;
-    p->hidden = kind == RESPONSES_SIGN_HIDDEN || (maker == CONV_MAKER_OPENAI && p->text.n == 0);
+    p->text = responses_reasoning(c, item);
+    p->signature = signature;
+    p->vendor = signature.n > 0 ? vendor : CONV_VENDOR_NONE;
+    p->redacted =
+        kind == RESPONSES_SIGNATURE_REDACTED || (vendor == CONV_VENDOR_OPENAI && p->text.n == 0);
     return 0;
 }
 
@@ -264,11 +269,11 @@ static int responses_read_reference(struct conv *c, yyjson_val *item, size_t at)
     (void)item;
     (void)snprintf(name, sizeof name, "input[%zu]", at);
     return conv_refuse(c, name,
-                       "an item_reference is known only to the account that keeps the item; send "
+                       "an item_reference works only with the account that stores the item; send "
                        "whole items (store: false)");
 }
 
-/* A search that the provider has made: what it found is in the answer behind it. */
+/* Skips a provider-side search. The following message contains its findings. */
 static int responses_skip_item(struct conv *c, yyjson_val *item, size_t at)
 {
     (void)item;
@@ -308,10 +313,10 @@ static int responses_read_item(struct conv *c, yyjson_val *item, size_t at)
         }
     }
     if (type.n == 0) {
-        return conv_bad(c, "an item with a type, or a message with a role", "input[%zu]", at);
+        return conv_invalid(c, "an item with a type, or a message with a role", "input[%zu]", at);
     }
     (void)snprintf(name, sizeof name, "input[%zu]", at);
-    return conv_refuse(c, name, "only OpenAI's models know items of this type");
+    return conv_refuse(c, name, "only OpenAI models support this item type");
 }
 
 int responses_read_input(struct conv *c, yyjson_val *input)
@@ -326,7 +331,7 @@ int responses_read_input(struct conv *c, yyjson_val *input)
         return 0;
     }
     if (yyjson_arr_size(input) == 0) {
-        return conv_bad(c, "a text, or a list of at least one item", "input");
+        return conv_invalid(c, "a string or a list of at least one item", "input");
     }
     yyjson_arr_foreach(input, i, n, item)
     {
@@ -338,5 +343,5 @@ int responses_read_input(struct conv *c, yyjson_val *input)
 int responses_read_instructions(struct conv *c, yyjson_val *instructions)
 {
     conv_add(c, conv_add_turn(c, CONV_SYSTEM, 0), CONV_TEXT)->text = json_slice(instructions);
-    return yyjson_is_str(instructions) ? 0 : conv_bad(c, "a string", "instructions");
+    return yyjson_is_str(instructions) ? 0 : conv_invalid(c, "a string", "instructions");
 }

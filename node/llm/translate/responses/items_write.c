@@ -1,4 +1,4 @@
-/* `input` for a provider, from a conversation of any dialect. */
+/* Writes `input` for a Responses request. */
 #include "node/llm/translate/responses/responses.h"
 
 #define ITEM_BYTES_MAX (64u << 20)
@@ -47,7 +47,7 @@ static int responses_write_part(struct conv *c, struct jsonw *w, const struct co
     struct slice text = p->kind == CONV_FILE ? conv_file_text(c, p) : p->text;
 
     if (p->kind == CONV_AUDIO) {
-        return conv_refuse_part(c, p, "it does not take sound");
+        return conv_refuse_part(c, p, "it does not accept audio");
     }
     if (p->kind == CONV_IMAGE || (p->kind == CONV_FILE && text.n == 0)) {
         responses_write_media(w, p);
@@ -62,7 +62,7 @@ static bool responses_is_item(const struct conv_part *p)
     return p->kind == CONV_CALL || p->kind == CONV_RESULT || p->kind == CONV_THINKING;
 }
 
-/* Parts from @p on that belong into one message; gives what comes behind them. */
+/* Writes the consecutive content parts at *@at as one message, and advances *@at past them. */
 static int responses_write_message(struct conv *c, struct jsonw *w, const struct conv_turn *t,
                                    const struct conv_part **at)
 {
@@ -126,11 +126,11 @@ static void responses_write_reasoning(struct jsonw *w, const struct conv_part *p
         responses_write_text(w, "summary_text", p->text);
     }
     jsonw_arr_end(w);
-    jsonw_kslice(w, "encrypted_content", p->sign);
+    jsonw_kslice(w, "encrypted_content", p->signature);
     jsonw_obj_end(w);
 }
 
-/* A call's result has a type of its own where the call took plain text. */
+/* The result of a custom tool call has its own item type. */
 static bool responses_is_custom(const struct conv_turn *before, const struct conv_part *result)
 {
     const struct conv_part *call =

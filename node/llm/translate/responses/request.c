@@ -1,4 +1,4 @@
-/* A request of the Responses API: one row a member, each read by a function of its own. */
+/* Reads and writes Responses API requests. A table maps each top-level member to its reader. */
 #include "node/llm/translate/responses/responses.h"
 
 #define ECHO_BYTES_MAX (16u << 20)
@@ -13,23 +13,23 @@ static int responses_read_stream(struct conv *c, yyjson_val *v)
 static int responses_read_max(struct conv *c, yyjson_val *v)
 {
     c->max_output = conv_count(v);
-    return c->max_output >= 0 ? 0 : conv_bad(c, "a whole number", "max_output_tokens");
+    return c->max_output >= 0 ? 0 : conv_invalid(c, "a whole number", "max_output_tokens");
 }
 static int responses_read_temperature(struct conv *c, yyjson_val *v)
 {
     c->temperature = conv_number(c, v);
-    return c->temperature.n > 0 ? 0 : conv_bad(c, "a number", "temperature");
+    return c->temperature.n > 0 ? 0 : conv_invalid(c, "a number", "temperature");
 }
 static int responses_read_top_p(struct conv *c, yyjson_val *v)
 {
     c->top_p = conv_number(c, v);
-    return c->top_p.n > 0 ? 0 : conv_bad(c, "a number", "top_p");
+    return c->top_p.n > 0 ? 0 : conv_invalid(c, "a number", "top_p");
 }
 static int responses_read_logprobs(struct conv *c, yyjson_val *v)
 {
     c->top_logprobs = conv_count(v);
     c->logprobs = c->logprobs || c->top_logprobs > 0;
-    return c->top_logprobs >= 0 ? 0 : conv_bad(c, "a whole number", "top_logprobs");
+    return c->top_logprobs >= 0 ? 0 : conv_invalid(c, "a whole number", "top_logprobs");
 }
 static int responses_read_user(struct conv *c, yyjson_val *v)
 {
@@ -38,7 +38,7 @@ static int responses_read_user(struct conv *c, yyjson_val *v)
 }
 static int responses_read_parallel(struct conv *c, yyjson_val *v)
 {
-    c->one_call = yyjson_is_false(v);
+    c->no_parallel_calls = yyjson_is_false(v);
     return 0;
 }
 
@@ -47,9 +47,10 @@ static int responses_read_thinking(struct conv *c, yyjson_val *v)
     yyjson_val *effort = yyjson_obj_get(v, "effort");
 
     c->effort = conv_effort_of(json_slice(effort));
-    return c->effort != CONV_EFFORT_UNSAID || !yyjson_is_str(effort)
+    return c->effort != CONV_EFFORT_UNSET || !yyjson_is_str(effort)
                ? 0
-               : conv_bad(c, "none, minimal, low, medium, high, xhigh or max", "reasoning.effort");
+               : conv_invalid(c, "none, minimal, low, medium, high, xhigh or max",
+                              "reasoning.effort");
 }
 
 static int responses_read_format(struct conv *c, yyjson_val *v)
@@ -62,23 +63,23 @@ static int responses_read_format(struct conv *c, yyjson_val *v)
         conv_ignore(c, "text.verbosity");
     }
     if (slice_eq(type, SLICE("json_object"))) {
-        c->form = CONV_FORM_JSON;
+        c->output_format = CONV_OUTPUT_JSON;
     } else if (slice_eq(type, SLICE("json_schema"))) {
-        c->form = CONV_FORM_SCHEMA;
-        c->form_name = json_slice(yyjson_obj_get(format, "name"));
-        c->form_about = json_slice(yyjson_obj_get(format, "description"));
-        c->form_schema = yyjson_obj_get(format, "schema");
-        c->form_strict = yyjson_is_true(yyjson_obj_get(format, "strict"));
-        if (!yyjson_is_obj(c->form_schema)) {
-            return conv_bad(c, "a JSON Schema", "text.format.schema");
+        c->output_format = CONV_OUTPUT_SCHEMA;
+        c->schema_name = json_slice(yyjson_obj_get(format, "name"));
+        c->schema_description = json_slice(yyjson_obj_get(format, "description"));
+        c->response_schema = yyjson_obj_get(format, "schema");
+        c->schema_strict = yyjson_is_true(yyjson_obj_get(format, "strict"));
+        if (!yyjson_is_obj(c->response_schema)) {
+            return conv_invalid(c, "a JSON Schema", "text.format.schema");
         }
     } else if (type.n > 0 && !slice_eq(type, SLICE("text"))) {
-        return conv_bad(c, "text, json_object or json_schema", "text.format.type");
+        return conv_invalid(c, "text, json_object or json_schema", "text.format.type");
     }
     return 0;
 }
 
-/* What is to be told beside the answer: most of it only tools of OpenAI's give. */
+/* Only log probabilities matter here. Most other `include` values concern OpenAI's own tools. */
 static int responses_read_include(struct conv *c, yyjson_val *v)
 {
     yyjson_val *one;
@@ -91,8 +92,8 @@ static int responses_read_include(struct conv *c, yyjson_val *v)
     return 0;
 }
 
-#define STATE "only the account that keeps the state knows it; send the whole conversation in input"
-/* Never left out, whatever the route says: the model would not know what was said before. */
+#define STATE "it cannot read stored conversation state; send the whole conversation in input"
+/* This fails even on a lenient route, because dropping the field would lose the conversation. */
 static int responses_refuse_state(struct conv *c, const char *field)
 {
     bool lenient = c->lenient;
@@ -116,13 +117,12 @@ static int responses_read_conversation(struct conv *c, yyjson_val *v)
 static int responses_read_prompt(struct conv *c, yyjson_val *v)
 {
     (void)v;
-    return conv_refuse(c, "prompt", "only the account that keeps the prompt knows it");
+    return conv_refuse(c, "prompt", "it cannot read prompts stored in another provider's account");
 }
 static int responses_read_background(struct conv *c, yyjson_val *v)
 {
-    return yyjson_is_true(v)
-               ? conv_refuse(c, "background", "it answers only while the client waits")
-               : 0;
+    return yyjson_is_true(v) ? conv_refuse(c, "background", "it does not support background mode")
+                             : 0;
 }
 
 static int responses_skip(struct conv *c, yyjson_val *v)
@@ -132,7 +132,7 @@ static int responses_skip(struct conv *c, yyjson_val *v)
     return 0;
 }
 
-/* In this order: a choice among the tools needs them. Other members are left out by name. */
+/* The order matters: `tool_choice` refers to `tools`. Other members are reported as ignored. */
 static const struct responses_member {
     const char *name;
     int (*read)(struct conv *c, yyjson_val *v);
@@ -145,7 +145,7 @@ static const struct responses_member {
     {"instructions", responses_read_instructions},
     {"input", responses_read_input},
     {"stream", responses_read_stream},
-    {"stream_options", responses_skip}, /* To hide the lengths of pieces. */
+    {"stream_options", responses_skip}, /* It only controls padding. */
     {"max_output_tokens", responses_read_max},
     {"temperature", responses_read_temperature},
     {"top_p", responses_read_top_p},
@@ -158,8 +158,8 @@ static const struct responses_member {
     {"reasoning", responses_read_thinking},
     {"text", responses_read_format},
     {"include", responses_read_include},
-    {"metadata", responses_skip}, /* It is in the answer. */
-    {"store", responses_skip},    /* Nothing is kept here. */
+    {"metadata", responses_skip}, /* It is echoed in the response. */
+    {"store", responses_skip},    /* Translated requests are never stored. */
     {"prompt_cache_key", responses_skip},
 };
 
@@ -173,7 +173,7 @@ static bool responses_is_member(struct slice name)
     return false;
 }
 
-/* An answer repeats the request's settings, with defaults for what was not said. */
+/* A response repeats the request's settings, with defaults for those that were omitted. */
 static void responses_echo(struct conv *c, yyjson_val *request)
 {
     static const struct {
@@ -200,11 +200,11 @@ static void responses_echo(struct conv *c, yyjson_val *request)
     buf_init(&b, ECHO_BYTES_MAX);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         yyjson_val *v = yyjson_obj_get(request, rows[i].name);
-        bool said = v != NULL && !yyjson_is_null(v);
+        bool is_set = v != NULL && !yyjson_is_null(v);
         buf_add_str(&b, ",\"");
         buf_add_str(&b, rows[i].name);
         buf_add_str(&b, "\":");
-        buf_add_slice(&b, said ? conv_json(c, v) : slice_str(rows[i].otherwise));
+        buf_add_slice(&b, is_set ? conv_json(c, v) : slice_str(rows[i].otherwise));
     }
     c->echo = b.full ? SLICE("") : arena_slice(c->arena, buf_slice(&b));
     buf_deinit(&b);
@@ -223,7 +223,7 @@ int responses_read(struct conv *c, yyjson_val *request)
         rv = v != NULL && !yyjson_is_null(v) ? responses_members[i].read(c, v) : 0;
     }
     if (rv == 0 && yyjson_obj_get(request, "input") == NULL) {
-        return conv_bad(c, "a text, or a list of at least one item", "input");
+        return conv_invalid(c, "a string or a list of at least one item", "input");
     }
     yyjson_obj_foreach(request, i, n, key, v)
     {
@@ -239,21 +239,21 @@ int responses_read(struct conv *c, yyjson_val *request)
 
 static void responses_write_format(const struct conv *c, struct jsonw *w)
 {
-    if (c->form == CONV_FORM_TEXT) {
+    if (c->output_format == CONV_OUTPUT_TEXT) {
         return;
     }
     jsonw_key(w, "text");
     jsonw_obj(w);
     jsonw_key(w, "format");
     jsonw_obj(w);
-    jsonw_kstr(w, "type", c->form == CONV_FORM_JSON ? "json_object" : "json_schema");
-    if (c->form == CONV_FORM_SCHEMA) {
-        jsonw_kslice(w, "name", c->form_name.n > 0 ? c->form_name : SLICE(FORM_TOOL));
-        if (c->form_about.n > 0) {
-            jsonw_kslice(w, "description", c->form_about);
+    jsonw_kstr(w, "type", c->output_format == CONV_OUTPUT_JSON ? "json_object" : "json_schema");
+    if (c->output_format == CONV_OUTPUT_SCHEMA) {
+        jsonw_kslice(w, "name", c->schema_name.n > 0 ? c->schema_name : SLICE(SCHEMA_TOOL));
+        if (c->schema_description.n > 0) {
+            jsonw_kslice(w, "description", c->schema_description);
         }
-        conv_write_schema(w, "schema", c->form_schema);
-        jsonw_kbool(w, "strict", c->form_strict);
+        conv_write_schema(w, "schema", c->response_schema);
+        jsonw_kbool(w, "strict", c->schema_strict);
     }
     jsonw_obj_end(w);
     jsonw_obj_end(w);
@@ -263,12 +263,12 @@ static void responses_write_thinking(const struct conv *c, struct jsonw *w)
 {
     enum conv_effort effort = c->effort;
 
-    if (effort == CONV_EFFORT_UNSAID && c->thinking >= 0) {
+    if (effort == CONV_EFFORT_UNSET && c->thinking >= 0) {
         effort = c->thinking < 2048   ? CONV_EFFORT_LOW
                  : c->thinking < 8192 ? CONV_EFFORT_MEDIUM
                                       : CONV_EFFORT_HIGH;
     }
-    if (effort != CONV_EFFORT_UNSAID) {
+    if (effort != CONV_EFFORT_UNSET) {
         jsonw_key(w, "reasoning");
         jsonw_obj(w);
         jsonw_kstr(w, "effort", conv_effort_name(effort));
@@ -283,21 +283,21 @@ static int responses_write_sampling(struct conv *c, struct jsonw *w)
 {
     const struct {
         const char *name;
-        bool said;
+        bool is_set;
     } unknown[] = {{"frequency_penalty", c->frequency_penalty.n > 0},
                    {"presence_penalty", c->presence_penalty.n > 0},
                    {"seed", c->seed.n > 0},
                    {"top_k", c->top_k.n > 0}};
 
     for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++) {
-        if (unknown[i].said) {
+        if (unknown[i].is_set) {
             conv_ignore(c, unknown[i].name);
         }
     }
     conv_write_number(w, "temperature", c->temperature);
     conv_write_number(w, "top_p", c->top_p);
-    if ((c->n > 1 && conv_refuse(c, "n", "it gives one answer at a time") != 0) ||
-        (c->n_stops > 0 && conv_refuse(c, "stop", "it knows no stop sequences") != 0)) {
+    if ((c->n > 1 && conv_refuse(c, "n", "it returns only one choice per request") != 0) ||
+        (c->n_stops > 0 && conv_refuse(c, "stop", "it does not support stop sequences") != 0)) {
         return Q_EINVAL;
     }
     if (c->logprobs && c->top_logprobs >= 0) {
@@ -310,15 +310,15 @@ int responses_write(struct conv *c, const struct translate_to *to, struct jsonw 
 {
     int rv;
 
-    conv_keep_thoughts(c, CONV_MAKER_OPENAI);
-    rv = conv_settle(c, true);
+    conv_filter_reasoning(c, CONV_VENDOR_OPENAI);
+    rv = conv_normalize(c, true);
     if (rv != 0) {
         return rv;
     }
     jsonw_obj(w);
     jsonw_kslice(w, "model", c->model);
     rv = responses_write_input(c, w);
-    if (to->counts) { /* It takes nothing else then. */
+    if (to->counts) { /* Token counting accepts few other fields. */
         responses_write_tools(c, w);
         responses_write_format(c, w);
         jsonw_obj_end(w);
@@ -337,7 +337,8 @@ int responses_write(struct conv *c, const struct translate_to *to, struct jsonw 
     responses_write_tools(c, w);
     responses_write_thinking(c, w);
     responses_write_format(c, w);
-    jsonw_kbool(w, "store", false); /* So thoughts come with what they need to come back. */
+    /* Without storage, reasoning is returned encrypted and can be sent back. */
+    jsonw_kbool(w, "store", false);
     jsonw_key(w, "include");
     jsonw_raw(w, c->logprobs ? SLICE("[\"reasoning.encrypted_content\","
                                      "\"message.output_text.logprobs\"]")

@@ -1,60 +1,60 @@
-/* `tools` and `tool_choice`: flat, where those of chat completions are nested. */
+/* Reads and writes `tools` and `tool_choice`. They are flat here, unlike in Chat Completions. */
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
 
 #define TOOL_NAME_MAX 64
 
-/* A tool of plain text may name a grammar: other models are told of it in words. */
-static struct slice responses_about(struct conv *c, yyjson_val *tool)
+/* Other providers cannot enforce a custom tool's grammar, so it is added to the description. */
+static struct slice responses_description(struct conv *c, yyjson_val *tool)
 {
-    struct slice about = json_slice(yyjson_obj_get(tool, "description"));
+    struct slice description = json_slice(yyjson_obj_get(tool, "description"));
     struct slice grammar = json_slice(yyjson_obj_get(yyjson_obj_get(tool, "format"), "definition"));
 
     return grammar.n == 0
-               ? about
+               ? description
                : slice_str(arena_printf(c->arena, "%.*s\n\nIts input follows this grammar:\n%.*s",
-                                        SLICE_FMT(about), SLICE_FMT(grammar)));
+                                        SLICE_FMT(description), SLICE_FMT(grammar)));
 }
 
-struct slice responses_tool_name(struct conv *c, struct slice space, struct slice name)
+struct slice responses_tool_name(struct conv *c, struct slice group, struct slice name)
 {
-    return space.n == 0 || space.n + 2 + name.n > TOOL_NAME_MAX
+    return group.n == 0 || group.n + 2 + name.n > TOOL_NAME_MAX
                ? name
-               : slice_str(arena_printf(c->arena, "%.*s__%.*s", SLICE_FMT(space), SLICE_FMT(name)));
+               : slice_str(arena_printf(c->arena, "%.*s__%.*s", SLICE_FMT(group), SLICE_FMT(name)));
 }
 
-static int responses_read_function(struct conv *c, yyjson_val *tool, struct slice space, size_t at)
+static int responses_read_function(struct conv *c, yyjson_val *tool, struct slice group, size_t at)
 {
     struct slice name = json_slice(yyjson_obj_get(tool, "name"));
     struct conv_tool *t;
 
     if (name.n == 0) {
-        return conv_bad(c, "the tool's name", "tools[%zu].name", at);
+        return conv_invalid(c, "the tool's name", "tools[%zu].name", at);
     }
-    t = conv_add_tool(c, responses_tool_name(c, space, name));
-    t->space = space;
-    t->inner = name;
+    t = conv_add_tool(c, responses_tool_name(c, group, name));
+    t->group = group;
+    t->local_name = name;
     t->custom = yyjson_equals_str(yyjson_obj_get(tool, "type"), "custom");
-    t->about = responses_about(c, tool);
+    t->description = responses_description(c, tool);
     t->schema = yyjson_obj_get(tool, "parameters");
     t->strict = yyjson_is_true(yyjson_obj_get(tool, "strict"));
     if (t->schema != NULL && !yyjson_is_null(t->schema) && !yyjson_is_obj(t->schema)) {
-        return conv_bad(c, "a JSON Schema", "tools[%zu].parameters", at);
+        return conv_invalid(c, "a JSON Schema", "tools[%zu].parameters", at);
     }
     return 0;
 }
 
-/* Codex has those of each MCP server in a group of its own. */
-static int responses_read_group(struct conv *c, yyjson_val *group, size_t at)
+/* Codex puts the tools of each MCP server in a namespace. */
+static int responses_read_group(struct conv *c, yyjson_val *entry, size_t at)
 {
-    struct slice space = json_slice(yyjson_obj_get(group, "name"));
+    struct slice group = json_slice(yyjson_obj_get(entry, "name"));
     yyjson_val *tool;
     size_t i, n;
     int rv = 0;
 
-    yyjson_arr_foreach(yyjson_obj_get(group, "tools"), i, n, tool)
+    yyjson_arr_foreach(yyjson_obj_get(entry, "tools"), i, n, tool)
     {
-        rv = rv != 0 ? rv : responses_read_function(c, tool, space, at);
+        rv = rv != 0 ? rv : responses_read_function(c, tool, group, at);
     }
     return rv;
 }
@@ -72,17 +72,17 @@ static int responses_read_tool(struct conv *c, yyjson_val *tool, size_t at)
     }
     (void)snprintf(field, sizeof field, "tools[%zu]", at);
     if (yyjson_is_false(yyjson_obj_get(tool, "external_web_access"))) {
-        conv_ignore(c, field); /* It may only look into what OpenAI has seen of the web. */
+        conv_ignore(c, field); /* This search may use only OpenAI's cached index. */
         return 0;
     }
     if (slice_starts(type, SLICE("web_search"))) {
         c->search.field = arena_strdup(c->arena, slice_str(field));
-        c->search.place = yyjson_obj_get(tool, "user_location");
+        c->search.user_location = yyjson_obj_get(tool, "user_location");
         c->search.allowed = yyjson_obj_get(yyjson_obj_get(tool, "filters"), "allowed_domains");
         return 0;
     }
     return type.n > 0 ? conv_refuse(c, field, "only OpenAI runs tools of this type")
-                      : conv_bad(c, "function, custom or namespace", "tools[%zu].type", at);
+                      : conv_invalid(c, "function, custom or namespace", "tools[%zu].type", at);
 }
 
 int responses_read_tools(struct conv *c, yyjson_val *tools)
@@ -92,7 +92,7 @@ int responses_read_tools(struct conv *c, yyjson_val *tools)
     int rv = 0;
 
     if (!yyjson_is_arr(tools)) {
-        return conv_bad(c, "a list", "tools");
+        return conv_invalid(c, "a list", "tools");
     }
     yyjson_arr_foreach(tools, i, n, tool)
     {
@@ -144,7 +144,7 @@ static void responses_write_search(const struct conv *c, struct jsonw *w)
         conv_write(w, "allowed_domains", c->search.allowed);
         jsonw_obj_end(w);
     }
-    conv_write_place(c, w);
+    conv_write_user_location(c, w);
     jsonw_obj_end(w);
 }
 
@@ -159,12 +159,12 @@ void responses_write_tools(const struct conv *c, struct jsonw *w)
         jsonw_obj(w);
         jsonw_kstr(w, "type", t->custom ? "custom" : "function");
         jsonw_kslice(w, "name", t->name);
-        if (t->about.n > 0) {
-            jsonw_kslice(w, "description", t->about);
+        if (t->description.n > 0) {
+            jsonw_kslice(w, "description", t->description);
         }
         if (!t->custom) {
             conv_write_schema(w, "parameters", t->schema);
-            jsonw_kbool(w, "strict", t->strict); /* Here it is true unless it is said. */
+            jsonw_kbool(w, "strict", t->strict); /* This dialect defaults to true. */
         }
         jsonw_obj_end(w);
     }
@@ -172,10 +172,10 @@ void responses_write_tools(const struct conv *c, struct jsonw *w)
         responses_write_search(c, w);
     }
     jsonw_arr_end(w);
-    if (c->choice_said) {
+    if (c->choice_set) {
         responses_write_choice(c, w);
     }
-    if (c->one_call) {
+    if (c->no_parallel_calls) {
         jsonw_kbool(w, "parallel_tool_calls", false);
     }
 }

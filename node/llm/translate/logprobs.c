@@ -1,19 +1,20 @@
-/* How likely tokens were. OpenAI's form is the neutral one, since both of its dialects have it:
+/* Converts token log probabilities. OpenAI's format is the neutral one, because two dialects use
+ * it:
  *   {"token": "a", "logprob": -0.1, "bytes": [97], "top_logprobs": [{"token", "logprob"}]}
- * Google's:
+ * Gemini's format is:
  *   {"chosenCandidates": [{"token", "logProbability"}], "topCandidates": [{"candidates"}]} */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/translate/format.h"
 
-static struct buf *odds_of(struct translate *t, unsigned choice)
+static struct buf *logprobs_buffer(struct translate *t, unsigned choice)
 {
-    return choice < CONV_CHOICES_MAX ? &t->choices[choice].odds : NULL;
+    return choice < CONV_CHOICES_MAX ? &t->choices[choice].token_logprobs : NULL;
 }
 
-void say_odds(struct translate *t, unsigned choice, yyjson_val *list)
+void emit_logprobs(struct translate *t, unsigned choice, yyjson_val *list)
 {
-    struct buf *b = odds_of(t, choice);
+    struct buf *b = logprobs_buffer(t, choice);
     size_t n = 0;
     char *text;
 
@@ -23,14 +24,14 @@ void say_odds(struct translate *t, unsigned choice, yyjson_val *list)
     text = yyjson_val_write(list, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
     if (text != NULL) {
         buf_add_str(b, b->n > 0 ? "," : "");
-        buf_add(b, text + 1, n - 2); /* Without the brackets. */
+        buf_add(b, text + 1, n - 2); /* Strip the brackets. */
     }
     mem_free(text);
 }
 
-/* --- Google's --- */
+/* --- Gemini --- */
 
-static void odds_hear_one(struct jsonw *w, yyjson_val *v)
+static void logprobs_decode_one(struct jsonw *w, yyjson_val *v)
 {
     yyjson_val *logprob = yyjson_obj_get(v, "logProbability");
 
@@ -38,16 +39,16 @@ static void odds_hear_one(struct jsonw *w, yyjson_val *v)
     if (logprob != NULL) {
         conv_write(w, "logprob", logprob);
     } else {
-        jsonw_ki64(w, "logprob", 0); /* It leaves out what is 0. */
+        jsonw_ki64(w, "logprob", 0); /* Gemini omits zero values. */
     }
     jsonw_key(w, "bytes");
     jsonw_null(w);
 }
 
-void say_odds_google(struct translate *t, unsigned choice, yyjson_val *result)
+void emit_logprobs_google(struct translate *t, unsigned choice, yyjson_val *result)
 {
     yyjson_val *tops = yyjson_obj_get(result, "topCandidates"), *chosen, *one;
-    struct buf *b = odds_of(t, choice);
+    struct buf *b = logprobs_buffer(t, choice);
     yyjson_arr_iter top = {0};
     size_t i, n, k, m;
     struct jsonw w;
@@ -62,13 +63,13 @@ void say_odds_google(struct translate *t, unsigned choice, yyjson_val *result)
         buf_add_str(b, b->n > 0 ? "," : "");
         jsonw_init(&w, b);
         jsonw_obj(&w);
-        odds_hear_one(&w, chosen);
+        logprobs_decode_one(&w, chosen);
         jsonw_key(&w, "top_logprobs");
         jsonw_arr(&w);
         yyjson_arr_foreach(others, k, m, one)
         {
             jsonw_obj(&w);
-            odds_hear_one(&w, one);
+            logprobs_decode_one(&w, one);
             jsonw_obj_end(&w);
         }
         jsonw_arr_end(&w);
@@ -76,7 +77,7 @@ void say_odds_google(struct translate *t, unsigned choice, yyjson_val *result)
     }
 }
 
-static void odds_tell_one(struct jsonw *w, yyjson_val *v)
+static void logprobs_encode_one(struct jsonw *w, yyjson_val *v)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "token", json_slice(yyjson_obj_get(v, "token")));
@@ -84,7 +85,7 @@ static void odds_tell_one(struct jsonw *w, yyjson_val *v)
     jsonw_obj_end(w);
 }
 
-void odds_write_google(struct jsonw *w, struct slice odds)
+void logprobs_write_google(struct jsonw *w, struct slice token_logprobs)
 {
     yyjson_val *one, *top;
     yyjson_doc *doc = NULL;
@@ -93,7 +94,7 @@ void odds_write_google(struct jsonw *w, struct slice odds)
 
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
     buf_add_str(&b, "[");
-    buf_add_slice(&b, odds);
+    buf_add_slice(&b, token_logprobs);
     buf_add_str(&b, "]");
     jsonw_obj(w);
     if (json_parse_loose_raw(buf_slice(&b), &doc) == 0) {
@@ -102,7 +103,7 @@ void odds_write_google(struct jsonw *w, struct slice odds)
         jsonw_arr(w);
         yyjson_arr_foreach(list, i, n, one)
         {
-            odds_tell_one(w, one);
+            logprobs_encode_one(w, one);
         }
         jsonw_arr_end(w);
         jsonw_key(w, "topCandidates");
@@ -114,7 +115,7 @@ void odds_write_google(struct jsonw *w, struct slice odds)
             jsonw_arr(w);
             yyjson_arr_foreach(yyjson_obj_get(one, "top_logprobs"), k, m, top)
             {
-                odds_tell_one(w, top);
+                logprobs_encode_one(w, top);
             }
             jsonw_arr_end(w);
             jsonw_obj_end(w);
@@ -126,10 +127,10 @@ void odds_write_google(struct jsonw *w, struct slice odds)
     buf_deinit(&b);
 }
 
-void odds_write(struct jsonw *w, const char *key, struct slice odds)
+void logprobs_write(struct jsonw *w, const char *key, struct slice token_logprobs)
 {
     jsonw_key(w, key);
     jsonw_arr(w);
-    buf_add_slice(w->out, odds);
+    buf_add_slice(w->out, token_logprobs);
     jsonw_arr_end(w);
 }

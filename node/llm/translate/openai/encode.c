@@ -1,19 +1,19 @@
-/* What a client of chat completions is told: chunks, or a whole completion. */
+/* Encodes responses for a client of OpenAI's Chat Completions API. */
 #include "base/limits.h"
 #include "node/llm/translate/openai/openai.h"
 
-static const char *openai_reason(const struct translate *t, enum say_end end)
+static const char *openai_reason(const struct translate *t, enum stop_reason end)
 {
     switch (end) {
-    case SAY_END_LENGTH:
+    case STOP_REASON_LENGTH:
         return "length";
-    case SAY_END_CALLS:
+    case STOP_REASON_TOOL_CALLS:
         return t->functions ? "function_call" : "tool_calls";
-    case SAY_END_REFUSED:
+    case STOP_REASON_REFUSED:
         return "content_filter";
-    case SAY_END_STOP:
-    case SAY_END_SEQUENCE:
-    case SAY_END_PAUSED:
+    case STOP_REASON_STOP:
+    case STOP_REASON_SEQUENCE:
+    case STOP_REASON_PAUSED:
         break;
     }
     return "stop";
@@ -60,10 +60,11 @@ static void openai_usage(const struct translate *t, struct jsonw *w)
 
 /* --- streams --- */
 
-/* Up to the inside of `delta`. All chunks of a choice begin alike: it is written once. */
+/* Opens a chunk up to the inside of `delta`. The prefix is the same for a whole choice, so it is
+ * cached. */
 static void openai_chunk(struct translate *t, struct jsonw *w, unsigned choice)
 {
-    struct saying *c = &t->choices[choice];
+    struct choice_state *c = &t->choices[choice];
     size_t from = t->out.n;
 
     if (c->head.n > 0) {
@@ -84,17 +85,17 @@ static void openai_chunk(struct translate *t, struct jsonw *w, unsigned choice)
     c->head_w = *w;
 }
 
-static void openai_odds(struct jsonw *w, struct slice odds)
+static void openai_logprobs(struct jsonw *w, struct slice token_logprobs)
 {
     jsonw_key(w, "logprobs");
     jsonw_obj(w);
-    odds_write(w, "content", odds);
+    logprobs_write(w, "content", token_logprobs);
     jsonw_key(w, "refusal");
     jsonw_null(w);
     jsonw_obj_end(w);
 }
 
-/* Behind `delta` and what belongs beside it. */
+/* Completes a chunk after `delta` and its sibling members. */
 static void openai_choice_end(const struct translate *t, struct jsonw *w, const char *reason)
 {
     jsonw_key(w, "finish_reason");
@@ -119,7 +120,7 @@ static void openai_chunk_end(const struct translate *t, struct jsonw *w, const c
     openai_choice_end(t, w, reason);
 }
 
-static void openai_tell_start(struct translate *t)
+static void openai_encode_start(struct translate *t)
 {
     struct jsonw w;
 
@@ -129,8 +130,8 @@ static void openai_tell_start(struct translate *t)
     openai_chunk_end(t, &w, NULL);
 }
 
-/* The older form knows one call, without an id. */
-static void openai_tell_function(struct translate *t, const struct say *s)
+/* The legacy `function_call` holds a single call without an ID. */
+static void openai_encode_function(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
@@ -140,10 +141,10 @@ static void openai_tell_function(struct translate *t, const struct say *s)
     openai_chunk(t, &w, s->choice);
     jsonw_key(&w, "function_call");
     jsonw_obj(&w);
-    if (s->kind == SAY_OPEN) {
+    if (s->kind == EMIT_OPEN) {
         jsonw_kslice(&w, "name", s->name);
     }
-    jsonw_kslice(&w, "arguments", s->kind == SAY_OPEN ? SLICE("") : s->text);
+    jsonw_kslice(&w, "arguments", s->kind == EMIT_OPEN ? SLICE("") : s->text);
     jsonw_obj_end(&w);
     openai_chunk_end(t, &w, NULL);
 }
@@ -156,7 +157,7 @@ static void openai_call_key(struct translate *t, struct jsonw *w, unsigned choic
     jsonw_ku64(w, "index", t->choices[choice].n_calls - 1);
 }
 
-static void openai_tell_call(struct translate *t, const struct say *s)
+static void openai_encode_call(struct translate *t, const struct emit_event *s)
 {
     const char *kind = s->custom ? "custom" : "function";
     struct jsonw w;
@@ -177,7 +178,7 @@ static void openai_tell_call(struct translate *t, const struct say *s)
 
 static void openai_image(struct jsonw *w, struct slice mime, struct slice base64)
 {
-    jsonw_key(w, "images"); /* OpenRouter's way: OpenAI's own chat has none. */
+    jsonw_key(w, "images"); /* This is OpenRouter's extension; OpenAI has no equivalent. */
     jsonw_arr(w);
     jsonw_obj(w);
     jsonw_kstr(w, "type", "image_url");
@@ -192,7 +193,7 @@ static void openai_image(struct jsonw *w, struct slice mime, struct slice base64
     jsonw_arr_end(w);
 }
 
-static void openai_call_piece(struct jsonw *w, bool custom, struct slice text)
+static void openai_call_delta(struct jsonw *w, bool custom, struct slice text)
 {
     jsonw_key(w, custom ? "custom" : "function");
     jsonw_obj(w);
@@ -200,9 +201,9 @@ static void openai_call_piece(struct jsonw *w, bool custom, struct slice text)
     jsonw_obj_end(w);
 }
 
-static void openai_tell_more(struct translate *t, const struct say *s)
+static void openai_encode_delta(struct translate *t, const struct emit_event *s)
 {
-    const struct saying *c = &t->choices[s->choice];
+    const struct choice_state *c = &t->choices[s->choice];
     struct jsonw w;
 
     openai_chunk(t, &w, s->choice);
@@ -215,7 +216,7 @@ static void openai_tell_more(struct translate *t, const struct say *s)
         break;
     case CONV_CALL:
         openai_call_key(t, &w, s->choice);
-        openai_call_piece(&w, c->custom, s->text);
+        openai_call_delta(&w, c->custom, s->text);
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
         break;
@@ -229,81 +230,84 @@ static void openai_tell_more(struct translate *t, const struct say *s)
         jsonw_kslice(&w, "content", s->text);
         break;
     }
-    if (s->odds.n > 0) {
+    if (s->token_logprobs.n > 0) {
         jsonw_obj_end(&w);
-        openai_odds(&w, s->odds);
+        openai_logprobs(&w, s->token_logprobs);
         openai_choice_end(t, &w, NULL);
         return;
     }
     openai_chunk_end(t, &w, NULL);
 }
 
-static void openai_tell_source(struct translate *t, const struct say *s)
+static void openai_encode_citation(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
-    if (s->source->url.n == 0) {
-        return; /* It knows those on the web alone. */
+    if (s->citation->url.n == 0) {
+        return; /* This dialect has only web citations. */
     }
     openai_chunk(t, &w, s->choice);
     jsonw_key(&w, "annotations");
     jsonw_arr(&w);
-    openai_write_source(&w, s->source, false, 0);
+    openai_write_citation(&w, s->citation, false, 0);
     jsonw_arr_end(&w);
     openai_chunk_end(t, &w, NULL);
 }
 
-/* OpenRouter's form: clients give it back as it is. SDKs join pieces of one @index. */
-static void openai_detail(struct jsonw *w, unsigned index, bool hidden, struct slice text,
-                          struct slice sign, enum conv_maker maker)
+/* Writes an entry of OpenRouter's `reasoning_details`, which clients send back unchanged. SDKs
+ * merge entries with the same @index. */
+static void openai_detail(struct jsonw *w, unsigned index, bool redacted, struct slice text,
+                          struct slice signature, enum conv_vendor vendor)
 {
     jsonw_obj(w);
-    jsonw_kstr(w, "type", hidden ? "reasoning.encrypted" : "reasoning.text");
-    if (!hidden) {
+    jsonw_kstr(w, "type", redacted ? "reasoning.encrypted" : "reasoning.text");
+    if (!redacted) {
         jsonw_kslice(w, "text", text);
     }
-    jsonw_kslice(w, hidden ? "data" : "signature", sign);
-    jsonw_kstr(w, "format", openai_maker_name(maker));
+    jsonw_kslice(w, redacted ? "data" : "signature", signature);
+    jsonw_kstr(w, "format", openai_vendor_name(vendor));
     jsonw_ku64(w, "index", index);
     jsonw_obj_end(w);
 }
 
-static void openai_google(struct jsonw *w, struct slice sign)
+static void openai_google(struct jsonw *w, struct slice signature)
 {
     jsonw_key(w, "extra_content");
     jsonw_obj(w);
     jsonw_key(w, "google");
     jsonw_obj(w);
-    jsonw_kslice(w, "thought_signature", sign);
+    jsonw_kslice(w, "thought_signature", signature);
     jsonw_obj_end(w);
     jsonw_obj_end(w);
 }
 
-/* A part is over: what its maker wants to see again. */
-static void openai_tell_sign(struct translate *t, const struct say *s)
+/* Sends the signature of a part that has just closed. */
+static void openai_encode_signature(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
-    if (s->sign.n == 0 || (t->functions && s->part == CONV_CALL)) {
+    if (s->signature.n == 0 || (t->functions && s->part == CONV_CALL)) {
         return;
     }
     openai_chunk(t, &w, s->choice);
     if (s->part == CONV_CALL) {
         openai_call_key(t, &w, s->choice);
-        openai_call_piece(&w, t->choices[s->choice].custom, SLICE("")); /* SDKs count on it. */
-        openai_google(&w, s->sign);
+        /* SDKs expect it in every delta. */
+        openai_call_delta(&w, t->choices[s->choice].custom, SLICE(""));
+        openai_google(&w, s->signature);
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
     } else {
         jsonw_key(&w, "reasoning_details");
         jsonw_arr(&w);
-        openai_detail(&w, t->choices[s->choice].n_details++, s->hidden, s->text, s->sign, s->maker);
+        openai_detail(&w, t->choices[s->choice].n_details++, s->redacted, s->text, s->signature,
+                      s->vendor);
         jsonw_arr_end(&w);
     }
     openai_chunk_end(t, &w, NULL);
 }
 
-static void openai_tell_finish(struct translate *t, const struct say *s)
+static void openai_encode_finish(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
@@ -311,7 +315,7 @@ static void openai_tell_finish(struct translate *t, const struct say *s)
     openai_chunk_end(t, &w, openai_reason(t, s->end));
 }
 
-static void openai_tell_end(struct translate *t)
+static void openai_encode_end(struct translate *t)
 {
     struct jsonw w;
 
@@ -329,49 +333,50 @@ static void openai_tell_end(struct translate *t)
     buf_add_str(&t->out, "data: [DONE]\n\n");
 }
 
-void openai_tell(struct translate *t, const struct say *s)
+void openai_encode(struct translate *t, const struct emit_event *s)
 {
-    if (t->functions && s->part == CONV_CALL && (s->kind == SAY_OPEN || s->kind == SAY_MORE)) {
-        openai_tell_function(t, s);
+    if (t->functions && s->part == CONV_CALL && (s->kind == EMIT_OPEN || s->kind == EMIT_DELTA)) {
+        openai_encode_function(t, s);
         return;
     }
     switch (s->kind) {
-    case SAY_START:
-        openai_tell_start(t);
+    case EMIT_START:
+        openai_encode_start(t);
         return;
-    case SAY_OPEN:
+    case EMIT_OPEN:
         if (s->part == CONV_CALL) {
-            openai_tell_call(t, s);
+            openai_encode_call(t, s);
         }
         return;
-    case SAY_MORE:
-        openai_tell_more(t, s);
+    case EMIT_DELTA:
+        openai_encode_delta(t, s);
         return;
-    case SAY_SOURCE:
-        openai_tell_source(t, s);
+    case EMIT_CITATION:
+        openai_encode_citation(t, s);
         return;
-    case SAY_CLOSE:
-        openai_tell_sign(t, s);
+    case EMIT_CLOSE:
+        openai_encode_signature(t, s);
         return;
-    case SAY_FINISH:
-        openai_tell_finish(t, s);
+    case EMIT_FINISH:
+        openai_encode_finish(t, s);
         return;
-    case SAY_END:
-        openai_tell_end(t);
+    case EMIT_END:
+        openai_encode_end(t);
         return;
     }
 }
 
-/* --- whole --- */
+/* --- non-streaming responses --- */
 
-/* All texts of one kind, joined; null where there are none. */
+/* Writes the concatenated text of all parts of @kind. If there is none, it writes null, except for
+ * reasoning. */
 static void openai_joined(const struct translate *t, struct jsonw *w, unsigned choice,
                           enum conv_kind kind, const char *key)
 {
     struct buf b;
 
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
         if (p->choice == choice && p->kind == kind) {
             buf_add_slice(&b, buf_slice(&p->text));
         }
@@ -385,7 +390,7 @@ static void openai_joined(const struct translate *t, struct jsonw *w, unsigned c
     buf_deinit(&b);
 }
 
-static void openai_whole_call(struct jsonw *w, const struct said *p)
+static void openai_whole_call(struct jsonw *w, const struct output_part *p)
 {
     const char *kind = p->custom ? "custom" : "function";
 
@@ -397,21 +402,22 @@ static void openai_whole_call(struct jsonw *w, const struct said *p)
     jsonw_kslice(w, "name", p->name);
     jsonw_kslice(w, p->custom ? "input" : "arguments", buf_slice(&p->text));
     jsonw_obj_end(w);
-    if (p->sign.n > 0) {
-        openai_google(w, p->sign);
+    if (p->signature.n > 0) {
+        openai_google(w, p->signature);
     }
     jsonw_obj_end(w);
 }
 
-/* The parts of one kind as a list; nothing where there are none. */
+/* Writes the tool calls or signed reasoning parts as a list, unless there are none. */
 static void openai_listed(const struct translate *t, struct jsonw *w, unsigned choice,
                           enum conv_kind kind, const char *key)
 {
     unsigned n_details = 0;
     bool any = false;
 
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
-        if (p->choice != choice || p->kind != kind || (kind == CONV_THINKING && p->sign.n == 0)) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->choice != choice || p->kind != kind ||
+            (kind == CONV_THINKING && p->signature.n == 0)) {
             continue;
         }
         if (!any) {
@@ -422,7 +428,8 @@ static void openai_listed(const struct translate *t, struct jsonw *w, unsigned c
         if (kind == CONV_CALL) {
             openai_whole_call(w, p);
         } else {
-            openai_detail(w, n_details++, p->hidden, buf_slice(&p->text), p->sign, p->maker);
+            openai_detail(w, n_details++, p->redacted, buf_slice(&p->text), p->signature,
+                          p->vendor);
         }
     }
     if (any) {
@@ -430,12 +437,12 @@ static void openai_listed(const struct translate *t, struct jsonw *w, unsigned c
     }
 }
 
-static void openai_whole_sources(const struct translate *t, struct jsonw *w, unsigned choice)
+static void openai_whole_citations(const struct translate *t, struct jsonw *w, unsigned choice)
 {
     bool any = false;
 
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
-        for (const struct say_source *s = p->sources; s != NULL; s = s->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
+        for (const struct citation *s = p->citations; s != NULL; s = s->next) {
             if (p->choice != choice || s->url.n == 0) {
                 continue;
             }
@@ -444,7 +451,7 @@ static void openai_whole_sources(const struct translate *t, struct jsonw *w, uns
                 jsonw_arr(w);
                 any = true;
             }
-            openai_write_source(w, s, false, 0);
+            openai_write_citation(w, s, false, 0);
         }
     }
     if (any) {
@@ -454,7 +461,7 @@ static void openai_whole_sources(const struct translate *t, struct jsonw *w, uns
 
 static void openai_whole_function(const struct translate *t, struct jsonw *w, unsigned choice)
 {
-    const struct said *p = t->said;
+    const struct output_part *p = t->parts;
 
     while (p != NULL && (p->choice != choice || p->kind != CONV_CALL)) {
         p = p->next;
@@ -468,19 +475,19 @@ static void openai_whole_function(const struct translate *t, struct jsonw *w, un
     }
 }
 
-static void openai_whole_odds(const struct translate *t, struct jsonw *w, unsigned choice)
+static void openai_whole_logprobs(const struct translate *t, struct jsonw *w, unsigned choice)
 {
     struct buf b;
 
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
-    for (const struct said *p = t->logprobs ? t->said : NULL; p != NULL; p = p->next) {
-        if (p->choice == choice && p->odds.n > 0) {
+    for (const struct output_part *p = t->logprobs ? t->parts : NULL; p != NULL; p = p->next) {
+        if (p->choice == choice && p->token_logprobs.n > 0) {
             buf_add_str(&b, b.n > 0 ? "," : "");
-            buf_add_slice(&b, buf_slice(&p->odds));
+            buf_add_slice(&b, buf_slice(&p->token_logprobs));
         }
     }
     if (b.n > 0) {
-        openai_odds(w, buf_slice(&b));
+        openai_logprobs(w, buf_slice(&b));
     } else {
         jsonw_key(w, "logprobs");
         jsonw_null(w);
@@ -504,23 +511,23 @@ static void openai_whole_choice(const struct translate *t, struct jsonw *w, unsi
     } else {
         openai_listed(t, w, choice, CONV_CALL, "tool_calls");
     }
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
         if (p->choice == choice && p->kind == CONV_IMAGE) {
             openai_image(w, p->mime, buf_slice(&p->text));
             break;
         }
     }
-    openai_whole_sources(t, w, choice);
+    openai_whole_citations(t, w, choice);
     jsonw_obj_end(w);
-    openai_whole_odds(t, w, choice);
+    openai_whole_logprobs(t, w, choice);
     jsonw_kstr(w, "finish_reason", openai_reason(t, t->choices[choice].end));
     jsonw_obj_end(w);
 }
 
-void openai_tell_whole(struct translate *t, struct jsonw *w)
+void openai_encode_document(struct translate *t, struct jsonw *w)
 {
     openai_head(t, w, "chat.completion");
-    jsonw_key(w, "system_fingerprint"); /* Some clients refuse an answer without it. */
+    jsonw_key(w, "system_fingerprint"); /* Some clients require this member. */
     jsonw_null(w);
     jsonw_key(w, "choices");
     jsonw_arr(w);

@@ -1,9 +1,9 @@
-/* What a client of the Responses API is told: the whole life of an answer in numbered events, or
- * the answer as one document. SDKs and Codex need nearly all of them. */
+/* Encodes responses for a client of OpenAI's Responses API. A stream contains the full lifecycle of
+ * numbered events, because the SDKs and Codex depend on nearly all of them. */
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
 
-/* --- the answer itself --- */
+/* --- the response object --- */
 
 static void responses_usage(const struct translate *t, struct jsonw *w)
 {
@@ -30,18 +30,18 @@ static void responses_usage(const struct translate *t, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-/* NULL: it is complete. A model that has said no itself is. */
+/* Returns the reason for `incomplete_details`, or NULL if the response is complete. */
 static const char *responses_incomplete(const struct translate *t)
 {
     switch (t->choices[0].end) {
-    case SAY_END_LENGTH:
+    case STOP_REASON_LENGTH:
         return "max_output_tokens";
-    case SAY_END_REFUSED:
+    case STOP_REASON_REFUSED:
         return "content_filter";
-    case SAY_END_STOP:
-    case SAY_END_SEQUENCE:
-    case SAY_END_CALLS:
-    case SAY_END_PAUSED:
+    case STOP_REASON_STOP:
+    case STOP_REASON_SEQUENCE:
+    case STOP_REASON_TOOL_CALLS:
+    case STOP_REASON_PAUSED:
         break;
     }
     return NULL;
@@ -104,7 +104,7 @@ static void responses_event_end(struct translate *t, struct jsonw *w)
     buf_add_str(&t->out, "\n\n");
 }
 
-static void responses_life(struct translate *t, const char *type, bool done)
+static void responses_lifecycle_event(struct translate *t, const char *type, bool done)
 {
     struct jsonw w;
 
@@ -114,20 +114,20 @@ static void responses_life(struct translate *t, const char *type, bool done)
     responses_event_end(t, &w);
 }
 
-static void responses_tell_item(struct translate *t, unsigned at, bool done)
+static void responses_encode_item(struct translate *t, unsigned at, bool done)
 {
     struct jsonw w;
 
     responses_event(t, &w, done ? "response.output_item.done" : "response.output_item.added");
     jsonw_ku64(&w, "output_index", at);
     jsonw_key(&w, "item");
-    responses_item(t, &w, t->choices[0].said, at, done);
+    responses_item(t, &w, t->choices[0].part, at, done);
     responses_event_end(t, &w);
 }
 
-/* About the item that is open, up to what is new. */
-static void responses_about(struct translate *t, struct jsonw *w, const char *type, unsigned at,
-                            const char *index)
+/* Opens an event about the current item. The caller adds the event's own members. */
+static void responses_item_event(struct translate *t, struct jsonw *w, const char *type,
+                                 unsigned at, const char *index)
 {
     responses_event(t, w, type);
     responses_item_id(t, w, "item_id", t->choices[0].kind, at);
@@ -137,100 +137,101 @@ static void responses_about(struct translate *t, struct jsonw *w, const char *ty
     }
 }
 
-/* The one part of a message, or of a summary. */
-static void responses_tell_part(struct translate *t, unsigned at, const char *type, bool done)
+/* Sends an event for the single part of a message or reasoning summary. */
+static void responses_encode_part(struct translate *t, unsigned at, const char *type, bool done)
 {
-    const struct said *p = t->choices[0].said;
+    const struct output_part *p = t->choices[0].part;
     bool summary = p->kind == CONV_THINKING;
     struct jsonw w;
 
-    responses_about(t, &w, type, at, summary ? "summary_index" : "content_index");
+    responses_item_event(t, &w, type, at, summary ? "summary_index" : "content_index");
     jsonw_key(&w, "part");
     jsonw_obj(&w);
     jsonw_kstr(&w, "type", summary ? "summary_text" : responses_part_type(p->kind));
     jsonw_kslice(&w, p->kind == CONV_REFUSAL ? "refusal" : "text",
                  done ? buf_slice(&p->text) : SLICE(""));
     if (p->kind == CONV_TEXT) {
-        responses_beside(&w, p, done);
+        responses_text_metadata(&w, p, done);
     }
     jsonw_obj_end(&w);
     responses_event_end(t, &w);
 }
 
-/* How pieces of a part are called, and the whole of it at its end. */
-struct responses_words {
+/* The event types and member names used to stream one kind of part. */
+struct responses_part_names {
     const char *delta, *done, *whole, *index;
 };
-static const struct responses_words *responses_words_of(const struct said *p)
+static const struct responses_part_names *responses_part_names_of(const struct output_part *p)
 {
-    static const struct responses_words
+    static const struct responses_part_names
         text = {"response.output_text.delta", "response.output_text.done", "text", "content_index"},
         refusal = {"response.refusal.delta", "response.refusal.done", "refusal", "content_index"},
-        thought = {"response.reasoning_summary_text.delta", "response.reasoning_summary_text.done",
-                   "text", "summary_index"},
+        reasoning = {"response.reasoning_summary_text.delta",
+                     "response.reasoning_summary_text.done", "text", "summary_index"},
         call = {"response.function_call_arguments.delta", "response.function_call_arguments.done",
                 "arguments", NULL},
         custom = {"response.custom_tool_call_input.delta", "response.custom_tool_call_input.done",
                   "input", NULL};
 
     return p->kind == CONV_CALL       ? p->custom ? &custom : &call
-           : p->kind == CONV_THINKING ? &thought
+           : p->kind == CONV_THINKING ? &reasoning
            : p->kind == CONV_REFUSAL  ? &refusal
                                       : &text;
 }
 
-static void responses_tell_open(struct translate *t, const struct say *s)
+static void responses_encode_open(struct translate *t, const struct emit_event *s)
 {
     unsigned at = t->n_parts;
 
-    responses_tell_item(t, at, false);
+    responses_encode_item(t, at, false);
     if (s->part == CONV_TEXT || s->part == CONV_REFUSAL) {
-        responses_tell_part(t, at, "response.content_part.added", false);
+        responses_encode_part(t, at, "response.content_part.added", false);
     }
 }
 
-static void responses_tell_more(struct translate *t, const struct say *s)
+static void responses_encode_delta(struct translate *t, const struct emit_event *s)
 {
-    const struct said *p = t->choices[0].said;
-    const struct responses_words *words = responses_words_of(p);
+    const struct output_part *p = t->choices[0].part;
+    const struct responses_part_names *names = responses_part_names_of(p);
     unsigned at = t->n_parts - 1;
     struct jsonw w;
 
     if (s->part == CONV_IMAGE) {
-        return; /* It is in the item when that is done. */
+        return; /* The image is sent with the finished item. */
     }
-    if (s->part == CONV_THINKING && p->text.n == s->text.n) { /* The first: some show none. */
-        responses_tell_part(t, at, "response.reasoning_summary_part.added", false);
+    if (s->part == CONV_THINKING && p->text.n == s->text.n) {
+        /* The summary opens with the first delta, because reasoning may have no text. */
+        responses_encode_part(t, at, "response.reasoning_summary_part.added", false);
     }
-    responses_about(t, &w, words->delta, at, words->index);
+    responses_item_event(t, &w, names->delta, at, names->index);
     jsonw_kslice(&w, "delta", s->text);
     if (s->part == CONV_TEXT) {
-        odds_write(&w, "logprobs", s->odds);
+        logprobs_write(&w, "logprobs", s->token_logprobs);
     }
     responses_event_end(t, &w);
 }
 
-static void responses_tell_source(struct translate *t, const struct say *s)
+static void responses_encode_citation(struct translate *t, const struct emit_event *s)
 {
-    const struct said *p = t->choices[0].said;
+    const struct output_part *p = t->choices[0].part;
     unsigned at = t->n_parts - 1, n = 0;
     struct jsonw w;
 
-    if (s->source->url.n == 0) {
-        return; /* Its documents are files of an account. */
+    if (s->citation->url.n == 0) {
+        return; /* This dialect can cite documents only by file ID. */
     }
-    for (const struct say_source *o = p->sources; o != s->source; o = o->next) {
+    for (const struct citation *o = p->citations; o != s->citation; o = o->next) {
         n += o->url.n > 0;
     }
-    responses_about(t, &w, "response.output_text.annotation.added", at, "content_index");
+    responses_item_event(t, &w, "response.output_text.annotation.added", at, "content_index");
     jsonw_ku64(&w, "annotation_index", n);
     jsonw_key(&w, "annotation");
-    openai_write_source(&w, s->source, true, p->from);
+    openai_write_citation(&w, s->citation, true, p->from);
     responses_event_end(t, &w);
 }
 
-/* Behind a call, as an item of its own: clients give those back as they are. */
-static void responses_tell_call_sign(struct translate *t)
+/* The signature follows the call as a separate item, which clients send back unchanged. */
+static void responses_encode_call_signature(struct translate *t)
 {
     unsigned at = t->n_parts++;
     struct jsonw w;
@@ -239,71 +240,71 @@ static void responses_tell_call_sign(struct translate *t)
         responses_event(t, &w, done ? "response.output_item.done" : "response.output_item.added");
         jsonw_ku64(&w, "output_index", at);
         jsonw_key(&w, "item");
-        responses_call_sign(t, &w, t->choices[0].said, at);
+        responses_call_signature(t, &w, t->choices[0].part, at);
         responses_event_end(t, &w);
     }
 }
 
-static void responses_tell_close(struct translate *t, const struct say *s)
+static void responses_encode_close(struct translate *t, const struct emit_event *s)
 {
-    const struct said *p = t->choices[0].said;
-    const struct responses_words *words = responses_words_of(p);
+    const struct output_part *p = t->choices[0].part;
+    const struct responses_part_names *names = responses_part_names_of(p);
     unsigned at = t->n_parts - 1;
     struct jsonw w;
 
     if (s->part != CONV_IMAGE && (s->part != CONV_THINKING || p->text.n > 0)) {
-        responses_about(t, &w, words->done, at, words->index);
-        jsonw_kslice(&w, words->whole, buf_slice(&p->text));
+        responses_item_event(t, &w, names->done, at, names->index);
+        jsonw_kslice(&w, names->whole, buf_slice(&p->text));
         if (s->part == CONV_TEXT) {
-            odds_write(&w, "logprobs", buf_slice(&p->odds));
+            logprobs_write(&w, "logprobs", buf_slice(&p->token_logprobs));
         }
         responses_event_end(t, &w);
         if (s->part != CONV_CALL) {
-            responses_tell_part(t, at,
-                                s->part == CONV_THINKING ? "response.reasoning_summary_part.done"
-                                                         : "response.content_part.done",
-                                true);
+            responses_encode_part(t, at,
+                                  s->part == CONV_THINKING ? "response.reasoning_summary_part.done"
+                                                           : "response.content_part.done",
+                                  true);
         }
     }
-    responses_tell_item(t, at, true);
-    if (s->part == CONV_CALL && s->sign.n > 0) {
-        responses_tell_call_sign(t);
+    responses_encode_item(t, at, true);
+    if (s->part == CONV_CALL && s->signature.n > 0) {
+        responses_encode_call_signature(t);
     }
 }
 
-void responses_tell(struct translate *t, const struct say *s)
+void responses_encode(struct translate *t, const struct emit_event *s)
 {
     if (s->choice > 0) {
-        return; /* It knows one answer alone. */
+        return; /* This dialect has only one choice. */
     }
     switch (s->kind) {
-    case SAY_START:
-        responses_life(t, "response.created", false);
-        responses_life(t, "response.in_progress", false);
+    case EMIT_START:
+        responses_lifecycle_event(t, "response.created", false);
+        responses_lifecycle_event(t, "response.in_progress", false);
         return;
-    case SAY_OPEN:
-        responses_tell_open(t, s);
+    case EMIT_OPEN:
+        responses_encode_open(t, s);
         return;
-    case SAY_MORE:
-        responses_tell_more(t, s);
+    case EMIT_DELTA:
+        responses_encode_delta(t, s);
         return;
-    case SAY_SOURCE:
-        responses_tell_source(t, s);
+    case EMIT_CITATION:
+        responses_encode_citation(t, s);
         return;
-    case SAY_CLOSE:
-        responses_tell_close(t, s);
+    case EMIT_CLOSE:
+        responses_encode_close(t, s);
         return;
-    case SAY_FINISH: /* With the usage, which comes later. */
+    case EMIT_FINISH: /* The status is sent at the end, with the usage. */
         return;
-    case SAY_END:
-        responses_life(
+    case EMIT_END:
+        responses_lifecycle_event(
             t, responses_incomplete(t) != NULL ? "response.incomplete" : "response.completed",
             true);
         return;
     }
 }
 
-void responses_tell_whole(struct translate *t, struct jsonw *w)
+void responses_encode_document(struct translate *t, struct jsonw *w)
 {
     responses_response(t, w, true);
 }

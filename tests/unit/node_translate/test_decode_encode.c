@@ -1,4 +1,4 @@
-/* Answers of providers as clients of other dialects see them: the same however a stream is cut. */
+/* Tests response translation between OpenAI and Anthropic, for every chunk size. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,23 +9,23 @@
 #include "base/check.h"
 #include "node/llm/translate/translate.h"
 
-struct answer_case {
+struct response_case {
     const char *what;
     enum dialect client, provider;
     bool stream;
-    const char *answer;
-    const char *told[9]; /* Must stand in what the client gets, in this order. */
+    const char *input;
+    const char *expected[9]; /* The client's response must contain these, in order. */
     int rv;
 };
 
-/* @piece bytes at a time; what the client is told is appended to @out. */
-static int hear(const struct answer_case *c, size_t piece, struct buf *out)
+/* Feeds the response @piece bytes at a time and appends the translation to @out. */
+static int translate_response(const struct response_case *c, size_t piece, struct buf *out)
 {
     const struct translate_to to = {.dialect = c->provider, .model = SLICE("claude-3-7-sonnet")};
-    struct slice rest = slice_str(c->answer);
+    struct slice rest = slice_str(c->input);
     struct chat_answer *answer = chat_answer_new(c->provider);
     struct translate_error err = {0};
-    struct chunkq in, told;
+    struct chunkq in, translated;
     struct translate *t;
     struct arena a;
     struct buf request;
@@ -45,29 +45,29 @@ static int hear(const struct answer_case *c, size_t piece, struct buf *out)
     chat_answer_begin(answer, c->stream, false, 1);
     translate_answer(t, "req_1", chat_answer_usage(answer), 1700000000);
     chunkq_init(&in);
-    chunkq_init(&told);
+    chunkq_init(&translated);
     while (rest.n > 0 && rv == 0) {
         size_t n = rest.n < piece ? rest.n : piece;
         struct block *b = block_new(n);
         memcpy(b->data, rest.p, n);
         rest = slice_of(rest.p + n, rest.n - n);
         rv = chat_answer_feed(answer, b, b->data, n, &in);
-        rv = rv == 0 && c->stream ? translate_feed(t, &in, &told) : rv;
+        rv = rv == 0 && c->stream ? translate_feed(t, &in, &translated) : rv;
         block_unref(b);
     }
     rv = rv == 0 ? chat_answer_end(answer, &in) : rv;
     if (rv == 0 && c->stream) {
-        rv = translate_feed(t, &in, &told);
-        rv = rv == 0 ? translate_end(t, &told) : rv;
+        rv = translate_feed(t, &in, &translated);
+        rv = rv == 0 ? translate_end(t, &translated) : rv;
     } else if (rv == 0) {
         rv = translate_whole(t, &in);
-        chunkq_move(&told, &in);
+        chunkq_move(&translated, &in);
     }
-    for (const struct chunk *k = told.first; k != NULL; k = k->next) {
+    for (const struct chunk *k = translated.first; k != NULL; k = k->next) {
         buf_add(out, k->p, k->n);
     }
     chunkq_deinit(&in);
-    chunkq_deinit(&told);
+    chunkq_deinit(&translated);
     translate_free(t);
     chat_answer_free(answer);
     buf_deinit(&request);
@@ -85,7 +85,7 @@ static int hear(const struct answer_case *c, size_t piece, struct buf *out)
     "\"total_tokens\":14,\"prompt_tokens_details\":{\"cached_tokens\":3}}}\n\n"      \
     "data: [DONE]\n\n"
 
-static const struct answer_case cases[] = {
+static const struct response_case cases[] = {
     {"a tool that the provider runs",
      DIALECT_OPENAI,
      DIALECT_ANTHROPIC,
@@ -122,7 +122,7 @@ static const struct answer_case cases[] = {
       "\"input_tokens\":7,\"cache_creation_input_tokens\":0,\"cache_read_input_tokens\":3",
       "\"output_tokens\":4"},
      0},
-    {"thoughts with a signature, text, a call without arguments",
+    {"reasoning with a signature, text, a call without arguments",
      DIALECT_OPENAI,
      DIALECT_ANTHROPIC,
      true,
@@ -144,7 +144,7 @@ static const struct answer_case cases[] = {
       "\"content\":\"so\"", "\"arguments\":\"{}\"", "\"finish_reason\":\"tool_calls\"",
       "\"prompt_tokens\":9,\"completion_tokens\":5", "data: [DONE]"},
      0},
-    {"thoughts that nobody may read stay apart: SDKs join those of one index",
+    {"redacted reasoning parts get separate indexes",
      DIALECT_OPENAI,
      DIALECT_ANTHROPIC,
      true,
@@ -196,29 +196,29 @@ static const struct answer_case cases[] = {
      Q_EPROTO},
 };
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        const struct answer_case *c = &cases[i];
-        size_t n = strlen(c->answer);
+        const struct response_case *c = &cases[i];
+        size_t n = strlen(c->input);
         struct buf whole, cut;
         struct slice rest;
         buf_init(&whole, 1u << 20);
         buf_init(&cut, 1u << 20);
-        assert_int_equal(hear(c, n, &whole), c->rv);
+        assert_int_equal(translate_response(c, n, &whole), c->rv);
         rest = buf_slice(&whole);
-        for (size_t k = 0; k < 9 && c->told[k] != NULL; k++) {
-            size_t at = slice_search(rest, slice_str(c->told[k]));
+        for (size_t k = 0; k < 9 && c->expected[k] != NULL; k++) {
+            size_t at = slice_search(rest, slice_str(c->expected[k]));
             if (at == rest.n) {
-                fail_msg("%s: %s is not in %.*s", c->what, c->told[k],
+                fail_msg("%s: %s is not in %.*s", c->what, c->expected[k],
                          SLICE_FMT(buf_slice(&whole)));
             }
             rest = slice_of(rest.p + at, rest.n - at);
         }
         for (size_t piece = 1; piece < n; piece++) {
             buf_clear(&cut);
-            assert_int_equal(hear(c, piece, &cut), c->rv);
+            assert_int_equal(translate_response(c, piece, &cut), c->rv);
             assert_true(slice_eq(buf_slice(&cut), buf_slice(&whole)));
         }
         buf_deinit(&whole);
@@ -228,7 +228,7 @@ static void test_answers(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_answers)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_responses)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,26 +1,26 @@
-/* What a client of Messages is told: its events, or a whole message. */
+/* Encodes responses for a client of Anthropic's Messages API. */
 #include "node/llm/translate/anthropic/anthropic.h"
 
-static const char *anthropic_reason(enum say_end end)
+static const char *anthropic_reason(enum stop_reason end)
 {
     switch (end) {
-    case SAY_END_SEQUENCE:
+    case STOP_REASON_SEQUENCE:
         return "stop_sequence";
-    case SAY_END_LENGTH:
+    case STOP_REASON_LENGTH:
         return "max_tokens";
-    case SAY_END_CALLS:
+    case STOP_REASON_TOOL_CALLS:
         return "tool_use";
-    case SAY_END_REFUSED:
+    case STOP_REASON_REFUSED:
         return "refusal";
-    case SAY_END_PAUSED:
+    case STOP_REASON_PAUSED:
         return "pause_turn";
-    case SAY_END_STOP:
+    case STOP_REASON_STOP:
         break;
     }
     return "end_turn";
 }
 
-/* Here a prompt's tokens do not hold those from and for the cache. */
+/* In this dialect, input_tokens excludes cache reads and writes. */
 static void anthropic_usage(const struct translate *t, struct jsonw *w, bool known)
 {
     const struct chat_usage *u = t->usage;
@@ -44,11 +44,11 @@ static void anthropic_head(const struct translate *t, struct jsonw *w)
     jsonw_kslice(w, "model", t->model);
 }
 
-static void anthropic_stop(struct jsonw *w, enum say_end end, struct slice text)
+static void anthropic_stop(struct jsonw *w, enum stop_reason end, struct slice text)
 {
     jsonw_kstr(w, "stop_reason", anthropic_reason(end));
     jsonw_key(w, "stop_sequence");
-    if (end == SAY_END_SEQUENCE) {
+    if (end == STOP_REASON_SEQUENCE) {
         jsonw_slice(w, text);
     } else {
         jsonw_null(w);
@@ -73,7 +73,7 @@ static void anthropic_event_end(struct translate *t, struct jsonw *w)
     buf_add_str(&t->out, "\n\n");
 }
 
-static void anthropic_tell_start(struct translate *t)
+static void anthropic_encode_start(struct translate *t)
 {
     struct jsonw w;
 
@@ -88,12 +88,12 @@ static void anthropic_tell_start(struct translate *t)
     jsonw_null(&w);
     jsonw_key(&w, "stop_sequence");
     jsonw_null(&w);
-    anthropic_usage(t, &w, false); /* Others tell it at the end. */
+    anthropic_usage(t, &w, false); /* Other providers report usage at the end. */
     jsonw_obj_end(&w);
     anthropic_event_end(t, &w);
 }
 
-static void anthropic_tell_open(struct translate *t, const struct say *s)
+static void anthropic_encode_open(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
@@ -135,47 +135,47 @@ static void anthropic_delta(struct translate *t, const char *type, const char *k
     anthropic_event_end(t, &w);
 }
 
-static void anthropic_tell_more(struct translate *t, const struct say *s)
+static void anthropic_encode_delta(struct translate *t, const struct emit_event *s)
 {
     if (s->part == CONV_CALL) {
         anthropic_delta(t, "input_json_delta", "partial_json", s->text);
     } else if (s->part == CONV_THINKING) {
         anthropic_delta(t, "thinking_delta", "thinking", s->text);
-    } else if (s->part != CONV_IMAGE) { /* It has no place for pictures that a model made. */
+    } else if (s->part != CONV_IMAGE) { /* This dialect cannot carry generated images. */
         anthropic_delta(t, "text_delta", "text", s->text);
     }
 }
 
-/* Sources of others have no index that Anthropic could read: see strip.c. */
-static void anthropic_source(struct jsonw *w, const struct say_source *s)
+/* Web citations get a placeholder `encrypted_index`, which strip.c removes on the next turn. */
+static void anthropic_citation(struct jsonw *w, const struct citation *s)
 {
-    static const char *const types[] = {[SAY_PLACE_WEB] = "web_search_result_location",
-                                        [SAY_PLACE_CHARS] = "char_location",
-                                        [SAY_PLACE_PAGES] = "page_location",
-                                        [SAY_PLACE_BLOCKS] = "content_block_location"};
-    static const char *const begins[] = {[SAY_PLACE_CHARS] = "start_char_index",
-                                         [SAY_PLACE_PAGES] = "start_page_number",
-                                         [SAY_PLACE_BLOCKS] = "start_block_index"};
-    static const char *const ends[] = {[SAY_PLACE_CHARS] = "end_char_index",
-                                       [SAY_PLACE_PAGES] = "end_page_number",
-                                       [SAY_PLACE_BLOCKS] = "end_block_index"};
+    static const char *const types[] = {[CITATION_WEB] = "web_search_result_location",
+                                        [CITATION_CHARS] = "char_location",
+                                        [CITATION_PAGES] = "page_location",
+                                        [CITATION_BLOCKS] = "content_block_location"};
+    static const char *const range_start[] = {[CITATION_CHARS] = "start_char_index",
+                                              [CITATION_PAGES] = "start_page_number",
+                                              [CITATION_BLOCKS] = "start_block_index"};
+    static const char *const ends[] = {[CITATION_CHARS] = "end_char_index",
+                                       [CITATION_PAGES] = "end_page_number",
+                                       [CITATION_BLOCKS] = "end_block_index"};
 
     jsonw_obj(w);
-    jsonw_kstr(w, "type", types[s->place]);
+    jsonw_kstr(w, "type", types[s->location]);
     jsonw_kslice(w, "cited_text", s->quote);
-    jsonw_kslice(w, s->place == SAY_PLACE_WEB ? "title" : "document_title", s->title);
-    if (s->place == SAY_PLACE_WEB) {
+    jsonw_kslice(w, s->location == CITATION_WEB ? "title" : "document_title", s->title);
+    if (s->location == CITATION_WEB) {
         jsonw_kslice(w, "url", s->url);
         jsonw_kstr(w, "encrypted_index", "quorate-none");
     } else {
         jsonw_ki64(w, "document_index", s->document);
-        jsonw_ki64(w, begins[s->place], s->begins);
-        jsonw_ki64(w, ends[s->place], s->finishes);
+        jsonw_ki64(w, range_start[s->location], s->range_start);
+        jsonw_ki64(w, ends[s->location], s->range_end);
     }
     jsonw_obj_end(w);
 }
 
-static void anthropic_tell_source(struct translate *t, const struct say *s)
+static void anthropic_encode_citation(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
@@ -185,25 +185,25 @@ static void anthropic_tell_source(struct translate *t, const struct say *s)
     jsonw_obj(&w);
     jsonw_kstr(&w, "type", "citations_delta");
     jsonw_key(&w, "citation");
-    anthropic_source(&w, s->source);
+    anthropic_citation(&w, s->citation);
     jsonw_obj_end(&w);
     anthropic_event_end(t, &w);
 }
 
-static void anthropic_tell_close(struct translate *t, const struct say *s)
+static void anthropic_encode_close(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
     if (s->part == CONV_THINKING) {
         anthropic_delta(t, "signature_delta", "signature",
-                        anthropic_sign(t->arena, s->maker, s->sign));
+                        anthropic_signature(t->arena, s->vendor, s->signature));
     }
     anthropic_event(t, &w, "content_block_stop");
     jsonw_ku64(&w, "index", t->n_parts - 1);
     anthropic_event_end(t, &w);
 }
 
-static void anthropic_tell_end(struct translate *t)
+static void anthropic_encode_end(struct translate *t)
 {
     struct jsonw w;
 
@@ -218,38 +218,39 @@ static void anthropic_tell_end(struct translate *t)
     anthropic_event_end(t, &w);
 }
 
-void anthropic_tell(struct translate *t, const struct say *s)
+void anthropic_encode(struct translate *t, const struct emit_event *s)
 {
     if (s->choice > 0) {
-        return; /* It knows one answer alone. */
+        return; /* This dialect has only one choice. */
     }
     switch (s->kind) {
-    case SAY_START:
-        anthropic_tell_start(t);
+    case EMIT_START:
+        anthropic_encode_start(t);
         return;
-    case SAY_OPEN:
-        anthropic_tell_open(t, s);
+    case EMIT_OPEN:
+        anthropic_encode_open(t, s);
         return;
-    case SAY_MORE:
-        anthropic_tell_more(t, s);
+    case EMIT_DELTA:
+        anthropic_encode_delta(t, s);
         return;
-    case SAY_SOURCE:
-        anthropic_tell_source(t, s);
+    case EMIT_CITATION:
+        anthropic_encode_citation(t, s);
         return;
-    case SAY_CLOSE:
-        anthropic_tell_close(t, s);
+    case EMIT_CLOSE:
+        anthropic_encode_close(t, s);
         return;
-    case SAY_FINISH: /* With the usage, which comes later. */
+    case EMIT_FINISH: /* The stop reason is sent at the end, with the usage. */
         return;
-    case SAY_END:
-        anthropic_tell_end(t);
+    case EMIT_END:
+        anthropic_encode_end(t);
         return;
     }
 }
 
-/* --- whole --- */
+/* --- non-streaming responses --- */
 
-static void anthropic_whole_part(const struct translate *t, struct jsonw *w, const struct said *p)
+static void anthropic_whole_part(const struct translate *t, struct jsonw *w,
+                                 const struct output_part *p)
 {
     jsonw_obj(w);
     switch (p->kind) {
@@ -262,7 +263,7 @@ static void anthropic_whole_part(const struct translate *t, struct jsonw *w, con
     case CONV_THINKING:
         jsonw_kstr(w, "type", "thinking");
         jsonw_kslice(w, "thinking", buf_slice(&p->text));
-        jsonw_kslice(w, "signature", anthropic_sign(t->arena, p->maker, p->sign));
+        jsonw_kslice(w, "signature", anthropic_signature(t->arena, p->vendor, p->signature));
         break;
     case CONV_TEXT:
     case CONV_REFUSAL:
@@ -272,11 +273,11 @@ static void anthropic_whole_part(const struct translate *t, struct jsonw *w, con
     case CONV_RESULT:
         jsonw_kstr(w, "type", "text");
         jsonw_kslice(w, "text", buf_slice(&p->text));
-        if (p->sources != NULL) {
+        if (p->citations != NULL) {
             jsonw_key(w, "citations");
             jsonw_arr(w);
-            for (const struct say_source *s = p->sources; s != NULL; s = s->next) {
-                anthropic_source(w, s);
+            for (const struct citation *s = p->citations; s != NULL; s = s->next) {
+                anthropic_citation(w, s);
             }
             jsonw_arr_end(w);
         }
@@ -285,13 +286,13 @@ static void anthropic_whole_part(const struct translate *t, struct jsonw *w, con
     jsonw_obj_end(w);
 }
 
-void anthropic_tell_whole(struct translate *t, struct jsonw *w)
+void anthropic_encode_document(struct translate *t, struct jsonw *w)
 {
     jsonw_obj(w);
     anthropic_head(t, w);
     jsonw_key(w, "content");
     jsonw_arr(w);
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
         if (p->choice == 0 && p->kind != CONV_IMAGE) {
             anthropic_whole_part(t, w, p);
         }

@@ -1,39 +1,39 @@
-/* What a client of generateContent is told: pieces that look like a whole answer, or one. */
+/* Encodes responses for a Gemini client. Stream chunks have the shape of a complete response. */
 #include "base/limits.h"
 #include "node/llm/translate/gemini/gemini.h"
 
-static const char *gemini_reason(enum say_end end)
+static const char *gemini_reason(enum stop_reason end)
 {
     switch (end) {
-    case SAY_END_LENGTH:
+    case STOP_REASON_LENGTH:
         return "MAX_TOKENS";
-    case SAY_END_REFUSED:
+    case STOP_REASON_REFUSED:
         return "SAFETY";
-    case SAY_END_STOP:
-    case SAY_END_SEQUENCE:
-    case SAY_END_CALLS: /* Google's models say no more of calls either. */
-    case SAY_END_PAUSED:
+    case STOP_REASON_STOP:
+    case STOP_REASON_SEQUENCE:
+    case STOP_REASON_TOOL_CALLS: /* Gemini also reports STOP after tool calls. */
+    case STOP_REASON_PAUSED:
         break;
     }
     return "STOP";
 }
 
-/* Here thoughts are beside the answer's tokens. */
+/* In this dialect, candidatesTokenCount excludes reasoning tokens. */
 static void gemini_usage(const struct translate *t, struct jsonw *w)
 {
     const struct chat_usage *u = t->usage;
-    uint64_t thoughts = 0;
+    uint64_t reasoning = 0;
 
     for (size_t i = 0; i < u->n_parts; i++) {
-        thoughts += u->parts[i].tokens[BUCKET_REASONING];
+        reasoning += u->parts[i].tokens[BUCKET_REASONING];
     }
-    thoughts = thoughts < u->output_tokens ? thoughts : u->output_tokens;
+    reasoning = reasoning < u->output_tokens ? reasoning : u->output_tokens;
     jsonw_key(w, "usageMetadata");
     jsonw_obj(w);
     jsonw_ku64(w, "promptTokenCount", u->input_tokens);
-    jsonw_ku64(w, "candidatesTokenCount", u->output_tokens - thoughts);
-    if (thoughts > 0) {
-        jsonw_ku64(w, "thoughtsTokenCount", thoughts);
+    jsonw_ku64(w, "candidatesTokenCount", u->output_tokens - reasoning);
+    if (reasoning > 0) {
+        jsonw_ku64(w, "thoughtsTokenCount", reasoning);
     }
     if (u->cache_read_tokens > 0) {
         jsonw_ku64(w, "cachedContentTokenCount", u->cache_read_tokens);
@@ -51,11 +51,12 @@ static void gemini_tail(const struct translate *t, struct jsonw *w)
 
 /* --- parts --- */
 
-static void gemini_part_sign(const struct translate *t, struct jsonw *w, enum conv_maker maker,
-                             bool hidden, struct slice sign)
+static void gemini_part_signature(const struct translate *t, struct jsonw *w,
+                                  enum conv_vendor vendor, bool redacted, struct slice signature)
 {
-    if (sign.n > 0) {
-        jsonw_kslice(w, "thoughtSignature", gemini_sign(t->arena, maker, hidden, sign));
+    if (signature.n > 0) {
+        jsonw_kslice(w, "thoughtSignature",
+                     gemini_signature(t->arena, vendor, redacted, signature));
     }
 }
 
@@ -67,12 +68,12 @@ static void gemini_part_text(struct jsonw *w, enum conv_kind kind, struct slice 
     }
 }
 
-/* Google's models refuse a step whose first call has no signature: should one of them be asked to
- * go on, it takes this word of Google's for it. */
-static void gemini_part_unsigned(struct jsonw *w, struct slice sign, bool first)
+/* Gemini rejects a turn whose first tool call has no signature. The placeholder lets a Gemini model
+ * continue this conversation later. */
+static void gemini_part_unsigned(struct jsonw *w, struct slice signature, bool first)
 {
-    if (sign.n == 0 && first) {
-        jsonw_kstr(w, "thoughtSignature", GEMINI_SIGN_LOST);
+    if (signature.n == 0 && first) {
+        jsonw_kstr(w, "thoughtSignature", GEMINI_SIGNATURE_PLACEHOLDER);
     }
 }
 
@@ -97,7 +98,7 @@ static void gemini_part_image(struct jsonw *w, struct slice mime, struct slice d
 
 /* --- streams --- */
 
-/* Up to the one part; its members follow. */
+/* Opens a chunk up to its single part. The caller writes the part's members. */
 static void gemini_chunk(struct translate *t, struct jsonw *w, unsigned choice)
 {
     buf_add_str(&t->out, "data: ");
@@ -134,12 +135,12 @@ static void gemini_chunk_end(struct translate *t, struct jsonw *w, bool last)
     buf_add_str(&t->out, "\r\n\r\n");
 }
 
-static void gemini_tell_more(struct translate *t, const struct say *s)
+static void gemini_encode_delta(struct translate *t, const struct emit_event *s)
 {
     struct jsonw w;
 
     if (s->part == CONV_CALL) {
-        return; /* It goes on when it is whole. */
+        return; /* A tool call is sent when it is complete. */
     }
     gemini_chunk(t, &w, s->choice);
     if (s->part == CONV_IMAGE) {
@@ -148,35 +149,35 @@ static void gemini_tell_more(struct translate *t, const struct say *s)
         gemini_part_text(&w, s->part, s->text);
     }
     gemini_chunk_parts_end(&w);
-    if (s->odds.n > 0) {
+    if (s->token_logprobs.n > 0) {
         jsonw_key(&w, "logprobsResult");
-        odds_write_google(&w, s->odds);
+        logprobs_write_google(&w, s->token_logprobs);
     }
     gemini_chunk_end(t, &w, false);
 }
 
-static void gemini_tell_close(struct translate *t, const struct say *s)
+static void gemini_encode_close(struct translate *t, const struct emit_event *s)
 {
-    const struct said *said = t->choices[s->choice].said;
+    const struct output_part *part = t->choices[s->choice].part;
     struct jsonw w;
 
-    if (s->part != CONV_CALL && (s->part != CONV_THINKING || s->sign.n == 0)) {
+    if (s->part != CONV_CALL && (s->part != CONV_THINKING || s->signature.n == 0)) {
         return;
     }
     gemini_chunk(t, &w, s->choice);
     if (s->part == CONV_CALL) {
-        gemini_part_call(&w, said->id, said->name, buf_slice(&said->text));
-        gemini_part_unsigned(&w, s->sign, t->choices[s->choice].n_calls == 1);
+        gemini_part_call(&w, part->id, part->name, buf_slice(&part->text));
+        gemini_part_unsigned(&w, s->signature, t->choices[s->choice].n_calls == 1);
     } else {
         gemini_part_text(&w, s->part, SLICE(""));
     }
-    gemini_part_sign(t, &w, s->maker, s->hidden, s->sign);
+    gemini_part_signature(t, &w, s->vendor, s->redacted, s->signature);
     gemini_chunk_parts_end(&w);
     gemini_chunk_end(t, &w, false);
 }
 
-/* Each answer's reason to end; with the last, what has been used. */
-static void gemini_tell_end(struct translate *t)
+/* Sends each choice's finish reason. The last chunk also carries the usage. */
+static void gemini_encode_end(struct translate *t)
 {
     unsigned last = 0;
     struct jsonw w;
@@ -190,53 +191,53 @@ static void gemini_tell_end(struct translate *t)
             gemini_part_text(&w, CONV_TEXT, SLICE(""));
             gemini_chunk_parts_end(&w);
             jsonw_kstr(&w, "finishReason", gemini_reason(t->choices[i].end));
-            gemini_tell_sources(t, i, &w);
+            gemini_encode_citations(t, i, &w);
             gemini_chunk_end(t, &w, i == last);
         }
     }
 }
 
-void gemini_tell(struct translate *t, const struct say *s)
+void gemini_encode(struct translate *t, const struct emit_event *s)
 {
     switch (s->kind) {
-    case SAY_START: /* Nothing announces an answer, a part, or its end. */
-    case SAY_OPEN:
-    case SAY_SOURCE: /* All of them stand at the end. */
-    case SAY_FINISH:
+    case EMIT_START: /* This dialect has no events for starting a response or a part. */
+    case EMIT_OPEN:
+    case EMIT_CITATION: /* Citations and finish reasons are sent at the end. */
+    case EMIT_FINISH:
         return;
-    case SAY_MORE:
-        gemini_tell_more(t, s);
+    case EMIT_DELTA:
+        gemini_encode_delta(t, s);
         return;
-    case SAY_CLOSE:
-        gemini_tell_close(t, s);
+    case EMIT_CLOSE:
+        gemini_encode_close(t, s);
         return;
-    case SAY_END:
-        gemini_tell_end(t);
+    case EMIT_END:
+        gemini_encode_end(t);
         return;
     }
 }
 
-/* --- whole --- */
+/* --- non-streaming responses --- */
 
-static void gemini_whole_part(const struct translate *t, struct jsonw *w, const struct said *p,
-                              bool first)
+static void gemini_whole_part(const struct translate *t, struct jsonw *w,
+                              const struct output_part *p, bool first)
 {
     struct slice text = buf_slice(&p->text);
 
     jsonw_obj(w);
     if (p->kind == CONV_CALL) {
         gemini_part_call(w, p->id, p->name, text);
-        gemini_part_unsigned(w, p->sign, first);
+        gemini_part_unsigned(w, p->signature, first);
     } else if (p->kind == CONV_IMAGE) {
         gemini_part_image(w, p->mime, text);
     } else {
         gemini_part_text(w, p->kind, text);
     }
-    gemini_part_sign(t, w, p->maker, p->hidden, p->sign);
+    gemini_part_signature(t, w, p->vendor, p->redacted, p->signature);
     jsonw_obj_end(w);
 }
 
-static void gemini_whole_odds(const struct translate *t, unsigned choice, struct jsonw *w)
+static void gemini_whole_logprobs(const struct translate *t, unsigned choice, struct jsonw *w)
 {
     struct buf b;
 
@@ -244,20 +245,20 @@ static void gemini_whole_odds(const struct translate *t, unsigned choice, struct
         return;
     }
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
-        if (p->choice == choice && p->odds.n > 0) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->choice == choice && p->token_logprobs.n > 0) {
             buf_add_str(&b, b.n > 0 ? "," : "");
-            buf_add_slice(&b, buf_slice(&p->odds));
+            buf_add_slice(&b, buf_slice(&p->token_logprobs));
         }
     }
     if (b.n > 0) {
         jsonw_key(w, "logprobsResult");
-        odds_write_google(w, buf_slice(&b));
+        logprobs_write_google(w, buf_slice(&b));
     }
     buf_deinit(&b);
 }
 
-void gemini_tell_whole(struct translate *t, struct jsonw *w)
+void gemini_encode_document(struct translate *t, struct jsonw *w)
 {
     jsonw_obj(w);
     jsonw_key(w, "candidates");
@@ -274,7 +275,7 @@ void gemini_tell_whole(struct translate *t, struct jsonw *w)
         jsonw_kstr(w, "role", "model");
         jsonw_key(w, "parts");
         jsonw_arr(w);
-        for (const struct said *p = t->said; p != NULL; p = p->next) {
+        for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
             if (p->choice == i) {
                 gemini_whole_part(t, w, p, !called);
                 called = called || p->kind == CONV_CALL;
@@ -283,8 +284,8 @@ void gemini_tell_whole(struct translate *t, struct jsonw *w)
         jsonw_arr_end(w);
         jsonw_obj_end(w);
         jsonw_kstr(w, "finishReason", gemini_reason(t->choices[i].end));
-        gemini_tell_sources(t, i, w);
-        gemini_whole_odds(t, i, w);
+        gemini_encode_citations(t, i, w);
+        gemini_whole_logprobs(t, i, w);
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);

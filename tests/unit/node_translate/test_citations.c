@@ -1,4 +1,4 @@
-/* What a text is from, and how likely its tokens were: told by one dialect, heard by another. */
+/* Tests translation of citations, log probabilities and streamed tool arguments. */
 #include "node/llm/translate/format.h"
 #include "tests/unit/node_translate/kit.h"
 
@@ -6,8 +6,8 @@
 #define ANNOTATION(rest) "\"annotations\":[{\"type\":\"url_citation\",\"url_citation\":{" rest "}}]"
 #define LAKE             "\"url\":\"https://a.example/lake\",\"title\":\"Lakes\""
 
-static const struct answer cases[] = {
-    /* Bytes become characters: "Grüezi" has seven of the one and six of the other. */
+static const struct response_case cases[] = {
+    /* Byte offsets become character offsets: "Grüezi" has seven bytes and six characters. */
     {DIALECT_OPENAI,
      DIALECT_GEMINI,
      true,
@@ -21,7 +21,7 @@ static const struct answer cases[] = {
       "\"finish_reason\":\"stop\""},
      NULL,
      0},
-    /* And back. */
+    /* Character offsets become byte offsets. */
     {DIALECT_GEMINI,
      DIALECT_OPENAI,
      false,
@@ -32,7 +32,7 @@ static const struct answer cases[] = {
       "12,\"text\":\"Bern\"},\"groundingChunkIndices\":[0]}]}"},
      NULL,
      0},
-    /* A range that nothing stands in. */
+    /* A range outside the text is dropped. */
     {DIALECT_GEMINI,
      DIALECT_OPENAI,
      false,
@@ -52,7 +52,7 @@ static const struct answer cases[] = {
       "\"url\":\"https://a.example/lake\"", "content_block_stop"},
      NULL,
      0},
-    /* Perplexity's lists, which every chunk repeats. */
+    /* Perplexity lists its sources at the top level. */
     {DIALECT_ANTHROPIC,
      DIALECT_OPENAI,
      false,
@@ -89,7 +89,7 @@ static const struct answer cases[] = {
 #define ARG(path, rest) \
     PART("\"partialArgs\":[{\"jsonPath\":\"" path "\"," rest "}],\"willContinue\":true")
 
-static const struct answer pieces = {
+static const struct response_case fragments = {
     DIALECT_OPENAI,
     DIALECT_GEMINI,
     true,
@@ -105,23 +105,23 @@ static const struct answer pieces = {
     "\"index\":2",
     0};
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        answer_check(&cases[i]);
+        response_check(&cases[i]);
     }
-    answer_check(&pieces);
+    response_check(&fragments);
 }
 
-/* Against counting from the start. */
-static void test_ruler(void **state)
+/* Compares the offset index with a linear count. */
+static void test_offset_index(void **state)
 {
     static const char *const letters[] = {"a", "\xc3\xbc", "\xe2\x82\xac", "\xf0\x9f\x98\x80"};
     unsigned seed = 5;
     struct arena a;
     struct buf b;
-    struct ruler r;
+    struct offset_index r;
 
     (void)state;
     arena_init(&a, NULL);
@@ -130,26 +130,26 @@ static void test_ruler(void **state)
         seed = seed * 1103515245u + 12345u;
         buf_add_str(&b, letters[(seed >> 16) % 4]);
     }
-    source_ruler(&r, &a, buf_slice(&b));
+    citation_index_init(&r, &a, buf_slice(&b));
     for (size_t at = 0, chars = 0; at < b.n; at++) {
         bool first = ((unsigned char)b.p[at] & 0xc0) != 0x80;
         if (first) {
-            assert_int_equal(source_chars_at(&r, (int64_t)at), chars);
-            assert_int_equal(source_bytes_at(&r, (int64_t)chars), at);
+            assert_int_equal(citation_chars_at(&r, (int64_t)at), chars);
+            assert_int_equal(citation_bytes_at(&r, (int64_t)chars), at);
             chars++;
         }
     }
-    assert_int_equal(source_chars_at(&r, 1 << 30), 2000);
-    assert_int_equal(source_bytes_at(&r, 1 << 30), b.n);
-    assert_int_equal(source_bytes_at(&r, -1), 0);
+    assert_int_equal(citation_chars_at(&r, 1 << 30), 2000);
+    assert_int_equal(citation_bytes_at(&r, 1 << 30), b.n);
+    assert_int_equal(citation_bytes_at(&r, -1), 0);
     buf_deinit(&b);
     arena_deinit(&a);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_answers),
-                                       cmocka_unit_test(test_ruler)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_responses),
+                                       cmocka_unit_test(test_offset_index)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,15 @@
-/* What an answer has from elsewhere, in Google's way: a list of pages, and which bytes of the text
- * each of them supports. */
+/* Converts Gemini's grounding metadata: a list of sources, and the byte ranges of the text that
+ * each one supports. */
 #include "base/limits.h"
 #include "node/llm/translate/gemini/gemini.h"
 
-/* --- hearing --- */
+/* --- decoding --- */
 
-/* {"web": {"uri", "title"}}, or "retrievedContext", "maps" in place of "web". */
-static struct say_source hear_chunk(yyjson_val *chunk)
+/* Reads {"web": {"uri", "title"}}, or the same under "retrievedContext" or "maps". */
+static struct citation decode_chunk(yyjson_val *chunk)
 {
     static const char *const names[] = {"web", "retrievedContext", "maps"};
-    struct say_source s = {0};
+    struct citation s = {0};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         yyjson_val *v = yyjson_obj_get(chunk, names[i]);
@@ -22,9 +22,9 @@ static struct say_source hear_chunk(yyjson_val *chunk)
     return s;
 }
 
-/* Each names its pages by their places in the list. */
-static void hear_support(struct translate *t, unsigned choice, yyjson_val *support,
-                         yyjson_val *const *chunks, size_t n_chunks, const struct ruler *r)
+/* A support refers to its sources by their index in @chunks. */
+static void decode_support(struct translate *t, unsigned choice, yyjson_val *support,
+                           yyjson_val *const *chunks, size_t n_chunks, const struct offset_index *r)
 {
     yyjson_val *segment = yyjson_obj_get(support, "segment"), *number;
     size_t i, n;
@@ -32,25 +32,25 @@ static void hear_support(struct translate *t, unsigned choice, yyjson_val *suppo
     yyjson_arr_foreach(yyjson_obj_get(support, "groundingChunkIndices"), i, n, number)
     {
         int64_t at = conv_count(number);
-        struct say_source s;
+        struct citation s;
         if (at >= 0 && (size_t)at < n_chunks) {
-            s = hear_chunk(chunks[at]);
-            s.from = source_chars_at(r, conv_count(yyjson_obj_get(segment, "startIndex")));
-            s.to = source_chars_at(r, conv_count(yyjson_obj_get(segment, "endIndex")));
-            say_source(t, choice, &s);
+            s = decode_chunk(chunks[at]);
+            s.from = citation_chars_at(r, conv_count(yyjson_obj_get(segment, "startIndex")));
+            s.to = citation_chars_at(r, conv_count(yyjson_obj_get(segment, "endIndex")));
+            emit_citation(t, choice, &s);
         }
     }
 }
 
-static void hear_grounding(struct translate *t, unsigned choice, yyjson_val *grounding)
+static void decode_grounding(struct translate *t, unsigned choice, yyjson_val *grounding)
 {
     yyjson_val *list = yyjson_obj_get(grounding, "groundingChunks"), *one;
     yyjson_val *supports = yyjson_obj_get(grounding, "groundingSupports");
     yyjson_val **chunks;
-    struct ruler r;
+    struct offset_index r;
     size_t i, n;
 
-    if (yyjson_arr_size(list) == 0 || t->n_sources > 0) {
+    if (yyjson_arr_size(list) == 0 || t->n_citations > 0) {
         return;
     }
     chunks = arena_alloc(t->arena, yyjson_arr_size(list) * sizeof(yyjson_val *));
@@ -58,36 +58,36 @@ static void hear_grounding(struct translate *t, unsigned choice, yyjson_val *gro
     {
         chunks[i] = one;
     }
-    source_ruler(&r, t->arena, buf_slice(&t->choices[choice].shown));
+    citation_index_init(&r, t->arena, buf_slice(&t->choices[choice].all_text));
     yyjson_arr_foreach(supports, i, n, one)
     {
-        hear_support(t, choice, one, chunks, yyjson_arr_size(list), &r);
+        decode_support(t, choice, one, chunks, yyjson_arr_size(list), &r);
     }
     for (i = 0; yyjson_arr_size(supports) == 0 && i < yyjson_arr_size(list); i++) {
-        struct say_source s = hear_chunk(chunks[i]);
-        say_source(t, choice, &s);
+        struct citation s = decode_chunk(chunks[i]);
+        emit_citation(t, choice, &s);
     }
 }
 
-void gemini_hear_sources(struct translate *t, unsigned choice, yyjson_val *candidate)
+void gemini_decode_citations(struct translate *t, unsigned choice, yyjson_val *candidate)
 {
     yyjson_val *grounding = yyjson_obj_get(candidate, "groundingMetadata");
 
-    /* Pieces before the last may have the beginning of it. */
+    /* Earlier chunks may carry incomplete metadata. */
     if (grounding != NULL && json_slice(yyjson_obj_get(candidate, "finishReason")).n > 0) {
-        hear_grounding(t, choice, grounding);
+        decode_grounding(t, choice, grounding);
     }
 }
 
-/* --- telling --- */
+/* --- encoding --- */
 
-static void tell_support(struct jsonw *w, const struct say_source *s, const struct ruler *r,
-                         unsigned number)
+static void encode_support(struct jsonw *w, const struct citation *s, const struct offset_index *r,
+                           unsigned number)
 {
-    int64_t from = source_bytes_at(r, s->from), to = source_bytes_at(r, s->to);
+    int64_t from = citation_bytes_at(r, s->from), to = citation_bytes_at(r, s->to);
 
     if (to <= from) {
-        return; /* It is about nothing that could be shown. */
+        return; /* The range covers no text. */
     }
     jsonw_obj(w);
     jsonw_key(w, "segment");
@@ -103,14 +103,14 @@ static void tell_support(struct jsonw *w, const struct say_source *s, const stru
     jsonw_obj_end(w);
 }
 
-/* All texts of a choice, in which the ranges are. */
-static struct slice tell_text(const struct translate *t, unsigned choice)
+/* Returns all text of a choice, which is what citation offsets refer to. */
+static struct slice encode_text(const struct translate *t, unsigned choice)
 {
     struct slice all;
     struct buf b;
 
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
         if (p->choice == choice && p->kind == CONV_TEXT) {
             buf_add_slice(&b, buf_slice(&p->text));
         }
@@ -120,28 +120,28 @@ static struct slice tell_text(const struct translate *t, unsigned choice)
     return all;
 }
 
-void gemini_tell_sources(const struct translate *t, unsigned choice, struct jsonw *w)
+void gemini_encode_citations(const struct translate *t, unsigned choice, struct jsonw *w)
 {
     unsigned number = 0;
-    struct ruler r;
+    struct offset_index r;
 
-    if (t->n_sources == 0) {
+    if (t->n_citations == 0) {
         return;
     }
-    source_ruler(&r, t->arena, tell_text(t, choice));
+    citation_index_init(&r, t->arena, encode_text(t, choice));
     jsonw_key(w, "groundingMetadata");
     jsonw_obj(w);
     for (int supports = 0; supports < 2; supports++) {
         jsonw_key(w, supports ? "groundingSupports" : "groundingChunks");
         jsonw_arr(w);
         number = 0;
-        for (const struct said *p = t->said; p != NULL; p = p->next) {
-            for (const struct say_source *s = p->sources; s != NULL; s = s->next) {
+        for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
+            for (const struct citation *s = p->citations; s != NULL; s = s->next) {
                 if (p->choice != choice || s->url.n == 0) {
                     continue;
                 }
                 if (supports) {
-                    tell_support(w, s, &r, number++);
+                    encode_support(w, s, &r, number++);
                     continue;
                 }
                 jsonw_obj(w);

@@ -1,5 +1,5 @@
-/* Output items: each part of an answer is one. They are told when they begin, when they are done,
- * and all of them again at the end. */
+/* Writes output items, one per part of the response. A stream sends each item when it starts, when
+ * it is done, and again in the final response object. */
 #include <stdio.h>
 
 #include "node/llm/translate/openai/openai.h"
@@ -23,20 +23,20 @@ const char *responses_part_type(enum conv_kind kind)
     return kind == CONV_REFUSAL ? "refusal" : "output_text";
 }
 
-void responses_beside(struct jsonw *w, const struct said *p, bool done)
+void responses_text_metadata(struct jsonw *w, const struct output_part *p, bool done)
 {
     jsonw_key(w, "annotations");
     jsonw_arr(w);
-    for (const struct say_source *s = done ? p->sources : NULL; s != NULL; s = s->next) {
+    for (const struct citation *s = done ? p->citations : NULL; s != NULL; s = s->next) {
         if (s->url.n > 0) {
-            openai_write_source(w, s, true, p->from);
+            openai_write_citation(w, s, true, p->from);
         }
     }
     jsonw_arr_end(w);
-    odds_write(w, "logprobs", done ? buf_slice(&p->odds) : SLICE(""));
+    logprobs_write(w, "logprobs", done ? buf_slice(&p->token_logprobs) : SLICE(""));
 }
 
-static void responses_message(struct jsonw *w, const struct said *p, bool done)
+static void responses_message(struct jsonw *w, const struct output_part *p, bool done)
 {
     jsonw_kstr(w, "role", "assistant");
     jsonw_key(w, "content");
@@ -46,15 +46,15 @@ static void responses_message(struct jsonw *w, const struct said *p, bool done)
         jsonw_kstr(w, "type", responses_part_type(p->kind));
         jsonw_kslice(w, p->kind == CONV_REFUSAL ? "refusal" : "text", buf_slice(&p->text));
         if (p->kind != CONV_REFUSAL) {
-            responses_beside(w, p, true);
+            responses_text_metadata(w, p, true);
         }
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
 }
 
-static void responses_reasoning(const struct translate *t, struct jsonw *w, const struct said *p,
-                                bool done)
+static void responses_reasoning(const struct translate *t, struct jsonw *w,
+                                const struct output_part *p, bool done)
 {
     jsonw_key(w, "summary");
     jsonw_arr(w);
@@ -65,14 +65,16 @@ static void responses_reasoning(const struct translate *t, struct jsonw *w, cons
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
-    if (done && p->sign.n > 0) {
-        jsonw_kslice(w, "encrypted_content",
-                     responses_sign(t->arena, p->maker,
-                                    p->hidden ? RESPONSES_SIGN_HIDDEN : RESPONSES_SIGN, p->sign));
+    if (done && p->signature.n > 0) {
+        jsonw_kslice(
+            w, "encrypted_content",
+            responses_signature(t->arena, p->vendor,
+                                p->redacted ? RESPONSES_SIGNATURE_REDACTED : RESPONSES_SIGNATURE,
+                                p->signature));
     }
 }
 
-/* As the client calls it. */
+/* Restores the namespace and name that the client uses for the tool. */
 static void responses_name(const struct translate *t, struct jsonw *w, struct slice name)
 {
     const struct translate_tool *o = t->grouped;
@@ -80,14 +82,15 @@ static void responses_name(const struct translate *t, struct jsonw *w, struct sl
     while (o != NULL && !slice_eq(o->name, name)) {
         o = o->next;
     }
-    jsonw_kslice(w, "name", o != NULL ? o->inner : name);
+    jsonw_kslice(w, "name", o != NULL ? o->local_name : name);
     if (o != NULL) {
-        jsonw_kslice(w, "namespace", o->space);
+        jsonw_kslice(w, "namespace", o->group);
     }
 }
 
-/* Cut by the answer's bound: a client must not run what was half said. */
-static bool responses_is_cut(const struct translate *t, const struct said *p)
+/* Detects output cut off by the token limit, so that the client does not run a partial tool
+ * call. */
+static bool responses_is_truncated(const struct translate *t, const struct output_part *p)
 {
     yyjson_doc *doc = NULL;
     bool cut;
@@ -97,11 +100,11 @@ static bool responses_is_cut(const struct translate *t, const struct said *p)
         yyjson_doc_free(doc);
         return cut;
     }
-    return p->next == NULL && t->choices[0].finished && t->choices[0].end == SAY_END_LENGTH;
+    return p->next == NULL && t->choices[0].finished && t->choices[0].end == STOP_REASON_LENGTH;
 }
 
-void responses_item(const struct translate *t, struct jsonw *w, const struct said *p, unsigned at,
-                    bool done)
+void responses_item(const struct translate *t, struct jsonw *w, const struct output_part *p,
+                    unsigned at, bool done)
 {
     jsonw_obj(w);
     responses_item_id(t, w, "id", p->kind, at);
@@ -117,9 +120,9 @@ void responses_item(const struct translate *t, struct jsonw *w, const struct sai
                : p->custom            ? "custom_tool_call"
                                       : "function_call");
     jsonw_kstr(w, "status",
-               !done                    ? "in_progress"
-               : responses_is_cut(t, p) ? "incomplete"
-                                        : "completed");
+               !done                          ? "in_progress"
+               : responses_is_truncated(t, p) ? "incomplete"
+                                              : "completed");
     if (p->kind == CONV_CALL) {
         jsonw_kslice(w, "call_id", p->id);
         responses_name(t, w, p->name);
@@ -132,8 +135,8 @@ void responses_item(const struct translate *t, struct jsonw *w, const struct sai
     jsonw_obj_end(w);
 }
 
-void responses_call_sign(const struct translate *t, struct jsonw *w, const struct said *p,
-                         unsigned at)
+void responses_call_signature(const struct translate *t, struct jsonw *w,
+                              const struct output_part *p, unsigned at)
 {
     jsonw_obj(w);
     responses_item_id(t, w, "id", CONV_THINKING, at);
@@ -141,7 +144,7 @@ void responses_call_sign(const struct translate *t, struct jsonw *w, const struc
     jsonw_key(w, "summary");
     jsonw_raw(w, SLICE("[]"));
     jsonw_kslice(w, "encrypted_content",
-                 responses_sign(t->arena, p->maker, RESPONSES_SIGN_CALL, p->sign));
+                 responses_signature(t->arena, p->vendor, RESPONSES_SIGNATURE_CALL, p->signature));
     jsonw_obj_end(w);
 }
 
@@ -150,13 +153,13 @@ void responses_output(const struct translate *t, struct jsonw *w)
     unsigned at = 0;
 
     jsonw_arr(w);
-    for (const struct said *p = t->said; p != NULL; p = p->next) {
+    for (const struct output_part *p = t->parts; p != NULL; p = p->next) {
         if (p->choice > 0) {
-            continue; /* It knows one answer alone. */
+            continue; /* This dialect has only one choice. */
         }
         responses_item(t, w, p, at++, true);
-        if (p->kind == CONV_CALL && p->sign.n > 0) {
-            responses_call_sign(t, w, p, at++);
+        if (p->kind == CONV_CALL && p->signature.n > 0) {
+            responses_call_signature(t, w, p, at++);
         }
     }
     jsonw_arr_end(w);

@@ -1,0 +1,265 @@
+/* Decodes responses from a provider of OpenAI's Responses API. */
+#include "node/llm/translate/openai/openai.h"
+#include "node/llm/translate/responses/responses.h"
+
+/* Combines the item and content indexes into a key that is unique per part. */
+static int64_t responses_key(yyjson_val *data)
+{
+    int64_t item = conv_count(yyjson_obj_get(data, "output_index"));
+    int64_t part = conv_count(yyjson_obj_get(data, "content_index"));
+
+    return (item > 0 ? item : 0) * 4096 + (part > 0 ? part : 0);
+}
+
+static struct slice responses_item_args(yyjson_val *item)
+{
+    yyjson_val *input = yyjson_obj_get(item, "input");
+
+    return json_slice(input != NULL ? input : yyjson_obj_get(item, "arguments"));
+}
+
+static bool responses_is_call(struct slice type)
+{
+    return slice_eq(type, SLICE("function_call")) || slice_eq(type, SLICE("custom_tool_call"));
+}
+
+static int responses_decode_added(struct translate *t, yyjson_val *data)
+{
+    yyjson_val *item = yyjson_obj_get(data, "item");
+
+    if (responses_is_call(json_slice(yyjson_obj_get(item, "type")))) {
+        emit_call(t, 0, responses_key(data), json_slice(yyjson_obj_get(item, "call_id")),
+                  json_slice(yyjson_obj_get(item, "name")));
+    }
+    return 0;
+}
+
+/* @part_from is the offset of the annotated part within the choice, in characters. */
+static void responses_decode_citation(struct translate *t, yyjson_val *annotation,
+                                      int64_t part_from)
+{
+    struct citation s;
+
+    if (openai_read_citation(annotation, &s)) {
+        s.from += part_from;
+        s.to += part_from;
+        emit_citation(t, 0, &s);
+    }
+}
+static int responses_decode_added_citation(struct translate *t, yyjson_val *data)
+{
+    responses_decode_citation(t, yyjson_obj_get(data, "annotation"), t->choices[0].part_from);
+    return 0;
+}
+
+static int responses_decode_text(struct translate *t, yyjson_val *data)
+{
+    if (t->logprobs) {
+        emit_logprobs(t, 0, yyjson_obj_get(data, "logprobs"));
+    }
+    emit_text(t, 0, CONV_TEXT, responses_key(data), json_slice(yyjson_obj_get(data, "delta")));
+    return 0;
+}
+static int responses_decode_refusal(struct translate *t, yyjson_val *data)
+{
+    emit_text(t, 0, CONV_REFUSAL, responses_key(data), json_slice(yyjson_obj_get(data, "delta")));
+    return 0;
+}
+
+/* All parts of a summary share one signature, so they are keyed by item. */
+static int responses_decode_reasoning_delta(struct translate *t, yyjson_val *data)
+{
+    emit_text(t, 0, CONV_THINKING, responses_key(data) / 4096,
+              json_slice(yyjson_obj_get(data, "delta")));
+    return 0;
+}
+static int responses_decode_summary(struct translate *t, yyjson_val *data)
+{
+    if (conv_count(yyjson_obj_get(data, "summary_index")) > 0) {
+        emit_text(t, 0, CONV_THINKING, responses_key(data) / 4096, SLICE("\n\n"));
+    }
+    return 0;
+}
+
+static bool responses_is_open(const struct translate *t, enum conv_kind kind)
+{
+    return t->choices[0].open && t->choices[0].kind == kind;
+}
+
+static int responses_decode_args(struct translate *t, yyjson_val *data)
+{
+    if (responses_is_open(t, CONV_CALL)) {
+        emit_args(t, 0, json_slice(yyjson_obj_get(data, "delta")));
+    }
+    return 0;
+}
+
+static bool responses_has_no_args(const struct translate *t)
+{
+    return !t->choices[0].has_output && t->choices[0].text.n == 0;
+}
+
+/* Some providers send the arguments only in the final event. */
+static int responses_decode_args_done(struct translate *t, yyjson_val *data)
+{
+    if (responses_is_open(t, CONV_CALL) && responses_has_no_args(t)) {
+        emit_args(t, 0, responses_item_args(data));
+    }
+    return 0;
+}
+
+static int responses_decode_done(struct translate *t, yyjson_val *data)
+{
+    yyjson_val *item = yyjson_obj_get(data, "item");
+    struct slice type = json_slice(yyjson_obj_get(item, "type"));
+    struct slice signature = json_slice(yyjson_obj_get(item, "encrypted_content"));
+
+    if (responses_is_call(type)) {
+        (void)responses_decode_args_done(t, item);
+    } else if (slice_eq(type, SLICE("reasoning")) && responses_is_open(t, CONV_THINKING)) {
+        emit_signature(t, 0, CONV_VENDOR_OPENAI, signature);
+    } else if (slice_eq(type, SLICE("reasoning"))) {
+        emit_redacted(t, 0, CONV_VENDOR_OPENAI, signature);
+    }
+    emit_close(t, 0);
+    return 0;
+}
+
+static int responses_decode_start(struct translate *t, yyjson_val *data)
+{
+    emit_start(t, json_slice(yyjson_obj_get(yyjson_obj_get(data, "response"), "model")));
+    return 0;
+}
+
+static void responses_decode_status(struct translate *t, yyjson_val *response)
+{
+    struct slice reason =
+        json_slice(yyjson_obj_get(yyjson_obj_get(response, "incomplete_details"), "reason"));
+    enum stop_reason end = reason.n == 0                               ? STOP_REASON_STOP
+                           : slice_eq(reason, SLICE("content_filter")) ? STOP_REASON_REFUSED
+                                                                       : STOP_REASON_LENGTH;
+
+    emit_finish(t, 0, end, SLICE(""));
+}
+
+static int responses_decode_end(struct translate *t, yyjson_val *data)
+{
+    responses_decode_status(t, yyjson_obj_get(data, "response"));
+    emit_end(t);
+    return 0;
+}
+
+/* Accepts {"error": {"message"}} or {"message"}; the error may be nested in `response`. */
+static int responses_decode_error(struct translate *t, yyjson_val *data)
+{
+    yyjson_val *response = yyjson_obj_get(data, "response");
+    yyjson_val *error = yyjson_obj_get(response != NULL ? response : data, "error");
+
+    emit_error(t, 502, json_slice(yyjson_obj_get(error != NULL ? error : data, "message")));
+    return 0;
+}
+
+static const struct responses_event {
+    const char *type;
+    int (*decode)(struct translate *t, yyjson_val *data);
+} responses_events[] = {
+    {"response.output_text.delta", responses_decode_text},
+    {"response.function_call_arguments.delta", responses_decode_args},
+    {"response.custom_tool_call_input.delta", responses_decode_args},
+    {"response.reasoning_summary_text.delta", responses_decode_reasoning_delta},
+    {"response.reasoning_text.delta", responses_decode_reasoning_delta},
+    {"response.reasoning_summary_part.added", responses_decode_summary},
+    {"response.refusal.delta", responses_decode_refusal},
+    {"response.output_text.annotation.added", responses_decode_added_citation},
+    {"response.function_call_arguments.done", responses_decode_args_done},
+    {"response.custom_tool_call_input.done", responses_decode_args_done},
+    {"response.output_item.added", responses_decode_added},
+    {"response.output_item.done", responses_decode_done},
+    {"response.created", responses_decode_start},
+    {"response.completed", responses_decode_end},
+    {"response.incomplete", responses_decode_end},
+    {"response.failed", responses_decode_error},
+    {"error", responses_decode_error},
+};
+
+int responses_decode(struct translate *t, struct slice event, yyjson_val *data)
+{
+    yyjson_val *named = yyjson_obj_get(data, "type");
+    struct slice type = yyjson_is_str(named) ? json_slice(named) : event;
+
+    for (size_t i = 0; i < sizeof responses_events / sizeof responses_events[0]; i++) {
+        if (slice_eq(type, slice_str(responses_events[i].type))) {
+            return responses_events[i].decode(t, data);
+        }
+    }
+    return 0;
+}
+
+/* --- non-streaming responses --- */
+
+static void responses_decode_parts(struct translate *t, yyjson_val *parts, int64_t key)
+{
+    yyjson_val *part, *source;
+    size_t i, n, k, m;
+
+    yyjson_arr_foreach(parts, i, n, part)
+    {
+        if (t->logprobs) {
+            emit_logprobs(t, 0, yyjson_obj_get(part, "logprobs"));
+        }
+        emit_text(t, 0, CONV_TEXT, key + (int64_t)i, json_slice(yyjson_obj_get(part, "text")));
+        yyjson_arr_foreach(yyjson_obj_get(part, "annotations"), k, m, source)
+        {
+            responses_decode_citation(t, source, t->choices[0].part_from);
+        }
+        emit_text(t, 0, CONV_REFUSAL, key + (int64_t)i,
+                  json_slice(yyjson_obj_get(part, "refusal")));
+    }
+}
+
+static void responses_decode_reasoning(struct translate *t, yyjson_val *item, int64_t key)
+{
+    yyjson_val *summary = yyjson_obj_get(item, "summary"), *part;
+    struct slice signature = json_slice(yyjson_obj_get(item, "encrypted_content"));
+    size_t i, n;
+
+    summary = yyjson_arr_size(summary) > 0 ? summary : yyjson_obj_get(item, "content");
+    yyjson_arr_foreach(summary, i, n, part)
+    {
+        emit_text(t, 0, CONV_THINKING, key, i > 0 ? SLICE("\n\n") : SLICE(""));
+        emit_text(t, 0, CONV_THINKING, key, json_slice(yyjson_obj_get(part, "text")));
+    }
+    if (responses_is_open(t, CONV_THINKING)) {
+        emit_signature(t, 0, CONV_VENDOR_OPENAI, signature);
+    } else {
+        emit_redacted(t, 0, CONV_VENDOR_OPENAI, signature);
+    }
+}
+
+int responses_decode_document(struct translate *t, yyjson_val *doc)
+{
+    yyjson_val *output = yyjson_obj_get(doc, "output"), *item;
+    size_t i, n;
+
+    if (!yyjson_is_arr(output) || yyjson_is_obj(yyjson_obj_get(doc, "error"))) {
+        return Q_EPROTO;
+    }
+    emit_start(t, json_slice(yyjson_obj_get(doc, "model")));
+    yyjson_arr_foreach(output, i, n, item)
+    {
+        struct slice type = json_slice(yyjson_obj_get(item, "type"));
+        int64_t key = (int64_t)i * 4096;
+        if (responses_is_call(type)) {
+            emit_call(t, 0, key, json_slice(yyjson_obj_get(item, "call_id")),
+                      json_slice(yyjson_obj_get(item, "name")));
+            emit_args(t, 0, responses_item_args(item));
+        } else if (slice_eq(type, SLICE("reasoning"))) {
+            responses_decode_reasoning(t, item, key / 4096);
+        } else {
+            responses_decode_parts(t, yyjson_obj_get(item, "content"), key);
+        }
+        emit_close(t, 0);
+    }
+    responses_decode_status(t, doc);
+    return 0;
+}
