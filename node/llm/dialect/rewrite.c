@@ -24,7 +24,8 @@ static struct buf *rewrite_splice(struct splices *s, size_t at, size_t end)
     size_t i = s->n++;
 
     ASSERT(s->n <= SPLICES_MAX);
-    for (; i > 0 && s->v[i - 1].at > at; i--) {
+    /* An insertion goes before a replacement that starts at the same offset. */
+    for (; i > 0 && (s->v[i - 1].at > at || (s->v[i - 1].at == at && s->v[i - 1].end > end)); i--) {
         s->v[i] = s->v[i - 1];
     }
     s->v[i].at = at;

@@ -110,6 +110,22 @@ static void test_what_the_provider_refuses_is_left_out(void **state)
               "{\"max_tokens\":5,\"model\":\"m\",\"messages\":[]}");
 }
 
+/* The new member and the replacement both start right after the opening brace. */
+static void test_a_member_is_inserted_before_a_replaced_first_member(void **state)
+{
+    (void)state;
+    rewritten(DIALECT_ANTHROPIC,
+              (struct chat_change){.max_output = -1, .version = "v", .beta = SLICE("a")},
+              "{\"model\":\"m\",\"messages\":[],\"max_tokens\":1}",
+              "{\"anthropic_beta\":[\"a\"],\"anthropic_version\":\"v\",\"messages\":[],"
+              "\"max_tokens\":1}");
+    rewritten(DIALECT_OPENAI,
+              (struct chat_change){
+                  .max_output = 5, .max_output_field = "max_tokens", .seed_field = "random_seed"},
+              "{\"seed\":1,\"model\":\"m\",\"messages\":[]}",
+              "{\"max_tokens\":5,\"random_seed\":1,\"model\":\"m\",\"messages\":[]}");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +133,7 @@ int main(void)
         cmocka_unit_test(test_who_sends_both_is_bound_by_both),
         cmocka_unit_test(test_a_field_that_the_provider_does_not_know_is_renamed),
         cmocka_unit_test(test_what_the_provider_refuses_is_left_out),
+        cmocka_unit_test(test_a_member_is_inserted_before_a_replaced_first_member),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
