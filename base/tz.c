@@ -367,8 +367,10 @@ int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errms
     }
     f = fopen(path, "re");
     if (f == NULL) {
-        errmsg_set(err, "there is no time zone %.*s on this machine (package tzdata)",
-                   SLICE_FMT(name));
+        errmsg_set(
+            err,
+            "time zone %.*s is not installed on this machine; check the name, or install tzdata",
+            SLICE_FMT(name));
         return Q_ENOTFOUND;
     }
     bytes = arena_alloc(arena, TZ_FILE_BYTES_MAX);

@@ -129,8 +129,8 @@ static int yaml_check_marks(struct yaml_state *s, const yaml_event_t *e, const y
         return 0;
     }
     return yaml_refuse(s, &e->start_mark,
-                       s->expands ? "tags are not used here"
-                                  : "anchors and tags are not used here");
+                       s->expands ? "YAML tags are not supported"
+                                  : "YAML anchors and tags are not supported");
 }
 
 static struct yaml_anchor *yaml_anchor_begins(struct yaml_state *s, const yaml_char_t *name)
@@ -182,10 +182,10 @@ static int yaml_alias(struct yaml_state *s, const yaml_event_t *e)
 {
     const struct yaml_anchor *a =
         strmap_get(&s->anchors, slice_str((const char *)e->data.alias.anchor));
-    const char *why = !s->expands         ? "aliases are not used here"
-                      : yaml_wants_key(s) ? "a key must be plain text"
-                      : a == NULL         ? "no anchor of this name comes before"
-                      : a->json.n == 0    ? "an alias within its own anchor"
+    const char *why = !s->expands                             ? "YAML aliases are not supported"
+                      : yaml_wants_key(s)                     ? "a key must be plain text"
+                      : a == NULL                             ? "this alias has no earlier anchor"
+                      : a->json.n == 0                        ? "an alias refers to its own anchor"
                       : s->depth + a->height > YAML_DEPTH_MAX ? "nested too deep"
                                                               : NULL;
     int rv;
@@ -423,15 +423,15 @@ static const char *yaml_unseen(struct slice line)
     size_t indent = 0;
 
     if (slice_starts(slice_trim(line), SLICE("```"))) {
-        return "``` is the fence around code in a chat or a README: leave such lines out";
+        return "``` is a Markdown code fence; remove these lines";
     }
     while (indent < line.n && (line.p[indent] == ' ' || line.p[indent] == '\t')) {
         if (line.p[indent++] == '\t') {
-            return "a tab at the beginning of the line: YAML is indented by spaces";
+            return "the line starts with a tab; indent YAML with spaces";
         }
     }
     if (slice_search(line, SLICE("\xc2\xa0")) < line.n) {
-        return "a no-break space, as in text copied from a web page: type a plain one";
+        return "a no-break space, as in text copied from a web page; replace it with a plain space";
     }
     return NULL;
 }

@@ -90,8 +90,9 @@ static void explain_value(const struct field *f, struct buf *out)
         buf_printf(out, ", in %s", f->unit);
     }
     if ((f->flags & FIELD_REQUIRED) != 0) {
-        buf_add_str(out, (f->flags & FIELD_GIVEN) != 0 ? "; required unless another field gives it"
-                                                       : "; required");
+        buf_add_str(out, (f->flags & FIELD_GIVEN) != 0
+                             ? "; required unless another field supplies it"
+                             : "; required");
     }
     if (f->otherwise != NULL) {
         buf_printf(out, "; default %s", f->otherwise);
@@ -240,7 +241,7 @@ static void explain_section(const char *title, const struct field_table *t, stru
 {
     buf_printf(out, "\n## %s\n\n%s\n", title, t->doc);
     if (t->n > 0) {
-        buf_add_str(out, "\n| field | value | |\n|---|---|---|\n");
+        buf_add_str(out, "\n| Field | Value | Description |\n|---|---|---|\n");
         explain_lines(t, "", out);
     }
 }
@@ -252,7 +253,7 @@ static void explain_vendors(struct buf *out)
     buf_add_str(out, "\nVendors:\n\n| vendor | dialect | base_url |\n|---|---|---|\n");
     for (size_t i = 0; (v = vendor_at(i)) != NULL; i++) {
         buf_printf(out, "| `%s` | %s | %s |\n", v->name, vendor_dialect_name(v->dialect),
-                   v->base_url != NULL ? v->base_url : "your own");
+                   v->base_url != NULL ? v->base_url : "set your own");
         if (v->anthropic_url != NULL) {
             buf_printf(out, "| `%s` | anthropic | %s |\n", v->name, v->anthropic_url);
         }

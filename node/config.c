@@ -65,7 +65,7 @@ static int config_document(void *arg, struct slice json, unsigned line, struct e
 
     (void)line;
     if (r->seen) {
-        errmsg_set(err, "%s: expected one document", r->file);
+        errmsg_set(err, "%s: expected one YAML document", r->file);
         return Q_EINVAL;
     }
     r->seen = true;
@@ -131,7 +131,8 @@ static int config_check(struct config_reader *r)
     (void)addr_split(c->listen_admin, host, sizeof host, &port);
     if (c->tls_cert == NULL && !addr_is_loopback(host)) {
         return config_refuse(r, "listen.admin",
-                             "without tls the admin API listens on a loopback address only");
+                             "without tls, the admin API must listen on a loopback address; set "
+                             "tls.cert and tls.key, or use 127.0.0.1");
     }
     if (strlen(c->name) > 63) {
         return config_refuse(r, "name", "expected at most 63 characters");

@@ -149,10 +149,10 @@ static bool db_drop_ballast(const struct db *db)
 static int db_make_room(struct db *db, struct errmsg *err)
 {
     if (db_free_bytes(db) < DB_OPEN_BYTES && db_drop_ballast(db)) {
-        LOG_WARN("the disk is full: the ballast is given up", LOG_STR("folder", db->dir));
+        LOG_WARN("the disk is full: the reserved space was released", LOG_STR("folder", db->dir));
     }
     if (db_free_bytes(db) < DB_OPEN_BYTES) {
-        errmsg_set(err, "data folder %s: the disk is full; %llu KiB more are needed to start",
+        errmsg_set(err, "data directory %s: the disk is full; %llu KiB more are needed to start",
                    db->dir, (unsigned long long)(DB_OPEN_BYTES - db_free_bytes(db)) / 1024 + 1);
         return Q_EIO;
     }
@@ -168,8 +168,8 @@ static int db_explain(struct db *db, char *why, struct errmsg *err)
                    strstr(why, "does not exist") != NULL || strstr(why, "CURRENT") != NULL;
 
     errmsg_set(err,
-               locked ? "data folder %s: another process uses it (%s)"
-                      : "data folder %s cannot be opened: %s",
+               locked ? "data directory %s: another process uses it (%s)"
+                      : "data directory %s cannot be opened: %s",
                db->dir, why);
     rocksdb_free(why);
     return locked ? Q_EBUSY : damaged ? Q_ECORRUPT : Q_EIO;
@@ -231,10 +231,10 @@ static int db_check_open(struct db *db, bool is_new, struct errmsg *err)
     int rv;
 
     if (seq < db->mark.seq) {
-        errmsg_set(err,
-                   "data folder %s: operations from %llu to %llu were acknowledged and are "
-                   "missing",
-                   db->dir, (unsigned long long)seq + 1, (unsigned long long)db->mark.seq);
+        errmsg_set(
+            err,
+            "data directory %s: operations from %llu to %llu were acknowledged and are missing",
+            db->dir, (unsigned long long)seq + 1, (unsigned long long)db->mark.seq);
         return Q_ECORRUPT;
     }
     buf_init(&v, 64);
@@ -280,12 +280,12 @@ int db_open_files(struct db *db, struct errmsg *err)
     db->mark.fd = -1;
     db->ahead = (struct ahead){.notify = -1, .log = -1};
     if (mkdir(db->dir, 0700) != 0 && errno != EEXIST) {
-        errmsg_set(err, "data folder %s: %s", db->dir, strerror(errno));
+        errmsg_set(err, "data directory %s: %s", db->dir, strerror(errno));
         return err_from_errno(errno);
     }
     rv = db_options(db, err);
     if (rv == 0 && db_in_use(db->dir)) {
-        errmsg_set(err, "data folder %s: another process uses it", db->dir);
+        errmsg_set(err, "data directory %s: another process uses it", db->dir);
         rv = Q_EBUSY;
     }
     rv = rv != 0 ? rv : db_check_files(db, &is_new, err);

@@ -72,7 +72,8 @@ int mark_read(const char *dir, struct mark *ret, struct errmsg *err)
     }
     (void)close(fd);
     if (!found) {
-        errmsg_set(err, "file %s cannot be read: neither of its two copies has its checksum", path);
+        errmsg_set(err, "file %s cannot be read: neither of its two copies matches its checksum",
+                   path);
         return Q_ECORRUPT;
     }
     *ret = best;

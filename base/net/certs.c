@@ -121,7 +121,7 @@ int certs_make(const char *name, struct certs *ret, struct errmsg *err)
     EVP_PKEY_free(ca_key);
     if (!ok) {
         const char *why = ERR_reason_error_string(ERR_peek_error());
-        errmsg_set(err, "no certificate was made: %s", why != NULL ? why : "unknown reason");
+        errmsg_set(err, "cannot create a certificate: %s", why != NULL ? why : "unknown reason");
         ERR_clear_error();
         certs_deinit(&c);
         return Q_ETLS;

@@ -54,7 +54,7 @@ bool tls_cert_has_name(X509 *cert, const char *name)
 static int tls_load_identity(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct errmsg *err)
 {
     if ((cfg->cert_file == NULL) != (cfg->key_file == NULL)) {
-        errmsg_set(err, "%s: a certificate and its key come together",
+        errmsg_set(err, "%s: a certificate and its key must be set together",
                    cfg->cert_file != NULL ? cfg->cert_file : cfg->key_file);
         return Q_EINVAL;
     }
@@ -74,8 +74,8 @@ static int tls_load_identity(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct
     }
     if (cfg->own_name != NULL && !tls_cert_has_name(SSL_CTX_get0_certificate(ssl), cfg->own_name)) {
         errmsg_set(err,
-                   "%s: expected a certificate with DNS:%s among its alternative names: a node is "
-                   "who its certificate says",
+                   "%s: expected a certificate with DNS:%s among its alternative names, because "
+                   "the certificate identifies the node",
                    cfg->cert_file, cfg->own_name);
         return Q_EINVAL;
     }

@@ -98,7 +98,8 @@ static void budget_read_status(struct field_reader *r, const struct field_at *at
 static const struct field budget_percent = {
     "", FIELD_COUNT, FIELD_FILLED, 0, SPEC_ALERT_PERCENT_MAX, .unit = "percent"};
 
-#define BUDGET_HARD .when = "mode=hard", .effect = "only for mode hard: others refuse nothing"
+#define BUDGET_HARD \
+    .when = "mode=hard", .effect = "only for mode hard: other modes reject no requests"
 
 static void budget_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                          void *to)
@@ -109,55 +110,63 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     (void)obj;
     match_check_each(r, at, b->each, b->of, &b->match);
     if (r->is_new && b->share_millionth > 0 && b->unit == UNIT_REQUESTS) {
-        field_fail(r, &share, "not for requests: each is one");
+        field_fail(r, &share,
+                   "does not apply to unit requests, where each request counts as 1; remove it");
     }
 }
 
 static const struct field budget_near_rows[] = {
     {"at", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_near, at), 99, .unit = "percent",
-     .otherwise = "90", .doc = "The part of the limit that is spent by then."},
+     .otherwise = "90",
+     .doc = "The percentage of the limit that must be spent before requests switch to the route."},
     {"route", FIELD_NAME, FIELD_REQUIRED, FIELD_AT(spec_near, route), .of = KIND_ROUTE,
-     .doc = "Who answers from then on, under the same budgets."},
+     .doc = "The route that serves requests from then on. The same budgets still apply."},
 };
 static const struct field_table budget_near_table = {
-    .doc = "Near its end requests are answered by another route, a cheaper one.",
+    .doc = "Sends requests to another, usually cheaper, route when the budget is nearly exhausted.",
     FIELD_ROWS(budget_near_rows)};
 
 static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
-     .doc = "Which requests it is for."},
+     .doc = "Selects the requests that count against this budget."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
      .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
-     .doc = "Not one budget for all of them, but one for each value."},
+     .doc = "Gives each user, key, session or tag value its own budget instead of a shared one."},
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_budget, of), .of = KIND_BUDGET},
     {"unit", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_budget, unit),
-     .values = "usd tokens input_tokens output_tokens requests", .doc = "What it counts."},
+     .values = "usd tokens input_tokens output_tokens requests",
+     .doc = "The unit in which spending is counted."},
     {"limit", FIELD_DECIMAL, FIELD_REQUIRED, .read = budget_read_limit,
-     .doc = "How much of it one window has."},
+     .doc = "The amount that may be spent in one window."},
     {"window", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, window), .table = &window_table,
-     .doc = "When it begins anew."},
+     .doc = "The budget period: when spending resets to zero."},
     {"mode", FIELD_WORD, FIELD_AT(spec_budget, mode), .values = "hard soft shadow",
      .otherwise = "hard",
-     .doc = "hard: never exceeded; soft: tells when it is passed; shadow: the same, to try a "
-            "limit out."},
+     .doc = "hard rejects requests that could exceed the limit. soft only reports when the limit "
+            "is exceeded. shadow is like soft, for trying out a limit."},
     {"clamp", FIELD_BOOL, FIELD_AT(spec_budget, clamp), .otherwise = "false", BUDGET_HARD,
-     .doc = "Near the end lowers max_tokens to what is left, if that is a useful answer."},
+     .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request, if "
+            "that leaves room for a useful response."},
     {"max_request_share", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_budget, share_millionth),
      1000000, .decimals = 6, BUDGET_HARD, .values = "a part of the limit, such as 0.2",
-     .doc = "The part of the limit that one request may hold."},
+     .doc = "The largest fraction of the limit that a single request may reserve."},
     {"alerts", FIELD_LIST, .read = budget_read_alerts, .item = &budget_percent,
      .values = "a list of at most 7 percentages", .unit = "percent",
-     .doc = "Parts of the limit that are told when they are spent."},
+     .doc =
+         "Alert thresholds, as percentages of the limit. Reaching one emits a budget.alert event."},
     {"status", FIELD_COUNT, .read = budget_read_status, .max = 429, .otherwise = "429", .level = 3,
      BUDGET_HARD, .values = "402, 403 or 429",
-     .doc = "The HTTP status when it is used up: some clients send a 429 again, whatever it says."},
+     .doc = "The HTTP status returned when the budget is exhausted. Use 402 or 403 for clients "
+            "that retry every 429."},
     {"near_end", FIELD_OBJECT, FIELD_AT(spec_budget, near_end), .table = &budget_near_table,
-     .level = 6, .doc = "Near its end requests are answered by another route."},
+     .level = 6,
+     .doc =
+         "Sends requests to another, usually cheaper, route when the budget is nearly exhausted."},
     FIELD_NOT_YET("overrun_margin"),
-    FIELD_INSTEAD("stale", "limits.stale in the configuration of each node"),
+    FIELD_INSTEAD("stale", "set limits.stale in the configuration of each node"),
 };
 static const struct field_table budget_table = {
-    .doc = "How much may be spent in a window, by all nodes together.",
+    .doc = "A spend limit (quota) for a period of time, enforced across all nodes.",
     FIELD_ROWS(budget_rows),
     .check = budget_check};
 _Static_assert(SPEC_ALERTS_MAX == 7, "what `alerts` expects says so");

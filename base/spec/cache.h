@@ -21,21 +21,23 @@ struct spec_cache {
 #ifdef SPEC_TABLES
 static const struct field cache_similar_rows[] = {
     {"embeddings", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_cache, embeddings), 256,
-     .doc =
-         "Who makes the embeddings of questions: a route, or provider/model; paid as the request "
-         "is."},
+     .doc = "The route or provider/model that computes embeddings of prompts. Its cost is charged "
+            "like the request's."},
     {"min_similarity", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_cache, min_similarity), 10000,
      .decimals = 4, .otherwise = "0.92",
-     .doc = "How alike two questions must be, up to 1; try it with shadow first."},
+     .doc = "The similarity threshold for a cache hit, up to 1. Tune it with shadow first."},
     {"verify", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_cache, verify), 256,
-     .doc = "A model that is asked whether both questions have the same answer."},
+     .doc = "A model that confirms each hit by judging whether both prompts have the same answer."},
     {"timeout", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_cache, similar_ms), 60000,
-     .otherwise = "500ms", .doc = "Who takes longer is not waited for: the request is asked anew."},
+     .otherwise = "500ms",
+     .doc = "The time limit for the semantic lookup. After it, the request is treated as a cache "
+            "miss."},
     {"shadow", FIELD_BOOL, FIELD_AT(spec_cache, shadow), .otherwise = "false",
-     .doc = "Gives nothing: the log has what would have been given, beside the real answer."},
+     .doc = "Serves no semantic hits, but records what would have been served beside the real "
+            "response."},
 };
 static const struct field_table cache_similar_table = {
-    .doc = "Also gives the answer to a question that is like the new one.",
+    .doc = "The semantic cache: also serves the cached response of a similar prompt.",
     FIELD_ROWS(cache_similar_rows)};
 
 /* Its members are those of the cache itself. */
@@ -47,22 +49,23 @@ static void cache_read_similar(struct field_reader *r, const struct field_at *at
 
 static const struct field cache_rows[] = {
     {"ttl", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_cache, ttl_ms), 31ll * 86400000,
-     .otherwise = "5m", .doc = "How long an answer is given again."},
+     .otherwise = "5m", .doc = "How long a cached response is served (time to live)."},
     {"scope", FIELD_WORD, FIELD_AT(spec_cache, scope), .values = "key user team org",
      .otherwise = "key",
-     .doc = "Who gets the answer to another's request: all with that key, or of that user, team or "
-            "org."},
+     .doc = "Who shares cached responses: requests with the same key, user, team or org."},
     {"variants", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_cache, variants), 100, .otherwise = "1",
-     .doc = "So many answers to the same request are kept, and one is drawn."},
+     .doc =
+         "The number of responses cached for the same request. A cache hit returns one at random."},
     {"tools", FIELD_BOOL, FIELD_AT(spec_cache, tools), .otherwise = "false",
-     .doc = "Also answers that call tools: who gets one again calls them again."},
+     .doc = "Also caches responses with tool calls. A client that gets one runs the tools again."},
     {"purged", FIELD_COUNT, FIELD_AT(spec_cache, purged), INT64_MAX, .otherwise = "0",
-     .doc = "Another number makes all answers so far unused: `quoratectl cache purge`."},
+     .doc = "Changing this number invalidates all cached responses. `quoratectl cache purge` does "
+            "that."},
     {"similar", FIELD_OBJECT, .read = cache_read_similar, .table = &cache_similar_table,
-     .doc = "Questions that are only alike; without it the request must be the same."},
+     .doc = "Turns on the semantic cache. Without it, only identical requests are cache hits."},
 };
 static const struct field_table cache_table = {
-    .doc = "The answer to a request is given again to the same request; {}: as by default.",
+    .doc = "The response cache: a repeated request is served from the cache. {} uses the defaults.",
     FIELD_ROWS(cache_rows)};
 
 /* Of a struct that has it as `cache`, at f->at. */

@@ -31,21 +31,23 @@ static void dataset_read_json(struct field_reader *r, const struct field_at *at,
 /* No references: a team that has gone does not have to wait for what it left. */
 static const struct field dataset_rows[] = {
     {"team", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_dataset, team),
-     NAME_BYTES_MAX, .doc = "Whose it is."},
+     NAME_BYTES_MAX, .doc = "The team that owns the dataset."},
     {"title", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_dataset, title), 256,
-     .doc = "What its clients call it."},
+     .doc = "The name by which SDKs refer to the dataset."},
     {"description", FIELD_TEXT, FIELD_AT(spec_dataset, description), 4096,
-     .doc = "What it is for."},
+     .doc = "A description of the dataset's purpose."},
     {"metadata", FIELD_MAP, .read = dataset_read_json, FIELD_AT(spec_dataset, metadata),
-     .values = "any JSON", .doc = "What clients keep with it."},
+     .values = "any JSON", .doc = "Metadata that clients store with the dataset."},
     {"input_schema", FIELD_MAP, .read = dataset_read_json, FIELD_AT(spec_dataset, input_schema),
-     .values = "a JSON schema", .doc = "What clients say that inputs look like."},
+     .values = "a JSON schema", .doc = "The schema of the items' inputs, as declared by clients."},
     {"output_schema", FIELD_MAP, .read = dataset_read_json, FIELD_AT(spec_dataset, output_schema),
-     .values = "a JSON schema", .doc = "What clients say that expected outputs look like."},
-    {"created", FIELD_TIME, FIELD_AT(spec_dataset, created_ms), .doc = "When it was made."},
+     .values = "a JSON schema",
+     .doc = "The schema of the items' expected outputs, as declared by clients."},
+    {"created", FIELD_TIME, FIELD_AT(spec_dataset, created_ms),
+     .doc = "When the dataset was created."},
 };
 static const struct field_table dataset_table = {
-    .doc = "Examples that experiments run over; applications make them with their SDKs.",
+    .doc = "A set of examples for experiments. Applications create datasets through their SDKs.",
     .level = DATASET_LEVEL,
     FIELD_ROWS(dataset_rows)};
 #endif

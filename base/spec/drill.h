@@ -20,14 +20,15 @@ struct spec_drill {
 #ifdef SPEC_TABLES
 static const struct field drill_rows[] = {
     {"fault", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_drill, fault), .values = SPEC_FAULT_WORDS,
-     .doc = "What they meet: no connection, 5 s of waiting, or that status."},
+     .doc = "The fault to inject: a connection failure, a delay of 5 s, or this HTTP status."},
     {"percent", FIELD_COUNT, FIELD_AT(spec_drill, percent), 100, .otherwise = "100",
-     .doc = "Of the requests to it."},
+     .doc = "The percentage of requests to the provider that get the fault."},
     {"until", FIELD_TIME, FIELD_REQUIRED, FIELD_AT(spec_drill, until_ms),
-     .doc = "It ends by itself then."},
+     .doc = "The time at which the drill ends automatically."},
 };
 static const struct field_table drill_table = {
-    .doc = "A fault that is rehearsed; `quoratectl drill` writes it.", FIELD_ROWS(drill_rows)};
+    .doc = "Temporary fault injection, for testing failover. `quoratectl drill` sets it.",
+    FIELD_ROWS(drill_rows)};
 #endif
 
 #endif /* BASE_SPEC_DRILL_H_ */

@@ -14,21 +14,24 @@ struct spec_evaluator {
 #ifdef SPEC_TABLES
 static const struct field evaluator_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_evaluator, team), .of = KIND_TEAM,
-     .doc = "Whose requests it scores; needs `record_content`. Without one: only experiments."},
+     .doc = "The team whose live requests are scored; it needs `record_content`. If unset, the "
+            "evaluator scores only experiments."},
     {"percent", FIELD_DECIMAL, FIELD_AT(spec_evaluator, share), EVALUATOR_ALL, .decimals = 3,
      .otherwise = "10", .values = "a number from 0 to 100",
-     .doc = "How many of the team's successful requests it scores."},
+     .doc = "The percentage of the team's successful requests that are sampled for scoring."},
     {"asked", FIELD_TEXT, FIELD_AT(spec_evaluator, asked), 256,
-     .doc = "Only requests for this route or model; `*` matches anything."},
+     .doc = "Scores only requests for this route or model. `*` is a wildcard."},
     {"prompt", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_evaluator, prompt), 256,
-     .doc = "The judge's prompt, NAME or NAME@LABEL, with {{input}}, {{output}} and {{expected}}."},
+     .doc = "The judge's prompt, as NAME or NAME@LABEL. It may use {{input}}, {{output}} and "
+            "{{expected}}."},
     {"model", FIELD_TEXT, FIELD_AT(spec_evaluator, model), 256,
-     .doc = "The route or provider/model that judges, instead of the prompt's own."},
+     .doc = "The route or provider/model that acts as the judge. It overrides the prompt's model."},
     {"key", FIELD_NAME, FIELD_REQUIRED, FIELD_AT(spec_evaluator, key), .of = KIND_KEY,
-     .doc = "The key that the judge is asked with: its budgets and limits apply."},
+     .doc = "The key used to call the judge. Its budgets and rate limits apply."},
 };
 static const struct field_table evaluator_table = {
-    .doc = "A model that scores a share of a team's requests, or the runs of experiments.",
+    .doc = "An LLM-as-a-judge evaluator that scores a sample of a team's requests, or experiment "
+           "runs.",
     .level = 6,
     FIELD_ROWS(evaluator_rows)};
 #endif

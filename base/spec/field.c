@@ -7,8 +7,9 @@
 
 #include "base/check.h"
 
-#define FIELD_TOO_NEW \
-    "not before all nodes have said that they run this version, which takes a few seconds"
+#define FIELD_TOO_NEW                                                                            \
+    "not available until all nodes report that they run this version; upgrade them, then retry " \
+    "in a few seconds"
 
 #define FIELD_NAME_SHOWN 64
 
@@ -58,7 +59,7 @@ static void field_cause(const struct field *f, yyjson_val *v, struct buf *out)
     if (yyjson_is_arr(v) && f->type != FIELD_LIST) {
         buf_add_str(out, ", not a list");
         if (f->type == FIELD_NAME) {
-            buf_add_str(out, ": give each of them a resource of its own");
+            buf_add_str(out, ": create a separate resource for each");
         }
     } else if (yyjson_is_obj(v) && f->type != FIELD_OBJECT && f->type != FIELD_MAP) {
         buf_add_str(out, ", not an object");
@@ -69,7 +70,7 @@ static void field_cause(const struct field *f, yyjson_val *v, struct buf *out)
                          : yyjson_is_true(v) ? SLICE("true")
                                              : SLICE("false");
         buf_printf(out, ", not a %s: write \"%.*s\", in quotes",
-                   yyjson_is_raw(v) ? "number" : "yes or no", (int)(s.n < 40 ? s.n : 40), s.p);
+                   yyjson_is_raw(v) ? "number" : "boolean", (int)(s.n < 40 ? s.n : 40), s.p);
     }
 }
 
@@ -87,7 +88,7 @@ void field_refuse(struct field_reader *r, const struct field_at *at, const struc
                                            : "expected ");
     field_expects(f, &text);
     if (v != NULL && yyjson_is_null(v) && (f->flags & FIELD_REQUIRED) == 0) {
-        buf_add_str(&text, ", or no such line");
+        buf_add_str(&text, ", or remove the line");
     } else if (v != NULL) {
         field_cause(f, v, &text);
     }
@@ -135,7 +136,7 @@ static void field_unknown(struct field_reader *r, const struct field_at *at,
 
     buf_init(&known, ERRMSG_BYTES_MAX);
     field_add_names(t, &known);
-    field_fail(r, at, "unknown field; known are: %.*s", SLICE_FMT(buf_slice(&known)));
+    field_fail(r, at, "unknown field; valid fields: %.*s", SLICE_FMT(buf_slice(&known)));
     buf_deinit(&known);
 }
 
@@ -156,7 +157,7 @@ static void field_check_names(struct field_reader *r, const struct field_at *at,
             continue;
         }
         if (!slice_copy_str(json_slice(key), name, sizeof name)) {
-            field_fail(r, at, "has an unknown field with a long or odd name");
+            field_fail(r, at, "has an unknown field whose name is too long or contains a NUL byte");
         } else if (f != NULL) {
             field_fail(r, &here, "not enforced by this version%s%s", f->effect != NULL ? ": " : "",
                        f->effect != NULL ? f->effect : "");

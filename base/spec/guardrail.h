@@ -199,7 +199,7 @@ static void guard_check_outside(struct field_reader *r, const struct field_at *a
     }
     if (c->action == SPEC_GUARD_REDACT &&
         (c->type == SPEC_CHECK_JUDGE || c->format == SPEC_FORMAT_OPENAI)) {
-        field_fail(r, &action, "expected block or log: it changes nothing");
+        field_fail(r, &action, "expected block or log: this check cannot redact text");
     }
 }
 
@@ -232,60 +232,68 @@ static void guard_check_fits(struct field_reader *r, const struct field_at *at, 
 static const struct field guard_check_rows[] = {
     {"type", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_check, type),
      .values = "pii secrets regex list chars invisible urls json_schema webhook judge",
-     .later = "language", .doc = "What is looked for, or who is asked."},
+     .later = "language",
+     .doc = "The type of check: a built-in detector, an external service (webhook) or a model "
+            "(judge)."},
     {"action", FIELD_WORD, FIELD_AT(spec_check, action), .values = "block redact log",
      .otherwise = "block",
-     .doc = "block: refused; redact: a placeholder takes its place; log: only counted."},
+     .doc = "What happens on a match: block rejects the request or response, redact replaces the "
+            "match with a placeholder, and log only records it."},
     {"restore", FIELD_BOOL, FIELD_AT(spec_check, restore), .otherwise = "false",
      .when = "action=redact", .effect = "only for action redact",
-     .doc = "In the answer placeholders become again what they stand for."},
+     .doc = "Restores redacted values in the response, in place of their placeholders."},
     {"entities", FIELD_LIST, FIELD_AT(spec_check, entities), .read = guard_read_bits,
      .item = &guard_entity, .values = "a list of: " GUARD_ENTITIES, .when = "type=pii",
-     .effect = "only for type pii", .doc = "Only these; without it all, and ipv4 is only logged."},
+     .effect = "only for type pii",
+     .doc = "The types of personal data (PII) to detect. By default all are detected, and ipv4 is "
+            "only logged."},
     {"deny", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
      .values = "a list of 1 to 1000 patterns", .when = "type=regex",
      .effect = "only for type regex",
-     .doc = "Patterns. Those with look-around or back-references are slower, and see whole texts: "
-            "a stream waits for its end."},
+     .doc = "Regular expressions to detect. Those with look-around or back-references are slower "
+            "and need the whole text, so a stream is buffered until it ends."},
     {"words", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
      .values = "a list of 1 to 1000 words", .when = "type=list", .effect = "only for type list",
-     .doc = "Whole words or phrases, in capitals or not."},
+     .doc = "A blocklist of whole words or phrases, matched case-insensitively."},
     {"allow_hosts", FIELD_LIST, .read = guard_read_texts, .item = &guard_text,
      .values = "a list of 1 to 1000 hosts", .when = "type=urls", .effect = "only for type urls",
-     .doc = "Addresses of other hosts are found; *.example.com: all below it."},
+     .doc = "The allowed hosts. A URL with any other host is a match. *.example.com allows all "
+            "subdomains."},
     {"max", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_check, max), 1000000000, .when = "type=chars",
      .effect = "only for type chars",
-     .doc = "Characters of all texts of the request, or of the answer."},
+     .doc = "The maximum number of characters in all texts of the request, or of the response."},
     {"schema", FIELD_MAP, .read = guard_read_schema, .values = "a JSON Schema",
      .when = "type=json_schema", .effect = "only for type json_schema",
-     .doc = "What the text of an answer must be, as JSON Schema; a stream waits for its end."},
+     .doc = "The JSON Schema that the response text must satisfy. A stream is buffered until it "
+            "ends."},
     {"format", FIELD_WORD, FIELD_AT(spec_check, format), .values = "litellm portkey openai",
      .otherwise = "litellm", GUARD_WEBHOOK,
-     .doc =
-         "How it is asked: as guardrails of LiteLLM or Portkey are, or as OpenAI's moderations."},
+     .doc = "The service's protocol: LiteLLM's or Portkey's guardrail webhook, or OpenAI's "
+            "moderation API."},
     {"url", FIELD_URL, FIELD_AT(spec_check, url), GUARD_WEBHOOK,
-     .doc = "Who is asked, without a credential."},
+     .doc = "The URL of the guardrail service. It is called without a credential."},
     {"provider", FIELD_NAME, FIELD_AT(spec_check, provider), .of = KIND_PROVIDER, GUARD_WEBHOOK,
-     .doc = "Who is asked, at its base_url and with its credential."},
+     .doc = "The provider whose base_url and credential are used to call the guardrail service."},
     {"score", FIELD_DECIMAL, FIELD_AT(spec_check, score), 10000, -1, 4, GUARD_WEBHOOK,
-     .doc = "Format openai: from this score of a category on, up to 1, it is found; without it "
-            "what the service flags."},
+     .doc = "For format openai: the category score, up to 1, from which a text is a match. By "
+            "default the service's own flag decides."},
     {"model", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_check, model), 256, GUARD_OUTSIDE,
-     .doc = "Who judges: a route, or provider/model, paid as the request is. Webhooks of format "
-            "openai: the model to name."},
+     .doc = "For a judge: the route or provider/model to call, charged like the request. For a "
+            "webhook of format openai: the moderation model."},
     {"question", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_check, question), 8192,
      .when = "type=judge", .effect = "only for type judge",
-     .doc = "What the model is asked about the text; yes: it is found."},
+     .doc = "The yes-or-no question that the judge is asked about the text. Yes is a match."},
     {"timeout", FIELD_DURATION, FIELD_FILLED | FIELD_ELSEWHERE, FIELD_AT(spec_check, timeout_ms),
      60000, .otherwise = "300ms", GUARD_OUTSIDE,
-     .doc = "Who has not answered by then has failed; a judge has 10s unless it is said."},
+     .doc =
+         "The time limit after which the check counts as failed. For a judge the default is 10s."},
     {"on_error", FIELD_WORD, FIELD_AT(spec_check, open), .read = guard_read_on_error,
      .values = "closed open", GUARD_OUTSIDE,
-     .doc = "When it fails: closed refuses, open lets pass. Without it closed, and open for action "
-            "log."},
+     .doc = "What happens when the check itself fails: closed rejects (fail closed), and open "
+            "allows (fail open). The default is closed, or open for action log."},
 };
 static const struct field_table guard_check_table = {
-    .doc = "One check.", FIELD_ROWS(guard_check_rows), .check = guard_check_fits};
+    .doc = "One guardrail check.", FIELD_ROWS(guard_check_rows), .check = guard_check_fits};
 static const struct field guard_check = {"", FIELD_OBJECT, .table = &guard_check_table};
 
 static void guardrail_read_checks(struct field_reader *r, const struct field_at *at,
@@ -316,12 +324,13 @@ static void guardrail_check(struct field_reader *r, const struct field_at *at, y
         g->on = SPEC_ON_INPUT;
     }
     if (g->match.provider.n > 0) {
-        field_fail(r, &provider, "is not known when a request is checked; expected model");
+        field_fail(r, &provider,
+                   "the provider is not chosen yet when guardrails run; match on model instead");
     }
     for (size_t i = 0; i < g->n_checks; i++) {
         struct field_at checks = {at, "checks", 0}, one = {&checks, NULL, i};
         if (g->checks[i].type == SPEC_CHECK_JSON_SCHEMA && g->on != SPEC_ON_OUTPUT) {
-            field_fail(r, &one, "json_schema is for answers: on: [output]");
+            field_fail(r, &one, "json_schema checks only responses; set on: [output]");
         }
     }
 }
@@ -336,22 +345,25 @@ static void guardrail_read_match(struct field_reader *r, const struct field_at *
 static const struct field guardrail_rows[] = {
     {"match", FIELD_OBJECT, FIELD_AT(spec_guardrail, match), .read = guardrail_read_match,
      .table = &match_table,
-     .doc = "Which requests it is for; without it all. model: the name that the client asks for."},
+     .doc = "Selects the requests to check; by default all. Here, model is the name that the "
+            "client requests."},
     {"on", FIELD_LIST, FIELD_AT(spec_guardrail, on), .read = guard_read_bits, .item = &guard_side,
      .values = "a list of: input output",
-     .doc = "What is checked: what clients send, tool results too; what models answer, calls of "
-            "tools too. Without it the input."},
+     .doc = "What to check: input is the request, including tool results, and output is the "
+            "response, including tool calls. The default is input."},
     {"checks", FIELD_LIST, FIELD_REQUIRED, .read = guardrail_read_checks, .item = &guard_check,
      .values = "a list of 1 to 32 checks",
-     .doc = "In this order; each sees what the one before has left."},
+     .doc = "The checks, run in order. Each sees the text as redacted by the previous ones."},
     {"answer", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_guardrail, answer), 4096,
-     .doc = "A request that is refused gets this as an ordinary answer: agents end at an error."},
+     .doc = "A text returned as a normal response, instead of an error, when a request is blocked. "
+            "Useful for agents that stop on errors."},
     {"asked", FIELD_BOOL, FIELD_AT(spec_guardrail, asked), .otherwise = "false",
-     .doc = "Only for requests that name it, in x-quorate-guardrails or as clients of LiteLLM and "
-            "Portkey do."},
+     .doc = "Makes the guardrail opt-in: it applies only to requests that name it in "
+            "x-quorate-guardrails, or as LiteLLM and Portkey clients do."},
 };
 static const struct field_table guardrail_table = {
-    .doc = "What may not pass in requests and answers, for all that it matches.",
+    .doc = "Checks that block, redact or log content, such as PII and secrets, in requests and "
+           "responses.",
     .level = 6,
     FIELD_ROWS(guardrail_rows),
     .check = guardrail_check};

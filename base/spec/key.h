@@ -84,7 +84,7 @@ static void key_read_require(struct field_reader *r, const struct field_at *at,
             k->require_tags[k->n_require_tags++] =
                 arena_slice(r->arena, slice_of(text.p + 4, text.n - 4));
         } else {
-            field_fail(r, at, "expected some of user, session, tag.<k>");
+            field_fail(r, at, "expected one or more of user, session, tag.<k>");
             return;
         }
     }
@@ -105,7 +105,7 @@ static void key_read_can(struct field_reader *r, const struct field_at *at, cons
     {
         bool read = slice_eq(json_slice(word), SLICE("read"));
         if (!read && !slice_eq(json_slice(word), SLICE("prompts"))) {
-            field_fail(r, at, "expected some of read, prompts");
+            field_fail(r, at, "expected one or more of read, prompts");
             return;
         }
         k->can_read = true;
@@ -120,7 +120,7 @@ static void key_read_hash(struct field_reader *r, const struct field_at *at, con
     (void)f;
     (void)v;
     (void)to;
-    field_fail(r, at, "is not stored");
+    field_fail(r, at, "is accepted only when a key is imported, and is never stored");
 }
 
 static void key_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj, void *to)
@@ -131,14 +131,15 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
 
     (void)obj;
     if (k->user.n > 0 && k->pin_user.n > 0) {
-        field_fail(r, &user, "the key has a user already");
+        field_fail(r, &user, "the key already has a user; remove user or pin.user");
     }
     if (k->oidc_group.n > 0 && k->user.n + k->pin_user.n > 0) {
-        field_fail(r, at, "with oidc_group the user is who the token says: leave user out");
+        field_fail(r, at,
+                   "with oidc_group the user comes from the token; remove user and pin.user");
     }
     if (memcmp(k->mac, none, sizeof none) == 0) {
         field_fail(r, at,
-                   "a new key is made by `quoratectl key create`, which gives it its secret");
+                   "create new keys with `quoratectl key create`, which generates the secret");
     }
 }
 
@@ -149,59 +150,65 @@ static const struct field key_word = {"", FIELD_TEXT, .values = "user, session o
 
 static const struct field key_pin_rows[] = {
     {"user", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_key, pin_user), NAME_BYTES_MAX,
-     .doc = "Instead of x-quorate-user."},
+     .doc = "The user of every request. It overrides x-quorate-user."},
     {"session", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_key, pin_session), NAME_BYTES_MAX,
-     .doc = "Instead of x-quorate-session."},
+     .doc = "The session of every request. It overrides x-quorate-session."},
     {"tag.<k>", FIELD_TAGS, .read = key_read_pin_tags, .values = "a text",
-     .doc = "Instead of <k> in x-quorate-metadata."},
+     .doc = "The value of tag <k> for every request. It overrides x-quorate-metadata."},
 };
 static const struct field_table key_pin_table = {
-    .doc = "What requests of the key say, whatever their headers say.", FIELD_ROWS(key_pin_rows)};
+    .doc = "Fixes the user, session or tags of this key's requests, overriding their headers.",
+    FIELD_ROWS(key_pin_rows)};
 
 static const struct field key_rows[] = {
-    {"team", FIELD_NAME, FIELD_AT(spec_key, team), .of = KIND_TEAM, .doc = "Who pays."},
-    {"user", FIELD_NAME, FIELD_AT(spec_key, user), .of = KIND_USER, .doc = "Whose it is."},
+    {"team", FIELD_NAME, FIELD_AT(spec_key, team), .of = KIND_TEAM,
+     .doc = "The team that owns the key and is charged for its requests."},
+    {"user", FIELD_NAME, FIELD_AT(spec_key, user), .of = KIND_USER,
+     .doc = "The user who owns the key."},
     {"hash", FIELD_TEXT, .read = key_read_hash, .values = "64 hexadecimal digits",
-     .doc =
-         "The SHA-256 of the key that clients have already, from another gateway: they go on with "
-         "it. Not shown again."},
+     .doc = "Imports a key from another gateway by its SHA-256, so that clients can keep using it. "
+            "The hash is never shown again."},
     {"oidc_group", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_key, oidc_group), 256, .level = 6,
-     .doc = "Members of this group may send a JWT of the nodes' oidc.issuer in place of the key."},
+     .doc = "Members of this group may authenticate with a JWT from the nodes' oidc.issuer instead "
+            "of the key's secret."},
     {"models", FIELD_LIST, .read = key_read_models, .item = &key_glob,
      .values = "a list of at most 256 patterns",
-     .doc = "What it may ask for, such as openai/* or a route's name; without it all."},
+     .doc = "The allowlist of models and routes, as names or patterns such as openai/*. By default "
+            "all are allowed."},
     {"expires", FIELD_TIME, FIELD_AT(spec_key, expires_ms),
-     .doc = "Refused from then on; without it never."},
+     .doc = "The time at which the key expires. By default it never does."},
     {"disabled", FIELD_BOOL, FIELD_AT(spec_key, disabled), .otherwise = "false",
-     .doc = "Refused until it is false again."},
+     .doc = "Rejects the key's requests until this is set to false again."},
     {"see_amounts", FIELD_BOOL, FIELD_AT(spec_key, see_amounts), .otherwise = "false",
-     .doc = "Refusals by a budget tell it the sums."},
+     .doc = "Shows the amounts of shared budgets, too, in this key's budget errors and quota "
+            "reports."},
     {"can", FIELD_LIST, .read = key_read_can, .item = &key_right, .level = 6,
      .values = "a list of read, prompts",
-     .doc = "Beside asking models: read what its team has recorded; change prompts and datasets, "
-            "too."},
+     .doc = "Permissions beyond calling models: read allows reading the team's records, and "
+            "prompts also allows changing prompts and datasets."},
     {"revoked", FIELD_BOOL, FIELD_AT(spec_key, revoked), .otherwise = "false",
-     .doc = "Refused for good."},
+     .doc = "Rejects the key permanently. Revocation cannot be undone."},
     {"max_output_tokens", FIELD_COUNT, FIELD_AT(spec_key, max_output_tokens), INT32_MAX,
-     .doc = "The longest answer that it may ask for."},
+     .doc = "The maximum number of output tokens that a request may ask for."},
     {"pin", FIELD_OBJECT, .table = &key_pin_table,
-     .doc = "What its requests say, whatever their headers say."},
+     .doc = "Fixes the user, session or tags of this key's requests, overriding their headers."},
     {"require", FIELD_LIST, .read = key_read_require, .item = &key_word,
      .values = "a list of at most 32 of user, session, tag.<k>",
-     .doc = "What its requests must say, by a header or by pin."},
+     .doc = "The attributes that every request must have, from a header or from pin."},
     LABELS_WANTED_ROW(spec_key),
     {"byok", FIELD_WORD, FIELD_AT(spec_key, byok), .values = "refuse allow", .otherwise = "refuse",
      .level = LABELS_LEVEL,
-     .doc = "allow: a client may bring its own key of the vendor that it asks, and pays there."},
+     .doc = "Bring your own key: allow lets a client send its own provider API key and be billed "
+            "by that provider."},
     {"mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, mac)},
     {"old_mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, old_mac)},
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old_until_ms)},
     FIELD_NOT_YET("priority"),
-    FIELD_INSTEAD("org", "a key is of a team, and the team of an org"),
+    FIELD_INSTEAD("org", "set org on the key's team instead"),
 };
 static const struct field_table key_table = {
-    .doc =
-        "What clients present, named by its public id. Its secret is told once, when it is made.",
+    .doc = "A virtual API key for clients, named by its public id. Its secret is shown once, when "
+           "it is created.",
     FIELD_ROWS(key_rows),
     .check = key_check};
 _Static_assert(TAGS_MAX == 32, "what `require` expects says so");

@@ -41,7 +41,7 @@ static void labels_read_as(struct field_reader *r, const struct field_at *at, co
             return;
         }
         if (!is_wanted && slice_starts(text, labels_region)) {
-            field_fail(r, &here, "write it as `region`");
+            field_fail(r, &here, "set the region with the field `region`, not with a label");
             return;
         }
         l->of[l->n++] = arena_slice(r->arena, text);

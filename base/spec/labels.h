@@ -30,12 +30,13 @@ struct slice labels_lacking(const struct spec_labels *wanted, struct slice regio
                               .values = "a list of at most 16 names", .level = LABELS_LEVEL, \
                               .doc = text                                                    \
     }
-#define LABELS_WANTED_ROW(type)                                                            \
-    {                                                                                      \
-        "require_targets", FIELD_LIST,                                                     \
-            .read = labels_read_wanted, FIELD_AT(type, require), .item = &label,           \
-            .values = "a list of at most 16 labels, or region.<r>", .level = LABELS_LEVEL, \
-            .doc = "Labels that whoever answers it must have, such as zdr or region.eu-*." \
+#define LABELS_WANTED_ROW(type)                                                              \
+    {                                                                                        \
+        "require_targets", FIELD_LIST,                                                       \
+            .read = labels_read_wanted, FIELD_AT(type, require), .item = &label,             \
+            .values = "a list of at most 16 labels, or region.<r>", .level = LABELS_LEVEL,   \
+            .doc = "Labels that a target must have to serve these requests, such as zdr or " \
+                   "region.eu-* for data residency."                                         \
     }
 
 #ifdef SPEC_TABLES

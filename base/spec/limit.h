@@ -31,23 +31,23 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
 
 static const struct field limit_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_limit, match), .table = &match_table,
-     .doc = "Which requests it is for."},
+     .doc = "Selects the requests that count against this limit."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_limit, each), NAME_BYTES_MAX + 4,
      .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
-     .doc = "Not one limit for all of them, but one for each value."},
+     .doc = "Gives each user, key, session or tag value its own limit instead of a shared one."},
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_limit, of), .of = KIND_LIMIT},
 #define X(id, name, doc) RATES_ROW(spec_limit, id, name, doc)
     METERS(X)
 #undef X
         {"on_quorum_loss", FIELD_WORD, FIELD_AT(spec_limit, on_loss),
          .values = "static closed open", .otherwise = "static",
-         .doc = "What a node admits that has lost the leader: its share, nothing, everything."},
+         .doc = "What a node admits when it cannot reach the leader: its own share of the limit "
+                "(static), nothing (closed) or everything (open)."},
     FIELD_NOT_YET("priority"),
     FIELD_NOT_YET("burst"),
 };
 static const struct field_table limit_table = {
-    .doc = "How much may be sent in any second, minute, hour or day, and at once, by all nodes "
-           "together.",
+    .doc = "A rate limit (RPM, TPM) or concurrency limit, enforced across all nodes.",
     FIELD_ROWS(limit_rows),
     .check = limit_check};
 #endif

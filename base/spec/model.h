@@ -51,19 +51,20 @@ struct spec_model {               /* name is "provider/model" */
         name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), MODEL_PUSD_MAX, 0, 6, \
             .level = 3, .unit = "usd", .doc = text                                  \
     }
-#define MODEL_SPECIALS(price)                                                               \
-    MODEL_SPECIAL("cache_write_1h_usd_per_mtok", price.cache_write_long_pusd,               \
-                  "A million prompt tokens that the provider caches for an hour or more."), \
-        MODEL_SPECIAL("input_audio_usd_per_mtok", price.input_audio_pusd,                   \
-                      "A million prompt tokens of sound."),                                 \
-        MODEL_SPECIAL("input_image_usd_per_mtok", price.input_image_pusd,                   \
-                      "A million prompt tokens of pictures."),                              \
-        MODEL_SPECIAL("reasoning_usd_per_mtok", price.reasoning_pusd,                       \
-                      "A million tokens of reasoning."),                                    \
-        MODEL_SPECIAL("output_audio_usd_per_mtok", price.output_audio_pusd,                 \
-                      "A million output tokens of sound."),                                 \
-        MODEL_SPECIAL("output_image_usd_per_mtok", price.output_image_pusd,                 \
-                      "A million output tokens of pictures.")
+#define MODEL_SPECIALS(price)                                                                   \
+    MODEL_SPECIAL(                                                                              \
+        "cache_write_1h_usd_per_mtok", price.cache_write_long_pusd,                             \
+        "The price per million input tokens written to the prompt cache for an hour or more."), \
+        MODEL_SPECIAL("input_audio_usd_per_mtok", price.input_audio_pusd,                       \
+                      "The price per million audio input tokens."),                             \
+        MODEL_SPECIAL("input_image_usd_per_mtok", price.input_image_pusd,                       \
+                      "The price per million image input tokens."),                             \
+        MODEL_SPECIAL("reasoning_usd_per_mtok", price.reasoning_pusd,                           \
+                      "The price per million reasoning tokens."),                               \
+        MODEL_SPECIAL("output_audio_usd_per_mtok", price.output_audio_pusd,                     \
+                      "The price per million audio output tokens."),                            \
+        MODEL_SPECIAL("output_image_usd_per_mtok", price.output_image_pusd,                     \
+                      "The price per million image output tokens.")
 #define MODEL_TIMES(name, member, text)                                                      \
     {                                                                                        \
         name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), 1000ll * SPEC_TIMES_ONE, 0, 9, \
@@ -72,19 +73,21 @@ struct spec_model {               /* name is "provider/model" */
 
 static const struct field model_long_rows[] = {
     {"above_tokens", FIELD_COUNT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_model, long_above),
-     INT32_MAX, .doc = "Prompt tokens from which on these prices are for the whole request."},
+     INT32_MAX,
+     .doc = "The prompt length, in tokens, above which these prices apply to the whole request."},
     MODEL_PRICE("input_usd_per_mtok", FIELD_REQUIRED, long_price.input_pusd,
-                "A million prompt tokens."),
+                "The price per million input tokens."),
     MODEL_PRICE("output_usd_per_mtok", FIELD_REQUIRED, long_price.output_pusd,
-                "A million output tokens."),
+                "The price per million output tokens."),
     MODEL_PRICE("cache_read_usd_per_mtok", 0, long_price.cache_read_pusd,
-                "A million prompt tokens that the provider had cached."),
+                "The price per million input tokens read from the provider's prompt cache."),
     MODEL_PRICE("cache_write_usd_per_mtok", 0, long_price.cache_write_pusd,
-                "A million prompt tokens that the provider caches."),
+                "The price per million input tokens written to the provider's prompt cache."),
     MODEL_SPECIALS(long_price),
 };
-static const struct field_table model_long_table = {.doc = "Prices of long prompts.",
-                                                    FIELD_ROWS(model_long_rows)};
+static const struct field_table model_long_table = {
+    .doc = "Long-context pricing: the prices for prompts above a certain length.",
+    FIELD_ROWS(model_long_rows)};
 
 static void model_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                         void *to)
@@ -95,7 +98,7 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
 
     (void)obj;
     if (m->same_as.n > 0 && (m->price.input_pusd >= 0 || m->price.output_pusd >= 0)) {
-        field_fail(r, &same, "not beside prices, in whose place it stands");
+        field_fail(r, &same, "cannot be combined with prices; set either same_as or prices");
     } else if (m->same_as.n > 0 && slice_find(m->same_as, '/') == m->same_as.n) {
         field_fail(r, &same, "expected vendor/model, such as azure/gpt-4o");
     }
@@ -107,51 +110,58 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
 
 static const struct field model_rows[] = {
     MODEL_PRICE("input_usd_per_mtok", MODEL_NEEDED, price.input_pusd,
-                "The price of a million prompt tokens; 0 when it is free."),
+                "The price per million input tokens; 0 if they are free."),
     MODEL_PRICE("output_usd_per_mtok", MODEL_NEEDED, price.output_pusd,
-                "The price of a million output tokens; 0 when it is free."),
+                "The price per million output tokens; 0 if they are free."),
     {"same_as", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_model, same_as), 2 * NAME_BYTES_MAX,
      .level = 6, .values = "vendor/model, such as azure/gpt-4o",
-     .doc = "In place of prices, for a model under another name: it costs and takes what that one "
-            "does."},
+     .doc = "Uses the prices and token limits of another model, instead of own prices. For "
+            "deployments and renamed models."},
     MODEL_PRICE("cache_read_usd_per_mtok", 0, price.cache_read_pusd,
-                "A million prompt tokens that the provider had cached; without it as others."),
+                "The price per million input tokens read from the provider's prompt cache. The "
+                "default is the input price."),
     MODEL_PRICE("cache_write_usd_per_mtok", 0, price.cache_write_pusd,
-                "A million prompt tokens that the provider caches; without it as others."),
+                "The price per million input tokens written to the provider's prompt cache. The "
+                "default is the input price."),
     {"request_usd", FIELD_DECIMAL, FIELD_AT(spec_model, request_pusd), MODEL_PUSD_MAX, 0, 12,
-     .unit = "usd", .doc = "The price of a request beside its tokens."},
+     .unit = "usd", .doc = "A fixed price per request, in addition to its tokens."},
     {"cache_read_audio_usd_per_mtok", FIELD_DECIMAL,
      FIELD_AT(spec_model, price.cache_read_audio_pusd), MODEL_PUSD_MAX, 0, 6, .level = 6,
-     .unit = "usd", .doc = "A million cached tokens of sound in a realtime session."},
+     .unit = "usd", .doc = "The price per million cached audio tokens in a realtime session."},
     {"video_second_usd", FIELD_DECIMAL, FIELD_AT(spec_model, video_pusd), MODEL_PUSD_MAX, 0, 12,
-     .level = 6, .unit = "usd", .doc = "A second of video, up to 1280x720."},
+     .level = 6, .unit = "usd", .doc = "The price per second of video, up to 1280x720."},
     {"video_hd_second_usd", FIELD_DECIMAL, FIELD_AT(spec_model, video_hd_pusd), MODEL_PUSD_MAX, 0,
-     12, .level = 6, .unit = "usd", .doc = "A second of larger video, up to 1792x1024."},
+     12, .level = 6, .unit = "usd",
+     .doc = "The price per second of larger video, up to 1792x1024."},
     MODEL_SPECIALS(price),
     {"web_search_usd", FIELD_DECIMAL, FIELD_AT(spec_model, search_pusd), MODEL_PUSD_MAX, 0, 12,
-     .level = 3, .unit = "usd", .doc = "One web search by the provider."},
+     .level = 3, .unit = "usd", .doc = "The price of one web search run by the provider."},
     MODEL_TIMES("priority_multiplier", priority_times,
-                "Its prices in the service tier `priority`, times this."),
-    MODEL_TIMES("flex_multiplier", flex_times, "The same in the service tier `flex`."),
-    MODEL_TIMES("fast_multiplier", fast_times, "The same in fast mode (`speed: fast`)."),
-    MODEL_TIMES("us_multiplier", us_times, "The same where inference stays in the US."),
+                "The factor applied to prices in the service tier `priority`."),
+    MODEL_TIMES("flex_multiplier", flex_times,
+                "The factor applied to prices in the service tier `flex`."),
+    MODEL_TIMES("fast_multiplier", fast_times,
+                "The factor applied to prices in fast mode (`speed: fast`)."),
+    MODEL_TIMES("us_multiplier", us_times, "The factor applied to prices for US-only inference."),
     {"batch_multiplier", FIELD_DECIMAL, 0, FIELD_AT(spec_model, batch_times),
-     1000ll * SPEC_TIMES_ONE, 0, 9, .level = 6, .doc = "The same in batches."},
+     1000ll * SPEC_TIMES_ONE, 0, 9, .level = 6, .doc = "The factor applied to prices in batches."},
     {"max_input_tokens", FIELD_COUNT, FIELD_AT(spec_model, max_input_tokens), INT32_MAX,
-     .doc = "The longest prompt that it takes."},
+     .doc = "The model's context window: the maximum number of input tokens."},
     {"max_output_tokens", FIELD_COUNT, FIELD_AT(spec_model, max_output_tokens), INT32_MAX,
-     .doc = "The longest answer that it gives: what a request without max_tokens is held at."},
+     .doc = "The model's maximum number of output tokens. Budgets reserve this many for a request "
+            "without max_tokens."},
     {"reasoning_bounded", FIELD_BOOL, FIELD_AT(spec_model, reasoning_bounded), .otherwise = "false",
-     .doc = "Its limit of output tokens bounds hidden reasoning too, or it has none."},
+     .doc = "Declares that the output token limit also covers hidden reasoning tokens, or that the "
+            "model has none."},
     {"long_context", FIELD_OBJECT, .table = &model_long_table,
-     .doc = "Other prices for long prompts."},
-    FIELD_INSTEAD("batch_discount", "write batch_multiplier"),
+     .doc = "Long-context pricing: the prices for prompts above a certain length."},
+    FIELD_INSTEAD("batch_discount", "use batch_multiplier"),
     FIELD_NOT_YET("allowances"),
-    FIELD_INSTEAD("aliases", "a route gives a model another name"),
+    FIELD_INSTEAD("aliases", "use a route to give a model another name"),
     FIELD_NOT_YET("tokenizer"),
 };
 static const struct field_table model_table = {
-    .doc = "Price and limits of provider/model; goes before the built-in catalogue.",
+    .doc = "Custom prices and token limits for provider/model. They override the built-in catalog.",
     FIELD_ROWS(model_rows),
     .check = model_check};
 #endif

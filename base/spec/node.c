@@ -72,113 +72,134 @@ static const struct field node_origin_item = {
     .type = FIELD_TEXT, .flags = FIELD_CSTR | FIELD_FILLED, .max = 255};
 
 static const struct field node_listen_rows[] = {
-    NODE_TEXT("gateway", ADDR, FIELD_REQUIRED, listen_gateway, "Where clients connect."),
+    NODE_TEXT("gateway", ADDR, FIELD_REQUIRED, listen_gateway,
+              "The address on which the gateway accepts client requests."),
     NODE_TEXT("admin", ADDR, FIELD_REQUIRED, listen_admin,
-              "The admin API, metrics and the dashboard; without tls on a loopback address only."),
-    NODE_TEXT("peer", ADDR, FIELD_REQUIRED, listen_peer, "Where the other nodes connect."),
+              "The address of the admin API, metrics and dashboard. Without tls it must be a "
+              "loopback address."),
+    NODE_TEXT("peer", ADDR, FIELD_REQUIRED, listen_peer,
+              "The address on which the other nodes connect."),
 };
 NODE_TABLE(listen);
 static const struct field node_advertise_rows[] = {
     NODE_TEXT("gateway", TEXT, FIELD_FILLED, advertise_gateway,
-              "The address that others tell clients; without it listen.gateway."),
+              "The gateway URL that other nodes report to clients. The default is based on "
+              "listen.gateway."),
     NODE_TEXT("peer", ADDR, 0, advertise_peer,
-              "The address that other nodes dial; without it listen.peer."),
+              "The address that other nodes connect to. The default is listen.peer."),
 };
 NODE_TABLE(advertise);
 static const struct field node_tls_rows[] = {
-    NODE_TEXT("cert", FILE, 0, tls_cert, "The certificate of gateway and admin API, as PEM."),
-    NODE_TEXT("key", FILE, 0, tls_key, "Its private key."),
+    NODE_TEXT("cert", FILE, 0, tls_cert,
+              "The TLS certificate of the gateway and the admin API, in PEM format."),
+    NODE_TEXT("key", FILE, 0, tls_key, "The certificate's private key, in PEM format."),
 };
 NODE_TABLE(tls);
 static const struct field node_peer_tls_rows[] = {
-    NODE_TEXT("ca", FILE, FIELD_REQUIRED, peer_ca, "The authority of all nodes' certificates."),
+    NODE_TEXT("ca", FILE, FIELD_REQUIRED, peer_ca,
+              "The CA certificate that signed the certificates of all nodes."),
     NODE_TEXT("cert", FILE, FIELD_REQUIRED, peer_cert,
-              "This node's certificate: its name is the node's."),
-    NODE_TEXT("key", FILE, FIELD_REQUIRED, peer_key, "Its private key."),
+              "This node's certificate. It must be issued for the node's name."),
+    NODE_TEXT("key", FILE, FIELD_REQUIRED, peer_key,
+              "The certificate's private key, in PEM format."),
 };
 NODE_TABLE(peer_tls);
 static const struct field node_cluster_rows[] = {
     {"bootstrap", FIELD_BOOL, FIELD_AT(config, bootstrap), .otherwise = "false",
-     .doc = "Begins a new cluster when there is none on its disk: on the first node only."},
+     .doc = "Creates a new cluster if the data directory has none. Set it on the first node only."},
     {"join", FIELD_LIST, .read = node_read_join, .item = &node_join_item,
-     .values = "a list of at most 15 HOST:PORT", .doc = "Peer addresses of nodes that are there."},
+     .values = "a list of at most 15 HOST:PORT",
+     .doc = "The peer addresses of existing nodes, through which this node joins the cluster."},
 };
 NODE_TABLE(cluster);
 static const struct field node_cors_rows[] = {
     {"origins", FIELD_LIST, .read = node_read_origins, .item = &node_origin_item,
      .values = "a list of at most 256 origins, such as https://app.example",
-     .doc = "Whose pages may call the gateway from a browser; without it none."},
+     .doc = "The origins allowed to call the gateway from a browser. By default none are."},
 };
 NODE_TABLE(cors);
 static const struct field node_oidc_rows[] = {
     NODE_TEXT("issuer", TEXT, FIELD_REQUIRED | FIELD_FILLED, oidc_issuer,
-              "Its address, as it is in its tokens; they are taken by the admin API."),
+              "The identity provider's issuer URL, exactly as in its tokens. The admin API accepts "
+              "those tokens."),
     NODE_TEXT(
         "client_id", TEXT, FIELD_REQUIRED | FIELD_FILLED, oidc_client_id,
-        "What the issuer calls this cluster; https://NODE/ui/ is where it sends people back."),
-    NODE_TEXT("client_secret_file", FILE, 0, oidc_client_secret_file,
-              "Holds the secret that belongs to it, if the issuer wants one."),
+        "The OAuth client ID of this cluster. Register https://NODE/ui/ as its redirect URI."),
+    NODE_TEXT(
+        "client_secret_file", FILE, 0, oidc_client_secret_file,
+        "The file that holds the OAuth client secret, if the identity provider requires one."),
     {"scope", FIELD_TEXT, FIELD_CSTR | FIELD_FILLED, FIELD_AT(config, oidc_scope),
-     .otherwise = "openid email profile", .doc = "What the issuer is asked to tell of people."},
+     .otherwise = "openid email profile", .doc = "The OAuth scopes requested at login."},
     {"groups", FIELD_TEXT, FIELD_CSTR | FIELD_FILLED, FIELD_AT(config, oidc_groups),
-     .otherwise = "groups", .doc = "The claim that has the groups, or roles, of a person."},
-    NODE_TEXT("admin_group", TEXT, FIELD_FILLED, oidc_admin_group,
-              "Who is in it may read and change; *: everybody who can log in."),
+     .otherwise = "groups", .doc = "The token claim that lists a person's groups or roles."},
+    NODE_TEXT(
+        "admin_group", TEXT, FIELD_FILLED, oidc_admin_group,
+        "The group whose members are admins, with full access. * means everyone who can log in."),
     NODE_TEXT("operator_group", TEXT, FIELD_FILLED, oidc_operator_group,
-              "Who is in it may read, move members, correct budgets and revoke keys."),
+              "The group whose members are operators: they can read, manage cluster members, "
+              "adjust budgets and revoke keys."),
     NODE_TEXT("team_admin_prefix", TEXT, FIELD_FILLED, oidc_team_admin_prefix,
-              "Who is in a group of this prefix and a team's name manages that team."),
+              "Members of a group named this prefix plus a team's name are admins of that team."),
     NODE_TEXT("read_group", TEXT, FIELD_FILLED, oidc_read_group,
-              "Who is in it may read; *: everybody who can log in."),
+              "The group whose members have read-only access. * means everyone who can log in."),
 };
 NODE_TABLE(oidc);
 static const struct field node_secrets_rows[] = {
     NODE_TEXT("env_prefix", TEXT, FIELD_FILLED, secrets_env_prefix,
-              "Only variables that begin so may be named as {env: ...} by a resource."),
+              "Resources may use {env: ...} only for variables with this prefix. By default, names "
+              "must end in _API_KEY or start with QUORATE_SECRET_."),
     NODE_TEXT("dir", FOLDER, 0, secrets_dir,
-              "Only files in this folder may be named as {file: ...} by a resource."),
+              "The directory from which resources may read secrets with {file: ...}. If unset, no "
+              "file is allowed."),
 };
 NODE_TABLE(secrets);
 static const struct field node_raft_rows[] = {
     {"preset", FIELD_WORD, FIELD_AT(config, preset), .values = "lan wan test", .otherwise = "lan",
-     .doc = "How patient the nodes are with each other: wan for several regions."},
+     .doc = "A preset for Raft's timeouts. Use wan for a multi-region cluster."},
     {"election_ms", FIELD_COUNT, FIELD_FILLED, FIELD_AT(config, election_ms), INT32_MAX,
-     .unit = "milliseconds", .doc = "Silence of the leader before another is elected; as preset."},
+     .unit = "milliseconds",
+     .doc = "The election timeout: how long the leader may be silent before another is elected. "
+            "The default comes from preset."},
     {"heartbeat_ms", FIELD_COUNT, FIELD_FILLED, FIELD_AT(config, heartbeat_ms), INT32_MAX,
-     .unit = "milliseconds", .doc = "How often the leader is heard; as preset."},
+     .unit = "milliseconds",
+     .doc = "The interval between the leader's heartbeats. The default comes from preset."},
     {"prefer_leader", FIELD_BOOL, FIELD_AT(config, prefer_leader), .otherwise = "false",
-     .doc = "Leadership is handed to this node when it is fit."},
+     .doc = "Transfers leadership to this node whenever it is healthy."},
 };
 NODE_TABLE(raft);
 static const struct field node_limits_rows[] = {
     {"body", FIELD_SIZE, FIELD_FILLED, FIELD_AT(config, body_bytes_max), HTTP_BODY_BYTES_CAP,
      .otherwise = "32MiB", .values = "a size up to 256MiB, like 32MiB",
-     .doc = "The largest request."},
+     .doc = "The maximum size of a request body."},
     {"bodies", FIELD_SIZE, FIELD_FILLED, FIELD_AT(config, bodies_bytes_max), INT64_MAX,
      .otherwise = "1GiB", .values = "a size, like 1GiB",
-     .doc = "All request bodies over 64KiB that are in memory; beyond it 503."},
+     .doc = "The memory for all request bodies over 64KiB together. Requests beyond it get 503."},
     {"cache", FIELD_SIZE, FIELD_AT(config, cache_bytes_max), INT64_MAX, .otherwise = "256MiB",
      .values = "a size, like 256MiB",
-     .doc = "Answers that routes with a cache give again; the oldest make room. 0: none."},
+     .doc =
+         "The memory for the response cache. The oldest entries are evicted first. 0 disables it."},
     {"cache_disk", FIELD_SIZE, FIELD_AT(config, cache_disk_bytes_max), INT64_MAX,
      .otherwise = "1GiB", .values = "a size, like 1GiB",
-     .doc = "The same answers on the disk, sealed, for after a restart; the oldest make room. "
-            "0: none."},
+     .doc = "The disk space for the encrypted copy of the response cache, which survives restarts. "
+            "The oldest entries are evicted first. 0 disables it."},
     {"disk_low", FIELD_SIZE, FIELD_FILLED, FIELD_AT(config, disk_low), INT64_MAX,
      .values = "a size, like 64MiB",
-     .doc = "With less room on the disk it serves nothing new; 64MiB, or a tenth of a smaller "
-            "disk."},
+     .doc = "The node rejects new requests when free disk space falls below this. The default is "
+            "64MiB, or a tenth of a smaller disk."},
     {"drain", FIELD_DURATION, FIELD_AT(config, drain_ms), .otherwise = "600s",
-     .doc = "Asked to stop, it lets streams finish for so long."},
+     .doc = "How long a graceful shutdown waits for streams in flight to finish."},
     {"lame_duck", FIELD_DURATION, FIELD_AT(config, lame_duck_ms), .otherwise = "10s",
-     .doc = "Before that it serves on and /readyz says 503: load balancers look away."},
+     .doc = "How long the node keeps serving before it drains, while /readyz returns 503 so that "
+            "load balancers remove it."},
     {"provider_connections", FIELD_COUNT, FIELD_FILLED, FIELD_AT(config, provider_conns), 1000000,
-     .otherwise = "8192", .doc = "Of each worker to one provider, at most."},
+     .otherwise = "8192",
+     .doc = "The maximum number of connections from each worker to one provider."},
     {"quiet", FIELD_DURATION, FIELD_AT(config, quiet_ms), .otherwise = "3s",
-     .doc = "A stream that says nothing for so long gives a sign of life; 0s: never. Some clients "
-            "give up after 5 s without a byte."},
+     .doc = "A stream that is silent for this long gets a keep-alive, because some clients time "
+            "out after 5 s. 0s disables keep-alives."},
     {"stale", FIELD_DURATION, FIELD_AT(config, stale_ms), .otherwise = "60s",
-     .doc = "How long it spends what it holds of budgets when it is cut off from the others."},
+     .doc =
+         "How long a node that is partitioned from the cluster keeps spending its budget leases."},
 };
 NODE_TABLE(limits);
 _Static_assert(CONFIG_ORIGINS_MAX == 256 && CONFIG_JOIN_MAX == 15, "as told above");
@@ -187,84 +208,102 @@ _Static_assert(HTTP_BODY_BYTES_MAX >> 20 == 32, "as told above");
 static const struct field node_records_rows[] = {
     {"size", FIELD_SIZE, FIELD_AT(config, records_bytes_max), INT64_MAX, .otherwise = "4GiB",
      .values = "a size, like 4GiB",
-     .doc = "What they take on this node's disk; the oldest make room. 0: none are kept."},
+     .doc = "The disk space for records on this node. The oldest are deleted first. 0 disables "
+            "records."},
     {"keep", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, records_keep_ms), .otherwise = "30d",
-     .doc = "Older ones go."},
-    NODE_TEXT("clickhouse", TEXT, FIELD_FILLED, clickhouse_url,
-              "The URL of ClickHouse's HTTP interface: records are written and queried there too."),
+     .doc = "The retention period: older records are deleted."},
+    NODE_TEXT(
+        "clickhouse", TEXT, FIELD_FILLED, clickhouse_url,
+        "The URL of ClickHouse's HTTP interface. Records are also written to and queried from it."),
     NODE_TEXT("clickhouse_database", TEXT, FIELD_FILLED, clickhouse_database,
-              "An existing database for the table; without it, the user's default."),
+              "An existing ClickHouse database for the table. The default is the user's default "
+              "database."),
     NODE_TEXT("clickhouse_user", TEXT, FIELD_FILLED, clickhouse_user,
-              "The user to log in as; without it, default."),
+              "The ClickHouse user. If unset, the user named default is used."),
     NODE_TEXT("clickhouse_password_file", FILE, 0, clickhouse_password_file,
-              "That user's password."),
+              "The file that holds the ClickHouse user's password."),
 };
 NODE_TABLE(records);
 static const struct field node_traces_rows[] = {
-    NODE_TEXT(
-        "export", TEXT, FIELD_FILLED, traces_url,
-        "A backend that takes OpenTelemetry by HTTP, such as http://collector:4318/v1/traces: "
-        "each request of this node goes there as a span."),
+    NODE_TEXT("export", TEXT, FIELD_FILLED, traces_url,
+              "An OpenTelemetry (OTLP/HTTP) endpoint, such as http://collector:4318/v1/traces. The "
+              "node exports its requests to it as spans."),
     NODE_TEXT("headers_file", FILE, 0, traces_headers_file,
-              "Headers for it, a line each, such as \"authorization: Bearer ...\"."),
+              "A file of HTTP headers for the endpoint, one per line, such as \"authorization: "
+              "Bearer ...\"."),
     {"percent", FIELD_COUNT, FIELD_AT(config, traces_percent), 100, .otherwise = "100",
-     .doc = "Of the traces in which all goes well; requests that fail go all."},
+     .doc = "The sampling rate for successful traces, in percent. Failed requests are always "
+            "exported."},
     {"slow", FIELD_DURATION, FIELD_AT(config, traces_slow_ms), .otherwise = "0s",
-     .doc = "What takes so long goes as well; 0s: only by percent."},
+     .doc = "Requests that take at least this long are always exported. 0s disables this rule."},
     {"cost", FIELD_DECIMAL, FIELD_AT(config, traces_cost_pusd), INT64_C(1000000000000000000),
      .decimals = 12, .unit = "usd", .otherwise = "0",
-     .doc = "What costs so much goes as well; 0: only by percent."},
+     .doc = "Requests that cost at least this much are always exported. 0 disables this rule."},
     {"names", FIELD_WORD, FIELD_AT(config, traces_names), .values = "gen_ai openinference langfuse",
      .otherwise = "gen_ai",
-     .doc = "openinference, langfuse: their attributes as well, with input and output where a team "
-            "has them recorded."},
+     .doc = "The attribute conventions. openinference and langfuse add their attributes to "
+            "gen_ai's, with input and output for teams that record content."},
     {"encoding", FIELD_WORD, FIELD_AT(config, traces_json), .values = "protobuf json",
-     .otherwise = "protobuf", .doc = "Of what is sent; not every backend takes JSON."},
-    NODE_TEXT(
-        "metrics", TEXT, FIELD_FILLED, traces_metrics_url,
-        "Where metrics of the GenAI conventions go, such as http://collector:4318/v1/metrics."),
+     .otherwise = "protobuf", .doc = "The OTLP encoding. Not every backend accepts JSON."},
+    NODE_TEXT("metrics", TEXT, FIELD_FILLED, traces_metrics_url,
+              "An OTLP/HTTP endpoint for metrics in the GenAI conventions, such as "
+              "http://collector:4318/v1/metrics."),
     {"interval", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, traces_interval_ms),
-     .otherwise = "1m", .doc = "How often metrics are sent."},
+     .otherwise = "1m", .doc = "The interval between metric exports."},
 };
 NODE_TABLE(traces);
 static const struct field node_log_rows[] = {
     {"level", FIELD_WORD, FIELD_AT(config, log_level), .values = "debug info warn error",
-     .otherwise = "info", .doc = "What is written to stderr, one JSON object a line."},
+     .otherwise = "info",
+     .doc = "The lowest level that is logged. Logs go to stderr, one JSON object per line."},
 };
 NODE_TABLE(log);
 
 static const struct field node_rows[] = {
     NODE_TEXT("name", TEXT, FIELD_REQUIRED | FIELD_FILLED, name,
-              "Its name in the cluster, which its peer certificate has too."),
-    NODE_TEXT("region", TEXT, FIELD_FILLED, region, "Where it is: any word."),
-    NODE_TEXT("data_dir", FOLDER, FIELD_REQUIRED, data_dir, "Its state."),
-    NODE_SECTION("listen", FIELD_REQUIRED, listen, "Its own addresses."),
-    NODE_SECTION("advertise", 0, advertise, "The same, as others reach them."),
+              "The node's name in the cluster. Its peer certificate must have the same name."),
+    NODE_TEXT("region", TEXT, FIELD_FILLED, region, "The node's region. Any name may be used."),
+    NODE_TEXT("data_dir", FOLDER, FIELD_REQUIRED, data_dir,
+              "The directory in which the node stores its state."),
+    NODE_SECTION("listen", FIELD_REQUIRED, listen, "The addresses on which the node listens."),
+    NODE_SECTION(
+        "advertise", 0, advertise,
+        "The addresses at which others reach the node, if they differ from listen, as behind NAT."),
     NODE_SECTION("tls", 0, tls,
-                 "Without it gateway and admin API speak plain HTTP/1.1 and HTTP/2."),
+                 "Turns on HTTPS for the gateway and the admin API. Without it they serve plain "
+                 "HTTP/1.1 and HTTP/2."),
     NODE_SECTION("peer_tls", FIELD_REQUIRED, peer_tls,
-                 "Nodes speak TLS 1.3 with each other, with a certificate on both sides."),
-    NODE_SECTION("cluster", 0, cluster, "How it finds the others."),
+                 "The certificates for mutual TLS 1.3 (mTLS) between nodes."),
+    NODE_SECTION("cluster", 0, cluster, "How the node creates or joins a cluster."),
     NODE_TEXT("admin_token_file", FILE, FIELD_REQUIRED, admin_token_file,
-              "Holds what `quoratectl --token-file` presents."),
+              "The file that holds the admin token, which `quoratectl --token-file` sends."),
     NODE_TEXT("master_key_file", FILE, FIELD_REQUIRED, master_key_file,
-              "32 bytes, the same on all nodes: seals the credentials of providers."),
-    NODE_SECTION("cors", 0, cors, "Pages in browsers that call the gateway themselves."),
-    NODE_SECTION("oidc", 0, oidc, "People log in to the page at /ui/ by OpenID Connect."),
-    NODE_SECTION("secrets", 0, secrets, "What resources may name on this node."),
+              "The file that holds the 32-byte master key, which encrypts provider credentials. It "
+              "must be the same on all nodes."),
+    NODE_SECTION("cors", 0, cors,
+                 "CORS settings for web applications that call the gateway directly."),
+    NODE_SECTION(
+        "oidc", 0, oidc,
+        "Single sign-on (SSO) with OpenID Connect, for the dashboard at /ui/ and the admin API."),
+    NODE_SECTION(
+        "secrets", 0, secrets,
+        "Restricts which environment variables and files resources may read secrets from."),
     {"workers", FIELD_COUNT, FIELD_AT(config, workers), 64, .otherwise = "0",
-     .doc = "Event loops; 0: one a core."},
+     .doc = "The number of worker threads. 0 starts one per CPU core."},
     {"journal", FIELD_WORD, FIELD_AT(config, journal), .values = "strict watermark",
      .otherwise = "watermark",
-     .doc = "strict: every reservation is on the disk before its request leaves; watermark: ahead "
-            "of use, and a crash costs up to two steps a budget."},
-    NODE_SECTION("raft", 0, raft, "Elections."),
-    NODE_SECTION("limits", 0, limits, "Sizes and times."),
-    NODE_SECTION("records", 0, records,
-                 "What is kept of each request, and of spans that applications send."),
-    NODE_SECTION("traces", 0, traces, "Its requests for a tracing backend."),
-    NODE_SECTION("log", 0, log, "What it says."),
+     .doc = "How reservations are made durable. strict writes each one to disk before its request "
+            "is sent. watermark writes ahead in steps, so a crash can charge each budget up to two "
+            "extra steps."},
+    NODE_SECTION("raft", 0, raft, "Leader election settings."),
+    NODE_SECTION("limits", 0, limits, "Size limits and timeouts."),
+    NODE_SECTION(
+        "records", 0, records,
+        "The request log: storage for records of requests, and for spans that applications send."),
+    NODE_SECTION("traces", 0, traces, "Exports traces and metrics to an OpenTelemetry backend."),
+    NODE_SECTION("log", 0, log, "Logging settings."),
 };
 const struct field_table node_table = {
-    .doc = "The configuration of a node: `quorated --config FILE`; `--check` only reads it.",
+    .doc = "A node's configuration file, read by `quorated --config FILE`. Add `--check` to "
+           "validate it without starting.",
     FIELD_ROWS(node_rows)};

@@ -69,7 +69,8 @@ static const struct field work_rows[] = {
     OBJECT_TEXT(spec_work, unbounded, 1024),
     {"media", FIELD_BOOL, FIELD_HIDDEN, FIELD_AT(spec_work, media)},
 };
-static const struct field_table work_table = {.doc = "What it asks for.", FIELD_ROWS(work_rows)};
+static const struct field_table work_table = {.doc = "The work that the job requests.",
+                                              FIELD_ROWS(work_rows)};
 
 static const struct field bill_rows[] = {
     {"basis", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_bill, basis),
@@ -80,7 +81,7 @@ static const struct field bill_rows[] = {
     OBJECT_COUNT(spec_bill, cached_tokens),
     OBJECT_COUNT(spec_bill, output_tokens),
 };
-static const struct field_table bill_table = {.doc = "What it costs.", FIELD_ROWS(bill_rows)};
+static const struct field_table bill_table = {.doc = "The cost of the job.", FIELD_ROWS(bill_rows)};
 
 static const struct field job_rows[] = {
     {"kind", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_job, kind),
@@ -94,14 +95,15 @@ static const struct field job_rows[] = {
     OBJECT_TEXT(spec_job, user, 1024),
     OBJECT_TEXT(spec_job, tags, 1024),
 };
-static const struct field_table job_table = {.doc = "It is not settled yet.", FIELD_ROWS(job_rows)};
+static const struct field_table job_table = {.doc = "A job that is not settled yet.",
+                                             FIELD_ROWS(job_rows)};
 
 /* No references: a team or provider that has gone does not have to wait for what it left. */
 static const struct field object_rows[] = {
     {"team", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, team), NAME_BYTES_MAX,
-     .doc = "Whose it is: that of the key that made it."},
+     .doc = "The team that owns the object: that of the key that created it."},
     {"provider", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, provider),
-     NAME_BYTES_MAX, .doc = "Who keeps it."},
+     NAME_BYTES_MAX, .doc = "The provider that stores the object."},
     OBJECT_TEXT(spec_object, account, NAME_BYTES_MAX),
     OBJECT_TEXT(spec_object, model, 1024),
     OBJECT_TEXT(spec_object, asked, 1024),
@@ -110,7 +112,8 @@ static const struct field object_rows[] = {
     OBJECT_PART(spec_object, bill, bill_table),
 };
 static const struct field_table object_table = {
-    .doc = "A file, batch, response or video that a provider keeps; nodes make and delete them.",
+    .doc = "A file, batch, response or video stored at a provider. Nodes create and delete these "
+           "resources.",
     .level = OBJECT_LEVEL,
     FIELD_ROWS(object_rows)};
 #endif

@@ -6,7 +6,8 @@ struct spec_org {
 };
 
 #ifdef SPEC_TABLES
-static const struct field_table org_table = {.doc = "Teams that budgets and reports add up."};
+static const struct field_table org_table = {
+    .doc = "An organization: a group of teams that budgets and usage reports can cover together."};
 #endif
 
 #endif /* BASE_SPEC_ORG_H_ */

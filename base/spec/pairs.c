@@ -19,7 +19,7 @@ void pairs_tags(struct field_reader *r, const struct field_at *at, yyjson_val *o
         }
         if (k.n == 4 || k.n > 4 + NAME_BYTES_MAX || !yyjson_is_str(value) || text.n == 0 ||
             text.n > NAME_BYTES_MAX || count == TAGS_MAX) {
-            field_fail(r, at, "expected at most %d tags with texts of 1 to %d bytes", TAGS_MAX,
+            field_fail(r, at, "expected at most %d tags with values of 1 to %d bytes", TAGS_MAX,
                        NAME_BYTES_MAX);
             return;
         }
@@ -56,7 +56,7 @@ void pairs_headers(struct field_reader *r, const struct field_at *at, yyjson_val
     size_t i, n;
 
     if (!yyjson_is_obj(obj) || yyjson_obj_size(obj) > PAIRS_HEADERS_MAX) {
-        field_fail(r, at, "expected an object of at most %d texts", PAIRS_HEADERS_MAX);
+        field_fail(r, at, "expected an object of at most %d headers", PAIRS_HEADERS_MAX);
         return;
     }
     headers = arena_zalloc(r->arena, (yyjson_obj_size(obj) + 1) * sizeof *headers);
@@ -64,7 +64,7 @@ void pairs_headers(struct field_reader *r, const struct field_at *at, yyjson_val
     {
         struct spec_kv kv = {json_slice(key), json_slice(value)};
         if (!yyjson_is_str(value) || !pairs_header_ok(kv.key, kv.value)) {
-            field_fail(r, at, "expected header names and texts without control characters");
+            field_fail(r, at, "expected header names and values without control characters");
             return;
         }
         headers[i].key = arena_slice(r->arena, kv.key);

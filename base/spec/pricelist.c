@@ -181,7 +181,8 @@ int pricelist_check(struct slice rows, struct errmsg *err)
         struct slice name = pricelist_next(&rows, &words);
         line++;
         if (name.n == 0 || name.n > 2 * NAME_BYTES_MAX || slice_cmp(before, name) >= 0) {
-            errmsg_set(err, "row %zu: expected the name of a model, each once and in order", line);
+            errmsg_set(err, "row %zu: expected a model name; names must be unique and sorted",
+                       line);
             rv = Q_EINVAL;
         } else if (pricelist_read(words, true, &arena, &ignored) != 0) {
             errmsg_set(err, "row %zu: expected words such as in=2.5, not \"%.*s\"", line,

@@ -38,15 +38,16 @@ static void pricelist_check_rows(struct field_reader *r, const struct field_at *
 
 static const struct field pricelist_rows[] = {
     {"source", FIELD_TEXT, FIELD_AT(spec_pricelist, source), NAME_BYTES_MAX,
-     .doc = "Whose list it is."},
+     .doc = "The source from which the prices were imported."},
     {"date", FIELD_DATE, FIELD_REQUIRED, FIELD_AT(spec_pricelist, date),
-     .doc = "When it was fetched: the newer of it and the built-in list counts."},
+     .doc = "The date on which the prices were fetched. The newer of this list and the built-in "
+            "one is used."},
     {"prices", FIELD_TEXT, FIELD_REQUIRED, FIELD_AT(spec_pricelist, prices), SPEC_BYTES_MAX,
      .values = "rows that `quoratectl prices import` writes",
-     .doc = "A row for each model, in the order of their names."},
+     .doc = "The prices, one row per model, sorted by model name."},
 };
 static const struct field_table pricelist_table = {
-    .doc = "Prices of a vendor's models, made by `quoratectl prices import`.",
+    .doc = "The prices of a vendor's models, created by `quoratectl prices import`.",
     .level = 6,
     FIELD_ROWS(pricelist_rows),
     .check = pricelist_check_rows};

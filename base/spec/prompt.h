@@ -80,7 +80,7 @@ static void prompt_check_messages(struct field_reader *r, const struct field_at 
             field_fail(r, &here, "expected an object with role and content");
         } else if (!prompt_is_plain(message)) {
             field_fail(r, &here,
-                       "only {{name}} is replaced: no conditions, no loops, no {{{name}}}");
+                       "only {{name}} variables are supported: no conditions, loops or {{{name}}}");
         }
     }
 }
@@ -110,39 +110,41 @@ static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"
 #define PROMPT_ROWS(type, member)                                                                  \
     {"model",      FIELD_TEXT,                                                                     \
      FIELD_FILLED, FIELD_AT(type, member model),                                                   \
-     256,          .doc = "Who answers: a route, or provider/model; a request may name another."}, \
+     256,          .doc = "The route or provider/model to call. A request may override it."},      \
         {"params",                                                                                 \
          FIELD_MAP,                                                                                \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member params),                                                            \
          .values = "an object of fields of a request",                                             \
-         .doc = "More fields of the request, such as temperature, as chat completions have "       \
-                "them; a request may say otherwise."},                                             \
+         .doc = "Default request parameters in the chat completions format, such as temperature. " \
+                "A request may override them."},                                                   \
         {"messages",                                                                               \
          FIELD_LIST,                                                                               \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member messages),                                                          \
          .item = &prompt_message,                                                                  \
          .values = "a list of messages, with role and content",                                    \
-         .doc = "What the request begins with, as chat completions have it; {{name}} "             \
-                "becomes what the request says of it."},                                           \
+         .doc = "The template: messages in the chat completions format that start the request. "   \
+                "{{name}} is replaced by the request's variable."},                                \
         {"config",                                                                                 \
          FIELD_MAP,                                                                                \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member config),                                                            \
          .values = "an object",                                                                    \
-         .doc = "What clients keep beside the text; no provider sees it."},                        \
+         .doc =                                                                                    \
+             "Settings that clients store with the prompt. They are never sent to a provider."},   \
         {"note",       FIELD_TEXT,                                                                 \
          FIELD_FILLED, FIELD_AT(type, member note),                                                \
-         512,          .doc = "What this version brought."},                                       \
+         512,          .doc = "A note on what changed in this version (commit message)."},         \
     {                                                                                              \
         "chat", FIELD_BOOL, FIELD_AT(type, member chat),                                           \
             .otherwise = "false",                                                                  \
-            .doc = "Clients that know texts and chats get a chat, also of one message."            \
+            .doc = "Returns the prompt to SDKs as a chat prompt rather than a text prompt, even "  \
+                   "if it has only one message."                                                   \
     }
 
 static const struct field prompt_text_rows[] = {PROMPT_ROWS(spec_prompt_text, )};
-static const struct field_table prompt_text_table = {.doc = "A version.",
+static const struct field_table prompt_text_table = {.doc = "A version of a prompt.",
                                                      FIELD_ROWS(prompt_text_rows)};
 
 static void prompt_read_versions(struct field_reader *r, const struct field_at *at,
@@ -162,7 +164,7 @@ static void prompt_read_versions(struct field_reader *r, const struct field_at *
         struct field_at here = {at, yyjson_get_str(key), 0};
         uint64_t no;
         if (scan_u64(json_slice(key), INT64_MAX, &no) != 0 || no == 0) {
-            field_fail(r, at, "expected numbers of versions");
+            field_fail(r, at, "expected version numbers as keys");
             return;
         }
         field_read(r, &here, &prompt_text_table, value, &p->older[p->n_older]);
@@ -192,7 +194,7 @@ static void prompt_read_labels(struct field_reader *r, const struct field_at *at
             return;
         }
         if (scan_u64(field_text(value), INT64_MAX, &no) != 0) {
-            field_fail(r, &here, "expected the number of a version");
+            field_fail(r, &here, "expected a version number");
             return;
         }
         p->labels[p->n_labels].name = arena_slice(r->arena, json_slice(key));
@@ -236,7 +238,7 @@ static void prompt_check(struct field_reader *r, const struct field_at *at, yyjs
             found = found || p->older[k].no == l->no;
         }
         if (!found) {
-            field_fail(r, &labels, "%.*s: there is no version %lld; the newest is %lld",
+            field_fail(r, &labels, "%.*s: version %lld does not exist; the latest is %lld",
                        SLICE_FMT(l->name), (long long)l->no, (long long)p->newest.no);
         }
     }
@@ -252,25 +254,28 @@ static const struct field prompt_tag = {"", FIELD_TEXT, FIELD_FILLED, 0, 100, .v
 static const struct field prompt_rows[] = {
     PROMPT_ROWS(spec_prompt, newest.),
     {"team", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_prompt, team), NAME_BYTES_MAX,
-     .doc = "Only this team's keys read, use and change it. Without one it is shared by all."},
+     .doc = "Restricts reading, using and changing the prompt to this team's keys. If unset, all "
+            "teams share it."},
     {"labels", FIELD_MAP, .read = prompt_read_labels,
      .values = "an object of at most 64 names and the versions that they mean",
-     .doc = "Names of versions, such as production: 3; who names no version gets production, "
-            "else the newest."},
+     .doc = "Labels that point to versions, such as production: 3. A request without a version "
+            "gets production, or else the latest."},
     {"aliases", FIELD_LIST, .read = prompt_read_names, .item = &prompt_alias,
      .values = "a list of at most 64 names",
-     .doc = "What else clients may call it, such as pp-hello-123 or pmpt_abc."},
+     .doc =
+         "Other names by which clients may request the prompt, such as pp-hello-123 or pmpt_abc."},
     {"tags", FIELD_LIST, .read = prompt_read_names, .item = &prompt_tag,
-     .values = "a list of at most 64 words", .doc = "Words that clients sort prompts by."},
+     .values = "a list of at most 64 words", .doc = "Tags by which clients organize prompts."},
     {"keep", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_prompt, keep), PROMPT_KEEP_MAX,
-     .otherwise = "100", .doc = "So many older versions stay, and those that have a label."},
+     .otherwise = "100",
+     .doc = "The number of older versions to retain. Labeled versions are always retained."},
     {"version", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_prompt, newest.no), INT64_MAX,
-     .otherwise = "1", .doc = "The number of what stands here; the cluster counts."},
+     .otherwise = "1", .doc = "The number of the current version. The cluster assigns it."},
     {"versions", FIELD_MAP, .read = prompt_read_versions, .values = "older versions",
-     .doc = "Older versions by their numbers; the cluster keeps them."},
+     .doc = "The older versions, by number. The cluster maintains them."},
 };
 static const struct field_table prompt_table = {
-    .doc = "A prompt that applications ask for by its name.",
+    .doc = "A versioned prompt template that applications request by name.",
     .level = 6,
     FIELD_ROWS(prompt_rows),
     .check = prompt_check};

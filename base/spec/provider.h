@@ -87,8 +87,8 @@ static void provider_read_vendor(struct field_reader *r, const struct field_at *
     (void)to;
     (void)v;
     field_fail(r, at,
-               "expected one that `quoratectl provider vendors` lists; for any other say dialect "
-               "and base_url");
+               "expected a vendor that `quoratectl provider vendors` lists; for any other, set "
+               "dialect and base_url");
 }
 
 static void provider_read_headers(struct field_reader *r, const struct field_at *at,
@@ -175,18 +175,21 @@ static void provider_check(struct field_reader *r, const struct field_at *at, yy
     (void)obj;
     rates_count(&p->rates);
     if (p->n_api_keys > 0 && p->api_key.from != SPEC_SECRET_NONE) {
-        field_fail(r, &keys, "give api_key or api_keys, not both");
+        field_fail(r, &keys, "set api_key or api_keys, not both");
     } else if (p->identity != SPEC_IDENTITY_NONE &&
                (p->n_api_keys > 0 || p->api_key.from != SPEC_SECRET_NONE)) {
-        field_fail(r, &identity, "it stands in place of api_key: give one of them");
+        field_fail(r, &identity,
+                   "cannot be combined with api_key or api_keys; set only one of them");
     }
     if (p->dialect == SPEC_DIALECT_SIM && p->base_url.n > 0) {
-        field_fail(r, &url, "the sim dialect is answered inside the gateway");
+        field_fail(r, &url, "not for the sim dialect, which is simulated inside the gateway");
     } else if (p->dialect != SPEC_DIALECT_SIM && field_url_fault(p->base_url) != NULL) {
         field_fail(r, &url, "expected %s", field_url_fault(p->base_url));
     }
     if (slice_eq(r->name, SLICE("sim")) && p->dialect != SPEC_DIALECT_SIM) {
-        field_fail(r, &dialect, "the provider named sim is the built-in one");
+        field_fail(
+            r, &dialect,
+            "the name sim is reserved for the built-in simulated provider; choose another name");
     }
 }
 
@@ -211,18 +214,20 @@ static void provider_check_health(struct field_reader *r, const struct field_at 
 static const struct field provider_health_rows[] = {
     {"path", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_health_check, path), 256,
      .values = "a path such as \"/v1/models\"",
-     .doc = "Fetched with GET from the host of base_url, with the provider's credential."},
+     .doc =
+         "The path requested with GET from the host of base_url, with the provider's credential."},
     {"every", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_health_check, every_ms), 3600000,
      .otherwise = "10s", .doc = "The interval between checks; at least 1s."},
     {"timeout", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_health_check, timeout_ms), 60000,
-     .otherwise = "5s", .doc = "A check that takes longer has failed."},
+     .otherwise = "5s", .doc = "The time limit after which a check counts as failed."},
 };
 static const struct field_table provider_health_table = {.doc = "An active health check.",
                                                          FIELD_ROWS(provider_health_rows),
                                                          .check = provider_check_health};
 
-#define PROVIDER_OUTSIDE \
-    .when = "dialect=!sim", .effect = "the sim dialect is answered inside the gateway"
+#define PROVIDER_OUTSIDE    \
+    .when = "dialect=!sim", \
+    .effect = "not for the sim dialect, which is simulated inside the gateway"
 #define PROVIDER_OPENAI .when = "dialect=openai", .effect = "only for the openai dialect"
 
 static const struct field provider_key = {.type = FIELD_OBJECT, .table = &secret_table};
@@ -232,89 +237,101 @@ static const struct field provider_path = {
 
 static const struct field provider_rows[] = {
     {"vendor", FIELD_WORD, .read = provider_read_vendor, .values = &provider_vendors[1],
-     .doc = "Who runs it: gives dialect and base_url, unless they are said."},
+     .doc = "A known vendor. It supplies the defaults for dialect and base_url."},
     {"dialect", FIELD_WORD, FIELD_REQUIRED | FIELD_GIVEN, FIELD_AT(spec_provider, dialect),
      .values = "openai anthropic sim gemini bedrock", .newer = "gemini bedrock",
      .newer_level = PROVIDER_LEVEL_PATHS,
-     .doc = "The form of its API; sim answers inside the gateway, for trials."},
+     .doc = "The provider's API format. sim is a mock provider inside the gateway, for testing."},
     {"base_url", FIELD_URL, .read = provider_read_url,
-     .doc = "Where it is, with the path before /chat/completions or /messages; the host for "
-            "gemini and bedrock; required but for sim."},
+     .doc = "The API base URL, up to but excluding /chat/completions or /messages. For gemini and "
+            "bedrock, only the host. Required except for sim."},
     {"api_key", FIELD_OBJECT, FIELD_AT(spec_provider, api_key), .table = &secret_table,
      PROVIDER_OUTSIDE,
-     .doc = "The credential that requests to it carry: a key; ID:SECRET of AWS; or what the tools "
-            "of Google, Azure and AWS write into a file, for which tokens are fetched."},
+     .doc = "The provider's credential: an API key, an AWS access key as ID:SECRET, or the "
+            "contents of a Google, Azure or AWS credentials file, with which tokens are fetched."},
     {"api_keys", FIELD_LIST, .read = provider_read_keys, .item = &provider_key, .level = 6,
      PROVIDER_OUTSIDE, .values = "1 to 32 credentials",
-     .doc = "Several, in place of api_key: requests take turns, and one that is refused rests."},
+     .doc = "Several credentials instead of api_key. Requests use them in turn (round robin), and "
+            "a rejected one cools down."},
     {"identity", FIELD_WORD, FIELD_AT(spec_provider, identity), .level = 6, PROVIDER_OUTSIDE,
      .values = "none aws google azure", .otherwise = "none",
-     .doc =
-         "In place of api_key: what each node has at that cloud, found as its SDKs find it; only "
-         "for addresses of that cloud, or private ones."},
+     .doc = "Uses each node's cloud identity (IAM role, workload or managed identity) instead of "
+            "api_key, found as the cloud's SDKs find it. Only for that cloud's addresses or "
+            "private ones."},
     {"aws_region", FIELD_TEXT, FIELD_AT(spec_provider, aws_region), .level = 6, .max = 64,
      PROVIDER_OUTSIDE,
-     .doc = "The region of AWS that requests are signed for, where base_url does not say it."},
+     .doc = "The AWS region for request signing (SigV4), if base_url does not contain it."},
     {"api_version", FIELD_TEXT, FIELD_AT(spec_provider, api_version), .level = 6, .max = 64,
      PROVIDER_OPENAI,
-     .doc = "Azure's version by date: models are deployments then, and base_url ends in /openai."},
+     .doc = "Azure OpenAI's dated api-version. With it, model names are deployment names, and "
+            "base_url ends in /openai."},
     {"cancel", FIELD_WORD, FIELD_AT(spec_provider, cancel), .values = "none bounded exact",
      .otherwise = "none",
-     .doc = "Whether it stops billing when the connection closes: then a stream whose client has "
-            "left is cut, else read to its end."},
+     .doc = "Whether the provider stops billing when the connection closes. With bounded or exact, "
+            "a stream is canceled when its client disconnects. With none, it is read to the end."},
     {"allow_private", FIELD_BOOL, FIELD_AT(spec_provider, allow_private), .otherwise = "false",
-     PROVIDER_OUTSIDE, .doc = "Lets a public name lead to a private address."},
+     PROVIDER_OUTSIDE,
+     .doc = "Allows a public host name to resolve to a private address, which SSRF protection "
+            "otherwise rejects."},
     {"reasoning_bounded", FIELD_BOOL, FIELD_AT(spec_provider, reasoning_bounded),
      .otherwise = "false",
-     .doc = "Its limit of output tokens bounds hidden reasoning too; hard budgets of dollars and "
-            "tokens need to know."},
+     .doc = "Declares that the output token limit also covers hidden reasoning tokens. Hard "
+            "budgets in dollars or tokens need this."},
     {"ca", FIELD_TEXT, FIELD_AT(spec_provider, ca), .when = "base_url=https://",
-     .effect = "only for a base_url of https",
-     .doc = "The authority of its certificate: PEM, or a file on each node."},
+     .effect = "only for an https base_url",
+     .doc = "A custom CA certificate for verifying the provider: PEM text, or the path of a file "
+            "on each node."},
     {"headers", FIELD_MAP, .read = provider_read_headers, PROVIDER_OUTSIDE,
-     .values = "header names and their texts", .doc = "More headers for requests to it."},
+     .values = "header names and their texts",
+     .doc = "Extra HTTP headers sent with every request to the provider."},
     {"max_tokens_field", FIELD_WORD, .read = provider_read_bound,
      .values = "max_tokens max_completion_tokens", PROVIDER_OPENAI,
-     .doc = "The field in which it wants the limit of output tokens."},
+     .doc = "The request field in which the provider expects the output token limit."},
     {"stream_usage", FIELD_BOOL, FIELD_AT(spec_provider, stream_usage), .otherwise = "true",
-     PROVIDER_OPENAI, .doc = "It understands stream_options.include_usage."},
+     PROVIDER_OPENAI, .doc = "Whether the provider supports stream_options.include_usage."},
     {"responses", FIELD_BOOL, .read = provider_read_responses, .level = 5, PROVIDER_OPENAI,
-     .doc = "It has OpenAI's Responses API beside chat completions; unsaid: as its vendor has it."},
+     .doc = "Whether the provider supports OpenAI's Responses API as well as chat completions. The "
+            "default depends on the vendor."},
     {"track_responses", FIELD_BOOL, FIELD_AT(spec_provider, track_responses), .level = 6,
      .otherwise = "false",
-     .doc = "Each response that it stores becomes its team's object, at a log entry each."},
+     .doc = "Records each response that the provider stores as an object owned by the team. This "
+            "costs one Raft log entry per response."},
     {"learn_limits", FIELD_BOOL, FIELD_AT(spec_provider, learn_limits), .otherwise = "false",
-     PROVIDER_OUTSIDE, .doc = "Holds to the rates that its answers state."},
-#define X(id, name, doc) RATES_ROW(spec_provider, id, name, doc ", of this cluster")
+     PROVIDER_OUTSIDE,
+     .doc = "Also enforces the rate limits that the provider reports in its response headers."},
+#define X(id, name, doc) \
+    RATES_ROW(spec_provider, id, name, doc ", from this cluster to the provider")
     METERS(X)
 #undef X
         {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, region), 64,
          .level = LABELS_LEVEL,
-         .doc =
-             "Where it is: routes prefer those of a node's own region, and teams may require it."},
-    LABELS_ROW(spec_provider,
-               "What is true of it, such as zdr or no_training: teams may require it."),
+         .doc = "The provider's region. Routes prefer targets in the node's own region, and teams "
+                "may require a region."},
+    LABELS_ROW(spec_provider, "Labels that describe the provider, such as zdr or no_training. "
+                              "Teams and keys may require them."),
     {"prices", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, prices), NAME_BYTES_MAX,
      .level = 6, .values = "a vendor, such as openai",
-     .doc = "Whose built-in prices hold for its models, where its address does not tell: that of a "
+     .doc = "The vendor whose built-in prices apply, if base_url does not identify it, as with a "
             "proxy."},
     {"paths", FIELD_LIST, .read = provider_read_paths, .item = &provider_path, .level = 6,
      PROVIDER_OUTSIDE, .values = "a list of at most 64 patterns",
-     .doc = "What clients may ask of it as it is, at /NAME/... of the gateway, such as "
-            "/v1/vector_stores*; without it nothing."},
+     .doc = "The passthrough paths that clients may call unchanged under /NAME/ on the gateway, "
+            "such as /v1/vector_stores*. By default there are none."},
     {"queue", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_provider, queue_ms), 600000,
      .level = LABELS_LEVEL,
-     .doc = "So long a request waits for its turn when the rates above are reached and no other "
-            "target is left; without it it is refused at once."},
+     .doc = "How long a request may queue when the provider's rate limits are reached and no other "
+            "target is left. By default it is rejected at once."},
     {"health_check", FIELD_OBJECT, FIELD_AT(spec_provider, health_check),
      .table = &provider_health_table, .level = 6, PROVIDER_OUTSIDE,
-     .doc = "One node in each region checks it, so that routes avoid it before a request fails."},
+     .doc = "An active health check, run by one node per region, so that routes avoid the provider "
+            "before a request fails."},
     {"drill", FIELD_OBJECT, FIELD_AT(spec_provider, drill), .table = &drill_table,
-     .level = LABELS_LEVEL, .doc = "A fault that is rehearsed for a while."},
-    FIELD_INSTEAD("timeouts", "a route has them"),
+     .level = LABELS_LEVEL,
+     .doc = "Temporary fault injection, for testing failover. `quoratectl drill` sets it."},
+    FIELD_INSTEAD("timeouts", "set timeouts on a route instead"),
 };
 static const struct field_table provider_table = {
-    .doc = "An account with a vendor, or a server of your own, that answers requests.",
+    .doc = "An upstream LLM API: an account with a vendor, or a self-hosted server.",
     FIELD_ROWS(provider_rows),
     .check = provider_check};
 #endif

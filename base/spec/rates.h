@@ -8,24 +8,25 @@
 #define RATES_MAX ((int64_t)1 << 39) /* The largest limit. */
 
 /* id, name, what it counts */
-#define METERS(X)                                                                      \
-    X(REQUESTS_SECOND, requests_per_second, "Requests in any second")                  \
-    X(REQUESTS_MINUTE, requests_per_minute, "Requests in any minute")                  \
-    X(REQUESTS_HOUR, requests_per_hour, "Requests in any hour")                        \
-    X(REQUESTS_DAY, requests_per_day, "Requests in any 24 hours")                      \
-    X(TOKENS_SECOND, tokens_per_second, "Tokens of prompts and answers in any second") \
-    X(TOKENS_MINUTE, tokens_per_minute, "Tokens of prompts and answers in any minute") \
-    X(TOKENS_HOUR, tokens_per_hour, "Tokens of prompts and answers in any hour")       \
-    X(TOKENS_DAY, tokens_per_day, "Tokens of prompts and answers in any 24 hours")     \
-    X(INPUT_SECOND, input_tokens_per_second, "Tokens of prompts in any second")        \
-    X(INPUT_MINUTE, input_tokens_per_minute, "Tokens of prompts in any minute")        \
-    X(INPUT_HOUR, input_tokens_per_hour, "Tokens of prompts in any hour")              \
-    X(INPUT_DAY, input_tokens_per_day, "Tokens of prompts in any 24 hours")            \
-    X(OUTPUT_SECOND, output_tokens_per_second, "Tokens of answers in any second")      \
-    X(OUTPUT_MINUTE, output_tokens_per_minute, "Tokens of answers in any minute")      \
-    X(OUTPUT_HOUR, output_tokens_per_hour, "Tokens of answers in any hour")            \
-    X(OUTPUT_DAY, output_tokens_per_day, "Tokens of answers in any 24 hours")          \
-    X(CONCURRENCY, concurrency, "Requests under way at once")
+#define METERS(X)                                                                                 \
+    X(REQUESTS_SECOND, requests_per_second, "The maximum number of requests in any second")       \
+    X(REQUESTS_MINUTE, requests_per_minute, "The maximum number of requests in any minute (RPM)") \
+    X(REQUESTS_HOUR, requests_per_hour, "The maximum number of requests in any hour")             \
+    X(REQUESTS_DAY, requests_per_day, "The maximum number of requests in any 24 hours")           \
+    X(TOKENS_SECOND, tokens_per_second, "The maximum input plus output tokens in any second")     \
+    X(TOKENS_MINUTE, tokens_per_minute,                                                           \
+      "The maximum input plus output tokens in any minute (TPM)")                                 \
+    X(TOKENS_HOUR, tokens_per_hour, "The maximum input plus output tokens in any hour")           \
+    X(TOKENS_DAY, tokens_per_day, "The maximum input plus output tokens in any 24 hours")         \
+    X(INPUT_SECOND, input_tokens_per_second, "The maximum input tokens in any second")            \
+    X(INPUT_MINUTE, input_tokens_per_minute, "The maximum input tokens in any minute")            \
+    X(INPUT_HOUR, input_tokens_per_hour, "The maximum input tokens in any hour")                  \
+    X(INPUT_DAY, input_tokens_per_day, "The maximum input tokens in any 24 hours")                \
+    X(OUTPUT_SECOND, output_tokens_per_second, "The maximum output tokens in any second")         \
+    X(OUTPUT_MINUTE, output_tokens_per_minute, "The maximum output tokens in any minute")         \
+    X(OUTPUT_HOUR, output_tokens_per_hour, "The maximum output tokens in any hour")               \
+    X(OUTPUT_DAY, output_tokens_per_day, "The maximum output tokens in any 24 hours")             \
+    X(CONCURRENCY, concurrency, "The maximum number of requests in flight at once")
 
 enum meter {
 #define X(id, name, doc) METER_##id,

@@ -43,19 +43,20 @@ struct spec_route {
 #ifdef SPEC_TABLES
 static const struct field route_target_rows[] = {
     {"provider", FIELD_NAME, FIELD_AT(spec_target, provider), .of = KIND_PROVIDER,
-     .doc = "Who is asked; required, unless there is a route."},
+     .doc = "The provider to call. Required unless route is set."},
     {"model", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_target, model), NAME_BYTES_MAX,
-     .doc = "The model, as the provider calls it; required with provider."},
+     .doc = "The model name, as the provider calls it. Required with provider."},
     {"route", FIELD_NAME, FIELD_AT(spec_target, route), .of = KIND_ROUTE, .level = ROUTE_LEVEL,
-     .doc = "In place of both: another route, which chooses among its own targets."},
+     .doc = "A nested route, instead of provider and model. It chooses among its own targets."},
     {"weight", FIELD_COUNT, FIELD_AT(spec_target, weight), 1000000, .otherwise = "1",
-     .doc = "Its share of the requests, beside the weights of the others; 0: none."},
+     .doc = "The target's share of traffic, relative to the other weights. 0 gives it none."},
     {"when", FIELD_OBJECT, FIELD_AT(spec_target, when), .table = &when_table, .level = ROUTE_LEVEL,
-     .doc = "Which requests it is for; without it all."},
+     .doc = "Conditional routing: uses the target only for matching requests. By default it serves "
+            "all."},
     {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_target, region), 64, .level = ROUTE_LEVEL,
-     .doc =
-         "Where it is, if not where its provider is: targets of a node's own region come first."},
-    LABELS_ROW(spec_target, "What is true of it beside the labels of its provider."),
+     .doc = "The target's region, if it differs from its provider's. Targets in the node's own "
+            "region are preferred."},
+    LABELS_ROW(spec_target, "Labels of the target, in addition to those of its provider."),
 };
 
 static const struct field *route_row(const char *name)
@@ -82,13 +83,14 @@ static void route_check_target(struct field_reader *r, const struct field_at *at
         field_refuse(r, &model, route_row("model"), NULL);
     } else if (t->route.n > 0 && (t->provider.n > 0 || t->model.n > 0)) {
         field_fail(r, t->provider.n > 0 ? &provider : &model,
-                   "not beside route, which has its own");
+                   "cannot be combined with route; set either route, or provider and model");
     }
 }
 
-static const struct field_table route_target_table = {.doc = "A model of a provider, or a route.",
-                                                      FIELD_ROWS(route_target_rows),
-                                                      .check = route_check_target};
+static const struct field_table route_target_table = {
+    .doc = "A target: a provider's model, or another route.",
+    FIELD_ROWS(route_target_rows),
+    .check = route_check_target};
 static const struct field route_target = {"", FIELD_OBJECT, .table = &route_target_table};
 
 static void route_read_targets(struct field_reader *r, const struct field_at *at,
@@ -121,65 +123,78 @@ static void route_read_targets(struct field_reader *r, const struct field_at *at
     }
 
 static const struct field route_timeout_rows[] = {
-    ROUTE_TIMEOUT("connect", connect_ms, "3s", "For the connection to the provider."),
-    ROUTE_TIMEOUT("first_byte", first_byte_ms, "10m", "From the request to the answer's head."),
-    ROUTE_TIMEOUT("idle", idle_ms, "10m", "Between two pieces of the answer."),
-    ROUTE_TIMEOUT("total", total_ms, NULL, "For all of it; else it may last while it flows."),
+    ROUTE_TIMEOUT("connect", connect_ms, "3s", "The time limit for connecting to the provider."),
+    ROUTE_TIMEOUT("first_byte", first_byte_ms, "10m",
+                  "The time limit from sending the request to receiving the response headers."),
+    ROUTE_TIMEOUT("idle", idle_ms, "10m",
+                  "The longest allowed pause between two chunks of the response."),
+    ROUTE_TIMEOUT("total", total_ms, NULL,
+                  "The time limit for the whole response. By default there is none while data "
+                  "keeps arriving."),
 };
 static const struct field_table route_timeout_table = {
-    .doc = "How long a provider may take; then the next target is asked.",
+    .doc = "Timeouts for calls to a provider. After a timeout, the request fails over to the next "
+           "target.",
     FIELD_ROWS(route_timeout_rows)};
 
 static const struct field route_retry_rows[] = {
     {"max", FIELD_COUNT, FIELD_AT(spec_route, retries_max), ROUTE_RETRIES_MAX, .otherwise = "2",
-     .doc = "Attempts after the first one."},
+     .doc = "The maximum number of retries after the first attempt."},
     FIELD_NOT_YET("on"),
     FIELD_NOT_YET("backoff"),
 };
-static const struct field_table route_retry_table = {.doc = "What follows a failed attempt.",
-                                                     FIELD_ROWS(route_retry_rows)};
+static const struct field_table route_retry_table = {
+    .doc = "How often a failed request is retried.", FIELD_ROWS(route_retry_rows)};
 
 static const struct field route_rows[] = {
     {"targets", FIELD_LIST, FIELD_REQUIRED, FIELD_AT(spec_route, targets),
      .read = route_read_targets, .item = &route_target, .values = "a list of 1 to 64 targets",
-     .doc = "Who can answer."},
+     .doc = "The models or routes that serve requests, load-balanced according to strategy."},
     {"strategy", FIELD_WORD, FIELD_AT(spec_route, strategy),
      .values = "weighted priority latency cost least_busy headroom",
      .newer = "latency cost least_busy headroom", .newer_level = ROUTE_LEVEL,
      .otherwise = "weighted",
-     .doc =
-         "weighted: shares as the weights say; priority: the first that is well; latency: who "
-         "answers soonest; cost: who is cheapest for this request; least_busy: who has the "
-         "fewest open requests; headroom: whose own limits are the furthest from being reached."},
+     .doc = "The load balancing strategy. weighted splits traffic by weight, priority picks the "
+            "first healthy target, latency the fastest, cost the cheapest for the request, "
+            "least_busy the one with the fewest requests in flight, and headroom the one furthest "
+            "from its rate limits."},
     {"fallbacks", FIELD_LIST, FIELD_AT(spec_route, fallbacks), .read = route_read_targets,
      .item = &route_target, .values = "a list of 1 to 64 targets", .level = ROUTE_LEVEL,
-     .doc = "Who is asked, in this order, when no target can answer; as targets, without shares."},
+     .doc = "Fallback targets for failover, tried in order when no target can serve the request. "
+            "They have the same fields as targets, but weights do not apply."},
     {"sticky", FIELD_WORD, FIELD_AT(spec_route, sticky), .values = "none user session prefix",
      .when = "strategy=weighted", .effect = "only for strategy weighted", .level = ROUTE_LEVEL,
      .otherwise = "none",
      .doc =
-         "The same user or session stays with its target while that is well; prefix: prompts that "
-         "begin alike do, so that the provider finds them in its cache."},
+         "Session affinity: keeps a user or session on the same target while it is healthy. prefix "
+         "does so for prompts with the same beginning, to hit the provider's prompt cache."},
     {"unsupported", FIELD_WORD, FIELD_AT(spec_route, unsupported), .values = "refuse drop",
      .otherwise = "refuse", .level = 5,
-     .doc = "What a model cannot do and a request asks for: drop goes on without it."},
+     .doc = "What happens when a request uses a parameter that the model does not support: refuse "
+            "rejects the request, and drop removes the parameter."},
     {"filtered", FIELD_WORD, FIELD_AT(spec_route, filtered), .values = "refuse next",
      .otherwise = "refuse", .level = ROUTE_LEVEL,
-     .doc = "When a provider's content filter refuses a request: next asks another target."},
+     .doc = "What happens when a provider's content filter rejects a request: refuse returns the "
+            "error, and next fails over to another target."},
     {"timeouts", FIELD_OBJECT, .table = &route_timeout_table,
-     .doc = "How long a provider may take."},
-    {"retries", FIELD_OBJECT, .table = &route_retry_table, .doc = "How often another is asked."},
+     .doc = "Timeouts for calls to a provider. After a timeout, the request fails over to the next "
+            "target."},
+    {"retries", FIELD_OBJECT, .table = &route_retry_table,
+     .doc = "How often a failed request is retried."},
     {"cache", FIELD_OBJECT, FIELD_AT(spec_route, cache), .read = cache_read, .table = &cache_table,
-     .level = 6, .doc = "Without it every request is asked anew."},
+     .level = 6, .doc = "Turns on response caching. Without it, every request goes to a provider."},
     {"transform", FIELD_OBJECT, FIELD_AT(spec_route, transform), .read = transform_read,
      .table = &transform_table, .level = ROUTE_LEVEL,
-     .doc = "What is changed in requests that ask for it by its name."},
+     .doc =
+         "Rewrites requests that name this route: adds messages, and sets or removes parameters."},
     FIELD_NOT_YET("guardrails"),
     FIELD_NOT_YET("hedge"),
-    FIELD_INSTEAD("regions", "each target has its `region`"),
+    FIELD_INSTEAD("regions", "set `region` on each target instead"),
 };
 static const struct field_table route_table = {
-    .doc = "A name that clients ask for as a model, and who answers.", FIELD_ROWS(route_rows)};
+    .doc = "A model alias that clients request, with load balancing, retries and failover across "
+           "its targets.",
+    FIELD_ROWS(route_rows)};
 _Static_assert(ROUTE_TARGETS_MAX == 64, "what `targets` expects says so");
 #endif
 

@@ -25,7 +25,7 @@ static void secret_read_value(struct field_reader *r, const struct field_at *at,
     (void)f;
     (void)v;
     (void)to;
-    field_fail(r, at, "has not been sealed");
+    field_fail(r, at, "has not been encrypted");
 }
 
 static void secret_read_from(struct field_reader *r, const struct field_at *at,
@@ -50,22 +50,24 @@ static void secret_check(struct field_reader *r, const struct field_at *at, yyjs
     if (yyjson_obj_size(obj) != 1 || s->text.n == 0) {
         field_fail(r, at, "expected exactly one of value, env and file");
     } else if (r->is_new && s->from == SPEC_SECRET_ENV && secret_names_env(s->text, &name)) {
-        field_fail(r, &env, "expected the name alone: %.*s", SLICE_FMT(name));
+        field_fail(r, &env, "expected only the variable's name: %.*s", SLICE_FMT(name));
     }
 }
 
 static const struct field secret_rows[] = {
     {"value", FIELD_TEXT, .read = secret_read_value,
-     .doc = "The credential itself: sealed before it is stored, and shown as sealed:... from then "
-            "on."},
+     .doc = "The secret itself. It is encrypted before it is stored, and shown as sealed:... "
+            "afterwards."},
     {"env", FIELD_TEXT, .read = secret_read_from, .values = "the name of a variable",
-     .doc = "A variable in the environment of each node."},
+     .doc = "The name of an environment variable that holds the secret on each node."},
     {"file", FIELD_TEXT, .read = secret_read_from, .values = "the name of a file",
-     .doc = "A file in the folder for secrets of each node."},
+     .doc = "The name of a file that holds the secret, in each node's secrets.dir."},
     {"sealed", FIELD_TEXT, FIELD_HIDDEN, .read = secret_read_from},
 };
 static const struct field_table secret_table = {
-    .doc = "Exactly one of value, env and file.", FIELD_ROWS(secret_rows), .check = secret_check};
+    .doc = "A secret. Set exactly one of value, env and file.",
+    FIELD_ROWS(secret_rows),
+    .check = secret_check};
 #endif
 
 #endif /* BASE_SPEC_SECRET_H_ */

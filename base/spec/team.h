@@ -13,24 +13,30 @@ struct spec_team {
 #ifdef SPEC_TABLES
 static const struct field team_rows[] = {
     {"org", FIELD_NAME, FIELD_AT(spec_team, org), .of = KIND_ORG,
-     .doc = "The organisation that it is part of."},
+     .doc = "The organization that the team belongs to."},
     {"blocked", FIELD_BOOL, FIELD_AT(spec_team, blocked), .otherwise = "false",
-     .doc = "Refuses every request of its keys."},
+     .doc = "Rejects all requests made with the team's keys."},
     {"record_content", FIELD_BOOL, FIELD_AT(spec_team, record_content), .otherwise = "false",
      .level = 6,
-     .doc = "What its requests and their answers say is recorded, too; without it only counts."},
+     .doc = "Logs the content of prompts and responses. Otherwise only metadata, such as tokens "
+            "and cost, is recorded."},
     {"record_content_keep", FIELD_DURATION, FIELD_FILLED,
      FIELD_AT(spec_team, record_content_keep_ms), .level = 6,
-     .doc = "Input and output are removed from its records after this time."},
+     .doc = "The retention of content: prompts and responses are removed from the team's records "
+            "after this time."},
     {"record_keep", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_team, record_keep_ms), .level = 6,
-     .doc = "Its records expire after this time, or after the node's records.keep."},
+     .doc =
+         "The retention of the team's records. The node's records.keep applies if it is shorter."},
     {"record_size", FIELD_SIZE, FIELD_FILLED, FIELD_AT(spec_team, record_bytes_max), INT64_MAX,
      .level = 6, .values = "a size, like 500MiB",
-     .doc = "What its records may take on each node's disk; the oldest make room."},
+     .doc = "The disk space that the team's records may use on each node. The oldest are deleted "
+            "first."},
     LABELS_WANTED_ROW(spec_team),
 };
 static const struct field_table team_table = {
-    .doc = "Who has keys, and who pays: budgets and limits match it.", FIELD_ROWS(team_rows)};
+    .doc =
+        "A team owns keys and is charged for their requests. Budgets and rate limits can match it.",
+    FIELD_ROWS(team_rows)};
 #endif
 
 #endif /* BASE_SPEC_TEAM_H_ */

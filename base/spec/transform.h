@@ -33,9 +33,9 @@ struct spec_transform {
 #ifdef SPEC_TABLES
 static const struct field transform_said_rows[] = {
     {"role", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_said, role),
-     .values = "system user assistant", .doc = "Who says it."},
+     .values = "system user assistant", .doc = "The role of the message."},
     {"content", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_said, content),
-     .doc = "What is said."},
+     .doc = "The text of the message."},
 };
 static const struct field_table transform_said_table = {.doc = "A message.",
                                                         FIELD_ROWS(transform_said_rows)};
@@ -102,7 +102,7 @@ static void transform_read_members(struct field_reader *r, const struct field_at
     }
     for (i = 0; i < m->n; i++) {
         if (!transform_may(m->of[i].name)) {
-            field_fail(r, at, "%.*s cannot be changed here", SLICE_FMT(m->of[i].name));
+            field_fail(r, at, "%.*s cannot be changed by a transform", SLICE_FMT(m->of[i].name));
         }
     }
 }
@@ -111,21 +111,20 @@ static void transform_read_members(struct field_reader *r, const struct field_at
 static const struct field transform_rows[] = {
     {"prepend", FIELD_LIST, .read = transform_read_said, FIELD_AT(spec_transform, prepend),
      .item = &transform_said, .values = "a list of 1 to 32 messages",
-     .doc = "Messages before those of the request."},
+     .doc = "Messages inserted before those of the request, such as a system prompt."},
     {"append", FIELD_LIST, .read = transform_read_said, FIELD_AT(spec_transform, append),
      .item = &transform_said, .values = "a list of 1 to 32 messages",
-     .doc = "Messages after those of the request."},
+     .doc = "Messages added after those of the request."},
     {"set", FIELD_MAP, .read = transform_read_members, FIELD_AT(spec_transform, set),
-     .values = TRANSFORM_FIELDS, .doc = "Fields and their values, whatever the request says."},
+     .values = TRANSFORM_FIELDS, .doc = "Request fields to set, overriding the client's values."},
     {"default", FIELD_MAP, .read = transform_read_members, FIELD_AT(spec_transform, otherwise),
-     .values = TRANSFORM_FIELDS, .doc = "Fields and their values where the request says nothing."},
+     .values = TRANSFORM_FIELDS, .doc = "Default values for request fields that the client omits."},
     {"drop", FIELD_LIST, .read = transform_read_members, FIELD_AT(spec_transform, drop),
      .item = &transform_name, .values = "a list of 1 to 32 names of fields",
-     .doc = "Fields that are taken out."},
+     .doc = "Request fields to remove."},
 };
 static const struct field_table transform_table = {
-    .doc = "What is changed in requests for this route. Fields have the names that the client's "
-           "own API gives them.",
+    .doc = "Rewrites requests for this route. Fields are named as in the API that the client uses.",
     FIELD_ROWS(transform_rows)};
 
 static void transform_read(struct field_reader *r, const struct field_at *at, const struct field *f,

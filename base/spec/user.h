@@ -10,10 +10,10 @@ struct spec_user {
 #ifdef SPEC_TABLES
 static const struct field user_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_user, team), .of = KIND_TEAM,
-     .doc = "The team that the keys of this person belong to."},
+     .doc = "The team that the user's keys belong to."},
 };
 static const struct field_table user_table = {
-    .doc = "A person or a program whose keys are told apart from others of the team.",
+    .doc = "A person or service whose keys are tracked separately within a team.",
     FIELD_ROWS(user_rows)};
 #endif
 

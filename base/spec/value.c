@@ -316,7 +316,7 @@ void field_expects(const struct field *f, struct buf *out)
         [FIELD_TIME] = "a time such as \"2026-12-31T00:00:00Z\"",
         [FIELD_ADDR] = "HOST:PORT",
         [FIELD_FILE] = "the name of a file",
-        [FIELD_FOLDER] = "the name of a folder",
+        [FIELD_FOLDER] = "the name of a directory",
         [FIELD_SIZE] = "a size, like 32MiB",
         [FIELD_HEX] = "64 hex digits",
         [FIELD_OBJECT] = "an object",

@@ -45,7 +45,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
         w->events = SPEC_EVENTS_ALL;
     }
     if (w->secret.from != SPEC_SECRET_SEALED) {
-        field_fail(r, &secret, "expected {\"value\": ...}: what events are signed with");
+        field_fail(r, &secret, "expected {\"value\": ...} with the secret that signs events");
     }
 }
 
@@ -54,22 +54,24 @@ static const struct field webhook_event = {"", FIELD_WORD, .values = WEBHOOK_EVE
 
 static const struct field webhook_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_webhook, url),
-     .doc = "Where events are posted to."},
+     .doc = "The URL to which events are sent with POST."},
     {"secret", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_webhook, secret), .table = &secret_table,
      .values = "{value: ...}, which events are signed with",
-     .doc = "What events are signed with: its value."},
+     .doc = "The secret with which events are signed. It must be given as value."},
     {"events", FIELD_LIST, .read = webhook_read_events, .item = &webhook_event,
-     .values = "a list of: " WEBHOOK_EVENTS, .doc = "Only these; without it all."},
+     .values = "a list of: " WEBHOOK_EVENTS,
+     .doc = "The event types to send. By default all are sent."},
     {"allow_private", FIELD_BOOL, FIELD_AT(spec_webhook, allow_private), .otherwise = "false",
-     .doc = "Lets a public name lead to a private address."},
+     .doc = "Allows a public host name to resolve to a private address, which SSRF protection "
+            "otherwise rejects."},
     {"ca", FIELD_TEXT, FIELD_AT(spec_webhook, ca), .level = 2, .when = "url=https://",
-     .effect = "only for a url of https",
-     .doc = "The authority of its certificate: a file on each node."},
+     .effect = "only for an https url",
+     .doc = "A custom CA certificate for verifying the receiver: the path of a file on each node."},
     FIELD_NOT_YET("headers"),
     FIELD_NOT_YET("timeout"),
 };
 static const struct field_table webhook_table = {
-    .doc = "Who is told of events, such as a budget that is nearly spent.",
+    .doc = "An HTTP endpoint that receives alerts, such as when a budget is nearly exhausted.",
     FIELD_ROWS(webhook_rows),
     .check = webhook_check};
 #endif

@@ -64,7 +64,7 @@ static void when_check(struct field_reader *r, const struct field_at *at, yyjson
 
     w->is_said = yyjson_obj_size(obj) > 0;
     if (w->prompt_below > 0 && w->prompt_above >= w->prompt_below) {
-        field_fail(r, &below, "no prompt is above %lld and below %lld tokens",
+        field_fail(r, &below, "no prompt can be both above %lld and below %lld tokens",
                    (long long)w->prompt_above, (long long)w->prompt_below);
     }
 }
@@ -75,29 +75,30 @@ static void when_check(struct field_reader *r, const struct field_at *at, yyjson
     }
 
 static const struct field when_rows[] = {
-    WHEN_TEXT("team", team, "The key's team: a name, or a pattern such as research-*."),
-    WHEN_TEXT("key", key, "The key's public id, or a pattern."),
-    WHEN_TEXT("user", user, "The user, or a pattern such as *@corp.example."),
-    WHEN_TEXT("model", model, "What the client asked for, or a pattern."),
+    WHEN_TEXT("team", team, "Matches the key's team, by name or by a pattern such as research-*."),
+    WHEN_TEXT("key", key, "Matches the key's public id. It may be a pattern."),
+    WHEN_TEXT("user", user, "Matches the user, by name or by a pattern such as *@corp.example."),
+    WHEN_TEXT("model", model,
+              "Matches the model name that the client requested. It may be a pattern."),
     {"tag.<k>", FIELD_TAGS, .read = when_tags, .values = "a text",
-     .doc = "What the request says of <k> in x-quorate-metadata, or a pattern."},
+     .doc = "Matches the value of tag <k> in the x-quorate-metadata header. It may be a pattern."},
     {"prompt_above", FIELD_COUNT, FIELD_AT(spec_when, prompt_above), INT32_MAX, .unit = "tokens",
-     .doc = "Prompts of more tokens; four bytes count as one."},
+     .doc = "Matches prompts with more tokens than this, estimated at four bytes per token."},
     {"prompt_below", FIELD_COUNT, FIELD_AT(spec_when, prompt_below), INT32_MAX, .unit = "tokens",
-     .doc = "Prompts of fewer tokens."},
+     .doc = "Matches prompts with fewer tokens than this."},
     {"tools", FIELD_BOOL, .read = when_need, FIELD_AT(spec_when, tools),
-     .doc = "Whether the request brings tools."},
+     .doc = "Matches requests with (true) or without (false) tools."},
     {"media", FIELD_BOOL, .read = when_need, FIELD_AT(spec_when, media),
-     .doc = "Whether it has pictures, sound or documents in it."},
+     .doc = "Matches requests with (true) or without (false) images, audio or documents."},
     {"hours", FIELD_TEXT, .read = when_hours, .values = "a time of the day such as 08:00-18:00",
-     .doc = "From when until when, every day."},
+     .doc = "Matches requests during this time of day."},
     {"days", FIELD_TEXT, .read = when_days, .values = "days such as mon-fri or sat,sun",
-     .doc = "On which days of the week."},
+     .doc = "Matches requests on these days of the week."},
     {"tz", FIELD_ZONE, FIELD_AT(spec_when, tz), .otherwise = "UTC",
-     .doc = "By whose clock hours and days are."},
+     .doc = "The time zone of hours and days."},
 };
 static const struct field_table when_table = {
-    .doc = "Which requests a target is for: all of its lines must hold.",
+    .doc = "Selects the requests that a target serves. All conditions must match.",
     FIELD_ROWS(when_rows),
     .check = when_check};
 #endif

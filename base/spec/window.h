@@ -43,7 +43,8 @@ static void window_read_every(struct field_reader *r, const struct field_at *at,
     if (scan_duration_ms(text, &ms) != 0 || ms == 0 || ms % 60000 != 0 ||
         ms > WINDOW_ROLLING_MS_MAX) {
         field_fail(r, at,
-                   "expected rolling and whole minutes, such as \"rolling 24h\", at most 366d");
+                   "expected rolling and a duration in whole minutes, such as \"rolling 24h\", at "
+                   "most 366d");
     }
     w->every = WINDOW_ROLLING;
     w->rolling_ms = (int64_t)ms;
@@ -82,29 +83,32 @@ static void window_check(struct field_reader *r, const struct field_at *at, yyjs
     (void)to;
     if (r->is_new && yyjson_obj_get(obj, "start") != NULL &&
         yyjson_obj_get(obj, "anchor") != NULL) {
-        field_fail(r, &start, "not beside anchor, whose day of the week counts");
+        field_fail(r, &start,
+                   "cannot be combined with anchor, which sets the first day of the week");
     }
 }
 
 static const struct field window_rows[] = {
     {"every", FIELD_WORD, FIELD_REQUIRED, .read = window_read_every,
      .values = "once hour day week month quarter year rolling",
-     .doc = "How long it is; rolling 24h is the last so much, once never begins anew."},
+     .doc =
+         "The length of the period. \"rolling 24h\" is a sliding window, and once never resets."},
     {"tz", FIELD_ZONE, FIELD_AT(spec_window, tz), .otherwise = "UTC", .when = "every=!once rolling",
-     .effect = "not for rolling and once, which follow no calendar",
-     .doc = "By whose clock it begins."},
+     .effect = "not for rolling and once, which do not follow the calendar",
+     .doc = "The time zone in which the period resets."},
     {"start", FIELD_WORD, FIELD_ALWAYS, FIELD_AT(spec_window, weekday), .otherwise = "monday",
      .values = "monday tuesday wednesday thursday friday saturday sunday", .when = "every=week",
-     .effect = "only for week", .doc = "The first day of a week."},
+     .effect = "only for week", .doc = "The day on which a weekly period starts."},
     {"anchor", FIELD_DATE, FIELD_ALWAYS, .read = window_read_anchor,
      .values = "a date such as 2026-01-15, on whose day it begins",
      .when = "every=week month quarter year", .effect = "only for week, month, quarter and year",
-     .doc = "A day on which one begins, such as that of your bill."},
+     .doc = "A date on which a period starts, such as the first day of your billing cycle."},
 };
-static const struct field_table window_table = {.doc = "Over which time it counts.",
-                                                .whole = "every",
-                                                FIELD_ROWS(window_rows),
-                                                .check = window_check};
+static const struct field_table window_table = {
+    .doc = "The period over which a budget counts spending.",
+    .whole = "every",
+    FIELD_ROWS(window_rows),
+    .check = window_check};
 #endif
 
 #endif /* BASE_SPEC_WINDOW_H_ */

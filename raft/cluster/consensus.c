@@ -123,8 +123,9 @@ static void consensus_check_key(struct consensus *c)
     if (!c->key_is_checked && fsm_cluster(c->fsm, uuid, check)) {
         c->key_is_checked = true;
         if (!crypto_equal(check, c->cfg.key_check, sizeof check)) {
-            consensus_fatal(c, "master_key_file is not this cluster's master key: this node could "
-                               "read no keys and no credentials. Use the file of the others");
+            consensus_fatal(
+                c, "master_key_file is not this cluster's master key, so this node cannot verify "
+                   "keys or decrypt credentials. Use the same file as the other nodes");
         }
     }
 }

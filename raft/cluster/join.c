@@ -95,7 +95,8 @@ static void join_on_reply(struct consensus *c, const struct wire_join_reply *r)
     } else if (r->status == Q_ENOTLEADER) {
         (void)slice_copy_str(r->leader_addr, c->join_addr, sizeof c->join_addr);
         if (c->join_addr[0] == 0) {
-            join_cannot(c, SLICE("nobody leads: most of the voters must be up to take it in"));
+            join_cannot(c, SLICE("the cluster has no leader: a majority of voters must be up "
+                                 "before a node can join"));
         }
     } else if (r->status == Q_EPERM) {
         consensus_fatal(c, "the cluster refuses this node: %.*s", SLICE_FMT(r->err));
@@ -175,8 +176,8 @@ void join_await_log(struct consensus *c)
     if (c->cfg.n_join > 0) {
         timer_start(&c->join_timer, JOIN_HELLO_MS);
     } else {
-        LOG_WARN("this node has no log yet, and cluster.join names nobody to ask for it: it waits "
-                 "until a member dials it");
+        LOG_WARN(
+            "this node has no log yet, and cluster.join is empty: waiting for a member to connect");
     }
 }
 
@@ -202,7 +203,7 @@ static void join_hello_on_frame(struct peer_call *k, const struct wire_frame *f)
 static void join_hello_on_closed(struct peer_call *k, int status, const char *why)
 {
     if (status != 0) {
-        LOG_DEBUG("nobody brings the log", LOG_STR("why", why));
+        LOG_DEBUG("no member has sent the log", LOG_STR("why", why));
     }
     join_await_log(CONTAINER_OF(k, struct consensus, join_call));
 }
@@ -221,7 +222,8 @@ static void join_say_hello(struct consensus *c)
     if (consensus_leader_id(c) != 0 || strcmp(addr, c->cfg.peer_advertise) == 0) {
         return; /* Its log, or a snapshot, is on its way; or we would ask ourselves. */
     }
-    LOG_INFO("this node has joined and nobody brings it the log: asking", LOG_STR("address", addr));
+    LOG_INFO("this node has joined but has not received the log: requesting it",
+             LOG_STR("address", addr));
     (void)peer_call_dial(&c->join_call, &c->peers, addr, "", &join_hello_ops);
 }
 
@@ -247,7 +249,8 @@ void join_init(struct consensus *c)
 void join_begin(struct consensus *c)
 {
     if (c->cfg.n_join == 0) {
-        consensus_fatal(c, "the data folder is empty: cluster.bootstrap or cluster.join is needed");
+        consensus_fatal(c, "the data directory is empty: set cluster.bootstrap to create a "
+                           "cluster, or cluster.join to join one");
         return;
     }
     timer_start(&c->join_timer, 1);
@@ -373,7 +376,8 @@ void join_on_request(struct consensus *c, struct inbound *from, const struct wir
     m = fsm_member(c->fsm, w->name);
     if (m != NULL && (m->raft_id == c->id || members_linked(c, m->raft_id))) {
         join_answer(from, &(struct wire_join_reply){
-                              .status = Q_EAGAIN, .err = SLICE("a member of this name is alive")});
+                              .status = Q_EAGAIN,
+                              .err = SLICE("a member with this name is already running")});
         return;
     }
     LIST_EACH (it, &c->join_waiting) {

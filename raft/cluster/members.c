@@ -212,7 +212,7 @@ static bool members_safe(struct consensus *c, const struct raft_configuration *n
     }
     if (loop_now_ms(c->loop) >= c->members_said_ms + MEMBERS_SAY_MS) {
         c->members_said_ms = loop_now_ms(c->loop);
-        LOG_WARN("a change of members waits: without it there is a quorum, with it there is none",
+        LOG_WARN("a membership change is postponed because it would lose the quorum",
                  LOG_U64("voters", voters), LOG_U64("reachable", heard));
     }
     return false;
@@ -373,10 +373,10 @@ static const char *members_refuse_stranger(struct consensus *c, const struct wir
 {
     if (members_began_twice(c) && !c->stopping) {
         consensus_fatal(c,
-                        "%.*s at %.*s is in a cluster already and looks for this node there. The "
-                        "data folder was empty, and cluster.bootstrap began another cluster. To "
-                        "join the one that is there: `cluster: {join: [\"%.*s\"]}` in the "
-                        "configuration, an empty data folder, and start again",
+                        "%.*s at %.*s already belongs to a cluster that expects this node. This "
+                        "node's data directory was empty, so cluster.bootstrap created a second "
+                        "cluster. To join the existing one, set `cluster: {join: [\"%.*s\"]}` in "
+                        "the configuration, empty the data directory, and start again",
                         SLICE_FMT(h->name), SLICE_FMT(h->peer_addr), SLICE_FMT(h->peer_addr));
     }
     return "it belongs to another cluster";
@@ -417,8 +417,8 @@ void members_told(struct consensus *c, struct slice by, const struct wire_frame 
     }
     c->gone = true;
     (void)snprintf(why, sizeof why,
-                   "%.*s says that this node was removed from the cluster or its disk replaced; to "
-                   "come back it needs `quoratectl cluster add` and an empty data folder",
+                   "%.*s reports that this node was removed from the cluster or its disk replaced; "
+                   "to rejoin, run `quoratectl cluster add` and start with an empty data directory",
                    SLICE_FMT(by));
     members_leave(c, why);
 }

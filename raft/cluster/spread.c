@@ -84,8 +84,8 @@ bool spread_warning(const struct consensus *c, char *ret, size_t n)
         return false;
     }
     (void)snprintf(ret, n,
-                   "%u of %u voters are in region \"%.*s\": without it nothing can be agreed. "
-                   "`quoratectl cluster promote` gives others a vote",
+                   "%u of %u voters are in region \"%.*s\": losing that region loses the quorum. "
+                   "Add voters elsewhere with `quoratectl cluster promote`",
                    there, voters, SLICE_FMT(most->region));
     return true;
 }

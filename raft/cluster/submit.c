@@ -69,12 +69,13 @@ void consensus_submit(struct consensus *c, struct submit *s)
     list_push_back(&c->submits, &s->link);
     metric_inc(METRIC_raft_submits_total);
     if (++c->n_submits > SUBMITS_PENDING_MAX) {
-        submit_answer_soon(c, s, Q_EBUSY, "too many commands wait for the log");
+        submit_answer_soon(c, s, Q_EBUSY,
+                           "too many changes are waiting for the Raft log; retry later");
     } else if (c->aside.text[0] != 0) {
         submit_answer_soon(c, s, Q_EVERSION, c->aside.text);
     } else if (cmd_level_of(s->cmd) > fsm_level(c->fsm)) {
         submit_answer_soon(c, s, Q_EVERSION,
-                           "not every member knows this yet: upgrade them all first");
+                           "not every member supports this yet: upgrade them all first");
     }
     loop_at_turn_end(c->loop, &c->pump);
 }
@@ -428,9 +429,9 @@ static void submit_give_up(struct submit *s, int status, const char *why)
 {
     s->result.status = s->internal[OPEN] > 0 ? Q_EUNKNOWN : status;
     errmsg_set(&s->result.err, "%s",
-               s->internal[OPEN] > 0
-                   ? "a leader had it and then no quorum: it may still be done, or never"
-                   : why);
+               s->internal[OPEN] > 0 ? "the leader lost its quorum after accepting the change, "
+                                       "which may or may not be applied; check before you retry"
+                                     : why);
 }
 
 void submit_sweep(struct consensus *c)
@@ -445,7 +446,9 @@ void submit_sweep(struct consensus *c)
         struct submit *s = LIST_FIRST(&late, struct submit, link);
         if (s->internal[WHERE] == SUBMIT_APPLYING) { /* In the log, but not in our state. */
             s->result.status = Q_EUNKNOWN;
-            errmsg_set(&s->result.err, "it is in the log, and this node too far behind to tell");
+            errmsg_set(
+                &s->result.err,
+                "the change is in the log, but this node is too far behind to report its result");
         } else {
             submit_give_up(s, Q_ENOQUORUM, "there is no leader with a quorum; nothing is changed");
         }

@@ -75,7 +75,7 @@ void transfer_asked(struct consensus *c, raft_id to)
         return;
     }
     if (to != 0 && !members_heard(c, to)) { /* Writes would wait for it in vain. */
-        LOG_WARN("leadership is not handed over: that member does not answer",
+        LOG_WARN("leadership was not transferred: the member does not respond",
                  LOG_U64("raft_id", to));
         return;
     }

@@ -321,7 +321,7 @@ static int rlog_load_log(struct rlog *l, struct db *db, struct rlog_state *s, st
     if (loading.why[0] != 0) {
         errmsg_set(err,
                    "raft log: %s. This node would lose acknowledged writes and does not start; "
-                   "remove it from the cluster and let it join again with an empty data folder",
+                   "remove it from the cluster and let it join again with an empty data directory",
                    loading.why);
         return Q_ECORRUPT;
     }

@@ -109,9 +109,8 @@ static int spec_keep_sealed(const struct spec_sealer *s, struct slice shown)
         }
     }
     errmsg_set(s->err,
-               "spec.%s: \"%.*s\" stands for a credential that is not stored here under this "
-               "name: give the credential itself, or {env: ...}, or export it with "
-               "--with-secrets",
+               "spec.%s: \"%.*s\" refers to a credential that is not stored here under this name: "
+               "set the credential itself or {env: ...}, or export it with --with-secrets",
                s->field, shown.n < 40 ? (int)shown.n : 40, shown.p);
     return Q_EINVAL;
 }
@@ -136,13 +135,13 @@ static int spec_check_secret(const char *field, struct slice value, struct errms
 
     if (secret_names_env(value, &variable)) {
         errmsg_set(err,
-                   "spec.%s: \"%.*s\" would be sent as it stands; for the variable of each node "
-                   "write %s: {env: %.*s}",
+                   "spec.%s: \"%.*s\" would be sent literally; to read an environment variable on "
+                   "each node, write %s: {env: %.*s}",
                    field, SLICE_FMT(value), field, SLICE_FMT(variable));
         return Q_EINVAL;
     }
     if (secret_is_left_open(value)) {
-        errmsg_set(err, "spec.%s: \"%.*s\" stands for a credential: put that in its place", field,
+        errmsg_set(err, "spec.%s: \"%.*s\" is a placeholder: replace it with the credential", field,
                    value.n < 40 ? (int)value.n : 40, value.p);
         return Q_EINVAL;
     }
@@ -226,7 +225,8 @@ static int spec_seal_secret(const struct spec_sealer *s, yyjson_val *v)
 
     if (!has_value) {
         if (yyjson_obj_get(v, "sealed") != NULL) {
-            errmsg_set(s->err, "spec.%s.sealed: give value, env or file", s->field);
+            errmsg_set(s->err, "spec.%s.sealed: cannot be set directly; use value, env or file",
+                       s->field);
             return Q_EINVAL;
         }
         spec_write(s->w, v); /* env, file, or nonsense that spec_parse() will name. */
@@ -291,14 +291,14 @@ static int spec_check_key(yyjson_val *v, yyjson_val *old, struct errmsg *err)
 {
     for (size_t i = 0; i < ARRAY_LEN(spec_kept); i++) {
         if (yyjson_obj_get(v, spec_kept[i]) != NULL) {
-            errmsg_set(err, "spec.%s: is made by `quoratectl key create` and `key rotate`",
+            errmsg_set(err, "spec.%s: can be set only by `quoratectl key create` and `key rotate`",
                        spec_kept[i]);
             return Q_EINVAL;
         }
     }
     if (yyjson_is_true(yyjson_obj_get(old, "revoked")) && yyjson_obj_get(v, "revoked") != NULL &&
         !yyjson_is_true(yyjson_obj_get(v, "revoked"))) {
-        errmsg_set(err, "spec.revoked: a revoked key stays revoked");
+        errmsg_set(err, "spec.revoked: a revoked key stays revoked; create a new one");
         return Q_EINVAL;
     }
     return 0;

@@ -157,7 +157,7 @@ static int snapshot_read_all(struct snapshot_reader *r, struct errmsg *err)
     int rv;
 
     if (!snapshot_read(r, head, sizeof head) || memcmp(head, "QSNP", 4) != 0) {
-        errmsg_set(err, "it is no snapshot");
+        errmsg_set(err, "it is not a snapshot file");
         return Q_EPROTO;
     }
     if (snapshot_u32(head + 4) != SNAPSHOT_FILE_VERSION) {

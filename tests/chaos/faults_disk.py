@@ -8,8 +8,8 @@ from api import NoAnswer, Unsent
 from faults import fault
 from world import Failed, faketime_library
 
-DAMAGED = ("orrupt", "MANIFEST", "damage", "checksum", "refuse", "missing", "entry", "data folder", "log")
-DISK_FAILED = ("disk has failed", "write to", "No space", "I/O error", "IO error", "data folder")
+DAMAGED = ("orrupt", "MANIFEST", "damage", "checksum", "refuse", "missing", "entry", "data directory", "log")
+DISK_FAILED = ("disk has failed", "write to", "No space", "I/O error", "IO error", "data directory")
 
 
 # --- full ---

@@ -65,7 +65,7 @@ test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (
   assert.ok(!list.out.includes(alice));
   assert.equal((await c.ctl('token', 'delete', 'ci')).code, 0);
   for (const n of c.nodes) await c.until('it is gone everywhere', async () => (await as(c, ci.secret, 'GET', 'teams', undefined, n)).status === 401);
-  for (const [why, body] of [[/already/, { name: 'alice' }], [/configuration/, { name: 'admin' }], [/role/, { name: 'x', role: 'root' }], [/expires/, { name: 'x', expires: 'soon' }], [/name/, {}]]) {
+  for (const [why, body] of [[/already/, { name: 'alice' }], [/reserved.*admin_token_file/, { name: 'admin' }], [/role/, { name: 'x', role: 'root' }], [/expires/, { name: 'x', expires: 'soon' }], [/name/, {}]]) {
     await assert.rejects(c.admin('POST', 'tokens', body), why);
   }
 });

@@ -177,7 +177,7 @@ test('a disk that fills up: new requests are refused, what runs is settled, and 
   spawnSync('sh', ['-c', `cat /dev/zero > ${dir}/filler2`]);
   c.run(n);
   await c.until('it is up on a full disk', async () => (await metric('disk_low')) === 1);
-  assert.match(c.logs(), /the ballast is given up/);
+  assert.match(c.logs(), /the reserved space was released/);
   assert.equal((await chat(c.gatewayUrl(n), key, hello)).status, 503);
   fs.rmSync(path.join(dir, 'filler'));
   fs.rmSync(path.join(dir, 'filler2'), { force: true });

@@ -92,7 +92,7 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
     await apply(prompt('greet', 'v/same', 'Dear {{name}}'));
     assert.ok((await call('/api/public/dataset-items', { datasetName: 'names', input: { name: 'Ada' }, expectedOutput: 'Dear Ada' })).ok);
     assert.match((await run('names', '--key', 'app', '--prompt', 'greet@1,greet')).out, /greet@1 .*exact_match=0\n.*greet@2 .*exact_match=1/);
-    assert.match((await run('names', '--key', 'app', '--prompt', 'greet@9')).err, /no prompt version greet@9/);
+    assert.match((await run('names', '--key', 'app', '--prompt', 'greet@9')).err, /Prompt version greet@9 not found/);
     assert.match((await run('names', '--key', secret, '--prompt', 'greet')).err, /not its secret/);
     await assert.rejects(c.admin('POST', 'datasets/names/experiments'), /400/);
     await c.admin('POST', 'keys/thrifty/revoke');

@@ -72,9 +72,9 @@ const variants = {
   'amounts with a unit': [swap('limit: 1500.50', 'limit: $1500.50')],
   'a zone in small letters': [swap('Europe/Paris', 'europe/paris')],
   'code page 1252': [(s) => Buffer.from(s, 'latin1'), /cluster\.yaml:\d+: column \d+: byte 0xeb is not UTF-8: .*save it as UTF-8/],
-  'a tab': [swap('  unit: usd', '\tunit: usd'), /cluster\.yaml:\d+: column 1: a tab/],
+  'a tab': [swap('  unit: usd', '\tunit: usd'), /cluster\.yaml:\d+: column 1: the line starts with a tab/],
   'a no-break space': [swap('name: research\n', 'name:\u00a0research\n'), /a no-break space, as in text copied from a web page/],
-  'a code fence': [(s) => `\`\`\`yaml\n${s}\`\`\`\n`, /cluster\.yaml:1: column 1: ``` is the fence/],
+  'a code fence': [(s) => `\`\`\`yaml\n${s}\`\`\`\n`, /cluster\.yaml:1: column 1: ``` is a Markdown code fence/],
   'a kind in capitals': [swap('kind: team', 'kind: Team')],
   'a kind as its list is called': [swap('kind: team', 'kind: teams')],
   'a window as one word': [swap('window: {every: month, tz: Europe/Paris, anchor: 2026-01-15}', 'window: {every: monthly, tz: Europe/Paris, anchor: 2026-01-15}')],
@@ -119,8 +119,8 @@ test('a node reads its configuration however it was saved, or names the cause', 
     ['a keyword in capitals', good.replace('preset: test', 'preset: TEST'), null],
     ['a word for a boolean', good.replace('bootstrap: true', 'bootstrap: Yes'), null],
     ['code page 1252', Buffer.from(good, 'latin1'), /saved\.yaml: line 2, column 12: byte 0xeb is not UTF-8/],
-    ['a tab', good.replace('workers: 1', '\tworkers: 1'), /a tab at the beginning of the line/],
-    ['a fence', `\`\`\`\n${good}`, /the fence around code/],
+    ['a tab', good.replace('workers: 1', '\tworkers: 1'), /the line starts with a tab/],
+    ['a fence', `\`\`\`\n${good}`, /a Markdown code fence/],
   ]) {
     const r = check(text);
     assert.equal(r.status, cause ? 1 : 0, `${what}: ${r.stderr}`);
@@ -180,7 +180,7 @@ test('what is taken and will not work is warned of, all at once', { timeout: 600
   let r = await run('apply', own(''));
   assert.match(r.err, /warning: route smart: own\/llama has no price and counts as 0 USD/);
   r = await run('diff', own('---\nkind: budget\nname: all\nspec: {match: {provider: own}, unit: usd, limit: 5, window: {every: day}}\n'));
-  assert.match(r.err, /route smart: own\/llama cannot be used under the hard budget all: give input_usd_per_mtok, output_usd_per_mtok, max_output_tokens in a resource of kind model, name own\/llama\n$/);
+  assert.match(r.err, /route smart: own\/llama cannot be used under the hard budget all: set input_usd_per_mtok, output_usd_per_mtok, max_output_tokens in a resource of kind model, name own\/llama\n$/);
   assert.equal(r.err.match(/warning/g).length, 1, r.err);
   const model = 'kind: model\nname: own/llama\nspec: {input_usd_per_mtok: 0, output_usd_per_mtok: 0, max_output_tokens: 1000}\n';
   r = await run('apply', own(`---\n${model}`));
@@ -188,7 +188,7 @@ test('what is taken and will not work is warned of, all at once', { timeout: 600
   r = await c.ctl('delete', 'model', 'own/llama');
   assert.match(r.err, /warning: route smart: own\/llama has no price/);
   r = await run('diff', 'kind: provider\nname: o\nspec: {dialect: openai, base_url: "http://127.0.0.1:24999/v1", api_key: {env: QUORATE_SECRET_ABSENT}}\n---\nkind: route\nname: r\nspec: {targets: [{provider: o, model: gpt-4o}]}\n');
-  assert.match(r.err, /route r: the provider o cannot be asked: its api_key is not set on this node/);
+  assert.match(r.err, /route r: the provider o cannot be used: its api_key is not set on this node/);
 
   const prompt = (name, more) => `---\nkind: prompt\nname: ${name}\nspec: {messages: [{role: user, content: hi}], ${more}}\n`;
   const judge = (model) => `---\nkind: guardrail\nname: judge\nspec: {asked: true, checks: [{type: judge, question: "Bad?", model: ${model}}]}\n`;
@@ -198,7 +198,7 @@ test('what is taken and will not work is warned of, all at once', { timeout: 600
   });
   r = await run('apply', prompt('one', 'model: smrt, aliases: [pp-1]') + prompt('two', 'model: nobody/m, aliases: [pp-1, one]') + judge('gone'));
   assert.equal(r.code, 0, r.err);
-  for (const said of ['prompt one: there is no model smrt', 'prompt two: there is no model nobody/m', 'prompt two: the prompt one is called pp-1, too', 'prompt two: the prompt one is called one, too', 'guardrail judge: there is no model gone']) assert.ok(r.err.includes(said), r.err);
+  for (const said of ['prompt one: model smrt not found', 'prompt two: model nobody/m not found', 'prompt two: the prompt one also has the name pp-1', 'prompt two: the prompt one also has the name one', 'guardrail judge: model gone not found']) assert.ok(r.err.includes(said), r.err);
   r = await run('apply', prompt('one', 'model: smart, aliases: [pp-1]') + prompt('two', 'model: sim/echo, aliases: [pp-2]') + judge('own/llama'));
   assert.deepEqual([r.code, r.err], [0, '']);
 });

@@ -95,7 +95,7 @@ model_list:
 
 test('files that cannot be imported say why', (t) => {
   assert.match(bring(t, [], { dump: '' }).err, /dump.sql is empty/);
-  assert.match(bring(t, 'model_list: &all [*all]').err, /line 1, column 19: .*within its own anchor/);
+  assert.match(bring(t, 'model_list: &all [*all]').err, /line 1, column 19: .*refers to its own anchor/);
   const dump = Buffer.from('\ufeffCOPY public."LiteLLM_UserTable" (user_id, rpm_limit) FROM stdin;\r\né研😀\t1\r\n\\.\r\n', 'utf16le');
   assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
 });
@@ -144,7 +144,7 @@ test('an imported file is taken, and Bedrock has its price', async (t) => {
   fs.writeFileSync(path.join(cluster.dir, 'cluster.yaml'), out);
   const applied = await cluster.until('all features are on', async () => {
     const r = await cluster.ctl('apply', '-f', path.join(cluster.dir, 'cluster.yaml'));
-    return !/once all nodes|not before all nodes/.test(r.err) && r;
+    return !/once all nodes|not available until all nodes/.test(r.err) && r;
   });
   assert.equal(applied.code, 0, applied.err);
   const answer = await cluster.until('it answers', async () => {
@@ -171,7 +171,7 @@ test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
   fs.writeFileSync(at('cluster.yaml'), out);
   await cluster.until('it is applied', async () => {
     const r = await cluster.ctl('apply', '-f', at('cluster.yaml'));
-    if (r.code !== 0) assert.match(r.err, /once all nodes|not before all nodes/);
+    if (r.code !== 0) assert.match(r.err, /once all nodes|not available until all nodes/);
     return r.code === 0;
   });
 

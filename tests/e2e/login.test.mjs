@@ -66,7 +66,7 @@ test('somebody logs in at the provider, comes back to the same view, and is name
   await dana.tab.getByLabel('Admin token').waitFor();
   assert.equal((await cluster.admin('GET', 'audit')).changes.at(-1).what, 'logout');
   const mallory = await visit('mallory');
-  await mallory.sees(/mallory@corp.example is in no group that may look/);
+  await mallory.sees(/mallory@corp.example is in no group that has access/);
 });
 
 let cluster, issuer, server, keys, served, asked = 0, held = null;
@@ -141,7 +141,7 @@ test('groups become roles and teams', async () => {
 test('a login ends when its owner logs out, or when an admin ends it', async () => {
   const [older, newer] = await Promise.all([10, 5].map((ago) => sign({ email: 'carol@corp.example', groups: ['staff'], iat: now() - ago })));
   assert.equal((await ask(older, 'logout', 'POST')).status, 200);
-  assert.match((await ask(older)).text, /has been ended/);
+  assert.match((await ask(older)).text, /session has ended/);
   assert.equal((await ask(newer)).status, 200);
   assert.equal((await cluster.ctl('token', 'delete', 'carol@corp.example')).code, 0);
   assert.equal((await ask(newer)).status, 401);
@@ -177,7 +177,7 @@ test('the gateway takes a JWT where a key of a team names its group, under that 
 
 test('the gateway refuses the JWTs of a login that has ended', async () => {
   const of = (name, ago) => sign({ email: `${name}@corp.example`, groups: ['blues', 'staff'], iat: ago && now() - ago, exp: now() + 600 });
-  const ends = (token) => cluster.until('it is refused', async () => /^401.*has been ended/.test(await chat(token)));
+  const ends = (token) => cluster.until('it is refused', async () => /^401.*session has ended/.test(await chat(token)));
   const [older, newer] = await Promise.all([of('dora', 10), of('dora', 5)]);
   assert.match(await chat(older), /^200/);
   await ask(older, 'logout', 'POST');
@@ -205,7 +205,7 @@ test('requests wait for the issuer’s keys, and may leave meanwhile', async () 
   slow.resolve();
   assert.match(await stays, /^200/);
   assert.equal(asked - known, 2, 'its addresses and its keys, once');
-  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /has been ended/, 'also after the restart');
+  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /session has ended/, 'also after the restart');
 });
 
 test('new keys are asked for when a token names one, and not at every token', async () => {

@@ -95,7 +95,7 @@ test('one node grows to three, to five, and shrinks to three under load', { time
 
   c.run(n5); // It never heard of it.
   assert.deepEqual(await n5.gone, { code: 0, signal: null });
-  assert.match(log(c, n5), /says that this node was removed from the cluster/);
+  assert.match(log(c, n5), /reports that this node was removed from the cluster/);
   fs.rmSync(path.join(c.dir, 'n5-data'), { recursive: true });
   c.run(n5); // An empty disk does not help a name that was removed...
   assert.equal((await n5.gone).code, 1);
@@ -126,7 +126,7 @@ test('a lost disk is replaced under the same name; replace changes one name for 
   }
   await c.until('its silence is noticed', async () => (await members(c, leader)).find((m) => m.name === lost.name).heard_ms > 3000);
   for (const n of [leader, other]) { // Nobody waits for it, and writes go on.
-    await assert.rejects(c.admin('POST', 'cluster/transfer', { name: lost.name }, n), /does not answer the leader/);
+    await assert.rejects(c.admin('POST', 'cluster/transfer', { name: lost.name }, n), /does not respond to the leader/);
   }
   assert.match((await c.ctl('cluster', 'add', 'n9@host')).err, /letters, digits/);
   for (const [old, fresh, why] of [[other.name, other.name, /cannot replace itself/], ['n7', 'n8', /n7 is not a member/]]) {
@@ -157,7 +157,7 @@ test('the first node loses its disk: it begins no second cluster', { timeout: 12
   fs.rmSync(path.join(c.dir, 'n1-data'), { recursive: true });
   c.run(n1); // Its file still says `bootstrap: true`.
   assert.deepEqual(await n1.gone, { code: 1, signal: null });
-  assert.match(log(c, n1), /is in a cluster already.*To join the one that is there/);
+  assert.match(log(c, n1), /already belongs to a cluster.*To join the existing one/);
   fs.rmSync(path.join(c.dir, 'n1-data'), { recursive: true });
   const file = path.join(c.dir, 'n1.yaml'); // As script/server writes it.
   fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('bootstrap: true', `bootstrap: true, join: ["127.0.0.1:${n2.peer}"]`));

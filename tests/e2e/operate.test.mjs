@@ -87,7 +87,7 @@ test('usage by tag and user, page by page, survives kill -9 and is what the budg
   assert.match(out, /^user,tag\.job,requests,errors,input_tokens,cached_tokens,output_tokens,cost_usd,unconfirmed_usd,unpriced_requests\r\nbob,"y,""z",3,0,/);
   const wrong = await c.ctl('usage', '--by', 'colour');
   assert.equal(wrong.code, 1);
-  assert.match(wrong.err, /What to group by: expected/);
+  assert.match(wrong.err, /Invalid grouping: expected/);
 });
 
 test('a rotated key works in both forms for the overlap', { timeout: 120000 }, async (t) => {
@@ -127,7 +127,7 @@ test('a merge patch changes what it names and nothing else', { timeout: 120000 }
     [409, 'providers/p', { cancel: 'exact' }, `"${before.revision}"`, /its revision is/],
     [409, 'providers/p', { cancel: 'exact' }, '0', /its revision is/],
     [400, 'providers/p', { cancel: 'exact' }, 'new', /If-Match/],
-    [404, 'providers/q', { cancel: 'exact' }, undefined, /no provider q/],
+    [404, 'providers/q', { cancel: 'exact' }, undefined, /provider q does not exist/],
     [400, 'providers/p', { cancle: 'exact' }, undefined, /cancle/],
     [400, 'providers/p', { concurrency: 'three' }, undefined, /concurrency/],
     [400, 'providers/p', { dialect: null }, undefined, /dialect/],
@@ -193,7 +193,7 @@ test('an operator makes a team in its time zone, corrects what it spent, and lif
   };
   const done = async (...args) => assert.equal((await c.ctl(...args)).code, 0, args.join(' '));
   const status = () => c.admin('GET', 'budgets/a-day/status');
-  await refused(/there is no time zone Europe\/Atlantis/, 'team', 'create', 'a', '--budget', '100requests/day', '--tz', 'Europe/Atlantis');
+  await refused(/time zone Europe\/Atlantis is not installed/, 'team', 'create', 'a', '--budget', '100requests/day', '--tz', 'Europe/Atlantis');
   await done('team', 'create', 'a', '--budget', '100requests/day', '--tz', 'Asia/Kolkata');
   assert.match((await c.until('the zone is known', async () => (await status()).resets_at && status())).resets_at, /T18:30:00Z$/);
   await done('budget', 'adjust', 'a-day', '-30requests', '--reason', 'asked beside us');
@@ -217,11 +217,11 @@ test('what is wrong with a configuration is said, with file and line', async (t)
     return spawnSync(binary, ['--config', path.join(c.dir, 'bad.yaml'), ...args], { encoding: 'utf8' });
   };
   const cases = [
-    [good.replace('workers: 1', 'wrokers: 1'), /bad\.yaml:\d+: wrokers: unknown field; known are: name /],
+    [good.replace('workers: 1', 'wrokers: 1'), /bad\.yaml:\d+: wrokers: unknown field; valid fields: name /],
     [good.replace('preset: test', 'preset: moon'), /bad\.yaml:\d+: raft\.preset: expected one of: lan wan test/],
     [good.replace('ca.pem', 'nope.pem'), /peer_tls\.ca: cannot read/],
     [good.replace(/^name: .*$/m, ''), /name: required; expected/],
-    [good.replace('admin: "127.0.0.1', 'admin: "0.0.0.0'), /without tls the admin API listens on a loopback address/],
+    [good.replace('admin: "127.0.0.1', 'admin: "0.0.0.0'), /without tls, the admin API must listen on a loopback address/],
     [good.replace('lame_duck: 0s', 'bodies: 16MiB'), /limits\.bodies: expected at least limits\.body/],
     [`${good}\nname: twice\n`, /given twice/],
     ['', /name: required; expected/],

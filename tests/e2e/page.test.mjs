@@ -254,7 +254,7 @@ test('who may only read sees everything and is offered nothing else; what users 
   }
   await cluster.admin('DELETE', 'tokens/eve');
   await p.go('limits');
-  await p.sees(/does not exist, or not any more/);
+  await p.sees(/does not exist or has been revoked/);
 });
 
 test('by the keyboard alone', { skip }, async (t) => {
@@ -432,7 +432,7 @@ test('a secret on the screen goes with the login', { skip }, async (t) => {
   await p.press('Make it');
   await p.tab.getByLabel('The secret of the key').waitFor();
   await cluster.admin('DELETE', 'tokens/brief');
-  await p.sees(/does not exist, or not any more/);
+  await p.sees(/does not exist or has been revoked/);
   await p.logIn((await cluster.admin('POST', 'tokens', { name: 'next', role: 'read' })).secret);
   assert.equal(await p.tab.getByLabel('The secret of the key').count(), 0);
 });

@@ -61,16 +61,16 @@ test('prompts', { timeout: 60000 }, async (t) => {
     const label = async (...words) => { const { code, out, err } = await cluster.ctl('prompt', 'label', 'hello', ...words); return [code, err || out.trim().split(/\n/).slice(1).map((l) => l.split(/\s+/).join('='))]; };
     assert.deepEqual(await label(), [0, ['production=1', 'staging=2']]);
     assert.deepEqual(await label('production=2', 'staging='), [0, ['production=2']]);
-    assert.match((await label('production=9'))[1], /there is no version 9; the newest is 2/);
+    assert.match((await label('production=9'))[1], /version 9 does not exist; the latest is 2/);
     assert.deepEqual([(await label('production'))[0], (await label('=1'))[0], (await label('a=b'))[0]], [2, 2, 2]);
     assert.deepEqual(await label('production=1', 'staging=2'), [0, ['production=1', 'staging=2']]);
   });
 
   await t.test('what cannot work is refused when it is written', async () => {
     const refused = (resource, why) => assert.rejects(cluster.apply(resource), why);
-    await refused(hello('Goodbye', { labels: { production: 3 } }), /prompt hello: spec\.labels: production: there is no version 3; the newest is 2/);
+    await refused(hello('Goodbye', { labels: { production: 3 } }), /prompt hello: spec\.labels: production: version 3 does not exist; the latest is 2/);
     await refused(hello('Goodbye', { versions: { 1: { messages: [{ role: 'user', content: 'other' }] } } }), /spec\.versions\.1: .*versions never change/);
-    await refused(hello('{{#if name}}'), /only \{\{name\}\} is replaced/);
+    await refused(hello('{{#if name}}'), /only \{\{name\}\} variables are supported/);
     await refused(hello('Hi', { labels: { 7: 1 } }), /not all digits/);
   });
 

@@ -37,7 +37,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   await t.test('test: says what is wrong', async () => {
     const [port] = await freePorts(1);
     const says = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
-    assert.match(await says('openai'), /^0 .*takes the credential, and has 2 models/);
+    assert.match(await says('openai'), /^0 .*accepts the credential, and has 2 models/);
     assert.match(await says('openai', 'gpt-b'), /^0 /);
     assert.match(await says('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
     for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
@@ -45,11 +45,11 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
     await w.cluster.until('all are known', async () => (await run('provider', 'test', 'claude')).code === 0);
     const two = await run('provider', 'test', 'two');
     assert.equal(two.code, 1);
-    assert.match(two.out, /yes +it answers.*\n.*no +it refuses the credential \(401\)/);
+    assert.match(two.out, /yes +it is reachable.*\n.*no +it rejects the credential \(401\)/);
     assert.doesNotMatch(two.out, /sk-/);
-    assert.match(await says('short'), /^1 .*nothing is at .*base_url may lack a part/);
-    assert.match(await says('gone'), /^1 .*nobody answers at 127\.0\.0\.1/);
-    assert.match((await run('provider', 'test', 'nobody')).err, /no provider nobody/);
+    assert.match(await says('short'), /^1 .*nothing found at .*base_url may lack a path/);
+    assert.match(await says('gone'), /^1 .*cannot connect to 127\.0\.0\.1/);
+    assert.match((await run('provider', 'test', 'nobody')).err, /Provider nobody not found/);
   });
   await t.test('status tells of each credential', async () => {
     const r = await run('provider', 'status', '-o', 'json');
@@ -58,7 +58,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   await t.test('test: a web page is no provider', async () => {
     assert.equal((await run('provider', 'add', 'page', '--url', `${p.url}/page`)).code, 0);
     const r = await w.cluster.until('it is known', async () => { const x = await run('provider', 'test', 'page'); return x.out !== '' && x; });
-    assert.match(`${r.code} ${r.out}`, /^1 .*it answers with a web page/s);
+    assert.match(`${r.code} ${r.out}`, /^1 .*it returned a web page/s);
   });
   await t.test('add: a file as Windows writes it', async () => {
     const text = '\ufeffsk-good\r\n';

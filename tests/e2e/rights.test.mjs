@@ -170,7 +170,7 @@ test('a prompt is tried with a key, which pays; who asks may leave before the an
   await assert.rejects(tried(key, 'silent/m', leaves.signal));
   assert.match(await (await tried(key, 'sim/echo')).text(), /Greet Ada/);
   await cluster.apply({ kind: 'prompt', name: 'hello-own', spec: { team: 'ours', aliases: ['hello'], messages: [{ role: 'user', content: 'Another' }] } });
-  assert.match(await (await tried(key, 'sim/echo')).text(), /To this key hello means the prompt hello-own/);
+  assert.match(await (await tried(key, 'sim/echo')).text(), /For this key, the name hello refers to the prompt hello-own/);
 });
 
 test('a token has a role or a team that exists, also after a restart', async () => {

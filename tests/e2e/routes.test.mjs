@@ -45,7 +45,7 @@ test('a target without a price, a credential or the model is passed by, whatever
   await t.test('an unknown time zone is refused', async () => {
     for (const list of ['targets', 'fallbacks']) {
       const spec = { targets: [target('own/ok')], [list]: [{ ...target('own/ok'), when: { hours: '09:00-17:00', tz: 'Europe/Berln' } }] };
-      await assert.rejects(c.apply({ kind: 'route', name: 'day', spec }), new RegExp(`spec.${list}.0.when.tz: there is no time zone`));
+      await assert.rejects(c.apply({ kind: 'route', name: 'day', spec }), new RegExp(`spec.${list}.0.when.tz: time zone .* is not installed`));
     }
   });
 });

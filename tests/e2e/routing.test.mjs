@@ -73,7 +73,7 @@ test('a drill plays a fault, a route says what it would do, and a budget near it
   let r = await cluster.ctl('route', 'explain', 'both', '--team', 'a', '--tag', 'app=chat', '--prompt', '200');
   assert.match(r.out, /dear\/m +1: by priority\ncheap\/m +2: by priority\n/, r.err);
   r = await cluster.ctl('route', 'explain', 'neither');
-  assert.match(r.err, /There is no route neither/);
+  assert.match(r.err, /Route neither not found/);
 
   r = await cluster.ctl('drill', 'provider=dear', 'fault=500', 'for=60s');
   assert.match(r.out, /provider dear: 100% of its requests get the fault 500 for 60s/, r.err);

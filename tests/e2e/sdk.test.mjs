@@ -193,7 +193,7 @@ test('budgets match model, user and tags; a key pins or requires them; a soft on
   await goes('the other limit holds');
   // A slip changes nothing: neither a second time nor back.
   for (const [what, body, why] of [['adjust', { amount: '+1', reason: 'x', idempotency_key: 'once' }, /idempotency_key: unknown field/],
-    ['override', { limit: '9', reason: 'x' }, /until when/], ['override', { limit: '9', untill: '2090-01-01', reason: 'x' }, /untill: unknown/]]) {
+    ['override', { limit: '9', reason: 'x' }, /until: required with limit/], ['override', { limit: '9', untill: '2090-01-01', reason: 'x' }, /untill: unknown/]]) {
     await assert.rejects(w.cluster.admin('POST', `budgets/app/${what}`, body), why);
   }
   assert.equal((await w.cluster.admin('GET', 'budgets/app/status')).stated_limit, '2');

@@ -78,5 +78,5 @@ test('every list has pages', { timeout: 120000 }, async (t) => {
     assert.equal(whole.next, undefined, where);
     await assert.rejects(c.admin('GET', `${where}${where.includes('?') ? '&' : '?'}limit=0`), /limit: expected 1 to 10000/);
   }
-  for (const wrong of ['x', '0', 'ff'.repeat(129)]) await assert.rejects(c.admin('GET', `teams?after=${wrong}`), /400 .*after: expected `next` of the page before/);
+  for (const wrong of ['x', '0', 'ff'.repeat(129)]) await assert.rejects(c.admin('GET', `teams?after=${wrong}`), /400 .*after: expected the value of `next` from the previous page/);
 });

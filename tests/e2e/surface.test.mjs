@@ -335,7 +335,7 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   // Limits by name, whatever their rates; times and ids that would mean something else are refused.
   await c.apply(...['y', 'x'].map((name) => ({ kind: 'limit', name, spec: { match: { team: 'a' }, requests_per_minute: 9, tokens_per_minute: 900 } })));
   assert.deepEqual(JSON.parse(await ctl('limit', 'status', '-o', 'json')).map((x) => x.name), ['x', 'x', 'y', 'y']);
-  for (const [args, why] of [[['usage', '--since', '7'], /--since must be a duration or time such as 7d/], [['usage', '--since', '1d', '--until', '2d'], /begins after its end/],
+  for (const [args, why] of [[['usage', '--since', '7'], /--since must be a duration or time such as 7d/], [['usage', '--since', '1d', '--until', '2d'], /starts after it ends/],
     [['events', '--since', '1h'], /--since must be an event ID/], [['limit', 'status', 'z'], /no limit or rate-limited provider is named z/]]) {
     const r = await c.ctl(...args);
     assert.ok(r.code > 0 && why.test(r.err), `${args}: ${r.code} ${r.err}`);
@@ -484,7 +484,7 @@ test('presumed credit of a node that is gone is resolved by its real figure, for
     assert.match(r.err, why);
   }
   assert.match((await c.ctl(...args('--i-know', '--actual', '2usd'))).err, /less than that is presumed/);
-  assert.match((await c.ctl('budget', 'resolve', 'none', '--node', gone.name, '--reason', 'r', '--i-know')).err, /no budget none/);
+  assert.match((await c.ctl('budget', 'resolve', 'none', '--node', gone.name, '--reason', 'r', '--i-know')).err, /Budget none not found/);
   for (let i = 0; i < 2; i++) { // The same key: once.
     const r = await c.ctl(...args('--i-know', '--actual', '0.001usd', '--key', 'ticket-1'));
     assert.equal(r.code, 0, r.err);
@@ -514,7 +514,7 @@ test('a webhook with an authority of its own is told over TLS, and not without i
   await known(c, secret);
   await hook({});
   for (let i = 0; i < 12; i++) await ask(c, secret);
-  await c.until('the unknown authority is refused', async () => /did not take an event.*certificate/.test(log()));
+  await c.until('the unknown authority is refused', async () => /delivery failed.*certificate/.test(log()));
   assert.equal(sink.got.length, 0);
   // From the second feature level on: a moment after the first start.
   await c.until('it is taken', async () => hook({ ca: path.join(c.dir, 'ca.pem') }).then(() => true, (e) => { assert.match(e.message, /spec\.ca: not before/); return false; }));
@@ -538,7 +538,7 @@ test('a webhook reaches no private address by a name, unless it may; a node stop
   for (let i = 0; i < 12; i++) await ask(c, secret);
   if (privately) {
     const log = () => fs.readFileSync(path.join(c.dir, 'n1.log'), 'utf8');
-    await c.until('it is refused', async () => log().includes('a webhook did not take an event'));
+    await c.until('it is refused', async () => log().includes('a webhook delivery failed'));
     assert.equal(sink.got.length, 0);
     await c.apply(hook({ allow_private: true }));
   }

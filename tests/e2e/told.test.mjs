@@ -102,7 +102,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await add(other, 'common', 'still for all')).json.version, 2);
     assert.equal((await render(reader, 'common')).json.data.messages[0].content, 'still for all');
     const { warnings } = await c.apply({ kind: 'prompt', name: 'lost', spec: { team: 'shpo', model: 'sim/echo' } });
-    assert.deepEqual(warnings, ['prompt lost: no key can use it: there is no team shpo']);
+    assert.deepEqual(warnings, ['prompt lost: no key can use it: team shpo does not exist']);
   });
 
   await t.test('Langfuse: datasets, items that change and go, runs', async () => {

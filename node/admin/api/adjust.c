@@ -68,7 +68,9 @@ static void adjust_run(struct call *c)
     struct account_view v;
 
     if (fsm_account_by_budget(consensus_fsm(k), a->budget, &v) != 0) {
-        call_error(c, 404, "not_found", "There is no budget %.*s.", SLICE_FMT(a->budget));
+        call_error(c, 404, "not_found",
+                   "Budget %.*s not found. `quoratectl get budgets` lists them.",
+                   SLICE_FMT(a->budget));
         return;
     }
     if (adjust_wants_amount(a) &&
@@ -117,8 +119,8 @@ static bool adjust_is_known(struct call *c, yyjson_val *root, const struct adjus
         if (!slice_eq(name, slice_str(amount)) && !slice_eq(name, SLICE("key")) &&
             !slice_eq(name, SLICE("reason")) && (!more[0] || !slice_eq(name, slice_str(more)))) {
             call_refuse(c, 400, "invalid_request",
-                        "%.*s: unknown field; known are: %s reason key %s", SLICE_FMT(name), amount,
-                        more);
+                        "%.*s: unknown field; valid fields: %s reason key %s", SLICE_FMT(name),
+                        amount, more);
             return false;
         }
     }
@@ -155,12 +157,12 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
         return false;
     }
     if (a->what == CMD_ADJUST_RESOLVE && a->node.n > NAME_BYTES_MAX) {
-        call_refuse(c, 400, "invalid_request", "node: there is none of that name.");
+        call_refuse(c, 400, "invalid_request", "node: no node has that name.");
         return false;
     }
     if (a->what == CMD_ADJUST_OVERRIDE && a->amount.n > 0 && until.n == 0) {
         call_refuse(c, 400, "invalid_request",
-                    "until: until when? Without limit and until an override is ended.");
+                    "until: required with limit. To end an override, omit both limit and until.");
         return false;
     }
     if (until.n > 0 &&
@@ -180,7 +182,7 @@ static void adjust_begin(struct call *c, struct slice name, enum cmd_adjust what
     a->what = what;
     a->budget = name;
     if (name.n > NAME_BYTES_MAX) {
-        call_refuse(c, 404, "not_found", "There is no such budget.");
+        call_refuse(c, 404, "not_found", "Budget not found. `quoratectl get budgets` lists them.");
         return;
     }
     if (!adjust_read(c, a, amount)) {

@@ -155,11 +155,11 @@ static void advice_model(struct advice *a, const char *who, struct slice name, s
         } else {
             buf_add_str(&text, "has no price and counts as 0 USD");
         }
-        buf_printf(&text, ": give %.*s in a resource of kind model, name %.*s",
+        buf_printf(&text, ": set %.*s in a resource of kind model, name %.*s",
                    SLICE_FMT(buf_slice(&lacks)), SLICE_FMT(name));
         meant = m == NULL ? advice_meant(vendor, model) : meant;
         if (meant.n > 0) {
-            buf_printf(&text, ". Or is %.*s meant?", SLICE_FMT(meant));
+            buf_printf(&text, ". Did you mean %.*s?", SLICE_FMT(meant));
         }
         advice_say(a, buf_slice(&text));
     }
@@ -225,7 +225,7 @@ static bool advice_can_ask(struct advice *a, const char *who, struct slice provi
                            const struct spec_provider *p, const struct vendor *v)
 {
     const char *why = advice_credential(a, p, v);
-    const char *text = arena_printf(&a->arena, "the provider %.*s cannot be asked: %s",
+    const char *text = arena_printf(&a->arena, "the provider %.*s cannot be used: %s",
                                     SLICE_FMT(provider), why != NULL ? why : "");
 
     if (why != NULL && advice_is_new(a, text)) {
@@ -266,10 +266,9 @@ static void advice_asks(struct advice *a, const char *who, struct slice model)
     if (model.n > 0 && !fsm_get(a->f, KIND_ROUTE, model, NULL) &&
         (provider.n == model.n ||
          (!slice_eq(provider, SLICE("sim")) && !fsm_get(a->f, KIND_PROVIDER, provider, NULL)))) {
-        advice_say(a, slice_str(arena_printf(&a->arena,
-                                             "%sthere is no model %.*s; use a route's name or "
-                                             "provider/model",
-                                             who, SLICE_FMT(model))));
+        advice_say(a, slice_str(arena_printf(
+                          &a->arena, "%smodel %.*s not found; use a route name or provider/model",
+                          who, SLICE_FMT(model))));
     }
 }
 
@@ -308,17 +307,17 @@ static void advice_prompt(struct advice *a, struct slice name)
     }
     advice_asks(a, who, s.prompt.newest.model);
     if (s.prompt.team.n > 0 && !fsm_get(a->f, KIND_TEAM, s.prompt.team, NULL)) {
-        advice_say(a,
-                   slice_str(arena_printf(&a->arena, "%sno key can use it: there is no team %.*s",
-                                          who, SLICE_FMT(s.prompt.team))));
+        advice_say(
+            a, slice_str(arena_printf(&a->arena, "%sno key can use it: team %.*s does not exist",
+                                      who, SLICE_FMT(s.prompt.team))));
     }
     for (size_t i = 0; i < s.prompt.n_aliases; i++) {
         struct slice other = advice_namesake(a, name, s.prompt.team, s.prompt.aliases[i]);
         if (other.n > 0) {
             advice_say(
                 a, slice_str(arena_printf(&a->arena,
-                                          "%sthe prompt %.*s is called %.*s, too: clients "
-                                          "get one of them",
+                                          "%sthe prompt %.*s also has the name %.*s, so clients "
+                                          "may get either; remove one alias",
                                           who, SLICE_FMT(other), SLICE_FMT(s.prompt.aliases[i]))));
         }
     }

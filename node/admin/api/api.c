@@ -24,7 +24,7 @@ void api_call_ended(struct api *a)
         void (*cb)(void *) = a->close_cb;
         void *arg = a->close_arg;
         mailbox_close(a->mailbox);
-        usage_kept_deinit(&a->usage);
+        usage_cache_deinit(&a->usage);
         mem_free(a);
         cb(arg);
     }
@@ -41,7 +41,7 @@ void call_free(struct call *c)
     fsm_snapshot_free(c->snapshot);
     usage_scan_free(c->usage);
     mem_wipe(c->key_text, sizeof c->key_text);
-    declare_forget(c);
+    declare_wipe_secrets(c);
     arena_deinit(&arena);
     api_call_ended(a);
 }
@@ -172,7 +172,7 @@ void call_result(struct call *c, const struct fsm_result *r)
         call_error(c, 503, "overloaded", "%s", why);
         break;
     case Q_ECANCELED:
-        call_error(c, 503, "draining", "This node is stopping.");
+        call_error(c, 503, "draining", "This node is shutting down. Retry on another node.");
         break;
     default:
         call_error(c, 503, "no_quorum", "%s", why);
@@ -294,7 +294,7 @@ static void call_change_done(struct submit *s)
 void call_too_large(struct call *c)
 {
     call_error(c, 413, "request_too_large",
-               "One change holds at most 1 MiB; apply the resources in smaller files.");
+               "A single change is limited to 1 MiB; apply the resources in smaller files.");
 }
 
 void call_change(struct call *c, void (*then)(struct call *c))
@@ -355,11 +355,12 @@ static void api_on_body(struct exchange *e, struct block *block, const char *p, 
 
 void api_go_on(struct call *c)
 {
-    if (c->done || c->is_asking || !c->is_whole) {
+    if (c->done || c->is_verifying || !c->is_whole) {
         return;
     }
     if (c->is_too_large || c->body.full) {
-        call_refuse(c, 413, "request_too_large", "The request body is over 4 MiB.");
+        call_refuse(c, 413, "request_too_large",
+                    "The request body is larger than the limit of 4 MiB.");
         return;
     }
     if (c->is_login) {
@@ -391,7 +392,7 @@ static void api_on_close(struct exchange *e, int status)
         return;
     }
     /* Else it is on its way through the raft loop, and freed when it comes back. */
-    if (c->done || (!c->is_whole && !c->is_asking)) {
+    if (c->done || (!c->is_whole && !c->is_verifying)) {
         call_free(c);
     }
 }
@@ -457,7 +458,7 @@ void api_on_request(struct exchange *e, void *arg)
     struct arena arena;
     struct call *c;
 
-    if (api_open_path(a, e, q->path) || ui_answer(e)) {
+    if (api_open_path(a, e, q->path) || ui_serve(e)) {
         return;
     }
     if (!slice_starts(q->path, SLICE(prefix))) {
@@ -493,12 +494,12 @@ void api_on_request(struct exchange *e, void *arg)
     c->query = arena_slice(&c->arena, q->query);
     c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
     c->is_login = login_is_path(q->path);
-    c->is_asking = !c->is_login && (who == AUTH_NAMED || who == AUTH_PERSON);
+    c->is_verifying = !c->is_login && (who == AUTH_NAMED || who == AUTH_PERSON);
     exchange_accept(e, &api_exchange_ops, c);
-    if (c->is_asking && who == AUTH_NAMED) {
-        auth_ask(c);
-    } else if (c->is_asking) {
-        login_ask(c, auth_token(q));
+    if (c->is_verifying && who == AUTH_NAMED) {
+        auth_verify(c);
+    } else if (c->is_verifying) {
+        login_verify(c, auth_token(q));
     }
 }
 
@@ -515,7 +516,7 @@ int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
     }
     a->cfg = *cfg;
     a->mailbox = mailbox_new(cfg->loop);
-    usage_kept_init(&a->usage, cfg->loop);
+    usage_cache_init(&a->usage, cfg->loop);
     *ret = a;
     return 0;
 }
@@ -524,7 +525,7 @@ void api_close(struct api *a, void (*done)(void *arg), void *arg)
 {
     if (a->n_calls == 0) {
         mailbox_close(a->mailbox);
-        usage_kept_deinit(&a->usage);
+        usage_cache_deinit(&a->usage);
         mem_free(a);
         done(arg);
         return;

@@ -1,16 +1,16 @@
-/* The audit log.
+/* Serves the audit log.
  *
- *   GET audit[?after=NO]          {"items": [...], "changes": [...], "next": NO}: oldest first
+ *   GET audit[?after=NO]          {"items": [...], "changes": [...], "next": NO}, oldest first
  *   GET audit/chain[?after=NO]    {"start": {"no", "hash"}, "links": [{"no", "hash", "text"}, ...],
  *                                 "next": NO}
  *
- * An answer has at most AUDIT_PAGE changes, or links: `next` is there when more follow, and is what
- * to ask for them with. All in one would keep the raft loop from its work.
+ * A response has at most AUDIT_PAGE changes or links by default, so that it does not stall the Raft
+ * loop. If more follow, `next` is the cursor for them.
  *
- * `changes` is every change that was asked for, with the hash of its link; those of before feature
- * level 4 are budgets alone, and have none. `items` is what it always was: what was done to
- * budgets. `links` is what `quoratectl audit verify` recomputes (raft/table/chain.h): the hash of a
- * text and of the link before it. */
+ * `changes` lists every requested change with the hash of its link. Entries from before feature
+ * level 4 cover only budgets and have no hash. `items` lists only changes to budgets, for older
+ * clients. `links` is what `quoratectl audit verify` recomputes (raft/table/chain.h): each hash
+ * covers a text and the previous link. */
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "node/admin/api/api_i.h"
@@ -47,7 +47,7 @@ static void audit_row(struct jsonw *w, const struct audit_view *a)
     jsonw_obj_end(w);
 }
 
-/* The text of a link is an object; its hash becomes one more member. */
+/* A link's text is a JSON object, to which its hash is added as a member. */
 static void audit_link_row(struct jsonw *w, const struct chain_link *l)
 {
     char hex[2 * CHAIN_HASH_BYTES + 1];
@@ -57,7 +57,7 @@ static void audit_link_row(struct jsonw *w, const struct chain_link *l)
     buf_printf(w->out, ",\"hash\":\"%s\"}", hex);
 }
 
-/* Gives the number of the last. */
+/* Writes `changes` and returns the number of the last entry written. */
 static uint64_t audit_changes(const struct fsm *f, uint64_t after, size_t limit, struct jsonw *w)
 {
     struct audit_view a = {.no = after};
@@ -68,7 +68,7 @@ static uint64_t audit_changes(const struct fsm *f, uint64_t after, size_t limit,
     jsonw_key(w, "changes");
     jsonw_arr(w);
     for (size_t n = 0; (old || link) && n < limit; n++) {
-        if (link && (!old || l.no <= a.no)) { /* What is in both is one change. */
+        if (link && (!old || l.no <= a.no)) { /* An entry in both lists is one change. */
             old = old && l.no == a.no ? fsm_audit_next(f, a.no, &a) : old;
             last = l.no;
             audit_link_row(w, &l);
@@ -94,7 +94,8 @@ static uint64_t audit_after(struct call *c)
     return after;
 }
 
-/* Where the last @n begin: numbers have no gaps, so that it is found by halves. */
+/* Returns the cursor before the last @n entries. Numbers have no gaps, so a binary search finds the
+ * end. */
 static uint64_t audit_before_newest(const struct fsm *f, uint64_t n)
 {
     uint64_t last = 0, none = INT64_MAX;
@@ -112,7 +113,7 @@ static uint64_t audit_before_newest(const struct fsm *f, uint64_t n)
     return last > n ? last - n : 0;
 }
 
-/* `items` is for programs that know of no pages: whole, unless a page is asked for. */
+/* `items` is for clients that predate pagination, so it is complete unless a limit is given. */
 static void audit_run(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);

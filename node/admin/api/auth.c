@@ -1,7 +1,7 @@
-/* Who asks: the token of this node's configuration, or one that has a name
- * (raft/state/fsm_token.c), of which this worker knows the form alone. The raft loop looks those up
- * while the request comes in; one that is not known there is asked for once more after a barrier,
- * since it may have been made on another node a moment ago. */
+/* Authenticates admin calls by the token in this node's configuration, or by a named token
+ * (raft/state/fsm_token.c). The worker checks only the format of a named token, and the Raft loop
+ * looks it up while the body arrives. An unknown token is looked up again after a barrier, since
+ * another node may have just created it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -32,7 +32,7 @@ void auth_token_make(char text[AUTH_TOKEN_BYTES], uint8_t hash[SHA256_BYTES])
     crypto_sha256(slice_str(text), hash);
 }
 
-static bool auth_has_form(struct slice token)
+static bool auth_is_named_token(struct slice token)
 {
     char crc[AUTH_CRC_CHARS + 1];
 
@@ -64,7 +64,7 @@ enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
     if (crypto_equal(ret_hash, a->token_hash, SHA256_BYTES)) {
         return AUTH_ADMIN;
     }
-    if (auth_has_form(token)) {
+    if (auth_is_named_token(token)) {
         return AUTH_NAMED;
     }
     return a->cfg.oidc != NULL && jwt_has_form(token) ? AUTH_PERSON : AUTH_NOBODY;
@@ -72,11 +72,11 @@ enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
 
 /* --- named tokens --- */
 
-static void auth_known(struct letter *l)
+static void auth_on_verified(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
 
-    c->is_asking = false;
+    c->is_verifying = false;
     if (c->exchange == NULL) {
         call_free(c);
     } else {
@@ -86,11 +86,11 @@ static void auth_known(struct letter *l)
 
 static void auth_accept(struct call *c)
 {
-    c->letter.deliver = auth_known;
+    c->letter.deliver = auth_on_verified;
     mailbox_send(c->api->mailbox, &c->letter);
 }
 
-/* False: there is no such token. */
+/* Accepts or rejects the call if the token exists. Returns false if it does not. */
 static bool auth_look_up(struct call *c)
 {
     struct consensus *k = c->api->cfg.consensus;
@@ -115,13 +115,13 @@ static bool auth_look_up(struct call *c)
 static void auth_run_again(struct call *c)
 {
     if (!auth_look_up(c)) {
-        call_error(c, 401, "unauthorized", "This admin token does not exist, or not any more.");
+        call_error(c, 401, "unauthorized", "This admin token does not exist or has been revoked.");
     }
 }
 
 static void auth_barrier_done(struct barrier *b, int status)
 {
-    (void)status; /* Without a quorum it is what this node knows that counts. */
+    (void)status; /* Without a quorum, this node's copy of the state decides. */
     auth_run_again(CONTAINER_OF(b, struct call, barrier));
 }
 
@@ -137,18 +137,18 @@ static void auth_run_person(struct call *c)
 {
     if (c->login_ms + LOGIN_MS_MAX <=
         fsm_token_logout_ms(consensus_fsm(c->api->cfg.consensus), c->who)) {
-        call_error(c, 401, "token_expired", "This login has been ended. Log in again.");
+        call_error(c, 401, "token_expired", "This session has ended. Log in again.");
     } else {
         auth_accept(c);
     }
 }
 
-void auth_ask(struct call *c)
+void auth_verify(struct call *c)
 {
     call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
 }
 
-void auth_tell(struct call *c)
+void auth_whoami(struct call *c)
 {
     struct jsonw w;
 
@@ -169,7 +169,7 @@ void auth_tell(struct call *c)
     call_reply(c, 200);
 }
 
-/* --- the token of the configuration --- */
+/* --- the token in the configuration --- */
 
 int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err)
 {

@@ -1,11 +1,11 @@
-/* GET keys/NAME/status answers "I see no traces": when the key's last batch came, and the last
- * thing that was wrong with one. Both come from the records, so any node knows them, also after a
- * restart. */
+/* GET keys/NAME/status helps to diagnose missing traces: it reports when the key's last batch
+ * arrived, and the last problem with a batch. Both come from the records, so any node can report
+ * them, even after a restart. */
 #include "base/check.h"
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/query/look.h"
 
-#define BATCHES_KINDS (ROW_SCORE - ROW_SPAN + 1) /* What SDKs send. */
+#define BATCHES_KINDS (ROW_SCORE - ROW_SPAN + 1) /* The row kinds that SDKs send. */
 
 struct batches;
 struct batches_look {
@@ -59,10 +59,10 @@ static void batches_found(struct look *l)
     call_reply(b->call, 200);
 }
 
-static void batches_ask(struct batches *b, struct batches_look *l, const char *kind)
+static void batches_search(struct batches *b, struct batches_look *l, const char *kind)
 {
     struct call *c = b->call;
-    /* The name may have been that of another team's key. */
+    /* Another team's key may have had the same name earlier. */
     const char *team = c->within.n > 0 ? "&team=" : "";
 
     l->of = b;
@@ -72,7 +72,7 @@ static void batches_ask(struct batches *b, struct batches_look *l, const char *k
                1, c->api->mailbox, batches_found);
 }
 
-/* Such a key writes nothing, not even the reason. NULL: it may send. */
+/* Returns why the key is rejected, or NULL. A rejected key leaves no record of the reason. */
 static const char *batches_refused(const struct spec_key *k, const struct spec_team *team)
 {
     bool expired = k->expires_ms != 0 && clock_wall_ms(clock_system()) >= k->expires_ms;
@@ -97,9 +97,9 @@ static void batches_run(struct call *c)
     b->refused = batches_refused(&key.key, &team.team);
     b->left = BATCHES_KINDS + 1;
     for (size_t i = 0; i < BATCHES_KINDS; i++) {
-        batches_ask(b, &b->kinds[i], row_kind_text(ROW_SPAN + i));
+        batches_search(b, &b->kinds[i], row_kind_text(ROW_SPAN + i));
     }
-    batches_ask(b, &b->problem, "event&name=spans+refused");
+    batches_search(b, &b->problem, "event&name=spans+refused");
 }
 
 void batches_status(struct call *c, struct slice key)

@@ -110,7 +110,8 @@ static void budget_run_status(struct call *c)
     /* The account of one that was deleted lives on for a while. */
     if (fsm_account_by_budget(f, name, &a) != 0 || !(a.live || fsm_budget_rests(f, name)) ||
         !subtree_shows(c, KIND_BUDGET, name)) {
-        call_error(c, 404, "not_found", "There is no budget %.*s.", SLICE_FMT(name));
+        call_error(c, 404, "not_found",
+                   "Budget %.*s not found. `quoratectl get budgets` lists them.", SLICE_FMT(name));
         return;
     }
     jsonw_init(&w, &c->out);

@@ -1,8 +1,8 @@
-/* What is in a dataset; docs/evaluation.md shows the answers.
+/* Serves the contents of datasets. docs/evaluation.md shows the responses.
  *
- *   GET  datasets/NAME/items        ?limit= &after= &experiments=ID,ID: their runs beside each item
- *   POST datasets/NAME/items        ?FILTER: what was recorded of its team becomes items
- *   GET  datasets/NAME/experiments  each with its progress, cost and mean scores */
+ *   GET  datasets/NAME/items        ?limit= &after= &experiments=ID,ID adds their runs to each item
+ *   POST datasets/NAME/items        ?FILTER turns the team's matching records into items
+ *   GET  datasets/NAME/experiments  lists them with progress, cost and mean scores */
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/formats/report.h"
 #include "node/telemetry/merge/fold.h"
@@ -17,7 +17,8 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
     if (!subtree_shows(c, kind, name) ||
         !fsm_get(consensus_fsm(c->api->cfg.consensus), kind, name, &r) ||
         spec_parse(kind, r.name, r.spec, &c->arena, ret, NULL) != 0) {
-        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(kind), SLICE_FMT(name));
+        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(kind),
+                   SLICE_FMT(name));
         return false;
     }
     return true;
@@ -35,7 +36,7 @@ struct fill { /* In the call's arena. */
     size_t limit, n, n_left;
 };
 
-/* What is JSON stays JSON; anything else is a text. */
+/* Returns a JSON object or array unchanged, and anything else as a JSON string. */
 static struct slice fill_json(struct call *c, struct slice text)
 {
     yyjson_doc *doc;
@@ -56,7 +57,7 @@ static struct slice fill_json(struct call *c, struct slice text)
     return json;
 }
 
-static void fill_answer(struct fill *f)
+static void fill_reply(struct fill *f)
 {
     struct call *c = f->call;
     struct jsonw w;
@@ -69,19 +70,19 @@ static void fill_answer(struct fill *f)
     call_reply(c, 200);
 }
 
-static void fill_kept(struct records_keep *k)
+static void fill_stored(struct records_keep *k)
 {
     struct fill *f = CONTAINER_OF(k, struct fill, keep);
 
     buf_deinit(&k->rows);
     if (k->status != 0) {
-        call_refuse(f->call, 503, "overloaded", "The items could not be kept just now.");
+        call_refuse(f->call, 503, "overloaded", "The items could not be stored. Retry later.");
     } else {
-        fill_answer(f);
+        fill_reply(f);
     }
 }
 
-/* False: its words were not recorded, or only some of them. */
+/* Returns false for a score, and if the row's content is missing, truncated or too large. */
 static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
 {
     struct row item = {.kind = ROW_ITEM,
@@ -123,15 +124,15 @@ static void fill_joined(struct fold *j)
     look_end(&f->look);
     if (f->n == 0) {
         buf_deinit(&f->keep.rows);
-        fill_answer(f);
+        fill_reply(f);
         return;
     }
     f->keep.reply = f->call->api->mailbox;
-    f->keep.done = fill_kept;
+    f->keep.done = fill_stored;
     records_keep(f->call->api->cfg.finder->records, &f->keep);
 }
 
-/* A request and its span make one item. */
+/* Merges first, so that a request and its span become one item. */
 static void fill_found(struct look *l)
 {
     struct fill *f = CONTAINER_OF(l, struct fill, look);
@@ -141,7 +142,7 @@ static void fill_found(struct look *l)
     fold_begin(&f->fold, l->query);
 }
 
-/* Raft loop: the dataset is known now. */
+/* Runs on the Raft loop, which can look up the dataset. */
 static void fill_run(struct call *c)
 {
     struct fill *f = arena_zalloc(&c->arena, sizeof *f);
@@ -210,12 +211,13 @@ static bool show_page(struct call *c, struct report_page *page)
         ids = end < ids.n ? slice_of(ids.p + end + 1, ids.n - end - 1) : SLICE("");
     }
     if (ids.n > 0) {
-        call_error(c, 400, "invalid_request", "experiments: at most %d at a time.",
+        call_error(c, 400, "invalid_request", "experiments: at most %d can be compared at a time.",
                    REPORT_COLUMNS_MAX);
         return false;
     }
     if (after.n > 0 && scan_u64(after, UINT32_MAX, &at) != 0) {
-        call_error(c, 400, "invalid_request", "after: expected `next` of the page before.");
+        call_error(c, 400, "invalid_request",
+                   "after: expected the value of `next` from the previous page.");
         return false;
     }
     page->after = at;
@@ -242,7 +244,7 @@ static void show_run(struct call *c)
 void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c))
 {
     if (c->api->cfg.finder->records == NULL) {
-        call_refuse(c, 404, "not_found", "This node keeps no records: records.size is 0.");
+        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
         return;
     }
     c->wanted = name;

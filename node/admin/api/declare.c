@@ -1,8 +1,8 @@
-/* Keys that a resource file declares.
+/* Handles keys that are declared in resource files.
  *
- * A new one gets its secret here, and the answer of the change tells it, this once. With `hash` it
- * is one that clients have already, from another gateway: the SHA-256 of its text, of which the
- * state keeps a MAC. A key that exists keeps its secret: `key rotate` makes another. */
+ * A new key gets its secret here, and the response to the change shows it once. With `hash`, the
+ * key is imported from another gateway by the SHA-256 of its secret, of which the state stores a
+ * MAC. An existing key keeps its secret; only `key rotate` changes it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +39,7 @@ int declare_hash(struct slice text, uint8_t ret[SHA256_BYTES], struct errmsg *er
     return Q_EINVAL;
 }
 
-/* What is stored of a key before the first change: its MAC. */
+/* Returns a spec with only the MAC, which stands in for the stored spec of a new key. */
 static struct slice declare_stored(struct call *c, const uint8_t mac[32])
 {
     char hex[65], *text = arena_alloc(&c->arena, 96);
@@ -50,8 +50,8 @@ static struct slice declare_stored(struct call *c, const uint8_t mac[32])
     return slice_of(text, (size_t)n);
 }
 
-/* Is @mac that of @old, or was it before the last rotation? */
-static bool declare_is_its(const struct resource *old, const uint8_t mac[32])
+/* Returns whether @mac is the MAC of @old, now or before its last rotation. */
+static bool declare_mac_matches(const struct resource *old, const uint8_t mac[32])
 {
     yyjson_doc *doc = NULL;
     char hex[65];
@@ -67,9 +67,9 @@ static bool declare_is_its(const struct resource *old, const uint8_t mac[32])
     return its;
 }
 
-static int declare_brought(struct call *c, const struct cmd_resource_op *op,
-                           const struct resource *old, struct slice text, struct slice *ret_stored,
-                           struct errmsg *err)
+static int declare_imported(struct call *c, const struct cmd_resource_op *op,
+                            const struct resource *old, struct slice text, struct slice *ret_stored,
+                            struct errmsg *err)
 {
     uint8_t hash[SHA256_BYTES], mac[32];
     struct slice other;
@@ -83,35 +83,36 @@ static int declare_brought(struct call *c, const struct cmd_resource_op *op,
         return Q_EINVAL;
     }
     other = gov_key_of_hash(c->api->cfg.gov, hash, mac);
-    if (old != NULL && !declare_is_its(old, mac)) {
-        errmsg_set(err, "spec.hash: the key has another secret by now; leave hash out, or delete "
-                        "the key first");
+    if (old != NULL && !declare_mac_matches(old, mac)) {
+        errmsg_set(
+            err,
+            "spec.hash: the key now has a different secret; remove hash, or delete the key first");
         return Q_EINVAL;
     }
     if (old == NULL && other.n > 0 && !slice_eq(other, op->name)) {
-        errmsg_set(err, "spec.hash: the key %.*s has it", SLICE_FMT(other));
+        errmsg_set(err, "spec.hash: already used by the key %.*s", SLICE_FMT(other));
         return Q_EINVAL;
     }
     *ret_stored = old != NULL ? old->spec : declare_stored(c, mac);
     return 0;
 }
 
-static struct slice declare_make(struct call *c, struct slice name, bool tell)
+static struct slice declare_generate(struct call *c, struct slice name, bool reveal)
 {
-    struct key_told *k = arena_zalloc(&c->arena, sizeof *k);
+    struct key_secret *k = arena_zalloc(&c->arena, sizeof *k);
     uint8_t mac[32];
 
     k->id = arena_strdup(&c->arena, name);
     gov_key_make(gov_pepper(c->api->cfg.gov), k->id, k->text, mac);
-    if (tell) {
-        k->next = c->told;
-        c->told = k;
+    if (reveal) {
+        k->next = c->new_secrets;
+        c->new_secrets = k;
     }
     return declare_stored(c, mac);
 }
 
-/* @spec without `hash`, which is not stored. */
-static struct slice declare_rest(struct call *c, yyjson_doc *spec)
+/* Returns @spec without `hash`, which is never stored. */
+static struct slice declare_without_hash(struct call *c, yyjson_doc *spec)
 {
     yyjson_mut_doc *doc = yyjson_doc_mut_copy(spec, NULL);
     struct slice rest = SLICE("{}");
@@ -146,25 +147,26 @@ int declare_key(struct call *c, struct cmd_resource_op *op, const struct resourc
     spec = yyjson_doc_get_root(doc);
     hash = yyjson_obj_get(spec, "hash");
     if (hash != NULL) {
-        rv = declare_brought(c, op, old, json_slice(hash), ret_stored, err);
-        op->spec = declare_rest(c, doc);
+        rv = declare_imported(c, op, old, json_slice(hash), ret_stored, err);
+        op->spec = declare_without_hash(c, doc);
     } else if (old != NULL) {
         *ret_stored = old->spec;
     } else {
-        *ret_stored = declare_make(c, op->name, !yyjson_is_true(yyjson_obj_get(spec, "revoked")));
+        *ret_stored =
+            declare_generate(c, op->name, !yyjson_is_true(yyjson_obj_get(spec, "revoked")));
     }
     yyjson_doc_free(doc);
     return rv;
 }
 
-void declare_tell(const struct call *c, struct jsonw *w)
+void declare_write_secrets(const struct call *c, struct jsonw *w)
 {
-    if (c->told == NULL) {
+    if (c->new_secrets == NULL) {
         return;
     }
     jsonw_key(w, "keys");
     jsonw_arr(w);
-    for (const struct key_told *k = c->told; k != NULL; k = k->next) {
+    for (const struct key_secret *k = c->new_secrets; k != NULL; k = k->next) {
         jsonw_obj(w);
         jsonw_kstr(w, "id", k->id);
         jsonw_kstr(w, "secret", k->text);
@@ -173,9 +175,9 @@ void declare_tell(const struct call *c, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-void declare_forget(struct call *c)
+void declare_wipe_secrets(struct call *c)
 {
-    for (struct key_told *k = c->told; k != NULL; k = k->next) {
+    for (struct key_secret *k = c->new_secrets; k != NULL; k = k->next) {
         mem_wipe(k->text, sizeof k->text);
     }
 }

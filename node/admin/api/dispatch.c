@@ -1,4 +1,4 @@
-/* From method and path to a handler, by calls.def, if the caller's role allows it. */
+/* Finds a call's handler in calls.def and runs it if the caller's role allows that. */
 #include "base/check.h"
 #include "node/admin/api/api_i.h"
 
@@ -18,14 +18,14 @@ static const struct dispatch_row {
     void (*list)(struct call *c, enum kind k);
     void (*one)(struct call *c, enum kind k, struct slice name);
 } dispatch_rows[] = {
-#define X(method, path, who, ...) {#method, path, who, __VA_ARGS__},
+#define X(method, path, who, handler, description) {#method, path, who, handler},
 #include "node/admin/api/calls.def"
 #undef X
 };
 
 struct dispatch_match {
     enum kind kind;
-    struct slice name, rest; /* As they stand in the path. */
+    struct slice name, rest; /* Still percent-encoded. */
 };
 
 static struct slice dispatch_from(struct slice s, size_t at)
@@ -33,7 +33,7 @@ static struct slice dispatch_from(struct slice s, size_t at)
     return at < s.n ? slice_of(s.p + at, s.n - at) : SLICE("");
 }
 
-/* A name may have slashes, as those of models do. */
+/* A name may contain slashes, as model names do. */
 static bool dispatch_fits(struct slice pattern, struct slice path, struct dispatch_match *ret)
 {
     size_t slash = slice_find(path, '/'), star;
@@ -58,7 +58,8 @@ static bool dispatch_fits(struct slice pattern, struct slice path, struct dispat
     return true;
 }
 
-/* A person may have a role and a team: what the role does not allow is done within the team. */
+/* A person may have both a role and a team. A call that the role does not allow is restricted to
+ * the team. */
 static bool dispatch_allows(struct call *c, const struct dispatch_row *row)
 {
     bool checks =
@@ -86,13 +87,14 @@ static void dispatch_forbid(struct call *c)
 static void dispatch_run(struct call *c, const struct dispatch_row *row,
                          const struct dispatch_match *m)
 {
-    /* On a full disk members may still be moved: that is one way out. */
+    /* Membership changes stay possible on a full disk, because they are one way to recover. */
     bool needs_disk = !slice_eq(c->method, SLICE("GET")) && row->rest != members_post;
 
     if (!dispatch_allows(c, row)) {
         dispatch_forbid(c);
     } else if (needs_disk && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
-        call_refuse(c, 503, "disk_low", "The disk of this node is nearly full.");
+        call_refuse(c, 503, "disk_low",
+                    "The disk of this node is nearly full. Free some space, or use another node.");
     } else if (row->plain != NULL) {
         row->plain(c);
     } else if (row->named != NULL) {
@@ -133,12 +135,12 @@ void dispatch_call(struct call *c)
         others =
             others == NULL ? row->method : arena_printf(&c->arena, "%s or %s", others, row->method);
     }
-    if (read != NULL && slice_eq(c->method, SLICE("POST"))) { /* As version 0.1 answers it. */
+    if (read != NULL && slice_eq(c->method, SLICE("POST"))) { /* Version 0.1 accepts this too. */
         c->method = SLICE("GET");
         dispatch_run(c, read, &read_match);
     } else if (others != NULL) {
-        call_refuse(c, 405, "invalid_request", "Use %s here.", others);
+        call_refuse(c, 405, "invalid_request", "Method not allowed. Use %s for this path.", others);
     } else {
-        call_refuse(c, 404, "not_found", "There is nothing at /admin/v1/%.*s.", SLICE_FMT(c->path));
+        call_refuse(c, 404, "not_found", "Unknown path /admin/v1/%.*s.", SLICE_FMT(c->path));
     }
 }

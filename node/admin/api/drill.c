@@ -1,5 +1,5 @@
-/* A provider's fault is rehearsed: a change of the provider, so all nodes know of it and the audit
- * log has it. It ends by the ledger's clock. */
+/* POST providers/NAME/drill starts or ends fault injection. It patches the provider, so that every
+ * node sees the drill and the audit log records it. The drill ends by the ledger's clock. */
 #include <stdio.h>
 
 #include "node/admin/api/api_i.h"
@@ -22,7 +22,7 @@ static void drill_run(struct call *c)
     resources_run_patch(c);
 }
 
-/* Into JSON it goes as it is. */
+/* Accepts only characters that need no escaping in JSON. */
 static bool drill_is_word(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++) {

@@ -270,7 +270,9 @@ static void events_webhook_run(struct call *c)
     struct jsonw w;
 
     if (!fsm_hook(f, c->if_match, &told)) {
-        call_error(c, 404, "not_found", "There is no webhook %.*s.", SLICE_FMT(c->if_match));
+        call_error(c, 404, "not_found",
+                   "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
+                   SLICE_FMT(c->if_match));
         return;
     }
     jsonw_init(&w, &c->out);

@@ -1,10 +1,10 @@
-/* POST datasets/NAME/experiments begins an experiment for each variant, on this node
+/* POST datasets/NAME/experiments starts one experiment per variant on this node
  * (node/telemetry/evals):
  *
  *   {"key": K, "variants": [{"prompt": "hello@2", "model": M, "name": N}], "evaluators": [E]}
  *   202 {"ids": [...]}
  *
- * What can be known to be wrong is refused before anything is spent. */
+ * The request is validated before anything is spent. */
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/formats/report.h"
@@ -37,7 +37,8 @@ static void experiments_found(struct look *l)
     if (!eval_has_room(c->api->cfg.eval, x->n)) {
         look_end(l);
         call_refuse(c, 503, "overloaded",
-                    "This node stops, or runs too many experiments (%d at most).",
+                    "This node is shutting down, or is running too many experiments (%d at most). "
+                    "Retry later.",
                     EVAL_EXPERIMENTS_MAX);
         return;
     }
@@ -55,15 +56,15 @@ static void experiments_found(struct look *l)
     call_reply(c, 202);
 }
 
-/* --- raft loop; false: answered --- */
+/* --- on the Raft loop; false means that an error response has been sent --- */
 
 static struct slice experiments_text(struct call *c, yyjson_val *obj, const char *key)
 {
     return arena_slice(&c->arena, json_slice(yyjson_obj_get(obj, key)));
 }
 
-/* The resource that @name means to @key: its team's own comes first, also by an alias. */
-static struct slice experiments_meant(struct call *c, struct slice key, struct slice name)
+/* Resolves the prompt @name as @key would: its team's prompts and their aliases come first. */
+static struct slice experiments_resolve_prompt(struct call *c, struct slice key, struct slice name)
 {
     const struct view *v = gov_newest(c->api->cfg.gov);
     const struct view_key *k = v != NULL ? view_key_find(v, key) : NULL;
@@ -72,11 +73,11 @@ static struct slice experiments_meant(struct call *c, struct slice key, struct s
     return p != NULL ? arena_slice(&c->arena, p->name) : name;
 }
 
-/* A label may move while the experiment runs, so its version is named instead. */
+/* Pins the prompt to a version number, because a label may move while the experiment runs. */
 static bool experiments_pin(struct call *c, struct slice key, struct slice *prompt)
 {
     size_t at = slice_find(*prompt, '@');
-    struct slice name = experiments_meant(c, key, slice_of(prompt->p, at));
+    struct slice name = experiments_resolve_prompt(c, key, slice_of(prompt->p, at));
     const struct spec_prompt_text *text;
     struct spec s;
 
@@ -86,7 +87,7 @@ static bool experiments_pin(struct call *c, struct slice key, struct slice *prom
     text = prompt_version(
         &s.prompt, at < prompt->n ? slice_of(prompt->p + at + 1, prompt->n - at - 1) : SLICE(""));
     if (text == NULL) {
-        call_error(c, 404, "not_found", "There is no prompt version %.*s.", SLICE_FMT(*prompt));
+        call_error(c, 404, "not_found", "Prompt version %.*s not found.", SLICE_FMT(*prompt));
         return false;
     }
     *prompt = slice_str(arena_printf(&c->arena, "%.*s@%lld", SLICE_FMT(name), (long long)text->no));
@@ -103,7 +104,7 @@ static bool experiments_variant(struct call *c, yyjson_val *v, struct eval_plan 
     if (to->prompt.n + to->model.n == 0 || to->model.n > EXPERIMENTS_TEXT_BYTES ||
         p->name.n > EXPERIMENTS_TEXT_BYTES) {
         call_error(c, 400, "invalid_request",
-                   "A variant has a prompt, a model or both; names have at most %d bytes.",
+                   "A variant needs a prompt, a model or both, with names of at most %d bytes.",
                    EXPERIMENTS_TEXT_BYTES);
         return false;
     }
@@ -134,7 +135,7 @@ static bool experiments_read(struct call *c, yyjson_val *root, struct experiment
                    REPORT_COLUMNS_MAX, EVAL_JUDGES_MAX);
         return false;
     }
-    if (slice_starts(plan.key, SLICE("qk-"))) { /* It must not be repeated in a message. */
+    if (slice_starts(plan.key, SLICE("qk-"))) { /* A secret must not be echoed in an error. */
         call_error(c, 400, "invalid_request", "key: expected the name of a key, not its secret.");
         return false;
     }

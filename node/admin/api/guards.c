@@ -1,5 +1,5 @@
-/* Patterns of guardrails are compiled before they are written: what cannot be is refused. That may
- * take seconds, so a thread has the call meanwhile, as the raft loop has it afterwards. */
+/* Compiles the patterns of guardrails before they are stored, and rejects invalid ones. Compiling
+ * may take seconds, so a separate thread owns the call until it passes to the Raft loop. */
 #include <pthread.h>
 #include <signal.h>
 
@@ -11,7 +11,7 @@ static void guards_refuse(struct call *c)
     call_error(c, 400, "invalid_request", "%s", c->trouble);
 }
 
-static bool guards_good(struct call *c, const struct cmd_resource_op *op)
+static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
 {
     struct errmsg err = {{0}};
     struct arena arena;
@@ -21,7 +21,7 @@ static bool guards_good(struct call *c, const struct cmd_resource_op *op)
     arena_init(&arena, NULL);
     if (!op->is_delete && op->kind == KIND_GUARDRAIL &&
         spec_parse(op->kind, op->name, resources_mend(c, op->kind, op->spec), &arena, &spec,
-                   &err) == 0 && /* Else the raft loop says why. */
+                   &err) == 0 && /* The Raft loop reports parse errors. */
         guard_rules_try(&spec.guardrail, &err) != 0) {
         c->trouble = arena_printf(&c->arena, "guardrail %.*s: %s", SLICE_FMT(op->name), err.text);
         good = false;
@@ -36,13 +36,13 @@ static void *guards_thread(void *arg)
     bool good = true;
 
     for (size_t i = 0; i < c->n_ops && good; i++) {
-        good = guards_good(c, &c->ops[i]);
+        good = guards_compile(c, &c->ops[i]);
     }
     call_to_raft(c, good ? c->then : guards_refuse, false);
     return NULL;
 }
 
-void guards_try(struct call *c, void (*then)(struct call *c))
+void guards_validate(struct call *c, void (*then)(struct call *c))
 {
     bool some = false, prompts = false;
     sigset_t all, old;
@@ -52,8 +52,8 @@ void guards_try(struct call *c, void (*then)(struct call *c))
         some = some || c->ops[i].kind == KIND_GUARDRAIL;
         prompts = prompts || c->ops[i].kind == KIND_PROMPT;
     }
-    if (!some || c->within.n > 0) {     /* A team admin is refused before anything is compiled. */
-        call_to_raft(c, then, prompts); /* Versions are counted on from the newest state. */
+    if (!some || c->within.n > 0) {     /* A team admin is rejected before anything is compiled. */
+        call_to_raft(c, then, prompts); /* Prompt version numbers need the latest state. */
         return;
     }
     c->then = then;
@@ -62,7 +62,7 @@ void guards_try(struct call *c, void (*then)(struct call *c))
     if (pthread_create(&thread, NULL, guards_thread, c) == 0) {
         (void)pthread_detach(thread);
     } else {
-        c->trouble = "this node has no thread to try guardrails with; try another";
+        c->trouble = "this node could not start a thread to test guardrails; try another node";
         call_to_raft(c, guards_refuse, false);
     }
     (void)pthread_sigmask(SIG_SETMASK, &old, NULL);

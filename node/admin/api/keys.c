@@ -105,13 +105,14 @@ static bool key_spec(struct call *c, const struct key_edit *e, struct buf *out)
         }
     } else {
         if (r == NULL || json_parse_raw_numbers(r->spec, &doc, NULL) != 0) {
-            call_error(c, 404, "not_found", "There is no key %.*s.", SLICE_FMT(e->id));
+            call_error(c, 404, "not_found", "Key %.*s not found. `quoratectl get keys` lists them.",
+                       SLICE_FMT(e->id));
             return false;
         }
         if (e->what == KEY_ROTATE &&
             yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "revoked"))) {
             yyjson_doc_free(doc);
-            call_error(c, 409, "conflict", "The key %.*s is revoked; make a new one.",
+            call_error(c, 409, "conflict", "The key %.*s is revoked; create a new one.",
                        SLICE_FMT(e->id));
             return false;
         }
@@ -143,7 +144,7 @@ static void key_run(struct call *c)
     if (e.is_brought) {
         other = gov_key_of_hash(c->api->cfg.gov, e.hash, e.mac);
         if (other.n > 0) {
-            call_error(c, 409, "conflict", "hash: the key %.*s has it.", SLICE_FMT(other));
+            call_error(c, 409, "conflict", "hash: already used by the key %.*s.", SLICE_FMT(other));
             return;
         }
     }

@@ -1,5 +1,6 @@
-/* People who log in at an issuer (node/auth/): the page asks where that is (GET oidc), and has the
- * code with which they come back made a token (POST oidc). Both need no token. */
+/* Single sign-on with an OIDC issuer (node/auth/). The dashboard gets the issuer's settings with
+ * GET oidc, and exchanges the authorization code for a token with POST oidc. Neither call needs a
+ * token. */
 #include <string.h>
 
 #include "base/check.h"
@@ -11,7 +12,7 @@ struct login { /* In the call's arena. */
     struct oidc_wait wait;
     struct oidc_redeem redeem;
     struct slice token;
-    struct slice team; /* Which of several the person acts for; "": the first. */
+    struct slice team; /* The team that the person acts for; "" selects their first. */
 };
 
 static struct login *login_new(struct call *c)
@@ -22,7 +23,7 @@ static struct login *login_new(struct call *c)
     return l;
 }
 
-/* --- whose token it is --- */
+/* --- validating a token --- */
 
 static void login_teams(struct login *l, const struct oidc_person *who, struct slice prefix)
 {
@@ -43,7 +44,7 @@ static void login_teams(struct login *l, const struct oidc_person *who, struct s
     }
 }
 
-/* Groups become a role and teams. */
+/* Maps the person's groups to a role and teams. */
 static int login_rights(struct login *l, const struct oidc_person *who, struct errmsg *err)
 {
     struct call *c = l->call;
@@ -59,22 +60,22 @@ static int login_rights(struct login *l, const struct oidc_person *who, struct e
         login_teams(l, who, slice_str(cfg->team_admin_prefix));
     }
     if (c->role == TOKEN_TEAM && c->team.n == 0) {
-        errmsg_set(err, "%.*s is in no group that may look%s", SLICE_FMT(c->who),
-                   l->team.n > 0 ? " at that team" : "");
+        errmsg_set(err, "%.*s is in no group that has access%s", SLICE_FMT(c->who),
+                   l->team.n > 0 ? " to that team" : "");
         return Q_EPERM;
     }
     return 0;
 }
 
-static void login_take(struct login *l, bool again);
+static void login_validate(struct login *l, bool again);
 
 static void login_on_keys(struct oidc_wait *w)
 {
-    login_take(CONTAINER_OF(w, struct login, wait), false);
+    login_validate(CONTAINER_OF(w, struct login, wait), false);
 }
 
-/* @again: the issuer may still be asked for its keys. */
-static void login_take(struct login *l, bool again)
+/* With @again, an unknown signing key causes one refresh of the issuer's keys. */
+static void login_validate(struct login *l, bool again)
 {
     struct call *c = l->call;
     struct oidc *o = c->api->cfg.oidc;
@@ -87,13 +88,13 @@ static void login_take(struct login *l, bool again)
     }
     rv = rv != 0 ? rv : login_rights(l, &who, &err);
     if (rv != 0) {
-        call_refuse(c, 401, "unauthorized", "This login is not taken: %s.", err.text);
+        call_refuse(c, 401, "unauthorized", "The login was rejected: %s.", err.text);
         return;
     }
-    auth_ask(c);
+    auth_verify(c);
 }
 
-void login_ask(struct call *c, struct slice token)
+void login_verify(struct call *c, struct slice token)
 {
     struct login *l = login_new(c);
 
@@ -101,13 +102,13 @@ void login_ask(struct call *c, struct slice token)
     l->team = arena_slice(&c->arena,
                           headers_get(&exchange_request(c->exchange)->headers, "x-quorate-team"));
     l->wait.cb = login_on_keys;
-    login_take(l, true);
+    login_validate(l, true);
 }
 
-/* --- the way in --- */
+/* --- logging in --- */
 
-/* `issuer` null: people have admin tokens. `trouble`: why the issuer cannot be used. */
-static void login_where(struct call *c)
+/* `issuer` is null without single sign-on. `trouble` says why the issuer cannot be used. */
+static void login_reply_config(struct call *c)
 {
     const struct oidc *o = c->api->cfg.oidc;
     struct jsonw w;
@@ -134,7 +135,7 @@ static void login_redeemed(struct oidc_redeem *r, struct slice token)
     struct jsonw w;
 
     if (token.n == 0) {
-        call_refuse(c, 401, "unauthorized", "The login has failed: %s.", r->err.text);
+        call_refuse(c, 401, "unauthorized", "The login failed: %s.", r->err.text);
         return;
     }
     jsonw_init(&w, &c->out);
@@ -171,22 +172,23 @@ static void login_redeem(struct login *l)
         return;
     }
     if (oidc_redeem(c->api->cfg.oidc, &l->redeem) != 0) {
-        call_refuse(c, 503, "issuer_unavailable", "The issuer's token_endpoint cannot be asked.");
+        call_refuse(c, 503, "issuer_unavailable",
+                    "The issuer's token_endpoint cannot be called. Check its discovery document.");
     }
 }
 
-static void login_go_on(struct login *l)
+static void login_continue(struct login *l)
 {
     if (slice_eq(l->call->method, SLICE("POST"))) {
         login_redeem(l);
     } else {
-        login_where(l->call);
+        login_reply_config(l->call);
     }
 }
 
 static void login_on_issuer(struct oidc_wait *w)
 {
-    login_go_on(CONTAINER_OF(w, struct login, wait));
+    login_continue(CONTAINER_OF(w, struct login, wait));
 }
 
 bool login_is_path(struct slice path)
@@ -199,11 +201,11 @@ void login_route(struct call *c)
     struct login *l = login_new(c);
 
     if (c->api->cfg.oidc == NULL) {
-        login_where(c);
+        login_reply_config(c);
         return;
     }
     l->wait.cb = login_on_issuer;
     if (oidc_authorize_url(c->api->cfg.oidc)[0] != 0 || !oidc_refresh(c->api->cfg.oidc, &l->wait)) {
-        login_go_on(l);
+        login_continue(l);
     }
 }

@@ -78,11 +78,10 @@ static bool members_is_needed(struct call *c)
         call_error(c, 409, "conflict", "%.*s is the only voter: promote another member first.",
                    SLICE_FMT(c->member));
     } else {
-        call_error(
-            c, 409, "conflict",
-            "Without %.*s, %u of %u voters would be reachable: no majority. Bring the others "
-            "back, or remove those that are lost, first.",
-            SLICE_FMT(c->member), reachable, voters);
+        call_error(c, 409, "conflict",
+                   "Without %.*s, %u of %u voters would be reachable: no majority. First restore "
+                   "the unreachable voters, or remove those that are lost.",
+                   SLICE_FMT(c->member), reachable, voters);
     }
     return true;
 }
@@ -116,9 +115,12 @@ static void members_transfer(struct call *c)
     int rv = consensus_transfer(c->api->cfg.consensus, c->member);
 
     if (rv == Q_ENOTFOUND) {
-        call_error(c, 404, "not_found", "There is no voter called %.*s.", SLICE_FMT(c->member));
+        call_error(c, 404, "not_found",
+                   "No voter is named %.*s. `quoratectl cluster status` lists the members.",
+                   SLICE_FMT(c->member));
     } else if (rv != 0) {
-        call_error(c, 503, "no_quorum", "There is no leader that could hand over now.");
+        call_error(c, 503, "no_quorum",
+                   "There is no leader to transfer leadership from. Retry after the election.");
     } else {
         buf_add_str(&c->out, "{\"asked\":true}");
         call_answer(c, 202);
@@ -144,8 +146,8 @@ static void members_run_transfer(struct call *c)
 
     if (members_is_silent(c)) {
         call_error(c, 409, "conflict",
-                   "%.*s does not answer the leader: it cannot lead. `quoratectl cluster status` "
-                   "shows who can.",
+                   "%.*s does not respond to the leader, so it cannot take over. `quoratectl "
+                   "cluster status` shows which members are reachable.",
                    SLICE_FMT(c->member));
         return;
     }
@@ -205,7 +207,7 @@ void members_post(struct call *c, struct slice action)
 
     if (a == NULL) {
         call_refuse(c, 404, "not_found",
-                    "A cluster's members are changed by add, promote, demote, remove, transfer.");
+                    "Unknown membership operation. Use add, promote, demote, remove or transfer.");
         return;
     }
     if (!members_read(c) || c->member.n > NAME_BYTES_MAX ||

@@ -1,5 +1,6 @@
-/* Lists in pages: ?limit=N says how many, and `next` of the answer is ?after= of the page that
- * follows. Without a limit a list is whole, for programs that know of no pages. */
+/* Paginates lists. ?limit=N sets the page size, and a response's `next` is the ?after= of the
+ * following page. Without a limit the whole list is returned, for clients that predate
+ * pagination. */
 #include "base/crypto.h"
 #include "base/limits.h"
 #include "node/admin/api/api_i.h"
@@ -26,7 +27,8 @@ bool page_begin(struct call *c, size_t max, struct page *ret)
 
     *ret = (struct page){.after = slice_of(after, text.n / 2)};
     if (text.n % 2 != 0 || text.n / 2 > max || hex_decode(text, after, text.n / 2) != 0) {
-        call_error(c, 400, "invalid_request", "after: expected `next` of the page before.");
+        call_error(c, 400, "invalid_request",
+                   "after: expected the value of `next` from the previous page.");
         return false;
     }
     return page_limit(c, SIZE_MAX, &ret->left);

@@ -1,22 +1,23 @@
-/* POST prompts/NAME[@VERSION]/try: the gateway's /v1/prompts/NAME/completions for the page, which
- * may talk to this listener alone. The key in x-api-key pays; its budgets and guardrails hold. */
+/* POST prompts/NAME[@VERSION]/try relays to the gateway's /v1/prompts/NAME/completions, because the
+ * dashboard may connect only to the admin listener. The key in x-api-key is charged, and its
+ * budgets and guardrails apply. */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "node/admin/api/api_i.h"
 #include "node/http/server/inner.h"
 
-static void playground_answered(void *owner, int status, struct slice answer)
+static void playground_on_response(void *owner, int status, struct slice answer)
 {
     struct call *c = owner;
 
     c->inner = NULL;
     if (status == 0) {
-        call_refuse(c, 502, "upstream_error", "The answer broke off.");
+        call_refuse(c, 502, "upstream_error", "The response was interrupted. Try again.");
         return;
     }
     buf_add_slice(&c->out, answer);
-    call_reply(c, status == 401 ? 403 : status); /* Here 401 means that the login is over. */
+    call_reply(c, status == 401 ? 403 : status); /* Here, 401 would mean an expired login. */
 }
 
 static struct slice playground_key(const struct call *c)
@@ -31,7 +32,7 @@ static void playground_send(struct call *c)
     struct headers h;
 
     if (c->api->cfg.is_draining(c->api->cfg.arg)) {
-        call_refuse(c, 503, "draining", "This node is stopping.");
+        call_refuse(c, 503, "draining", "This node is shutting down. Retry on another node.");
         return;
     }
     headers_init(&h, &c->arena);
@@ -39,11 +40,11 @@ static void playground_send(struct call *c)
     headers_add_str(&h, "content-type", "application/json");
     headers_add_str(&h, "x-quorate-include-cost", "1");
     c->inner = inner_relay(c->api->cfg.gateway, c->exchange, slice_str(path), &h,
-                           buf_slice(&c->body), playground_answered, c);
+                           buf_slice(&c->body), playground_on_response, c);
 }
 
-/* Raft loop. A key gets its own team's prompt of a name, which may not be the one that is tried.
- * All else that is wrong is left to the gateway. */
+/* Raft loop. A key resolves a name to its own team's prompt, which may differ from the one being
+ * tried, so that case is rejected. The gateway reports all other errors. */
 static void playground_check(struct call *c)
 {
     struct slice name = slice_of(c->wanted.p, slice_find(c->wanted, '@'));
@@ -60,7 +61,8 @@ static void playground_check(struct call *c)
     key_memo_free(memo);
     if (p != NULL && !slice_eq(p->name, name) && subtree_shows(c, KIND_PROMPT, name) &&
         fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_PROMPT, name, &r)) {
-        call_error(c, 409, "conflict", "To this key %.*s means the prompt %.*s. Use another key.",
+        call_error(c, 409, "conflict",
+                   "For this key, the name %.*s refers to the prompt %.*s. Use another key.",
                    SLICE_FMT(name), SLICE_FMT(p->name));
         return;
     }

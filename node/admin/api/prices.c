@@ -1,5 +1,5 @@
-/* GET prices: what the models cost that somebody has spoken of, and who says so. ?used= names more:
- * "openai/gpt-5,sim/echo". */
+/* GET prices lists the prices of the models that resources mention, with the source of each price.
+ * ?used= adds further models, such as "openai/gpt-5,sim/echo". */
 #include "base/clock.h"
 #include "base/money.h"
 #include "base/strmap.h"
@@ -8,7 +8,7 @@
 
 #define PRICES_DAY_MS 86400000
 
-struct prices_told {
+struct prices_writer {
     struct call *c;
     struct jsonw w;
     struct strmap seen;
@@ -22,7 +22,7 @@ static void prices_amount(struct jsonw *w, const char *key, int64_t pusd)
     jsonw_kstr(w, key, amount_text(pusd, 6, text));
 }
 
-static void prices_source(struct prices_told *t, const struct spec_model *m)
+static void prices_source(struct prices_writer *t, const struct spec_model *m)
 {
     char day[16];
     int64_t ms;
@@ -34,10 +34,10 @@ static void prices_source(struct prices_told *t, const struct spec_model *m)
     }
 }
 
-static void prices_tell(void *arg, struct slice provider, struct slice model,
-                        const struct spec_model *m)
+static void prices_write_model(void *arg, struct slice provider, struct slice model,
+                               const struct spec_model *m)
 {
-    struct prices_told *t = arg;
+    struct prices_writer *t = arg;
     char *name = arena_printf(&t->c->arena, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(model));
 
     if (strmap_put(&t->seen, slice_str(name), t) != NULL) {
@@ -60,7 +60,7 @@ static void prices_tell(void *arg, struct slice provider, struct slice model,
     jsonw_obj_end(&t->w);
 }
 
-static void prices_used(struct prices_told *t, const struct view *v)
+static void prices_used(struct prices_writer *t, const struct view *v)
 {
     struct slice rest = call_param(t->c, "used");
 
@@ -71,7 +71,7 @@ static void prices_used(struct prices_told *t, const struct view *v)
         if (slash < name.n) {
             struct slice provider = slice_of(name.p, slash);
             struct slice model = slice_of(name.p + slash + 1, name.n - slash - 1);
-            prices_tell(t, provider, model, view_model_find(v, provider, model, t->now_ms));
+            prices_write_model(t, provider, model, view_model_find(v, provider, model, t->now_ms));
         }
         end += end < rest.n;
         rest = slice_of(rest.p + end, rest.n - end);
@@ -81,7 +81,7 @@ static void prices_used(struct prices_told *t, const struct view *v)
 static void prices_run(struct call *c)
 {
     const struct view *v = gov_view_here(c->api->cfg.gov);
-    struct prices_told t = {.c = c, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
+    struct prices_writer t = {.c = c, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
 
     strmap_init(&t.seen);
     jsonw_init(&t.w, &c->out);
@@ -89,7 +89,7 @@ static void prices_run(struct call *c)
     jsonw_key(&t.w, "items");
     jsonw_arr(&t.w);
     if (v != NULL) {
-        view_prices_each(v, prices_tell, &t);
+        view_prices_each(v, prices_write_model, &t);
         prices_used(&t, v);
     }
     jsonw_arr_end(&t.w);

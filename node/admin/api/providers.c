@@ -1,7 +1,7 @@
-/* Providers as this node has them: what they are asked with, and whether they take it.
+/* Reports the state of provider credentials on this node, and tests them.
  *
- * A test costs nothing: a list of models is asked for, or where there is none an empty request,
- * which is refused as such by who has taken the credential. */
+ * A test costs nothing. It lists the provider's models or, if the API has no list, sends an empty
+ * request, which a provider rejects as malformed only after accepting the credential. */
 #include <stdio.h>
 #include <string.h>
 
@@ -29,7 +29,8 @@ static const char *providers_state(struct pass *p, uint64_t now_us, int64_t now_
     return "ok";
 }
 
-static void providers_pass(struct call *c, struct slice name, struct pass *p, struct jsonw *w)
+static void providers_write_credential(struct call *c, struct slice name, struct pass *p,
+                                       struct jsonw *w)
 {
     uint64_t now_us = clock_mono_us(loop_clock(c->api->cfg.loop));
     int64_t now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop));
@@ -41,14 +42,14 @@ static void providers_pass(struct call *c, struct slice name, struct pass *p, st
     jsonw_kslice(w, "provider", name);
     jsonw_kstr(w, "credential", p->from);
     jsonw_kstr(w, "state", providers_state(p, now_us, now_ms, why));
-    if (p->ends_ms != 0) { /* Written on this loop alone. */
+    if (p->ends_ms != 0) { /* Only this loop writes it. */
         civil_text(p->ends_ms, ends);
         jsonw_kstr(w, "ends", ends);
     }
     if (p->broken != NULL || why[0] != 0) {
         jsonw_kstr(w, "why", p->broken != NULL ? p->broken : why);
     } else if (refused != 0) {
-        (void)snprintf(why, sizeof why, "the provider answered %d", refused);
+        (void)snprintf(why, sizeof why, "the provider returned %d", refused);
         jsonw_kstr(w, "why", why);
     }
     jsonw_obj_end(w);
@@ -67,7 +68,7 @@ static void providers_run_status(struct call *c)
     for (struct resource r = {0}; v != NULL && fsm_next(f, KIND_PROVIDER, &r);) {
         const struct view_provider *p = view_provider_find(v, r.name);
         for (size_t i = 0; p != NULL && i < p->n_passes; i++) {
-            providers_pass(c, p->name, p->passes[i], &w);
+            providers_write_credential(c, p->name, p->passes[i], &w);
         }
     }
     jsonw_arr_end(&w);
@@ -80,11 +81,11 @@ void providers_status(struct call *c)
     call_to_raft(c, providers_run_status, false);
 }
 
-/* --- test: what is asked --- */
+/* --- test: building the request --- */
 
-struct providers_question {
+struct providers_probe {
     const char *method, *target;
-    bool lists; /* The answer is a list of models. */
+    bool lists; /* The response is a list of models. */
 };
 
 static struct slice providers_or(struct slice model, const char *otherwise)
@@ -97,7 +98,7 @@ static const char *providers_gemini(const struct view_provider *p, struct slice 
 {
     struct slice base = slice_str(p->url.path);
 
-    if (slice_search(base, SLICE("/publishers/")) < base.n) { /* Vertex has no list there. */
+    if (slice_search(base, SLICE("/publishers/")) < base.n) { /* Vertex has no model list. */
         return provider_gemini.target(a, base, providers_or(model, "gemini-2.5-flash"), false,
                                       "countTokens");
     }
@@ -125,10 +126,10 @@ static const char *providers_anthropic(const struct view_provider *p, struct sli
     return arena_printf(a, "%s/v1/models?limit=1000", p->url.path);
 }
 
-static struct providers_question providers_question(const struct view_provider *p,
-                                                    struct slice model, struct arena *a)
+static struct providers_probe providers_probe(const struct view_provider *p, struct slice model,
+                                              struct arena *a)
 {
-    struct providers_question q = {.lists = false};
+    struct providers_probe q = {.lists = false};
     struct slice version = p->spec.api_version;
 
     switch (p->spec.dialect) {
@@ -147,7 +148,7 @@ static struct providers_question providers_question(const struct view_provider *
         q.lists = true;
         q.target = arena_printf(a, "%s/models%s%.*s", p->url.path,
                                 version.n > 0 ? "?api-version=" : "", SLICE_FMT(version));
-        if (p->form == VIEW_FORM_COHERE) { /* Its list has no second version. */
+        if (p->form == VIEW_FORM_COHERE) { /* Its model list exists only in v1. */
             q.target = arena_printf(a, "%.*s1/models?page_size=1000", (int)strlen(p->url.path) - 1,
                                     p->url.path);
         }
@@ -157,7 +158,7 @@ static struct providers_question providers_question(const struct view_provider *
     return q;
 }
 
-/* --- test: what the answer means --- */
+/* --- test: interpreting the response --- */
 
 static struct slice providers_id(yyjson_val *item)
 {
@@ -169,7 +170,7 @@ static struct slice providers_id(yyjson_val *item)
                                                   : name;
 }
 
-/* How many models there are; *ret_found: @model is one of them, or nobody knows. */
+/* Returns the number of models. *@ret_found is false only if a non-empty list lacks @model. */
 static size_t providers_count(struct slice body, struct slice model, bool *ret_found)
 {
     yyjson_doc *doc = NULL;
@@ -195,21 +196,18 @@ static size_t providers_count(struct slice body, struct slice model, bool *ret_f
     return count;
 }
 
-static const char *providers_unreached(const struct post *p, struct arena *a)
+static const char *providers_connect_error(const struct post *p, struct arena *a)
 {
     switch (p->failure) {
     case Q_EDNS:
-        return arena_printf(a, "the name %s is not found: is base_url right?", p->url.host);
+        return arena_printf(a, "the host %s was not found: check base_url", p->url.host);
     case Q_ETLS:
-        return arena_printf(a,
-                            "TLS fails, %s: has the server a certificate of its own authority? "
-                            "Then give `ca`",
-                            p->why);
+        return arena_printf(a, "TLS failed, %s: if the server uses a private CA, set `ca`", p->why);
     case Q_EREFUSED:
-        return arena_printf(a, "nobody answers at %s port %u: is base_url right?", p->url.host,
+        return arena_printf(a, "cannot connect to %s port %u: check base_url", p->url.host,
                             p->url.port);
     case Q_EPERM:
-        return arena_printf(a, "%s: set allow_private if that is meant", p->why);
+        return arena_printf(a, "%s: set allow_private if this is intended", p->why);
     default:
         return arena_printf(a, "it cannot be reached: %s", p->why);
     }
@@ -222,18 +220,19 @@ static const char *providers_listed(struct call *c, const struct post *p, struct
     size_t n = providers_count(buf_slice(&p->answer), model, &found);
 
     if (slice_starts(slice_trim(buf_slice(&p->answer)), SLICE("<"))) {
-        *ret_good = false; /* Servers of web pages say 200 to any path and any credential. */
-        return "it answers with a web page: base_url may lack a part, such as /v1, or lead to a "
-               "login";
+        *ret_good = false; /* Web servers often return 200 for any path and credential. */
+        return "it returned a web page: base_url may lack a path such as /v1, or lead to a login "
+               "page";
     }
     *ret_good = found;
     if (!found) {
-        return arena_printf(&c->arena, "it answers, and has no model %.*s among its %zu",
+        return arena_printf(&c->arena, "it is reachable, but has no model %.*s among its %zu",
                             SLICE_FMT(model), n);
     }
-    return n == 0 ? "it answers, and takes the credential"
-                  : arena_printf(&c->arena, "it answers, takes the credential, and has %zu model%s",
-                                 n, n == 1 ? "" : "s");
+    return n == 0 ? "it is reachable and accepts the credential"
+                  : arena_printf(&c->arena,
+                                 "it is reachable, accepts the credential, and has %zu model%s", n,
+                                 n == 1 ? "" : "s");
 }
 
 static const char *providers_verdict(struct call *c, const struct view_provider *v,
@@ -254,28 +253,28 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
     case PROVIDER_AUTH:
     case PROVIDER_FORBIDDEN:
         return arena_printf(&c->arena,
-                            v->n_passes > 0 ? "it refuses the credential (%d)"
-                                            : "it wants a credential (%d): give api_key",
+                            v->n_passes > 0 ? "it rejects the credential (%d)"
+                                            : "it requires a credential (%d): set api_key",
                             p->status);
     case PROVIDER_QUOTA:
         return arena_printf(&c->arena, "its account is out of credit (%d)", p->status);
     case PROVIDER_NO_MODEL:
         if (lists) {
             return arena_printf(&c->arena,
-                                "nothing is at %s%s (%d): base_url may lack a part, such as /v1; "
-                                "or it has no list of models",
+                                "nothing found at %s%s (%d): base_url may lack a path such as /v1, "
+                                "or the provider does not list its models",
                                 v->url.host, p->rest, p->status);
         }
         *ret_good = model.n == 0;
-        return model.n == 0
-                   ? "it answers, and takes the credential"
-                   : arena_printf(&c->arena, "it answers, and has no model %.*s", SLICE_FMT(model));
+        return model.n == 0 ? "it is reachable and accepts the credential"
+                            : arena_printf(&c->arena, "it is reachable, but has no model %.*s",
+                                           SLICE_FMT(model));
     case PROVIDER_TOO_LONG:
     case PROVIDER_FILTERED:
     case PROVIDER_CLIENT_ERROR:
         *ret_good = !lists;
-        return !lists ? "it answers, and takes the credential"
-                      : arena_printf(&c->arena, "it answers %d to a question for its models",
+        return !lists ? "it is reachable and accepts the credential"
+                      : arena_printf(&c->arena, "it returned %d when asked to list its models",
                                      p->status);
     case PROVIDER_RATE_LIMITED:
     case PROVIDER_OVERLOADED:
@@ -283,14 +282,15 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
     case PROVIDER_BAD:
         break;
     }
-    return arena_printf(&c->arena, "it answers %d", p->status);
+    return arena_printf(&c->arena, "it returned %d", p->status);
 }
 
-/* --- test: one credential after the other --- */
+/* --- test: each credential in turn --- */
 
 static void providers_next(struct call *c);
 
-static void providers_say(struct call *c, const struct pass *pass, bool good, const char *says)
+static void providers_add_result(struct call *c, const struct pass *pass, bool good,
+                                 const char *says)
 {
     jsonw_obj(&c->items);
     jsonw_kstr(&c->items, "credential", pass != NULL ? pass->from : "none");
@@ -300,40 +300,40 @@ static void providers_say(struct call *c, const struct pass *pass, bool good, co
     c->at++;
 }
 
-static const struct view_provider *providers_wanted(struct call *c)
+static const struct view_provider *providers_find(struct call *c)
 {
     const struct view *v = gov_newest(c->api->cfg.gov);
 
     return v != NULL ? view_provider_find(v, c->member) : NULL;
 }
 
-static void providers_heard(struct post *p)
+static void providers_on_response(struct post *p)
 {
     struct call *c = p->owner;
-    const struct view_provider *v = providers_wanted(c);
+    const struct view_provider *v = providers_find(c);
     const struct pass *pass = v != NULL && c->at < v->n_passes ? v->passes[c->at] : NULL;
     bool good = false;
 
     if (v != NULL) {
         const char *says = p->status == 0
-                               ? providers_unreached(p, &c->arena)
+                               ? providers_connect_error(p, &c->arena)
                                : providers_verdict(c, v, p, call_param(c, "model"), &good);
-        providers_say(c, pass, good, says);
+        providers_add_result(c, pass, good, says);
     }
     post_free(p);
     providers_next(c);
 }
 
-static void providers_ask(struct call *c, const struct view_provider *v, struct pass *pass,
-                          const struct cred_grant *g)
+static void providers_send_probe(struct call *c, const struct view_provider *v, struct pass *pass,
+                                 const struct cred_grant *g)
 {
     const struct provider *dialect =
         provider_by_dialect(v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
                             : v->spec.dialect == SPEC_DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC
                             : v->spec.dialect == SPEC_DIALECT_BEDROCK   ? DIALECT_BEDROCK
                                                                         : DIALECT_OPENAI);
-    struct post *p = post_new(c->api->cfg.poster, providers_heard, c);
-    struct providers_question q = providers_question(v, call_param(c, "model"), &p->arena);
+    struct post *p = post_new(c->api->cfg.poster, providers_on_response, c);
+    struct providers_probe q = providers_probe(v, call_param(c, "model"), &p->arena);
     bool plain = pass != NULL && view_pass_is_plain(v, pass);
     struct headers none;
     struct chunkq body;
@@ -364,7 +364,7 @@ static void providers_ask(struct call *c, const struct view_provider *v, struct 
 
 static void providers_next(struct call *c)
 {
-    const struct view_provider *v = providers_wanted(c);
+    const struct view_provider *v = providers_find(c);
     struct cred_grant grant = {.ends_ms = 0};
 
     while (v != NULL && c->at < v->n_passes) {
@@ -372,17 +372,17 @@ static void providers_next(struct call *c)
         char why[PASS_WHY_BYTES];
         if (pass->broken == NULL &&
             pass_take(pass, clock_wall_ms(loop_clock(c->api->cfg.loop)), &c->arena, &grant)) {
-            providers_ask(c, v, pass, &grant);
+            providers_send_probe(c, v, pass, &grant);
             return;
         }
         pass_why(pass, why);
-        providers_say(c, pass, false,
-                      pass->broken != NULL ? pass->broken
-                      : why[0] != 0        ? why
-                                           : "its identity service has not answered yet");
+        providers_add_result(c, pass, false,
+                             pass->broken != NULL ? pass->broken
+                             : why[0] != 0        ? why
+                                                  : "its identity service has not responded yet");
     }
     if (v != NULL && c->at == 0) {
-        providers_ask(c, v, NULL, &grant);
+        providers_send_probe(c, v, NULL, &grant);
         return;
     }
     jsonw_arr_end(&c->items);
@@ -392,10 +392,12 @@ static void providers_next(struct call *c)
 
 static void providers_run_test(struct call *c)
 {
-    const struct view_provider *v = providers_wanted(c);
+    const struct view_provider *v = providers_find(c);
 
     if (v == NULL) {
-        call_error(c, 404, "not_found", "There is no provider %.*s.", SLICE_FMT(c->member));
+        call_error(c, 404, "not_found",
+                   "Provider %.*s not found. `quoratectl get providers` lists them.",
+                   SLICE_FMT(c->member));
         return;
     }
     jsonw_init(&c->items, &c->out);
@@ -403,9 +405,9 @@ static void providers_run_test(struct call *c)
     jsonw_key(&c->items, "items");
     jsonw_arr(&c->items);
     if (v->spec.dialect == SPEC_DIALECT_SIM) {
-        providers_say(c, NULL, true, "it answers inside the gateway");
+        providers_add_result(c, NULL, true, "it is simulated inside the gateway");
     } else if (v->trouble != NULL && v->n_passes == 0) {
-        providers_say(c, NULL, false, v->trouble);
+        providers_add_result(c, NULL, false, v->trouble);
     } else {
         providers_next(c);
         return;

@@ -1,6 +1,6 @@
-/* GET requests: what happened to requests and what applications told of themselves, of all nodes,
- * whichever is asked (node/telemetry/query). GET requests/ID: everything about one.
- * GET requests/sums: counts, tokens and cost by group. */
+/* Queries the records of all nodes (node/telemetry/query). GET requests searches requests and
+ * spans, GET requests/ID returns one in full, and GET requests/sums returns counts, tokens and cost
+ * by group. */
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/merge/fold.h"
 #include "node/telemetry/query/find.h"
@@ -60,7 +60,8 @@ static void requests_folded(struct fold *folded)
     if (q->one && f->page.n == 0) {
         fold_end(folded);
         find_end(f);
-        call_refuse(c, 404, "not_found", "No node knows that request.");
+        call_refuse(c, 404, "not_found",
+                    "Request not found on any node. Check the id; its record may have expired.");
         return;
     }
     if (q->one) {
@@ -102,17 +103,17 @@ static void requests_summed(struct find_all *f)
     call_reply(q->call, 200);
 }
 
-static void requests_ask(struct call *c, struct slice text, enum requests_form form)
+static void requests_search(struct call *c, struct slice text, enum requests_form form)
 {
     struct requests *q = arena_zalloc(&c->arena, sizeof *q);
     struct errmsg err = {{0}};
     struct query query;
 
     if (c->api->cfg.finder->records == NULL) {
-        call_refuse(c, 404, "not_found", "This node keeps no records: records.size is 0.");
+        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
         return;
     }
-    if (c->within.n > 0) { /* All terms must hold, so none that follows widens it. */
+    if (c->within.n > 0) { /* Terms are ANDed, so the caller's cannot widen the search. */
         text = slice_str(
             arena_printf(&c->arena, "team=%.*s&%.*s", SLICE_FMT(c->within), SLICE_FMT(text)));
     }
@@ -133,10 +134,10 @@ static void requests_ask(struct call *c, struct slice text, enum requests_form f
 
 void requests_list(struct call *c)
 {
-    requests_ask(c, c->query, REQUESTS_LIST);
+    requests_search(c, c->query, REQUESTS_LIST);
 }
 
-/* --- one that a worker still remembers: its row adds the user, the content and more --- */
+/* --- a request that a worker still remembers; its record adds the user, content and more --- */
 
 struct requests_recent { /* In the call's arena. */
     struct records_ask ask;
@@ -144,7 +145,7 @@ struct requests_recent { /* In the call's arena. */
     yyjson_doc *remembered;
 };
 
-/* The members of @object that @except, which may be NULL, lacks. */
+/* Writes the members of @object that are not in @except, which may be NULL. */
 static void requests_add_members(struct jsonw *w, yyjson_val *object, yyjson_val *except)
 {
     yyjson_obj_iter members = yyjson_obj_iter_with(object);
@@ -207,7 +208,7 @@ static void requests_recall(struct call *c, struct slice json)
     records_ask(c->api->cfg.finder->records, &q->ask);
 }
 
-/* This node's workers know what has just ended; the records know the rest. */
+/* This node's workers remember the most recent requests. Older ones are in the records. */
 static void requests_found(void *owner, struct slice json)
 {
     struct call *c = owner;
@@ -216,7 +217,7 @@ static void requests_found(void *owner, struct slice json)
         requests_recall(c, json);
         return;
     }
-    requests_ask(
+    requests_search(
         c, slice_str(arena_printf(&c->arena, "id=%.*s&limit=1&content=1", SLICE_FMT(c->wanted))),
         REQUESTS_ONE);
 }
@@ -224,7 +225,7 @@ static void requests_found(void *owner, struct slice json)
 void requests_get(struct call *c, struct slice id)
 {
     if (slice_eq(id, SLICE("sums"))) {
-        requests_ask(c, c->query, REQUESTS_SUMS);
+        requests_search(c, c->query, REQUESTS_SUMS);
         return;
     }
     c->wanted = id;

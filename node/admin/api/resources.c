@@ -68,7 +68,7 @@ static void resource_run_get(struct call *c)
 
     if (!fsm_get(consensus_fsm(c->api->cfg.consensus), want->kind, want->name, &r) ||
         !subtree_shows(c, want->kind, want->name)) {
-        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(want->kind),
+        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(want->kind),
                    SLICE_FMT(want->name));
         return;
     }
@@ -135,7 +135,7 @@ static void resource_run_moved(struct call *c)
             return;
         }
         call_error(c, 409, "conflict",
-                   "Secrets can be exported when all nodes have said that they run this version.");
+                   "Secrets cannot be exported until all nodes run this version.");
         return;
     }
     cmd.note.what = SLICE("export_secrets");
@@ -281,7 +281,7 @@ static void resource_written(struct call *c)
     jsonw_obj(&w);
     jsonw_ku64(&w, "revision", c->revision);
     jsonw_ku64(&w, "applied", c->n_ops);
-    declare_tell(c, &w);
+    declare_write_secrets(c, &w);
     call_tell_unconfirmed(c, &w);
     /* Advice names routes and providers, which a team admin does not see. */
     advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->within.n > 0 ? 0 : c->n_ops,
@@ -384,14 +384,15 @@ void resources_run_patch(struct call *c)
         return;
     }
     if (!fsm_get(consensus_fsm(c->api->cfg.consensus), op->kind, op->name, &r)) {
-        call_error(c, 404, "not_found", "There is no %s %.*s.", kind_name(op->kind),
+        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(op->kind),
                    SLICE_FMT(op->name));
     } else if (op->expect_revision >= 0 && (uint64_t)op->expect_revision != r.revision) {
-        call_error(c, 409, "conflict", "%s %.*s: its revision is %llu, not %lld",
+        call_error(c, 409, "conflict",
+                   "%s %.*s: its revision is %llu, not %lld; read it again and retry",
                    kind_name(op->kind), SLICE_FMT(op->name), (unsigned long long)r.revision,
                    (long long)op->expect_revision);
     } else if (resource_merge(c, &r, op)) {
-        guards_try(c, resource_run_write);
+        guards_validate(c, resource_run_write);
     }
 }
 
@@ -418,7 +419,7 @@ void resources_put(struct call *c, enum kind k, struct slice name)
 {
     if (resource_body(c) && resource_one(c, k, name)) {
         c->ops[0].spec = buf_slice(&c->body);
-        guards_try(c, resource_run_write);
+        guards_validate(c, resource_run_write);
     }
 }
 
@@ -493,6 +494,6 @@ void resources_apply(struct call *c)
     if (good) {
         c->dry_run = slice_eq(call_param(c, "dry_run"), SLICE("true"));
         c->parts = slice_eq(call_param(c, "parts"), SLICE("true"));
-        guards_try(c, resource_run_write);
+        guards_validate(c, resource_run_write);
     }
 }

@@ -1,16 +1,16 @@
-/* What a route would do with a request, without one. */
+/* GET routes/NAME/explain shows how a route would plan a request, without sending one. */
 #include "node/admin/api/api_i.h"
 #include "node/policy/routing/route.h"
 
 #define ROUTES_PROMPT_MAX 100000000
 
-struct routes_ask { /* What the query says of the request. */
+struct routes_query { /* The hypothetical request that the query describes. */
     struct view_key key;
     struct view_facts facts;
     struct chat_facts chat;
 };
 
-/* "app=chat,tier=gold" */
+/* Parses tags such as "app=chat,tier=gold". */
 static bool routes_tags(struct call *c, struct slice text, struct view_facts *f)
 {
     struct spec_kv *tags = arena_zalloc(&c->arena, TAGS_MAX * sizeof *tags);
@@ -31,7 +31,8 @@ static bool routes_tags(struct call *c, struct slice text, struct view_facts *f)
     return true;
 }
 
-/* The key, or what is asked of all keys of the team. False: there is none, and that was said. */
+/* Returns the key named in the query, or a stand-in with the team's requirements. On false, a 404
+ * response has been sent. */
 static bool routes_key(struct call *c, const struct view *v, struct view_key *ret)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
@@ -43,12 +44,14 @@ static bool routes_key(struct call *c, const struct view *v, struct view_key *re
 
     *ret = k != NULL ? *k : (struct view_key){.id = SLICE("")};
     if (id.n > 0 && k == NULL) {
-        call_error(c, 404, "not_found", "There is no key %.*s.", SLICE_FMT(id));
+        call_error(c, 404, "not_found", "Key %.*s not found. `quoratectl get keys` lists them.",
+                   SLICE_FMT(id));
         return false;
     }
     if (team.n > 0 && (!fsm_get(f, KIND_TEAM, team, &r) ||
                        spec_parse(KIND_TEAM, team, r.spec, &c->arena, &s, &err) != 0)) {
-        call_error(c, 404, "not_found", "There is no team %.*s.", SLICE_FMT(team));
+        call_error(c, 404, "not_found", "Team %.*s not found. `quoratectl get teams` lists them.",
+                   SLICE_FMT(team));
         return false;
     }
     if (team.n > 0) {
@@ -58,7 +61,7 @@ static bool routes_key(struct call *c, const struct view *v, struct view_key *re
     return true;
 }
 
-static bool routes_read(struct call *c, const struct view *v, struct routes_ask *ret)
+static bool routes_read(struct call *c, const struct view *v, struct routes_query *ret)
 {
     struct slice prompt = call_param(c, "prompt"), asked = call_param(c, "model");
     uint64_t tokens = 0;
@@ -75,7 +78,7 @@ static bool routes_read(struct call *c, const struct view *v, struct routes_ask 
     }
     ret->chat.body_bytes = tokens * 4;
     if (!routes_tags(c, call_param(c, "tag"), &ret->facts)) {
-        call_error(c, 400, "invalid_request", "tag: expected names and texts, such as app=chat.");
+        call_error(c, 400, "invalid_request", "tag: expected name=value pairs, such as app=chat.");
         return false;
     }
     return routes_key(c, v, &ret->key);
@@ -107,13 +110,14 @@ static void routes_run(struct call *c)
     const struct view *v = gov_newest(c->api->cfg.gov);
     struct clock *clock = loop_clock(c->api->cfg.loop);
     struct route_notes *notes = arena_zalloc(&c->arena, sizeof *notes);
-    struct routes_ask ask = {.facts = {.n_tags = 0}};
+    struct routes_query ask = {.facts = {.n_tags = 0}};
     struct route_plan plan;
     struct route_ask q;
     struct rng rng;
 
     if (v == NULL) {
-        call_error(c, 503, "no_quorum", "This node has not joined yet.");
+        call_error(c, 503, "no_quorum",
+                   "This node has not joined the cluster yet. Retry later, or use another node.");
         return;
     }
     if (!routes_read(c, v, &ask)) {
@@ -134,7 +138,8 @@ static void routes_run(struct call *c)
                            .rng = &rng,
                            .notes = notes};
     if (route_plan(&q, &c->arena, &plan) != 0) {
-        call_error(c, 404, "not_found", "There is no route %.*s.", SLICE_FMT(c->route));
+        call_error(c, 404, "not_found", "Route %.*s not found. `quoratectl get routes` lists them.",
+                   SLICE_FMT(c->route));
         return;
     }
     route_look(&plan, gov_health_of(c->api->cfg.gov), q.now_us);

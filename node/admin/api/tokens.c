@@ -1,10 +1,11 @@
-/* Admin tokens with a name. A token is told once, in the answer that made it.
+/* Manages named admin tokens and single sign-on sessions. A token's secret is shown once, in the
+ * response that creates it.
  *
  *   GET    tokens         {"items": [{"name", "role", "created", "expires"}, ...]}
  *   POST   tokens         {"name": "ci", "role", "team", "expires": "90d" or a time}
  *   DELETE tokens/NAME
- *   POST   logout         ends the caller's login at the issuer, and older ones, for this cluster
- *   DELETE logins/PERSON  ends all that somebody has */
+ *   POST   logout         ends the caller's session, and older ones, on this cluster
+ *   DELETE logins/PERSON  ends all of a person's sessions */
 #include <string.h>
 
 #include "base/clock.h"
@@ -110,7 +111,7 @@ static void token_run(struct call *c)
             return;
         }
         call_error(c, 409, "conflict",
-                   "Tokens can be made when all nodes have said that they run this version.");
+                   "Tokens cannot be created until all nodes run this version.");
         return;
     }
     cmd.token.is_delete = e->is_delete;
@@ -153,7 +154,7 @@ static bool token_read_role(struct slice word, enum token_role *ret)
     return slice_eq(word, SLICE("viewer"));
 }
 
-/* Reads the body; false: refused. */
+/* Parses the body. On false, the error response has been sent. */
 static bool token_read(struct call *c, struct token_edit *e)
 {
     yyjson_doc *doc = NULL;
@@ -188,12 +189,12 @@ static bool token_read(struct call *c, struct token_edit *e)
     if (!good || (e->role == TOKEN_TEAM) != (e->team.n > 0)) {
         call_refuse(c, 400, "invalid_request",
                     "Expected name, role (admin, operator or read) or team, and expires (90d, or a "
-                    "time to come).");
+                    "future time).");
         return false;
     }
     if (slice_eq(e->name, SLICE("admin"))) {
         call_refuse(c, 400, "invalid_request",
-                    "admin is the token that the configuration of the nodes names.");
+                    "The name admin is reserved for the token in the nodes' admin_token_file.");
         return false;
     }
     if (spec_check_name(KIND_TEAM, e->name, &err) != 0) {
@@ -246,7 +247,8 @@ static void tokens_end_until(struct call *c, struct slice person, int64_t issued
 void tokens_log_out(struct call *c)
 {
     if (c->login_ms == 0) {
-        call_refuse(c, 400, "invalid_request", "An admin token ends by DELETE tokens/NAME.");
+        call_refuse(c, 400, "invalid_request",
+                    "An admin token cannot log out. Revoke it with DELETE tokens/NAME.");
     } else {
         tokens_end_until(c, c->who, c->login_ms);
     }

@@ -3,7 +3,7 @@
 #include "base/slice.h"
 #include "node/http/server/exchange.h"
 
-/* Nothing from elsewhere, nothing inline, in nobody's frame. */
+/* Forbids other origins, inline code and framing. */
 #define UI_POLICY                                                                     \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " \
     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -18,8 +18,8 @@ static const struct ui_file *ui_find(struct slice path)
     return NULL;
 }
 
-/* An ETag among those that the browser has. */
-static bool ui_is_known(const struct exchange_request *q, const struct ui_file *f)
+/* Returns whether If-None-Match lists the file's ETag. */
+static bool ui_etag_matches(const struct exchange_request *q, const struct ui_file *f)
 {
     struct slice known = headers_get(&q->headers, "if-none-match"), etag = slice_str(f->etag);
 
@@ -37,11 +37,11 @@ static void ui_send(struct exchange *e, const struct ui_file *f)
 
     headers_init(&h, exchange_arena(e));
     headers_add_str(&h, "etag", f->etag);
-    headers_add_str(&h, "cache-control", "no-cache"); /* Kept, and asked about. */
+    headers_add_str(&h, "cache-control", "no-cache"); /* Cached, but revalidated. */
     headers_add_str(&h, "content-security-policy", UI_POLICY);
     headers_add_str(&h, "x-content-type-options", "nosniff");
     headers_add_str(&h, "referrer-policy", "no-referrer");
-    if (ui_is_known(exchange_request(e), f)) {
+    if (ui_etag_matches(exchange_request(e), f)) {
         exchange_reply(e, 304, NULL, SLICE(""), &h);
         return;
     }
@@ -49,7 +49,7 @@ static void ui_send(struct exchange *e, const struct ui_file *f)
     exchange_reply(e, 200, f->type, slice_of((const char *)f->p, f->n), &h);
 }
 
-bool ui_answer(struct exchange *e)
+bool ui_serve(struct exchange *e)
 {
     const struct ui_file *f = ui_find(exchange_request(e)->path);
 

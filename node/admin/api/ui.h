@@ -1,4 +1,5 @@
-/* The page at /ui/, as it was built from the folder ui/: files that were compressed then. */
+/* Serves the dashboard at /ui/ from files that were built from ui/, compressed and linked into the
+ * binary. */
 #ifndef NODE_ADMIN_API_UI_H_
 #define NODE_ADMIN_API_UI_H_
 
@@ -8,15 +9,16 @@
 struct exchange;
 
 struct ui_file {
-    const char *path; /* Without a slash at its end. */
+    const char *path; /* Has no trailing slash. */
     const char *type, *etag;
-    const unsigned char *p; /* gzip */
+    const unsigned char *p; /* The gzip-compressed content. */
     size_t n;
 };
 extern const struct ui_file ui_files[];
 extern const size_t ui_files_n;
 
-/* Answers what is at /ui/, which needs no token: it holds nothing but itself. False: it is not. */
-bool ui_answer(struct exchange *e);
+/* Serves the request if it is for a dashboard file, and returns false otherwise. The files hold no
+ * cluster data, so no token is needed. */
+bool ui_serve(struct exchange *e);
 
 #endif /* NODE_ADMIN_API_UI_H_ */

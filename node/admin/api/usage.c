@@ -272,7 +272,7 @@ static void usage_slice(struct letter *l)
     }
     if (c->exchange != NULL) {
         usage_write(q, q->found, &c->out);
-        usage_kept_put(&c->api->usage, q->found);
+        usage_cache_put(&c->api->usage, q->found);
     } else { /* Nobody waits: not all has been read. */
         usage_found_free(q->found);
     }
@@ -302,20 +302,20 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     uint64_t n = USAGE_PAGE;
 
     if (!usage_parse_by(q, by.n > 0 ? by : SLICE("team,model"))) {
-        return "What to group by: expected up to 8 of org, team, key, user, model, provider, "
+        return "Invalid grouping: expected up to 8 of org, team, key, user, model, provider, "
                "tag.NAME, node, hour, day.";
     }
     if (!usage_parse_filter(q, call_param(c, "filter"))) {
-        return "filter: expected up to 8 such as team=research,tag.app=chat; of org, team, key, "
-               "user, model, provider, tag.NAME, node, hour, day.";
+        return "filter: expected up to 8 conditions such as team=research,tag.app=chat, on org, "
+               "team, key, user, model, provider, tag.NAME, node, hour, day.";
     }
     if (!usage_hour(c, usage_param(c, "from", "since"), 0, &q->from) ||
         !usage_hour(c, usage_param(c, "to", "until"), UINT32_MAX, &q->to)) {
-        return "The time: expected 7d (ago), 2026-11-24, 2026-11-24T10:00:00Z or Unix "
+        return "Invalid time: expected 7d (ago), 2026-11-24, 2026-11-24T10:00:00Z or Unix "
                "milliseconds.";
     }
     if (q->from > q->to) {
-        return "The time: it begins after its end.";
+        return "Invalid time range: it starts after it ends.";
     }
     if (limit.n > 0 && (scan_u64(limit, USAGE_PAGE_MAX, &n) != 0 || n == 0)) {
         return "limit: expected 1 to 10000.";
@@ -323,7 +323,7 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     q->limit = n;
     return usage_parse_cursor(c, call_param(c, "after"), &q->after)
                ? NULL
-               : "after: expected `next` of the page before.";
+               : "after: expected the value of `next` from the previous page.";
 }
 
 static void usage_question(struct usage_query *q, struct arena *a)
@@ -364,7 +364,7 @@ void usage_get(struct call *c)
     }
     usage_question(q, &c->arena);
     if (q->after.n > 0) {
-        kept = usage_kept_find(&c->api->usage, q->question, q->after, q->limit);
+        kept = usage_cache_find(&c->api->usage, q->question, q->after, q->limit);
     }
     if (kept != NULL) {
         usage_write(q, kept, &c->out);

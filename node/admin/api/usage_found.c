@@ -17,12 +17,12 @@ static struct buf usage_found_text(struct slice s)
     return b;
 }
 
-struct usage_found *usage_found_new(struct slice question, struct slice after)
+struct usage_found *usage_found_new(struct slice query, struct slice after)
 {
     struct usage_found *f = mem_zalloc(sizeof *f);
 
     list_init(&f->link);
-    f->question = usage_found_text(question);
+    f->query = usage_found_text(query);
     f->after = usage_found_text(after);
     f->until = usage_found_text(SLICE(""));
     table_init(&f->groups, &usage_found_type);
@@ -35,20 +35,20 @@ void usage_found_free(struct usage_found *f)
         return;
     }
     list_remove(&f->link);
-    buf_deinit(&f->question);
+    buf_deinit(&f->query);
     buf_deinit(&f->after);
     buf_deinit(&f->until);
     table_deinit(&f->groups);
     mem_free(f);
 }
 
-static bool usage_found_is_here(const struct usage_found *f, struct slice key)
+static bool usage_found_in_range(const struct usage_found *f, struct slice key)
 {
     return (f->after.n == 0 || slice_cmp(key, buf_slice(&f->after)) > 0) &&
            (f->until.n == 0 || slice_cmp(key, buf_slice(&f->until)) < 0);
 }
 
-/* There are too many: the later half does not count any more. */
+/* Bounds memory by ignoring the upper half of the groups from now on. */
 static void usage_found_halve(struct usage_found *f)
 {
     const struct table_rec *rec = table_next(&f->groups, SLICE(""), true);
@@ -67,7 +67,7 @@ void usage_found_add(struct usage_found *f, struct slice key, const struct usage
     const struct table_rec *rec;
     struct table_place place;
 
-    if (!usage_found_is_here(f, key)) {
+    if (!usage_found_in_range(f, key)) {
         return;
     }
     rec = table_find(&f->groups, key, &place);
@@ -90,7 +90,7 @@ bool usage_found_next(const struct usage_found *f, struct slice key, struct slic
                       struct usage_group *ret, bool *ret_end)
 {
     const struct table_rec *rec = table_next(&f->groups, key, key.n == 0);
-    bool is_here = rec != NULL && usage_found_is_here(f, table_key(rec));
+    bool is_here = rec != NULL && usage_found_in_range(f, table_key(rec));
 
     *ret_end = !is_here && f->until.n == 0;
     if (is_here) {
@@ -100,44 +100,44 @@ bool usage_found_next(const struct usage_found *f, struct slice key, struct slic
     return is_here;
 }
 
-/* --- kept --- */
+/* --- the cache of results --- */
 
-static void usage_kept_drop(struct usage_kept *k, struct usage_found *f)
+static void usage_cache_drop(struct usage_cache *k, struct usage_found *f)
 {
     usage_found_free(f);
     k->n--;
 }
 
-static void usage_kept_on_timer(struct timer *t)
+static void usage_cache_on_timer(struct timer *t)
 {
-    usage_kept_deinit(CONTAINER_OF(t, struct usage_kept, timer));
+    usage_cache_deinit(CONTAINER_OF(t, struct usage_cache, timer));
 }
 
-void usage_kept_init(struct usage_kept *k, struct loop *loop)
+void usage_cache_init(struct usage_cache *k, struct loop *loop)
 {
     list_init(&k->all);
     k->n = 0;
-    timer_init(&k->timer, loop, usage_kept_on_timer);
+    timer_init(&k->timer, loop, usage_cache_on_timer);
 }
 
-void usage_kept_deinit(struct usage_kept *k)
+void usage_cache_deinit(struct usage_cache *k)
 {
     timer_stop(&k->timer);
     while (!list_empty(&k->all)) {
-        usage_kept_drop(k, LIST_FIRST(&k->all, struct usage_found, link));
+        usage_cache_drop(k, LIST_FIRST(&k->all, struct usage_found, link));
     }
 }
 
-void usage_kept_put(struct usage_kept *k, struct usage_found *f)
+void usage_cache_put(struct usage_cache *k, struct usage_found *f)
 {
     LIST_EACH_SAFE (it, &k->all) {
         struct usage_found *old = LIST_ENTRY(it, struct usage_found, link);
-        if (slice_eq(buf_slice(&old->question), buf_slice(&f->question))) {
-            usage_kept_drop(k, old);
+        if (slice_eq(buf_slice(&old->query), buf_slice(&f->query))) {
+            usage_cache_drop(k, old);
         }
     }
-    if (k->n == USAGE_FOUND_KEPT) {
-        usage_kept_drop(k, LIST_ENTRY(k->all.prev, struct usage_found, link));
+    if (k->n == USAGE_CACHE_MAX) {
+        usage_cache_drop(k, LIST_ENTRY(k->all.prev, struct usage_found, link));
     }
     list_push_front(&k->all, &f->link);
     f->made_ms = loop_now_ms(k->timer.loop);
@@ -145,15 +145,15 @@ void usage_kept_put(struct usage_kept *k, struct usage_found *f)
     timer_start(&k->timer, USAGE_FOUND_MS);
 }
 
-const struct usage_found *usage_kept_find(const struct usage_kept *k, struct slice question,
-                                          struct slice after, size_t n)
+const struct usage_found *usage_cache_find(const struct usage_cache *k, struct slice query,
+                                           struct slice after, size_t n)
 {
     LIST_EACH (it, &k->all) {
         const struct usage_found *f = LIST_ENTRY(it, struct usage_found, link);
         struct slice key = after;
         struct usage_group g;
         bool end = false;
-        if (!slice_eq(buf_slice(&f->question), question) ||
+        if (!slice_eq(buf_slice(&f->query), query) ||
             f->made_ms + USAGE_FOUND_MS < loop_now_ms(k->timer.loop) ||
             slice_cmp(after, buf_slice(&f->after)) < 0) {
             continue;

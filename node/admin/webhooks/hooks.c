@@ -139,7 +139,7 @@ static bool hook_open(struct hook *k, const struct spec_webhook *w, struct errms
         k->secret = slice_of(mem_strndup(secret.p, secret.n), secret.n);
         mem_wipe(secret.p, secret.n);
     } else {
-        errmsg_set(err, "its secret does not open with this node's master key");
+        errmsg_set(err, "its secret cannot be decrypted with this node's master key");
     }
     buf_deinit(&secret);
     return rv == 0;
@@ -267,7 +267,7 @@ static void hook_failed(struct hook *k, const struct post *p)
     wait_ms += rng_below(&k->all->rng, wait_ms / 4 + 1);
     k->failures++;
     metric_inc(METRIC_webhook_failed_total);
-    LOG_WARN("a webhook did not take an event; it is tried again", LOG_STR("name", k->name),
+    LOG_WARN("a webhook delivery failed and will be retried", LOG_STR("name", k->name),
              LOG_U64("event", k->at), LOG_I64("status", p->status), LOG_STR("why", p->why),
              LOG_U64("again_in_ms", wait_ms));
     sm_move(&k->sm, HOOK_WAITING);
@@ -348,7 +348,7 @@ static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_vi
         k->passed = ret->no;
         if (wanted) {
             metric_inc(METRIC_webhook_given_up_total);
-            LOG_ERROR("a webhook did not take an event for a day; it is given up",
+            LOG_ERROR("a webhook delivery failed for a day; the event is dropped",
                       LOG_STR("name", k->name), LOG_U64("event", ret->no));
         }
     }

@@ -194,7 +194,7 @@ static void health_gate(struct health_manager *m, const struct breaker *b)
     }
     if (atomic_exchange(&r->gate, b->stage == BREAKER_RAMP ? HEALTH_RAMP : HEALTH_OPEN) ==
         HEALTH_CLOSED) {
-        LOG_WARN("a provider fails: requests go elsewhere if they can",
+        LOG_WARN("a provider is failing: requests fail over where possible",
                  LOG_SLICE("model", b->cell));
     }
     if (ours && b->token != atomic_load(&r->token_seen) && m->since != 0 &&
@@ -231,7 +231,7 @@ void health_manager_applied(struct health_manager *m)
             atomic_store(&r->token, 0);
         }
         if (b == NULL && atomic_exchange(&r->gate, HEALTH_CLOSED) != HEALTH_CLOSED) {
-            LOG_INFO("a provider answers again", LOG_SLICE("model", slice_of(r->name, r->name_n)));
+            LOG_INFO("a provider has recovered", LOG_SLICE("model", slice_of(r->name, r->name_n)));
         }
     }
 }

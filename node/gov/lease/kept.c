@@ -126,9 +126,9 @@ static void kept_submitted(struct submit *s)
     struct gov_kept *k = CONTAINER_OF(s, struct gov_kept, submit);
 
     if (s->result.status != 0 && s->result.status != Q_ECONFLICT && k->what == GOV_KEPT_NEW) {
-        LOG_ERROR("nobody owns what a provider has made: its team cannot ask for it",
-                  LOG_STR("object", k->id), LOG_STR("team", k->team),
-                  LOG_STR("why", s->result.err.text));
+        LOG_ERROR(
+            "the owner of an object at a provider was not recorded: its team cannot access it",
+            LOG_STR("object", k->id), LOG_STR("team", k->team), LOG_STR("why", s->result.err.text));
     }
     kept_answer(k, s->result.status);
 }

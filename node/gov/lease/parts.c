@@ -35,7 +35,7 @@ static void parts_done(struct submit *s)
 
     g->submit_busy = false;
     if (s->result.status != 0) {
-        LOG_WARN("the ledger did not take what the life before has used",
+        LOG_WARN("the ledger rejected the usage of this node's previous run",
                  LOG_STR("why", err_str(s->result.status)));
         parts_over(g, PARTS_REFUSED);
     } else {

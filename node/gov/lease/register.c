@@ -325,7 +325,7 @@ static void register_release_done(struct submit *s)
 
     g->submit_busy = false;
     if (s->result.status == 0) {
-        LOG_INFO("all credit is given back to the ledger");
+        LOG_INFO("all leases were returned to the ledger");
     }
     register_released(g);
 }

@@ -284,8 +284,8 @@ struct permit_store *permit_store_new(const char *dir, struct clock *clock)
         s->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         s->anchors = s->fd >= 0 ? store_map(s, 0, STORE_ANCHORS) : NULL;
         if (s->anchors == NULL) {
-            LOG_WARN("rate limits forget at the next start what was used", LOG_STR("file", path),
-                     LOG_STR("why", strerror(errno)));
+            LOG_WARN("rate limit usage cannot be saved and will be lost at the next start",
+                     LOG_STR("file", path), LOG_STR("why", strerror(errno)));
             if (s->fd >= 0) {
                 (void)close(s->fd);
                 s->fd = -1;

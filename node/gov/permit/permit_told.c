@@ -66,9 +66,9 @@ static void told_deliver(struct letter *l)
             (void)strmap_put(&m->told, key, said);
         }
         *said = now_us;
-        LOG_INFO("a provider tells of a limit", LOG_SLICE("model", slice_of(key.p + 2, key.n - 3)),
-                 LOG_STR("rate", permit_meter_name((enum meter)key.p[1])),
-                 LOG_I64("limit", t->limit));
+        LOG_INFO(
+            "a provider reported a rate limit", LOG_SLICE("model", slice_of(key.p + 2, key.n - 3)),
+            LOG_STR("rate", permit_meter_name((enum meter)key.p[1])), LOG_I64("limit", t->limit));
         told_submit(m, key, t->limit);
     }
     mem_free(t);

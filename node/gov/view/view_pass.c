@@ -29,7 +29,7 @@ static const char *view_secret_open(const struct view_passing *v, const struct v
         return view_secret_read(v->secrets, s, out);
     }
     return spec_unseal(p->name, s, v->seal_key, out) != 0
-               ? "its credential does not open with this node's master key"
+               ? "its credential cannot be decrypted with this node's master key"
            : out->full || !view_secret_fits(buf_slice(out)) ? view_secret_odd
                                                             : NULL;
 }
@@ -115,7 +115,7 @@ static void view_pass_identity(const struct view_passing *v, struct view_provide
     }
     view_pass_add(v, p, (enum cred_cloud)cloud, SLICE(""),
                   arena_printf(v->arena, "identity %s", clouds[cloud].name),
-                  known ? NULL : "its identity is only for addresses of that cloud");
+                  known ? NULL : "its identity may be used only with addresses of that cloud");
 }
 
 void view_passes(const struct view_passing *v, struct view_provider *p)

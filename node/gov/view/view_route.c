@@ -20,7 +20,7 @@ static const struct tz *view_zone(struct view_routes *b, const struct spec_when 
     }
     zone = arena_zalloc(&b->table->arena, sizeof *zone);
     if (tz_load(w->tz, &b->table->arena, zone, &err) != 0) {
-        LOG_WARN("a time zone is not known on this node: UTC is taken", LOG_SLICE("tz", w->tz),
+        LOG_WARN("a time zone is not installed on this node: using UTC", LOG_SLICE("tz", w->tz),
                  LOG_STR("why", err.text));
         return NULL;
     }

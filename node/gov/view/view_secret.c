@@ -10,7 +10,7 @@
 #define VIEW_SECRET_PREFIX "QUORATE_SECRET_"
 
 const char view_secret_odd[] =
-    "its api_key is not set on this node, or has characters that fit no header";
+    "its api_key is not set on this node, or has characters that are invalid in an HTTP header";
 
 static const char *view_secret_env(const struct view_secrets *where, struct slice name,
                                    struct buf *out)

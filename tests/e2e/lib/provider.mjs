@@ -28,7 +28,7 @@ export async function world(t, providers = {}) {
   t.after(() => cluster.stop());
   const resources = [{ kind: 'team', name: 'a', spec: {} }, ...Object.entries(providers).map(([name, spec]) => ({ kind: 'provider', name, spec: { allow_private: true, ...spec } }))];
   await cluster.until('the cluster takes its newest dialects', async () => cluster.apply(...resources).then(() => true, (e) => {
-    assert.match(e.message, /not before all nodes/);
+    assert.match(e.message, /not available until all nodes/);
     return false;
   }));
   const { secret } = await cluster.key({ team: 'a' });

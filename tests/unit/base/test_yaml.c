@@ -117,11 +117,11 @@ static void what_is_not_seen_is_named(void **state)
     struct errmsg err = {{0}};
 
     (void)state;
-    refused("a:\n  b: 1\n\tc: 1\n", "line 3, column 1", "a tab at the beginning");
+    refused("a:\n  b: 1\n\tc: 1\n", "line 3, column 1", "the line starts with a tab");
     refused("a: 1\nb:\xc2\xa0"
             "2\nc: 3\n",
             "line 2, column 1", "a no-break space");
-    refused("```yaml\na: 1\n```\n", "line 1, column 1", "the fence around code");
+    refused("```yaml\na: 1\n```\n", "line 1, column 1", "a Markdown code fence");
     refused("a: 1\nb: caf\xe9\n", "line 2, column 7", "byte 0xe9 is not UTF-8");
     refused("a: \"Zo\xeb\"\n", "line 1, column 7", "byte 0xeb is not UTF-8");
     refused("a: \x01\n", "line 1, column 4", "a control character (0x01)");
@@ -201,8 +201,8 @@ static void aliases_and_merges_are_written_out(void **state)
             "[{\"x\":1,\"y\":2},{\"x\":1,\"y\":2},{\"x\":2,\"y\":2}]\n");
     expands("{'<<': 1}", 0, "{\"<<\":1}\n");
     expands("a: 1\n<<: [{}, 2]\n", Q_EPROTO, "line 2, column 1: << takes a map");
-    expands("[&a 1, &a [*a]]", Q_EPROTO, "within its own anchor");
-    expands("&a 1\n---\n*a\n", Q_EPROTO, "no anchor");
+    expands("[&a 1, &a [*a]]", Q_EPROTO, "refers to its own anchor");
+    expands("&a 1\n---\n*a\n", Q_EPROTO, "no earlier anchor");
     expands("[&a x, {*a : 1}]", Q_EPROTO, "plain text");
     expands("!x 1", Q_EPROTO, "tags");
 }

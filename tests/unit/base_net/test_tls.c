@@ -326,7 +326,7 @@ static void context_errors_name_the_file(void **state)
     (void)state;
     broken(&cfg, "needs a certificate");
     cfg.cert_file = pair_cert("server.pem");
-    broken(&cfg, "server.pem: a certificate and its key come together");
+    broken(&cfg, "server.pem: a certificate and its key must be set together");
     cfg.key_file = pair_cert("missing.key");
     broken(&cfg, "missing.key: expected the private key");
     cfg.key_file = pair_cert("n1.key");

@@ -33,26 +33,28 @@ static void test_the_cause_and_the_way_out(void **state)
          "{\"dialect\":\"openai\",\"base_url\":\"https://h\",\"api_key\":{\"file\":null}}",
          "spec.api_key.file: has no value; expected the name of a file");
     says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"timeouts\":null}",
-         "spec.timeouts: has no value; expected an object, or no such line");
+         "spec.timeouts: has no value; expected an object, or remove the line");
     says(KIND_BUDGET, BUDGET("\"team\":[\"a\",\"b\"]", DAY),
-         "spec.match.team: expected the name of a team, not a list: give each of them a resource");
+         "spec.match.team: expected the name of a team, not a list: create a separate resource");
     says(KIND_BUDGET, BUDGET("\"team\":123", DAY), "not a number: write \"123\", in quotes");
     says(KIND_BUDGET, BUDGET("\"tag.a\":1", DAY), "spec.match.tag.<k>: expected");
     says(KIND_BUDGET, BUDGET(TEAM, "\"every\":\"month\",\"anchor\":15"),
          "spec.window.anchor: expected a date such as 2026-01-15, on whose day it begins");
-    says(KIND_BUDGET, BUDGET("\"user\":\"*\"", DAY), "spec.match.user: \"*\" is no pattern here");
-    says(KIND_BUDGET, BUDGET("\"key\":\"*\"", DAY), "for one each write `each: key` beside match");
+    says(KIND_BUDGET, BUDGET("\"user\":\"*\"", DAY),
+         "spec.match.user: \"*\" is not a wildcard here");
+    says(KIND_BUDGET, BUDGET("\"key\":\"*\"", DAY),
+         "each key separately, write `each: key` beside match");
     says(KIND_BUDGET, BUDGET("\"tag.job\":\"*\"", DAY), "write `each: tag.job` beside match");
     says(KIND_KEY, "{\"models\":\"a, b\"}",
          "spec.models: expected a list of at most 256 patterns, "
          "in [ ]");
     says(KIND_TEAM, "{\"colour\":1}",
-         "spec.colour: unknown field; known are: org blocked record_content record_content_keep "
+         "spec.colour: unknown field; valid fields: org blocked record_content record_content_keep "
          "record_keep record_size require_targets");
     says(KIND_PROVIDER, "{\"vendor\":\"nobody\",\"dialect\":\"openai\"}",
-         "spec.vendor: expected one that `quoratectl provider vendors` lists");
+         "spec.vendor: expected a vendor that `quoratectl provider vendors` lists");
     says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"regions\":null}",
-         "spec.regions: not enforced by this version: each target has its `region`");
+         "spec.regions: not enforced by this version: set `region` on each target");
     says(KIND_BUDGET,
          "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":5,"
          "\"window\":{\"every\":\"day\"},\"status\":500}",
@@ -87,10 +89,10 @@ static void test_new_fields_wait_for_old_members(void **state)
 
     (void)state;
     assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), hook, 1, &err), Q_EINVAL);
-    assert_non_null(strstr(err.text, "spec.ca: not before all nodes"));
+    assert_non_null(strstr(err.text, "spec.ca: not available until all nodes"));
     assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), hook, 2, &err), 0);
     assert_int_equal(spec_check_level(KIND_PROVIDER, SLICE("p"), google, 4, &err), Q_EINVAL);
-    assert_non_null(strstr(err.text, "spec.dialect: not before all nodes"));
+    assert_non_null(strstr(err.text, "spec.dialect: not available until all nodes"));
     assert_int_equal(spec_check_level(KIND_PROVIDER, SLICE("p"), google, 5, &err), 0);
     assert_int_equal(
         spec_check_level(KIND_PROVIDER, SLICE("p"), SLICE("{\"dialect\":\"openai\"}"), 4, &err), 0);

@@ -45,17 +45,17 @@ static void test_a_target_that_cannot_be_asked(void **state)
     kit_start(&k);
     put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"HF_TOKEN\"}}");
     advises(&k, KIND_PROVIDER, "o",
-            "\"the provider o cannot be asked: its api_key.env is outside what this node allows: "
+            "\"the provider o cannot be used: its api_key.env is outside what this node allows: "
             "names that end in _API_KEY");
     put(&k, KIND_PROVIDER, "o", OPENAI "}");
     put(&k, KIND_ROUTE, "r", "{\"targets\":[{\"provider\":\"o\",\"model\":\"gpt-4o-mni\"}]}");
-    advises(&k, KIND_ROUTE, "r", "route r: the provider o cannot be asked: it has no api_key");
+    advises(&k, KIND_ROUTE, "r", "route r: the provider o cannot be used: it has no api_key");
     put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"HOME\"}}");
     advises(&k, KIND_PROVIDER, "o", "its api_key.env is outside what this node allows");
     assert_int_equal(setenv("QUORATE_SECRET_HERE", "x", 1), 0);
     put(&k, KIND_PROVIDER, "o", OPENAI ",\"api_key\":{\"env\":\"QUORATE_SECRET_HERE\"}}");
     advises(&k, KIND_ROUTE, "r", "o/gpt-4o-mni has no price and counts as 0 USD");
-    advises(&k, KIND_ROUTE, "r", "Or is gpt-4o-mini meant?");
+    advises(&k, KIND_ROUTE, "r", "Did you mean gpt-4o-mini?");
     put(&k, KIND_ROUTE, "r",
         "{\"targets\":[{\"provider\":\"o\",\"model\":\"gpt-4o-mini\"},"
         "{\"provider\":\"sim\",\"model\":\"echo\"}]}");
@@ -77,7 +77,7 @@ static void test_all_that_a_model_lacks_at_once(void **state)
         "\"headers\":{\"authorization\":\"x\"}}");
     put(&k, KIND_MODEL, "own/llama", "{\"input_usd_per_mtok\":0,\"output_usd_per_mtok\":0}");
     advises(&k, KIND_MODEL, "own/llama",
-            "own/llama cannot be used under the hard budget month: give max_output_tokens, "
+            "own/llama cannot be used under the hard budget month: set max_output_tokens, "
             "reasoning_bounded: true in a resource of kind model, name own/llama");
     put(&k, KIND_MODEL, "own/llama",
         "{\"input_usd_per_mtok\":0,\"output_usd_per_mtok\":0,\"max_output_tokens\":9,"
@@ -87,7 +87,7 @@ static void test_all_that_a_model_lacks_at_once(void **state)
     put(&k, KIND_PROVIDER, "near",
         "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:1/v1\"}");
     advises(&k, KIND_PROVIDER, "near",
-            "near/MODEL cannot be used under the hard budget month: give input_usd_per_mtok, "
+            "near/MODEL cannot be used under the hard budget month: set input_usd_per_mtok, "
             "output_usd_per_mtok, max_output_tokens in a resource of kind model, name near/MODEL");
     kit_finish(&k);
 }
@@ -101,8 +101,8 @@ static void test_models_that_checks_and_caches_ask(void **state)
     put(&k, KIND_ROUTE, "r",
         "{\"targets\":[{\"provider\":\"sim\",\"model\":\"echo\"}],\"cache\":{\"similar\":"
         "{\"embeddings\":\"gone/e\",\"min_similarity\":0.9,\"verify\":\"lost\"}}}");
-    advises(&k, KIND_ROUTE, "r", "route r: there is no model gone/e");
-    advises(&k, KIND_ROUTE, "r", "route r: there is no model lost");
+    advises(&k, KIND_ROUTE, "r", "route r: model gone/e not found");
+    advises(&k, KIND_ROUTE, "r", "route r: model lost not found");
     put(&k, KIND_GUARDRAIL, "g",
         "{\"checks\":[{\"type\":\"webhook\",\"format\":\"openai\",\"provider\":\"sim\","
         "\"model\":\"omni-moderation-latest\"}]}");

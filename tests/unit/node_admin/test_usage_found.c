@@ -96,22 +96,22 @@ static void test_more_than_fit(void **state)
 static void test_what_is_kept(void **state)
 {
     struct loop *loop = loop_new(&test_clock);
-    struct usage_kept k;
+    struct usage_cache k;
     char text[16];
 
     (void)state;
-    usage_kept_init(&k, loop);
-    usage_kept_put(&k, found(key_of(99, text), 1000));
-    assert_non_null(usage_kept_find(&k, SLICE("q"), key_of(500, text), 100));
-    assert_non_null(usage_kept_find(&k, SLICE("q"), key_of(990, text), 100)); /* The last page. */
-    assert_null(usage_kept_find(&k, SLICE("another"), key_of(500, text), 100));
-    assert_null(usage_kept_find(&k, SLICE("q"), key_of(50, text), 100)); /* Began later. */
-    usage_kept_put(&k, found(SLICE(""), 100));
+    usage_cache_init(&k, loop);
+    usage_cache_put(&k, found(key_of(99, text), 1000));
+    assert_non_null(usage_cache_find(&k, SLICE("q"), key_of(500, text), 100));
+    assert_non_null(usage_cache_find(&k, SLICE("q"), key_of(990, text), 100)); /* The last page. */
+    assert_null(usage_cache_find(&k, SLICE("another"), key_of(500, text), 100));
+    assert_null(usage_cache_find(&k, SLICE("q"), key_of(50, text), 100)); /* Began later. */
+    usage_cache_put(&k, found(SLICE(""), 100));
     assert_int_equal(k.n, 1);
-    assert_non_null(usage_kept_find(&k, SLICE("q"), key_of(50, text), 10));
-    usage_kept_put(&k, found(SLICE(""), USAGE_FOUND_MAX));
-    assert_null(usage_kept_find(&k, SLICE("q"), key_of(USAGE_FOUND_MAX / 2 - 5, text), 100));
-    usage_kept_deinit(&k);
+    assert_non_null(usage_cache_find(&k, SLICE("q"), key_of(50, text), 10));
+    usage_cache_put(&k, found(SLICE(""), USAGE_FOUND_MAX));
+    assert_null(usage_cache_find(&k, SLICE("q"), key_of(USAGE_FOUND_MAX / 2 - 5, text), 100));
+    usage_cache_deinit(&k);
     assert_int_equal(k.n, 0);
     loop_free(loop);
 }

@@ -24,7 +24,7 @@ static void on_removed(void *arg, const char *why)
 {
     (void)arg;
     ASSERT(pair.joiner != NULL && pair.joiner->id == JOINER_ID);
-    ASSERT(strncmp(why, "n1 says that this node was removed", 34) == 0);
+    ASSERT(strncmp(why, "n1 reports that this node was removed", 37) == 0);
     ASSERT(strstr(why, "quoratectl cluster add") != NULL);
     _exit(0);
 }

@@ -28,7 +28,7 @@ static void on_fatal(void *arg, const char *why)
 {
     struct fixture *f = arg;
 
-    assert_non_null(strstr(why, "n2 at 10.0.0.2:1 is in a cluster already"));
+    assert_non_null(strstr(why, "n2 at 10.0.0.2:1 already belongs to a cluster"));
     f->n_fatal++;
 }
 

@@ -80,7 +80,7 @@ static void test_fields_that_would_do_nothing_are_refused(void **state)
     "}],\"strategy\":\"" strategy "\"}"
     (void)state;
     refuse_new(KIND_BUDGET, BUDGET("\"week\",\"start\":\"sunday\",\"anchor\":\"2026-01-15\"", ""),
-               "spec.window.start: not beside anchor");
+               "spec.window.start: cannot be combined with anchor");
     refuse_new(KIND_BUDGET, BUDGET("\"rolling 24h\",\"tz\":\"Europe/Paris\"", ""),
                "spec.window.tz: not for rolling and once");
     refuse_new(KIND_BUDGET, BUDGET("\"once\",\"tz\":\"UTC\"", ""), "spec.window.tz: not for");
@@ -91,13 +91,13 @@ static void test_fields_that_would_do_nothing_are_refused(void **state)
     refuse_new(KIND_BUDGET,
                "{\"match\":{\"team\":\"t\"},\"unit\":\"requests\",\"limit\":5,"
                "\"window\":{\"every\":\"day\"},\"max_request_share\":0.1}",
-               "spec.max_request_share: not for requests");
+               "spec.max_request_share: does not apply to unit requests");
     take_new(KIND_BUDGET, BUDGET("\"week\",\"start\":\"sunday\",\"tz\":\"Europe/Paris\"",
                                  ",\"clamp\":true,\"max_request_share\":0.1"));
     take_new(KIND_BUDGET, BUDGET("\"once\"", ",\"mode\":\"soft\",\"clamp\":false"));
     take_new(KIND_ROUTE, ROUTE("80", "priority")); /* A strategy is changed and changed back. */
     refuse_new(KIND_PROVIDER, "{\"dialect\":\"sim\",\"api_key\":{\"env\":\"X\"}}",
-               "spec.api_key: the sim");
+               "spec.api_key: not for the sim");
     refuse_new(KIND_PROVIDER, "{\"dialect\":\"sim\",\"learn_limits\":true}", "spec.learn_limits");
     refuse_new(KIND_PROVIDER,
                "{\"dialect\":\"openai\",\"base_url\":\"http://h\",\"ca\":\"/ca.pem\"}",
@@ -160,7 +160,7 @@ static void test_providers(void **state)
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"openai\"}", "base_url: expected http");
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"openai\",\"base_url\":\"ftp://x\"}", "base_url");
     refuse(KIND_PROVIDER, "p", "{\"dialect\":\"sim\",\"api_key\":{\"value\":\"secret\"}}",
-           "has not been sealed");
+           "has not been encrypted");
     s = take(KIND_PROVIDER, "p", "{\"dialect\":\"sim\",\"concurrency\":3,\"tokens_per_minute\":9}");
     assert_int_equal(s.provider.rates.of[METER_CONCURRENCY], 3);
     assert_int_equal(s.provider.rates.of[METER_TOKENS_MINUTE], 9);
@@ -201,12 +201,12 @@ static void test_routes(void **state)
            "spec.fallbacks.0: expected an object");
     refuse(KIND_ROUTE, "r",
            "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\",\"when\":{\"colour\":\"red\"}}]}",
-           "spec.targets.0.when.colour: unknown field; known are: team key user model tag.<k>");
+           "spec.targets.0.when.colour: unknown field; valid fields: team key user model tag.<k>");
     refuse(KIND_ROUTE, "r",
            "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\",\"when\":{\"hours\":\"8-18\"}}]}",
            "spec.targets.0.when.hours: expected a time of the day such as 08:00-18:00");
     refuse(KIND_ROUTE, "r", "{\"targets\":[{\"route\":\"x\",\"model\":\"m\"}]}",
-           "spec.targets.0.model: not beside route");
+           "spec.targets.0.model: cannot be combined with route");
 }
 
 static void test_budgets(void **state)
@@ -339,11 +339,13 @@ static void test_keys(void **state)
     assert_true(!s.key.require_user);
     assert_true(slice_eq(s.key.require_tags[0], SLICE("env")));
     refuse(KIND_KEY, "k", "{" MAC ",\"pin\":{\"team\":\"a\"}}", "spec.pin.team: unknown field");
-    refuse(KIND_KEY, "k", "{" MAC ",\"require\":[\"team\"]}", "spec.require: expected some of");
+    refuse(KIND_KEY, "k", "{" MAC ",\"require\":[\"team\"]}",
+           "spec.require: expected one or more of");
     refuse(KIND_KEY, "k", "{" MAC ",\"user\":\"u\",\"pin\":{\"user\":\"a\"}}",
-           "has a user already");
+           "already has a user");
     refuse(KIND_KEY, "k", "{" MAC ",\"expires\":\"90d\"}", "spec.expires: expected a time");
-    refuse(KIND_KEY, "k", "{" MAC ",\"budget\":1}", "spec.budget: unknown field; known are: team ");
+    refuse(KIND_KEY, "k", "{" MAC ",\"budget\":1}",
+           "spec.budget: unknown field; valid fields: team ");
     assert_null(strstr(err.text, "mac")); /* Nor what else only we write. */
     assert_null(strstr(err.text, "old_until"));
 }
@@ -536,7 +538,7 @@ static void test_webhooks(void **state)
            "spec.timeout: not enforced");
     refuse(KIND_WEBHOOK, "w", "{\"url\":\"http://h\"}", "spec.secret: required; expected");
     refuse(KIND_WEBHOOK, "w", "{\"url\":\"http://h\",\"secret\":{\"value\":\"x\"}}",
-           "spec.secret.value: has not been sealed");
+           "spec.secret.value: has not been encrypted");
     refuse(KIND_WEBHOOK, "w", "{\"url\":\"http://h\",\"secret\":{\"env\":\"X\"}}",
            "spec.secret: expected");
     buf_deinit(&stored);
