@@ -32,17 +32,17 @@ static const struct {
     uint64_t us[TALLY_BUCKETS];    /* and microseconds. */
 } tally_kinds[TALLY_KINDS] = {
     {"request_seconds",
-     "From a request's head to the end of its answer.",
+     "Latency from the request headers to the end of the response.",
      {"0.1", "0.25", "0.5", "1", "2.5", "5", "10", "20", "40", "80", "160", "320"},
      {100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000, 20000000, 40000000, 80000000,
       160000000, 320000000}},
     {"first_byte_seconds",
-     "Until the first piece of an answer.",
+     "Time to the first byte of the response (TTFT).",
      {"0.05", "0.1", "0.2", "0.4", "0.8", "1.5", "3", "6", "12", "25", "50", "100"},
      {50000, 100000, 200000, 400000, 800000, 1500000, 3000000, 6000000, 12000000, 25000000,
       50000000, 100000000}},
     {"overhead_seconds",
-     "What the gateway itself took of that.",
+     "Latency added by the gateway itself.",
      {"0.0001", "0.00025", "0.0005", "0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1",
       "0.5", "1"},
      {100, 250, 500, 1000, 2500, 5000, 10000, 25000, 50000, 100000, 500000, 1000000}},
@@ -205,9 +205,9 @@ static void tally_print_sums(struct tally *t, struct buf *out, unsigned what)
 {
     static const char *const heads[][2] = {
         {"model_requests_total", "Requests by provider, model, team and status."},
-        {"model_input_tokens_total", "Tokens of what was asked."},
-        {"model_output_tokens_total", "Tokens of what was answered."},
-        {"model_cost_usd_total", "What it cost."}};
+        {"model_input_tokens_total", "Input tokens of requests."},
+        {"model_output_tokens_total", "Output tokens of responses."},
+        {"model_cost_usd_total", "Cost of requests, in US dollars."}};
     char text[AMOUNT_TEXT_BYTES];
     struct strmap_entry *e;
 
