@@ -7,12 +7,12 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/file/textfile.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
 #include "base/spec/mend.h"
 #include "base/spec/spec.h"
-#include "base/textfile.h"
 #include "base/yaml.h"
 #include "raft/cluster/consensus.h"
 

@@ -1,7 +1,7 @@
 #include "node/people.h"
 
+#include "base/file/textfile.h"
 #include "base/mem.h"
-#include "base/textfile.h"
 
 #define PEOPLE_SECRET_BYTES 1024
 

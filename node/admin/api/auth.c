@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/crypto.h"
+#include "base/file/textfile.h"
 #include "base/mem.h"
-#include "base/textfile.h"
 #include "node/admin/api/api_i.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oidc.h"

@@ -1,4 +1,4 @@
-#include "base/textfile.h"
+#include "base/file/textfile.h"
 
 #include <stdio.h>
 #include <string.h>
