@@ -37,9 +37,9 @@ static const char *const path_media[] = {"inlineData", "inline_data",     "fileD
                                          "file_data",  "image",           "document",
                                          "name",       "thoughtSignature"};
 /* The last two keys are not media: they detect reasoning and give an upper bound on the tools. */
-#define PATH_MEDIA_N (ARRAY_LEN(path_media) - 2)
-#define PATH_NAME    PATH_MEDIA_N
-#define PATH_SIGNATURE    (PATH_MEDIA_N + 1)
+#define PATH_MEDIA_N   (ARRAY_LEN(path_media) - 2)
+#define PATH_NAME      PATH_MEDIA_N
+#define PATH_SIGNATURE (PATH_MEDIA_N + 1)
 
 void scan_path_init(struct chat_scan *s)
 {
