@@ -142,7 +142,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     const refused = async (checks, more, why) => assert.rejects(cluster.apply(guard('bad', checks, more)), why);
     await refused([{ type: 'pi' }], {}, /spec\.checks\.0\.type/);
     await refused([{ type: 'regex', deny: ['a(b'] }], {}, /guardrail bad: spec\.checks\.0: a\(b: /);
-    await refused([{ type: 'secrets' }, { type: 'regex', deny: ['a.*b'] }], { on }, /spec\.checks\.1: a\.\*b: may find more than/);
+    await refused([{ type: 'secrets' }, { type: 'regex', deny: ['a.*b'] }], { on }, /spec\.checks\.1: a\.\*b: can match more than/);
     await refused([{ type: 'regex' }], {}, /needs deny/);
     for (const format of [undefined, 'portkey']) await refused([{ type: 'webhook', url: chat.url, format, score: 0.5 }], {}, /checks\.0\.score: only for format openai/);
     for (const word of [' ', '\t\n']) await refused([{ type: 'list', words: ['a', word] }], {}, /words.1.*expected a word/);

@@ -95,7 +95,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
 
   await t.test('a model judges, by way of the gateway', async () => {
     assert.equal((await ask('dogs', { guards: 'cats' })).status, 200);
-    assert.match((await ask('my cat', { guards: 'cats' })).error, /the model that judges says so/);
+    assert.match((await ask('my cat', { guards: 'cats' })).error, /flagged by the judge model/);
     const judged = chat.asked.filter((a) => a.body.model === 'judge').length;
     assert.ok(judged >= 2);
     await ask('dogs', { guards: 'cats' });
@@ -139,10 +139,10 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     await cluster.apply(asked('form', [{ type: 'json_schema', schema }], ['output']), asked('around', [{ type: 'regex', deny: ['(\\w)\\1\\1', 'pass(?!age)'], action: 'redact' }], ['input', 'output']));
     const said = (text, stream) => ask(text, { stream, guards: 'form' });
     await cluster.until('they are known', async () => (await said('x', false)).status === 403 && (await ask('x', { guards: 'around' })).status === 200);
-    assert.match((await said('x', false)).error, /not what its JSON Schema allows/);
-    assert.match((await said('x', true)).raw, /not what its JSON Schema allows/);
+    assert.match((await said('x', false)).error, /does not match the JSON Schema/);
+    assert.match((await said('x', true)).raw, /does not match the JSON Schema/);
     for (const stream of [false, true]) assert.match((await ask('passage pass aaab', { stream, guards: 'around' })).text, /^You said: passage <TEXT_[0-9a-f]{8}> <TEXT_[0-9a-f]{8}>b$/);
-    await assert.rejects(cluster.apply(asked('bad', [{ type: 'json_schema', schema: { properties: { a: { if: {} } } } }], ['output'])), /checks\.0: schema: properties: a: if is not enforced here/);
+    await assert.rejects(cluster.apply(asked('bad', [{ type: 'json_schema', schema: { properties: { a: { if: {} } } } }], ['output'])), /checks\.0: schema: properties: a: keyword if is not supported/);
     await assert.rejects(cluster.apply(asked('bad', [{ type: 'json_schema', schema }])), /on: \[output\]/);
     await assert.rejects(cluster.apply(asked('bad', [{ type: 'webhook' }])), /needs url or provider/);
     await assert.rejects(cluster.apply(asked('bad', [{ type: 'webhook', provider: 'nobody' }])), /provider nobody, which does not exist/);

@@ -48,7 +48,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   assert.deepEqual(one.metadata, { plan: '=1+1' });
   const errors = (await list('errors=1&team=dev')).items;
   assert.deepEqual(errors.map((x) => x.id), [failed]);
-  await assert.rejects(list('colour=red'), /not filtered by colour/);
+  await assert.rejects(list('colour=red'), /cannot be filtered by colour/);
   await assert.rejects(list('limit=0'), /limit/);
 
   // Page by page: each once, the newest first.

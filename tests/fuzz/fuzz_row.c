@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     if (query_read(s, &a, &q, NULL) == 0) {
         ASSERT(q.limit >= 1 && q.limit <= QUERY_LIMIT_MAX);
-        (void)sieve_may_match(s, &q);
+        (void)bloom_may_match(s, &q);
         sql_list(&q, &out);
     }
     as_answers(s, &out);

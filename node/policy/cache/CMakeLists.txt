@@ -1,1 +1,1 @@
-q_library(node_cache SOURCES alike.c cache.c cache_disk.c kept.c key.c nearby.c places.c LINKS base base_net base_http node_dialect q::zstd m)
+q_library(node_cache SOURCES equivalence.c cache.c cache_tier.c kept.c key.c nearby.c disk_index.c LINKS base base_net base_http node_dialect q::zstd m)

@@ -6,15 +6,15 @@
 #include "base/mem.h"
 #include "node/policy/cache/cache_i.h"
 
-#define CACHE_BUCKETS_MIN 1024
-#define CACHE_PIECE_BYTES (64u << 10) /* The largest that is made ahead of what comes. */
+#define CACHE_BUCKETS_MIN   1024
+#define CACHE_SEGMENT_BYTES (64u << 10) /* The most that is allocated ahead of need. */
 
 struct cache *cache_new(uint64_t bytes_max)
 {
     struct cache *c = mem_zalloc(sizeof *c);
 
     (void)pthread_mutex_init(&c->mutex, NULL);
-    list_init(&c->kept);
+    list_init(&c->stored);
     c->bytes_max = bytes_max;
     c->n_buckets = CACHE_BUCKETS_MIN;
     while (c->n_buckets < bytes_max / 4096 && c->n_buckets < 1u << 24) {
@@ -34,26 +34,26 @@ void cache_unlock(struct cache *c)
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-static void answer_unref(struct cache_answer *a)
+static void entry_unref(struct cache_answer *a)
 {
-    struct cache_piece *next;
+    struct cache_segment *next;
 
     if (atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) != 1) {
         return;
     }
-    for (struct cache_piece *p = a->first; p != NULL; p = next) {
+    for (struct cache_segment *p = a->first; p != NULL; p = next) {
         next = atomic_load_explicit(&p->next, memory_order_relaxed);
         mem_free(p);
     }
     mem_free(a);
 }
 
-static struct cache_answer **cache_place(struct cache *c, const uint8_t key[CACHE_KEY_BYTES])
+static struct cache_answer **cache_slot(struct cache *c, const uint8_t key[CACHE_KEY_BYTES])
 {
     struct cache_answer **at;
     uint64_t hash;
 
-    memcpy(&hash, key, sizeof hash); /* It is a hash already. */
+    memcpy(&hash, key, sizeof hash); /* The key is already a hash. */
     at = &c->buckets[hash & (c->n_buckets - 1)];
     while (*at != NULL && memcmp((*at)->key, key, CACHE_KEY_BYTES) != 0) {
         at = &(*at)->next;
@@ -61,36 +61,36 @@ static struct cache_answer **cache_place(struct cache *c, const uint8_t key[CACH
     return at;
 }
 
-/* Nobody finds it any more. True: the reference of the table is the caller's, to be given back
- * without the lock. */
-static bool cache_forget(struct cache *c, struct cache_answer *a)
+/* Removes @a from the table. If this returns true, the caller owns the table's reference and must
+ * release it after unlocking. */
+static bool cache_unlink(struct cache *c, struct cache_answer *a)
 {
     struct cache_answer **at;
 
-    if (!a->known) {
+    if (!a->in_table) {
         return false;
     }
-    at = cache_place(c, a->key);
+    at = cache_slot(c, a->key);
     ASSERT(*at == a);
     *at = a->next;
-    a->known = false;
+    a->in_table = false;
     if (!list_empty(&a->link)) {
         list_remove(&a->link);
         c->counts.bytes -= a->alloc;
-        c->counts.answers--;
+        c->counts.entries--;
     }
     return true;
 }
 
-/* One that must go for others to have room; NULL: none. */
-static struct cache_answer *cache_oldest(struct cache *c)
+/* Unlinks and returns the oldest entry if the cache is over its limit, otherwise NULL. */
+static struct cache_answer *cache_evict(struct cache *c)
 {
     struct cache_answer *a = NULL;
 
     cache_lock(c);
-    if (c->counts.bytes > c->bytes_max && !list_empty(&c->kept)) {
-        a = LIST_ENTRY(c->kept.next, struct cache_answer, link);
-        (void)cache_forget(c, a);
+    if (c->counts.bytes > c->bytes_max && !list_empty(&c->stored)) {
+        a = LIST_ENTRY(c->stored.next, struct cache_answer, link);
+        (void)cache_unlink(c, a);
     }
     cache_unlock(c);
     return a;
@@ -105,8 +105,8 @@ void cache_free(struct cache *c)
     }
     kept_stop(c->disk);
     c->bytes_max = 0;
-    while ((a = cache_oldest(c)) != NULL) {
-        answer_unref(a);
+    while ((a = cache_evict(c)) != NULL) {
+        entry_unref(a);
     }
     (void)pthread_mutex_destroy(&c->mutex);
     mem_free(c->buckets);
@@ -114,22 +114,22 @@ void cache_free(struct cache *c)
 }
 
 static struct cache_reader *reader_new(struct cache *c, struct mailbox *m,
-                                       void (*on_news)(void *owner), void *owner)
+                                       void (*on_update)(void *owner), void *owner)
 {
     struct cache_reader *r = mem_zalloc(sizeof *r);
 
     list_init(&r->link);
     r->cache = c;
     r->mailbox = m;
-    r->on_news = on_news;
+    r->on_update = on_update;
     r->owner = owner;
     return r;
 }
 
 static void reader_deliver(struct letter *l);
 
-/* Locked. */
-static void reader_tell(struct cache_reader *r)
+/* The lock must be held. */
+static void reader_notify(struct cache_reader *r)
 {
     if (!r->posted) {
         r->posted = true;
@@ -141,93 +141,93 @@ static void reader_tell(struct cache_reader *r)
 static void reader_join(struct cache_reader *r, struct cache_answer *a)
 {
     atomic_fetch_add_explicit(&a->refs, 1, memory_order_relaxed);
-    r->answer = a;
-    r->kept = a->news == CACHE_WHOLE;
+    r->entry = a;
+    r->was_stored = a->status == CACHE_WHOLE;
     list_push_back(&a->readers, &r->link);
-    if (a->n > 0 || a->news != CACHE_MORE) {
-        reader_tell(r);
+    if (a->n > 0 || a->status != CACHE_MORE) {
+        reader_notify(r);
     }
 }
 
-static struct cache_answer *answer_new(const uint8_t key[CACHE_KEY_BYTES])
+static struct cache_answer *entry_new(const uint8_t key[CACHE_KEY_BYTES])
 {
     struct cache_answer *a = mem_zalloc(sizeof *a);
 
     memcpy(a->key, key, CACHE_KEY_BYTES);
     list_init(&a->link);
     list_init(&a->readers);
-    atomic_store(&a->refs, 2); /* The table's, and who fills it. */
+    atomic_store(&a->refs, 2); /* One for the table and one for the writer. */
     a->alloc = sizeof *a;
     return a;
 }
 
-/* Locked. One that is there and may be given, or will be. */
+/* Returns a usable entry, complete or in flight, and unlinks a stale one. The lock must be held. */
 static struct cache_answer *cache_find(struct cache *c, const uint8_t key[CACHE_KEY_BYTES],
-                                       int64_t now_ms, bool fresh, struct cache_answer **ret_gone)
+                                       int64_t now_ms, bool fresh, struct cache_answer **ret_stale)
 {
-    struct cache_answer *a = *cache_place(c, key);
+    struct cache_answer *a = *cache_slot(c, key);
 
-    if (a != NULL && ((a->news == CACHE_WHOLE && (fresh || a->until_ms <= now_ms)) ||
-                      (a->loads && (fresh || kept_is_slow(c->disk))))) {
-        *ret_gone = cache_forget(c, a) ? a : NULL;
+    if (a != NULL && ((a->status == CACHE_WHOLE && (fresh || a->until_ms <= now_ms)) ||
+                      (a->loading && (fresh || kept_is_slow(c->disk))))) {
+        *ret_stale = cache_unlink(c, a) ? a : NULL;
         a = NULL;
     }
     return a;
 }
 
 enum cache_got cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                         bool fresh, struct mailbox *m, void (*on_news)(void *owner), void *owner,
+                         bool fresh, struct mailbox *m, void (*on_update)(void *owner), void *owner,
                          struct cache_answer **ret_fill, struct cache_reader **ret_reader)
 {
-    struct cache_reader *r = reader_new(c, m, on_news, owner);
-    struct cache_answer *mine = answer_new(key), *gone = NULL, *a;
-    bool loads = false;
+    struct cache_reader *r = reader_new(c, m, on_update, owner);
+    struct cache_answer *created = entry_new(key), *stale = NULL, *a;
+    bool loading = false;
 
     cache_lock(c);
-    a = cache_find(c, key, now_ms, fresh, &gone);
+    a = cache_find(c, key, now_ms, fresh, &stale);
     if (a == NULL) {
-        mine->known = true;
-        *cache_place(c, key) = mine;
-        loads = mine->loads = !fresh && c->disk != NULL && kept_has(c->disk, key, now_ms);
+        created->in_table = true;
+        *cache_slot(c, key) = created;
+        loading = created->loading = !fresh && c->disk != NULL && kept_has(c->disk, key, now_ms);
     }
-    if (a != NULL || loads) {
-        reader_join(r, a != NULL ? a : mine);
+    if (a != NULL || loading) {
+        reader_join(r, a != NULL ? a : created);
     }
     cache_unlock(c);
 
-    if (gone != NULL) {
-        answer_unref(gone);
+    if (stale != NULL) {
+        entry_unref(stale);
     }
-    if (loads) {
-        cache_load(c, mine);
+    if (loading) {
+        cache_load(c, created);
     } else if (a != NULL) {
-        mem_free(mine);
+        mem_free(created);
     }
-    if (a != NULL || loads) {
+    if (a != NULL || loading) {
         *ret_reader = r;
         return CACHE_READ;
     }
     mem_free(r);
-    *ret_fill = mine;
+    *ret_fill = created;
     return CACHE_FILL;
 }
 
 struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                                bool kept, struct mailbox *m, void (*on_news)(void *owner),
-                                void *owner, int64_t *ret_until_ms)
+                                bool complete_only, struct mailbox *m,
+                                void (*on_update)(void *owner), void *owner, int64_t *ret_until_ms)
 {
-    struct cache_reader *r = reader_new(c, m, on_news, owner);
+    struct cache_reader *r = reader_new(c, m, on_update, owner);
     struct cache_answer *a;
 
-    r->away = true;
+    r->for_peer = true;
     cache_lock(c);
-    a = *cache_place(c, key);
-    if (a != NULL &&
-        (a->news == CACHE_WHOLE ? a->until_ms <= now_ms : kept || a->copy || a->loads)) {
+    a = *cache_slot(c, key);
+    if (a != NULL && (a->status == CACHE_WHOLE ? a->until_ms <= now_ms
+                                               : complete_only || a->remote || a->loading)) {
         a = NULL;
     }
     if (a != NULL) {
-        *ret_until_ms = a->news == CACHE_WHOLE ? a->until_ms : 0;
+        *ret_until_ms = a->status == CACHE_WHOLE ? a->until_ms : 0;
         reader_join(r, a);
     }
     cache_unlock(c);
@@ -242,20 +242,20 @@ struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYT
 
 void cache_begin(struct cache *c, struct cache_answer *a, const struct cache_source *s)
 {
-    (void)c; /* Read only once bytes have been told of. */
+    (void)c; /* No lock: readers use it only after bytes have been published. */
     a->source = *s;
 }
 
-void cache_answer_write(struct cache_answer *a, const char *p, size_t n)
+void cache_entry_append(struct cache_answer *a, const char *p, size_t n)
 {
     while (n > 0) {
-        struct cache_piece *last = a->last;
+        struct cache_segment *last = a->last;
         size_t room = last != NULL ? last->cap - last->n : 0;
-        size_t some = n < room ? n : room;
-        if (some == 0) {
+        size_t take = n < room ? n : room;
+        if (take == 0) {
             size_t cap = last == NULL ? n : 2 * last->cap;
-            struct cache_piece *more;
-            cap = cap > CACHE_PIECE_BYTES ? CACHE_PIECE_BYTES : cap;
+            struct cache_segment *more;
+            cap = cap > CACHE_SEGMENT_BYTES ? CACHE_SEGMENT_BYTES : cap;
             cap = cap < n ? n : cap;
             more = mem_alloc(sizeof *more + cap);
             atomic_init(&more->next, NULL);
@@ -270,38 +270,38 @@ void cache_answer_write(struct cache_answer *a, const char *p, size_t n)
             a->last = more;
             continue;
         }
-        memcpy(last->data + last->n, p, some);
-        last->n += some;
-        p += some;
-        n -= some;
+        memcpy(last->data + last->n, p, take);
+        last->n += take;
+        p += take;
+        n -= take;
     }
 }
 
-/* Locked. */
-static void answer_tell(struct cache_answer *a)
+/* The lock must be held. */
+static void entry_notify(struct cache_answer *a)
 {
     for (struct list *l = a->readers.next; l != &a->readers; l = l->next) {
-        reader_tell(LIST_ENTRY(l, struct cache_reader, link));
+        reader_notify(LIST_ENTRY(l, struct cache_reader, link));
     }
 }
 
 bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q)
 {
-    bool wanted = true, forgotten = false;
+    bool wanted = true, unlinked = false;
 
     for (const struct chunk *k = q->first; k != NULL; k = k->next) {
-        cache_answer_write(a, k->p, k->n);
+        cache_entry_append(a, k->p, k->n);
     }
     cache_lock(c);
     a->n += q->n_bytes;
     if (a->n > CACHE_ANSWER_BYTES) {
-        forgotten = cache_forget(c, a);
+        unlinked = cache_unlink(c, a);
         wanted = !list_empty(&a->readers) && a->n <= CACHE_ALONG_BYTES;
     }
-    answer_tell(a);
+    entry_notify(a);
     cache_unlock(c);
-    if (forgotten) {
-        answer_unref(a);
+    if (unlinked) {
+        entry_unref(a);
     }
     return wanted;
 }
@@ -309,8 +309,8 @@ bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q)
 void cache_copies(struct cache *c, struct cache_answer *a)
 {
     cache_lock(c);
-    a->copy = true;
-    answer_tell(a);
+    a->remote = true;
+    entry_notify(a);
     cache_unlock(c);
 }
 
@@ -324,51 +324,51 @@ bool cache_is_read(struct cache *c, struct cache_answer *a)
     return is;
 }
 
-void cache_over(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms)
+void cache_finish(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms)
 {
     struct cache_answer *old;
-    bool forgotten = false;
+    bool unlinked = false;
 
     cache_lock(c);
-    a->news = state;
+    a->status = state;
     a->until_ms = until_ms;
-    a->loads = false;
-    if (state == CACHE_WHOLE && until_ms > 0 && a->known) {
-        list_push_back(&c->kept, &a->link);
+    a->loading = false;
+    if (state == CACHE_WHOLE && until_ms > 0 && a->in_table) {
+        list_push_back(&c->stored, &a->link);
         c->counts.bytes += a->alloc;
-        c->counts.answers++;
+        c->counts.entries++;
     } else {
-        forgotten = cache_forget(c, a);
+        unlinked = cache_unlink(c, a);
     }
-    answer_tell(a);
+    entry_notify(a);
     cache_unlock(c);
-    if (forgotten) {
-        answer_unref(a);
+    if (unlinked) {
+        entry_unref(a);
     }
-    answer_unref(a);
-    while ((old = cache_oldest(c)) != NULL) {
-        answer_unref(old);
+    entry_unref(a);
+    while ((old = cache_evict(c)) != NULL) {
+        entry_unref(old);
     }
 }
 
-/* --- the end of it --- */
+/* --- finishing --- */
 
 void cache_end(struct cache *c, struct cache_answer *a, int64_t until_ms)
 {
     if (c->disk != NULL && until_ms > 0 && a->n <= CACHE_ANSWER_BYTES) {
         cache_write(c, a, until_ms);
     }
-    cache_over(c, a, CACHE_WHOLE, until_ms);
+    cache_finish(c, a, CACHE_WHOLE, until_ms);
 }
 
 void cache_drop(struct cache *c, struct cache_answer *a, bool failed)
 {
-    cache_over(c, a, failed ? CACHE_BROKEN : CACHE_LEFT, 0);
+    cache_finish(c, a, failed ? CACHE_BROKEN : CACHE_LEFT, 0);
 }
 
 void cache_copy(const struct cache_answer *a, struct chunkq *out)
 {
-    for (struct cache_piece *p = a->first; p != NULL; p = atomic_load(&p->next)) {
+    for (struct cache_segment *p = a->first; p != NULL; p = atomic_load(&p->next)) {
         chunkq_add_copy(out, p->data, p->n);
     }
 }
@@ -377,7 +377,7 @@ void cache_copy(const struct cache_answer *a, struct chunkq *out)
 
 static void reader_free(struct cache_reader *r)
 {
-    answer_unref(r->answer);
+    entry_unref(r->entry);
     mem_free(r);
 }
 
@@ -386,52 +386,52 @@ static void reader_deliver(struct letter *l)
     struct cache_reader *r = CONTAINER_OF(l, struct cache_reader, letter);
     struct cache *c = r->cache;
 
-    if (r->owner == NULL) { /* Closed on this thread: nobody else knows it. */
+    if (r->owner == NULL) { /* It was closed on this thread, and this is the last reference. */
         reader_free(r);
         return;
     }
     cache_lock(c);
     r->posted = false;
     cache_unlock(c);
-    r->on_news(r->owner);
+    r->on_update(r->owner);
 }
 
 enum cache_news cache_read(struct cache_reader *r, bool whole, struct chunkq *out)
 {
-    struct cache_answer *a = r->answer;
-    enum cache_news news;
+    struct cache_answer *a = r->entry;
+    enum cache_news status;
     size_t n;
 
     cache_lock(r->cache);
-    news = r->away && a->copy && a->news != CACHE_WHOLE ? CACHE_LEFT : a->news;
-    n = whole && news != CACHE_WHOLE ? 0 : a->n;
+    status = r->for_peer && a->remote && a->status != CACHE_WHOLE ? CACHE_LEFT : a->status;
+    n = whole && status != CACHE_WHOLE ? 0 : a->n;
     cache_unlock(r->cache);
-    if (r->piece == NULL) {
-        r->piece = a->first;
+    if (r->segment == NULL) {
+        r->segment = a->first;
     }
     while (r->seen < n) {
-        size_t some = r->piece->cap - r->at;
-        some = some < n - r->seen ? some : n - r->seen;
-        if (some == 0) {
-            r->piece = atomic_load_explicit(&r->piece->next, memory_order_acquire);
+        size_t take = r->segment->cap - r->at;
+        take = take < n - r->seen ? take : n - r->seen;
+        if (take == 0) {
+            r->segment = atomic_load_explicit(&r->segment->next, memory_order_acquire);
             r->at = 0;
             continue;
         }
-        chunkq_add_copy(out, r->piece->data + r->at, some);
-        r->at += some;
-        r->seen += some;
+        chunkq_add_copy(out, r->segment->data + r->at, take);
+        r->at += take;
+        r->seen += take;
     }
-    return news;
+    return status;
 }
 
 const struct cache_source *cache_source(const struct cache_reader *r)
 {
-    return &r->answer->source;
+    return &r->entry->source;
 }
 
 bool cache_was_kept(const struct cache_reader *r)
 {
-    return r->kept || atomic_load(&r->answer->loaded);
+    return r->was_stored || atomic_load(&r->entry->loaded);
 }
 
 void cache_close(struct cache_reader *r)

@@ -1,11 +1,12 @@
-/* Answers that are given again, and those that come: who asks the same meanwhile reads along.
+/* The in-memory response cache. It also coalesces requests: an identical request that arrives while
+ * a response is being written reads that response as it grows.
  *
- *   cache_get() ─► CACHE_FILL   cache_begin() -> cache_add()* -> cache_end(), or cache_drop()
- *              └─► CACHE_READ   a reader: on_news(), cache_read()* until it says CACHE_WHOLE
+ *     cache_get() -> CACHE_FILL: cache_begin(), cache_add()..., cache_end() or cache_drop()
+ *     cache_get() -> CACHE_READ: cache_read() after each on_update(), until the entry ends
  *
- * In memory, one for all workers of a node; the oldest answers go when there is no room. A lock is
- * held for a few instructions, never while bytes are copied.
- * Thread: any; a reader belongs to the loop of its mailbox. */
+ * All workers of a node share one cache, which evicts its oldest entries first. The lock is never
+ * held while response bytes are copied. Thread: any; a reader belongs to the loop of its
+ * mailbox. */
 #ifndef NODE_POLICY_CACHE_CACHE_H_
 #define NODE_POLICY_CACHE_CACHE_H_
 
@@ -16,19 +17,19 @@
 #include "base/net/mailbox.h"
 
 #define CACHE_KEY_BYTES    32
-#define CACHE_ANSWER_BYTES (1u << 20)  /* A longer one is not kept. */
-#define CACHE_ALONG_BYTES  (32u << 20) /* Nor goes on to readers from here. */
+#define CACHE_ANSWER_BYTES (1u << 20)  /* Larger responses are not cached. */
+#define CACHE_ALONG_BYTES  (32u << 20) /* Beyond this, coalesced readers are cut off too. */
 #define CACHE_NAME_BYTES   256
 
 struct cache;
 struct cache *cache_new(uint64_t bytes_max);
-void cache_free(struct cache *c); /* Nobody fills or reads any more. */
-struct kept;
-/* What is kept is on the disk as well, and read there when it is not in memory: to its reader as if
- * another filled it. The cache's from now on. */
-void cache_keep_on(struct cache *c, struct kept *disk);
+void cache_free(struct cache *c); /* No writer or reader may remain. */
+struct disk_cache;
+/* Adds a disk tier, which the cache then owns. Entries are written through to it. A reader sees a
+ * load from disk like an entry that another request is filling. */
+void cache_keep_on(struct cache *c, struct disk_cache *disk);
 
-/* Who answered, as the headers say it. */
+/* The provider and model that produced a response, and when. */
 struct cache_source {
     char provider[CACHE_NAME_BYTES], model[CACHE_NAME_BYTES];
     int64_t at_ms;
@@ -37,53 +38,56 @@ struct cache_answer;
 struct cache_reader;
 
 enum cache_got { CACHE_FILL, CACHE_READ };
-/* @fresh: an answer that is there does not count, one that is coming does.
- * CACHE_FILL: *@ret_fill is the caller's to fill, once. CACHE_READ: *@ret_reader; @on_news comes by
- * letter when there is more, never from inside a call. */
+/* Looks up @key. With @fresh, a stored response is discarded, but one in flight is still joined. On
+ * CACHE_FILL the caller must fill *@ret_fill. On CACHE_READ it gets *@ret_reader, and @on_update is
+ * called through @m when there is more to read, never from inside a call. */
 enum cache_got cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                         bool fresh, struct mailbox *m, void (*on_news)(void *owner), void *owner,
+                         bool fresh, struct mailbox *m, void (*on_update)(void *owner), void *owner,
                          struct cache_answer **ret_fill, struct cache_reader **ret_reader);
 
-/* For another node: a reader of what is there, or (@kept false) of what is being filled by this
- * one. NULL: there is nothing. *@ret_until_ms: of one that is kept; else 0. */
+/* Opens a reader on behalf of another node, or returns NULL. It reads a complete entry or, unless
+ * @complete_only, one that this node is filling from a provider. *@ret_until_ms is the expiry of a
+ * complete entry, otherwise 0. */
 struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                                bool kept, struct mailbox *m, void (*on_news)(void *owner),
-                                void *owner, int64_t *ret_until_ms);
+                                bool complete_only, struct mailbox *m,
+                                void (*on_update)(void *owner), void *owner, int64_t *ret_until_ms);
 
-/* --- filling: each of the last two ends it --- */
+/* --- filling; cache_end() and cache_drop() release the entry --- */
 void cache_begin(struct cache *c, struct cache_answer *a, const struct cache_source *s);
-/* False: it is too long to be kept, and nobody reads it. */
+/* Appends @q. Returns false if the response is too large to cache and no reader can use it. */
 bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q);
 bool cache_is_read(struct cache *c, struct cache_answer *a);
-/* It is filled with what another node has: no other reads it here. */
+/* Marks @a as a copy of another node's entry, so that other nodes do not wait for it here. */
 void cache_copies(struct cache *c, struct cache_answer *a);
-/* Whole. @until_ms 0: it is not kept. */
+/* Completes the entry. If @until_ms is 0, current readers get it but it is not stored. */
 void cache_end(struct cache *c, struct cache_answer *a, int64_t until_ms);
-/* It will not be whole. @failed: by the provider, so that asking again one by one is of no use. */
+/* Abandons the entry. @failed means that the provider failed, so retrying one by one is
+ * pointless. */
 void cache_drop(struct cache *c, struct cache_answer *a, bool failed);
-/* What has been added so far, for who judges it; appended to @out. */
+/* Appends the bytes added so far to @out. Only the writer may call this. */
 void cache_copy(const struct cache_answer *a, struct chunkq *out);
 
 /* --- reading --- */
 enum cache_news {
-    CACHE_MORE,   /* More is to come. */
-    CACHE_WHOLE,  /* That was all. */
-    CACHE_BROKEN, /* It broke off, or never began, */
-    CACHE_LEFT    /* because its client left: one of the readers may fill it. */
+    CACHE_MORE,   /* More data will follow. */
+    CACHE_WHOLE,  /* The whole response has been read. */
+    CACHE_BROKEN, /* The provider failed, before or during the response. */
+    CACHE_LEFT    /* The writer left; one of the readers may fill the entry. */
 };
-/* Appends what is new to @out; @whole: only once that is all of it. */
+/* Appends unread bytes to @out. With @whole, appends nothing until the entry is complete. */
 enum cache_news cache_read(struct cache_reader *r, bool whole, struct chunkq *out);
-/* Once something has been read. */
+/* Valid once some bytes have been read. */
 const struct cache_source *cache_source(const struct cache_reader *r);
-bool cache_was_kept(const struct cache_reader *r); /* It was whole when the reader came. */
-/* It comes from the disk: who has waited for CACHE_DISK_MS tells so, and asks again. */
+bool cache_was_kept(const struct cache_reader *r); /* It was a hit, not a coalesced request. */
+/* A reader that has waited this long for a load from disk calls cache_disk_timed_out() and repeats
+ * its lookup. */
 #define CACHE_DISK_MS 200
 bool cache_is_loaded(const struct cache_reader *r);
 void cache_waited(const struct cache_reader *r);
-void cache_close(struct cache_reader *r); /* No on_news() follows. NULL is fine. */
+void cache_close(struct cache_reader *r); /* Stops on_update(). NULL is fine. */
 
 struct cache_counts {
-    uint64_t bytes, answers;
+    uint64_t bytes, entries;
 };
 struct cache_counts cache_count(struct cache *c);
 

@@ -1,4 +1,4 @@
-/* What cache.c and cache_disk.c share. */
+/* The internals of the response cache, shared by cache.c and cache_tier.c. */
 #ifndef NODE_POLICY_CACHE_CACHE_I_H_
 #define NODE_POLICY_CACHE_CACHE_I_H_
 
@@ -9,61 +9,61 @@
 #include "node/policy/cache/cache.h"
 #include "node/policy/cache/kept.h"
 
-/* Bytes below the answer's `n` never change: they are read without the lock. */
-struct cache_piece {
-    _Atomic(struct cache_piece *) next;
-    size_t n, cap; /* Of the one who fills. */
+/* Bytes below the entry's `n` never change, so they are read without the lock. */
+struct cache_segment {
+    _Atomic(struct cache_segment *) next;
+    size_t n, cap; /* Only the writer changes these. */
     char data[];
 };
 struct cache_answer {
     uint8_t key[CACHE_KEY_BYTES];
-    struct cache_answer *next; /* In its bucket. */
-    struct list link;          /* Of those that are kept, oldest first. */
+    struct cache_answer *next; /* The next entry in the bucket. */
+    struct list link;          /* In the list of stored entries, oldest first. */
     struct list readers;
     struct cache_source source;
-    struct cache_piece *first, *last;
+    struct cache_segment *first, *last;
     _Atomic uint32_t refs;
-    size_t n;     /* Told to readers. */
-    size_t alloc; /* What it takes in all. */
+    size_t n;     /* Bytes published to readers. */
+    size_t alloc; /* Bytes of memory used. */
     int64_t until_ms;
-    enum cache_news news;
-    bool known;          /* It is in its bucket. */
-    bool copy;           /* Of another node's. */
-    bool loads;          /* Comes from the disk; */
-    _Atomic bool loaded; /* has come from there. */
+    enum cache_news status;
+    bool in_table;       /* Lookups can find it. */
+    bool remote;         /* It is copied from another node. */
+    bool loading;        /* It is being read from disk. */
+    _Atomic bool loaded; /* It was read from disk. */
 };
 struct cache_reader {
     struct letter letter;
     struct list link;
     struct cache *cache;
-    struct cache_answer *answer;
+    struct cache_answer *entry;
     struct mailbox *mailbox;
-    void (*on_news)(void *owner);
-    void *owner; /* NULL: closed while a letter is under way. */
-    struct cache_piece *piece;
-    size_t at, seen; /* In that piece; in all. */
-    bool posted, kept;
-    bool away; /* Of another node. */
+    void (*on_update)(void *owner);
+    void *owner; /* NULL if closed while a notification is in flight. */
+    struct cache_segment *segment;
+    size_t at, seen; /* The offset in the segment, and in the whole entry. */
+    bool posted, was_stored;
+    bool for_peer; /* It reads on behalf of another node. */
 };
 struct cache {
-    struct kept *disk; /* NULL: none. */
+    struct disk_cache *disk; /* NULL without a disk tier. */
     pthread_mutex_t mutex;
     struct cache_answer **buckets;
     size_t n_buckets;
-    struct list kept;
+    struct list stored;
     uint64_t bytes_max;
     struct cache_counts counts;
 };
 
 void cache_lock(struct cache *c);
 void cache_unlock(struct cache *c);
-/* Appended, and not told to readers yet. */
-void cache_answer_write(struct cache_answer *a, const char *p, size_t n);
-/* Whoever filled it does not know it any more. */
-void cache_over(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms);
+/* Appends bytes without publishing them to readers. */
+void cache_entry_append(struct cache_answer *a, const char *p, size_t n);
+/* Sets the final status, notifies the readers and releases the writer's reference. */
+void cache_finish(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms);
 
-/* cache_disk.c */
+/* Defined in cache_tier.c. */
 void cache_write(struct cache *c, const struct cache_answer *a, int64_t until_ms);
-void cache_load(struct cache *c, struct cache_answer *a); /* Filled from the disk. */
+void cache_load(struct cache *c, struct cache_answer *a); /* Fills @a from disk. */
 
 #endif /* NODE_POLICY_CACHE_CACHE_I_H_ */

@@ -1,12 +1,7 @@
-/* Answers on the disk, so that a restart does not lose them: compressed, sealed, in files that are
- * written from their beginning to their end, of which the oldest goes when there is no room. A
- * thread of its own reads and writes. Nothing waits for the disk but who reads from it, and that
- * not for long: a disk that is full, broken or slow is left alone for a while.
- *
- *   kept_write() ──► queue ──► thread ──► the newest file, places.h
- *   kept_has() ── kept_read() ──► thread ──► done()
- *
- * Thread: any. */
+/* The disk tier of the response cache, which survives restarts. Entries are compressed, encrypted
+ * and appended to files, and the oldest file is deleted when space runs out. A dedicated thread
+ * does all I/O, so only a request that reads from disk waits for it. A full, failing or slow disk
+ * is bypassed for a while. disk_index.h maps keys to file offsets. Thread: any. */
 #ifndef NODE_POLICY_CACHE_KEPT_H_
 #define NODE_POLICY_CACHE_KEPT_H_
 
@@ -16,39 +11,39 @@
 #include "node/policy/cache/cache.h"
 
 struct kept_cfg {
-    const char *dir; /* Made when it is not there; lives as long. */
-    uint8_t key[32]; /* Seals everything. */
+    const char *dir; /* Created if missing. The string must outlive the cache. */
+    uint8_t key[32]; /* The encryption key. */
     uint64_t bytes_max;
-    const _Atomic bool *disk_low; /* Then it gives back what it has. */
+    const _Atomic bool *disk_low; /* While set, all files are deleted and nothing is written. */
 };
 
-struct kept;
-struct kept *kept_start(const struct kept_cfg *cfg);
-void kept_stop(struct kept *k); /* What waits is written first. NULL is fine. */
+struct disk_cache;
+struct disk_cache *kept_start(const struct kept_cfg *cfg);
+void kept_stop(struct disk_cache *k); /* Finishes queued writes first. NULL is fine. */
 
-/* An answer on its way; the caller's, who frees it in done(). */
+/* One read or write. The caller owns it and frees it in done(). */
 struct kept_job {
     struct kept_job *next;
     uint8_t key[CACHE_KEY_BYTES];
     struct cache_source source;
     int64_t until_ms;
     struct buf text;
-    /* On the thread of the disk. Reading: @good: all of it is there. */
-    void (*done)(struct kept_job *j, bool good);
+    /* Called on the disk thread. @ok means that the whole entry was read or written. */
+    void (*done)(struct kept_job *j, bool ok);
 };
-/* False: done() does not follow, for there is too much that waits, or no good disk. */
-bool kept_write(struct kept *k, struct kept_job *j);
-void kept_read(struct kept *k, struct kept_job *j);
+/* Returns false, and does not call done(), if the queue is full. */
+bool kept_write(struct disk_cache *k, struct kept_job *j);
+void disk_cache_read(struct disk_cache *k, struct kept_job *j);
 
-/* Some instructions, no lock. */
-bool kept_has(const struct kept *k, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms);
-/* Somebody has waited for too long: nobody reads for a while. */
-void kept_slow(struct kept *k);
-bool kept_is_slow(const struct kept *k);
+/* Checks the index without locking or I/O. */
+bool kept_has(const struct disk_cache *k, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms);
+/* Reports a read that timed out, which suspends reads for a while. */
+void kept_slow(struct disk_cache *k);
+bool kept_is_slow(const struct disk_cache *k);
 
 struct kept_counts {
     uint64_t bytes, written, dropped;
 };
-struct kept_counts kept_count(const struct kept *k);
+struct kept_counts kept_count(const struct disk_cache *k);
 
 #endif /* NODE_POLICY_CACHE_KEPT_H_ */

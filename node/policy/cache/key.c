@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "node/llm/dialect/finish.h"
 
-#define KEY_FIELDS_MAX 128 /* Of the top level; who sends more is asked anew. */
+#define KEY_FIELDS_MAX 128 /* Requests with more top-level members are not cached. */
 
 struct key_field {
     struct slice name, value;
@@ -38,7 +38,7 @@ static size_t key_spaces(struct slice s, size_t i)
     return i;
 }
 
-/* @i: behind the opening quote. Gives where the closing one is, or s.n. */
+/* @i is just after an opening quote. Returns the offset of the closing quote, or s.n. */
 static size_t key_string(struct slice s, size_t i)
 {
     while (i < s.n && s.p[i] != '"') {
@@ -47,7 +47,7 @@ static size_t key_string(struct slice s, size_t i)
     return i < s.n ? i : s.n;
 }
 
-/* The end of the value at @i: the comma or brace behind it. */
+/* Returns the offset of the comma or brace after the value at @i. */
 static size_t key_value(struct slice s, size_t i)
 {
     size_t depth = 0;
@@ -67,7 +67,8 @@ static size_t key_value(struct slice s, size_t i)
     return s.n;
 }
 
-/* The body has been read as JSON before: what is odd here is only not cached. */
+/* Splits an object into its members. The body was validated earlier, so anything unexpected here
+ * only disables caching. */
 static bool key_fields(struct slice s, struct key_field *ret, size_t *ret_n)
 {
     size_t i = key_spaces(s, 0), n = 0;
@@ -98,15 +99,15 @@ static bool key_fields(struct slice s, struct key_field *ret, size_t *ret_n)
     return i < s.n && s.p[i] == '}';
 }
 
-/* Who asks, and for what: nothing of it is told to the model. */
+/* Attribution fields, which the model never sees. */
 static const char *const key_ignored[] = {"user",  "metadata",          "session_id",
                                           "trace", "safety_identifier", "prompt_cache_key"};
-/* Something is kept of the request, or stands elsewhere and may change. */
+/* Fields that store state at the provider, or refer to state that may change. */
 static const char *const key_state[] = {
     "store",     "background",  "previous_response_id", "conversation",
     "container", "mcp_servers", "web_search_options",   "cachedContent"};
 
-static bool key_is_nothing(struct slice value)
+static bool key_is_empty(struct slice value)
 {
     return slice_eq(value, SLICE("null")) || slice_eq(value, SLICE("false")) ||
            slice_eq(value, SLICE("[]")) || slice_eq(value, SLICE("\"\""));
@@ -117,10 +118,10 @@ static bool key_is_state(const struct key_field *f)
     bool template = slice_eq(f->name, SLICE("prompt")) && f->value.n > 0 && f->value.p[0] == '{';
 
     return template ||
-           (key_in(f->name, key_state, ARRAY_LEN(key_state)) && !key_is_nothing(f->value));
+           (key_in(f->name, key_state, ARRAY_LEN(key_state)) && !key_is_empty(f->value));
 }
 
-/* The same field twice stays in its order: which of them counts is the provider's. */
+/* Duplicate members keep their order, because the provider decides which one wins. */
 static int key_compare(const void *a, const void *b)
 {
     const struct key_field *x = a, *y = b;
@@ -152,7 +153,7 @@ bool cache_key_body(struct buf *b, struct slice body)
 
 /* --- headers --- */
 
-/* Of the client's program, its tracing, its retries. */
+/* Recognizes headers that only describe the client library, its tracing or its retries. */
 static bool key_is_noise(struct slice name)
 {
     static const char *const names[] = {
@@ -182,10 +183,11 @@ void cache_key_headers(struct buf *b, const struct headers *h)
     }
 }
 
-/* --- the answer --- */
+/* --- the response --- */
 
-/* A member that is there and holds something; in a text its quotes would be escaped. */
-static bool key_holds(struct slice s, struct slice member)
+/* Returns whether @member holds an object or a list of objects. It cannot match inside a string,
+ * where its quotes would be escaped. */
+static bool key_has_object(struct slice s, struct slice member)
 {
     size_t at;
 
@@ -205,7 +207,7 @@ static bool key_holds(struct slice s, struct slice member)
     return false;
 }
 
-bool cache_calls_tools(struct slice answer)
+bool cache_calls_tools(struct slice response)
 {
     static const char *const types[] = {
         "\"tool_use\"",         "\"function_call\"",    "\"server_tool_use\"",
@@ -214,17 +216,18 @@ bool cache_calls_tools(struct slice answer)
 
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {
         struct slice type = slice_str(types[i]);
-        size_t at = slice_search(answer, type);
-        if (at < answer.n) {
-            size_t next = key_spaces(answer, at + type.n);
-            if (next == answer.n || answer.p[next] != ':') { /* A value, not a member's name. */
+        size_t at = slice_search(response, type);
+        if (at < response.n) {
+            size_t next = key_spaces(response, at + type.n);
+            if (next == response.n || response.p[next] != ':') {
+                /* It is a value, not a member name. */
                 return true;
             }
         }
     }
-    return key_holds(answer, SLICE("\"tool_calls\"")) ||
-           key_holds(answer, SLICE("\"function_call\"")) ||
-           key_holds(answer, SLICE("\"functionCall\""));
+    return key_has_object(response, SLICE("\"tool_calls\"")) ||
+           key_has_object(response, SLICE("\"function_call\"")) ||
+           key_has_object(response, SLICE("\"functionCall\""));
 }
 
 /* Returns true if any @member in the JSON text @s has a string value that satisfies @matches. */
@@ -262,10 +265,10 @@ static bool key_is_translated_failure(struct slice code)
     return slice_eq(code, SLICE("upstream_bad_response"));
 }
 
-bool cache_has_failed(struct slice answer)
+bool cache_has_failed(struct slice response)
 {
-    return key_any_string(answer, SLICE("\"finish_reason\""), key_is_openai_failure) ||
-           key_any_string(answer, SLICE("\"finishReason\""), key_is_gemini_failure) ||
-           key_any_string(answer, SLICE("\"code\""), key_is_translated_failure) ||
-           key_any_string(answer, SLICE("\"reason\""), key_is_translated_failure);
+    return key_any_string(response, SLICE("\"finish_reason\""), key_is_openai_failure) ||
+           key_any_string(response, SLICE("\"finishReason\""), key_is_gemini_failure) ||
+           key_any_string(response, SLICE("\"code\""), key_is_translated_failure) ||
+           key_any_string(response, SLICE("\"reason\""), key_is_translated_failure);
 }

@@ -1,5 +1,6 @@
-/* What an answer depends on: all that a request says, but for a list of what cannot matter. Never
- * the other way round: a field that nobody has thought of must make another key. */
+/* Builds cache keys, and decides which responses may be cached. A key covers everything in a
+ * request except a list of fields known to be irrelevant, so that an unknown field always changes
+ * the key. */
 #ifndef NODE_POLICY_CACHE_KEY_H_
 #define NODE_POLICY_CACHE_KEY_H_
 
@@ -9,19 +10,19 @@
 #include "base/http/headers.h"
 #include "node/policy/cache/cache.h"
 
-#define CACHE_BODY_BYTES (1u << 20) /* Of a longer request the answer is not kept. */
+#define CACHE_BODY_BYTES (1u << 20) /* Larger requests are not cached. */
 
-/* Appended with their lengths, so that no two requests give the same bytes. */
+/* Appends @part with its length, so that different requests never give the same bytes. */
 void cache_key_part(struct buf *b, struct slice part);
-/* False: an answer to @body, a JSON object, is not to be given again: the provider keeps something
- * of it, or reads what the request only refers to. */
+/* Appends the relevant members of @body, a JSON object. Returns false if the request is not
+ * cacheable, for example because it stores or refers to state at the provider. */
 bool cache_key_body(struct buf *b, struct slice body);
-/* Of headers that go on to the provider. */
+/* Appends the relevant headers among those forwarded to the provider. */
 void cache_key_headers(struct buf *b, const struct headers *h);
 
-/* Whether the answer asks its client to call a tool. May say yes of one that only looks like it. */
-bool cache_calls_tools(struct slice answer);
-/* Whether its reason to end is a failure, which came with the status 200. */
-bool cache_has_failed(struct slice answer);
+/* Returns whether the response contains a tool call. False positives are possible. */
+bool cache_calls_tools(struct slice response);
+/* Returns whether a response with status 200 has a finish reason that means failure. */
+bool cache_has_failed(struct slice response);
 
 #endif /* NODE_POLICY_CACHE_KEY_H_ */

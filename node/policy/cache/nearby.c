@@ -8,58 +8,58 @@
 #include "base/list.h"
 #include "base/mem.h"
 
-#define NEARBY_BUCKETS   4096
-#define NEARBY_LOOKS_MAX 1024 /* Questions of a part that are compared: the newest. */
+#define SEMANTIC_BUCKETS  4096
+#define SEMANTIC_SCAN_MAX 1024 /* A lookup compares this many of a bucket's newest entries. */
 
-struct nearby_entry {
-    struct list link, age; /* In its bucket, newest first; of all, oldest first. */
+struct semantic_entry {
+    struct list link, age; /* In its bucket, newest first, and in `ages`, oldest first. */
     uint8_t part[CACHE_KEY_BYTES], key[CACHE_KEY_BYTES];
     int64_t until_ms;
-    double length;
+    double norm;
     size_t n, text_n;
-    int8_t v[]; /* Then the text. */
+    int8_t v[]; /* The question's text follows the vector. */
 };
 struct nearby {
     pthread_mutex_t mutex;
-    struct list buckets[NEARBY_BUCKETS], ages;
+    struct list buckets[SEMANTIC_BUCKETS], ages;
     uint64_t bytes, bytes_max;
 };
 
 bool nearby_vector_of(const double *from, size_t n, struct nearby_vector *ret)
 {
-    double most = 0;
+    double largest = 0;
 
     for (size_t i = 0; i < n; i++) {
-        most = fabs(from[i]) > most ? fabs(from[i]) : most;
+        largest = fabs(from[i]) > largest ? fabs(from[i]) : largest;
     }
-    if (n == 0 || n > NEARBY_DIMS_MAX || !(most > 0) || isinf(most)) {
+    if (n == 0 || n > NEARBY_DIMS_MAX || !(largest > 0) || isinf(largest)) {
         return false;
     }
     ret->n = n;
     for (size_t i = 0; i < n; i++) {
-        ret->v[i] = (int8_t)lrint(from[i] / most * 127);
+        ret->v[i] = (int8_t)lrint(from[i] / largest * 127);
     }
     return true;
 }
 
-static int64_t nearby_product(const int8_t *a, const int8_t *b, size_t n)
+static int64_t semantic_dot(const int8_t *a, const int8_t *b, size_t n)
 {
     int64_t sum = 0;
 
-    for (size_t i = 0; i < n; i += 1024) { /* 32 bits hold so many products. */
-        int32_t some = 0;
+    for (size_t i = 0; i < n; i += 1024) { /* The sum of 1024 products fits in 32 bits. */
+        int32_t partial = 0;
         size_t end = i + 1024 < n ? i + 1024 : n;
         for (size_t k = i; k < end; k++) {
-            some += a[k] * b[k];
+            partial += a[k] * b[k];
         }
-        sum += some;
+        sum += partial;
     }
     return sum;
 }
 
-static double nearby_length(const int8_t *v, size_t n)
+static double semantic_norm(const int8_t *v, size_t n)
 {
-    return sqrt((double)nearby_product(v, v, n));
+    return sqrt((double)semantic_dot(v, v, n));
 }
 
 struct nearby *nearby_new(uint64_t bytes_max)
@@ -67,7 +67,7 @@ struct nearby *nearby_new(uint64_t bytes_max)
     struct nearby *n = mem_zalloc(sizeof *n);
 
     (void)pthread_mutex_init(&n->mutex, NULL);
-    for (size_t i = 0; i < NEARBY_BUCKETS; i++) {
+    for (size_t i = 0; i < SEMANTIC_BUCKETS; i++) {
         list_init(&n->buckets[i]);
     }
     list_init(&n->ages);
@@ -75,17 +75,17 @@ struct nearby *nearby_new(uint64_t bytes_max)
     return n;
 }
 
-static size_t nearby_bytes(const struct nearby_entry *e)
+static size_t semantic_bytes(const struct semantic_entry *e)
 {
     return sizeof *e + e->n + e->text_n;
 }
 
-/* Locked. */
-static void nearby_shrink(struct nearby *n, uint64_t to)
+/* The lock must be held. */
+static void semantic_shrink(struct nearby *n, uint64_t to)
 {
     while (n->bytes > to) {
-        struct nearby_entry *e = LIST_FIRST(&n->ages, struct nearby_entry, age);
-        n->bytes -= nearby_bytes(e);
+        struct semantic_entry *e = LIST_FIRST(&n->ages, struct semantic_entry, age);
+        n->bytes -= semantic_bytes(e);
         list_remove(&e->age);
         list_remove(&e->link);
         mem_free(e);
@@ -95,21 +95,21 @@ static void nearby_shrink(struct nearby *n, uint64_t to)
 void nearby_free(struct nearby *n)
 {
     if (n != NULL) {
-        nearby_shrink(n, 0);
+        semantic_shrink(n, 0);
         (void)pthread_mutex_destroy(&n->mutex);
         mem_free(n);
     }
 }
 
-static struct list *nearby_bucket(struct nearby *n, const uint8_t part[CACHE_KEY_BYTES])
+static struct list *semantic_bucket(struct nearby *n, const uint8_t part[CACHE_KEY_BYTES])
 {
-    return &n->buckets[(part[0] << 8 | part[1]) % NEARBY_BUCKETS];
+    return &n->buckets[(part[0] << 8 | part[1]) % SEMANTIC_BUCKETS];
 }
 
 void nearby_add(struct nearby *n, const struct nearby_question *q)
 {
     size_t text_n = strlen(q->text);
-    struct nearby_entry *e = mem_alloc(sizeof *e + q->vector.n + text_n);
+    struct semantic_entry *e = mem_alloc(sizeof *e + q->vector.n + text_n);
 
     memcpy(e->part, q->part, sizeof e->part);
     memcpy(e->key, q->key, sizeof e->key);
@@ -118,50 +118,52 @@ void nearby_add(struct nearby *n, const struct nearby_question *q)
     e->n = q->vector.n;
     e->text_n = text_n;
     e->until_ms = q->until_ms;
-    e->length = nearby_length(e->v, e->n);
+    e->norm = semantic_norm(e->v, e->n);
     (void)pthread_mutex_lock(&n->mutex);
-    list_push_front(nearby_bucket(n, q->part), &e->link);
+    list_push_front(semantic_bucket(n, q->part), &e->link);
     list_push_back(&n->ages, &e->age);
-    n->bytes += nearby_bytes(e);
-    nearby_shrink(n, n->bytes_max);
+    n->bytes += semantic_bytes(e);
+    semantic_shrink(n, n->bytes_max);
     (void)pthread_mutex_unlock(&n->mutex);
 }
 
-/* How alike, if it may be the same question at all. */
-static int64_t nearby_look(const struct nearby_entry *e, const struct nearby_question *q,
-                           double length, int64_t now_ms, int64_t least)
+/* Returns the cosine similarity of @e and @q, or 0 if @e is not an acceptable match. */
+static int64_t semantic_similarity(const struct semantic_entry *e, const struct nearby_question *q,
+                                   double norm, int64_t now_ms, int64_t threshold)
 {
     struct slice text = slice_of((const char *)e->v + e->n, e->text_n);
-    int64_t similar;
+    int64_t similarity;
 
     if (memcmp(e->part, q->part, sizeof e->part) != 0 || e->n != q->vector.n ||
         e->until_ms <= now_ms) {
         return 0;
     }
-    similar = (int64_t)((double)nearby_product(e->v, q->vector.v, e->n) / (e->length * length) *
-                        NEARBY_ONE);
-    return similar >= least && alike_may(text, slice_str(q->text)) ? similar : 0;
+    similarity =
+        (int64_t)((double)semantic_dot(e->v, q->vector.v, e->n) / (e->norm * norm) * NEARBY_ONE);
+    return similarity >= threshold && equivalence_possible(text, slice_str(q->text)) ? similarity
+                                                                                     : 0;
 }
 
 int64_t nearby_find(struct nearby *n, const struct nearby_question *q, int64_t now_ms,
-                    int64_t least, struct nearby_question *ret)
+                    int64_t threshold, struct nearby_question *ret)
 {
-    double length = nearby_length(q->vector.v, q->vector.n);
+    double norm = semantic_norm(q->vector.v, q->vector.n);
     int64_t best = 0;
-    size_t looks = 0;
+    size_t compared = 0;
 
     (void)pthread_mutex_lock(&n->mutex);
-    LIST_EACH (it, nearby_bucket(n, q->part)) {
-        const struct nearby_entry *e = LIST_ENTRY(it, struct nearby_entry, link);
-        int64_t similar = nearby_look(e, q, length, now_ms, best >= least ? best + 1 : least);
-        if (similar > best) {
-            best = similar;
+    LIST_EACH (it, semantic_bucket(n, q->part)) {
+        const struct semantic_entry *e = LIST_ENTRY(it, struct semantic_entry, link);
+        int64_t similarity =
+            semantic_similarity(e, q, norm, now_ms, best >= threshold ? best + 1 : threshold);
+        if (similarity > best) {
+            best = similarity;
             memcpy(ret->key, e->key, sizeof ret->key);
             ret->until_ms = e->until_ms;
             (void)slice_copy_str(slice_of((const char *)e->v + e->n, e->text_n), ret->text,
                                  sizeof ret->text);
         }
-        if (++looks == NEARBY_LOOKS_MAX) {
+        if (++compared == SEMANTIC_SCAN_MAX) {
             break;
         }
     }

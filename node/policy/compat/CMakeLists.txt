@@ -1,3 +1,3 @@
 q_library(node_compat
-  SOURCES door.c habit.c habit_body.c habit_config.c
+  SOURCES compat_path.c habit.c compat_body.c compat_config.c
   LINKS base)

@@ -6,25 +6,25 @@
 #include "base/check.h"
 #include "base/mem.h"
 
-/* What a header is; see habit.def. */
-enum meaning {
-    IS_NOTHING, /* Nothing follows from it. */
+/* What a header means; see headers.def. */
+enum header_kind {
+    IS_NOTHING, /* Accepted without effect. */
     IS_IGNORED,
     IS_USER,
     IS_SESSION,
     IS_TRACE,
-    IS_TAG,      /* Named like the header, without its family. */
-    IS_TAG_LIST, /* "a, b": each becomes a tag of that name. */
-    IS_TAGS,     /* An object. */
+    IS_TAG,      /* A tag named after the header, without its prefix. */
+    IS_TAG_LIST, /* "a, b": one tag for each name. */
+    IS_TAGS,     /* A JSON object of tags. */
     IS_APP,
     IS_TIMEOUT_MS,
     IS_TIMEOUT_S,
     IS_RETRIES,
     IS_ATTEMPTS,
-    IS_CACHE_ON, /* Routes say what is kept; a client may do without. */
+    IS_CACHE_ON, /* Only routes enable caching; a client can opt out. */
     IS_CACHE_OFF,
     IS_CACHE_FRESH,
-    IS_LOG_ON, /* Teams say whether texts are kept. */
+    IS_LOG_ON, /* Only teams enable content logging; a client can opt out. */
     IS_LOG_OFF,
     IS_PROVIDER,
     IS_CONFIG,
@@ -32,35 +32,35 @@ enum meaning {
     IS_SAFETY
 };
 
-static const struct habit_row {
+static const struct known_header {
     const char *name;
-    enum meaning is;
+    enum header_kind kind;
     enum habit_of of;
-} habit_rows[] = {
-#define X(name, is, of) {name, IS_##is, HABIT_##of},
-#include "node/policy/compat/habit.def"
+} known_headers[] = {
+#define X(name, kind, of) {name, IS_##kind, HABIT_##of},
+#include "node/policy/compat/headers.def"
 #undef X
 };
 
-static const struct habit_family {
+static const struct compat_family {
     const char *prefix;
     enum habit_of of;
-} habit_families[] = {{"x-portkey-", HABIT_PORTKEY},       {"x-litellm-", HABIT_LITELLM},
-                      {"x-openrouter-", HABIT_OPENROUTER}, {"helicone-", HABIT_HELICONE},
-                      {"cf-aig-", HABIT_CLOUDFLARE},       {"cf-cache-ttl", HABIT_CLOUDFLARE},
-                      {"cf-skip-cache", HABIT_CLOUDFLARE}, {"http-referer", HABIT_OPENROUTER},
-                      {"x-title", HABIT_OPENROUTER}};
+} header_families[] = {{"x-portkey-", HABIT_PORTKEY},       {"x-litellm-", HABIT_LITELLM},
+                       {"x-openrouter-", HABIT_OPENROUTER}, {"helicone-", HABIT_HELICONE},
+                       {"cf-aig-", HABIT_CLOUDFLARE},       {"cf-cache-ttl", HABIT_CLOUDFLARE},
+                       {"cf-skip-cache", HABIT_CLOUDFLARE}, {"http-referer", HABIT_OPENROUTER},
+                       {"x-title", HABIT_OPENROUTER}};
 
 void habits_init(struct habits *h, struct arena *a, enum habit_of of)
 {
     *h = (struct habits){.arena = a, .of = of, .retries = -1};
 }
 
-static const struct habit_family *habit_family(struct slice name)
+static const struct compat_family *compat_family(struct slice name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(habit_families); i++) {
-        if (slice_starts(name, slice_str(habit_families[i].prefix))) {
-            return &habit_families[i];
+    for (size_t i = 0; i < ARRAY_LEN(header_families); i++) {
+        if (slice_starts(name, slice_str(header_families[i].prefix))) {
+            return &header_families[i];
         }
     }
     return NULL;
@@ -68,10 +68,10 @@ static const struct habit_family *habit_family(struct slice name)
 
 bool habit_is_header(struct slice name)
 {
-    return habit_family(name) != NULL;
+    return compat_family(name) != NULL;
 }
 
-/* --- what is made of it --- */
+/* --- applying options --- */
 
 void habit_ignore(struct habits *h, const char *name)
 {
@@ -125,13 +125,13 @@ void habit_tags(struct habits *h, yyjson_val *object)
             }
             continue;
         }
-        text = yyjson_val_write(value, 0, NULL); /* 7, true */
+        text = yyjson_val_write(value, 0, NULL); /* Such as 7 or true. */
         habit_tag(h, name, slice_str(text != NULL ? text : ""));
         mem_free(text);
     }
 }
 
-static void habit_tag_list(struct habits *h, struct slice list)
+static void compat_tag_list(struct habits *h, struct slice list)
 {
     while (list.n > 0) {
         size_t end = slice_find(list, ',');
@@ -143,8 +143,9 @@ static void habit_tag_list(struct habits *h, struct slice list)
     }
 }
 
-/* "9", "0.5": @unit_ms each. */
-static void habit_time(struct habits *h, const char *name, struct slice value, uint64_t unit_ms)
+/* Parses a timeout such as "9" or "0.5", in units of @unit_ms. */
+static void compat_read_timeout(struct habits *h, const char *name, struct slice value,
+                                uint64_t unit_ms)
 {
     size_t dot = slice_find(value, '.');
     uint64_t whole, part = 0;
@@ -166,18 +167,19 @@ static void habit_time(struct habits *h, const char *name, struct slice value, u
     h->timeout_ms = whole > 0 ? whole : h->timeout_ms;
 }
 
-static void habit_count(struct habits *h, const char *name, struct slice value, uint64_t less)
+static void compat_read_retries(struct habits *h, const char *name, struct slice value,
+                                uint64_t offset)
 {
     uint64_t n;
 
-    if (scan_u64(value, 100, &n) != 0 || n < less) {
+    if (scan_u64(value, 100, &n) != 0 || n < offset) {
         habit_ignore(h, name);
     } else {
-        h->retries = (int64_t)(n - less);
+        h->retries = (int64_t)(n - offset);
     }
 }
 
-static void habit_object(struct habits *h, const char *name, struct slice value)
+static void compat_read_tags(struct habits *h, const char *name, struct slice value)
 {
     yyjson_doc *doc;
 
@@ -189,29 +191,29 @@ static void habit_object(struct habits *h, const char *name, struct slice value)
     yyjson_doc_free(doc);
 }
 
-/* "session-name" of "helicone-session-name". */
-static struct slice habit_rest(const char *name)
+/* Returns a header name without its gateway prefix: "session-name" for "helicone-session-name". */
+static struct slice compat_header_suffix(const char *name)
 {
-    const struct habit_family *f = habit_family(slice_str(name));
+    const struct compat_family *f = compat_family(slice_str(name));
 
     ASSERT(f != NULL);
     return slice_str(name + strlen(f->prefix));
 }
 
-static void habit_cache(struct habits *h, enum meaning is, const char *name, bool yes)
+static void compat_cache(struct habits *h, enum header_kind kind, const char *name, bool yes)
 {
-    if (is == IS_CACHE_ON && yes) {
-        habit_ignore(h, name); /* The route says it. */
-    } else if (is == IS_CACHE_FRESH ? yes : is == IS_CACHE_OFF ? yes : !yes) {
-        h->cache = is == IS_CACHE_FRESH ? "refresh" : "off";
+    if (kind == IS_CACHE_ON && yes) {
+        habit_ignore(h, name); /* The route decides that. */
+    } else if (kind == IS_CACHE_FRESH ? yes : kind == IS_CACHE_OFF ? yes : !yes) {
+        h->cache = kind == IS_CACHE_FRESH ? "refresh" : "off";
     }
 }
 
-static void habit_apply(struct habits *h, const struct habit_row *row, struct slice value)
+static void compat_apply(struct habits *h, const struct known_header *row, struct slice value)
 {
     bool yes = slice_ieq(value, SLICE("true")) || slice_eq(value, SLICE("1"));
 
-    switch (row->is) {
+    switch (row->kind) {
     case IS_NOTHING:
         break;
     case IS_IGNORED:
@@ -227,33 +229,33 @@ static void habit_apply(struct habits *h, const struct habit_row *row, struct sl
         habit_text(h, value, &h->trace);
         break;
     case IS_TAG:
-        habit_tag(h, habit_rest(row->name), value);
+        habit_tag(h, compat_header_suffix(row->name), value);
         break;
     case IS_TAG_LIST:
-        habit_tag_list(h, value);
+        compat_tag_list(h, value);
         break;
     case IS_TAGS:
-        habit_object(h, row->name, value);
+        compat_read_tags(h, row->name, value);
         break;
     case IS_APP:
         habit_tag(h, SLICE("app"), value);
         break;
     case IS_TIMEOUT_MS:
     case IS_TIMEOUT_S:
-        habit_time(h, row->name, value, row->is == IS_TIMEOUT_S ? 1000 : 1);
+        compat_read_timeout(h, row->name, value, row->kind == IS_TIMEOUT_S ? 1000 : 1);
         break;
     case IS_RETRIES:
     case IS_ATTEMPTS:
-        habit_count(h, row->name, value, row->is == IS_ATTEMPTS);
+        compat_read_retries(h, row->name, value, row->kind == IS_ATTEMPTS);
         break;
     case IS_LOG_ON:
     case IS_LOG_OFF:
-        h->unrecorded = yes == (row->is == IS_LOG_OFF) ? row->name : h->unrecorded;
+        h->unrecorded = yes == (row->kind == IS_LOG_OFF) ? row->name : h->unrecorded;
         break;
     case IS_CACHE_ON:
     case IS_CACHE_OFF:
     case IS_CACHE_FRESH:
-        habit_cache(h, row->is, row->name, yes);
+        compat_cache(h, row->kind, row->name, yes);
         break;
     case IS_PROVIDER:
         habit_text(h, value.n > 0 && value.p[0] == '@' ? slice_of(value.p + 1, value.n - 1) : value,
@@ -263,11 +265,11 @@ static void habit_apply(struct habits *h, const struct habit_row *row, struct sl
         habit_config(h, value);
         break;
     case IS_HOST:
-        habit_refuse(h, row->name, "requests go to the providers that the operator has named");
+        habit_refuse(h, row->name, "custom hosts are not supported; use a configured provider");
         break;
     case IS_SAFETY:
         if (yes) {
-            habit_refuse(h, row->name, "no such check is set up; ask for a guardrail");
+            habit_refuse(h, row->name, "this check is not available; use a guardrail instead");
         }
         break;
     }
@@ -275,15 +277,15 @@ static void habit_apply(struct habits *h, const struct habit_row *row, struct sl
 
 void habit_header(struct habits *h, struct slice name, struct slice value)
 {
-    const struct habit_family *f = habit_family(name);
+    const struct compat_family *f = compat_family(name);
 
     if (f == NULL) {
         return;
     }
     h->of = h->of == HABIT_NOBODY ? f->of : h->of;
-    for (size_t i = 0; i < ARRAY_LEN(habit_rows); i++) {
-        if (slice_eq(name, slice_str(habit_rows[i].name))) {
-            habit_apply(h, &habit_rows[i], slice_trim(value));
+    for (size_t i = 0; i < ARRAY_LEN(known_headers); i++) {
+        if (slice_eq(name, slice_str(known_headers[i].name))) {
+            compat_apply(h, &known_headers[i], slice_trim(value));
             return;
         }
     }
@@ -331,9 +333,9 @@ struct slice habit_model_list(struct habits *h, struct slice list,
         size_t slash = slice_find(one, '/');
         if (slash < one.n && !is_ours(arg, one)) {
             struct slice vendor = habit_vendor(slice_of(one.p + slash + 1, one.n - slash - 1));
-            struct slice turned = slice_str(
+            struct slice swapped = slice_str(
                 arena_printf(h->arena, "%.*s/%.*s", SLICE_FMT(vendor), (int)slash, one.p));
-            one = is_ours(arg, turned) ? turned : one;
+            one = is_ours(arg, swapped) ? swapped : one;
         }
         if (first.n == 0) {
             first = one;
@@ -349,10 +351,10 @@ struct slice habit_model(struct habits *h, struct slice model)
 {
     static const struct slice dynamic = {"dynamic/", 8};
     size_t colon = slice_find(model, ':');
-    struct slice way = slice_of(model.p + colon, model.n - colon);
+    struct slice variant = slice_of(model.p + colon, model.n - colon);
 
-    if (slice_eq(way, SLICE(":nitro")) || slice_eq(way, SLICE(":floor"))) {
-        h->sort = slice_eq(way, SLICE(":nitro")) ? HABIT_BY_LATENCY : HABIT_BY_PRICE;
+    if (slice_eq(variant, SLICE(":nitro")) || slice_eq(variant, SLICE(":floor"))) {
+        h->sort = slice_eq(variant, SLICE(":nitro")) ? HABIT_BY_LATENCY : HABIT_BY_PRICE;
         model.n = colon;
     }
     if (model.n > 1 && model.p[0] == '@' && !slice_starts(model, SLICE("@preset/"))) {

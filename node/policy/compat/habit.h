@@ -1,12 +1,7 @@
-/* What clients of other gateways say, as ideas of our own: who comes from one of them changes the
- * base URL and the key. Pure; fuzzed (tests/fuzz/fuzz_habit.c).
- *
- *   door    /api/v1/chat/completions -> /v1/chat/completions, of OpenRouter
- *   headers helicone-user-id -> the user            habit.def has them all
- *   body    models, provider, fallbacks ...         read and taken out
- *
- * A wish is honoured; or, when it is one of comfort, left out and named in x-quorate-ignored; or,
- * when privacy, safety, money or an exact target hang on it, refused. */
+/* Translates the paths, headers and body fields of other gateways into Quorate's options, so that a
+ * migrating client changes only its base URL and key. Each option is honored, or ignored and listed
+ * in x-quorate-ignored if it is a convenience, or rejected if privacy, safety, cost or the exact
+ * target depends on it. Does no I/O; fuzzed. */
 #ifndef NODE_POLICY_COMPAT_HABIT_H_
 #define NODE_POLICY_COMPAT_HABIT_H_
 
@@ -20,7 +15,7 @@
 #include "base/limits.h"
 #include "base/slice.h"
 
-/* Whose client it is: answers carry that one's names too. */
+/* The gateway that the client was written for. Responses also carry that gateway's headers. */
 enum habit_of {
     HABIT_NOBODY,
     HABIT_LITELLM,
@@ -42,72 +37,74 @@ enum habit_sort { HABIT_UNSORTED, HABIT_BY_PRICE, HABIT_BY_LATENCY };
 struct habits {
     struct arena *arena;
     enum habit_of of;
-    struct slice provider; /* Who is asked, where the model's name does not say it; "" none. */
-    struct slice route;    /* Asked in place of the model. */
+    struct slice provider; /* The provider, if the model name has none; may be "". */
+    struct slice route;    /* A route to use instead of the model. */
     struct slice user, session, trace;
     struct slice tag_names[TAGS_MAX], tag_values[TAGS_MAX];
     size_t n_tags;
-    uint64_t timeout_ms; /* 0: not said. */
-    int64_t retries;     /* -1: not said. */
-    const char *cache;   /* As x-quorate-cache says it; NULL not said. */
+    uint64_t timeout_ms; /* 0 if unset. */
+    int64_t retries;     /* -1 if unset. */
+    const char *cache;   /* A value of x-quorate-cache, or NULL. */
     bool include_cost;
-    const char *unrecorded; /* The header that forbids keeping its texts; NULL none. */
-    enum habit_sort sort;   /* Of the providers of each model. */
+    const char *unrecorded; /* The header that forbids logging content, or NULL. */
+    enum habit_sort sort;   /* How to order each model's providers. */
     struct {
         bool is_said;
-        int64_t input_pusd, output_pusd, request_pusd; /* INT64_MAX: any. */
+        int64_t input_pusd, output_pusd, request_pusd; /* INT64_MAX if unlimited. */
     } max_price;
-    struct habit_names models; /* To ask after the request's, in order. */
-    /* To ask in its place; what ends with a slash asks for the request's model there. */
+    struct habit_names models; /* Fallback models, in order. */
+    /* Targets that replace the request's model. "provider/" means that model at that provider. */
     struct habit_names targets;
     uint32_t weights[HABIT_NAMES_MAX];
-    bool balanced;                          /* The first one is drawn by weight. */
-    struct habit_names order, only, ignore; /* Providers. */
-    bool exact;                             /* Nobody else is asked. */
-    struct habit_names guards;              /* Guardrails that it wants as well, */
-    const char *guards_param;               /* and where it says so. */
-    struct slice wants[4];                  /* Labels that all who answer must have. */
+    bool balanced;                          /* The first target is drawn by weight. */
+    struct habit_names order, only, ignore; /* Provider preferences. */
+    bool exact;                             /* Fallbacks are disabled. */
+    struct habit_names guards;              /* Additional guardrails. */
+    const char *guards_param;               /* The parameter that named them. */
+    struct slice wants[4];                  /* Labels that every target must have. */
     size_t n_wants;
-    char ignored[512]; /* "plugins, transforms" */
-    const char *param; /* What is refused; NULL nothing. */
+    char ignored[512]; /* For example "plugins, transforms". */
+    const char *param; /* The rejected parameter, or NULL. */
     const char *why;
 };
 
 void habits_init(struct habits *h, struct arena *a, enum habit_of of);
 
-/* A path that is one of ours by another name; false: it is none, or ours already. */
+/* Maps another gateway's path to Quorate's, such as OpenRouter's /api/v1/models to /v1/models.
+ * Returns false if the path is native or unknown. */
 bool habit_door(struct slice path, struct arena *a, struct slice *ret_path,
                 struct slice *ret_provider, enum habit_of *ret);
 
-/* Does this header belong to one of them? */
+/* Returns whether @name is a header of one of these gateways. */
 bool habit_is_header(struct slice name);
 void habit_header(struct habits *h, struct slice name, struct slice value);
 
-/* Takes its wishes out of a request's body; @out is what is left of it. False: it is no JSON
- * object, and stays as it is. */
+/* Reads the gateway options in a request body, and writes the remaining members to @out. Returns
+ * false if @body is not a JSON object. */
 bool habit_body(struct habits *h, struct slice body, struct buf *out);
 
-/* "@openai/gpt-5", "dynamic/support", "gpt-5:nitro": as our names. */
+/* Converts names such as "@openai/gpt-5", "dynamic/support" and "gpt-5:nitro" to Quorate's. */
 struct slice habit_model(struct habits *h, struct slice model);
-/* Helicone's "gpt-5/openai,claude-sonnet-4/anthropic": gives the first; the others are fallbacks.
- * @is_ours: whether that is a route, or begins with a provider. */
+/* Parses Helicone's "gpt-5/openai,claude-sonnet-4/anthropic". Returns the first model and adds the
+ * rest as fallbacks. @is_ours reports whether a name is a route or starts with a provider. */
 struct slice habit_model_list(struct habits *h, struct slice list,
                               bool (*is_ours)(const void *arg, struct slice model),
                               const void *arg);
-/* How other gateways call a vendor: "google-ai-studio" is gemini. */
+/* Maps another gateway's vendor name to Quorate's, such as "google-ai-studio" to "gemini". */
 struct slice habit_vendor(struct slice name);
 
-/* --- inside --- */
+/* --- for the files of this directory --- */
 
 void habit_ignore(struct habits *h, const char *name);
-void habit_refuse(struct habits *h, const char *name, const char *why); /* The first one counts. */
+void habit_refuse(struct habits *h, const char *name, const char *why); /* The first call wins. */
 void habit_tag(struct habits *h, struct slice name, struct slice value);
-void habit_tags(struct habits *h, yyjson_val *object); /* `_user` and `user_id` are the user. */
-void habit_text(const struct habits *h, struct slice value, struct slice *ret); /* Unless said. */
+void habit_tags(struct habits *h, yyjson_val *object); /* `_user` and `user_id` set the user. */
+/* Keeps an earlier value. */
+void habit_text(const struct habits *h, struct slice value, struct slice *ret);
 void habit_names_read(const struct habits *h, yyjson_val *array, struct habit_names *ret);
-/* Names of guardrails; what is no name is refused. */
+/* Adds the guardrails named in @list, and rejects anything that is not a name. */
 void habit_guards(struct habits *h, const char *param, yyjson_val *list);
-/* Portkey's `x-portkey-config`: the name of a route, or one as JSON. */
+/* Reads Portkey's `x-portkey-config`, which is a route name or an inline JSON config. */
 void habit_config(struct habits *h, struct slice value);
 
 #endif /* NODE_POLICY_COMPAT_HABIT_H_ */

@@ -6,24 +6,24 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "node/policy/guardrails/silence.h"
+#include "node/policy/guardrails/empty_response.h"
 
 #define DOC_DEPTH_MAX 256
 #define DOC_BYTES_MAX (256u << 20)
 
-/* Parts that follow one another, whose texts a client of Gemini reads as one. */
+/* Consecutive Gemini parts, whose texts a client concatenates. */
 struct doc_run {
-    yyjson_arr_iter parts; /* From the one that is looked at. */
-    bool told;
-    struct buf was, now; /* All of their texts, before and after it was told. */
-    size_t head, tail;   /* Bytes at both ends that have stayed the same. */
-    size_t at;           /* In `was`: where the next part begins. */
+    yyjson_arr_iter parts; /* Starts at the current part. */
+    bool visited;
+    struct buf before, after; /* The concatenated text, before and after the callback. */
+    size_t head, tail;        /* The lengths of the unchanged prefix and suffix. */
+    size_t at;                /* The offset of the next part in `before`. */
 };
-/* What is known of a value from where it stands. */
-struct doc_place {
+/* What a value's position in the document says about it. */
+struct doc_context {
     struct slice key;
-    struct doc_text text; /* As it will be told. */
-    struct doc_run *run;  /* Of a part among several, and its text. */
+    struct doc_text text; /* The template for what the callback receives. */
+    struct doc_run *run;  /* Set for a part of a run, and for its text. */
     bool hidden, in_delta;
     unsigned depth;
 };
@@ -31,7 +31,7 @@ struct doc_walk {
     struct doc_edit *edit;
     struct slice json;
     const char *copy;
-    size_t done; /* Of @json, in @out. */
+    size_t done; /* Bytes of @json already handled in @out. */
     struct buf *out, piece;
     bool changed, refused;
 };
@@ -46,7 +46,7 @@ static bool doc_in(struct slice s, const char *const *words, size_t n)
     return false;
 }
 
-/* Names, and what only machines read. */
+/* Returns whether @key holds an identifier or another value that only programs read. */
 static bool doc_is_name(struct slice key)
 {
     static const char *const names[] = {"id",
@@ -85,7 +85,7 @@ static bool doc_is_name(struct slice key)
     return doc_in(key, names, ARRAY_LEN(names));
 }
 
-/* Of the top level of a request: what tells the provider how to answer. */
+/* Returns whether a top-level member of a request is a setting, not content. */
 static bool doc_is_setting(struct slice key)
 {
     static const char *const settings[] = {
@@ -99,8 +99,10 @@ static bool doc_is_setting(struct slice key)
     return doc_in(key, settings, ARRAY_LEN(settings));
 }
 
-/* Of an answer, what no model has said: padding, who answered, and the request once more. */
-static bool doc_is_beside(const struct doc_walk *w, yyjson_val *o, struct slice key, unsigned depth)
+/* Returns whether a member of a response is not model output: padding, the provider's name, or an
+ * echo of the request. */
+static bool doc_is_metadata(const struct doc_walk *w, yyjson_val *o, struct slice key,
+                            unsigned depth)
 {
     static const char *const notes[] = {"obfuscation", "provider"};
 
@@ -113,7 +115,8 @@ static bool doc_is_beside(const struct doc_walk *w, yyjson_val *o, struct slice 
             slice_eq(key, SLICE("text")));
 }
 
-/* A file as a `data:` address. Where no address is expected, a text may only begin like one. */
+/* Returns whether @text is a `data:` URL. Outside URL fields it must be well-formed base64, because
+ * ordinary text may also start with "data:". */
 static bool doc_is_file(struct slice key, struct slice text)
 {
     size_t comma;
@@ -134,7 +137,7 @@ static bool doc_is_file(struct slice key, struct slice text)
     return slice_ends(slice_of(text.p, comma), SLICE(";base64"));
 }
 
-/* [@from, @to) of the document has become @text. */
+/* Replaces [@from, @to) of the document with @text. */
 static void doc_put(struct doc_walk *w, size_t from, size_t to, struct slice text)
 {
     buf_add(w->out, w->json.p + w->done, from - w->done);
@@ -151,7 +154,7 @@ static size_t doc_string_end(struct slice s, size_t i)
     return i;
 }
 
-/* [@from, @to) becomes @text as a string. */
+/* Replaces [@from, @to) with @text encoded as a JSON string. */
 static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice text)
 {
     struct jsonw j;
@@ -165,53 +168,56 @@ static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice
     buf_deinit(&b);
 }
 
-/* --- a text in several parts --- */
+/* --- a text split across parts --- */
 
-static bool doc_is_thought(yyjson_val *o)
+static bool doc_is_reasoning(yyjson_val *o)
 {
     return yyjson_is_true(yyjson_obj_get(o, "thought"));
 }
 
-/* Tells the texts of all its parts as one. False: it may not pass. */
-static bool doc_run_tell(struct doc_walk *w, struct doc_run *r, struct doc_text t)
+/* Passes the run's concatenated text to the callback. Returns false if it is blocked. */
+static bool doc_run_visit(struct doc_walk *w, struct doc_run *r, struct doc_text t)
 {
     yyjson_val *part = yyjson_arr_iter_next(&r->parts), *text;
-    bool thought = doc_is_thought(part);
-    size_t most;
+    bool reasoning = doc_is_reasoning(part);
+    size_t shorter;
 
-    buf_clear(&r->was);
-    buf_clear(&r->now);
-    r->told = true;
+    buf_clear(&r->before);
+    buf_clear(&r->after);
+    r->visited = true;
     r->head = r->tail = r->at = 0;
     while (yyjson_is_str(text = yyjson_obj_get(part, "text"))) {
-        buf_add_slice(&r->was, doc_is_thought(part) == thought ? json_slice(text) : SLICE(""));
+        buf_add_slice(&r->before,
+                      doc_is_reasoning(part) == reasoning ? json_slice(text) : SLICE(""));
         part = yyjson_arr_iter_next(&r->parts);
     }
-    t.text = buf_slice(&r->was);
-    if (r->was.full || !w->edit->on_text(w->edit->arg, &t, &r->now) || r->now.full) {
+    t.text = buf_slice(&r->before);
+    if (r->before.full || !w->edit->on_text(w->edit->arg, &t, &r->after) || r->after.full) {
         return false;
     }
-    most = r->was.n < r->now.n ? r->was.n : r->now.n;
-    while (r->head < most && r->was.p[r->head] == r->now.p[r->head]) {
+    shorter = r->before.n < r->after.n ? r->before.n : r->after.n;
+    while (r->head < shorter && r->before.p[r->head] == r->after.p[r->head]) {
         r->head++;
     }
-    for (size_t n = 1; r->head + n <= most && r->was.p[r->was.n - n] == r->now.p[r->now.n - n];
+    for (size_t n = 1;
+         r->head + n <= shorter && r->before.p[r->before.n - n] == r->after.p[r->after.n - n];
          n++) {
-        r->tail = (r->now.p[r->now.n - n] & 0xc0) != 0x80 ? n : r->tail; /* Whole characters. */
+        /* Do not split a character. */
+        r->tail = (r->after.p[r->after.n - n] & 0xc0) != 0x80 ? n : r->tail;
     }
     return true;
 }
 
-/* Where @at of the old text is in the new one: what has changed is in the part where it begins. */
-static size_t doc_run_moved(const struct doc_run *r, size_t at)
+/* Maps an offset in the old text to the new one. A change goes to the part where it starts. */
+static size_t doc_run_map_offset(const struct doc_run *r, size_t at)
 {
-    size_t left = r->was.n - at;
+    size_t left = r->before.n - at;
 
-    return at <= r->head && left > 0 ? at : r->now.n - (left < r->tail ? left : r->tail);
+    return at <= r->head && left > 0 ? at : r->after.n - (left < r->tail ? left : r->tail);
 }
 
-/* Puts what takes the place of @t into w->piece. False: it may not pass. */
-static bool doc_tell(struct doc_walk *w, struct doc_run *r, const struct doc_text *t)
+/* Writes the replacement for @t to w->piece. Returns false if it is blocked. */
+static bool doc_visit(struct doc_walk *w, struct doc_run *r, const struct doc_text *t)
 {
     size_t from, to;
 
@@ -219,21 +225,21 @@ static bool doc_tell(struct doc_walk *w, struct doc_run *r, const struct doc_tex
     if (r == NULL) {
         return w->edit->on_text(w->edit->arg, t, &w->piece);
     }
-    if (!r->told && !doc_run_tell(w, r, *t)) {
+    if (!r->visited && !doc_run_visit(w, r, *t)) {
         return false;
     }
-    from = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    from = r->at > 0 ? doc_run_map_offset(r, r->at) : 0;
     r->at += t->text.n;
-    to = r->at > 0 ? doc_run_moved(r, r->at) : 0;
+    to = r->at > 0 ? doc_run_map_offset(r, r->at) : 0;
     if (to > from) {
-        buf_add(&w->piece, r->now.p + from, to - from);
+        buf_add(&w->piece, r->after.p + from, to - from);
     }
     return true;
 }
 
 /* --- values --- */
 
-static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
     struct doc_text t = p->text;
 
@@ -247,7 +253,7 @@ static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *
         (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
         return;
     }
-    if (!doc_tell(w, p->run, &t)) {
+    if (!doc_visit(w, p->run, &t)) {
         w->refused = true;
     } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
         bool number = yyjson_is_raw(v);
@@ -257,7 +263,7 @@ static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_place *
     }
 }
 
-static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
     struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v));
     size_t at = (size_t)(raw.p - w->copy);
@@ -274,11 +280,11 @@ static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_place
     }
 }
 
-/* --- which text a part belongs to --- */
+/* --- assigning fragments to texts --- */
 
-static uint64_t doc_mix(uint64_t line, struct slice s)
+static uint64_t doc_mix(uint64_t text_id, struct slice s)
 {
-    return slice_hash(s, line);
+    return slice_hash(s, text_id);
 }
 
 struct slice doc_raw(yyjson_val *v)
@@ -286,7 +292,7 @@ struct slice doc_raw(yyjson_val *v)
     return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
 }
 
-/* Some providers give an empty reason with every event. */
+/* Some providers send an empty finish reason in every event. */
 static bool doc_ends(yyjson_val *o)
 {
     struct slice google = json_slice(yyjson_obj_get(o, "finishReason"));
@@ -295,26 +301,26 @@ static bool doc_ends(yyjson_val *o)
            (google.n > 0 && !slice_eq(google, SLICE("FINISH_REASON_UNSPECIFIED")));
 }
 
-/* What an object says of all below it. */
-static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place *p)
+/* Records the fields of @o that apply to everything inside it. */
+static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_context *p)
 {
-    static const char *const places[] = {"index", "output_index", "content_index", "summary_index",
-                                         "item_id"};
+    static const char *const id_fields[] = {"index", "output_index", "content_index",
+                                            "summary_index", "item_id"};
     struct doc_text *t = &p->text;
     struct slice type = json_slice(yyjson_obj_get(o, "type"));
     yyjson_val *index = yyjson_obj_get(o, "index");
 
-    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
-        t->line = doc_mix(t->line, doc_raw(yyjson_obj_get(o, places[i])));
+    for (size_t i = 0; i < ARRAY_LEN(id_fields); i++) {
+        t->text_id = doc_mix(t->text_id, doc_raw(yyjson_obj_get(o, id_fields[i])));
     }
-    if (w->edit->silence != NULL) {
-        silence_hear(w->edit->silence, o);
+    if (w->edit->empty != NULL) {
+        empty_response_observe(w->edit->empty, o);
     }
     if (type.n > 0) {
         (void)slice_copy_str(type, t->type, sizeof t->type);
     }
     if (w->edit->kind != DOC_EVENT) {
-        t->thought = t->thought || doc_is_thought(o);
+        t->reasoning = t->reasoning || doc_is_reasoning(o);
         return;
     }
     if (slice_eq(p->key, SLICE("tool_calls")) || slice_eq(p->key, SLICE("reasoning_details"))) {
@@ -322,9 +328,9 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_place
     } else if (index != NULL) {
         (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
     }
-    if (doc_is_thought(o)) {
-        t->thought = true;
-        t->line++;
+    if (doc_is_reasoning(o)) {
+        t->reasoning = true;
+        t->text_id++;
     }
     if (doc_ends(o)) {
         t->ends = true;
@@ -339,8 +345,8 @@ static bool doc_opens(struct slice key)
     return slice_eq(key, SLICE("content_block"));
 }
 
-/* Texts that come in parts, by the names that they have in events. */
-static bool doc_is_part(const struct doc_place *p, struct slice key)
+/* Returns whether @key holds a fragment of a streamed text. */
+static bool doc_is_part(const struct doc_context *p, struct slice key)
 {
     static const char *const parts[] = {"content", "text",      "reasoning_content", "reasoning",
                                         "refusal", "arguments", "thinking",          "partial_json",
@@ -353,27 +359,27 @@ static bool doc_is_part(const struct doc_place *p, struct slice key)
             (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
 }
 
-/* As a text that outlives the event. */
-static const char *doc_within(struct slice key)
+/* Returns @key as a static string, because it must outlive the event. */
+static const char *doc_parent_name(struct slice key)
 {
-    static const char *const holders[] = {
+    static const char *const parents[] = {
         "delta", "choices",           "function", "custom",  "function_call",
         "audio", "reasoning_details", "content",  "thinking"};
 
-    for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
-        if (slice_eq(key, slice_str(holders[i]))) {
-            return holders[i];
+    for (size_t i = 0; i < ARRAY_LEN(parents); i++) {
+        if (slice_eq(key, slice_str(parents[i]))) {
+            return parents[i];
         }
     }
     return "";
 }
 
-/* --- all of it --- */
+/* --- traversal --- */
 
-static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p);
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_context *p);
 
-/* Its names are a tool's or a user's own: none of them means anything here. */
-static bool doc_is_data(const struct doc_place *p, struct slice type, struct slice key,
+/* Returns whether @value is tool or user data, whose member names have no special meaning. */
+static bool doc_is_data(const struct doc_context *p, struct slice type, struct slice key,
                         yyjson_val *value)
 {
     return slice_eq(key, SLICE("args")) ||
@@ -384,76 +390,76 @@ static bool doc_is_data(const struct doc_place *p, struct slice type, struct sli
 }
 
 static void doc_data_member(struct doc_walk *w, yyjson_val *key, yyjson_val *value,
-                            const struct doc_place *p)
+                            const struct doc_context *p)
 {
-    struct doc_place below = *p;
+    struct doc_context child = *p;
 
-    below.key = json_slice(key);
-    below.text.key[0] = 0;
-    below.text.name = SLICE("");
+    child.key = json_slice(key);
+    child.text.key[0] = 0;
+    child.text.name = SLICE("");
     if (w->edit->members && !w->refused) {
-        doc_text(w, key, &below);
+        doc_text(w, key, &child);
     }
-    below.text.name = below.key;
-    (void)slice_copy_str(below.key, below.text.key, sizeof below.text.key);
-    doc_value(w, value, &below);
+    child.text.name = child.key;
+    (void)slice_copy_str(child.key, child.text.key, sizeof child.text.key);
+    doc_value(w, value, &child);
 }
 
 static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjson_val *value,
-                       const struct doc_place *p)
+                       const struct doc_context *p)
 {
-    struct doc_place below = *p;
+    struct doc_context child = *p;
     struct slice type = json_slice(yyjson_obj_get(o, "type"));
 
     if (w->edit->kind == DOC_REQUEST ? p->depth == 1 && doc_is_setting(key)
-                                     : doc_is_beside(w, o, key, p->depth)) {
+                                     : doc_is_metadata(w, o, key, p->depth)) {
         return;
     }
-    below.text.data = doc_is_data(p, type, key, value);
-    /* Bytes of pictures and sound; a document may be a plain text. */
-    if (slice_eq(key, SLICE("data")) && !below.text.data && !slice_eq(type, SLICE("text"))) {
+    child.text.data = doc_is_data(p, type, key, value);
+    /* Skip image and audio bytes, but not a plain-text document. */
+    if (slice_eq(key, SLICE("data")) && !child.text.data && !slice_eq(type, SLICE("text"))) {
         return;
     }
     if (slice_eq(key, SLICE("logprobs")) && w->edit->kind != DOC_REQUEST) {
-        if (!w->edit->hide_tokens) {
+        if (!w->edit->hide_logprobs) {
             return;
         }
-        below.hidden = true;
+        child.hidden = true;
     }
-    below.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
-    below.text.within = below.text.part ? doc_within(p->key) : "";
-    below.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
-    /* Anthropic: the deltas of a block go on with what it was opened with. */
-    below.text.line = doc_mix(p->text.line, doc_opens(key) ? SLICE("delta") : key);
-    below.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
-    (void)slice_copy_str(key, below.text.key, sizeof below.text.key);
-    below.key = key;
-    doc_value(w, value, &below);
+    child.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
+    child.text.parent = child.text.part ? doc_parent_name(p->key) : "";
+    child.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
+    /* Anthropic's deltas continue the text that their block started with. */
+    child.text.text_id = doc_mix(p->text.text_id, doc_opens(key) ? SLICE("delta") : key);
+    child.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
+    (void)slice_copy_str(key, child.text.key, sizeof child.text.key);
+    child.key = key;
+    doc_value(w, value, &child);
 }
 
-/* Thoughts are one text and what is said another, up to a part that has none. */
-static void doc_parts(struct doc_walk *w, yyjson_val *v, const struct doc_place *p)
+/* Reasoning and content form separate runs. A part without text ends both. */
+static void doc_parts(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
-    struct doc_run runs[2] = {{.told = false}};
+    struct doc_run runs[2] = {{.visited = false}};
     yyjson_arr_iter next = yyjson_arr_iter_with(v), here = next;
 
     for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
-        buf_init(&runs[i].was, DOC_BYTES_MAX);
-        buf_init(&runs[i].now, DOC_BYTES_MAX);
+        buf_init(&runs[i].before, DOC_BYTES_MAX);
+        buf_init(&runs[i].after, DOC_BYTES_MAX);
     }
     for (yyjson_val *part; (part = yyjson_arr_iter_next(&next)) != NULL; here = next) {
-        struct doc_place below = *p;
+        struct doc_context child = *p;
         if (yyjson_is_str(yyjson_obj_get(part, "text"))) {
-            below.run = &runs[doc_is_thought(part)];
-            below.run->parts = here;
+            child.run = &runs[doc_is_reasoning(part)];
+            child.run->parts = here;
         } else {
-            runs[0].told = runs[1].told = false;
+            runs[0].visited = runs[1].visited = false;
         }
-        doc_value(w, part, &below);
+        doc_value(w, part, &child);
     }
     for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
-        buf_deinit(&runs[i].was);
-        buf_deinit(&runs[i].now);
+        buf_deinit(&runs[i].before);
+        buf_deinit(&runs[i].after);
     }
 }
 
@@ -465,7 +471,7 @@ static void doc_where(struct doc_walk *w, struct slice key, size_t index)
     }
 }
 
-static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
+static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_context *p)
 {
     yyjson_val *key, *value;
     size_t i, n;
@@ -500,27 +506,27 @@ static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_place *p)
     } else if (yyjson_is_arr(v)) {
         yyjson_arr_foreach(v, i, n, value)
         {
-            struct doc_place below = *p;
+            struct doc_context child = *p;
             if (p->depth == 2) {
                 doc_where(w, p->key, i);
             }
-            doc_value(w, value, &below);
+            doc_value(w, value, &child);
         }
     }
 }
 
-enum doc_is doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
+enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
 {
     struct doc_walk w = {.edit = e, .json = json, .out = out};
-    struct doc_place top = {.depth = 0};
+    struct doc_context top = {.depth = 0};
     char *copy = mem_alloc(json.n + JSON_ROOM);
-    size_t was = out->n;
+    size_t before = out->n;
     yyjson_doc *doc;
 
     memcpy(copy, json.p, json.n);
     if (json_parse_in_place(copy, json.n, &doc) != 0) {
         mem_free(copy);
-        return DOC_ODD;
+        return DOC_INVALID;
     }
     w.copy = copy;
     buf_init(&w.piece, DOC_BYTES_MAX);
@@ -532,8 +538,8 @@ enum doc_is doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
     mem_free(copy);
     buf_deinit(&w.piece);
     if (w.refused || out->full) {
-        out->n = was;
-        return DOC_REFUSED;
+        out->n = before;
+        return DOC_BLOCKED;
     }
-    return w.changed ? DOC_CHANGED : DOC_SAME;
+    return w.changed ? DOC_CHANGED : DOC_UNCHANGED;
 }

@@ -1,54 +1,56 @@
-/* The texts of a JSON document, one after another, each of which may be replaced; all other bytes
- * stay as they are. It knows no dialect: what is not known to be a name is a text. */
+/* Visits the texts of a JSON request, response or event in order, and lets a callback replace each
+ * one. All other bytes stay unchanged. It works for every dialect, because any string that is not
+ * known to be an identifier or a setting counts as text. */
 #ifndef NODE_POLICY_GUARDRAILS_DOC_H_
 #define NODE_POLICY_GUARDRAILS_DOC_H_
 
 #include "base/buf.h"
 #include "base/json.h"
 
-struct silence;
+struct empty_response;
 
 enum doc_kind {
     DOC_REQUEST,
     DOC_ANSWER,
-    DOC_EVENT /* Some of its texts go on in the next event. */
+    DOC_EVENT /* A stream event; some of its texts continue in the next one. */
 };
 
 #define DOC_WORD_BYTES 32
-/* A text, or a part of one. */
+/* A text, or one fragment of a streamed text. */
 struct doc_text {
     struct slice text;
-    bool part, ends; /* It goes on, unless the event says that it ends. */
-    uint64_t line;   /* The same for all parts of a text. */
-    /* Of a part: what it takes to write another one. */
-    char key[DOC_WORD_BYTES], type[DOC_WORD_BYTES]; /* "arguments"; Anthropic: "text_delta". */
-    char index[8], tool[8]; /* Of the choice or block; of the call or thought, "" none. */
-    const char *within;     /* The member that holds it: "delta", "function"; "" another one. */
-    bool thought;
-    bool data;         /* Within arguments or a result that are an object. */
-    struct slice name; /* Of its member, if it is a value there. */
-    size_t at;         /* In the document. */
+    bool part, ends;  /* Whether this is a fragment, and whether it is the last one. */
+    uint64_t text_id; /* Identifies the text that a fragment belongs to. */
+    /* The next four lines locate a fragment, so that an event with more text can be synthesized. */
+    char key[DOC_WORD_BYTES], type[DOC_WORD_BYTES]; /* For example "arguments", and "text_delta". */
+    /* The choice or block, and the tool call or reasoning item ("" if none). */
+    char index[8], tool[8];
+    const char *parent; /* The enclosing member, such as "delta" or "function"; "" if unknown. */
+    bool reasoning;
+    bool data;         /* Inside tool arguments or a tool result that is a JSON object. */
+    struct slice name; /* The member name, if `data` is set and this is a value. */
+    size_t at;         /* The byte offset in the document. */
 };
 struct doc_edit {
     enum doc_kind kind;
-    bool hide_tokens; /* Lists of single tokens tell what their text does not. */
-    bool members;     /* Of data: names of members and numbers are texts, too. */
-    bool echoes;      /* What an answer repeats of its request is told, too. */
-    int64_t number;   /* What is added to each `sequence_number`. */
-    /* Appends what takes its place. False: the document may not pass. */
+    bool hide_logprobs; /* Blank the log probabilities, whose tokens would leak redacted text. */
+    bool members;       /* In tool data, also visit member names and numbers. */
+    bool echoes;        /* Also visit what a response repeats from its request. */
+    int64_t number;     /* Added to each `sequence_number`. */
+    /* Appends the replacement for @t to @out. Returns false to block the document. */
     bool (*on_text)(void *arg, const struct doc_text *t, struct buf *out);
-    /* The choice of that index has a reason to end; told before its texts. May be NULL. */
+    /* Called when choice @index has a finish reason, before its texts are visited. May be NULL. */
     void (*on_end)(void *arg, const char *index);
-    struct silence *silence; /* Hears of all objects. May be NULL. */
+    struct empty_response *empty; /* Observes every object. May be NULL. */
     void *arg;
-    /* Where it was refused: "messages.3". */
+    /* Set to where the document was blocked, such as "messages.3". */
     char where[64];
 };
 
-struct slice doc_raw(yyjson_val *v); /* A text, or a number as it was written. */
+struct slice doc_raw(yyjson_val *v); /* A string, or a number as it was written. */
 
-enum doc_is { DOC_SAME, DOC_CHANGED, DOC_REFUSED, DOC_ODD };
-/* DOC_CHANGED: @out has the new one; else it is as it was. */
-enum doc_is doc_edit(struct doc_edit *e, struct slice json, struct buf *out);
+enum doc_result { DOC_UNCHANGED, DOC_CHANGED, DOC_BLOCKED, DOC_INVALID };
+/* Appends the edited document to @out if the result is DOC_CHANGED, and nothing otherwise. */
+enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out);
 
 #endif /* NODE_POLICY_GUARDRAILS_DOC_H_ */

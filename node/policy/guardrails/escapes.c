@@ -4,15 +4,15 @@
 #include <string.h>
 
 #define ESCAPES_UNIT_BYTES 6 /* \uXXXX */
-enum { ESCAPES_NONE = -1, ESCAPES_CUT = -2 };
+enum { ESCAPES_NONE = -1, ESCAPES_PARTIAL = -2 };
 
 struct escape {
-    size_t n_raw; /* 0: more must come to tell. */
+    size_t n_raw; /* 0 if the escape is incomplete. */
     size_t n;
     unsigned char bytes[4];
 };
 
-/* The UTF-16 code unit that is spelled at @at. */
+/* Returns the UTF-16 code unit escaped at @at, ESCAPES_NONE or ESCAPES_PARTIAL. */
 static int escapes_unit(struct slice s, size_t at)
 {
     int unit = 0;
@@ -20,7 +20,7 @@ static int escapes_unit(struct slice s, size_t at)
     for (size_t i = 0; i < ESCAPES_UNIT_BYTES; i++) {
         int c;
         if (at + i >= s.n) {
-            return ESCAPES_CUT;
+            return ESCAPES_PARTIAL;
         }
         c = (unsigned char)s.p[at + i];
         if (i < 2 ? c != "\\u"[i] : !isxdigit(c)) {
@@ -48,7 +48,8 @@ static struct escape escapes_utf8(unsigned c, size_t n_raw)
     return x;
 }
 
-/* What the backslash at @at begins; before anything else, or half a surrogate pair, only itself. */
+/* Decodes the escape at @at. For other escapes and lone surrogates, only the backslash is
+ * consumed. */
 static struct escape escapes_read(struct slice s, size_t at, bool end)
 {
     int unit = escapes_unit(s, at);
@@ -57,7 +58,7 @@ static struct escape escapes_read(struct slice s, size_t at, bool end)
     if (at + 1 < s.n && (s.p[at + 1] == '\\' || s.p[at + 1] == '/')) {
         return escapes_utf8((unsigned char)s.p[at + 1], 2);
     }
-    if (!end && (unit == ESCAPES_CUT || low == ESCAPES_CUT)) {
+    if (!end && (unit == ESCAPES_PARTIAL || low == ESCAPES_PARTIAL)) {
         return (struct escape){.n_raw = 0};
     }
     if (low >= 0xdc00 && low < 0xe000) {
@@ -70,7 +71,7 @@ static struct escape escapes_read(struct slice s, size_t at, bool end)
     return escapes_utf8((unsigned)unit, ESCAPES_UNIT_BYTES);
 }
 
-/* Decodes from @at on; returns how far it came. */
+/* Decodes from @at and returns the offset reached. */
 static size_t escapes_run(struct slice s, size_t at, bool end, bool controls, struct buf *out)
 {
     while (at < s.n) {
@@ -116,7 +117,7 @@ void escapes_decode(struct escapes *e, struct slice more, bool end, struct buf *
     text->full = text->full || e->raw.full;
 }
 
-/* Moves the place to @to of the decoded text, or behind the escape that it is in. */
+/* Advances the copy position to decoded offset @to, or past the escape that contains it. */
 static void escapes_seek(struct escapes *e, size_t to)
 {
     while (e->at < to) {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-void events_mend(char *p, size_t n, bool end)
+void events_normalize_newlines(char *p, size_t n, bool end)
 {
     for (size_t i = 0; i < n; i++) {
         i += slice_find(slice_of(p + i, n - i), '\r');
@@ -38,7 +38,8 @@ struct slice events_data(char *event, size_t n, unsigned *ret_lines)
     while (i < n) {
         const char *lf = memchr(event + i, '\n', n - i);
         size_t end = lf != NULL ? (size_t)(lf - event) : n, from;
-        i += slice_starts(slice_of(event + i, end - i), SLICE("\xef\xbb\xbf")) ? 3 : 0; /* A BOM. */
+        /* Skip a BOM. */
+        i += slice_starts(slice_of(event + i, end - i), SLICE("\xef\xbb\xbf")) ? 3 : 0;
         from = i + 5;
         if (end - i >= 5 && memcmp(event + i, "data:", 5) == 0) {
             from += from < end && event[from] == ' ';

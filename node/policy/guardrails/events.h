@@ -1,5 +1,6 @@
-/* Where the events of a stream end and where their data stands, as any client may read them. Unlike
- * base/http/sse.h it works in place: an event that is clean goes on as it came. Pure. */
+/* Finds the boundaries and data of server-sent events, accepting every form that a client might.
+ * Unlike base/http/sse.h it works in place, so that a clean event is forwarded byte for byte. Does
+ * no I/O. */
 #ifndef NODE_POLICY_GUARDRAILS_EVENTS_H_
 #define NODE_POLICY_GUARDRAILS_EVENTS_H_
 
@@ -7,12 +8,13 @@
 
 #include "base/slice.h"
 
-/* A CR that ends a line by itself becomes a LF, which the others here rely on. Of the last byte
- * that is known only at the @end: else it must be given again. */
-void events_mend(char *p, size_t n, bool end);
-/* Behind the empty line that ends the first event; 0: it has not come. */
+/* Replaces each lone CR with LF, which the functions below rely on. A final CR is replaced only if
+ * @end is set; otherwise pass that byte again with the next data. */
+void events_normalize_newlines(char *p, size_t n, bool end);
+/* Returns the offset after the blank line that ends the first event, or 0 if it is incomplete. */
 size_t events_end(const char *p, size_t n);
-/* Where the JSON of an event stands; "" it has none. @ret_lines: more than one become one. */
+/* Returns the event's data, or "" if it has none. Several data lines are joined in place, and
+ * counted in @ret_lines. */
 struct slice events_data(char *event, size_t n, unsigned *ret_lines);
 
 #endif /* NODE_POLICY_GUARDRAILS_EVENTS_H_ */

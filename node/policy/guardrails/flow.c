@@ -7,67 +7,68 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "node/policy/guardrails/doc.h"
+#include "node/policy/guardrails/empty_response.h"
 #include "node/policy/guardrails/events.h"
-#include "node/policy/guardrails/silence.h"
 
-#define FLOW_BYTES_MAX (64u << 20)
-#define FLOW_LINES_MAX 4096 /* Texts of an answer that are open at once. */
-#define FLOW_NAMED_MAX 4096 /* Bytes of a value that its name may tell something about. */
+#define INSPECT_BYTES_MAX (64u << 20)
+#define INSPECT_TEXTS_MAX 4096 /* The most streamed texts in one response. */
+#define INSPECT_NAMED_MAX 4096 /* The longest name and value that are checked together. */
 
-/* A text that comes in parts. */
-struct flow_line {
-    struct flow_line *next;
-    struct doc_text is; /* Its last part, without the text. */
+/* A text that arrives in fragments. */
+struct streamed_text {
+    struct streamed_text *next;
+    struct doc_text last; /* The last fragment; its text is not valid. */
     struct guard_text *text;
-    struct buf event; /* Responses API: the last event with a part of it. */
+    struct buf event; /* Responses API: the last event with a fragment of this text. */
     bool held, ends;
 };
 struct guard_flow {
     struct guard_case *owner;
     enum dialect dialect;
-    bool undo;
-    struct guard_text *whole; /* Of texts that come in one piece. */
-    struct flow_line *lines;
-    size_t n_lines;
+    bool restore;
+    struct guard_text *whole; /* Checks the texts that arrive whole. */
+    struct streamed_text *texts;
+    size_t n_texts;
     struct buf in, out;
-    struct slice event; /* Its JSON, while it is looked at. */
-    int64_t added;      /* Events of our own, of a stream that numbers them. */
-    char head[512];     /* OpenAI: "id":..,"created":..,"model":.. */
+    struct slice event; /* The JSON of the current event. */
+    int64_t added;      /* Synthesized events, to renumber a numbered stream. */
+    char head[512];     /* OpenAI: the id, model and created members. */
     bool opened;
-    struct silence silence; /* Broken from the start where no schema minds it. */
+    struct empty_response empty; /* Starts with has_output set if no schema applies. */
 };
 
-static struct guard_text *flow_text(const struct guard_flow *f)
+static struct guard_text *inspect_new_text(const struct guard_flow *f)
 {
-    return f->undo ? guard_text_undo(f->owner) : guard_text_new(f->owner, SPEC_ON_OUTPUT);
+    return f->restore ? guard_text_new_restorer(f->owner)
+                      : guard_text_new(f->owner, SPEC_ON_OUTPUT);
 }
 
-struct guard_flow *guard_flow_new(struct guard_case *c, enum dialect d, bool undo)
+struct guard_flow *guard_flow_new(struct guard_case *c, enum dialect d, bool restore)
 {
     struct guard_flow *f = mem_zalloc(sizeof *f);
 
     f->owner = c;
     f->dialect = d;
-    f->undo = undo;
-    f->whole = undo && c->marks == NULL ? NULL : flow_text(f);
+    f->restore = restore;
+    f->whole = restore && c->marks == NULL ? NULL : inspect_new_text(f);
     if (f->whole == NULL) {
         mem_free(f);
         return NULL;
     }
-    f->silence.broken = !guard_text_has_schema(f->whole);
-    buf_init(&f->in, FLOW_BYTES_MAX);
-    buf_init(&f->out, FLOW_BYTES_MAX);
+    f->empty.has_output = !guard_text_has_schema(f->whole);
+    buf_init(&f->in, INSPECT_BYTES_MAX);
+    buf_init(&f->out, INSPECT_BYTES_MAX);
     return f;
 }
 
 void guard_flow_free(struct guard_flow *f)
 {
-    struct flow_line *next;
+    struct streamed_text *next;
 
     if (f == NULL) {
         return;
     }
-    for (struct flow_line *l = f->lines; l != NULL; l = next) {
+    for (struct streamed_text *l = f->texts; l != NULL; l = next) {
         next = l->next;
         guard_text_free(l->text);
         buf_deinit(&l->event);
@@ -81,110 +82,110 @@ void guard_flow_free(struct guard_flow *f)
 
 /* --- texts --- */
 
-static bool flow_is_json(const struct doc_text *t)
+static bool inspect_is_json(const struct doc_text *t)
 {
     return strcmp(t->key, "arguments") == 0 || strcmp(t->key, "partial_json") == 0 ||
            strstr(t->type, "arguments") != NULL;
 }
 
-/* Not thoughts, and not what is for tools. */
-static bool flow_is_said(const struct doc_text *t)
+/* Returns whether @t is message content, not reasoning or tool data. */
+static bool inspect_is_content(const struct doc_text *t)
 {
-    return !t->thought && !t->data && strcmp(t->type, "summary_text") != 0 &&
+    return !t->reasoning && !t->data && strcmp(t->type, "summary_text") != 0 &&
            strstr(t->type, "reasoning") == NULL &&
            (strcmp(t->key, "content") == 0 || strcmp(t->key, "text") == 0 ||
             (strcmp(t->key, "delta") == 0 && strstr(t->type, "output_text") != NULL));
 }
 
-static struct flow_line *flow_line(struct guard_flow *f, const struct doc_text *t)
+static struct streamed_text *inspect_streamed_text(struct guard_flow *f, const struct doc_text *t)
 {
-    struct flow_line *l = f->lines;
+    struct streamed_text *l = f->texts;
 
-    while (l != NULL && l->is.line != t->line) {
+    while (l != NULL && l->last.text_id != t->text_id) {
         l = l->next;
     }
-    if (l == NULL && f->n_lines < FLOW_LINES_MAX) {
+    if (l == NULL && f->n_texts < INSPECT_TEXTS_MAX) {
         l = mem_zalloc(sizeof *l);
-        l->text = flow_text(f);
-        buf_init(&l->event, FLOW_BYTES_MAX);
-        guard_text_is_json(l->text, flow_is_json(t));
-        guard_text_is_said(l->text, flow_is_said(t));
-        l->next = f->lines;
-        f->lines = l;
-        f->n_lines++;
+        l->text = inspect_new_text(f);
+        buf_init(&l->event, INSPECT_BYTES_MAX);
+        guard_text_set_json(l->text, inspect_is_json(t));
+        guard_text_set_content(l->text, inspect_is_content(t));
+        l->next = f->texts;
+        f->texts = l;
+        f->n_texts++;
     }
     return l;
 }
 
-/* {"password": "x"}: some values are known only by their names. One that has passed by itself, and
- * is the end of @out, is looked at once more behind its name. */
-static bool flow_named(struct guard_case *c, struct guard_text *text, const struct doc_text *t,
-                       struct buf *out)
+/* Some values are recognizable only by their name, as in {"password": "x"}. A value that passed on
+ * its own, and is now at the end of @out, is checked again with its name in front. */
+static bool inspect_with_name(struct guard_case *c, struct guard_text *text,
+                              const struct doc_text *t, struct buf *out)
 {
     uint64_t chars[2] = {c->chars[0], c->chars[1]};
     struct buf both, left;
     size_t head;
-    bool good;
+    bool ok;
 
-    if (t->name.n == 0 || t->name.n + t->text.n > FLOW_NAMED_MAX) {
+    if (t->name.n == 0 || t->name.n + t->text.n > INSPECT_NAMED_MAX) {
         return true;
     }
-    buf_init(&both, FLOW_BYTES_MAX);
-    buf_init(&left, FLOW_BYTES_MAX);
+    buf_init(&both, INSPECT_BYTES_MAX);
+    buf_init(&left, INSPECT_BYTES_MAX);
     buf_add_slice(&both, t->name);
     buf_add_str(&both, ":\"");
     head = both.n;
     buf_add_slice(&both, t->text);
-    memset(c->chars, 0, sizeof chars); /* It has been counted. */
-    good = guard_text_once(text, buf_slice(&both), &left);
+    memset(c->chars, 0, sizeof chars); /* Do not count the characters twice. */
+    ok = guard_text_check_cached(text, buf_slice(&both), &left);
     memcpy(c->chars, chars, sizeof chars);
-    if (good && slice_starts(buf_slice(&left), slice_of(both.p, head))) {
+    if (ok && slice_starts(buf_slice(&left), slice_of(both.p, head))) {
         out->n -= t->text.n;
         buf_add(out, left.p + head, left.n - head);
     }
     buf_deinit(&both);
     buf_deinit(&left);
-    return good;
+    return ok;
 }
 
-/* In one piece: it has been counted where it came in parts, or is counted now. */
-static bool flow_whole(struct guard_flow *f, const struct doc_text *t, struct buf *out)
+/* Checks a text that arrives whole. After fragments it is a repeat, so it is not counted again. */
+static bool inspect_whole_text(struct guard_flow *f, const struct doc_text *t, struct buf *out)
 {
     uint64_t chars = f->owner->chars[1];
     unsigned found = f->owner->n_found;
-    bool good;
+    bool ok;
 
-    if (f->lines != NULL) {
+    if (f->texts != NULL) {
         f->owner->chars[1] = 0;
     }
-    guard_text_is_json(f->whole, flow_is_json(t));
-    guard_text_is_said(f->whole, flow_is_said(t));
-    good = guard_text_feed(f->whole, t->text, true, out);
-    if (f->lines != NULL) {
+    guard_text_set_json(f->whole, inspect_is_json(t));
+    guard_text_set_content(f->whole, inspect_is_content(t));
+    ok = guard_text_feed(f->whole, t->text, true, out);
+    if (f->texts != NULL) {
         f->owner->chars[1] = chars;
     }
-    return good &&
-           (f->undo || f->owner->n_found != found || flow_named(f->owner, f->whole, t, out));
+    return ok && (f->restore || f->owner->n_found != found ||
+                  inspect_with_name(f->owner, f->whole, t, out));
 }
 
-static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
+static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out)
 {
     struct guard_flow *f = arg;
-    struct flow_line *l;
-    size_t was = out->n;
+    struct streamed_text *l;
+    size_t start = out->n;
 
-    f->silence.broken = f->silence.broken || (t->text.n > 0 && flow_is_said(t));
+    f->empty.has_output = f->empty.has_output || (t->text.n > 0 && inspect_is_content(t));
     if (!t->part) {
-        return flow_whole(f, t, out);
+        return inspect_whole_text(f, t, out);
     }
-    l = flow_line(f, t);
+    l = inspect_streamed_text(f, t);
     if (l == NULL || !guard_text_feed(l->text, t->text, t->ends, out)) {
         return false;
     }
-    l->is = *t;
-    /* A replacement may be longer by just as much as is held. */
-    l->held = !t->ends && (l->held || out->n - was != t->text.n ||
-                           (out->n > was && memcmp(out->p + was, t->text.p, t->text.n) != 0));
+    l->last = *t;
+    /* Compare the bytes too: a replacement may add exactly as many as are held back. */
+    l->held = !t->ends && (l->held || out->n - start != t->text.n ||
+                           (out->n > start && memcmp(out->p + start, t->text.p, t->text.n) != 0));
     if (l->held && f->dialect == DIALECT_RESPONSES) {
         buf_clear(&l->event);
         buf_add_slice(&l->event, f->event);
@@ -192,53 +193,54 @@ static bool flow_on_text(void *arg, const struct doc_text *t, struct buf *out)
     return true;
 }
 
-static void flow_on_end(void *arg, const char *index)
+static void inspect_on_end(void *arg, const char *index)
 {
     struct guard_flow *f = arg;
 
-    for (struct flow_line *l = f->lines; l != NULL; l = l->next) {
-        l->ends = l->ends || strcmp(l->is.index, index) == 0;
+    for (struct streamed_text *l = f->texts; l != NULL; l = l->next) {
+        l->ends = l->ends || strcmp(l->last.index, index) == 0;
     }
 }
 
-/* An empty answer is refused before its client hears that it has ended well. */
-static enum doc_is flow_edit(struct guard_flow *f, struct doc_edit *e, struct slice json,
-                             struct buf *out)
+/* Blocks an empty response before the client sees a successful finish. */
+static enum doc_result inspect_edit(struct guard_flow *f, struct doc_edit *e, struct slice json,
+                                    struct buf *out)
 {
-    enum doc_is is;
+    enum doc_result result;
 
-    e->silence = f->silence.broken ? NULL : &f->silence;
-    is = doc_edit(e, json, out);
-    if ((is == DOC_SAME || is == DOC_CHANGED) && f->silence.over && !f->silence.broken) {
-        f->silence.broken = true; /* It is counted once. */
-        return guard_text_nothing(f->whole) ? is : DOC_REFUSED;
+    e->empty = f->empty.has_output ? NULL : &f->empty;
+    result = doc_edit(e, json, out);
+    if ((result == DOC_UNCHANGED || result == DOC_CHANGED) && f->empty.finished &&
+        !f->empty.has_output) {
+        f->empty.has_output = true; /* Count it only once. */
+        return guard_text_check_empty(f->whole) ? result : DOC_BLOCKED;
     }
-    return is;
+    return result;
 }
 
-/* --- events of our own --- */
+/* --- synthesized events --- */
 
-/* The last event once more, with the rest of its text. */
-struct flow_again {
+/* Repeats the last event with the rest of its text in place of its fragment. */
+struct replay {
     size_t at;
     struct slice rest;
 };
 
-static bool flow_on_again(void *arg, const struct doc_text *t, struct buf *out)
+static bool inspect_on_replay(void *arg, const struct doc_text *t, struct buf *out)
 {
-    const struct flow_again *a = arg;
+    const struct replay *a = arg;
 
     buf_add_slice(out, t->at == a->at ? a->rest : t->text);
     return true;
 }
 
-static void flow_write_again(struct guard_flow *f, struct flow_line *l, struct slice rest)
+static void inspect_write_replay(struct guard_flow *f, struct streamed_text *l, struct slice rest)
 {
-    struct flow_again again = {l->is.at, rest};
+    struct replay replay = {l->last.at, rest};
     struct doc_edit e = {
-        .kind = DOC_EVENT, .number = f->added + 1, .on_text = flow_on_again, .arg = &again};
+        .kind = DOC_EVENT, .number = f->added + 1, .on_text = inspect_on_replay, .arg = &replay};
 
-    buf_printf(&f->out, "event: %s\ndata: ", l->is.type);
+    buf_printf(&f->out, "event: %s\ndata: ", l->last.type);
     if (doc_edit(&e, buf_slice(&l->event), &f->out) != DOC_CHANGED) {
         buf_add_slice(&f->out, buf_slice(&l->event));
     }
@@ -246,71 +248,71 @@ static void flow_write_again(struct guard_flow *f, struct flow_line *l, struct s
     f->added++;
 }
 
-/* From a choice down to the object that holds the text. Gives what closes all that. */
-static const char *flow_write_holders(const struct doc_text *t, struct buf *out)
+/* Opens the objects between a choice and the text. Returns the string that closes them. */
+static const char *inspect_write_parents(const struct doc_text *t, struct buf *out)
 {
-    if (strcmp(t->within, "choices") == 0) {
+    if (strcmp(t->parent, "choices") == 0) {
         return "";
     }
     buf_add_str(out, "\"delta\":{");
-    if (strcmp(t->within, "function") == 0 || strcmp(t->within, "custom") == 0) {
+    if (strcmp(t->parent, "function") == 0 || strcmp(t->parent, "custom") == 0) {
         buf_printf(out, "\"tool_calls\":[{\"index\":%s,\"%s\":{", t->tool[0] != 0 ? t->tool : "0",
-                   t->within);
+                   t->parent);
         return "}}]}";
     }
-    if (strcmp(t->within, "function_call") == 0 || strcmp(t->within, "audio") == 0) {
-        buf_printf(out, "\"%s\":{", t->within);
+    if (strcmp(t->parent, "function_call") == 0 || strcmp(t->parent, "audio") == 0) {
+        buf_printf(out, "\"%s\":{", t->parent);
         return "}}";
     }
-    if (strcmp(t->within, "reasoning_details") == 0) {
+    if (strcmp(t->parent, "reasoning_details") == 0) {
         buf_printf(out, "\"reasoning_details\":[{\"type\":\"reasoning.%s\",", t->key);
         if (t->tool[0] != 0) {
             buf_printf(out, "\"index\":%s,", t->tool);
         }
         return "}]}";
     }
-    if (strcmp(t->within, "content") == 0) {
+    if (strcmp(t->parent, "content") == 0) {
         buf_printf(out, "\"content\":[{\"type\":\"%s\",", t->key);
         return "}]}";
     }
-    if (strcmp(t->within, "thinking") == 0) { /* Mistral's. */
+    if (strcmp(t->parent, "thinking") == 0) { /* Mistral's format. */
         buf_add_str(out, "\"content\":[{\"type\":\"thinking\",\"thinking\":[{\"type\":\"text\",");
         return "}]}]}";
     }
     return "}";
 }
 
-static void flow_write_openai(struct guard_flow *f, const struct doc_text *t, struct jsonw *w,
-                              struct slice rest)
+static void inspect_write_openai(struct guard_flow *f, const struct doc_text *t, struct jsonw *w,
+                                 struct slice rest)
 {
     const char *close;
 
     buf_printf(w->out, "data: {%s\"object\":\"%s\",\"choices\":[{\"index\":%s,", f->head,
-               strcmp(t->within, "choices") == 0 ? "text_completion" : "chat.completion.chunk",
+               strcmp(t->parent, "choices") == 0 ? "text_completion" : "chat.completion.chunk",
                t->index[0] != 0 ? t->index : "0");
-    close = flow_write_holders(t, w->out);
+    close = inspect_write_parents(t, w->out);
     buf_printf(w->out, "\"%s\":", t->key);
     jsonw_slice(w, rest);
     buf_printf(w->out, "%s,\"finish_reason\":null}]}\n\n", close);
 }
 
-static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice rest)
+static void inspect_write(struct guard_flow *f, struct streamed_text *l, struct slice rest)
 {
-    const struct doc_text *t = &l->is;
+    const struct doc_text *t = &l->last;
     struct jsonw w;
 
     jsonw_init(&w, &f->out);
     switch (f->dialect) {
     case DIALECT_OPENAI:
-        flow_write_openai(f, t, &w, rest);
+        inspect_write_openai(f, t, &w, rest);
         return;
     case DIALECT_ANTHROPIC:
         buf_printf(&f->out,
                    "event: content_block_delta\ndata: {\"type\":\"content_block_delta\","
                    "\"index\":%s,\"delta\":{\"type\":\"%s%s\",\"%s\":",
                    t->index[0] != 0 ? t->index : "0", t->type,
-                   strcmp(t->type, t->key) == 0 ? "_delta" : "", /* It has only been opened. */
-                   t->key);
+                   /* The block has had no delta yet. */
+                   strcmp(t->type, t->key) == 0 ? "_delta" : "", t->key);
         jsonw_slice(&w, rest);
         buf_add_str(&f->out, "}}\n\n");
         return;
@@ -318,12 +320,12 @@ static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice r
         buf_printf(&f->out,
                    "data: {\"candidates\":[{\"index\":%s,\"content\":{\"role\":\"model\","
                    "\"parts\":[{%s\"text\":",
-                   t->index[0] != 0 ? t->index : "0", t->thought ? "\"thought\":true," : "");
+                   t->index[0] != 0 ? t->index : "0", t->reasoning ? "\"thought\":true," : "");
         jsonw_slice(&w, rest);
         buf_add_str(&f->out, "}]}}]}\r\n\r\n");
         return;
     case DIALECT_RESPONSES:
-        flow_write_again(f, l, rest);
+        inspect_write_replay(f, l, rest);
         return;
     case DIALECT_BEDROCK:
     case DIALECT_N_:
@@ -332,31 +334,31 @@ static void flow_write(struct guard_flow *f, struct flow_line *l, struct slice r
     UNREACHABLE();
 }
 
-/* What is held of texts that end. */
-static int flow_end_lines(struct guard_flow *f, bool all)
+/* Flushes the held bytes of the texts that have ended, or of @all texts. */
+static int inspect_flush_texts(struct guard_flow *f, bool all)
 {
     struct buf rest;
-    bool good = true;
+    bool ok = true;
 
-    buf_init(&rest, FLOW_BYTES_MAX);
-    for (struct flow_line *l = f->lines; l != NULL && good; l = l->next) {
+    buf_init(&rest, INSPECT_BYTES_MAX);
+    for (struct streamed_text *l = f->texts; l != NULL && ok; l = l->next) {
         if (!l->held || (!all && !l->ends)) {
             continue;
         }
         buf_clear(&rest);
-        good = guard_text_feed(l->text, SLICE(""), true, &rest);
+        ok = guard_text_feed(l->text, SLICE(""), true, &rest);
         l->held = false;
-        if (good && rest.n > 0) {
-            flow_write(f, l, buf_slice(&rest));
+        if (ok && rest.n > 0) {
+            inspect_write(f, l, buf_slice(&rest));
         }
     }
     buf_deinit(&rest);
-    return good ? 0 : Q_EPERM;
+    return ok ? 0 : Q_EPERM;
 }
 
 /* --- events --- */
 
-static bool flow_closes(const struct guard_flow *f, struct slice event)
+static bool inspect_closes(const struct guard_flow *f, struct slice event)
 {
     struct slice type = slice_of(event.p, event.n < 80 ? event.n : 80);
 
@@ -379,8 +381,8 @@ static bool flow_closes(const struct guard_flow *f, struct slice event)
     return false;
 }
 
-/* OpenAI: what all its events say of the answer. */
-static void flow_open(struct guard_flow *f, struct slice json)
+/* Saves the members that every OpenAI chunk repeats, for synthesized events. */
+static void inspect_open(struct guard_flow *f, struct slice json)
 {
     yyjson_doc *doc;
     yyjson_val *root;
@@ -409,57 +411,57 @@ static void flow_open(struct guard_flow *f, struct slice json)
     yyjson_doc_free(doc);
 }
 
-/* [event, event + n) with its empty line. */
-static int flow_event(struct guard_flow *f, char *event, size_t n)
+/* Processes one event. @n includes the blank line. */
+static int inspect_event(struct guard_flow *f, char *event, size_t n)
 {
     struct doc_edit e = {.kind = DOC_EVENT,
-                         .hide_tokens = !f->undo,
+                         .hide_logprobs = !f->restore,
                          .members = true,
-                         .echoes = f->undo,
+                         .echoes = f->restore,
                          .number = f->added,
-                         .on_text = flow_on_text,
-                         .on_end = flow_on_end,
+                         .on_text = inspect_on_text,
+                         .on_end = inspect_on_end,
                          .arg = f};
     struct slice all = slice_of(event, n);
-    enum doc_is is;
+    enum doc_result result;
     unsigned lines = 0;
     struct buf json;
     int rv = 0;
 
-    if (flow_closes(f, all)) {
-        rv = flow_end_lines(f, true);
+    if (inspect_closes(f, all)) {
+        rv = inspect_flush_texts(f, true);
         e.number = f->added;
     }
     f->event = events_data(event, n, &lines);
     if (rv != 0 || f->event.n == 0 || f->event.p[0] != '{') {
-        rv = rv != 0 || f->event.n == 0 ? rv : flow_end_lines(f, true); /* [DONE] */
+        rv = rv != 0 || f->event.n == 0 ? rv : inspect_flush_texts(f, true); /* [DONE] */
         buf_add_slice(&f->out, all);
         return rv;
     }
     if (!f->opened) {
-        flow_open(f, f->event);
+        inspect_open(f, f->event);
     }
-    buf_init(&json, FLOW_BYTES_MAX);
-    is = flow_edit(f, &e, f->event, &json);
-    if (is == DOC_SAME && lines > 1) {
+    buf_init(&json, INSPECT_BYTES_MAX);
+    result = inspect_edit(f, &e, f->event, &json);
+    if (result == DOC_UNCHANGED && lines > 1) {
         buf_add_slice(&json, f->event);
-        is = DOC_CHANGED;
+        result = DOC_CHANGED;
     }
-    switch (is) {
-    case DOC_SAME:
-        rv = flow_end_lines(f, false);
+    switch (result) {
+    case DOC_UNCHANGED:
+        rv = inspect_flush_texts(f, false);
         buf_add_slice(&f->out, all);
         break;
     case DOC_CHANGED:
-        rv = flow_end_lines(f, false);
+        rv = inspect_flush_texts(f, false);
         buf_add(&f->out, event, (size_t)(f->event.p - event));
         buf_add_slice(&f->out, buf_slice(&json));
         buf_add_str(&f->out, "\n\n");
         break;
-    case DOC_REFUSED:
+    case DOC_BLOCKED:
         rv = Q_EPERM;
         break;
-    case DOC_ODD:
+    case DOC_INVALID:
         rv = Q_EPROTO;
         break;
     }
@@ -467,28 +469,28 @@ static int flow_event(struct guard_flow *f, char *event, size_t n)
     return rv;
 }
 
-/* All that have come whole. */
-static int flow_events(struct guard_flow *f)
+/* Processes all complete events. */
+static int inspect_events(struct guard_flow *f)
 {
     size_t at = 0, n;
     int rv = 0;
 
     while (rv == 0 && (n = events_end(f->in.p + at, f->in.n - at)) > 0) {
-        rv = flow_event(f, f->in.p + at, n);
+        rv = inspect_event(f, f->in.p + at, n);
         at += n;
     }
     buf_consume(&f->in, at);
     return rv;
 }
 
-/* Some clients read a last event that lacks its empty line. */
-static int flow_last_event(struct guard_flow *f)
+/* Some clients accept a final event without its blank line, so it must be checked too. */
+static int inspect_last_event(struct guard_flow *f)
 {
-    if (f->undo || slice_search(buf_slice(&f->in), SLICE("data:")) == f->in.n) {
+    if (f->restore || slice_search(buf_slice(&f->in), SLICE("data:")) == f->in.n) {
         return 0;
     }
     buf_add_str(&f->in, "\n\n");
-    return f->in.full ? Q_EPROTO : flow_events(f);
+    return f->in.full ? Q_EPROTO : inspect_events(f);
 }
 
 int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
@@ -499,14 +501,14 @@ int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
 
     if (room != NULL) {
         f->in.n += chunkq_peek(q, 0, room, q->n_bytes);
-        events_mend(f->in.p + from, f->in.n - from, end);
+        events_normalize_newlines(f->in.p + from, f->in.n - from, end);
     }
     chunkq_consume(q, q->n_bytes);
     buf_clear(&f->out);
-    rv = rv != 0 ? rv : flow_events(f);
-    rv = rv != 0 || !end ? rv : flow_last_event(f);
+    rv = rv != 0 ? rv : inspect_events(f);
+    rv = rv != 0 || !end ? rv : inspect_last_event(f);
     if (rv == 0 && end) {
-        rv = flow_end_lines(f, true);
+        rv = inspect_flush_texts(f, true);
         buf_add_slice(&f->out, buf_slice(&f->in));
         buf_clear(&f->in);
     }
@@ -519,56 +521,56 @@ int guard_flow_feed(struct guard_flow *f, struct chunkq *q, bool end)
 int guard_flow_whole(struct guard_flow *f, struct chunkq *doc)
 {
     struct doc_edit e = {.kind = DOC_ANSWER,
-                         .hide_tokens = !f->undo,
+                         .hide_logprobs = !f->restore,
                          .members = true,
-                         .echoes = f->undo,
-                         .on_text = flow_on_text,
+                         .echoes = f->restore,
+                         .on_text = inspect_on_text,
                          .arg = f};
     size_t n = doc->n_bytes;
     char *text = mem_alloc(n + 1);
-    enum doc_is is;
+    enum doc_result result;
 
     (void)chunkq_peek(doc, 0, text, n);
     buf_clear(&f->out);
-    is = flow_edit(f, &e, slice_of(text, n), &f->out);
+    result = inspect_edit(f, &e, slice_of(text, n), &f->out);
     mem_free(text);
-    if (is == DOC_CHANGED) {
+    if (result == DOC_CHANGED) {
         chunkq_consume(doc, n);
         chunkq_add_copy(doc, f->out.p, f->out.n);
     }
-    return is == DOC_REFUSED ? Q_EPERM : is == DOC_ODD ? Q_EPROTO : 0;
+    return result == DOC_BLOCKED ? Q_EPERM : result == DOC_INVALID ? Q_EPROTO : 0;
 }
 
 /* --- requests --- */
 
-struct request_look {
+struct request_scan {
     struct guard_case *owner;
     struct guard_text *text;
 };
 
 static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out)
 {
-    const struct request_look *l = arg;
+    const struct request_scan *l = arg;
     unsigned found = l->owner->n_found;
 
-    guard_text_is_json(l->text, flow_is_json(t));
-    return guard_text_once(l->text, t->text, out) &&
-           (l->owner->n_found != found || flow_named(l->owner, l->text, t, out));
+    guard_text_set_json(l->text, inspect_is_json(t));
+    return guard_text_check_cached(l->text, t->text, out) &&
+           (l->owner->n_found != found || inspect_with_name(l->owner, l->text, t, out));
 }
 
 int guard_request(struct guard_case *c, struct slice body, struct buf *out, char where[64])
 {
     struct guard_text *text = guard_text_new(c, SPEC_ON_INPUT);
-    struct request_look look = {c, text};
+    struct request_scan scan = {c, text};
     struct doc_edit e = {
-        .kind = DOC_REQUEST, .members = true, .on_text = request_on_text, .arg = &look};
-    enum doc_is is;
+        .kind = DOC_REQUEST, .members = true, .on_text = request_on_text, .arg = &scan};
+    enum doc_result result;
 
     if (text == NULL) {
         return 0;
     }
-    is = doc_edit(&e, body, out);
+    result = doc_edit(&e, body, out);
     guard_text_free(text);
     memcpy(where, e.where, sizeof e.where);
-    return is == DOC_REFUSED || is == DOC_ODD ? Q_EPERM : 0;
+    return result == DOC_BLOCKED || result == DOC_INVALID ? Q_EPERM : 0;
 }

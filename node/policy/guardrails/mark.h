@@ -1,6 +1,6 @@
-/* Placeholders of values: "<EMAIL_3f2a9c1d>". The same value has the same one in every turn of a
- * conversation, so that the provider's prompt cache goes on to work; nobody without the key can
- * tell one from the other. */
+/* Placeholders for redacted values, such as "<EMAIL_3f2a9c1d>". A value gets the same placeholder
+ * in every turn of a conversation, so that the provider's prompt cache keeps working. The suffix is
+ * a keyed hash and reveals nothing without the key. */
 #ifndef NODE_POLICY_GUARDRAILS_MARK_H_
 #define NODE_POLICY_GUARDRAILS_MARK_H_
 
@@ -8,12 +8,12 @@
 
 #define MARK_BYTES_MAX 48
 
-/* @what: "email". */
+/* Writes the placeholder for @value to @out. @what is the type of value, such as "email". */
 struct slice mark_name(const uint8_t key[32], const char *what, struct slice value,
                        char out[MARK_BYTES_MAX]);
-struct guard_mark *mark_find(const struct guard_case *c, struct slice name); /* NULL: none. */
+struct guard_mark *mark_find(const struct guard_case *c, struct slice name); /* NULL if unknown. */
 void mark_keep(struct guard_case *c, struct slice name, struct slice value);
-/* All of @m, in @a. */
+/* Copies the whole tree @m into @a. */
 struct guard_mark *mark_copy(const struct guard_mark *m, struct arena *a);
 
 #endif /* NODE_POLICY_GUARDRAILS_MARK_H_ */

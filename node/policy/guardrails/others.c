@@ -6,14 +6,14 @@
 #include "base/json.h"
 #include "base/mem.h"
 
-#define WHY_BYTES_MAX 200
+#define REASON_BYTES_MAX 200
 
-static bool others_on_input(const struct others_ask *f)
+static bool external_is_input(const struct others_ask *f)
 {
     return f->side == SPEC_ON_INPUT;
 }
 
-static void others_texts(const struct others_ask *f, struct jsonw *w, const char *key)
+static void external_write_texts(const struct others_ask *f, struct jsonw *w, const char *key)
 {
     jsonw_key(w, key);
     jsonw_arr(w);
@@ -23,7 +23,7 @@ static void others_texts(const struct others_ask *f, struct jsonw *w, const char
     jsonw_arr_end(w);
 }
 
-static void others_all(const struct others_ask *f, struct buf *out)
+static void external_join_texts(const struct others_ask *f, struct buf *out)
 {
     for (size_t i = 0; i < f->n; i++) {
         buf_add_str(out, i > 0 ? "\n" : "");
@@ -31,23 +31,23 @@ static void others_all(const struct others_ask *f, struct buf *out)
     }
 }
 
-static void others_one_text(const struct others_ask *f, struct jsonw *w, const char *key)
+static void external_write_joined(const struct others_ask *f, struct jsonw *w, const char *key)
 {
     struct buf all;
 
     buf_init(&all, w->out->cap);
-    others_all(f, &all);
+    external_join_texts(f, &all);
     jsonw_kslice(w, key, buf_slice(&all));
     buf_deinit(&all);
 }
 
 /* --- LiteLLM's basic guardrail API --- */
 
-static void others_litellm(const struct others_ask *f, struct jsonw *w)
+static void external_write_litellm(const struct others_ask *f, struct jsonw *w)
 {
     static const char *const empty[] = {"images", "tools", "tool_calls", "structured_messages"};
 
-    others_texts(f, w, "texts");
+    external_write_texts(f, w, "texts");
     for (size_t i = 0; i < ARRAY_LEN(empty); i++) {
         jsonw_key(w, empty[i]);
         jsonw_raw(w, SLICE("[]"));
@@ -60,18 +60,18 @@ static void others_litellm(const struct others_ask *f, struct jsonw *w)
     jsonw_obj_end(w);
     jsonw_key(w, "request_headers");
     jsonw_raw(w, SLICE("{}"));
-    jsonw_kstr(w, "input_type", others_on_input(f) ? "request" : "response");
+    jsonw_kstr(w, "input_type", external_is_input(f) ? "request" : "response");
     jsonw_kslice(w, "litellm_call_id", f->facts->id);
     jsonw_kslice(w, "litellm_trace_id", f->facts->session.n > 0 ? f->facts->session : f->facts->id);
     jsonw_key(w, "additional_provider_specific_params");
     jsonw_raw(w, SLICE("{}"));
 }
 
-static struct others_verdict others_read_litellm(const struct others_ask *f, struct arena *a,
-                                                 yyjson_val *root)
+static struct others_verdict external_read_litellm(const struct others_ask *f, struct arena *a,
+                                                   yyjson_val *root)
 {
     struct slice action = json_slice(yyjson_obj_get(root, "action"));
-    struct slice why = json_slice(yyjson_obj_get(root, "blocked_reason"));
+    struct slice reason = json_slice(yyjson_obj_get(root, "blocked_reason"));
     yyjson_val *texts = yyjson_obj_get(root, "texts"), *text;
     struct others_verdict v = {.say = OTHERS_FAIL};
     size_t i, n;
@@ -80,7 +80,7 @@ static struct others_verdict others_read_litellm(const struct others_ask *f, str
         v.say = OTHERS_PASS;
     } else if (slice_eq(action, SLICE("BLOCKED"))) {
         v.say = OTHERS_REFUSE;
-        v.what = arena_strdup(a, slice_of(why.p, why.n < WHY_BYTES_MAX ? why.n : 200));
+        v.what = arena_strdup(a, slice_of(reason.p, reason.n < REASON_BYTES_MAX ? reason.n : 200));
     } else if (slice_eq(action, SLICE("GUARDRAIL_INTERVENED")) && yyjson_arr_size(texts) == f->n) {
         v.say = OTHERS_CHANGE;
         v.now = arena_zalloc(a, (f->n + 1) * sizeof *v.now);
@@ -94,29 +94,29 @@ static struct others_verdict others_read_litellm(const struct others_ask *f, str
 
 /* --- Portkey's webhook --- */
 
-static void others_portkey_side(const struct others_ask *f, struct jsonw *w, bool mine)
+static void external_write_portkey_side(const struct others_ask *f, struct jsonw *w, bool checked)
 {
     jsonw_obj(w);
     jsonw_key(w, "json");
-    jsonw_raw(w, mine && f->kind != DOC_EVENT ? f->doc : SLICE("{}"));
-    if (mine) {
-        others_one_text(f, w, "text");
+    jsonw_raw(w, checked && f->kind != DOC_EVENT ? f->doc : SLICE("{}"));
+    if (checked) {
+        external_write_joined(f, w, "text");
     } else {
         jsonw_kstr(w, "text", "");
     }
 }
 
-static void others_portkey(const struct others_ask *f, struct jsonw *w)
+static void external_write_portkey(const struct others_ask *f, struct jsonw *w)
 {
-    bool input = others_on_input(f);
+    bool input = external_is_input(f);
 
     jsonw_key(w, "request");
-    others_portkey_side(f, w, input);
+    external_write_portkey_side(f, w, input);
     jsonw_kbool(w, "isStreamingRequest", f->facts->stream);
     jsonw_kbool(w, "isTransformed", false);
     jsonw_obj_end(w);
     jsonw_key(w, "response");
-    others_portkey_side(f, w, !input);
+    external_write_portkey_side(f, w, !input);
     jsonw_key(w, "statusCode");
     jsonw_raw(w, input ? SLICE("null") : SLICE("200"));
     jsonw_kbool(w, "isTransformed", false);
@@ -133,12 +133,12 @@ static void others_portkey(const struct others_ask *f, struct jsonw *w)
     jsonw_kstr(w, "eventType", input ? "beforeRequestHook" : "afterRequestHook");
 }
 
-static struct others_verdict others_read_portkey(const struct others_ask *f, struct arena *a,
-                                                 yyjson_val *root)
+static struct others_verdict external_read_portkey(const struct others_ask *f, struct arena *a,
+                                                   yyjson_val *root)
 {
     yyjson_val *verdict = yyjson_obj_get(root, "verdict");
     yyjson_val *side = yyjson_obj_get(yyjson_obj_get(root, "transformedData"),
-                                      others_on_input(f) ? "request" : "response");
+                                      external_is_input(f) ? "request" : "response");
     yyjson_val *json = yyjson_obj_get(side, "json");
     struct others_verdict v = {.say = OTHERS_FAIL};
     struct guard_texts now;
@@ -150,7 +150,7 @@ static struct others_verdict others_read_portkey(const struct others_ask *f, str
     }
     if (!yyjson_get_bool(verdict)) {
         v.say = OTHERS_REFUSE;
-        v.what = "its service refused it";
+        v.what = "rejected by the guardrail service";
         return v;
     }
     v.say = OTHERS_PASS;
@@ -168,15 +168,15 @@ static struct others_verdict others_read_portkey(const struct others_ask *f, str
 
 /* --- OpenAI's moderations --- */
 
-static void others_openai(const struct others_ask *f, struct jsonw *w)
+static void external_write_openai(const struct others_ask *f, struct jsonw *w)
 {
     jsonw_kslice(w, "model",
                  f->check->model.n > 0 ? f->check->model : SLICE("omni-moderation-latest"));
-    others_texts(f, w, "input");
+    external_write_texts(f, w, "input");
 }
 
-static struct others_verdict others_read_openai(const struct others_ask *f, struct arena *a,
-                                                yyjson_val *root)
+static struct others_verdict external_read_openai(const struct others_ask *f, struct arena *a,
+                                                  yyjson_val *root)
 {
     yyjson_val *results = yyjson_obj_get(root, "results"), *result, *key, *score;
     struct others_verdict v = {.say = OTHERS_PASS};
@@ -190,37 +190,38 @@ static struct others_verdict others_read_openai(const struct others_ask *f, stru
         bool scored = yyjson_obj_size(yyjson_obj_get(result, "category_scores")) > 0;
         bool judged = yyjson_is_bool(yyjson_obj_get(result, "flagged")) ||
                       yyjson_obj_size(yyjson_obj_get(result, "categories")) > 0;
-        bool by_score = scored && f->check->score >= 0; /* Without scores its own verdict counts. */
-        const char *over = NULL;
+        /* Otherwise the service's verdict decides. */
+        bool by_score = scored && f->check->score >= 0;
+        const char *category = NULL;
         if (!by_score && !judged && v.say == OTHERS_PASS) {
             v.say = OTHERS_FAIL;
         }
         yyjson_obj_foreach(yyjson_obj_get(result, "category_scores"), k, m, key, score)
         {
             if (by_score && yyjson_get_num(score) * 1e4 >= (double)f->check->score) {
-                over = yyjson_get_str(key);
+                category = yyjson_get_str(key);
             }
         }
         yyjson_obj_foreach(yyjson_obj_get(result, "categories"), k, m, key, score)
         {
             if (!by_score && yyjson_is_true(score)) {
-                over = yyjson_get_str(key);
+                category = yyjson_get_str(key);
             }
         }
-        if (over == NULL && !by_score && yyjson_is_true(yyjson_obj_get(result, "flagged"))) {
-            over = "flagged";
+        if (category == NULL && !by_score && yyjson_is_true(yyjson_obj_get(result, "flagged"))) {
+            category = "flagged";
         }
-        if (over != NULL) {
+        if (category != NULL) {
             v.say = OTHERS_REFUSE;
-            v.what = arena_strdup(a, slice_str(over));
+            v.what = arena_strdup(a, slice_str(category));
         }
     }
     return v;
 }
 
-/* --- a model --- */
+/* --- LLM judge --- */
 
-static void others_judge(const struct others_ask *f, struct jsonw *w)
+static void external_write_judge(const struct others_ask *f, struct jsonw *w)
 {
     struct buf text;
 
@@ -239,29 +240,29 @@ static void others_judge(const struct others_ask *f, struct jsonw *w)
     jsonw_obj_end(w);
     jsonw_obj(w);
     jsonw_kstr(w, "role", "user");
-    others_one_text(f, w, "content");
+    external_write_joined(f, w, "content");
     jsonw_obj_end(w);
     jsonw_arr_end(w);
 }
 
-static struct others_verdict others_read_judge(yyjson_val *root)
+static struct others_verdict external_read_judge(yyjson_val *root)
 {
     yyjson_val *choice = yyjson_arr_get_first(yyjson_obj_get(root, "choices"));
     yyjson_val *message = yyjson_obj_get(choice, "message");
-    struct slice said = slice_trim(json_slice(yyjson_obj_get(message, "content")));
+    struct slice reply = slice_trim(json_slice(yyjson_obj_get(message, "content")));
     struct others_verdict v = {.say = OTHERS_FAIL};
 
-    if (said.n >= 3 && slice_ieq(slice_of(said.p, 3), SLICE("yes"))) {
+    if (reply.n >= 3 && slice_ieq(slice_of(reply.p, 3), SLICE("yes"))) {
         v.say = OTHERS_REFUSE;
-        v.what = "the model that judges says so";
-    } else if (said.n >= 2 && slice_ieq(slice_of(said.p, 2), SLICE("no")) &&
-               (said.n == 2 || strchr(" .,!\n", said.p[2]) != NULL)) {
+        v.what = "flagged by the judge model";
+    } else if (reply.n >= 2 && slice_ieq(slice_of(reply.p, 2), SLICE("no")) &&
+               (reply.n == 2 || strchr(" .,!\n", reply.p[2]) != NULL)) {
         v.say = OTHERS_PASS;
     }
     return v;
 }
 
-/* --- any of them --- */
+/* --- dispatch --- */
 
 void others_write(const struct others_ask *f, struct buf *out)
 {
@@ -270,30 +271,30 @@ void others_write(const struct others_ask *f, struct buf *out)
     jsonw_init(&w, out);
     jsonw_obj(&w);
     if (f->check->type == SPEC_CHECK_JUDGE) {
-        others_judge(f, &w);
+        external_write_judge(f, &w);
     } else if (f->check->format == SPEC_FORMAT_LITELLM) {
-        others_litellm(f, &w);
+        external_write_litellm(f, &w);
     } else if (f->check->format == SPEC_FORMAT_PORTKEY) {
-        others_portkey(f, &w);
+        external_write_portkey(f, &w);
     } else {
-        others_openai(f, &w);
+        external_write_openai(f, &w);
     }
     jsonw_obj_end(&w);
 }
 
 struct others_verdict others_read(const struct others_ask *f, struct arena *a, int status,
-                                  struct slice answer)
+                                  struct slice response)
 {
     struct others_verdict v = {.say = OTHERS_FAIL};
     yyjson_doc *doc = NULL;
     yyjson_val *root;
 
-    if (status == 200 && json_parse_loose(answer, &doc) == 0) {
+    if (status == 200 && json_parse_loose(response, &doc) == 0) {
         root = yyjson_doc_get_root(doc);
-        v = f->check->type == SPEC_CHECK_JUDGE        ? others_read_judge(root)
-            : f->check->format == SPEC_FORMAT_LITELLM ? others_read_litellm(f, a, root)
-            : f->check->format == SPEC_FORMAT_PORTKEY ? others_read_portkey(f, a, root)
-                                                      : others_read_openai(f, a, root);
+        v = f->check->type == SPEC_CHECK_JUDGE        ? external_read_judge(root)
+            : f->check->format == SPEC_FORMAT_LITELLM ? external_read_litellm(f, a, root)
+            : f->check->format == SPEC_FORMAT_PORTKEY ? external_read_portkey(f, a, root)
+                                                      : external_read_openai(f, a, root);
     }
     yyjson_doc_free(doc);
     return v;

@@ -1,5 +1,5 @@
-/* Others that look at texts: how they want to be asked, and what their answers mean. Pure; fuzzed.
- */
+/* Request and response formats of external guardrails: LiteLLM's guardrail API, Portkey's webhook,
+ * OpenAI's moderations and an LLM judge. Does no I/O; fuzzed. */
 #ifndef NODE_POLICY_GUARDRAILS_OTHERS_H_
 #define NODE_POLICY_GUARDRAILS_OTHERS_H_
 
@@ -7,7 +7,7 @@
 #include "base/spec/spec.h"
 #include "node/policy/guardrails/texts.h"
 
-/* What is said of a request beside its texts. */
+/* The request metadata that is sent along with the texts. */
 struct others_facts {
     struct slice id, key, team, user, session, provider;
     const struct spec_kv *tags;
@@ -18,7 +18,7 @@ struct others_ask {
     const struct spec_check *check;
     const struct others_facts *facts;
     unsigned side;      /* SPEC_ON_INPUT or SPEC_ON_OUTPUT. */
-    enum doc_kind kind; /* Of @doc, which the texts are from. */
+    enum doc_kind kind; /* The kind of @doc, which the texts come from. */
     struct slice doc;
     const struct slice *texts;
     size_t n;
@@ -28,11 +28,12 @@ void others_write(const struct others_ask *q, struct buf *out);
 enum others_say { OTHERS_PASS, OTHERS_CHANGE, OTHERS_REFUSE, OTHERS_FAIL };
 struct others_verdict {
     enum others_say say;
-    const char *what;  /* Of a refusal. */
-    struct slice *now; /* OTHERS_CHANGE: as many texts as there were. */
+    const char *what;  /* The reason for a block. */
+    struct slice *now; /* EXTERNAL_CHECK_MODIFY: one replacement for each text. */
 };
-/* OTHERS_FAIL: nobody can read it. What is given lives in @a. */
+/* Parses the service's response. An unusable one gives EXTERNAL_CHECK_ERROR. The verdict's strings
+ * are allocated in @a. */
 struct others_verdict others_read(const struct others_ask *q, struct arena *a, int status,
-                                  struct slice answer);
+                                  struct slice response);
 
 #endif /* NODE_POLICY_GUARDRAILS_OTHERS_H_ */

@@ -1,4 +1,4 @@
-/* Whether a place of a JSON text that comes in pieces is within a string. */
+/* Tracks whether a position in a streamed JSON text is inside a string. */
 #ifndef NODE_POLICY_GUARDRAILS_QUOTES_H_
 #define NODE_POLICY_GUARDRAILS_QUOTES_H_
 
@@ -21,7 +21,8 @@ static inline enum quotes quotes_after(enum quotes q, struct slice more)
     return q;
 }
 
-/* The same up to the first character that is no space: QUOTES_OUTSIDE, if it begins as JSON. */
+/* Like quotes_after(), but stops after the first non-space character. QUOTES_OUTSIDE then means
+ * that the text starts like JSON. */
 static inline enum quotes quotes_begin(enum quotes q, struct slice more)
 {
     for (size_t i = 0; i < more.n && q == QUOTES_START; i++) {

@@ -13,9 +13,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/policy/guardrails/find.h"
+#include "node/policy/guardrails/detect.h"
+#include "node/policy/guardrails/pcre_regex.h"
 #include "node/policy/guardrails/schema.h"
-#include "node/policy/guardrails/slow.h"
 
 struct guard_rules {
     _Atomic uint32_t refs;
@@ -29,7 +29,7 @@ struct guard_rules {
 
 /* --- patterns --- */
 
-static bool rules_check_has(const struct spec_check *c)
+static bool rules_check_has_patterns(const struct spec_check *c)
 {
     return c->type == SPEC_CHECK_REGEX || c->type == SPEC_CHECK_LIST ||
            c->type == SPEC_CHECK_JSON_SCHEMA;
@@ -38,16 +38,16 @@ static bool rules_check_has(const struct spec_check *c)
 bool guard_rules_has_patterns(const struct spec_guardrail *spec)
 {
     for (size_t i = 0; i < spec->n_checks; i++) {
-        if (rules_check_has(&spec->checks[i])) {
+        if (rules_check_has_patterns(&spec->checks[i])) {
             return true;
         }
     }
     return false;
 }
 
-/* A Latin, Greek or Cyrillic letter of two bytes in small; Vectorscan reads bytes here, and the C
- * library's answer would depend on the locales of a machine. */
-static unsigned rules_fold(unsigned c)
+/* Lowercases a two-byte Latin, Greek or Cyrillic letter. Vectorscan matches bytes here, and the C
+ * library's result would depend on the machine's locales. */
+static unsigned rules_lowercase(unsigned c)
 {
     static const struct {
         unsigned first, last, step, add;
@@ -68,11 +68,11 @@ static unsigned rules_fold(unsigned c)
 
 static void rules_add_letter(struct buf *out, const char *p)
 {
-    unsigned small = rules_fold(((unsigned)p[0] & 31) << 6 | ((unsigned)p[1] & 63));
+    unsigned lower = rules_lowercase(((unsigned)p[0] & 31) << 6 | ((unsigned)p[1] & 63));
     const char *before = "(?:";
 
-    for (unsigned c = small - 80; c <= small; c++) { /* No capital is further away. */
-        if (c == small || rules_fold(c) == small) {
+    for (unsigned c = lower - 80; c <= lower; c++) { /* No uppercase form is further away. */
+        if (c == lower || rules_lowercase(c) == lower) {
             buf_printf(out, "%s\\x%02x\\x%02x", before, 0xc0 | c >> 6, 0x80 | (c & 63));
             before = "|";
         }
@@ -80,8 +80,8 @@ static void rules_add_letter(struct buf *out, const char *p)
     buf_add_u8(out, ')');
 }
 
-/* A word as a pattern: spaces are any, and nothing of a word stands beside it. What text.c takes
- * off again is a line's end as it stands in JSON. */
+/* Appends a pattern that matches @word as a whole word, with any whitespace for a space. It may
+ * also match a preceding \n, \r or \t escape, which text.c trims off. */
 static void rules_add_word(struct buf *out, struct slice word)
 {
     bool begins = isalnum((unsigned char)word.p[0]) != 0;
@@ -92,7 +92,7 @@ static void rules_add_word(struct buf *out, struct slice word)
         unsigned char c = (unsigned char)word.p[i];
         if (c == ' ') {
             buf_add_str(out, "(?:\\s{1,4}|\\xc2\\xa0)");
-        } else if (find_leads_letter(c) && i + 1 < word.n) {
+        } else if (detect_leads_letter(c) && i + 1 < word.n) {
             rules_add_letter(out, word.p + i++);
         } else if (c < 0x80 && !isalnum(c)) {
             buf_printf(out, "\\x%02x", c);
@@ -109,30 +109,30 @@ static unsigned rules_flags(const struct spec_check *c)
            (c->type == SPEC_CHECK_LIST ? HS_FLAG_CASELESS : 0);
 }
 
-/* How long what it finds can be. */
+/* Raises @width to the pattern's longest match, and rejects patterns that cannot be streamed. */
 static int rules_width(const struct spec_check *c, const char *pattern, bool on_output,
                        size_t *width, struct errmsg *err)
 {
     hs_compile_error_t *error = NULL;
     hs_expr_info_t *info = NULL;
-    size_t most;
+    size_t longest;
 
     if (hs_expression_info(pattern, rules_flags(c), &info, &error) != HS_SUCCESS) {
-        errmsg_set(err, "%s", error != NULL ? error->message : "cannot be used");
+        errmsg_set(err, "%s", error != NULL ? error->message : "cannot be compiled");
         (void)hs_free_compile_error(error);
         return Q_EINVAL;
     }
-    most = info->max_width;
+    longest = info->max_width;
     if (info->min_width == 0) {
-        errmsg_set(err, "finds the empty text");
-    } else if (on_output && most > GUARD_WIDTH_MAX) {
+        errmsg_set(err, "matches the empty string");
+    } else if (on_output && longest > GUARD_WIDTH_MAX) {
         errmsg_set(err,
-                   "may find more than %d bytes, and so much of a stream cannot be held back; "
-                   "write {0,50} in place of * and +, or check the input alone",
+                   "can match more than %d bytes, which is too much to hold back in a stream; "
+                   "use {0,50} instead of * and +, or check only the input",
                    GUARD_WIDTH_MAX);
     }
     free(info);
-    *width = most > *width ? most : *width;
+    *width = longest > *width ? longest : *width;
     return err->text[0] != 0 ? Q_EINVAL : 0;
 }
 
@@ -147,7 +147,7 @@ static int rules_compile_all(const struct spec_check *c, const char *const *text
     int rv = 0;
 
     (void)hs_populate_platform(&platform);
-    platform.cpu_features &= HS_CPU_FEATURES_AVX2; /* See text_scanner(). */
+    platform.cpu_features &= HS_CPU_FEATURES_AVX2; /* See scanner_scan(). */
     for (size_t i = 0; i < n_texts; i++) {
         flags[i] = rules_flags(c);
         ids[i] = (unsigned)i;
@@ -156,11 +156,11 @@ static int rules_compile_all(const struct spec_check *c, const char *const *text
                          &error) != HS_SUCCESS) {
         errmsg_set(err, "%.*s: %s", 200,
                    error != NULL && error->expression >= 0 ? texts[error->expression] : "patterns",
-                   error != NULL ? error->message : "cannot be used");
+                   error != NULL ? error->message : "cannot be compiled");
         (void)hs_free_compile_error(error);
         rv = Q_EINVAL;
     } else if (hs_database_size(ret->db, &size) != HS_SUCCESS || size > GUARD_PATTERNS_BYTES_MAX) {
-        errmsg_set(err, "takes %zu MiB of memory, at most %u", size >> 20,
+        errmsg_set(err, "the patterns need %zu MiB of memory; the limit is %u MiB", size >> 20,
                    GUARD_PATTERNS_BYTES_MAX >> 20);
         (void)hs_free_database(ret->db);
         ret->db = NULL;
@@ -171,7 +171,7 @@ static int rules_compile_all(const struct spec_check *c, const char *const *text
     return rv;
 }
 
-/* Can Vectorscan do it? */
+/* Returns whether Vectorscan supports @pattern. */
 static bool rules_is_fast(const struct spec_check *c, const char *pattern)
 {
     hs_compile_error_t *error = NULL;
@@ -201,8 +201,8 @@ static int rules_compile_one(const struct spec_check *c, bool on_output, struct 
     if (rules_is_fast(c, *fast)) {
         rv = rules_width(c, *fast, on_output, &ret->width, err);
     } else {
-        rv = slow_new(slice_str(*fast), &ret->slow[ret->n_slow], err);
-        ret->n_slow += rv == 0;
+        rv = pcre_regex_new(slice_str(*fast), &ret->pcre[ret->n_pcre], err);
+        ret->n_pcre += rv == 0;
         *fast = NULL;
     }
     if (rv != 0) {
@@ -228,7 +228,7 @@ static int rules_compile(const struct spec_check *c, bool on_output, struct guar
     }
     arena_init(&arena, NULL);
     texts = mem_zalloc((c->n_texts + 1) * sizeof *texts);
-    ret->slow = mem_zalloc((c->n_texts + 1) * sizeof *ret->slow);
+    ret->pcre = mem_zalloc((c->n_texts + 1) * sizeof *ret->pcre);
     for (size_t i = 0; i < c->n_texts && rv == 0; i++) {
         rv = rules_compile_one(c, on_output, c->texts[i], &arena, &texts[n], ret, err);
         n += texts[n] != NULL;
@@ -247,7 +247,7 @@ static int rules_compile_checks(const struct spec_guardrail *spec, struct guard_
     int rv = 0;
 
     for (size_t i = 0; i < spec->n_checks && rv == 0; i++) {
-        if (rules_check_has(&spec->checks[i])) {
+        if (rules_check_has_patterns(&spec->checks[i])) {
             rv = rules_compile(&spec->checks[i], (spec->on & SPEC_ON_OUTPUT) != 0, &ret[i], err);
         }
         if (rv != 0) {
@@ -261,25 +261,26 @@ static void rules_free_patterns(struct guard_patterns *p)
 {
     for (size_t i = 0; i < GUARD_CHECKS_MAX; i++) {
         (void)hs_free_database(p[i].db);
-        for (size_t k = 0; k < p[i].n_slow; k++) {
-            slow_free(p[i].slow[k]);
+        for (size_t k = 0; k < p[i].n_pcre; k++) {
+            pcre_regex_free(p[i].pcre[k]);
         }
-        mem_free(p[i].slow);
+        mem_free(p[i].pcre);
         schema_free(p[i].schema);
     }
 }
 
 int guard_rules_try(const struct spec_guardrail *spec, struct errmsg *err)
 {
-    struct guard_patterns made[GUARD_CHECKS_MAX] = {{0}};
-    int rv = rules_compile_checks(spec, made, err);
+    struct guard_patterns compiled[GUARD_CHECKS_MAX] = {{0}};
+    int rv = rules_compile_checks(spec, compiled, err);
 
     for (size_t i = 0; i < spec->n_checks && rv == 0; i++) {
-        if (made[i].schema != NULL && (rv = schema_try(spec->checks[i].schema, err)) != 0) {
+        if (compiled[i].schema != NULL &&
+            (rv = schema_validate_new(spec->checks[i].schema, err)) != 0) {
             errmsg_wrap(err, "spec.checks.%zu: schema", i);
         }
     }
-    rules_free_patterns(made);
+    rules_free_patterns(compiled);
     return rv;
 }
 
@@ -292,7 +293,7 @@ static void *rules_thread(void *arg)
     int rv = rules_compile_checks(&g->spec, g->patterns, &err);
 
     if (rv != 0) {
-        LOG_ERROR("a guardrail cannot be used on this node: what it is for is refused",
+        LOG_ERROR("cannot compile a guardrail on this node; requests that use it are rejected",
                   LOG_SLICE("guardrail", g->name), LOG_STR("why", err.text));
     }
     atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_BROKEN);

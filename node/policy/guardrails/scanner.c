@@ -4,16 +4,16 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "node/policy/guardrails/find.h"
-#include "node/policy/guardrails/slow.h"
+#include "node/policy/guardrails/detect.h"
+#include "node/policy/guardrails/pcre_regex.h"
 
-#define SCANNER_SPANS_MAX 100000 /* Of patterns, found in one text. */
-#define SCANNER_SLOW_MAX  1000   /* Of those that PCRE2 looks for. */
+#define SCANNER_SPANS_MAX 100000 /* The most matches in one text. */
+#define SCANNER_PCRE_MAX  1000   /* The most PCRE2 matches in one text. */
 
 #include <hs.h>
 
-/* Vectorscan 5.4.9's code for AVX-512 misses matches near the end of a text. A library that chooses
- * its code at run time has that for AVX2 as well. */
+/* The AVX-512 code of Vectorscan 5.4.9 misses matches near the end of a text. A library built with
+ * run-time dispatch also exports the AVX2 version, which is used instead. */
 extern __typeof__(hs_scan) avx2_hs_scan __attribute__((weak));
 
 static int scanner_scan(const struct hs_database *db, struct slice text, struct hs_scratch *scratch,
@@ -27,14 +27,14 @@ static int scanner_scan(const struct hs_database *db, struct slice text, struct 
     return hs_scan(db, text.p, (unsigned)text.n, 0, scratch, cb, arg);
 }
 
-/* Vectorscan's \b knows only ASCII. */
+/* Vectorscan's \b handles only ASCII. */
 static bool scanner_splits_word(struct slice text, size_t at)
 {
-    struct find f = {.text = text};
+    struct detector f = {.text = text};
 
-    return (find_is(&f, at, FIND_ALNUM) || find_leads_letter(find_peek(&f, at))) &&
-           (find_follows(&f, at, FIND_ALNUM) ||
-            (at > 1 && find_leads_letter(find_peek(&f, at - 2))));
+    return (detect_is(&f, at, DETECT_ALNUM) || detect_leads_letter(detect_peek(&f, at))) &&
+           (detect_follows(&f, at, DETECT_ALNUM) ||
+            (at > 1 && detect_leads_letter(detect_peek(&f, at - 2))));
 }
 
 static int scanner_on_match(unsigned id, unsigned long long from, unsigned long long to,
@@ -47,7 +47,7 @@ static int scanner_on_match(unsigned id, unsigned long long from, unsigned long 
     if (from < s->at || scanner_splits_word(s->words, from) || scanner_splits_word(s->words, to)) {
         return 0;
     }
-    if (s->n > 0 && s->v[s->n - 1].from == from) { /* The same, longer. */
+    if (s->n > 0 && s->v[s->n - 1].from == from) { /* Extend the previous match. */
         s->v[s->n - 1].to = to > s->v[s->n - 1].to ? to : s->v[s->n - 1].to;
         return 0;
     }
@@ -67,21 +67,21 @@ static int scanner_span_order(const void *a, const void *b)
                               : (x->to < y->to) - (x->to > y->to);
 }
 
-/* One pattern after the other; false: it takes too long. */
-static bool scanner_match_slow(const struct guard_patterns *p, struct slice text,
+/* Runs the PCRE2 patterns one at a time. Returns false if a limit is exceeded. */
+static bool scanner_match_pcre(const struct guard_patterns *p, struct slice text,
                                struct scanner_spans *all)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < p->n_slow; i++) {
+    for (size_t i = 0; i < p->n_pcre; i++) {
         size_t at = all->at, from, to;
         int rv;
-        while ((rv = slow_find(p->slow[i], text, at, &from, &to)) == 0) {
+        while ((rv = pcre_regex_find(p->pcre[i], text, at, &from, &to)) == 0) {
             if (to > from) {
                 (void)scanner_on_match(0, from, to, 0, all);
             }
             at = to > at ? to : at + 1;
-            if (++n > SCANNER_SLOW_MAX) {
+            if (++n > SCANNER_PCRE_MAX) {
                 return false;
             }
             if (at > text.n) {
@@ -100,7 +100,7 @@ bool scanner_find(const struct guard_patterns *p, struct slice text, struct hs_s
 {
     if ((p->db != NULL &&
          scanner_scan(p->db, text, scratch, scanner_on_match, all) != HS_SUCCESS) ||
-        !scanner_match_slow(p, text, all)) {
+        !scanner_match_pcre(p, text, all)) {
         return false;
     }
     if (all->n > 1) {

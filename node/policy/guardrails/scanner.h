@@ -1,4 +1,4 @@
-/* Where the patterns of a check match in a text. Thread: worker. */
+/* Finds all matches of a check's patterns in a text, with Vectorscan and PCRE2. Thread: worker. */
 #ifndef NODE_POLICY_GUARDRAILS_SCANNER_H_
 #define NODE_POLICY_GUARDRAILS_SCANNER_H_
 
@@ -10,11 +10,11 @@ struct scanner_spans {
         size_t from, to;
     } * v;
     size_t n, alloc, at;
-    struct slice words; /* The text, if only whole words count. */
+    struct slice words; /* The text if only whole words may match, otherwise empty. */
 };
 
-/* From all->at on: the first ones first, of those the longest. The caller frees all->v. False:
- * there are too many, or it takes too long. */
+/* Collects the matches from all->at, sorted by start and then longest first. The caller frees
+ * all->v. Returns false if there are too many or the search exceeds its limit. */
 bool scanner_find(const struct guard_patterns *p, struct slice text, struct hs_scratch *scratch,
                   struct scanner_spans *all);
 

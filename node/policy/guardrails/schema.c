@@ -5,92 +5,92 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "node/policy/guardrails/form.h"
-#include "node/policy/guardrails/same.h"
-#include "node/policy/guardrails/slow.h"
+#include "node/policy/guardrails/json_equal.h"
+#include "node/policy/guardrails/pcre_regex.h"
+#include "node/policy/guardrails/schema_format.h"
 
 #define SCHEMA_DEPTH_MAX    64
-#define SCHEMA_STEPS_MAX    1000000 /* Of one text: alternatives within alternatives. */
+#define SCHEMA_STEPS_MAX    1000000 /* Bounds nested alternatives for one text. */
 #define SCHEMA_PATTERNS_MAX 100
-#define SCHEMA_PATTERNS_US  300000 /* Of one text: what all patterns may take. */
+#define SCHEMA_PATTERNS_US  300000 /* The time for all patterns on one text. */
 
 struct schema {
     yyjson_doc *doc;
     struct schema_pattern {
-        const yyjson_val *at; /* The word's value. */
-        struct slow *slow;
+        const yyjson_val *at; /* The value of the `pattern` keyword. */
+        struct pcre_regex *pcre;
     } patterns[SCHEMA_PATTERNS_MAX];
     size_t n_patterns;
-    bool is_new;    /* It is being written; one that is stored must go on to load. */
-    unsigned steps; /* Of the search for circles. */
+    bool is_new;    /* New schemas are checked strictly; stored ones must still load. */
+    unsigned steps; /* Bounds the search for cycles. */
 };
 
-/* --- which words there are --- */
+/* --- checking a schema --- */
 
-enum schema_word {
-    WORD_ANY,
-    WORD_TYPE,
-    WORD_REF,
-    WORD_NUMBER,
-    WORD_COUNT,
-    WORD_BOOL,
-    WORD_VALUES,
-    WORD_NAMES,
-    WORD_PATTERN,
-    WORD_FORM,
-    WORD_SCHEMA,
-    WORD_LIST,
-    WORD_MAP
+enum keyword_kind {
+    KEYWORD_ANY,
+    KEYWORD_TYPE,
+    KEYWORD_REF,
+    KEYWORD_NUMBER,
+    KEYWORD_COUNT,
+    KEYWORD_BOOL,
+    KEYWORD_VALUES,
+    KEYWORD_NAMES,
+    KEYWORD_PATTERN,
+    KEYWORD_FORMAT,
+    KEYWORD_SCHEMA,
+    KEYWORD_LIST,
+    KEYWORD_MAP
 };
-static const struct schema_row {
+static const struct schema_keyword {
     const char *name;
-    enum schema_word is; /* What stands there. */
-} schema_rows[] = {
-    {"type", WORD_TYPE},
-    {"enum", WORD_VALUES},
-    {"const", WORD_ANY},
-    {"required", WORD_NAMES},
-    {"minItems", WORD_COUNT},
-    {"maxItems", WORD_COUNT},
-    {"uniqueItems", WORD_BOOL},
-    {"minProperties", WORD_COUNT},
-    {"maxProperties", WORD_COUNT},
-    {"minLength", WORD_COUNT},
-    {"maxLength", WORD_COUNT},
-    {"minimum", WORD_NUMBER},
-    {"maximum", WORD_NUMBER},
-    {"$ref", WORD_REF},
-    {"exclusiveMinimum", WORD_NUMBER},
-    {"$schema", WORD_ANY},
-    {"$id", WORD_ANY},
-    {"exclusiveMaximum", WORD_NUMBER},
-    {"multipleOf", WORD_NUMBER},
-    {"pattern", WORD_PATTERN},
-    {"format", WORD_FORM},
-    {"title", WORD_ANY},
-    {"description", WORD_ANY},
-    {"default", WORD_ANY},
-    {"examples", WORD_ANY},
-    {"$comment", WORD_ANY},
-    {"deprecated", WORD_ANY},
-    {"readOnly", WORD_ANY},
-    {"writeOnly", WORD_ANY},
-    {"items", WORD_SCHEMA},
-    {"not", WORD_SCHEMA},
-    {"anyOf", WORD_LIST},
-    {"additionalProperties", WORD_SCHEMA},
-    {"oneOf", WORD_LIST},
-    {"allOf", WORD_LIST},
-    {"properties", WORD_MAP},
-    {"$defs", WORD_MAP},
-    {"definitions", WORD_MAP},
+    enum keyword_kind kind; /* The kind of value that it takes. */
+} schema_keywords[] = {
+    {"type", KEYWORD_TYPE},
+    {"enum", KEYWORD_VALUES},
+    {"const", KEYWORD_ANY},
+    {"required", KEYWORD_NAMES},
+    {"minItems", KEYWORD_COUNT},
+    {"maxItems", KEYWORD_COUNT},
+    {"uniqueItems", KEYWORD_BOOL},
+    {"minProperties", KEYWORD_COUNT},
+    {"maxProperties", KEYWORD_COUNT},
+    {"minLength", KEYWORD_COUNT},
+    {"maxLength", KEYWORD_COUNT},
+    {"minimum", KEYWORD_NUMBER},
+    {"maximum", KEYWORD_NUMBER},
+    {"$ref", KEYWORD_REF},
+    {"exclusiveMinimum", KEYWORD_NUMBER},
+    {"$schema", KEYWORD_ANY},
+    {"$id", KEYWORD_ANY},
+    {"exclusiveMaximum", KEYWORD_NUMBER},
+    {"multipleOf", KEYWORD_NUMBER},
+    {"pattern", KEYWORD_PATTERN},
+    {"format", KEYWORD_FORMAT},
+    {"title", KEYWORD_ANY},
+    {"description", KEYWORD_ANY},
+    {"default", KEYWORD_ANY},
+    {"examples", KEYWORD_ANY},
+    {"$comment", KEYWORD_ANY},
+    {"deprecated", KEYWORD_ANY},
+    {"readOnly", KEYWORD_ANY},
+    {"writeOnly", KEYWORD_ANY},
+    {"items", KEYWORD_SCHEMA},
+    {"not", KEYWORD_SCHEMA},
+    {"anyOf", KEYWORD_LIST},
+    {"additionalProperties", KEYWORD_SCHEMA},
+    {"oneOf", KEYWORD_LIST},
+    {"allOf", KEYWORD_LIST},
+    {"properties", KEYWORD_MAP},
+    {"$defs", KEYWORD_MAP},
+    {"definitions", KEYWORD_MAP},
 };
 
-static const struct schema_row *schema_row(yyjson_val *key)
+static const struct schema_keyword *schema_keyword(yyjson_val *key)
 {
-    for (size_t i = 0; i < ARRAY_LEN(schema_rows); i++) {
-        if (yyjson_equals_str(key, schema_rows[i].name)) {
-            return &schema_rows[i];
+    for (size_t i = 0; i < ARRAY_LEN(schema_keywords); i++) {
+        if (yyjson_equals_str(key, schema_keywords[i].name)) {
+            return &schema_keywords[i];
         }
     }
     return NULL;
@@ -119,7 +119,7 @@ static bool schema_is_type_name(yyjson_val *v)
     return false;
 }
 
-/* A list of what @is says yes to; NULL: of anything. */
+/* Returns whether @v is an array whose items all satisfy @is, which may be NULL. */
 static bool schema_is_list(yyjson_val *v, bool (*is)(yyjson_val *v))
 {
     yyjson_val *one;
@@ -148,14 +148,14 @@ static int schema_add_pattern(struct schema *s, yyjson_val *v, struct errmsg *er
         errmsg_set(err, "expected a pattern, at most %d in all", SCHEMA_PATTERNS_MAX);
         return Q_EINVAL;
     }
-    rv = slow_new_ecma(json_slice(v), &p->slow, err);
+    rv = pcre_regex_new_ecma(json_slice(v), &p->pcre, err);
     p->at = v;
     s->n_patterns += rv == 0;
     return rv;
 }
 
-/* It leads on and on without going into the value: no text would ever be allowed by it. */
-static bool schema_circles(struct schema *s, yyjson_val *v, unsigned depth)
+/* Returns whether references loop without descending into the value. No text could then match. */
+static bool schema_has_cycle(struct schema *s, yyjson_val *v, unsigned depth)
 {
     static const char *const lists[] = {"anyOf", "oneOf", "allOf"};
     yyjson_val *one;
@@ -170,31 +170,32 @@ static bool schema_circles(struct schema *s, yyjson_val *v, unsigned depth)
     for (size_t k = 0; k < ARRAY_LEN(lists); k++) {
         yyjson_arr_foreach(yyjson_obj_get(v, lists[k]), i, n, one)
         {
-            if (schema_circles(s, one, depth + 1)) {
+            if (schema_has_cycle(s, one, depth + 1)) {
                 return true;
             }
         }
     }
     one = schema_resolve(yyjson_doc_get_root(s->doc), yyjson_obj_get(v, "$ref"));
-    return schema_circles(s, one, depth + 1) ||
-           schema_circles(s, yyjson_obj_get(v, "not"), depth + 1);
+    return schema_has_cycle(s, one, depth + 1) ||
+           schema_has_cycle(s, yyjson_obj_get(v, "not"), depth + 1);
 }
 
-/* What is expected in place of @ref; NULL: it is good. */
-static const char *schema_look_ref(struct schema *s, yyjson_val *ref)
+/* Returns NULL if @ref is valid, or a description of what was expected. */
+static const char *schema_check_ref(struct schema *s, yyjson_val *ref)
 {
     yyjson_val *to = schema_resolve(yyjson_doc_get_root(s->doc), ref);
 
     if (to == NULL || (s->is_new && !yyjson_is_obj(to) && !yyjson_is_bool(to))) {
-        return "a place in this schema, like #/$defs/name";
+        return "a reference within this schema, like #/$defs/name";
     }
-    return s->is_new && schema_circles(s, to, 0) ? "a place that does not lead in a circle" : NULL;
+    return s->is_new && schema_has_cycle(s, to, 0) ? "a reference that does not form a cycle"
+                                                   : NULL;
 }
 
-static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err);
+static int schema_check(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err);
 
-static int schema_look_all(struct schema *s, yyjson_val *v, bool map, unsigned depth,
-                           struct errmsg *err)
+static int schema_check_all(struct schema *s, yyjson_val *v, bool map, unsigned depth,
+                            struct errmsg *err)
 {
     yyjson_val *key, *item;
     size_t i, n;
@@ -203,14 +204,14 @@ static int schema_look_all(struct schema *s, yyjson_val *v, bool map, unsigned d
     if (map) {
         yyjson_obj_foreach(v, i, n, key, item)
         {
-            if (rv == 0 && (rv = schema_look(s, item, depth, err)) != 0) {
+            if (rv == 0 && (rv = schema_check(s, item, depth, err)) != 0) {
                 errmsg_wrap(err, "%.100s", yyjson_get_str(key));
             }
         }
     } else {
         yyjson_arr_foreach(v, i, n, item)
         {
-            if (rv == 0 && (rv = schema_look(s, item, depth, err)) != 0) {
+            if (rv == 0 && (rv = schema_check(s, item, depth, err)) != 0) {
                 errmsg_wrap(err, "%zu", i);
             }
         }
@@ -222,48 +223,48 @@ static int schema_look_all(struct schema *s, yyjson_val *v, bool map, unsigned d
     return rv;
 }
 
-/* The value of one word. */
-static int schema_look_word(struct schema *s, enum schema_word is, yyjson_val *v, unsigned depth,
-                            struct errmsg *err)
+/* Checks the value of one keyword. */
+static int schema_check_keyword(struct schema *s, enum keyword_kind kind, yyjson_val *v,
+                                unsigned depth, struct errmsg *err)
 {
     const char *want = NULL;
 
-    switch (is) {
-    case WORD_ANY:
+    switch (kind) {
+    case KEYWORD_ANY:
         break;
-    case WORD_TYPE:
+    case KEYWORD_TYPE:
         want = schema_is_type_name(v) || schema_is_list(v, schema_is_type_name)
                    ? NULL
                    : "object, array, string, number, integer, boolean or null, or a list of them";
         break;
-    case WORD_REF:
-        want = schema_look_ref(s, v);
+    case KEYWORD_REF:
+        want = schema_check_ref(s, v);
         break;
-    case WORD_NUMBER:
+    case KEYWORD_NUMBER:
         want = yyjson_is_num(v) ? NULL : "a number";
         break;
-    case WORD_COUNT:
+    case KEYWORD_COUNT:
         want = yyjson_is_uint(v) ? NULL : "a whole number";
         break;
-    case WORD_BOOL:
+    case KEYWORD_BOOL:
         want = yyjson_is_bool(v) ? NULL : "true or false";
         break;
-    case WORD_VALUES:
+    case KEYWORD_VALUES:
         want = schema_is_list(v, NULL) ? NULL : "a list";
         break;
-    case WORD_NAMES:
+    case KEYWORD_NAMES:
         want = schema_is_list(v, schema_is_text) ? NULL : "a list of names";
         break;
-    case WORD_PATTERN:
+    case KEYWORD_PATTERN:
         return schema_add_pattern(s, v, err);
-    case WORD_FORM:
-        want = form_find(json_slice(v)) != NULL ? NULL : FORM_NAMES;
+    case KEYWORD_FORMAT:
+        want = schema_format_find(json_slice(v)) != NULL ? NULL : SCHEMA_FORMAT_NAMES;
         break;
-    case WORD_SCHEMA:
-        return schema_look(s, v, depth, err);
-    case WORD_LIST:
-    case WORD_MAP:
-        return schema_look_all(s, v, is == WORD_MAP, depth, err);
+    case KEYWORD_SCHEMA:
+        return schema_check(s, v, depth, err);
+    case KEYWORD_LIST:
+    case KEYWORD_MAP:
+        return schema_check_all(s, v, kind == KEYWORD_MAP, depth, err);
     }
     if (want != NULL) {
         errmsg_set(err, "expected %s", want);
@@ -271,7 +272,7 @@ static int schema_look_word(struct schema *s, enum schema_word is, yyjson_val *v
     return want != NULL ? Q_EINVAL : 0;
 }
 
-static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err)
+static int schema_check(struct schema *s, yyjson_val *v, unsigned depth, struct errmsg *err)
 {
     yyjson_val *key, *value;
     size_t i, n;
@@ -286,25 +287,25 @@ static int schema_look(struct schema *s, yyjson_val *v, unsigned depth, struct e
     }
     yyjson_obj_foreach(v, i, n, key, value)
     {
-        const struct schema_row *row = schema_row(key);
-        if (row == NULL) {
-            errmsg_set(err, "%.100s is not enforced here", yyjson_get_str(key));
+        const struct schema_keyword *keyword = schema_keyword(key);
+        if (keyword == NULL) {
+            errmsg_set(err, "keyword %.100s is not supported", yyjson_get_str(key));
             return Q_EINVAL;
         }
-        if (rv == 0 && (rv = schema_look_word(s, row->is, value, depth + 1, err)) != 0) {
-            errmsg_wrap(err, "%s", row->name);
+        if (rv == 0 && (rv = schema_check_keyword(s, keyword->kind, value, depth + 1, err)) != 0) {
+            errmsg_wrap(err, "%s", keyword->name);
         }
     }
     return rv;
 }
 
-static int schema_make(struct slice text, bool is_new, struct schema **ret, struct errmsg *err)
+static int schema_parse(struct slice text, bool is_new, struct schema **ret, struct errmsg *err)
 {
     struct schema *s = mem_zalloc(sizeof *s);
     int rv = json_parse(text, &s->doc, err);
 
     s->is_new = is_new;
-    rv = rv != 0 ? rv : schema_look(s, yyjson_doc_get_root(s->doc), 1, err);
+    rv = rv != 0 ? rv : schema_check(s, yyjson_doc_get_root(s->doc), 1, err);
     if (rv != 0) {
         schema_free(s);
         return rv;
@@ -315,13 +316,13 @@ static int schema_make(struct slice text, bool is_new, struct schema **ret, stru
 
 int schema_new(struct slice text, struct schema **ret, struct errmsg *err)
 {
-    return schema_make(text, false, ret, err);
+    return schema_parse(text, false, ret, err);
 }
 
-int schema_try(struct slice text, struct errmsg *err)
+int schema_validate_new(struct slice text, struct errmsg *err)
 {
     struct schema *s = NULL;
-    int rv = schema_make(text, true, &s, err);
+    int rv = schema_parse(text, true, &s, err);
 
     schema_free(s);
     return rv;
@@ -330,7 +331,7 @@ int schema_try(struct slice text, struct errmsg *err)
 void schema_free(struct schema *s)
 {
     for (size_t i = 0; s != NULL && i < s->n_patterns; i++) {
-        slow_free(s->patterns[i].slow);
+        pcre_regex_free(s->patterns[i].pcre);
     }
     if (s != NULL) {
         yyjson_doc_free(s->doc);
@@ -338,7 +339,7 @@ void schema_free(struct schema *s)
     }
 }
 
-/* --- what a value is --- */
+/* --- validating a value --- */
 
 struct schema_walk {
     const struct schema *schema;
@@ -349,7 +350,7 @@ struct schema_walk {
 
 static bool schema_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v);
 
-/* From here on nothing is allowed. */
+/* Exhausts the step budget, so that validation fails even under `not`. */
 static bool schema_give_up(struct schema_walk *w)
 {
     w->steps = SCHEMA_STEPS_MAX;
@@ -389,14 +390,14 @@ static bool schema_type_ok(yyjson_val *types, yyjson_val *v)
     return types == NULL;
 }
 
-static bool schema_is_one(yyjson_val *list, yyjson_val *v)
+static bool schema_in_enum(yyjson_val *list, yyjson_val *v)
 {
     yyjson_val *one;
     size_t i, n;
 
     yyjson_arr_foreach(list, i, n, one)
     {
-        if (same_values(one, v)) {
+        if (json_equal_values(one, v)) {
             return true;
         }
     }
@@ -405,12 +406,12 @@ static bool schema_is_one(yyjson_val *list, yyjson_val *v)
 
 static bool schema_unique(struct schema_walk *w, yyjson_val *list)
 {
-    int rv = same_twice(list);
+    int rv = json_equal_duplicates(list);
 
     return rv == Q_ETOOBIG ? schema_give_up(w) : rv == 0;
 }
 
-/* --- texts --- */
+/* --- strings --- */
 
 static bool schema_matches(struct schema_walk *w, const yyjson_val *pattern, struct slice text)
 {
@@ -422,10 +423,11 @@ static bool schema_matches(struct schema_walk *w, const yyjson_val *pattern, str
     while (p < end && p->at != pattern) {
         p++;
     }
-    if (p == end) { /* A $ref has led to what was never read as a schema, such as a default. */
+    if (p == end) {
+        /* A $ref points to something that was not parsed as a schema, such as a default. */
         return schema_give_up(w);
     }
-    rv = slow_find(p->slow, text, 0, &from, &to);
+    rv = pcre_regex_find(p->pcre, text, 0, &from, &to);
     w->patterns_us += clock_mono_us(clock_system()) - from_us;
     return rv == Q_ETOOBIG || w->patterns_us > SCHEMA_PATTERNS_US ? schema_give_up(w) : rv == 0;
 }
@@ -450,15 +452,15 @@ static bool schema_size_ok(yyjson_val *s, const char *min, const char *max, size
 
 static bool schema_text_ok(struct schema_walk *w, yyjson_val *s, struct slice v)
 {
-    yyjson_val *pattern = yyjson_obj_get(s, "pattern"), *form = yyjson_obj_get(s, "format");
+    yyjson_val *pattern = yyjson_obj_get(s, "pattern"), *format = yyjson_obj_get(s, "format");
 
     return schema_size_ok(s, "minLength", "maxLength", schema_chars(v)) &&
-           (form == NULL ||
-            (form_find(json_slice(form)) != NULL && form_find(json_slice(form))(v))) &&
+           (format == NULL || (schema_format_find(json_slice(format)) != NULL &&
+                               schema_format_find(json_slice(format))(v))) &&
            (pattern == NULL || schema_matches(w, pattern, v));
 }
 
-/* 0.3 is a multiple of 0.1, though not to a computer. */
+/* Allows for rounding error, so that 0.3 is a multiple of 0.1. */
 static bool schema_is_multiple(double v, double of)
 {
     double times = v / of;
@@ -482,7 +484,7 @@ static bool schema_number_ok(yyjson_val *s, double v)
 static bool schema_object_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
 {
     yyjson_val *properties = yyjson_obj_get(s, "properties"), *key, *value, *name;
-    yyjson_val *others = yyjson_obj_get(s, "additionalProperties");
+    yyjson_val *additional = yyjson_obj_get(s, "additionalProperties");
     size_t i, n;
 
     yyjson_arr_foreach(yyjson_obj_get(s, "required"), i, n, name)
@@ -494,7 +496,7 @@ static bool schema_object_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v
     yyjson_obj_foreach(v, i, n, key, value)
     {
         yyjson_val *own = yyjson_obj_getn(properties, yyjson_get_str(key), yyjson_get_len(key));
-        own = own != NULL ? own : others;
+        own = own != NULL ? own : additional;
         if (own != NULL && !schema_ok(w, own, value)) {
             return false;
         }
@@ -517,20 +519,20 @@ static bool schema_array_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
            (!yyjson_is_true(yyjson_obj_get(s, "uniqueItems")) || schema_unique(w, v));
 }
 
-/* How many of them allow it. */
+/* Counts the schemas in @list that @v matches. */
 static size_t schema_count(struct schema_walk *w, yyjson_val *list, yyjson_val *v)
 {
     yyjson_val *one;
-    size_t i, n, good = 0;
+    size_t i, n, matched = 0;
 
     yyjson_arr_foreach(list, i, n, one)
     {
-        good += schema_ok(w, one, v);
+        matched += schema_ok(w, one, v);
     }
-    return good;
+    return matched;
 }
 
-static bool schema_joined_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
+static bool schema_combinators_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
 {
     yyjson_val *any = yyjson_obj_get(s, "anyOf"), *one = yyjson_obj_get(s, "oneOf");
     yyjson_val *all = yyjson_obj_get(s, "allOf"), *not_this = yyjson_obj_get(s, "not");
@@ -545,7 +547,7 @@ static bool schema_joined_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v
 
 static bool schema_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
 {
-    yyjson_val *same = yyjson_obj_get(s, "const");
+    yyjson_val *constant = yyjson_obj_get(s, "const");
     bool ok;
 
     if (yyjson_is_bool(s)) {
@@ -556,11 +558,12 @@ static bool schema_ok(struct schema_walk *w, yyjson_val *s, yyjson_val *v)
     }
     w->depth++;
     ok = schema_type_ok(yyjson_obj_get(s, "type"), v) &&
-         schema_is_one(yyjson_obj_get(s, "enum"), v) && (same == NULL || same_values(same, v)) &&
+         schema_in_enum(yyjson_obj_get(s, "enum"), v) &&
+         (constant == NULL || json_equal_values(constant, v)) &&
          (!yyjson_is_str(v) || schema_text_ok(w, s, json_slice(v))) &&
          (!yyjson_is_num(v) || schema_number_ok(s, yyjson_get_num(v))) &&
          (!yyjson_is_obj(v) || schema_object_ok(w, s, v)) &&
-         (!yyjson_is_arr(v) || schema_array_ok(w, s, v)) && schema_joined_ok(w, s, v);
+         (!yyjson_is_arr(v) || schema_array_ok(w, s, v)) && schema_combinators_ok(w, s, v);
     w->depth--;
     return ok;
 }

@@ -5,14 +5,14 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 
-#define SEEN_MAX (1u << 18) /* 4 MiB, of which only what is used is there. */
+#define CLEAN_CACHE_SLOTS (1u << 18) /* 4 MiB; untouched pages are not resident. */
 
 struct guard_seen {
     uint8_t key[SIP_KEY_BYTES];
-    /* Half of one and half of another make no third one: no lock is needed. */
+    /* No lock is needed: a torn entry mixes two hashes and matches no text. */
     struct {
         _Atomic uint64_t v[2];
-    } ids[SEEN_MAX];
+    } ids[CLEAN_CACHE_SLOTS];
 };
 
 struct guard_seen *guard_seen_new(void)
@@ -36,7 +36,7 @@ struct sip_id guard_seen_id(const struct guard_seen *s, uint64_t rules, uint64_t
 
 bool guard_seen_has(const struct guard_seen *s, struct sip_id id)
 {
-    const _Atomic uint64_t *v = s->ids[id.v[0] % SEEN_MAX].v;
+    const _Atomic uint64_t *v = s->ids[id.v[0] % CLEAN_CACHE_SLOTS].v;
 
     return atomic_load_explicit(&v[0], memory_order_relaxed) == id.v[0] &&
            atomic_load_explicit(&v[1], memory_order_relaxed) == id.v[1];
@@ -44,7 +44,7 @@ bool guard_seen_has(const struct guard_seen *s, struct sip_id id)
 
 void guard_seen_add(struct guard_seen *s, struct sip_id id)
 {
-    _Atomic uint64_t *v = s->ids[id.v[0] % SEEN_MAX].v;
+    _Atomic uint64_t *v = s->ids[id.v[0] % CLEAN_CACHE_SLOTS].v;
 
     atomic_store_explicit(&v[0], id.v[0], memory_order_relaxed);
     atomic_store_explicit(&v[1], id.v[1], memory_order_relaxed);

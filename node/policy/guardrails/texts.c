@@ -10,26 +10,26 @@
 
 #define TEXTS_BYTES_MAX (256u << 20)
 
-struct texts_line {
-    uint64_t line; /* 0: no part of a stream. */
+struct texts_entry {
+    uint64_t text_id; /* 0 if the text is not streamed. */
     struct buf text;
-    bool told; /* Writing: it has been put where its first part was. */
+    bool written; /* The replacement has been written at the first fragment. */
 };
 struct texts_walk {
-    struct texts_line *v;
+    struct texts_entry *v;
     size_t n, alloc;
-    bool events;                   /* Else texts come once each, in their order. */
-    const struct guard_texts *was; /* Writing; else NULL. */
+    bool events;                   /* If false, each text occurs once, in order. */
+    const struct guard_texts *was; /* NULL when reading. */
     const struct slice *now;
     size_t at;
 };
 
-static struct texts_line *texts_line(struct texts_walk *w, uint64_t line)
+static struct texts_entry *texts_entry(struct texts_walk *w, uint64_t text_id)
 {
-    struct texts_line *l;
+    struct texts_entry *l;
 
-    for (size_t i = w->n; line != 0 && i > 0; i--) { /* Mostly the newest. */
-        if (w->v[i - 1].line == line) {
+    for (size_t i = w->n; text_id != 0 && i > 0; i--) { /* It is usually the newest. */
+        if (w->v[i - 1].text_id == text_id) {
             return &w->v[i - 1];
         }
     }
@@ -41,16 +41,16 @@ static struct texts_line *texts_line(struct texts_walk *w, uint64_t line)
         w->v = mem_realloc(w->v, w->alloc * sizeof *w->v);
     }
     l = &w->v[w->n++];
-    *l = (struct texts_line){.line = line};
+    *l = (struct texts_entry){.text_id = text_id};
     buf_init(&l->text, TEXTS_BYTES_MAX);
     return l;
 }
 
-/* Events repeat at their end what came in parts. */
+/* Final events repeat the text that was streamed in fragments. */
 static bool texts_has(const struct texts_walk *w, struct slice text)
 {
     for (size_t i = 0; i < w->n; i++) {
-        if (w->v[i].line != 0 && slice_eq(buf_slice(&w->v[i].text), text)) {
+        if (w->v[i].text_id != 0 && slice_eq(buf_slice(&w->v[i].text), text)) {
             return true;
         }
     }
@@ -60,20 +60,20 @@ static bool texts_has(const struct texts_walk *w, struct slice text)
 static bool texts_on_read(void *arg, const struct doc_text *t, struct buf *out)
 {
     struct texts_walk *w = arg;
-    struct texts_line *l;
+    struct texts_entry *l;
 
     buf_add_slice(out, t->text);
     if (t->text.n == 0 || (w->events && !t->part && texts_has(w, t->text))) {
         return true;
     }
-    l = texts_line(w, t->part ? t->line | 1 : 0);
+    l = texts_entry(w, t->part ? t->text_id | 1 : 0);
     if (l != NULL) {
         buf_add_slice(&l->text, t->text);
     }
     return l != NULL;
 }
 
-static struct slice texts_now(const struct texts_walk *w, size_t i)
+static struct slice texts_replacement(const struct texts_walk *w, size_t i)
 {
     return slice_eq(w->now[i], w->was->of[i]) ? w->was->raw[i] : w->now[i];
 }
@@ -82,18 +82,18 @@ static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
 {
     struct texts_walk *w = arg;
     const struct guard_texts *was = w->was;
-    uint64_t line = t->part ? t->line | 1 : 0;
+    uint64_t text_id = t->part ? t->text_id | 1 : 0;
 
     if (!w->events && t->text.n > 0 && w->at < was->n) {
-        buf_add_slice(out, texts_now(w, w->at++));
+        buf_add_slice(out, texts_replacement(w, w->at++));
         return true;
     }
     for (size_t i = 0; w->events && i < was->n && t->text.n > 0; i++) {
-        if (line != 0 ? was->lines[i] == line : slice_eq(was->raw[i], t->text)) {
-            if (line == 0 || !w->v[i].told) {
-                buf_add_slice(out, texts_now(w, i));
+        if (text_id != 0 ? was->text_ids[i] == text_id : slice_eq(was->raw[i], t->text)) {
+            if (text_id == 0 || !w->v[i].written) {
+                buf_add_slice(out, texts_replacement(w, i));
             }
-            w->v[i].told = true;
+            w->v[i].written = true;
             return true;
         }
     }
@@ -101,34 +101,34 @@ static bool texts_on_write(void *arg, const struct doc_text *t, struct buf *out)
     return true;
 }
 
-/* --- a stream --- */
+/* --- streams --- */
 
-/* One event with its empty line; @out gets it. */
-static enum doc_is texts_event(struct doc_edit *e, char *event, size_t n, struct buf *out)
+/* Edits one event, including its blank line, and appends it to @out. */
+static enum doc_result texts_event(struct doc_edit *e, char *event, size_t n, struct buf *out)
 {
     unsigned lines = 0;
     struct slice json = events_data(event, n, &lines), rest;
-    enum doc_is is;
+    enum doc_result result;
     struct buf b;
 
     if (json.n == 0 || json.p[0] != '{') {
         buf_add(out, event, n);
-        return DOC_SAME;
+        return DOC_UNCHANGED;
     }
     rest = lines > 1 ? SLICE("\n\n")
                      : slice_of(json.p + json.n, (size_t)(event + n - json.p) - json.n);
     buf_init(&b, TEXTS_BYTES_MAX);
-    is = doc_edit(e, json, &b);
+    result = doc_edit(e, json, &b);
     buf_add(out, event, (size_t)(json.p - event));
-    buf_add_slice(out, is == DOC_CHANGED ? buf_slice(&b) : json);
+    buf_add_slice(out, result == DOC_CHANGED ? buf_slice(&b) : json);
     buf_add_slice(out, rest);
     buf_deinit(&b);
-    return is;
+    return result;
 }
 
-static enum doc_is texts_edit(struct doc_edit *e, struct slice doc, struct buf *out)
+static enum doc_result texts_edit(struct doc_edit *e, struct slice doc, struct buf *out)
 {
-    enum doc_is is, all = DOC_SAME;
+    enum doc_result result, all = DOC_UNCHANGED;
     char *copy;
 
     if (e->kind != DOC_EVENT) {
@@ -136,18 +136,18 @@ static enum doc_is texts_edit(struct doc_edit *e, struct slice doc, struct buf *
     }
     copy = mem_alloc(doc.n + 1);
     memcpy(copy, doc.p, doc.n);
-    events_mend(copy, doc.n, true);
-    for (size_t at = 0, n; at < doc.n && all != DOC_REFUSED && all != DOC_ODD; at += n) {
+    events_normalize_newlines(copy, doc.n, true);
+    for (size_t at = 0, n; at < doc.n && all != DOC_BLOCKED && all != DOC_INVALID; at += n) {
         n = events_end(copy + at, doc.n - at);
         n = n > 0 ? n : doc.n - at;
-        is = texts_event(e, copy + at, n, out);
-        all = is != DOC_SAME ? is : all;
+        result = texts_event(e, copy + at, n, out);
+        all = result != DOC_UNCHANGED ? result : all;
     }
     mem_free(copy);
     return all;
 }
 
-/* --- both ways --- */
+/* --- reading and writing --- */
 
 static void texts_free(struct texts_walk *w)
 {
@@ -176,23 +176,23 @@ bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
 {
     struct texts_walk w = {.events = kind == DOC_EVENT};
     struct doc_edit e = {.kind = kind, .on_text = texts_on_read, .arg = &w};
-    enum doc_is is;
-    struct buf same;
+    enum doc_result result;
+    struct buf unused;
 
-    buf_init(&same, TEXTS_BYTES_MAX);
-    is = texts_edit(&e, doc, &same);
-    buf_deinit(&same);
+    buf_init(&unused, TEXTS_BYTES_MAX);
+    result = texts_edit(&e, doc, &unused);
+    buf_deinit(&unused);
     ret->of = arena_zalloc(a, (w.n + 1) * sizeof *ret->of);
     ret->raw = arena_zalloc(a, (w.n + 1) * sizeof *ret->raw);
-    ret->lines = arena_zalloc(a, (w.n + 1) * sizeof *ret->lines);
+    ret->text_ids = arena_zalloc(a, (w.n + 1) * sizeof *ret->text_ids);
     ret->n = w.n;
     for (size_t i = 0; i < w.n; i++) {
         ret->raw[i] = arena_slice(a, buf_slice(&w.v[i].text));
         ret->of[i] = texts_decoded(ret->raw[i], a);
-        ret->lines[i] = w.v[i].line;
+        ret->text_ids[i] = w.v[i].text_id;
     }
     texts_free(&w);
-    return is != DOC_REFUSED && is != DOC_ODD;
+    return result != DOC_BLOCKED && result != DOC_INVALID;
 }
 
 bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,
@@ -200,10 +200,10 @@ bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_
 {
     struct texts_walk w = {.events = kind == DOC_EVENT, .was = was, .now = now};
     struct doc_edit e = {.kind = kind, .on_text = texts_on_write, .arg = &w};
-    enum doc_is is;
+    enum doc_result result;
 
     w.v = mem_zalloc((was->n + 1) * sizeof *w.v);
-    is = texts_edit(&e, doc, out);
+    result = texts_edit(&e, doc, out);
     mem_free(w.v);
-    return is == DOC_CHANGED && !out->full;
+    return result == DOC_CHANGED && !out->full;
 }

@@ -1,24 +1,25 @@
-/* All texts of a request, of an answer or of a stream of events, as a list for who looks at them
- * elsewhere; and back, when they come changed. */
+/* Extracts all texts of a request, response or event stream as a list for an external guardrail,
+ * and writes modified texts back. */
 #ifndef NODE_POLICY_GUARDRAILS_TEXTS_H_
 #define NODE_POLICY_GUARDRAILS_TEXTS_H_
 
 #include "base/arena.h"
 #include "node/policy/guardrails/doc.h"
 
-#define TEXTS_MAX 10000 /* More are refused. */
+#define TEXTS_MAX 10000 /* A document with more texts is rejected. */
 
 struct guard_texts {
-    struct slice *of;  /* Those that are JSON, with their escapes decoded (escapes.h). */
-    struct slice *raw; /* As they were written. */
-    uint64_t *lines;   /* Which text of a stream it is. */
+    struct slice *of;   /* The texts; in those that are JSON, escapes are decoded (escapes.h). */
+    struct slice *raw;  /* The texts as they were written. */
+    uint64_t *text_ids; /* The id of each streamed text, or 0. */
     size_t n;
 };
-/* DOC_EVENT: @doc is a whole stream. What stands there twice is told once. False: nobody can read
- * it. */
+/* With DOC_EVENT, @doc is a whole stream, and text that later events repeat is listed once. Returns
+ * false if @doc is invalid or exceeds a limit. */
 bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
                       struct guard_texts *ret);
-/* @was, from the same document, with @now in their places. False: as it was. */
+/* Writes @doc with the texts @was, which were read from it, replaced by @now. Returns false if
+ * nothing changed or the result cannot be written. */
 bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,
                        const struct slice *now, struct buf *out);
 

@@ -6,12 +6,12 @@
 struct template
 {
     yyjson_val *variables;
-    struct buf text; /* Of one value. */
+    struct buf text; /* The string being rendered. */
     struct jsonw w;
-    struct slice lacks; /* "" none. */
+    struct slice missing; /* The first missing variable, or "". */
 };
 
-/* The text of a variable: as such, a number, yes or no, or a part with a text. */
+/* Appends a variable, which may be a string, number, boolean or content part with a text. */
 static bool template_value(const struct template *t, struct slice name, struct buf *out)
 {
     yyjson_val *v = yyjson_obj_getn(t->variables, name.p, name.n);
@@ -37,10 +37,10 @@ static void template_text(struct template *t, struct slice text)
     size_t at = 0;
 
     buf_clear(&t->text);
-    while (t->lacks.n == 0 && prompt_slot(text, at, &slot)) {
+    while (t->missing.n == 0 && prompt_slot(text, at, &slot)) {
         buf_add(&t->text, text.p + at, slot.from - at);
         if (!template_value(t, slot.name, &t->text)) {
-            t->lacks = slot.name;
+            t->missing = slot.name;
         }
         at = slot.to;
     }
@@ -49,8 +49,8 @@ static void template_text(struct template *t, struct slice text)
     jsonw_slice(&t->w, buf_slice(&t->text));
 }
 
-/* As deep as specs are. */
-static void template_any(struct template *t, yyjson_val *v)
+/* The depth limit of specs bounds this recursion. */
+static void template_render(struct template *t, yyjson_val *v)
 {
     yyjson_val *key, *item;
     size_t i, n;
@@ -62,14 +62,14 @@ static void template_any(struct template *t, yyjson_val *v)
         yyjson_obj_foreach(v, i, n, key, item)
         {
             jsonw_key_slice(&t->w, json_slice(key));
-            template_any(t, item);
+            template_render(t, item);
         }
         jsonw_obj_end(&t->w);
     } else if (yyjson_is_arr(v)) {
         jsonw_arr(&t->w);
         yyjson_arr_foreach(v, i, n, item)
         {
-            template_any(t, item);
+            template_render(t, item);
         }
         jsonw_arr_end(&t->w);
     } else if (yyjson_is_raw(v)) {
@@ -124,27 +124,28 @@ int template_write(const struct spec_prompt_text *text, yyjson_val *variables, s
     template_params(&t.w, text->params);
     jsonw_key(&t.w, "messages");
     if (json_parse_loose_raw(messages, &doc) == 0) {
-        template_any(&t, yyjson_doc_get_root(doc));
+        template_render(&t, yyjson_doc_get_root(doc));
     } else {
         jsonw_raw(&t.w, SLICE("[]"));
     }
     jsonw_obj_end(&t.w);
-    if (t.lacks.n > 0) { /* It stands in the document, which goes: find it in what stays. */
+    if (t.missing.n > 0) {
+        /* The name points into `doc`, which is freed below, so find it in the spec. */
         size_t from = 0;
-        while (prompt_slot(text->messages, from, &at) && !slice_eq(at.name, t.lacks)) {
+        while (prompt_slot(text->messages, from, &at) && !slice_eq(at.name, t.missing)) {
             from = at.to;
         }
         *ret_name = at.name;
     }
     yyjson_doc_free(doc);
     buf_deinit(&t.text);
-    return t.lacks.n > 0 ? Q_EINVAL : out->full ? Q_ETOOBIG : 0;
+    return t.missing.n > 0 ? Q_EINVAL : out->full ? Q_ETOOBIG : 0;
 }
 
-/* --- beside it --- */
+/* --- merging with the client's request --- */
 
-/* Told already, or meant for us. */
-static bool template_is_ours(yyjson_val *key)
+/* Recognizes members that are already written or are addressed to the gateway. */
+static bool template_is_consumed(yyjson_val *key)
 {
     static const char *const names[] = {"model",  "variables",        "prompt",        "prompt_id",
                                         "preset", "prompt_variables", "prompt_version"};
@@ -157,7 +158,7 @@ static bool template_is_ours(yyjson_val *key)
     return false;
 }
 
-/* What a translation into the Responses API says of itself. */
+/* Recognizes members that translation to the Responses API added. */
 static bool template_is_extra(yyjson_val *key, const char *list)
 {
     return list[0] == 'i' && (yyjson_equals_str(key, "store") || yyjson_equals_str(key, "include"));
@@ -168,7 +169,7 @@ static void template_messages(struct jsonw *w, yyjson_val *list)
     yyjson_val *item;
     size_t i, n;
 
-    if (yyjson_is_str(list)) { /* Responses: one text is a message. */
+    if (yyjson_is_str(list)) { /* The Responses API accepts a string as one user message. */
         jsonw_obj(w);
         jsonw_kstr(w, "role", "user");
         jsonw_key(w, "content");
@@ -181,7 +182,7 @@ static void template_messages(struct jsonw *w, yyjson_val *list)
     }
 }
 
-bool template_join(struct slice base, struct slice model, yyjson_val *own, const char *list,
+bool template_join(struct slice base, struct slice model, yyjson_val *request, const char *list,
                    struct buf *out)
 {
     yyjson_val *root, *key, *value;
@@ -203,14 +204,14 @@ bool template_join(struct slice base, struct slice model, yyjson_val *own, const
     {
         struct slice name = json_slice(key);
         if (!yyjson_equals_str(key, list) && !template_is_extra(key, list) &&
-            !yyjson_equals_str(key, "model") && yyjson_obj_getn(own, name.p, name.n) == NULL) {
+            !yyjson_equals_str(key, "model") && yyjson_obj_getn(request, name.p, name.n) == NULL) {
             jsonw_key_slice(&w, name);
             template_copy(&w, value);
         }
     }
-    yyjson_obj_foreach(own, i, n, key, value)
+    yyjson_obj_foreach(request, i, n, key, value)
     {
-        if (!template_is_ours(key) && !yyjson_equals_str(key, list)) {
+        if (!template_is_consumed(key) && !yyjson_equals_str(key, list)) {
             jsonw_key_slice(&w, json_slice(key));
             template_copy(&w, value);
         }
@@ -218,7 +219,7 @@ bool template_join(struct slice base, struct slice model, yyjson_val *own, const
     jsonw_key(&w, list);
     jsonw_arr(&w);
     template_messages(&w, yyjson_obj_get(root, list));
-    template_messages(&w, yyjson_obj_get(own, list));
+    template_messages(&w, yyjson_obj_get(request, list));
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     yyjson_doc_free(doc);

@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/json.h"
 
-/* --- a look at good JSON --- */
+/* --- scanning valid JSON --- */
 
 struct transform_member {
-    struct slice key, value; /* As they stand; the key without its quotes. */
+    struct slice key, value; /* As written; the key is without its quotes. */
 };
 
 static size_t transform_string_end(struct slice s, size_t at)
@@ -51,7 +51,7 @@ static size_t transform_value_end(struct slice s, size_t at)
     return at;
 }
 
-/* The next member of the object @s; *at is 1 before the first. */
+/* Reads the next member of the object @s. Start with *@at set to 1. */
 static bool transform_next(struct slice s, size_t *at, struct transform_member *m)
 {
     size_t from = transform_skip(s, *at), end;
@@ -67,8 +67,8 @@ static bool transform_next(struct slice s, size_t *at, struct transform_member *
     return true;
 }
 
-/* "temp\u0065rature" is one, too. */
-static bool transform_is(struct slice key, struct slice name)
+/* Compares a key after unescaping it, so that "temp\u0065rature" matches too. */
+static bool transform_key_is(struct slice key, struct slice name)
 {
     yyjson_doc *doc = NULL;
     bool same;
@@ -85,7 +85,7 @@ static bool transform_is(struct slice key, struct slice name)
 static bool transform_has(const struct spec_members *list, struct slice key)
 {
     for (size_t i = 0; i < list->n; i++) {
-        if (transform_is(key, list->of[i].name)) {
+        if (transform_key_is(key, list->of[i].name)) {
             return true;
         }
     }
@@ -94,20 +94,20 @@ static bool transform_has(const struct spec_members *list, struct slice key)
 
 /* --- messages --- */
 
-static bool transform_is_beside(enum dialect d, const struct spec_said *m)
+static bool transform_is_system(enum dialect d, const struct spec_said *m)
 {
     return m->role == TRANSFORM_SYSTEM && (d == DIALECT_ANTHROPIC || d == DIALECT_GEMINI);
 }
 
-/* An item of the list where it belongs; @beside: in that of system texts. */
-static void transform_item(enum dialect d, const struct spec_said *m, bool beside, struct buf *out)
+/* Writes one message, or with @system one item of the dialect's separate system prompt. */
+static void transform_item(enum dialect d, const struct spec_said *m, bool system, struct buf *out)
 {
     static const char *const roles[] = {"system", "user", "assistant"};
     struct jsonw w;
 
     jsonw_init(&w, out);
     jsonw_obj(&w);
-    if (d == DIALECT_GEMINI && !beside) {
+    if (d == DIALECT_GEMINI && !system) {
         jsonw_kstr(&w, "role", m->role == TRANSFORM_USER ? "user" : "model");
         jsonw_key(&w, "parts");
         jsonw_arr(&w);
@@ -115,7 +115,7 @@ static void transform_item(enum dialect d, const struct spec_said *m, bool besid
         jsonw_kslice(&w, "text", m->content);
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
-    } else if (beside) {
+    } else if (system) {
         if (d == DIALECT_ANTHROPIC) {
             jsonw_kstr(&w, "type", "text");
         }
@@ -127,36 +127,37 @@ static void transform_item(enum dialect d, const struct spec_said *m, bool besid
     jsonw_obj_end(&w);
 }
 
-static void transform_items(const struct spec_said_list *list, enum dialect d, bool beside,
+static void transform_items(const struct spec_said_list *list, enum dialect d, bool system,
                             size_t from, struct buf *out)
 {
     for (size_t i = 0; i < list->n; i++) {
-        if (transform_is_beside(d, &list->of[i]) == beside) {
+        if (transform_is_system(d, &list->of[i]) == system) {
             if (out->n > from) {
                 buf_add_u8(out, ',');
             }
-            transform_item(d, &list->of[i], beside, out);
+            transform_item(d, &list->of[i], system, out);
         }
     }
 }
 
-/* @was: a list, or "" none; what is no list is one item of it. */
-static void transform_list(const struct spec_transform *t, enum dialect d, bool beside,
-                           struct slice was, struct buf *out)
+/* Writes @original with the transform's messages around it. @original is a list, a single item or
+ * "". */
+static void transform_list(const struct spec_transform *t, enum dialect d, bool system,
+                           struct slice original, struct buf *out)
 {
-    struct slice inner = was;
+    struct slice inner = original;
     size_t from;
 
-    if (was.n > 1 && was.p[0] == '[') {
-        inner = slice_trim(slice_of(was.p + 1, was.n - 2));
+    if (original.n > 1 && original.p[0] == '[') {
+        inner = slice_trim(slice_of(original.p + 1, original.n - 2));
     }
     buf_add_u8(out, '[');
     from = out->n;
-    transform_items(&t->prepend, d, beside, from, out);
+    transform_items(&t->prepend, d, system, from, out);
     if (inner.n > 0) {
         buf_add_str(out, out->n > from ? "," : "");
-        if (inner.p[0] == '"') { /* A text alone. */
-            buf_add_str(out, beside ? "{\"type\":\"text\",\"text\":"
+        if (inner.p[0] == '"') { /* Wrap a bare string. */
+            buf_add_str(out, system ? "{\"type\":\"text\",\"text\":"
                                     : "{\"role\":\"user\",\"content\":");
             buf_add_slice(out, inner);
             buf_add_u8(out, '}');
@@ -164,20 +165,21 @@ static void transform_list(const struct spec_transform *t, enum dialect d, bool 
             buf_add_slice(out, inner);
         }
     }
-    transform_items(&t->append, d, beside, from, out);
+    transform_items(&t->append, d, system, from, out);
     buf_add_u8(out, ']');
 }
 
-/* Gemini: {"parts": [..]} */
-static void transform_instruction(const struct spec_transform *t, struct slice was, struct buf *out)
+/* Writes Gemini's system instruction, {"parts": [...]}. */
+static void transform_instruction(const struct spec_transform *t, struct slice original,
+                                  struct buf *out)
 {
     struct slice parts = SLICE("");
     struct transform_member m;
     size_t at = 1;
 
     buf_add_u8(out, '{');
-    while (was.n > 0 && transform_next(was, &at, &m)) {
-        if (transform_is(m.key, SLICE("parts"))) {
+    while (original.n > 0 && transform_next(original, &at, &m)) {
+        if (transform_key_is(m.key, SLICE("parts"))) {
             parts = m.value;
             continue;
         }
@@ -193,7 +195,8 @@ static void transform_instruction(const struct spec_transform *t, struct slice w
 /* --- the body --- */
 
 struct transform_names {
-    const char *list, *beside, *other; /* Of messages; of system texts, in two spellings. */
+    /* The member for messages, and two spellings of the system prompt's. */
+    const char *list, *system, *system_alias;
 };
 
 static void transform_key(struct buf *out, struct slice name)
@@ -208,25 +211,25 @@ static void transform_key(struct buf *out, struct slice name)
     buf_add_u8(out, ':');
 }
 
-static void transform_beside(const struct spec_transform *t, enum dialect d, const char *name,
-                             struct slice was, struct buf *out)
+static void transform_system(const struct spec_transform *t, enum dialect d, const char *name,
+                             struct slice original, struct buf *out)
 {
     transform_key(out, slice_str(name));
     if (d == DIALECT_GEMINI) {
-        transform_instruction(t, was, out);
+        transform_instruction(t, original, out);
     } else {
-        transform_list(t, d, true, was, out);
+        transform_list(t, d, true, original, out);
     }
 }
 
-static bool transform_any_beside(const struct spec_transform *t, enum dialect d, bool beside)
+static bool transform_has_messages(const struct spec_transform *t, enum dialect d, bool system)
 {
     bool any = false;
 
     for (size_t i = 0; i < t->prepend.n + t->append.n; i++) {
         const struct spec_said *m =
             i < t->prepend.n ? &t->prepend.of[i] : &t->append.of[i - t->prepend.n];
-        any = any || transform_is_beside(d, m) == beside;
+        any = any || transform_is_system(d, m) == system;
     }
     return any;
 }
@@ -238,7 +241,7 @@ static void transform_add(const struct spec_members *list, bool only_new, struct
         struct transform_member m;
         bool found = false;
         for (size_t at = 1; only_new && !found && transform_next(body, &at, &m);) {
-            found = transform_is(m.key, list->of[i].name);
+            found = transform_key_is(m.key, list->of[i].name);
         }
         if (!found) {
             transform_key(out, list->of[i].name);
@@ -257,23 +260,23 @@ void transform_body(const struct spec_transform *t, enum dialect d, bool bare, s
         [DIALECT_GEMINI] = {"contents", "systemInstruction", "system_instruction"},
         [DIALECT_BEDROCK] = {"", "", ""}};
     const struct transform_names *n = &names[d];
-    bool lists = !bare && transform_any_beside(t, d, false);
-    bool besides = !bare && transform_any_beside(t, d, true);
+    bool add_messages = !bare && transform_has_messages(t, d, false);
+    bool add_system = !bare && transform_has_messages(t, d, true);
     struct transform_member m;
     size_t at = 1;
 
     body = slice_trim(body);
     buf_add_u8(out, '{');
     while (transform_next(body, &at, &m)) {
-        struct slice was = slice_eq(m.value, SLICE("null")) ? SLICE("") : m.value;
-        if (lists && transform_is(m.key, slice_str(n->list))) {
+        struct slice original = slice_eq(m.value, SLICE("null")) ? SLICE("") : m.value;
+        if (add_messages && transform_key_is(m.key, slice_str(n->list))) {
             transform_key(out, slice_str(n->list));
-            transform_list(t, d, false, was, out);
-            lists = false;
-        } else if (besides && (transform_is(m.key, slice_str(n->beside)) ||
-                               transform_is(m.key, slice_str(n->other)))) {
-            transform_beside(t, d, n->beside, was, out);
-            besides = false;
+            transform_list(t, d, false, original, out);
+            add_messages = false;
+        } else if (add_system && (transform_key_is(m.key, slice_str(n->system)) ||
+                                  transform_key_is(m.key, slice_str(n->system_alias)))) {
+            transform_system(t, d, n->system, original, out);
+            add_system = false;
         } else if (!transform_has(&t->drop, m.key) && !transform_has(&t->set, m.key)) {
             buf_add_str(out, out->p[out->n - 1] != '{' ? ",\"" : "\"");
             buf_add_slice(out, m.key);
@@ -281,12 +284,12 @@ void transform_body(const struct spec_transform *t, enum dialect d, bool bare, s
             buf_add_slice(out, m.value);
         }
     }
-    if (lists) {
+    if (add_messages) {
         transform_key(out, slice_str(n->list));
         transform_list(t, d, false, SLICE(""), out);
     }
-    if (besides) {
-        transform_beside(t, d, n->beside, SLICE(""), out);
+    if (add_system) {
+        transform_system(t, d, n->system, SLICE(""), out);
     }
     transform_add(&t->set, false, body, out);
     transform_add(&t->otherwise, true, body, out);

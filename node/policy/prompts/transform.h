@@ -1,5 +1,5 @@
-/* What a route changes in a request. Values of the client's stay byte for byte; only members and
- * messages are put between them. Pure; fuzzed. */
+/* Applies a route's transform to a request body: it sets, defaults and drops members, and adds
+ * messages. The client's other values are kept byte for byte. Does no I/O; fuzzed. */
 #ifndef NODE_POLICY_PROMPTS_TRANSFORM_H_
 #define NODE_POLICY_PROMPTS_TRANSFORM_H_
 
@@ -7,7 +7,8 @@
 #include "base/spec/transform.h"
 #include "node/llm/dialect/dialect.h"
 
-/* @body is a good JSON object in the dialect @d. @bare: it has no messages (older completions). */
+/* @body must be a valid JSON object in dialect @d. @bare means that the request has no messages, as
+ * in legacy completions. */
 void transform_body(const struct spec_transform *t, enum dialect d, bool bare, struct slice body,
                     struct buf *out);
 

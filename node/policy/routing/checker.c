@@ -20,37 +20,37 @@ struct checker {
 };
 struct checker_check {
     struct checker *checker;
-    struct health_record *record; /* The provider's own. */
-    struct fetch *fetch;          /* NULL: none is under way. */
-    uint64_t tick;                /* In which the view last had it. */
-    uint64_t sent_ms;             /* 0: not since it became our job. */
-    unsigned fails;               /* In a row. */
-    size_t turn;                  /* Of its credentials. */
+    struct health_record *record; /* The provider's record, not a model's. */
+    struct fetch *fetch;          /* The check in flight, or NULL. */
+    uint64_t tick;                /* The last tick at which the provider was in the view. */
+    uint64_t sent_ms;             /* 0 if none was sent since this node was picked. */
+    unsigned fails;               /* Consecutive failures. */
+    size_t turn;                  /* Rotates through the provider's credentials. */
     int status;
 };
 
 /* --- one check --- */
 
-/* @why NULL: it has passed. */
-static void checker_judge(struct checker_check *k, const char *why)
+/* Records a result. @why is NULL for a success. */
+static void checker_record(struct checker_check *k, const char *why)
 {
     struct slice name = slice_of(k->record->name, k->record->name_n);
-    int was = atomic_load(&k->record->check.verdict), is;
+    int before = atomic_load(&k->record->check.verdict), after;
 
     k->fetch = NULL;
     k->fails = why != NULL ? k->fails + 1 : 0;
-    k->turn += why != NULL; /* One credential that is refused is not the provider's failure. */
-    is = why == NULL ? HEALTH_UP : k->fails >= CHECKER_FAILS ? HEALTH_DOWN : was;
-    if (is == was) {
+    k->turn += why != NULL; /* Try the next credential; this one may be at fault. */
+    after = why == NULL ? HEALTH_UP : k->fails >= CHECKER_FAILS ? HEALTH_DOWN : before;
+    if (after == before) {
         return;
     }
     if (why != NULL) {
-        LOG_WARN("a provider fails its health checks", LOG_SLICE("provider", name),
+        LOG_WARN("provider is failing its health checks", LOG_SLICE("provider", name),
                  LOG_STR("why", why));
-    } else if (was == HEALTH_DOWN) {
-        LOG_INFO("a provider passes its health checks again", LOG_SLICE("provider", name));
+    } else if (before == HEALTH_DOWN) {
+        LOG_INFO("provider is passing its health checks again", LOG_SLICE("provider", name));
     }
-    atomic_store(&k->record->check.verdict, is);
+    atomic_store(&k->record->check.verdict, after);
     gov_health_news(k->checker->gov);
 }
 
@@ -70,19 +70,19 @@ static void checker_on_body(struct fetch *f, struct block *block, const char *p,
     (void)n;
 }
 
-/* Any other status shows that it is there: a wrong path must not take a provider out. */
+/* Any other status shows that the provider is up. A wrong check path must not take it out. */
 static void checker_on_end(struct fetch *f)
 {
     struct checker_check *k = fetch_owner(f);
 
-    checker_judge(k, k->status >= 500   ? "it answers with a server error"
-                     : k->status == 401 ? "it refuses the credential"
-                                        : NULL);
+    checker_record(k, k->status >= 500   ? "it returned a server error"
+                      : k->status == 401 ? "it rejected the credential"
+                                         : NULL);
 }
 
 static void checker_on_fail(struct fetch *f, const struct fetch_failure *why)
 {
-    checker_judge(fetch_owner(f), why->why);
+    checker_record(fetch_owner(f), why->why);
 }
 
 static const struct fetch_ops checker_ops = {.on_head = checker_on_head,
@@ -90,18 +90,18 @@ static const struct fetch_ops checker_ops = {.on_head = checker_on_head,
                                              .on_end = checker_on_end,
                                              .on_fail = checker_on_fail};
 
-/* False: this credential is not there now. */
+/* Returns false if the current credential is unavailable. */
 static bool checker_headers(const struct checker_check *k, const struct view_provider *p,
                             struct arena *a, struct headers *ret)
 {
     struct pass *pass = p->n_passes > 0 ? p->passes[k->turn % p->n_passes] : NULL;
     int64_t now_ms = loop_wall_ms(k->checker->loop);
-    bool shown = pass != NULL && pass->kind != PASS_AWS; /* Signatures are made for POST only. */
-    bool plain = shown && view_pass_is_plain(p, pass);
+    bool authenticate = pass != NULL && pass->kind != PASS_AWS; /* AWS signing covers only POST. */
+    bool plain = authenticate && view_pass_is_plain(p, pass);
     struct cred_grant grant;
     struct headers none;
 
-    if (shown && (pass->broken != NULL || !pass_take(pass, now_ms, a, &grant))) {
+    if (authenticate && (pass->broken != NULL || !pass_take(pass, now_ms, a, &grant))) {
         return false;
     }
     headers_init(&none, a);
@@ -111,7 +111,7 @@ static bool checker_headers(const struct checker_check *k, const struct view_pro
     for (size_t i = 0; i < p->spec.n_headers; i++) {
         headers_add(ret, p->spec.headers[i].key, p->spec.headers[i].value);
     }
-    if (shown && !plain) {
+    if (authenticate && !plain) {
         view_pass_show(p, pass, &grant, now_ms, p->spec.health_check.path, NULL, ret);
     }
     return true;
@@ -141,8 +141,8 @@ static void checker_send(struct checker_check *k, const struct view_provider *p)
     arena_deinit(&a);
 }
 
-/* It is not our job: what we found will be old when it is again. */
-static void checker_rest(struct checker_check *k)
+/* Stops checking and discards the results, which would be stale if this node is picked again. */
+static void checker_reset(struct checker_check *k)
 {
     if (k->fetch != NULL) {
         fetch_cancel(k->fetch);
@@ -153,9 +153,9 @@ static void checker_rest(struct checker_check *k)
     atomic_store(&k->record->check.verdict, HEALTH_UNCHECKED);
 }
 
-/* --- all of them --- */
+/* --- all providers --- */
 
-static void checker_look(struct checker *c, const struct view_provider *p)
+static void checker_poll(struct checker *c, const struct view_provider *p)
 {
     struct health_record *r = health_find_cell(gov_health(c->gov), p->name, true);
     struct checker_check *k = strmap_get(&c->checks, p->name);
@@ -172,7 +172,7 @@ static void checker_look(struct checker *c, const struct view_provider *p)
     k->tick = c->tick;
     atomic_store(&r->check.offer_us, now_us + HEALTH_CHECK_US);
     if (atomic_load(&r->check.ours_us) <= now_us) {
-        checker_rest(k);
+        checker_reset(k);
     } else if (k->fetch == NULL &&
                (k->sent_ms == 0 || loop_now_ms(c->loop) + CHECKER_TICK_MS / 2 >=
                                        k->sent_ms + p->spec.health_check.every_ms)) {
@@ -180,15 +180,15 @@ static void checker_look(struct checker *c, const struct view_provider *p)
     }
 }
 
-/* Those that were not looked at in this tick. */
-static void checker_forget(struct checker *c)
+/* Removes the checks of providers that were not seen in this tick. */
+static void checker_prune(struct checker *c)
 {
     struct strmap_entry *e;
 
     for (size_t i = 0; (e = strmap_next(&c->checks, &i)) != NULL;) {
         struct checker_check *k = e->value;
         if (k->tick != c->tick) {
-            checker_rest(k);
+            checker_reset(k);
             atomic_store(&k->record->check.offer_us, 0);
             mem_free(strmap_remove(&c->checks, slice_of(e->key, e->key_n)));
         }
@@ -202,7 +202,7 @@ static bool checker_is_down(const struct checker *c, struct slice provider)
     return k != NULL && atomic_load(&k->record->check.down_us) > loop_now_us(c->loop);
 }
 
-/* A model that nobody has asked yet needs a record to be avoided. */
+/* A model that has not been called yet needs a record, or routes could not avoid it. */
 static void checker_on_model(void *arg, struct slice provider, struct slice model,
                              const struct spec_model *price)
 {
@@ -214,7 +214,7 @@ static void checker_on_model(void *arg, struct slice provider, struct slice mode
     }
 }
 
-/* Requests look at the record of a model only. */
+/* Copies each provider's verdict to its models, because requests read only a model's record. */
 static void checker_mark(struct checker *c, const struct view *v)
 {
     struct health_record *r;
@@ -236,11 +236,11 @@ static void checker_on_timer(struct timer *t)
     for (size_t i = 0; v != NULL && (p = view_provider_next(v, &i)) != NULL;) {
         if (p->spec.health_check.path.n > 0 && p->spec.dialect != SPEC_DIALECT_SIM &&
             p->trouble == NULL) {
-            checker_look(c, p);
+            checker_poll(c, p);
         }
     }
     if (v != NULL && c->checks.n_live > 0) {
-        checker_forget(c);
+        checker_prune(c);
         checker_mark(c, v);
     }
     timer_start(t, CHECKER_TICK_MS);
@@ -264,7 +264,7 @@ void checker_free(struct checker *c)
     }
     timer_stop(&c->timer);
     c->tick++;
-    checker_forget(c);
+    checker_prune(c);
     strmap_deinit(&c->checks);
     mem_free(c);
 }

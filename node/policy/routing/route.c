@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "node/policy/routing/route_i.h"
 
-#define ROUTE_SHORT_BYTES 16384 /* Prompts up to this fit everywhere. */
+#define ROUTE_SHORT_BYTES 16384 /* Prompts up to this size fit every model. */
 
-/* The client's own where the provider speaks it: then its bytes pass untouched. */
+/* Prefers the client's dialect if the provider supports it, because that needs no translation. */
 static inline enum dialect route_dialect(const struct view_provider *p, struct slice model,
                                          enum dialect client)
 {
@@ -21,7 +21,7 @@ static inline enum dialect route_dialect(const struct view_provider *p, struct s
         return DIALECT_GEMINI;
     case SPEC_DIALECT_BEDROCK:
         return DIALECT_BEDROCK;
-    case SPEC_DIALECT_SIM: /* It speaks two of them. */
+    case SPEC_DIALECT_SIM: /* The simulator supports both. */
         return client == DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC : DIALECT_OPENAI;
     }
     UNREACHABLE();
@@ -39,25 +39,26 @@ static void route_add(struct route_plan *p, const struct view_provider *provider
         .provider = provider, .model = model, .dialect = route_dialect(provider, model, d)};
 }
 
-/* False: it lacks what is required of whoever answers. */
-static bool route_may_answer(struct route_walk *w, const struct view_provider *p,
-                             struct view_target *t)
+/* Returns false if the target lacks a required label. */
+static bool route_is_eligible(struct route_walk *w, const struct view_provider *p,
+                              struct view_target *t)
 {
-    struct slice lacks =
-        w->n_wanted > 0 ? route_lacks(w, p, t != NULL ? t->spec : NULL) : SLICE("");
+    struct slice missing =
+        w->n_wanted > 0 ? route_missing_label(w, p, t != NULL ? t->spec : NULL) : SLICE("");
 
-    if (lacks.n == 0) {
+    if (missing.n == 0) {
         return true;
     }
-    w->plan->unmet = lacks;
+    w->plan->unmet = missing;
     if (w->q->notes != NULL && t != NULL) {
-        route_note(w->q->notes, t, "not asked: it lacks %.*s", SLICE_FMT(lacks));
+        route_note(w->q->notes, t, "not asked: it lacks %.*s", SLICE_FMT(missing));
     }
     return false;
 }
 
-/* By what its model is known to take; pictures are many bytes and few tokens. */
-static bool route_is_tight(const struct route_ask *q, const struct view_target *t)
+/* Estimates tokens from bytes. Requests with media are exempt: images are many bytes but few
+ * tokens. */
+static bool route_exceeds_context(const struct route_ask *q, const struct view_target *t)
 {
     uint64_t bytes = q->chat->body_bytes;
     const struct spec_model *m =
@@ -66,8 +67,9 @@ static bool route_is_tight(const struct route_ask *q, const struct view_target *
     return m != NULL && m->max_input_tokens > 0 && bytes / 4 > (uint64_t)m->max_input_tokens;
 }
 
-/* Those come last: what is known may be old. */
-static void route_put_tight_last(struct route_plan *p)
+/* Models that seem too small go last but are not dropped, because the catalog may be out of
+ * date. */
+static void route_demote_too_small(struct route_plan *p)
 {
     size_t n = 0;
 
@@ -85,11 +87,11 @@ static void route_add_target(struct route_walk *w, const struct view_route *r,
 {
     struct candidate *c = &w->plan->candidates[w->plan->n];
 
-    if (route_may_answer(w, t->provider, t)) {
+    if (route_is_eligible(w, t->provider, t)) {
         route_add(w->plan, t->provider, t->spec->model, w->q->dialect);
         c->route = r;
         c->target = t;
-        c->tight = route_is_tight(w->q, t);
+        c->tight = route_exceeds_context(w->q, t);
         c->why = c->tight ? "last, for the prompt is too long for it" : why;
         c->lenient = r->spec.unsupported == SPEC_UNSUPPORTED_DROP;
     }
@@ -106,10 +108,10 @@ static void route_walk(struct route_walk *w, const struct view_route *r, int dep
     why = route_order_name(w, r);
     for (size_t k = 0; k < r->n; k++) {
         struct view_target *t = &r->targets[k < n ? order[k] : k];
-        const char *not = r->picky ? route_when(w->q, t) : NULL;
-        if (not != NULL) {
+        const char *failed = r->picky ? route_when(w->q, t) : NULL;
+        if (failed != NULL) {
             if (w->q->notes != NULL) {
-                route_note(w->q->notes, t, "not asked: %s", not );
+                route_note(w->q->notes, t, "not asked: %s", failed);
             }
         } else if (t->provider != NULL) {
             route_add_target(w, r, t, k < n ? why : "as a fallback");
@@ -144,7 +146,7 @@ int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *re
             (struct fetch_timeouts){s->connect_ms, s->first_byte_ms, s->idle_ms, s->total_ms};
         route_walk(&w, route, 1);
         if (q->chat->body_bytes > ROUTE_SHORT_BYTES) {
-            route_put_tight_last(ret);
+            route_demote_too_small(ret);
         }
         return 0;
     }
@@ -156,7 +158,7 @@ int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *re
         return Q_ENOTFOUND;
     }
     ret->candidates = arena_alloc(a, sizeof *ret->candidates);
-    if (route_may_answer(&w, provider, NULL)) {
+    if (route_is_eligible(&w, provider, NULL)) {
         route_add(ret, provider, slice_of(q->model.p + slash + 1, q->model.n - slash - 1),
                   q->dialect);
     }

@@ -1,14 +1,12 @@
-/* From a model's name to candidates: `provider/model`, or a route, whose targets may be routes
- * again. The order is decided once per request; the pipeline goes down the list.
+/* Resolves a model name to an ordered list of candidates. The name is `provider/model` or a route,
+ * whose targets may be routes themselves. The order is decided once per request, and the pipeline
+ * fails over down the list. Randomness comes from the caller, and there is no I/O. Thread: worker.
  *
- *   route.c         down the tree: who may answer, in which order
- *   route_order.c   the strategies
- *   route_when.c    whom a target is for, and what is required of it
- *   route_health.c  who answers comes first
- *   route_tell.c    the same decision in words, for who asks
- *   checker.c       active health checks
- *
- * Pure but for the dice it is given. Thread: worker. */
+ *     route.c          walks the route tree and builds the plan
+ *     route_order.c    load-balancing strategies
+ *     route_when.c     target conditions and required labels
+ *     route_health.c   reorders the plan by health
+ *     route_explain.c  describes the decision for people */
 #ifndef NODE_POLICY_ROUTING_ROUTE_H_
 #define NODE_POLICY_ROUTING_ROUTE_H_
 
@@ -24,28 +22,28 @@
 #include "node/llm/dialect/dialect.h"
 
 struct candidate {
-    const struct view_provider *provider; /* Of the request's view. */
-    struct slice model;                   /* At the provider. */
-    const struct view_route *route;       /* That names it; NULL: the client did. */
-    struct view_target *target;           /* Of that route; else NULL. */
-    const char *why;                      /* It stands where it does; static. */
-    enum dialect dialect;                 /* In which it is asked. */
-    bool tight;   /* The prompt is longer than what its model is known to take. */
-    bool lenient; /* What it cannot do is left out of the request, in place of a refusal. */
-    struct health_record *health; /* NULL: nothing is known. */
+    const struct view_provider *provider; /* Belongs to the request's view. */
+    struct slice model;                   /* The provider's name for the model. */
+    const struct view_route *route; /* The route that lists it; NULL if the client named it. */
+    struct view_target *target;     /* Its entry in that route, or NULL. */
+    const char *why;                /* A static string that explains its position. */
+    enum dialect dialect;           /* The dialect of the provider request. */
+    bool tight;                     /* The prompt seems to exceed the model's context window. */
+    bool lenient;                   /* Unsupported features are dropped instead of rejected. */
+    struct health_record *health;   /* NULL if nothing is known. */
     enum health_way way;
-    uint64_t token; /* PROBE: of the cluster's; 0: our own trial. */
+    uint64_t token; /* For HEALTH_PROBE: the cluster's probe token, or 0 for a local probe. */
 };
 
 struct route_plan {
     struct candidate *candidates; /* In the order to try. */
     size_t n;
-    size_t n_all;                   /* With those that are left out since they asked for a pause. */
-    const struct view_route *route; /* That was asked for; NULL: a model. */
-    unsigned retries_max; /* Attempts after the first, and after one that only finds out. */
+    size_t n_all; /* Includes the candidates omitted because they are cooling down. */
+    const struct view_route *route; /* The requested route; NULL for `provider/model`. */
+    unsigned retries_max;           /* Attempts after the first; a health probe adds one. */
     struct fetch_timeouts timeouts;
-    uint64_t cool_us;   /* All have said "too many requests": until the first takes some. */
-    struct slice unmet; /* Somebody is left out who lacks this label; "" nobody. */
+    uint64_t cool_us;   /* If all candidates are rate limited, the time until one recovers. */
+    struct slice unmet; /* A required label that excluded a target, or "". */
 };
 
 #define ROUTE_RETRIES_DEFAULT 2
@@ -54,40 +52,40 @@ struct gov_worker;
 struct route_notes;
 struct route_ask {
     const struct view *view;
-    struct slice model;   /* By the client's name. */
-    enum dialect dialect; /* The client's; a provider that speaks another is asked in its own. */
+    struct slice model;   /* As the client named it. */
+    enum dialect dialect; /* The client's dialect. */
     const struct view_key *key;
     const struct view_facts *facts;
     const struct chat_facts *chat;
-    const struct chunkq *body;       /* NULL: it is not there. */
-    const struct spec_labels *wants; /* Of the request itself; NULL: nothing. */
-    enum { ROUTE_AS_SET, ROUTE_BY_COST, ROUTE_BY_LATENCY } sort; /* The client's wish. */
-    struct slice region;                                         /* Of this node. */
-    struct gov_worker *gov; /* Who knows how long answers are; NULL: nobody. */
-    struct health *health;  /* NULL: that of @gov. */
+    const struct chunkq *body;       /* NULL if unavailable. */
+    const struct spec_labels *wants; /* Labels that the request requires, or NULL. */
+    enum { ROUTE_AS_SET, ROUTE_BY_COST, ROUTE_BY_LATENCY } sort; /* The client's preference. */
+    struct slice region;                                         /* This node's region. */
+    struct gov_worker *gov; /* Estimates response lengths; may be NULL. */
+    struct health *health;  /* NULL to use that of `gov`. */
     int64_t wall_ms;
     uint64_t now_us;
     struct rng *rng;
-    struct route_notes *notes; /* Why the others are left out; NULL: nobody asks. */
+    struct route_notes *notes; /* Collects why targets are excluded; may be NULL. */
 };
 
-/* Q_ENOTFOUND: no such route, provider or form. An empty plan: there is one, but nobody in it is
- * for this request. */
+/* Returns Q_ENOTFOUND unless the name is a route or `provider/model` with a known provider. An
+ * empty plan means that no target is eligible for this request. */
 int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *ret);
 
-/* Brings those that answer to the front. Those that take nothing now are left out; when that is all
- * of them, and others are finding out whether it is over, @p is empty and says for how long. */
+/* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
+ * other requests are already probing them, @p becomes empty and cool_us is set. */
 void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng);
-/* The same order for who only looks: nobody is asked, so nothing is claimed and nobody left out. */
+/* Gives the same order for a dry run: it claims no probe and omits no candidate. */
 void route_look(struct route_plan *p, struct health *h, uint64_t now_us);
 
-/* A route in a route has its own, where it says some. */
+/* Returns the timeouts for @c. Those that a nested route sets override the outer route's. */
 struct fetch_timeouts route_timeouts(const struct route_plan *p, const struct candidate *c);
 
-/* --- in words --- */
+/* --- explaining a decision --- */
 
 struct route_note {
-    const char *name; /* "openai/gpt-4o", or "route cheap" */
+    const char *name; /* Such as "openai/gpt-4o" or "route cheap". */
     const char *why;
 };
 struct route_notes {
@@ -97,10 +95,10 @@ struct route_notes {
 };
 void route_note(struct route_notes *n, const struct view_target *t, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Puts whom @p asks, in its order, before those that were left out. */
+/* Lists the candidates of @p in order, ahead of the notes on excluded targets. */
 void route_tell(const struct route_plan *p, struct route_notes *n);
 
-/* What a provider speaks, whoever asks. */
+/* Returns the provider's default dialect, regardless of client and model. */
 enum dialect route_own_dialect(const struct view_provider *p);
 
 #endif /* NODE_POLICY_ROUTING_ROUTE_H_ */

@@ -1,5 +1,5 @@
-/* In which order a route asks its targets. Weights are shares; the other strategies give each
- * target a number, and the smallest comes first. */
+/* The load-balancing strategies. The weighted strategy draws targets at random; the others give
+ * each target a score, and the lowest goes first. */
 #include <math.h>
 
 #include "base/check.h"
@@ -7,21 +7,21 @@
 #include "node/gov/permit/permit_hold.h"
 #include "node/policy/routing/route_i.h"
 
-#define ORDER_OUTPUT     256      /* Tokens of an answer of which nobody knows how long it is. */
-#define ORDER_TRIES      32       /* One request in so many asks whom nobody has asked of late. */
-#define ORDER_OLD_US     2000000  /* What is known of a target is old then. */
-#define ORDER_UNKNOWN_US 100000   /* So long it may take who has never answered. */
-#define ORDER_LAST       INFINITY /* Behind all others. */
-#define ORDER_BLOCK      16       /* Keys whose counts fit into registers. */
-#define ORDER_FEW        8        /* Targets; longer lists are sorted without branches. */
-#define ORDER_PREFIX     4096     /* Providers cache prompts of about so many bytes and more. */
+#define ORDER_OUTPUT_DEFAULT 256      /* Output tokens assumed without history. */
+#define ORDER_EXPLORE_EVERY  32       /* One request in this many tries a stale target. */
+#define ORDER_STALE_US       2000000  /* The age at which a latency measurement is stale. */
+#define ORDER_UNKNOWN_US     100000   /* The latency assumed before a first response. */
+#define ORDER_LAST           INFINITY /* Sorts after every other score. */
+#define ORDER_BLOCK          16       /* As many counters as fit in registers. */
+#define ORDER_FEW            8        /* Longer lists are presorted without branches. */
+#define ORDER_PREFIX         4096 /* Roughly the shortest prompt that providers cache, in bytes. */
 
 static const struct spec_target *order_spec(const struct view_route *r, size_t i)
 {
     return &r->spec.targets.of[i];
 }
 
-/* A client may choose another order, but for one that the operator has fixed. */
+/* A client may choose the order, unless the operator fixed it by priority or stickiness. */
 static unsigned order_strategy(const struct route_walk *w, const struct view_route *r)
 {
     if (w->q->sort == ROUTE_AS_SET || r->spec.strategy == SPEC_ROUTE_PRIORITY ||
@@ -33,7 +33,7 @@ static unsigned order_strategy(const struct route_walk *w, const struct view_rou
 
 /* --- by weight --- */
 
-/* Draws one after another; targets without a weight come last, as they are listed. */
+/* Draws without replacement. Targets with weight 0 go last, in the listed order. */
 static void order_draw(const struct view_route *r, struct rng *rng, uint8_t *order)
 {
     size_t n = r->spec.targets.n;
@@ -56,21 +56,21 @@ static void order_draw(const struct view_route *r, struct rng *rng, uint8_t *ord
     }
 }
 
-/* As if drawn, but always the same for one user: a change of weights moves as few as can be
- * (rendezvous hashing). */
-static void order_hash(const struct view_route *r, struct slice who, double *ret)
+/* Weighted rendezvous hashing: the same key always gets the same order, and a change of weights
+ * moves as few keys as possible. */
+static void order_hash(const struct view_route *r, struct slice sticky_key, double *ret)
 {
-    const uint64_t own = slice_hash(who, 0);
+    const uint64_t key_hash = slice_hash(sticky_key, 0);
 
     for (size_t i = 0; i < r->spec.targets.n; i++) {
         const struct view_target *t = &r->targets[i];
-        uint64_t x = own + t->hash;
+        uint64_t x = key_hash + t->hash;
         float u = ((float)(uint32_t)(rng_splitmix(&x) >> 41) + 0.5f) / (1 << 23);
         ret[i] = t->spec->weight > 0 ? -logf(u) / (float)t->spec->weight : ORDER_LAST;
     }
 }
 
-/* --- by what is known of them --- */
+/* --- by measurements --- */
 
 static inline uint64_t order_output(struct route_walk *w, const struct view_target *t)
 {
@@ -82,7 +82,7 @@ static inline uint64_t order_output(struct route_walk *w, const struct view_targ
     if (q->gov != NULL) {
         w->output = gov_output_usual(q->gov, q->key->id, t->spec->model);
     }
-    w->output = w->output > 0 ? w->output : ORDER_OUTPUT;
+    w->output = w->output > 0 ? w->output : ORDER_OUTPUT_DEFAULT;
     if (q->chat->max_output > 0 && (uint64_t)q->chat->max_output < w->output) {
         w->output = (uint64_t)q->chat->max_output;
     }
@@ -94,15 +94,15 @@ static struct health *order_health(const struct route_walk *w)
     return w->q->health != NULL ? w->q->health : gov_health(w->q->gov);
 }
 
-/* How long the answer takes, times who is already waiting for one: a target that has become slow is
- * left when its first requests hang, not when they have ended, and the load does not jump. */
+/* Scores the expected response time multiplied by the requests in flight. A target that slows down
+ * thus loses traffic as soon as requests pile up, before they finish, and load shifts gradually. */
 static double order_latency(struct route_walk *w, const struct view_target *t)
 {
     struct health_record *r = atomic_load_explicit(&t->health, memory_order_acquire);
     uint64_t first_us;
     double open;
 
-    if (r == NULL) { /* Our first request: other nodes may have told of it. */
+    if (r == NULL) { /* This node has not called it yet, but others may have reported on it. */
         r = health_find(order_health(w), t->spec->provider, t->spec->model, false);
     }
     if (r == NULL) {
@@ -125,15 +125,15 @@ static double order_cost(struct route_walk *w, const struct view_target *t)
     const struct spec_price *p;
 
     if (m == NULL) {
-        return ORDER_LAST; /* Nobody knows what it costs. */
+        return ORDER_LAST; /* Its price is unknown. */
     }
     p = m->long_above > 0 && input > (double)m->long_above ? &m->long_price : &m->price;
     return input * (double)p->input_pusd + (double)order_output(w, t) * (double)p->output_pusd +
            (double)m->request_pusd;
 }
 
-/* Decides among equals. */
-static double order_dice(const struct route_walk *w)
+/* Returns a random number in [0, 1). */
+static double order_tiebreak(const struct route_walk *w)
 {
     return (double)(rng_u64(w->q->rng) >> 11) / 9007199254740992.0;
 }
@@ -143,10 +143,10 @@ static double order_busy(const struct route_walk *w, const struct view_target *t
     const struct health_record *r = atomic_load_explicit(&t->health, memory_order_relaxed);
     double open = r != NULL ? atomic_load(&r->open) : 0;
 
-    return t->spec->weight > 0 ? (open + order_dice(w)) / (double)t->spec->weight : ORDER_LAST;
+    return t->spec->weight > 0 ? (open + order_tiebreak(w)) / (double)t->spec->weight : ORDER_LAST;
 }
 
-/* What answers have told of its model's limits changes without the routes, so it is looked up. */
+/* Limits learned from responses change independently of routes, so they are looked up each time. */
 static int64_t order_learned_ppm(const struct route_walk *w, const struct view_target *t)
 {
     struct permit_path path;
@@ -162,7 +162,7 @@ static int64_t order_learned_ppm(const struct route_walk *w, const struct view_t
     return used;
 }
 
-/* The part of its limits that is used, of the one that is used most. */
+/* Scores the utilization of the target's most used rate limit. */
 static double order_headroom(const struct route_walk *w, const struct view_target *t)
 {
     int64_t used = t->provider->spec.learn_limits ? order_learned_ppm(w, t) : 0;
@@ -171,10 +171,10 @@ static double order_headroom(const struct route_walk *w, const struct view_targe
         int64_t one = permit_used_ppm(t->permits[i]);
         used = one > used ? one : used;
     }
-    return (double)used + order_dice(w);
+    return (double)used + order_tiebreak(w);
 }
 
-/* Of each target of @r; of one that is a route, the best of its own. Gives the best of all. */
+/* Scores each target of @r, and returns the lowest score. A nested route gets its best target's. */
 static double order_scores(struct route_walk *w, unsigned strategy, const struct view_route *r,
                            double *ret)
 {
@@ -183,7 +183,7 @@ static double order_scores(struct route_walk *w, unsigned strategy, const struct
     for (size_t i = 0; i < r->spec.targets.n; i++) {
         const struct view_target *t = &r->targets[i];
         if (r->spec.strategy == SPEC_ROUTE_WEIGHTED && t->spec->weight == 0) {
-            ret[i] = ORDER_LAST; /* A client's wish gives it no share either. */
+            ret[i] = ORDER_LAST; /* Even if the client chose another strategy. */
         } else if (t->provider == NULL) {
             ret[i] = t->route != NULL ? order_scores(w, strategy, t->route, inner) : ORDER_LAST;
         } else {
@@ -197,19 +197,19 @@ static double order_scores(struct route_walk *w, unsigned strategy, const struct
     return best;
 }
 
-/* Nearly sorts, by the leading bits of the scores: a target's place is the number of smaller keys.
- * The compiler counts them with vector instructions. */
+/* Sorts approximately, by the leading bits of the scores. A target's rank is the number of smaller
+ * keys, which the compiler counts with vector instructions. */
 static void order_presort(const double *score, size_t n, uint8_t *order)
 {
-    int32_t keys[ROUTE_TARGETS_MAX] = {0}, places[ROUTE_TARGETS_MAX] = {0};
-    uint8_t was[ROUTE_TARGETS_MAX];
+    int32_t keys[ROUTE_TARGETS_MAX] = {0}, ranks[ROUTE_TARGETS_MAX] = {0};
+    uint8_t before[ROUTE_TARGETS_MAX];
 
     static_assert((ROUTE_TARGETS_MAX & (ROUTE_TARGETS_MAX - 1)) == 0, "the last bits of a key");
     for (size_t i = 0; i < n; i++) {
         float rough = (float)score[order[i]];
         memcpy(&keys[i], &rough, sizeof rough);
         keys[i] = (keys[i] & -ROUTE_TARGETS_MAX) | (int32_t)i;
-        was[i] = order[i];
+        before[i] = order[i];
     }
     for (size_t from = 0; from < n; from += ORDER_BLOCK) {
         int32_t smaller[ORDER_BLOCK] = {0};
@@ -219,14 +219,14 @@ static void order_presort(const double *score, size_t n, uint8_t *order)
                 smaller[i] += keys[k] < keys[from + i];
             }
         }
-        memcpy(places + from, smaller, sizeof smaller);
+        memcpy(ranks + from, smaller, sizeof smaller);
     }
     for (size_t i = 0; i < n; i++) {
-        order[places[i]] = was[i];
+        order[ranks[i]] = before[i];
     }
 }
 
-/* Equals stay as they are. */
+/* The sort is stable. */
 static void order_sort(const double *score, size_t n, uint8_t *order)
 {
     if (n > ORDER_FEW) {
@@ -242,10 +242,10 @@ static void order_sort(const double *score, size_t n, uint8_t *order)
     }
 }
 
-/* Who was slow may be quick again: now and then a request finds out. */
-static void order_try(const struct view_route *r, uint64_t now_us, double *score)
+/* Moves the target with the stalest measurement to the front, because it may have recovered. */
+static void order_explore(const struct view_route *r, uint64_t now_us, double *score)
 {
-    uint64_t oldest_us = now_us > ORDER_OLD_US ? now_us - ORDER_OLD_US : 0;
+    uint64_t oldest_us = now_us > ORDER_STALE_US ? now_us - ORDER_STALE_US : 0;
     size_t at = r->spec.targets.n;
 
     for (size_t i = 0; i < r->spec.targets.n; i++) {
@@ -276,7 +276,7 @@ static struct slice order_prefix(struct route_walk *w)
     return slice_of((const char *)&w->prefix, sizeof w->prefix);
 }
 
-static struct slice order_who(struct route_walk *w, const struct view_route *r)
+static struct slice order_sticky_key(struct route_walk *w, const struct view_route *r)
 {
     switch (r->spec.sticky) {
     case SPEC_STICKY_USER:
@@ -291,8 +291,8 @@ static struct slice order_who(struct route_walk *w, const struct view_route *r)
     return SLICE("");
 }
 
-/* Our own region first, then the nearest, and who has no share last whatever its region. */
-static void order_near(const struct route_walk *w, const struct view_route *r, uint8_t *order)
+/* Orders by distance, starting with this region. Targets with weight 0 stay last in any region. */
+static void order_by_region(const struct route_walk *w, const struct view_route *r, uint8_t *order)
 {
     bool shares = order_strategy(w, r) != SPEC_ROUTE_PRIORITY;
     double score[ROUTE_TARGETS_MAX];
@@ -313,34 +313,34 @@ static void order_near(const struct route_walk *w, const struct view_route *r, u
 
 void route_order(struct route_walk *w, const struct view_route *r, uint8_t order[ROUTE_TARGETS_MAX])
 {
-    struct slice who = order_who(w, r);
+    struct slice sticky_key = order_sticky_key(w, r);
     unsigned strategy = order_strategy(w, r);
     size_t n = r->spec.targets.n;
     double score[ROUTE_TARGETS_MAX];
-    uint64_t anybody;
+    uint64_t random_key;
 
     for (size_t i = 0; i < n; i++) {
         order[i] = (uint8_t)i;
     }
-    if (n > ORDER_FEW && who.n == 0 && strategy == SPEC_ROUTE_WEIGHTED) {
-        anybody = rng_u64(w->q->rng); /* Drawing one after another is quadratic. */
-        who = slice_of((const char *)&anybody, sizeof anybody);
+    if (n > ORDER_FEW && sticky_key.n == 0 && strategy == SPEC_ROUTE_WEIGHTED) {
+        random_key = rng_u64(w->q->rng); /* Drawing is quadratic, so hash a random key. */
+        sticky_key = slice_of((const char *)&random_key, sizeof random_key);
     }
-    if (strategy == SPEC_ROUTE_WEIGHTED && who.n == 0) {
+    if (strategy == SPEC_ROUTE_WEIGHTED && sticky_key.n == 0) {
         order_draw(r, w->q->rng, order);
     } else if (strategy != SPEC_ROUTE_PRIORITY) {
-        if (who.n > 0) {
-            order_hash(r, who, score);
+        if (sticky_key.n > 0) {
+            order_hash(r, sticky_key, score);
         } else {
             (void)order_scores(w, strategy, r, score);
         }
-        if (strategy == SPEC_ROUTE_LATENCY && rng_below(w->q->rng, ORDER_TRIES) == 0) {
-            order_try(r, w->q->now_us, score);
+        if (strategy == SPEC_ROUTE_LATENCY && rng_below(w->q->rng, ORDER_EXPLORE_EVERY) == 0) {
+            order_explore(r, w->q->now_us, score);
         }
         order_sort(score, n, order);
     }
     if (r->picky && w->q->region.n > 0) {
-        order_near(w, r, order);
+        order_by_region(w, r, order);
     }
 }
 
@@ -357,7 +357,7 @@ const char *route_order_name(struct route_walk *w, const struct view_route *r)
                                          [SPEC_STICKY_SESSION] = "by session",
                                          [SPEC_STICKY_PREFIX] = "by how the prompt begins"};
 
-    if (order_who(w, r).n > 0) {
+    if (order_sticky_key(w, r).n > 0) {
         return sticky[r->spec.sticky];
     }
     return names[order_strategy(w, r)];

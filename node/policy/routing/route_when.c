@@ -1,4 +1,4 @@
-/* Whom a target is for, and what is required of it. */
+/* Evaluates a target's `when` conditions and the labels that a request requires. */
 #include "base/tz.h"
 #include "node/policy/routing/route_i.h"
 
@@ -19,18 +19,18 @@ static bool when_need_met(enum when_need need, bool has)
     return need == WHEN_ANY || (need == WHEN_YES) == has;
 }
 
-/* By the clock of its zone. */
+/* Checks the hours in the target's time zone, and sets @ret_day to whether the weekday matches. */
 static bool when_now(const struct spec_when *w, const struct tz *zone, int64_t unix_s,
                      bool *ret_day)
 {
     int64_t local_s = unix_s + (zone != NULL ? tz_offset_s(zone, unix_s) : 0);
     int minute = (int)(local_s % 86400 / 60);
-    int weekday = (int)((local_s / 86400 + 3) % 7); /* 1970 began on a Thursday. */
-    bool late = w->from_min > w->until_min;         /* Over midnight. */
+    int weekday = (int)((local_s / 86400 + 3) % 7); /* 1970-01-01 was a Thursday. */
+    bool wraps = w->from_min > w->until_min;        /* The range crosses midnight. */
 
     *ret_day = w->days == 0 || (w->days >> weekday & 1) != 0;
-    return w->from_min == w->until_min || (late ? minute >= w->from_min || minute < w->until_min
-                                                : minute >= w->from_min && minute < w->until_min);
+    return w->from_min == w->until_min || (wraps ? minute >= w->from_min || minute < w->until_min
+                                                 : minute >= w->from_min && minute < w->until_min);
 }
 
 const char *route_when(const struct route_ask *q, const struct view_target *t)
@@ -77,15 +77,15 @@ const char *route_when(const struct route_ask *q, const struct view_target *t)
     return day ? NULL : "when.days";
 }
 
-struct slice route_lacks(const struct route_walk *w, const struct view_provider *p,
-                         const struct spec_target *t)
+struct slice route_missing_label(const struct route_walk *w, const struct view_provider *p,
+                                 const struct spec_target *t)
 {
     struct slice region = t != NULL && t->region.n > 0 ? t->region : p->spec.region;
-    struct slice lacks = SLICE("");
+    struct slice missing = SLICE("");
 
-    for (size_t i = 0; i < w->n_wanted && lacks.n == 0; i++) {
-        lacks =
+    for (size_t i = 0; i < w->n_wanted && missing.n == 0; i++) {
+        missing =
             labels_lacking(w->wanted[i], region, &p->spec.labels, t != NULL ? &t->labels : NULL);
     }
-    return lacks;
+    return missing;
 }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 
 #define CLAIMS_SETS 4096
-#define CLAIMS_WAYS 4 /* Of a set; the one that ends first makes room. */
+#define CLAIMS_WAYS 4 /* A full set evicts the claim that expires first. */
 
 struct claim {
     uint8_t key[CACHE_KEY_BYTES];
@@ -34,8 +34,8 @@ void claims_free(struct claims *c)
     }
 }
 
-/* The place of @key: its own, or the one to be taken. */
-static struct claim *claims_place(struct claims *c, const uint8_t key[CACHE_KEY_BYTES])
+/* Returns the slot that holds @key, or the one to evict. */
+static struct claim *claims_slot(struct claims *c, const uint8_t key[CACHE_KEY_BYTES])
 {
     struct claim *set = c->v[(key[8] << 8 | key[9]) % CLAIMS_SETS], *oldest = set;
 
@@ -48,20 +48,20 @@ static struct claim *claims_place(struct claims *c, const uint8_t key[CACHE_KEY_
     return oldest;
 }
 
-void claims_take(struct claims *c, const uint8_t key[CACHE_KEY_BYTES], struct slice by,
-                 struct slice gone, int64_t now_ms, int64_t ms, char ret[NAME_BYTES_MAX + 1])
+void claims_take(struct claims *c, const uint8_t key[CACHE_KEY_BYTES], struct slice node,
+                 struct slice failed, int64_t now_ms, int64_t ms, char ret[NAME_BYTES_MAX + 1])
 {
     struct claim *at;
     bool taken;
 
     (void)pthread_mutex_lock(&c->mutex);
-    at = claims_place(c, key);
+    at = claims_slot(c, key);
     taken = memcmp(at->key, key, CACHE_KEY_BYTES) == 0 && at->until_ms > now_ms &&
-            !slice_eq(slice_str(at->name), gone);
+            !slice_eq(slice_str(at->name), failed);
     if (!taken) {
         memcpy(at->key, key, CACHE_KEY_BYTES);
         at->until_ms = now_ms + ms;
-        (void)slice_copy_str(by, at->name, sizeof at->name);
+        (void)slice_copy_str(node, at->name, sizeof at->name);
     }
     memcpy(ret, at->name, sizeof at->name);
     (void)pthread_mutex_unlock(&c->mutex);

@@ -1,13 +1,13 @@
-/* The same request at several nodes of a region is one request to a provider. Each key belongs to a
- * node, which the others ask first, for a few milliseconds at most:
+/* Coalesces identical requests across the nodes of a region into one provider request. Each key has
+ * an owner node, which the others consult first, with a short timeout. It replies:
  *
- *   "it is yours"    this node asks the provider, and the others read here
- *   "n2 has it"      the answer is read at n2, as it comes
- *   the answer       it is there
+ *     204  the caller holds the claim; it calls the provider, and others read from it
+ *     307  another node holds the claim; the caller streams the response from there
+ *     200  the response itself
  *
- * Who does not answer is passed over: then the next one in the key's order is asked, and in the end
- * every node asks for itself. A node that dies while it fills loses its readers, who ask again.
- * Thread: worker. */
+ * A node that does not reply is skipped for the next in the key's order, and as a last resort each
+ * node calls the provider itself. If the filling node dies, its readers start over. Thread:
+ * worker. */
 #ifndef NODE_POLICY_SINGLEFLIGHT_FLIGHT_H_
 #define NODE_POLICY_SINGLEFLIGHT_FLIGHT_H_
 
@@ -17,33 +17,33 @@
 #include "node/policy/cache/cache.h"
 #include "node/policy/singleflight/claims.h"
 
-/* Of a worker. */
+/* The single-flight state of one worker. */
 struct flights {
     struct loop *loop;
     struct upstream *upstream;
     struct gov_worker *gov;
     struct cache *cache;
     struct mailbox *mailbox;
-    struct claims *claims; /* The node's; NULL: it asks nobody. */
+    struct claims *claims; /* Shared by the node; NULL disables single-flight. */
     struct slice name, region;
-    size_t n;                /* Under way, */
-    void (*over)(void *arg); /* told when one ends. */
+    size_t n;                /* Lookups in flight. */
+    void (*over)(void *arg); /* Called when a lookup ends. */
     void *arg;
     struct {
-        uint64_t who, until_ms;
-    } downs[8]; /* Nodes that did not answer lately. */
+        uint64_t hash, until_ms;
+    } unreachable[8]; /* Nodes that recently failed to reply. */
 };
 
 struct flight;
-/* @fill is the caller's to fill, if nobody else does. NULL: so it is. Else @decided follows once,
- * never from inside a call: @mine, or @fill is being filled with another node's answer, and is not
- * the caller's any more. */
+/* Finds out which node should fill @fill. Returns NULL if it is the caller. Otherwise @decided is
+ * called once, never from inside a call. If @mine is false, @fill is being copied from another node
+ * and no longer belongs to the caller. */
 struct flight *flight_start(struct flights *w, struct view *v, const uint8_t key[CACHE_KEY_BYTES],
                             struct cache_answer *fill, void (*decided)(void *owner, bool mine),
                             void *owner);
-void flight_leave(struct flight *f); /* Nobody waits any more; @fill stays the caller's. */
+void flight_leave(struct flight *f); /* Cancels an undecided lookup. The caller keeps @fill. */
 
-/* Another node asks. False: it is none of these requests. */
+/* Handles another node's lookup. Returns false if @e is not a single-flight request. */
 bool flight_serve(struct exchange *e, struct flights *w);
 
 #endif /* NODE_POLICY_SINGLEFLIGHT_FLIGHT_H_ */

@@ -1,26 +1,27 @@
-/* Another node asks who has an answer, or reads it here. */
+/* The server side of single-flight: tells a peer which node holds a key, or streams the entry to
+ * it. */
 #include <string.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
 #include "node/policy/singleflight/flight.h"
 
-#define FLIGHT_PATH "/quorate/flight/"
+#define SINGLEFLIGHT_PATH "/quorate/flight/"
 
-struct flight_reader {
+struct peer_reader {
     struct exchange *exchange;
     struct cache_reader *reader;
     bool begun;
 };
 
-static void serve_on_news(void *owner)
+static void serve_on_update(void *owner)
 {
-    struct flight_reader *s = owner;
-    enum cache_news news;
+    struct peer_reader *s = owner;
+    enum cache_news status;
     struct chunkq q, head;
 
     chunkq_init(&q);
-    news = cache_read(s->reader, false, &q);
+    status = cache_read(s->reader, false, &q);
     if (q.n_bytes > 0) {
         if (!s->begun) {
             const struct cache_source *from = cache_source(s->reader);
@@ -36,12 +37,12 @@ static void serve_on_news(void *owner)
         (void)exchange_send(s->exchange, &q);
     }
     chunkq_deinit(&q);
-    if (news == CACHE_WHOLE) {
+    if (status == CACHE_WHOLE) {
         exchange_end(s->exchange, NULL);
-    } else if (news != CACHE_MORE) {
+    } else if (status != CACHE_MORE) {
         exchange_abort(s->exchange);
     }
-    if (news != CACHE_MORE) {
+    if (status != CACHE_MORE) {
         cache_close(s->reader);
         s->reader = NULL;
     }
@@ -49,7 +50,7 @@ static void serve_on_news(void *owner)
 
 static void serve_on_close(struct exchange *e, int status)
 {
-    struct flight_reader *s = exchange_owner(e);
+    struct peer_reader *s = exchange_owner(e);
 
     (void)status;
     cache_close(s->reader);
@@ -58,16 +59,17 @@ static void serve_on_close(struct exchange *e, int status)
 
 static const struct exchange_ops serve_ops = {.on_close = serve_on_close};
 
-/* False: it is not here. */
-static bool serve_answer(struct exchange *e, struct flights *w, const uint8_t *key, bool kept)
+/* Starts streaming the entry. Returns false if this node does not have it. */
+static bool serve_entry(struct exchange *e, struct flights *w, const uint8_t *key,
+                        bool complete_only)
 {
-    struct flight_reader *s = arena_zalloc(exchange_arena(e), sizeof *s);
+    struct peer_reader *s = arena_zalloc(exchange_arena(e), sizeof *s);
     struct headers h;
     int64_t until_ms = 0;
 
     s->exchange = e;
-    s->reader = cache_join(w->cache, key, loop_wall_ms(w->loop), kept, w->mailbox, serve_on_news, s,
-                           &until_ms);
+    s->reader = cache_join(w->cache, key, loop_wall_ms(w->loop), complete_only, w->mailbox,
+                           serve_on_update, s, &until_ms);
     if (s->reader == NULL) {
         return false;
     }
@@ -81,7 +83,7 @@ static bool serve_answer(struct exchange *e, struct flights *w, const uint8_t *k
     return true;
 }
 
-static void serve_say(struct exchange *e, int status, const char *node)
+static void serve_reply(struct exchange *e, int status, const char *node)
 {
     struct headers h;
 
@@ -92,39 +94,39 @@ static void serve_say(struct exchange *e, int status, const char *node)
     exchange_reply(e, status, NULL, SLICE(""), &h);
 }
 
-static void serve_ask(struct exchange *e, struct flights *w, const uint8_t *key, struct slice node,
-                      struct slice gone)
+static void serve_lookup(struct exchange *e, struct flights *w, const uint8_t *key,
+                         struct slice node, struct slice failed)
 {
     int64_t now_ms = loop_wall_ms(w->loop);
     char holder[NAME_BYTES_MAX + 1];
 
-    if (serve_answer(e, w, key, true)) {
+    if (serve_entry(e, w, key, true)) {
         return;
     }
-    claims_take(w->claims, key, node, gone, now_ms, CLAIM_MS, holder);
+    claims_take(w->claims, key, node, failed, now_ms, CLAIM_MS, holder);
     if (slice_eq(slice_str(holder), w->name)) {
-        if (serve_answer(e, w, key, false)) {
+        if (serve_entry(e, w, key, false)) {
             return;
         }
         claims_take(w->claims, key, node, w->name, now_ms, CLAIM_MS, holder);
     }
     if (slice_eq(slice_str(holder), node)) {
-        serve_say(e, 204, NULL);
+        serve_reply(e, 204, NULL);
     } else {
-        serve_say(e, 307, holder);
+        serve_reply(e, 307, holder);
     }
 }
 
-/* Only who has the cluster's master key can make the MAC. */
-static bool serve_knows(struct exchange *e, struct flights *w, const uint8_t *key,
-                        struct slice node)
+/* Only a holder of the cluster's master key can compute the MAC. */
+static bool serve_is_authentic(struct exchange *e, struct flights *w, const uint8_t *key,
+                               struct slice node)
 {
-    struct slice said = headers_get(&exchange_request(e)->headers, "x-quorate-flight");
+    struct slice header = headers_get(&exchange_request(e)->headers, "x-quorate-flight");
     struct view *v = gov_view(w->gov);
     uint8_t mac[SHA256_BYTES], theirs[SHA256_BYTES];
 
     if (v == NULL || w->claims == NULL || w->cache == NULL || node.n == 0 ||
-        said.n != 2 * SHA256_BYTES || hex_decode(said, theirs, sizeof theirs) != 0) {
+        header.n != 2 * SHA256_BYTES || hex_decode(header, theirs, sizeof theirs) != 0) {
         return false;
     }
     view_flight_mac(v, key, node, mac);
@@ -134,24 +136,24 @@ static bool serve_knows(struct exchange *e, struct flights *w, const uint8_t *ke
 bool flight_serve(struct exchange *e, struct flights *w)
 {
     const struct exchange_request *q = exchange_request(e);
-    struct slice path = q->path, hex, gone = q->query;
+    struct slice path = q->path, hex, failed = q->query;
     struct slice node = headers_get(&q->headers, "x-quorate-node");
     uint8_t key[CACHE_KEY_BYTES];
     size_t end;
 
-    if (!slice_starts(path, SLICE(FLIGHT_PATH))) {
+    if (!slice_starts(path, SLICE(SINGLEFLIGHT_PATH))) {
         return false;
     }
-    hex = slice_of(path.p + sizeof FLIGHT_PATH - 1, path.n - (sizeof FLIGHT_PATH - 1));
-    end = slice_find(gone, '&');
-    gone = end < gone.n ? slice_of(gone.p + end + 1, gone.n - end - 1) : SLICE("");
+    hex = slice_of(path.p + sizeof SINGLEFLIGHT_PATH - 1, path.n - (sizeof SINGLEFLIGHT_PATH - 1));
+    end = slice_find(failed, '&');
+    failed = end < failed.n ? slice_of(failed.p + end + 1, failed.n - end - 1) : SLICE("");
     if (hex.n != 2 * CACHE_KEY_BYTES || hex_decode(hex, key, sizeof key) != 0 ||
-        !serve_knows(e, w, key, node)) {
-        serve_say(e, 404, NULL);
+        !serve_is_authentic(e, w, key, node)) {
+        serve_reply(e, 404, NULL);
     } else if (slice_starts(q->query, SLICE("ask"))) {
-        serve_ask(e, w, key, node, gone);
-    } else if (!serve_answer(e, w, key, false)) {
-        serve_say(e, 404, NULL);
+        serve_lookup(e, w, key, node, failed);
+    } else if (!serve_entry(e, w, key, false)) {
+        serve_reply(e, 404, NULL);
     }
     return true;
 }

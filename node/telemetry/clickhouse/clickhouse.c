@@ -1,10 +1,9 @@
-/* One statement is written at a time:
+/* One write statement is in flight at a time: create, extend, then repeated inserts, with a retain
+ * in between when the retention rules change. Any failure restarts at create, with exponential
+ * backoff.
  *
- *   create ─► extend ─► insert ─► insert ...     retain, in between, when the rules have changed
- *      ▲─────── any failure, after a pause that doubles
- *
- * The cursor moves when an insert has been answered, and is kept in a file. Whatever is in doubt
- * is sent again: the table makes one row of equal ones. */
+ * The cursor advances when an insert is acknowledged, and is saved in a file. An insert with an
+ * unknown outcome is sent again, and the table deduplicates the rows. */
 #include "node/telemetry/clickhouse/clickhouse.h"
 
 #include <stdio.h>
@@ -21,17 +20,17 @@
 #include "node/telemetry/clickhouse/sql.h"
 #include "node/telemetry/store/store.h"
 
-#define CLICKHOUSE_GATHER_MS      1000 /* Each insert makes a part: it wants few and large ones. */
+#define CLICKHOUSE_BATCH_MS       1000 /* Each insert creates a part, so few large ones are best. */
 #define CLICKHOUSE_PAUSE_MS_MAX   16000
 #define CLICKHOUSE_WRITE_MS       30000
-#define CLICKHOUSE_ASK_MS         8000
-#define CLICKHOUSE_DOUBT_MS       2000 /* For a question while writing fails. */
-#define CLICKHOUSE_ASKS_MAX       32
+#define CLICKHOUSE_QUERY_MS       8000
+#define CLICKHOUSE_DEGRADED_MS    2000 /* The query timeout while writes are failing. */
+#define CLICKHOUSE_QUERIES_MAX    32
 #define CLICKHOUSE_BATCH_BYTES    (8u << 20)
 #define CLICKHOUSE_BODY_BYTES     (1u << 30)
-#define CLICKHOUSE_ANSWER_BYTES   (8u << 20) /* The page ends there. */
+#define CLICKHOUSE_RESPONSE_BYTES (8u << 20) /* A larger response ends the page early. */
 #define CLICKHOUSE_PASSWORD_BYTES 1024
-/* Without the first, an error may follow the status 200. */
+/* Without wait_end_of_query, an error can follow a 200 status. */
 #define CLICKHOUSE_SETTINGS "?wait_end_of_query=1&max_query_size=16777216"
 
 enum clickhouse_step { CLICKHOUSE_CREATE, CLICKHOUSE_EXTEND, CLICKHOUSE_RETAIN, CLICKHOUSE_INSERT };
@@ -43,9 +42,9 @@ struct clickhouse {
     struct headers headers;
     const char *target, *cursor_file;
     uint64_t keep_ms;
-    uint64_t identity; /* Of URL and database: another one is sent everything. */
+    uint64_t identity; /* A hash of URL and database; a new one is sent all records. */
     struct records *records;
-    struct upstream *upstream; /* NULL: stopped. */
+    struct upstream *upstream; /* NULL once stopped. */
     struct list calls;
     size_t n_calls;
     struct timer timer;
@@ -53,22 +52,22 @@ struct clickhouse {
     enum clickhouse_step step;
     struct clickhouse_progress {
         struct store_cursor cursor;
-        uint64_t rules; /* A hash of those that the table obeys. */
-    } done, next;       /* Before and after the statement that is under way, */
-    size_t n_rows;      /* which has so many rows, */
-    bool behind;        /* and not all that there are. */
+        uint64_t rules; /* A hash of the retention rules applied to the table. */
+    } done, next;       /* The progress before and after the statement in flight. */
+    size_t n_rows;      /* The rows in that statement. */
+    bool behind;        /* More rows are waiting. */
 };
 struct clickhouse_call {
     struct clickhouse *owner;
     struct list link;
     struct fetch *fetch;
-    struct records_ask *ask; /* NULL: it writes. */
+    struct records_ask *request; /* NULL for a write. */
     struct query query;
     struct arena arena;
-    struct buf answer;
+    struct buf response;
 };
 
-/* --- the cursor's file; without it everything is sent again --- */
+/* --- the cursor file; if it is lost, everything is sent again --- */
 
 static void clickhouse_load(struct clickhouse *c)
 {
@@ -95,7 +94,7 @@ static void clickhouse_save(const struct clickhouse *c)
     }
 }
 
-/* --- a statement and its answer --- */
+/* --- a statement and its response --- */
 
 static void clickhouse_written(struct clickhouse *c, int status)
 {
@@ -113,29 +112,30 @@ static void clickhouse_written(struct clickhouse *c, int status)
     c->done = c->next;
     if (c->step == CLICKHOUSE_INSERT) {
         metric_add(METRIC_clickhouse_sent_total, (int64_t)c->n_rows);
-        c->pause_ms = CLICKHOUSE_GATHER_MS;
+        c->pause_ms = CLICKHOUSE_BATCH_MS;
     }
     c->step = c->step == CLICKHOUSE_CREATE ? CLICKHOUSE_EXTEND : CLICKHOUSE_INSERT;
-    timer_start(&c->timer, idle ? CLICKHOUSE_GATHER_MS : 1);
+    timer_start(&c->timer, idle ? CLICKHOUSE_BATCH_MS : 1);
 }
 
-/* The only way a call ends. */
+/* Every call ends here. */
 static void clickhouse_finish(struct clickhouse_call *k, int status)
 {
     struct clickhouse *c = k->owner;
-    struct records_ask *a = k->ask;
+    struct records_ask *a = k->request;
 
     if (a != NULL && status == 0) {
-        status = (a->sums ? rowbinary_sums : rowbinary_list)(buf_slice(&k->answer), k->answer.full,
-                                                             &k->query, &a->answer);
-    } else if (status == 0 && k->answer.n > 0) {
-        LOG_WARN("records.clickhouse does not answer as ClickHouse does");
+        status = (a->sums ? rowbinary_sums : rowbinary_list)(
+            buf_slice(&k->response), k->response.full, &k->query, &a->answer);
+    } else if (status == 0 && k->response.n > 0) {
+        LOG_WARN(
+            "unexpected response from records.clickhouse; check that it is a ClickHouse server");
         status = Q_EPROTO;
     }
     metric_add(METRIC_clickhouse_failures_total, status != 0);
     list_remove(&k->link);
     c->n_calls--;
-    buf_deinit(&k->answer);
+    buf_deinit(&k->response);
     arena_deinit(&k->arena);
     mem_free(k);
     if (a != NULL) {
@@ -145,7 +145,7 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
     }
 }
 
-/* The text of an error may quote what was sent: only its code is logged. */
+/* Error texts may quote recorded content, so only the code is logged. */
 static void clickhouse_on_head(struct fetch *f, int status, const struct headers *h)
 {
     struct clickhouse_call *k = fetch_owner(f);
@@ -153,7 +153,7 @@ static void clickhouse_on_head(struct fetch *f, int status, const struct headers
 
     if (status != 200) {
         (void)scan_u64(headers_get(h, "x-clickhouse-exception-code"), UINT32_MAX, &code);
-        LOG_WARN("ClickHouse refused a statement", LOG_I64("status", status),
+        LOG_WARN("ClickHouse rejected a statement", LOG_I64("status", status),
                  LOG_U64("exception_code", code));
         fetch_cancel(f);
         clickhouse_finish(k, Q_EREFUSED);
@@ -165,8 +165,8 @@ static void clickhouse_on_body(struct fetch *f, struct block *block, const char 
     struct clickhouse_call *k = fetch_owner(f);
 
     (void)block;
-    buf_add(&k->answer, p, n);
-    if (k->answer.full) {
+    buf_add(&k->response, p, n);
+    if (k->response.full) {
         fetch_cancel(f);
         clickhouse_finish(k, 0);
     }
@@ -179,7 +179,7 @@ static void clickhouse_on_end(struct fetch *f)
 
 static void clickhouse_on_fail(struct fetch *f, const struct fetch_failure *why)
 {
-    LOG_WARN("ClickHouse did not answer", LOG_STR("why", why->why));
+    LOG_WARN("ClickHouse did not respond", LOG_STR("why", why->why));
     clickhouse_finish(fetch_owner(f), why->status);
 }
 
@@ -188,9 +188,9 @@ static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct 
     struct clickhouse_call *k = mem_zalloc(sizeof *k);
 
     k->owner = c;
-    k->ask = a;
+    k->request = a;
     arena_init(&k->arena, NULL);
-    buf_init(&k->answer, CLICKHOUSE_ANSWER_BYTES);
+    buf_init(&k->response, CLICKHOUSE_RESPONSE_BYTES);
     list_push_back(&c->calls, &k->link);
     c->n_calls++;
     return k;
@@ -204,7 +204,7 @@ static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
                                          .on_fail = clickhouse_on_fail};
     struct clickhouse *c = k->owner;
     struct chunkq body;
-    struct fetch_request q = {/* Its address stands in the node's own configuration. */
+    struct fetch_request q = {/* The address comes from the node's own configuration. */
                               .origin = {.https = c->url.https,
                                          .host = c->url.host,
                                          .port = c->url.port,
@@ -215,11 +215,11 @@ static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
                               .body = &body,
                               .timeouts.total_ms = CLICKHOUSE_WRITE_MS};
 
-    if (k->ask != NULL) { /* It should not work on for long after we have stopped waiting. */
+    if (k->request != NULL) { /* Stop the server's work soon after this side gives up. */
         q.target = slice_str(arena_printf(&k->arena, "%s&max_execution_time=%d", c->target,
-                                          CLICKHOUSE_ASK_MS / 1000 + 1));
+                                          CLICKHOUSE_QUERY_MS / 1000 + 1));
         q.timeouts.total_ms =
-            c->step >= CLICKHOUSE_RETAIN ? CLICKHOUSE_ASK_MS : CLICKHOUSE_DOUBT_MS;
+            c->step >= CLICKHOUSE_RETAIN ? CLICKHOUSE_QUERY_MS : CLICKHOUSE_DEGRADED_MS;
     }
     chunkq_init(&body);
     chunkq_add_copy(&body, statement.p, statement.n);
@@ -252,7 +252,7 @@ static void clickhouse_on_timer(struct timer *t)
         store_followed(store, c->done.cursor.at);
     }
     if (c->step == CLICKHOUSE_INSERT && (store == NULL || rules == NULL)) {
-        timer_start(t, CLICKHOUSE_GATHER_MS);
+        timer_start(t, CLICKHOUSE_BATCH_MS);
         return;
     }
     c->next = c->done;
@@ -276,9 +276,9 @@ static void clickhouse_on_timer(struct timer *t)
     buf_deinit(&sql);
 }
 
-/* --- as an archive --- */
+/* --- the archive interface --- */
 
-static void clickhouse_ask(struct records_archive *archive, struct records_ask *a)
+static void clickhouse_query(struct records_archive *archive, struct records_ask *a)
 {
     struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
     struct clickhouse_call *k = clickhouse_call_new(c, a);
@@ -289,7 +289,7 @@ static void clickhouse_ask(struct records_archive *archive, struct records_ask *
         clickhouse_finish(k, rv);
         return;
     }
-    if (c->n_calls > CLICKHOUSE_ASKS_MAX) {
+    if (c->n_calls > CLICKHOUSE_QUERIES_MAX) {
         clickhouse_finish(k, Q_EBUSY);
         return;
     }
@@ -328,7 +328,7 @@ static void clickhouse_stop(struct records_archive *archive)
     upstream_close(c->upstream, clickhouse_on_closed, c);
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static int clickhouse_header(struct clickhouse *c, const char *name, struct slice value,
                              const char *setting, struct errmsg *err)
@@ -367,11 +367,11 @@ static int clickhouse_configure(struct clickhouse *c, const struct config *cfg, 
 
     if (cfg->records_bytes_max == 0) {
         errmsg_set(err,
-                   "records.clickhouse needs a records.size above 0: records wait on the disk");
+                   "records.clickhouse needs a records.size above 0: records are queued on disk");
         return Q_EINVAL;
     }
     if (url_parse(slice_str(cfg->clickhouse_url), &c->url, err) !=
-        0) { /* It may hold a password. */
+        0) { /* Do not echo a password. */
         errmsg_set(err, "records.clickhouse: expected http(s)://HOST:PORT without user or query; "
                         "see clickhouse_user and clickhouse_password_file");
         return Q_EINVAL;
@@ -403,8 +403,8 @@ int clickhouse_new(const struct config *cfg, struct records_archive **ret, struc
     }
     c = mem_zalloc(sizeof *c);
     c->archive =
-        (struct records_archive){"clickhouse", clickhouse_start, clickhouse_ask, clickhouse_stop};
-    c->pause_ms = CLICKHOUSE_GATHER_MS;
+        (struct records_archive){"clickhouse", clickhouse_start, clickhouse_query, clickhouse_stop};
+    c->pause_ms = CLICKHOUSE_BATCH_MS;
     list_init(&c->calls);
     arena_init(&c->arena, NULL);
     headers_init(&c->headers, &c->arena);

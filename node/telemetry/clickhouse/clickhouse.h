@@ -1,16 +1,15 @@
-/* ClickHouse as the archive of the records: it is sent what the node's store holds, and is asked
- * beside the nodes. All of it runs on the thread of the records, with connections of its own.
- *
- * When it is slow or away: the store is the queue, so nothing waits and no memory grows; questions
- * are answered by the nodes alone. */
+/* Archives records in ClickHouse. It is sent whatever the node's store holds, and is queried along
+ * with the nodes. It runs on the records thread, with its own connections. The store acts as the
+ * queue, so if ClickHouse is slow or down, nothing blocks, memory does not grow, and the nodes
+ * alone serve queries. */
 #ifndef NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_H_
 #define NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_H_
 
 #include "base/spec/node.h"
 #include "node/telemetry/store/records.h"
 
-/* NULL without an error: the configuration names none. Connects to nothing yet. */
+/* Sets *@ret to NULL if ClickHouse is not configured. Does not connect yet. */
 int clickhouse_new(const struct config *cfg, struct records_archive **ret, struct errmsg *err);
-void clickhouse_free(struct records_archive *a); /* After records_free(). NULL is fine. */
+void clickhouse_free(struct records_archive *a); /* Call after records_free(). NULL is fine. */
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_H_ */

@@ -36,7 +36,8 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
 #define X(tag, type, member) PUT_##type(out, r.member);
 #include "node/telemetry/store/row.def"
 #undef X
-        /* A span and its update may come in one batch; a request is one, with content or not. */
+        /* The digest keeps a span and its updates apart. Requests use 0, so that copies with and
+         * without content are deduplicated. */
         buf_add_u64le(out, r.kind == ROW_REQUEST && r.source.n == 0 ? 0 : slice_hash(bytes, 0));
         rule = retention_of(rules, r.team);
         rowbinary_put_time(out, r.seen_us / 1000000 + sql_keep_s(rule, keep_ms, false));
@@ -58,7 +59,7 @@ static bool rowbinary_get_text(struct slice *s, struct slice *ret)
     return true;
 }
 
-/* Cuts a row and @n numbers after it off @body, if they are whole. */
+/* Consumes a row and the @n numbers after it, if they are complete. */
 static bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n)
 {
     struct slice s = *body;
@@ -76,7 +77,7 @@ static bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers,
     return true;
 }
 
-int rowbinary_list(struct slice body, bool cut, const struct query *q, struct buf *out)
+int rowbinary_list(struct slice body, bool truncated, const struct query *q, struct buf *out)
 {
     struct row r, last = {.seen_us = 0};
     struct slice rest = body;
@@ -86,30 +87,30 @@ int rowbinary_list(struct slice body, bool cut, const struct query *q, struct bu
         last.seen_us = r.seen_us;
         last.id = r.id;
     }
-    if (n > q->limit || (cut ? n == 0 : rest.n > 0)) {
+    if (n > q->limit || (truncated ? n == 0 : rest.n > 0)) {
         return Q_EPROTO;
     }
-    row_add(out, cut || n == q->limit ? &last : &(struct row){.seen_us = 0});
+    row_add(out, truncated || n == q->limit ? &last : &(struct row){.seen_us = 0});
     while (rowbinary_next(&body, &r, NULL, 0)) {
         row_add(out, &r);
     }
     return 0;
 }
 
-int rowbinary_sums(struct slice body, bool cut, const struct query *q, struct buf *out)
+int rowbinary_sums(struct slice body, bool truncated, const struct query *q, struct buf *out)
 {
     uint64_t v[SUMS_N_];
     struct sums s;
     struct row key;
 
     sums_init(&s, q->by | QUERY_BIT(node), q->bucket_us);
-    s.partial = cut;
+    s.partial = truncated;
     while (rowbinary_next(&body, &key, v, SUMS_N_)) {
         sums_add(&s, &key, v);
     }
-    if (cut || body.n == 0) {
+    if (truncated || body.n == 0) {
         sums_write(&s, out);
     }
     sums_deinit(&s);
-    return cut || body.n == 0 ? 0 : Q_EPROTO;
+    return truncated || body.n == 0 ? 0 : Q_EPROTO;
 }

@@ -6,7 +6,7 @@
 #include "node/telemetry/store/sums.h"
 
 #define SQL_TABLE "quorate_records"
-#define SQL_KEY   "seen_us, id, trace, digest" /* The same row from two nodes is one. */
+#define SQL_KEY   "seen_us, id, trace, digest" /* Deduplicates the copies from two nodes. */
 
 static const struct sql_column {
     const char *name;
@@ -89,7 +89,7 @@ uint64_t sql_keep_s(const struct retention_rule *rule, uint64_t keep_ms, bool co
     return keep_ms / 1000 + 1;
 }
 
-/* "expires = ...", or with another operator. */
+/* Writes the expiry column, then @op, then the value that it should have. */
 static void sql_expiry(const struct retention *rules, uint64_t keep_ms, bool content,
                        const char *op, struct buf *out)
 {
@@ -121,9 +121,9 @@ void sql_retain(const struct retention *rules, uint64_t keep_ms, struct buf *out
     sql_expiry(rules, keep_ms, true, "!=", out);
 }
 
-/* --- questions --- */
+/* --- queries --- */
 
-/* ClickHouse deletes what has expired only when it merges, hours later. */
+/* Masks expired content, because ClickHouse deletes it only at a merge, possibly hours later. */
 static void sql_value(const struct sql_column *c, struct buf *out)
 {
     buf_printf(out, sql_is_content(c) ? "if(content_expires > now(), %s, '')" : "%s", c->name);
@@ -151,7 +151,7 @@ static void sql_search(struct slice text, struct buf *out)
     buf_add_u8(out, ')');
 }
 
-/* As query_matches(). */
+/* Must stay equivalent to query_matches(). */
 static void sql_where(const struct query *q, struct buf *out)
 {
     buf_add_str(out, " WHERE expires > now()");
@@ -187,7 +187,7 @@ static void sql_where(const struct query *q, struct buf *out)
     }
 }
 
-/* Every column, those that are not among @tags empty: all answers have one layout. */
+/* Selects every column, with those not in @tags empty, so that all results have one layout. */
 static void sql_select(uint64_t tags, uint64_t bucket_us, struct buf *out)
 {
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {

@@ -10,16 +10,16 @@
 #define EVAL_SCORING_MAX 256
 
 struct eval_rule {
-    struct eval_rule *next; /* Of the same team. */
+    struct eval_rule *next; /* The team's next evaluator. */
     struct eval_judge judge;
 };
 
-struct eval_scoring { /* One request before one judge. */
+struct eval_scoring { /* One request being scored by one judge. */
     struct letter letter;
     struct arena arena;
     struct eval_judge judge;
     struct row request;
-    struct eval_ask ask;
+    struct eval_call call;
 };
 
 uint64_t eval_now_us(const struct eval *e)
@@ -55,19 +55,19 @@ struct eval_judge eval_judge_copy(struct arena *a, const struct eval_judge *judg
 
 /* --- the worker --- */
 
-static void eval_scored(struct eval_ask *q)
+static void eval_scored(struct eval_call *q)
 {
-    struct eval_scoring *s = CONTAINER_OF(q, struct eval_scoring, ask);
-    const struct row *of = &s->request;
+    struct eval_scoring *s = CONTAINER_OF(q, struct eval_scoring, call);
+    const struct row *request = &s->request;
     struct eval *e = q->eval;
     struct row score = {.kind = ROW_SCORE,
                         .id = q->result.ran,
                         .name = s->judge.name,
-                        .team = of->team,
-                        .trace = of->trace.n > 0 ? of->trace : of->id,
-                        .parent = of->id};
+                        .team = request->team,
+                        .trace = request->trace.n > 0 ? request->trace : request->id,
+                        .parent = request->id};
 
-    eval_ask_score(q, &score);
+    eval_call_score(q, &score);
     if (score.code.n > 0) {
         score.kind = ROW_EVENT;
         score.name = SLICE("evaluator failed");
@@ -87,7 +87,7 @@ static void eval_on_sample(struct letter *l)
 {
     struct eval_scoring *s = CONTAINER_OF(l, struct eval_scoring, letter);
 
-    eval_ask_judge(&s->ask, &s->judge, &s->request, SLICE(""));
+    eval_call_judge(&s->call, &s->judge, &s->request, SLICE(""));
 }
 
 /* --- sampling, under the lock --- */
@@ -110,12 +110,12 @@ static void eval_sample(struct eval *e, const struct eval_judge *judge, const st
     arena_init(&s->arena, NULL);
     s->judge = eval_judge_copy(&s->arena, judge);
     (void)row_read(arena_slice(&s->arena, bytes), &s->request);
-    s->ask = (struct eval_ask){.eval = e, .arena = &s->arena, .done = eval_scored};
+    s->call = (struct eval_call){.eval = e, .arena = &s->arena, .done = eval_scored};
     s->letter.deliver = eval_on_sample;
     mailbox_send(e->cfg.mailbox, &s->letter);
 }
 
-/* A client's request that a model has answered in full. Embeddings have no output tokens. */
+/* Only complete, successful client requests are scored. Embeddings have no output tokens. */
 static bool eval_is_judged(const struct row *r)
 {
     return r->kind == ROW_REQUEST && r->output.n > 0 && r->output_tokens > 0 &&
@@ -165,7 +165,7 @@ void eval_look(struct eval *e, const struct fsm *f)
     (void)pthread_mutex_unlock(&e->lock);
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 struct eval *eval_new(void)
 {
@@ -174,7 +174,7 @@ struct eval *eval_new(void)
     (void)pthread_mutex_init(&e->lock, NULL);
     strmap_init(&e->teams);
     arena_init(&e->rules, NULL);
-    list_init(&e->asks);
+    list_init(&e->calls);
     return e;
 }
 
@@ -196,8 +196,8 @@ static void eval_on_stop(struct letter *l)
     struct eval *e = CONTAINER_OF(l, struct eval, stop);
 
     e->stopped = true;
-    while (!list_empty(&e->asks)) {
-        eval_ask_cancel(CONTAINER_OF(e->asks.next, struct eval_ask, link));
+    while (!list_empty(&e->calls)) {
+        eval_call_cancel(CONTAINER_OF(e->calls.next, struct eval_call, link));
     }
 }
 

@@ -1,4 +1,5 @@
-/* Evaluators and experiments that the node runs itself: README.md. */
+/* Runs evaluators, which score a sample of live requests with an LLM judge, and experiments, which
+ * run a prompt or model over a dataset. Both call the node's own gateway. See README.md. */
 #ifndef NODE_TELEMETRY_EVALS_EVAL_H_
 #define NODE_TELEMETRY_EVALS_EVAL_H_
 
@@ -6,16 +7,16 @@
 #include "node/telemetry/evals/sample.h"
 #include "node/telemetry/store/records.h"
 
-#define EVAL_JUDGES_MAX      4    /* Of one experiment. */
-#define EVAL_EXPERIMENTS_MAX 16   /* That run on a node at a time. */
-#define EVAL_ITEMS_MAX       5000 /* Of one experiment. */
+#define EVAL_JUDGES_MAX      4    /* Per experiment. */
+#define EVAL_EXPERIMENTS_MAX 16   /* Running at once on one node. */
+#define EVAL_ITEMS_MAX       5000 /* Per experiment. */
 #define EVAL_ID_CHARS        16
 
 struct eval;
 struct fsm;
 struct serve;
 
-struct eval_cfg { /* Of the worker on which it runs. */
+struct eval_cfg { /* The loop and mailbox of the worker that runs evaluations. */
     struct loop *loop;
     struct mailbox *mailbox;
     struct serve *gateway;
@@ -36,15 +37,16 @@ struct eval_plan {
 };
 
 struct eval *eval_new(void);
-void eval_start(struct eval *e, const struct eval_cfg *cfg); /* Before the worker runs. */
-void eval_look(struct eval *e, const struct fsm *f); /* The state has changed. Thread: raft. */
-void eval_rows(struct eval *e, struct slice rows);   /* Requests have ended. Thread: records. */
-void eval_stop(struct eval *e); /* Before the worker is told to stop. Thread: raft. */
+void eval_start(struct eval *e, const struct eval_cfg *cfg); /* Call before the worker runs. */
+/* Reloads evaluators if they changed. Thread: raft. */
+void eval_look(struct eval *e, const struct fsm *f);
+void eval_rows(struct eval *e, struct slice rows); /* Samples finished requests. Thread: records. */
+void eval_stop(struct eval *e); /* Call before stopping the worker. Thread: raft. */
 void eval_free(struct eval *e);
 
-/* Thread: the worker. Whether @n more experiments may begin. */
+/* Returns whether @n more experiments may start. Thread: the worker. */
 bool eval_has_room(const struct eval *e, size_t n);
-/* Begins one; @plan and @items are copied. */
+/* Starts an experiment. @plan and @items are copied. */
 void eval_experiment(struct eval *e, const struct eval_plan *plan, const struct row *items,
                      size_t n, char ret_id[EVAL_ID_CHARS + 1]);
 

@@ -1,5 +1,5 @@
-/* One prompt version or model over a dataset. A run is recorded together with its verdicts, so an
- * experiment is done when it has as many runs as items. */
+/* Runs one prompt version or model over a dataset. A run is recorded together with its verdicts, so
+ * an experiment is complete when it has as many runs as items. */
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
@@ -18,21 +18,21 @@ struct experiment {
 };
 
 struct experiment_run {
-    struct experiment *of;
+    struct experiment *experiment;
     const struct row *item;
     struct arena arena;
-    struct eval_ask ask;
-    struct slice output; /* As JSON. */
+    struct eval_call call;
+    struct slice output; /* A JSON string. */
     struct buf rows;
     size_t n_judged;
 };
 
-static void experiment_go_on(struct experiment *x);
+static void experiment_advance(struct experiment *x);
 
-/* Langfuse finds the item by a run's id, Phoenix by its parent. */
+/* Langfuse finds the item by the run's id and Phoenix by its parent, so both are set. */
 static void experiment_add(struct experiment_run *run, struct row r)
 {
-    const struct row *head = &run->of->head;
+    const struct row *head = &run->experiment->head;
 
     r.id = r.parent = run->item->id;
     if (r.kind == ROW_VERDICT) {
@@ -42,18 +42,18 @@ static void experiment_add(struct experiment_run *run, struct row r)
     r.trace = head->id;
     r.team = head->team;
     r.dataset = head->dataset;
-    r.at_us = run->ask.result.at_us;
-    r.end_us = run->ask.result.end_us;
-    eval_row_add(run->of->eval, &run->rows, r);
+    r.at_us = run->call.result.at_us;
+    r.end_us = run->call.result.end_us;
+    eval_row_add(run->experiment->eval, &run->rows, r);
 }
 
 static void experiment_next_judge(struct experiment_run *run)
 {
-    const struct row said = {.input = run->item->input, .output = run->output};
-    struct experiment *x = run->of;
+    const struct row sample = {.input = run->item->input, .output = run->output};
+    struct experiment *x = run->experiment;
 
     if (!x->eval->stopped && run->output.n > 0 && run->n_judged < x->plan.n_judges) {
-        eval_ask_judge(&run->ask, &x->plan.judges[run->n_judged], &said, run->item->output);
+        eval_call_judge(&run->call, &x->plan.judges[run->n_judged], &sample, run->item->output);
         return;
     }
     if (!x->eval->stopped) {
@@ -63,24 +63,24 @@ static void experiment_next_judge(struct experiment_run *run)
     arena_deinit(&run->arena);
     mem_free(run);
     x->n_running--;
-    experiment_go_on(x);
+    experiment_advance(x);
 }
 
-static void experiment_judged(struct eval_ask *q)
+static void experiment_on_verdict(struct eval_call *q)
 {
-    struct experiment_run *run = CONTAINER_OF(q, struct experiment_run, ask);
+    struct experiment_run *run = CONTAINER_OF(q, struct experiment_run, call);
     struct row verdict = {.kind = ROW_VERDICT,
-                          .name = run->of->plan.judges[run->n_judged++].name,
+                          .name = run->experiment->plan.judges[run->n_judged++].name,
                           .ran = q->result.ran};
 
-    eval_ask_score(q, &verdict);
+    eval_call_score(q, &verdict);
     experiment_add(run, verdict);
     experiment_next_judge(run);
 }
 
-static void experiment_answered(struct eval_ask *q)
+static void experiment_on_response(struct eval_call *q)
 {
-    struct experiment_run *run = CONTAINER_OF(q, struct experiment_run, ask);
+    struct experiment_run *run = CONTAINER_OF(q, struct experiment_run, call);
     struct row r = q->result;
 
     if (r.code.n == 0 && run->item->output.n > 0) {
@@ -93,36 +93,36 @@ static void experiment_answered(struct eval_ask *q)
                                          .model_asked = SLICE("NUMERIC"),
                                          .output = same ? SLICE("1") : SLICE("0")});
     }
-    /* Cut before it is quoted: what is stored must stay JSON. */
+    /* Truncate before quoting, so that the stored value remains valid JSON. */
     while (r.code.n == 0 &&
            (run->output = sample_quote(&run->arena, r.output)).n > ROW_TEXT_BYTES_MAX) {
         r.output.n -= r.output.n / 4;
         r.flags = ROW_CUT;
     }
     r.kind = ROW_RUN;
-    r.name = run->of->head.name;
+    r.name = run->experiment->head.name;
     r.output = run->output;
     r.attempts = 1;
     experiment_add(run, r);
-    q->done = experiment_judged;
+    q->done = experiment_on_verdict;
     experiment_next_judge(run);
 }
 
-static void experiment_go_on(struct experiment *x)
+static void experiment_advance(struct experiment *x)
 {
     while (!x->eval->stopped && x->n_begun < x->n_items && x->n_running < EXPERIMENT_PARALLEL) {
         struct experiment_run *run = mem_zalloc(sizeof *run);
 
         x->n_running++;
-        run->of = x;
+        run->experiment = x;
         run->item = &x->items[x->n_begun++];
         arena_init(&run->arena, NULL);
         buf_init(&run->rows, EXPERIMENT_RUN_BYTES);
-        run->ask =
-            (struct eval_ask){.eval = x->eval, .arena = &run->arena, .done = experiment_answered};
-        eval_ask_send(&run->ask, x->plan.key,
-                      sample_run(&run->arena, x->plan.target, run->item->input), "experiment",
-                      x->head.id);
+        run->call = (struct eval_call){
+            .eval = x->eval, .arena = &run->arena, .done = experiment_on_response};
+        eval_call_send(&run->call, x->plan.key,
+                       sample_run(&run->arena, x->plan.target, run->item->input), "experiment",
+                       x->head.id);
     }
     if (x->n_running > 0) {
         return;
@@ -174,5 +174,5 @@ void eval_experiment(struct eval *e, const struct eval_plan *plan, const struct 
     x->head.id = x->head.trace = arena_slice(a, slice_str(ret_id));
     e->n_experiments++;
     eval_record(e, &x->head);
-    experiment_go_on(x);
+    experiment_advance(x);
 }

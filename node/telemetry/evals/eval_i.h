@@ -1,4 +1,4 @@
-/* Inside node/telemetry/evals. */
+/* The internals that the files of this directory share. */
 #ifndef NODE_TELEMETRY_EVALS_EVAL_I_H_
 #define NODE_TELEMETRY_EVALS_EVAL_I_H_
 
@@ -13,28 +13,28 @@
 
 struct eval {
     struct eval_cfg cfg;
-    uint64_t revision; /* Of evaluators. Raft loop. */
+    uint64_t revision; /* The last loaded revision of evaluators. Raft loop only. */
 
-    pthread_mutex_t lock; /* Of the next four. */
-    bool open;            /* The worker takes letters. */
-    struct strmap teams;  /* Name -> struct eval_rule. */
+    pthread_mutex_t lock; /* Protects the next four fields. */
+    bool open;            /* The worker accepts samples. */
+    struct strmap teams;  /* Maps a team name to its list of struct eval_rule. */
     struct arena rules;
     size_t n_scoring;
 
-    struct letter stop; /* From here on: the worker's. */
+    struct letter stop; /* This and the fields below belong to the worker. */
     bool stopped;
-    struct list asks;
+    struct list calls;
     size_t n_experiments;
 };
 
-/* A request to our own gateway; what is refused for the moment is sent again. */
-struct eval_ask {
+/* A request to the node's own gateway. Temporary rejections are retried. */
+struct eval_call {
     struct eval *eval;
-    struct arena *arena;              /* The owner's. */
-    void (*done)(struct eval_ask *q); /* Once a send, never from inside it. */
-    /* For done(): output as text, or code and why; cost, times, and the trace in `ran`. */
+    struct arena *arena;               /* Belongs to the owner. */
+    void (*done)(struct eval_call *q); /* Called once per send, never from inside it. */
+    /* The result: the output text or the error, the cost, the times, and the trace id in `ran`. */
     struct row result;
-    /* internal */
+    /* Internal. */
     struct list link;
     struct slice key;
     struct sample_request request;
@@ -44,18 +44,20 @@ struct eval_ask {
     unsigned tries;
 };
 
-/* Not after the stop. Usage and budgets see the tag @tag=@value. */
-void eval_ask_send(struct eval_ask *q, struct slice key, struct sample_request request,
-                   const char *tag, struct slice value);
-void eval_ask_cancel(struct eval_ask *q); /* Calls done(). */
-/* Asks @judge about the input and output of @of; in done(), eval_ask_score() tells the outcome. */
-void eval_ask_judge(struct eval_ask *q, const struct eval_judge *judge, const struct row *of,
-                    struct slice expected);
-void eval_ask_score(const struct eval_ask *q, struct row *score); /* Or its code and why. */
+/* Sends @request with the tag @tag=@value, for usage and budgets. Not allowed after the stop. */
+void eval_call_send(struct eval_call *q, struct slice key, struct sample_request request,
+                    const char *tag, struct slice value);
+void eval_call_cancel(struct eval_call *q); /* Calls done(). */
+/* Has @judge score the input and output of @row. Call eval_call_score() from done(). */
+void eval_call_judge(struct eval_call *q, const struct eval_judge *judge, const struct row *row,
+                     struct slice expected);
+/* Fills in the score, or the error. */
+void eval_call_score(const struct eval_call *q, struct row *score);
 
 struct eval_judge eval_judge_copy(struct arena *a, const struct eval_judge *judge);
 uint64_t eval_now_us(const struct eval *e);
-void eval_row_add(const struct eval *e, struct buf *rows, struct row r); /* With node and time. */
+/* Adds the node and time. */
+void eval_row_add(const struct eval *e, struct buf *rows, struct row r);
 void eval_record(const struct eval *e, const struct row *r);
 
 #endif /* NODE_TELEMETRY_EVALS_EVAL_I_H_ */

@@ -5,7 +5,7 @@
 
 #include "base/money.h"
 
-#define SAMPLE_BYTES_MAX   (4u << 20) /* Three recorded texts, escaped, with room. */
+#define SAMPLE_BYTES_MAX   (4u << 20) /* Room for three escaped recorded texts. */
 #define SAMPLE_LABEL_BYTES 64
 #define SAMPLE_DECIMALS    6
 #define SAMPLE_DEPTH_MAX   8
@@ -18,7 +18,7 @@ static struct slice sample_take(struct arena *a, struct buf *b)
     return text;
 }
 
-/* NULL: it is no JSON. */
+/* Returns NULL if @text is not JSON. */
 static yyjson_doc *sample_parse(struct slice text)
 {
     yyjson_doc *doc = NULL;
@@ -26,7 +26,7 @@ static yyjson_doc *sample_parse(struct slice text)
     return text.n > 0 && json_parse_raw_numbers(text, &doc, NULL) == 0 ? doc : NULL;
 }
 
-/* The first member that is there of the blank-separated @names. */
+/* Returns the first non-null member among the space-separated @names. */
 static yyjson_val *sample_member(yyjson_val *obj, const char *names)
 {
     for (struct slice rest = slice_str(names); rest.n > 0;) {
@@ -68,7 +68,8 @@ struct slice sample_quote(struct arena *a, struct slice text)
 
 /* --- texts --- */
 
-/* The dialects nest their texts under a few names. Pictures and reasoning are left out. */
+/* Collects the text under the member names that the dialects use. Images and reasoning are
+ * skipped. */
 static void sample_content(struct arena *a, yyjson_val *v, unsigned depth, struct buf *out)
 {
     yyjson_val *one;
@@ -133,16 +134,16 @@ struct slice sample_answer(struct arena *a, struct slice recorded)
 {
     yyjson_doc *doc = sample_parse(recorded);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    yyjson_val *said = yyjson_arr_get_first(sample_member(root, "choices candidates"));
+    yyjson_val *reply = yyjson_arr_get_first(sample_member(root, "choices candidates"));
     struct buf out;
 
-    if (said == NULL && (yyjson_is_str(root) || sample_is_chat(root) ||
-                         sample_member(root, "role usage") != NULL)) {
-        said = yyjson_is_obj(root) ? sample_member(root, "content output") : root;
+    if (reply == NULL && (yyjson_is_str(root) || sample_is_chat(root) ||
+                          sample_member(root, "role usage") != NULL)) {
+        reply = yyjson_is_obj(root) ? sample_member(root, "content output") : root;
     }
     buf_init(&out, SAMPLE_BYTES_MAX);
-    if (yyjson_is_str(said) || yyjson_is_ctn(said)) {
-        sample_content(a, said, SAMPLE_DEPTH_MAX, &out);
+    if (yyjson_is_str(reply) || yyjson_is_ctn(reply)) {
+        sample_content(a, reply, SAMPLE_DEPTH_MAX, &out);
     } else {
         buf_add_slice(&out, recorded);
     }
@@ -193,7 +194,7 @@ static void sample_variables(struct arena *a, struct jsonw *w, yyjson_val *root,
     jsonw_obj_end(w);
 }
 
-/* A recorded request goes out again with its tools and parameters. Gives the path. */
+/* Replays a recorded request with its tools and parameters. Returns the endpoint's path. */
 static struct slice sample_replay(struct arena *a, struct jsonw *w, yyjson_val *root)
 {
     yyjson_val *tool = yyjson_arr_get_first(yyjson_obj_get(root, "tools")), *key, *v;
@@ -265,9 +266,9 @@ struct sample_request sample_judge(struct arena *a, struct sample_target to, str
     return (struct sample_request){sample_prompt_path(a, to.prompt), sample_take(a, &body)};
 }
 
-/* --- what a judge says --- */
+/* --- parsing a judge's reply --- */
 
-/* Yes and no count as 1 and 0, so that they have a mean. */
+/* Yes and no become 1 and 0, so that they can be averaged. */
 static bool sample_value(struct arena *a, struct slice word, struct row *score)
 {
     char text[AMOUNT_TEXT_BYTES];
@@ -291,7 +292,7 @@ static bool sample_value(struct arena *a, struct slice word, struct row *score)
     return true;
 }
 
-/* Without Markdown's emphasis and quotes. */
+/* Strips Markdown emphasis and quotes. */
 static struct slice sample_bare(struct slice s)
 {
     while (s.n > 0 && strchr("*\"' \t\r", s.p[0]) != NULL) {
@@ -303,7 +304,8 @@ static struct slice sample_bare(struct slice s)
     return s;
 }
 
-/* The one word of a line such as "**Score:** 0.8"; "" of a sentence, a heading or a tag. */
+/* Returns the single word in a line such as "**Score:** 0.8", or "" for a sentence, heading or
+ * tag. */
 static struct slice sample_word(struct slice line)
 {
     size_t colon = slice_find(line, ':');
@@ -319,8 +321,8 @@ static struct slice sample_word(struct slice line)
                : word;
 }
 
-/* Open reasoning models think aloud first. */
-static struct slice sample_after_thoughts(struct slice text)
+/* Open-weight reasoning models start with a <think> block. */
+static struct slice sample_skip_reasoning(struct slice text)
 {
     const struct slice end = SLICE("</think>");
     size_t at = slice_search(text, end) + end.n;
@@ -330,9 +332,9 @@ static struct slice sample_after_thoughts(struct slice text)
                : text;
 }
 
-bool sample_score(struct arena *a, struct slice said, struct row *score)
+bool sample_score(struct arena *a, struct slice reply, struct row *score)
 {
-    struct slice text = sample_after_thoughts(slice_trim(said));
+    struct slice text = sample_skip_reasoning(slice_trim(reply));
     size_t from = slice_find(text, '{'), to = text.n;
     yyjson_val *root, *value;
     yyjson_doc *doc;
@@ -341,7 +343,7 @@ bool sample_score(struct arena *a, struct slice said, struct row *score)
     if (text.n == 0) {
         return false;
     }
-    while (to > from && text.p[to - 1] != '}') { /* Models like to wrap JSON in a code fence. */
+    while (to > from && text.p[to - 1] != '}') { /* JSON often comes in a code fence. */
         to--;
     }
     doc = sample_parse(slice_of(text.p + from, to - from));

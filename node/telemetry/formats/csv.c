@@ -11,7 +11,7 @@ static int csv_quoted(struct slice *rest, struct buf *out)
         }
         buf_add(out, rest->p + at, end - at);
         at = end + 1;
-        if (at == rest->n || rest->p[at] != '"') { /* Two of them are one. */
+        if (at == rest->n || rest->p[at] != '"') { /* A doubled quote is a literal one. */
             break;
         }
         buf_add_u8(out, '"');
@@ -43,7 +43,7 @@ int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
     if (slice_starts(*rest, SLICE(","))) {
         *ret_last = false;
         *rest = slice_of(rest->p + 1, rest->n - 1);
-        if (rest->n == 0) { /* An empty field is behind it, at the very end. */
+        if (rest->n == 0) { /* A trailing comma is followed by an empty field. */
             *rest = SLICE("\n");
         }
         return 0;

@@ -1,4 +1,4 @@
-/* A table as text (RFC 4180), field by field; quotes may hold anything. Pure. */
+/* Reads and writes CSV (RFC 4180), one field at a time. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_CSV_H_
 #define NODE_TELEMETRY_FORMATS_CSV_H_
 
@@ -7,8 +7,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The next field into @out, which is emptied. *@ret_last: of its row. Q_ENOTFOUND: the table is
- * over; Q_EPROTO: a quote is never closed, or something stands behind it. */
+/* Replaces the contents of @out with the next field. *@ret_last is set at the end of a row. Returns
+ * Q_ENOTFOUND at the end of the table, or Q_EPROTO for an unclosed quote or text after a closing
+ * one. */
 int csv_next(struct slice *rest, struct buf *out, bool *ret_last);
 void csv_write(struct buf *out, struct slice field, bool last);
 

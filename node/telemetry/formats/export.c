@@ -10,7 +10,7 @@
 #define EXPORT_TRACE_CHARS 32
 #define EXPORT_SPAN_CHARS  16
 
-/* A request without a `traceparent` is a trace of its own. */
+/* Derives a stable id by hashing. A request without a `traceparent` gets its own trace this way. */
 static void export_id(struct slice id, size_t chars, char *out)
 {
     uint8_t digest[SHA256_BYTES];
@@ -19,15 +19,15 @@ static void export_id(struct slice id, size_t chars, char *out)
     hex_encode(digest, chars / 2, out);
 }
 
-/* By its trace, so that other nodes and services that do likewise keep the same ones. */
+/* Samples by trace id, so that all nodes keep the same traces. */
 bool export_wants(const struct export_cfg *cfg, const struct row *r)
 {
-    struct slice of = r->trace.n > 0 ? r->trace : r->id;
+    struct slice trace = r->trace.n > 0 ? r->trace : r->id;
 
     return r->kind == ROW_REQUEST && (r->code.n > 0 || r->status >= 400 ||
                                       (cfg->slow_us > 0 && r->total_us >= cfg->slow_us) ||
                                       (cfg->cost_pusd > 0 && r->cost_pusd >= cfg->cost_pusd) ||
-                                      slice_hash(of, 1) % 100 < cfg->percent);
+                                      slice_hash(trace, 1) % 100 < cfg->percent);
 }
 
 /* --- attributes --- */
@@ -90,7 +90,7 @@ static void export_openinference(struct jsonw *w, const struct row *r)
     export_cost(w, "llm.cost.total", r);
 }
 
-/* Model, tokens, cost, user and session it reads by the GenAI names. */
+/* Langfuse reads model, tokens, cost, user and session from the GenAI attributes. */
 static void export_langfuse(struct jsonw *w, const struct row *r)
 {
     export_text(w, "langfuse.observation.type", SLICE("generation"));
@@ -141,7 +141,7 @@ void export_time(struct jsonw *w, const char *key, uint64_t at_us)
     jsonw_kstr(w, key, text);
 }
 
-/* A backend refuses the whole batch for one id that a client has made up. */
+/* Backends reject a whole batch for one malformed id, and clients can send any. */
 static bool export_is_id(struct slice id, size_t chars)
 {
     uint8_t bytes[EXPORT_TRACE_CHARS / 2];
@@ -149,7 +149,7 @@ static bool export_is_id(struct slice id, size_t chars)
     return id.n == chars && hex_decode(id, bytes, chars / 2) == 0 && span_is_id(id);
 }
 
-/* @attempt: which of the earlier ones it is; 0: the last. */
+/* @attempt numbers the earlier attempts from 1. It is 0 for the last. */
 static void export_span(const struct export_cfg *cfg, struct jsonw *w, const struct row *r,
                         size_t attempt)
 {
@@ -185,8 +185,8 @@ static void export_span(const struct export_cfg *cfg, struct jsonw *w, const str
     jsonw_obj_end(w);
 }
 
-/* One span an attempt, side by side under the client's. The last has the tokens and the cost of
- * all. */
+/* Writes one span per attempt, as siblings under the client's span. The last carries the total
+ * tokens and cost. */
 static void export_request(const struct export_cfg *cfg, struct jsonw *w, struct row r)
 {
     uint64_t begin_us = r.at_us, end_us = r.at_us + r.total_us;
@@ -200,22 +200,22 @@ static void export_request(const struct export_cfg *cfg, struct jsonw *w, struct
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), EXPORT_ATTEMPTS), i, n, one)
     {
         uint64_t until_us = begin_us + yyjson_get_uint(yyjson_obj_get(one, "end_us"));
-        struct row tried = {.id = r.id,
-                            .trace = r.trace,
-                            .parent = r.parent,
-                            .team = r.team,
-                            .key = r.key,
-                            .model_asked = r.model_asked,
-                            .why = r.why,
-                            .at_us = r.at_us,
-                            .attempts = i + 1,
-                            .provider = json_slice(yyjson_obj_get(one, "provider")),
-                            .model = json_slice(yyjson_obj_get(one, "model")),
-                            .code = json_slice(yyjson_obj_get(one, "error"))};
+        struct row earlier = {.id = r.id,
+                              .trace = r.trace,
+                              .parent = r.parent,
+                              .team = r.team,
+                              .key = r.key,
+                              .model_asked = r.model_asked,
+                              .why = r.why,
+                              .at_us = r.at_us,
+                              .attempts = i + 1,
+                              .provider = json_slice(yyjson_obj_get(one, "provider")),
+                              .model = json_slice(yyjson_obj_get(one, "model")),
+                              .code = json_slice(yyjson_obj_get(one, "error"))};
 
         r.at_us = until_us < end_us ? until_us : end_us;
-        tried.total_us = r.at_us - tried.at_us;
-        export_span(cfg, w, &tried, i + 1);
+        earlier.total_us = r.at_us - earlier.at_us;
+        export_span(cfg, w, &earlier, i + 1);
     }
     yyjson_doc_free(doc);
     r.total_us = end_us - r.at_us;

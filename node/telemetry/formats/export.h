@@ -1,4 +1,5 @@
-/* The gateway's own requests as OTLP in JSON, for any backend. Pure functions. */
+/* Encodes the gateway's own requests as OTLP spans and metrics in JSON, for export to any
+ * OpenTelemetry backend. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_EXPORT_H_
 #define NODE_TELEMETRY_FORMATS_EXPORT_H_
 
@@ -7,25 +8,26 @@
 #include "base/strmap.h"
 #include "node/telemetry/store/row.h"
 
-/* In the metadata of a request with several attempts: all but the last, each with provider, model,
+/* The metadata key that lists a request's attempts before the last, each with provider, model,
  * error and end_us. */
 #define EXPORT_ATTEMPTS "quorate.attempts"
 
 enum export_names { EXPORT_GEN_AI, EXPORT_OPENINFERENCE, EXPORT_LANGFUSE };
 
 struct export_cfg {
-    uint64_t percent;   /* Of the traces in which all goes well; the others go all. */
-    uint64_t slow_us;   /* What takes so long goes as well; 0: not by itself. */
-    uint64_t cost_pusd; /* Likewise what costs so much. */
+    uint64_t percent;   /* The share of successful traces to export; failures always are. */
+    uint64_t slow_us;   /* Requests at least this slow are always exported; 0 disables. */
+    uint64_t cost_pusd; /* Likewise for requests that cost at least this. */
     enum export_names names;
 };
 bool export_wants(const struct export_cfg *cfg, const struct row *r);
-/* Appends a whole request of at most @max bytes; how many of @rows are in it or left out for good,
- * in bytes. *@ret_n: spans; 0: there is nothing to send. */
+/* Appends one export request, and stops adding rows once it reaches @max bytes. Returns the bytes
+ * of @rows consumed. *@ret_n is the number of requests exported; if it is 0, there is nothing to
+ * send. */
 size_t export_write(const struct export_cfg *cfg, struct slice rows, struct slice node, size_t max,
                     struct buf *out, size_t *ret_n);
 
-/* export_metrics.c */
+/* Cumulative histograms; see export_metrics.c. */
 struct export_metrics {
     struct strmap series;
     struct arena arena;
@@ -37,7 +39,7 @@ void export_metrics_add(struct export_metrics *m, const struct row *r);
 void export_metrics_write(const struct export_metrics *m, struct slice node, uint64_t now_us,
                           struct buf *out);
 
-/* What both write: the envelope around spans or metrics, an attribute, a time. */
+/* Helpers for both spans and metrics: the envelope, an attribute and a timestamp. */
 void export_begin(struct jsonw *w, struct buf *out, struct slice node, bool metrics);
 void export_end(struct jsonw *w);
 void export_text(struct jsonw *w, const char *key, struct slice v);

@@ -1,40 +1,47 @@
-/* The metrics of OpenTelemetry's GenAI conventions, with their buckets; cumulative, of all requests
- * whatever the sampling. */
+/* The metrics of OpenTelemetry's GenAI conventions, with their recommended buckets. They are
+ * cumulative and cover all requests, regardless of trace sampling. */
 #include <stdio.h>
 
 #include "base/check.h"
 #include "base/money.h"
 #include "node/telemetry/formats/export.h"
 
-#define METRICS_SERIES_MAX 1000 /* What is beyond is counted as "other". */
+#define METRICS_SERIES_MAX 1000 /* Further series are counted as "other". */
 #define METRICS_BOUNDS     14
 #define METRICS_CUMULATIVE 2
 
-enum metrics_what { OF_DURATION, OF_FIRST, OF_INPUT, OF_OUTPUT, OF_COST, OF_N_ };
+enum metrics_kind {
+    SERIES_DURATION,
+    SERIES_FIRST,
+    SERIES_INPUT,
+    SERIES_OUTPUT,
+    SERIES_COST,
+    SERIES_N_
+};
 
 struct metrics_series {
     struct row labels;
     struct metrics_histogram {
         uint64_t buckets[METRICS_BOUNDS + 1], n;
         i128 sum;
-    } of[OF_N_];
+    } histograms[SERIES_N_];
 };
 
 static const struct metrics_name {
     const char *name, *unit;
-    enum metrics_what first, last;
+    enum metrics_kind first, last;
     int decimals;
 } metrics_names[] = {
-    {"gen_ai.client.operation.duration", "s", OF_DURATION, OF_DURATION, 6},
-    {"gen_ai.server.time_to_first_token", "s", OF_FIRST, OF_FIRST, 6},
-    {"gen_ai.client.token.usage", "{token}", OF_INPUT, OF_OUTPUT, 0},
-    {"quorate.cost", "{USD}", OF_COST, OF_COST, 12},
+    {"gen_ai.client.operation.duration", "s", SERIES_DURATION, SERIES_DURATION, 6},
+    {"gen_ai.server.time_to_first_token", "s", SERIES_FIRST, SERIES_FIRST, 6},
+    {"gen_ai.client.token.usage", "{token}", SERIES_INPUT, SERIES_OUTPUT, 0},
+    {"quorate.cost", "{USD}", SERIES_COST, SERIES_COST, 12},
 };
 
-/* 10 ms doubled again and again; tokens in powers of four. */
-static uint64_t metrics_bound(unsigned what, unsigned i)
+/* Time buckets double from 10 ms; token buckets are powers of four. */
+static uint64_t metrics_bound(unsigned kind, unsigned i)
 {
-    return what < OF_INPUT ? UINT64_C(10000) << i : UINT64_C(1) << (2 * i);
+    return kind < SERIES_INPUT ? UINT64_C(10000) << i : UINT64_C(1) << (2 * i);
 }
 
 void export_metrics_init(struct export_metrics *m, uint64_t now_us)
@@ -82,28 +89,28 @@ static struct metrics_series *metrics_find(struct export_metrics *m, const struc
 
 void export_metrics_add(struct export_metrics *m, const struct row *r)
 {
-    const uint64_t values[OF_N_] = {r->total_us, r->first_byte_us, r->input_tokens,
-                                    r->output_tokens, r->cost_pusd};
+    const uint64_t values[SERIES_N_] = {r->total_us, r->first_byte_us, r->input_tokens,
+                                        r->output_tokens, r->cost_pusd};
     struct metrics_series *s = metrics_find(m, r);
 
-    for (unsigned what = 0; what < OF_N_; what++) {
+    for (unsigned kind = 0; kind < SERIES_N_; kind++) {
         unsigned i = 0;
 
-        while (i < METRICS_BOUNDS && values[what] > metrics_bound(what, i)) {
+        while (i < METRICS_BOUNDS && values[kind] > metrics_bound(kind, i)) {
             i++;
         }
-        if (values[what] > 0 || what == OF_DURATION) {
-            s->of[what].buckets[i]++;
-            s->of[what].n++;
-            s->of[what].sum += values[what];
+        if (values[kind] > 0 || kind == SERIES_DURATION) {
+            s->histograms[kind].buckets[i]++;
+            s->histograms[kind].n++;
+            s->histograms[kind].sum += values[kind];
         }
     }
 }
 
-static void metrics_values(struct jsonw *w, const struct metrics_series *s, unsigned what,
+static void metrics_values(struct jsonw *w, const struct metrics_series *s, unsigned kind,
                            int decimals)
 {
-    const struct metrics_histogram *h = &s->of[what];
+    const struct metrics_histogram *h = &s->histograms[kind];
     char text[AMOUNT_TEXT_BYTES];
 
     jsonw_key(w, "attributes");
@@ -114,13 +121,13 @@ static void metrics_values(struct jsonw *w, const struct metrics_series *s, unsi
     export_text(w, "error.type", s->labels.code);
     export_text(w, "quorate.team", s->labels.team);
     export_text(w, "gen_ai.token.type",
-                slice_str(what == OF_INPUT    ? "input"
-                          : what == OF_OUTPUT ? "output"
-                                              : ""));
+                slice_str(kind == SERIES_INPUT    ? "input"
+                          : kind == SERIES_OUTPUT ? "output"
+                                                  : ""));
     jsonw_arr_end(w);
-    jsonw_key(w, what == OF_COST ? "asDouble" : "sum");
+    jsonw_key(w, kind == SERIES_COST ? "asDouble" : "sum");
     jsonw_raw(w, slice_str(amount_text(h->sum, decimals, text)));
-    if (what == OF_COST) {
+    if (kind == SERIES_COST) {
         return;
     }
     jsonw_ku64(w, "count", h->n);
@@ -133,29 +140,29 @@ static void metrics_values(struct jsonw *w, const struct metrics_series *s, unsi
     jsonw_key(w, "explicitBounds");
     jsonw_arr(w);
     for (unsigned i = 0; i < METRICS_BOUNDS; i++) {
-        jsonw_raw(w, slice_str(amount_text(metrics_bound(what, i), decimals, text)));
+        jsonw_raw(w, slice_str(amount_text(metrics_bound(kind, i), decimals, text)));
     }
     jsonw_arr_end(w);
 }
 
-static void metrics_open(struct jsonw *w, const struct metrics_name *of)
+static void metrics_open(struct jsonw *w, const struct metrics_name *metric)
 {
     jsonw_obj(w);
-    jsonw_kstr(w, "name", of->name);
-    jsonw_kstr(w, "unit", of->unit);
-    jsonw_key(w, of->first == OF_COST ? "sum" : "histogram");
+    jsonw_kstr(w, "name", metric->name);
+    jsonw_kstr(w, "unit", metric->unit);
+    jsonw_key(w, metric->first == SERIES_COST ? "sum" : "histogram");
     jsonw_obj(w);
     jsonw_ku64(w, "aggregationTemporality", METRICS_CUMULATIVE);
-    if (of->first == OF_COST) {
+    if (metric->first == SERIES_COST) {
         jsonw_kbool(w, "isMonotonic", true);
     }
     jsonw_key(w, "dataPoints");
     jsonw_arr(w);
 }
 
-/* A metric without points is left out: some backends refuse it. */
+/* A metric without data points is omitted, because some backends reject it. */
 static void metrics_write(struct jsonw *w, const struct export_metrics *m,
-                          const struct metrics_name *of, uint64_t now_us)
+                          const struct metrics_name *metric, uint64_t now_us)
 {
     const struct strmap_entry *e;
     size_t n = 0;
@@ -163,17 +170,17 @@ static void metrics_write(struct jsonw *w, const struct export_metrics *m,
     for (size_t at = 0; (e = strmap_next(&m->series, &at)) != NULL;) {
         const struct metrics_series *s = e->value;
 
-        for (unsigned what = of->first; what <= of->last; what++) {
-            if (s->of[what].n == 0) {
+        for (unsigned kind = metric->first; kind <= metric->last; kind++) {
+            if (s->histograms[kind].n == 0) {
                 continue;
             }
             if (n++ == 0) {
-                metrics_open(w, of);
+                metrics_open(w, metric);
             }
             jsonw_obj(w);
             export_time(w, "startTimeUnixNano", m->since_us);
             export_time(w, "timeUnixNano", now_us);
-            metrics_values(w, s, what, of->decimals);
+            metrics_values(w, s, kind, metric->decimals);
             jsonw_obj_end(w);
         }
     }

@@ -1,5 +1,5 @@
-/* Rows grouped by one of their texts, in linear time. Groups and the rows in them keep the order of
- * the input; rows without that text are left out. Pure. */
+/* Groups rows by a text field in linear time. Groups, and the rows in them, keep the input order.
+ * Rows in which the field is empty are omitted. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_GROUPS_H_
 #define NODE_TELEMETRY_FORMATS_GROUPS_H_
 
@@ -14,7 +14,7 @@
 
 struct group {
     struct slice key;
-    struct row *rows; /* Copies; their texts are borrowed. */
+    struct row *rows; /* Copies, whose strings point into the originals. */
     size_t n;
 };
 
@@ -28,6 +28,6 @@ struct groups {
 /* Groups the rows of @kind, or all with GROUPS_ANY. */
 void groups_init(struct groups *g, const struct row *rows, size_t n, size_t by, enum row_kind kind);
 void groups_deinit(struct groups *g);
-struct group groups_get(const struct groups *g, struct slice key); /* Empty when there is none. */
+struct group groups_get(const struct groups *g, struct slice key); /* Empty for an unknown key. */
 
 #endif /* NODE_TELEMETRY_FORMATS_GROUPS_H_ */

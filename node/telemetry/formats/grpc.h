@@ -1,4 +1,4 @@
-/* gRPC's own frame around a message: packed or not, the length, the message. Pure. */
+/* gRPC message framing: a compression flag, a length and the message. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_GRPC_H_
 #define NODE_TELEMETRY_FORMATS_GRPC_H_
 
@@ -7,10 +7,10 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The only message of a request. Q_EPROTO: it is cut, or there are several. */
+/* Extracts a request's only message. Returns Q_EPROTO if it is truncated or there are several. */
 int grpc_read(struct slice body, struct slice *ret, bool *ret_packed);
 void grpc_write(struct slice message, struct buf *out);
-/* gRPC's word for an HTTP status. */
+/* Maps an HTTP status to a gRPC status code. */
 unsigned grpc_status(int http);
 
 #endif /* NODE_TELEMETRY_FORMATS_GRPC_H_ */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-static struct slice hlog_value(struct spans *s, yyjson_val *v)
+static struct slice helicone_value(struct spans *s, yyjson_val *v)
 {
     struct slice json = SLICE("");
     size_t n = 0;
@@ -19,7 +19,7 @@ static struct slice hlog_value(struct spans *s, yyjson_val *v)
     return json;
 }
 
-static uint64_t hlog_time(yyjson_val *timing, const char *key)
+static uint64_t helicone_time(yyjson_val *timing, const char *key)
 {
     static const char *const parts[] = {"seconds", "milliseconds"};
     yyjson_val *at = yyjson_obj_get(timing, key);
@@ -33,23 +33,23 @@ static uint64_t hlog_time(yyjson_val *timing, const char *key)
     return v[0] * 1000000 + v[1] * 1000;
 }
 
-static void hlog_usage(struct spans *s, yyjson_val *answer, struct row *r)
+static void helicone_usage(struct spans *s, yyjson_val *result, struct row *r)
 {
-    yyjson_val *usage = yyjson_obj_get(answer, "usage");
-    struct slice model = json_slice(yyjson_obj_get(answer, "model"));
+    yyjson_val *usage = yyjson_obj_get(result, "usage");
+    struct slice model = json_slice(yyjson_obj_get(result, "model"));
 
     if (yyjson_is_obj(usage)) {
-        span_usage(hlog_value(s, usage), r);
+        span_usage(helicone_value(s, usage), r);
     }
     r->model = model.n > 0 ? arena_slice(&s->arena, model) : r->model;
 }
 
-/* A stream as it went over the wire: the words, and the usage near its end. */
-static void hlog_stream(struct spans *s, struct slice text, struct row *r)
+/* Extracts the content and usage from a raw event stream. */
+static void helicone_stream(struct spans *s, struct slice text, struct row *r)
 {
-    struct buf said;
+    struct buf content;
 
-    buf_init(&said, ROW_TEXT_BYTES_MAX * 2);
+    buf_init(&content, ROW_TEXT_BYTES_MAX * 2);
     while (text.n > 0) {
         size_t end = slice_find(text, '\n');
         struct slice line = slice_trim(slice_of(text.p, end));
@@ -58,18 +58,18 @@ static void hlog_stream(struct spans *s, struct slice text, struct row *r)
             json_parse_loose_raw(slice_of(line.p + 5, line.n - 5), &doc) == 0) {
             yyjson_val *root = yyjson_doc_get_root(doc);
             yyjson_val *choice = yyjson_arr_get_first(yyjson_obj_get(root, "choices"));
-            buf_add_slice(&said,
+            buf_add_slice(&content,
                           json_slice(yyjson_obj_get(yyjson_obj_get(choice, "delta"), "content")));
-            hlog_usage(s, root, r);
+            helicone_usage(s, root, r);
             yyjson_doc_free(doc);
         }
         text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
     }
-    r->output = said.n > 0 ? arena_slice(&s->arena, buf_slice(&said)) : r->output;
-    buf_deinit(&said);
+    r->output = content.n > 0 ? arena_slice(&s->arena, buf_slice(&content)) : r->output;
+    buf_deinit(&content);
 }
 
-static void hlog_request(struct spans *s, yyjson_val *json, struct row *r)
+static void helicone_request(struct spans *s, yyjson_val *json, struct row *r)
 {
     struct slice type = json_slice(yyjson_obj_get(json, "_type"));
     yyjson_val *input = yyjson_obj_get(json, "messages");
@@ -86,12 +86,12 @@ static void hlog_request(struct spans *s, yyjson_val *json, struct row *r)
         r->kind = ROW_GENERATION;
         r->model = json_slice(yyjson_obj_get(json, "model"));
     }
-    r->input = hlog_value(s, input != NULL ? input : json);
+    r->input = helicone_value(s, input != NULL ? input : json);
 }
 
 int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
 {
-    yyjson_val *root, *request, *response, *answer, *status, *timing;
+    yyjson_val *root, *request, *response, *result, *status, *timing;
     struct row r = s->like;
     struct slice text;
     yyjson_doc *doc;
@@ -110,18 +110,18 @@ int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
         errmsg_set(err, "expected an object with providerRequest.json and providerResponse");
         return Q_EPROTO;
     }
-    hlog_request(s, request, &r);
-    answer = yyjson_obj_get(response, "json");
+    helicone_request(s, request, &r);
+    result = yyjson_obj_get(response, "json");
     text = json_slice(yyjson_obj_get(response, "textBody"));
-    r.output = text.n > 0 ? text : hlog_value(s, answer);
-    hlog_usage(s, answer, &r);
-    hlog_stream(s, text, &r);
+    r.output = text.n > 0 ? text : helicone_value(s, result);
+    helicone_usage(s, result, &r);
+    helicone_stream(s, text, &r);
     status = yyjson_obj_get(response, "status");
     (void)scan_u64(span_number(status), 999, &http);
     r.status = http;
     r.code = http >= 400 ? SLICE("error") : SLICE("");
-    r.at_us = hlog_time(timing, "startTime");
-    r.end_us = hlog_time(timing, "endTime");
+    r.at_us = helicone_time(timing, "startTime");
+    r.end_us = helicone_time(timing, "endTime");
     r.total_us = r.end_us > r.at_us && r.at_us > 0 ? r.end_us - r.at_us : 0;
     r.at_us = r.at_us > 0 ? r.at_us : r.seen_us;
     spans_put(s, &r);

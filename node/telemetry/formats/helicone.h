@@ -1,12 +1,13 @@
-/* What Helicone's logger sends of a request that went past the gateway. Pure. */
+/* Reads Helicone's manual log format, in which a client reports a model call that bypassed the
+ * gateway. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_HELICONE_H_
 #define NODE_TELEMETRY_FORMATS_HELICONE_H_
 
 #include "base/json.h"
 #include "node/telemetry/formats/span.h"
 
-/* {"providerRequest", "providerResponse", "timing"}: one row; who and when it came is in s->like,
- * its id too. Q_EPROTO. */
+/* Turns {"providerRequest", "providerResponse", "timing"} into one row. Its id, sender and arrival
+ * time come from s->like. Returns Q_EPROTO if a part is missing. */
 int helicone_read(struct spans *s, struct slice body, struct errmsg *err);
 
 #endif /* NODE_TELEMETRY_FORMATS_HELICONE_H_ */

@@ -1,5 +1,5 @@
-/* An event creates or updates a trace, a span, a generation or an event. Each becomes a row of its
- * own; rows of one id are put together when they are read, so that their order does not matter. */
+/* Each event creates or updates a trace, span, generation, event or score, and becomes a row of its
+ * own. Rows with the same id are merged when read, so they may arrive in any order. */
 #include "node/telemetry/formats/langfuse.h"
 
 #include <stdlib.h>
@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define EVENT_TEXT_MAX  64    /* Of ids. */
-#define EVENT_AHEAD_MAX 10000 /* Keeps the rows of a batch near the time at which it came. */
+#define EVENT_TEXT_MAX  64    /* The longest id. */
+#define EVENT_AHEAD_MAX 10000 /* Keeps a batch's rows near its arrival time. */
 
 static struct slice member_text(struct spans *s, yyjson_val *body, const char *key)
 {
@@ -49,7 +49,7 @@ static uint64_t member_count(struct spans *s, yyjson_val *body, const char *key)
     return n;
 }
 
-/* --- what all have --- */
+/* --- events --- */
 
 static void event_common(struct spans *s, yyjson_val *body, struct row *r)
 {
@@ -101,7 +101,7 @@ static void event_observation(struct spans *s, yyjson_val *body, enum row_kind k
     r->cost_pusd = cost.n > 0 ? span_cost(cost) : 0;
 }
 
-/* The value stays what it was: a number, a text or yes and no. */
+/* The value keeps its type: numeric, categorical or boolean. */
 static bool event_score(struct spans *s, yyjson_val *body, struct row *r)
 {
     yyjson_val *v = yyjson_obj_get(body, "value");
@@ -118,14 +118,14 @@ static bool event_score(struct spans *s, yyjson_val *body, struct row *r)
                      : yyjson_is_bool(v) ? SLICE("BOOLEAN")
                                          : SLICE("NUMERIC");
     r->why = json_slice(yyjson_obj_get(body, "comment"));
-    if (r->trace.n + r->session.n == 0) { /* Of a whole run. */
+    if (r->trace.n + r->session.n == 0) { /* It scores a whole dataset run. */
         r->trace = r->ran = json_slice(yyjson_obj_get(body, "datasetRunId"));
     }
     return r->name.n > 0 && r->output.n > 0 && r->trace.n + r->session.n + r->parent.n > 0;
 }
 
-/* Of rows with one id the last to come in wins, so those of a batch each get a microsecond of their
- * own. Updates stand behind all else: some SDKs send them before what they update. */
+/* Among rows with one id the latest wins, so each row of a batch gets its own microsecond. Updates
+ * go after all other events, because some SDKs send them before the event that they update. */
 static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n_batch)
 {
     size_t ahead = n_batch < EVENT_AHEAD_MAX ? n_batch : EVENT_AHEAD_MAX;
@@ -133,7 +133,7 @@ static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n
     return s->like.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
 }
 
-/* NULL, or why it is not taken. */
+/* Returns NULL, or the reason for rejecting the event. */
 static const char *event_add(struct spans *s, struct slice type, yyjson_val *body, size_t n_batch)
 {
     static const struct {
@@ -162,7 +162,7 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
             event_trace(s, body, &r);
         } else if (types[i].kind == ROW_SCORE) {
             if (!event_score(s, body, &r)) {
-                return "a score has a name, a value, and what it is of: a traceId, sessionId or "
+                return "a score needs a name, a value, and a traceId, sessionId or "
                        "datasetRunId";
             }
         } else {
@@ -176,10 +176,10 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
         spans_put(s, &r);
         return NULL;
     }
-    return "this type of event is not known";
+    return "unknown event type";
 }
 
-static void events_answer(struct jsonw *w, struct slice id, const char *why, bool cut)
+static void events_write_outcome(struct jsonw *w, struct slice id, const char *why, bool cut)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "id", id);
@@ -190,7 +190,8 @@ static void events_answer(struct jsonw *w, struct slice id, const char *why, boo
     jsonw_obj_end(w);
 }
 
-int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer, struct errmsg *err)
+int langfuse_read_events(struct spans *s, struct slice body, struct buf *response,
+                         struct errmsg *err)
 {
     yyjson_val *batch, *one;
     struct jsonw w, bad;
@@ -208,10 +209,10 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
         errmsg_set(err, "expected an object with batch");
         return Q_EPROTO;
     }
-    buf_init(&errors, answer->cap);
+    buf_init(&errors, response->cap);
     jsonw_init(&bad, &errors);
     jsonw_arr(&bad);
-    jsonw_init(&w, answer);
+    jsonw_init(&w, response);
     jsonw_obj(&w);
     jsonw_key(&w, "successes");
     jsonw_arr(&w);
@@ -223,8 +224,8 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
         if (why != NULL) {
             spans_refuse(s, why);
         }
-        events_answer(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why,
-                      s->n_cut > n_cut);
+        events_write_outcome(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why,
+                             s->n_cut > n_cut);
     }
     jsonw_arr_end(&w);
     jsonw_arr_end(&bad);
@@ -236,7 +237,7 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *answer,
     return 0;
 }
 
-/* --- scores by themselves --- */
+/* --- the scores endpoint --- */
 
 int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_id,
                          struct errmsg *err)

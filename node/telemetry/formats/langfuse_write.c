@@ -1,4 +1,4 @@
-/* Rows as Langfuse's SDKs read them back. */
+/* Writes rows in the form that Langfuse's SDKs read. */
 #include "node/telemetry/formats/langfuse.h"
 
 #include "base/money.h"
@@ -13,7 +13,7 @@ static void write_text(struct jsonw *w, const char *key, struct slice v)
     }
 }
 
-/* What was JSON is JSON again. */
+/* Writes a stored object or array as JSON, and anything else as a string. */
 static void write_json(struct jsonw *w, const char *key, struct slice v, const char *otherwise)
 {
     yyjson_doc *doc;
@@ -38,13 +38,13 @@ static void write_tags(struct jsonw *w, struct slice tags)
 
 static void write_usage(struct jsonw *w, const struct row *r)
 {
-    uint64_t fresh = r->input_tokens > r->cached_tokens ? r->input_tokens - r->cached_tokens : 0;
+    uint64_t uncached = r->input_tokens > r->cached_tokens ? r->input_tokens - r->cached_tokens : 0;
     char cost[AMOUNT_TEXT_BYTES];
 
     jsonw_key(w, "usageDetails");
     jsonw_obj(w);
     if (r->input_tokens + r->output_tokens > 0) {
-        jsonw_ku64(w, "input", fresh);
+        jsonw_ku64(w, "input", uncached);
         jsonw_ku64(w, "output", r->output_tokens);
         jsonw_ku64(w, "input_cached_tokens", r->cached_tokens);
         jsonw_ku64(w, "total", r->input_tokens + r->output_tokens);
@@ -132,7 +132,7 @@ void langfuse_write_observation(struct jsonw *w, const struct row *r)
     jsonw_obj_end(w);
 }
 
-/* Older ones have a number in any case, and the word beside it. */
+/* Older API versions always have a numeric value, with the text in stringValue. */
 static void write_score_value(struct jsonw *w, const struct row *r, bool typed)
 {
     bool yes = slice_eq(r->output, SLICE("true")) || slice_eq(r->output, SLICE("1")) ||
@@ -175,14 +175,14 @@ void langfuse_write_score(struct jsonw *w, const struct row *r, bool typed)
     jsonw_obj_end(w);
 }
 
-/* --- a trace: what it was told by itself, then what its spans say of it --- */
+/* --- traces: the trace's own fields, completed from its spans --- */
 
 static bool is_observation(const struct row *r)
 {
     return r->kind != ROW_TRACE && r->kind != ROW_SCORE;
 }
 
-static struct row trace_sum(struct slice id, const struct row *rows, size_t n)
+static struct row trace_summary(struct slice id, const struct row *rows, size_t n)
 {
     struct row t = {.id = id, .kind = ROW_TRACE};
     uint64_t end_us = 0, cost = 0;
@@ -222,7 +222,7 @@ bool langfuse_has_tags(const struct row *rows, size_t n, const struct slice *tag
     yyjson_doc *doc;
     bool has = true;
 
-    if (n_tags == 0 || json_parse(trace_sum(SLICE(""), rows, n).tags, &doc, NULL) != 0) {
+    if (n_tags == 0 || json_parse(trace_summary(SLICE(""), rows, n).tags, &doc, NULL) != 0) {
         return n_tags == 0;
     }
     for (size_t k = 0; k < n_tags && has; k++) {
@@ -244,7 +244,7 @@ static void write_rows(struct jsonw *w, const char *key, const struct row *rows,
 {
     jsonw_key(w, key);
     jsonw_arr(w);
-    for (size_t i = n; i > 0; i--) { /* The oldest first. */
+    for (size_t i = n; i > 0; i--) { /* Oldest first. */
         const struct row *r = &rows[i - 1];
         if (scores ? r->kind != ROW_SCORE : !is_observation(r)) {
             continue;
@@ -263,7 +263,7 @@ static void write_rows(struct jsonw *w, const char *key, const struct row *rows,
 void langfuse_write_trace(struct jsonw *w, struct slice id, const struct row *rows, size_t n,
                           bool ids)
 {
-    const struct row t = trace_sum(id, rows, n);
+    const struct row t = trace_summary(id, rows, n);
     char cost[AMOUNT_TEXT_BYTES], latency[AMOUNT_TEXT_BYTES];
 
     jsonw_obj(w);

@@ -1,5 +1,5 @@
-/* ExportTraceServiceRequest as protocol buffers: opentelemetry/proto/collector/trace/v1. The
- * numbers are its field numbers. */
+/* Reads an ExportTraceServiceRequest in protobuf. The numeric literals are field numbers from
+ * opentelemetry/proto. */
 #include "node/telemetry/formats/otlp.h"
 
 #include <string.h>
@@ -61,7 +61,7 @@ static void otlp_number_json(const struct proto_field *f, struct jsonw *w)
         jsonw_bool(w, f->v != 0);
     } else if (f->no == 3) {
         jsonw_i64(w, (int64_t)f->v);
-    } else if (v - v != 0) { /* Infinite, or none: JSON has no word for it. */
+    } else if (v - v != 0) { /* JSON has no infinity or NaN. */
         jsonw_null(w);
     } else {
         (void)snprintf(text, sizeof text, "%.17g", v);
@@ -69,7 +69,7 @@ static void otlp_number_json(const struct proto_field *f, struct jsonw *w)
     }
 }
 
-/* One field is set: string 1, bool 2, int 3, double 4, list 5, map 6, bytes 7. */
+/* Exactly one field is set: string 1, bool 2, int 3, double 4, list 5, map 6 or bytes 7. */
 static void otlp_value_json(struct proto p, unsigned depth, struct jsonw *w)
 {
     struct proto_field f;
@@ -109,12 +109,12 @@ void otlp_attr(struct spans *s, struct span *span, struct slice bytes)
 
 void otlp_value(struct spans *s, struct span *span, struct slice key, struct proto value)
 {
-    struct proto look = value;
+    struct proto peek = value;
     struct proto_field f;
     struct jsonw w;
     struct buf b;
 
-    if (proto_next(&look, &f) && f.no == 1) {
+    if (proto_next(&peek, &f) && f.no == 1) {
         span_add_attr(span, key, f.bytes, false);
         return;
     }
@@ -152,7 +152,7 @@ static void otlp_status(struct span *span, struct slice bytes)
     }
 }
 
-/* Of a span's events only exceptions are kept, as attributes: the last one that it recorded. */
+/* Of a span's events, only the last exception is kept, as attributes. */
 static bool otlp_is_exception(struct slice event)
 {
     struct proto p = proto_of(event);
@@ -243,16 +243,16 @@ static bool otlp_scope(struct spans *s, otlp_item_fn item, struct slice bytes)
 
 static bool otlp_resource(struct spans *s, otlp_item_fn item, struct slice bytes)
 {
-    struct proto p = proto_of(bytes), resource;
+    struct proto p = proto_of(bytes), attrs;
     struct proto_field f, g;
     bool ok = true;
 
-    span_init(s->all);
-    while (proto_next(&p, &f)) { /* Its order is free: the resource first. */
-        resource = proto_of(f.no == 1 ? f.bytes : SLICE(""));
-        while (proto_next(&resource, &g)) {
+    span_init(s->resource);
+    while (proto_next(&p, &f)) { /* Fields come in any order, so read the resource first. */
+        attrs = proto_of(f.no == 1 ? f.bytes : SLICE(""));
+        while (proto_next(&attrs, &g)) {
             if (g.no == 1) {
-                otlp_attr(s, s->all, g.bytes);
+                otlp_attr(s, s->resource, g.bytes);
             }
         }
     }

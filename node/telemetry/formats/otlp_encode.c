@@ -1,5 +1,5 @@
-/* OTLP's JSON as protobuf, by the field numbers of opentelemetry/proto. So what we send is written
- * once, as JSON, and logs and metrics that come as JSON need no reader of their own. */
+/* Converts OTLP JSON to protobuf. Exports thus need only a JSON writer, and incoming logs and
+ * metrics need only a protobuf reader. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +15,7 @@ enum encode_type {
     AS_VARINT,
     AS_FIXED,
     AS_DOUBLE,
-    AS_EXPORT, /* From here on messages. The three signals share the outer ones. */
+    AS_EXPORT, /* The rest are messages. The three signals share the outer ones. */
     AS_RESOURCES,
     AS_RESOURCE,
     AS_SCOPES,
@@ -46,7 +46,7 @@ static const struct encode_field {
 
 static void encode_message(yyjson_val *obj, enum encode_type type, struct buf *out);
 
-/* JSON has 64-bit numbers as texts or as numbers. */
+/* In JSON, 64-bit integers may be strings or numbers. */
 static void encode_number(yyjson_val *v, enum encode_type type, struct buf *out)
 {
     struct slice text = yyjson_is_raw(v) ? span_number(v) : json_slice(v);
@@ -84,7 +84,7 @@ static void encode_value(const struct encode_field *f, yyjson_val *v, struct buf
         encode_message(v, f->type, &inner);
         yyjson_arr_foreach(v, i, n, one)
         {
-            encode_number(one, f->type, &inner); /* Lists of numbers are packed. */
+            encode_number(one, f->type, &inner); /* Repeated numbers are packed. */
         }
         proto_add_bytes(out, f->no, buf_slice(&inner));
         out->full = out->full || inner.full;

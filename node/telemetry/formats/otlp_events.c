@@ -1,6 +1,6 @@
-/* Coding agents (Claude Code, Codex, Gemini CLI) report by OTLP's logs and metrics instead of
- * spans. Each event and each point of their counters becomes a span here: one turn of a session is
- * a trace. Ids are hashes of the content, so a batch that is sent twice changes nothing. */
+/* Coding agents (Claude Code, Codex, Gemini CLI) report OTLP logs and metrics instead of spans.
+ * Each event and data point becomes a span, and each turn of a session a trace. Ids are content
+ * hashes, so resending a batch changes nothing. */
 #include <math.h>
 
 #include "base/check.h"
@@ -9,7 +9,7 @@
 
 #define EVENTS_SEVERITY_ERROR 17
 
-/* What the agents call things, and a name that attrs.def knows. */
+/* Maps the agents' attribute names to those in attrs.def. */
 static const char *const events_names[][2] = {
     {"model", "gen_ai.request.model"},
     {"cost_usd", "gen_ai.usage.cost"},
@@ -21,7 +21,7 @@ static const char *const events_names[][2] = {
     {"function_args", "input.value"},
     {"response_text", "output.value"},
     {"output", "output.value"},
-    {"prompt.id", "prompt_id"}, /* A turn, not a prompt of the registry. */
+    {"prompt.id", "prompt_id"}, /* It identifies a turn, not a stored prompt. */
 };
 
 static struct slice events_attr(const struct span *span, struct slice key)
@@ -34,7 +34,7 @@ static struct slice events_attr(const struct span *span, struct slice key)
     return SLICE("");
 }
 
-/* The first of the blank-separated @keys that is there. */
+/* Returns the first attribute present among the space-separated @keys. */
 static struct slice events_text(const struct span *span, const char *keys)
 {
     struct slice rest = slice_str(keys), found = SLICE("");
@@ -95,7 +95,7 @@ static void events_add(struct spans *s, struct slice bytes, const char *kind)
     spans_add(s, span);
 }
 
-static bool events_is_agents(struct slice name)
+static bool events_is_from_agent(struct slice name)
 {
     return slice_starts(name, SLICE("claude_code.")) || slice_starts(name, SLICE("codex.")) ||
            slice_starts(name, SLICE("gemini_cli."));
@@ -110,7 +110,7 @@ static void events_log_add(struct spans *s, struct slice bytes)
     bool tool =
         slice_ends(span->name, SLICE("tool_result")) || slice_ends(span->name, SLICE("tool_call"));
 
-    /* Claude's input leaves out what was cached, Gemini's output what was thought. */
+    /* Claude's input count excludes cached tokens, and Gemini's output count excludes reasoning. */
     tokens =
         events_tokens(s, "gen_ai.usage.input_tokens",
                       "input_tokens cache_read_tokens cache_creation_tokens input_token_count");
@@ -123,7 +123,7 @@ static void events_log_add(struct spans *s, struct slice bytes)
     span->failed = span->failed || span->message.n > 0 ||
                    slice_eq(events_text(span, "success"), SLICE("false"));
     if (tokens == 0 && !span->failed && slice_eq(span->name, SLICE("codex.sse_event"))) {
-        return; /* One for each piece of a stream. */
+        return; /* Codex logs one of these for every stream chunk. */
     }
     events_add(s, bytes, tool ? "tool" : tokens > 0 ? "generation" : "event");
 }
@@ -153,17 +153,18 @@ bool otlp_log(struct spans *s, struct slice bytes)
             span->name = f.bytes;
         }
     }
-    name = events_text(span, events_is_agents(events_text(span, "body")) ? "body" : "event.name");
+    name =
+        events_text(span, events_is_from_agent(events_text(span, "body")) ? "body" : "event.name");
     span->name = name.n > 0 ? name : span->name;
     if (span->name.n == 0) {
-        spans_refuse(s, "a log record has no event name: only events are kept");
+        spans_refuse(s, "a log record has no event name: only events are stored");
     } else if (!p.bad) {
         events_log_add(s, bytes);
     }
     return !p.bad;
 }
 
-/* --- metrics: the value stays in the metadata, since events count the same tokens and cost --- */
+/* --- metrics; values stay in metadata, because events already count tokens and cost --- */
 
 static bool events_point(struct spans *s, struct slice name, struct slice bytes)
 {
@@ -198,13 +199,13 @@ bool otlp_metric(struct spans *s, struct slice bytes)
     struct proto_field f;
 
     while (proto_next(&p, &f)) {
-        if (f.no == 1 && f.bytes.n <= UINT8_MAX) { /* OpenTelemetry's bound on names. */
+        if (f.no == 1 && f.bytes.n <= UINT8_MAX) { /* OpenTelemetry's limit for names. */
             name = f.bytes;
-        } else if (f.no == 5 || f.no == 7) { /* A gauge, a sum. */
+        } else if (f.no == 5 || f.no == 7) { /* A gauge or a sum. */
             points = proto_of(f.bytes);
         }
     }
-    while (events_is_agents(name) && !s->rows->full && proto_next(&points, &f)) {
+    while (events_is_from_agent(name) && !s->rows->full && proto_next(&points, &f)) {
         if (f.no == 1 && !events_point(s, name, f.bytes)) {
             return false;
         }

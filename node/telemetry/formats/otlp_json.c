@@ -1,5 +1,5 @@
-/* The same as JSON: names in camel case, ids as hexadecimal digits, 64-bit numbers as texts or as
- * numbers. */
+/* Reads an ExportTraceServiceRequest in JSON: names in camel case, ids in hexadecimal, and 64-bit
+ * integers as strings or numbers. */
 #include <string.h>
 
 #include "base/json.h"
@@ -19,7 +19,7 @@ static uint64_t otlp_u64(yyjson_val *v)
 
 static void otlp_any(yyjson_val *v, unsigned depth, struct jsonw *w);
 
-static void otlp_many(yyjson_val *values, bool is_map, unsigned depth, struct jsonw *w)
+static void otlp_list(yyjson_val *values, bool is_map, unsigned depth, struct jsonw *w)
 {
     yyjson_val *one;
     size_t i, n;
@@ -43,7 +43,7 @@ static void otlp_many(yyjson_val *values, bool is_map, unsigned depth, struct js
     }
 }
 
-/* Numbers stand as they came: raw, or as a text. */
+/* Writes a number or boolean. Integers may arrive as strings. */
 static void otlp_plain(yyjson_val *v, struct jsonw *w)
 {
     struct slice text = json_slice(v);
@@ -71,9 +71,9 @@ static void otlp_any(yyjson_val *v, unsigned depth, struct jsonw *w)
     } else if (text != NULL || bytes != NULL) {
         jsonw_slice(w, json_slice(text != NULL ? text : bytes));
     } else if (list != NULL || map != NULL) {
-        otlp_many(yyjson_obj_get(list != NULL ? list : map, "values"), map != NULL, depth - 1, w);
+        otlp_list(yyjson_obj_get(list != NULL ? list : map, "values"), map != NULL, depth - 1, w);
     } else {
-        it = yyjson_obj_iter_with(v); /* intValue, doubleValue or boolValue */
+        it = yyjson_obj_iter_with(v); /* It is intValue, doubleValue or boolValue. */
         otlp_plain(yyjson_obj_iter_get_val(yyjson_obj_iter_next(&it)), w);
     }
 }
@@ -117,23 +117,23 @@ static yyjson_val *otlp_last_exception(yyjson_val *events)
     return last;
 }
 
-/* Its digits may be capitals; those of protobuf and of a traceparent never are. */
+/* Lowercases a hexadecimal id, to match those from protobuf and traceparent. */
 static struct slice otlp_hex(struct spans *s, yyjson_val *span, const char *key)
 {
     struct slice id = json_slice(yyjson_obj_get(span, key));
-    char *small;
+    char *lower;
 
     if (id.n == 0 || strspn(id.p, "0123456789abcdefABCDEF") != id.n) {
         return id;
     }
-    small = arena_dup(&s->arena, id.p, id.n);
+    lower = arena_dup(&s->arena, id.p, id.n);
     for (size_t i = 0; i < id.n; i++) {
-        small[i] = (char)(small[i] | 0x20);
+        lower[i] = (char)(lower[i] | 0x20);
     }
-    return slice_of(small, id.n);
+    return slice_of(lower, id.n);
 }
 
-static void otlp_one(struct spans *s, yyjson_val *v)
+static void otlp_json_span(struct spans *s, yyjson_val *v)
 {
     struct span *span = s->span;
     yyjson_val *status = yyjson_obj_get(v, "status");
@@ -164,7 +164,7 @@ static void otlp_scopes(struct spans *s, yyjson_val *scopes)
         s->scope = json_slice(yyjson_obj_get(yyjson_obj_get(scope, "scope"), "name"));
         yyjson_arr_foreach(yyjson_obj_get(scope, "spans"), k, m, one)
         {
-            otlp_one(s, one);
+            otlp_json_span(s, one);
         }
     }
 }
@@ -186,8 +186,8 @@ int otlp_read_json(struct spans *s, struct slice body, struct errmsg *err)
     }
     yyjson_arr_foreach(all, i, n, one)
     {
-        span_init(s->all);
-        otlp_attrs(s, s->all, yyjson_obj_get(yyjson_obj_get(one, "resource"), "attributes"));
+        span_init(s->resource);
+        otlp_attrs(s, s->resource, yyjson_obj_get(yyjson_obj_get(one, "resource"), "attributes"));
         otlp_scopes(s, yyjson_obj_get(one, "scopeSpans"));
     }
     yyjson_doc_free(doc);

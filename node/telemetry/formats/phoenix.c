@@ -7,7 +7,7 @@
 #include "base/crypto.h"
 
 #define PHOENIX_ID_CHARS 16
-#define PHOENIX_TEXT_MAX 256 /* Of names and ids. */
+#define PHOENIX_TEXT_MAX 256 /* The longest annotation name. */
 
 static uint64_t pspan_time_ns(yyjson_val *v, const char *key)
 {
@@ -88,9 +88,9 @@ int phoenix_read_spans(struct spans *s, struct slice body, struct slice project,
     if (rv != 0) {
         return rv;
     }
-    span_init(s->all);
+    span_init(s->resource);
     if (!slice_eq(project, SLICE("default"))) {
-        span_add_attr(s->all, SLICE("openinference.project.name"), project, false);
+        span_add_attr(s->resource, SLICE("openinference.project.name"), project, false);
     }
     yyjson_arr_foreach(data, i, n, one)
     {
@@ -102,14 +102,14 @@ int phoenix_read_spans(struct spans *s, struct slice body, struct slice project,
 
 /* --- annotations --- */
 
-void phoenix_read_result(struct spans *s, yyjson_val *of, struct row *r)
+void phoenix_read_result(struct spans *s, yyjson_val *object, struct row *r)
 {
-    yyjson_val *result = yyjson_obj_get(of, "result"), *score = yyjson_obj_get(result, "score");
+    yyjson_val *result = yyjson_obj_get(object, "result"), *score = yyjson_obj_get(result, "score");
     struct slice label = json_slice(yyjson_obj_get(result, "label"));
     struct jsonw w;
     struct buf b;
 
-    r->source = json_slice(yyjson_obj_get(of, "annotator_kind"));
+    r->source = json_slice(yyjson_obj_get(object, "annotator_kind"));
     r->why = json_slice(yyjson_obj_get(result, "explanation"));
     if (yyjson_is_raw(score)) {
         r->output = slice_of(yyjson_get_raw(score), yyjson_get_len(score));
@@ -129,17 +129,18 @@ void phoenix_read_result(struct spans *s, yyjson_val *of, struct row *r)
     }
 }
 
-/* The same again, of the same, takes the place of the one before. */
+/* Derives the id from the target, name and identifier, so that a repeat replaces the earlier
+ * one. */
 static struct slice annotation_id(struct spans *s, const struct row *r, yyjson_val *v)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t digest[SHA256_BYTES];
-    struct slice other = json_slice(yyjson_obj_get(v, "identifier"));
+    struct slice identifier = json_slice(yyjson_obj_get(v, "identifier"));
 
     crypto_sha256(
         slice_str(arena_printf(&s->arena, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s", SLICE_FMT(r->parent),
                                SLICE_FMT(r->trace), SLICE_FMT(r->session), SLICE_FMT(r->name),
-                               SLICE_FMT(other))),
+                               SLICE_FMT(identifier))),
         digest);
     hex_encode(digest, sizeof digest, hex);
     return arena_slice(&s->arena, slice_of(hex, PHOENIX_ID_CHARS));
@@ -165,7 +166,7 @@ static void annotation_one(struct spans *s, yyjson_val *v)
     if (r.name.n == 0 || r.name.n > PHOENIX_TEXT_MAX || r.output.n + r.why.n == 0 ||
         r.parent.n + r.trace.n + r.session.n == 0) {
         spans_refuse(s,
-                     "an annotation has a name, a result, and a span_id, trace_id or session_id");
+                     "an annotation needs a name, a result, and a span_id, trace_id or session_id");
         return;
     }
     if (yyjson_obj_size(meta) > 0) {

@@ -1,5 +1,5 @@
-/* A dataset as Phoenix's client sends a file or a table of pandas: a form with a packed CSV, and
- * which of its columns are what. It becomes the JSON that lists have. */
+/* Converts a dataset upload from Phoenix's client to JSON. The upload is a multipart form with a
+ * CSV file, which may be gzipped, and the role of each column. */
 #include "base/check.h"
 #include "base/http/form.h"
 #include "base/http/gunzip.h"
@@ -22,14 +22,14 @@ static const struct {
 struct ptable {
     struct slice body, boundary, csv;
     struct slice columns[PTABLE_COLUMNS_MAX];
-    bool is[PTABLE_COLUMNS_MAX][PTABLE_ROLES];
+    bool has_role[PTABLE_COLUMNS_MAX][PTABLE_ROLES];
     size_t n_columns;
     bool any[PTABLE_ROLES];
 };
 
 static int ptable_form(struct ptable *t, struct jsonw *w)
 {
-    static const char *const said[] = {"action", "name", "description"};
+    static const char *const fields[] = {"action", "name", "description"};
     struct slice rest = t->body;
     struct form_part part;
     int rv;
@@ -38,9 +38,9 @@ static int ptable_form(struct ptable *t, struct jsonw *w)
         if (part.is_file) {
             t->csv = part.value;
         }
-        for (size_t i = 0; i < ARRAY_LEN(said); i++) {
-            if (!part.is_file && slice_eq(part.name, slice_str(said[i]))) {
-                jsonw_kslice(w, said[i], part.value);
+        for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+            if (!part.is_file && slice_eq(part.name, slice_str(fields[i]))) {
+                jsonw_kslice(w, fields[i], part.value);
             }
         }
     }
@@ -56,7 +56,7 @@ static void ptable_column(struct ptable *t, struct slice name)
         for (size_t i = 0; i < PTABLE_ROLES; i++) {
             if (!part.is_file && slice_eq(part.name, slice_str(ptable_roles[i].key)) &&
                 slice_eq(part.value, name)) {
-                t->is[t->n_columns][i] = t->any[i] = true;
+                t->has_role[t->n_columns][i] = t->any[i] = true;
             }
         }
     }
@@ -80,7 +80,7 @@ static int ptable_head(struct ptable *t, struct arena *a)
     return rv;
 }
 
-/* All rows, as one of the lists. */
+/* Writes the columns that have @role, with one list item per row. */
 static int ptable_list(const struct ptable *t, enum ptable_role role, struct jsonw *w)
 {
     struct slice rest = t->csv;
@@ -96,7 +96,7 @@ static int ptable_list(const struct ptable *t, enum ptable_role role, struct jso
         if (at == 0 && object) {
             jsonw_obj(w);
         }
-        if (at < t->n_columns && t->is[at][role]) {
+        if (at < t->n_columns && t->has_role[at][role]) {
             if (object) {
                 jsonw_key_slice(w, t->columns[at]);
             }

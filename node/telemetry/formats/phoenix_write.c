@@ -1,4 +1,4 @@
-/* Rows as Phoenix's client reads them. */
+/* Writes rows in the form that Phoenix's client reads. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,13 +7,13 @@
 #include "base/crypto.h"
 #include "node/telemetry/formats/phoenix.h"
 
-void phoenix_write_id(struct jsonw *w, const char *key, const char *of, struct slice id)
+void phoenix_write_id(struct jsonw *w, const char *key, const char *type, struct slice id)
 {
     struct buf plain, b;
 
     buf_init(&plain, id.n + 64);
     buf_init(&b, 2 * id.n + 128);
-    buf_printf(&plain, "%s:", of);
+    buf_printf(&plain, "%s:", type);
     buf_add_slice(&plain, id);
     base64_encode(buf_slice(&plain), &b);
     jsonw_kslice(w, key, buf_slice(&b));
@@ -59,7 +59,7 @@ const char *phoenix_kind(const struct row *r)
     }
 }
 
-/* --- attributes: what has a member of its own, then the rest as it came --- */
+/* --- attributes: those with a row field, then the metadata unchanged --- */
 
 struct pattr {
     const char *name;
@@ -189,7 +189,7 @@ void phoenix_write_annotation(struct jsonw *w, const struct row *r)
     jsonw_obj_end(w);
 }
 
-/* --- pandas: columns are told with their place before their name --- */
+/* --- pandas tables; each column name is prefixed with its position --- */
 
 static const char *const table_columns[] = {
     "name",        "span_kind",      "parent_id",       "start_time",       "end_time",
@@ -197,12 +197,12 @@ static const char *const table_columns[] = {
 };
 #define TABLE_COLUMNS ARRAY_LEN(table_columns)
 
-static void table_field(struct jsonw *w, size_t place, const char *prefix, const char *name,
+static void table_field(struct jsonw *w, size_t position, const char *prefix, const char *name,
                         const char *type)
 {
     char text[128];
 
-    (void)snprintf(text, sizeof text, "%zu_%s%s", place, prefix, name);
+    (void)snprintf(text, sizeof text, "%zu_%s%s", position, prefix, name);
     jsonw_obj(w);
     jsonw_kstr(w, "name", text);
     jsonw_kstr(w, "type", type);
@@ -216,26 +216,26 @@ static void table_fields(struct jsonw *w)
 {
     struct pattr attrs[PATTRS];
     const struct row none = {.id = SLICE("")};
-    size_t place = 0;
+    size_t position = 0;
 
     pattrs_of(&none, attrs);
-    table_field(w, place++, "", "context.span_id", "string");
+    table_field(w, position++, "", "context.span_id", "string");
     for (size_t i = 0; i < TABLE_COLUMNS; i++) {
         bool time = slice_ends(slice_str(table_columns[i]), SLICE("_time"));
-        table_field(w, place++, "", table_columns[i], time ? "datetime" : "string");
+        table_field(w, position++, "", table_columns[i], time ? "datetime" : "string");
     }
     for (size_t i = 0; i < PATTRS; i++) {
         bool number = slice_starts(slice_str(attrs[i].name), SLICE("llm.token_count"));
-        table_field(w, place++, "attributes.", attrs[i].name, number ? "integer" : "string");
+        table_field(w, position++, "attributes.", attrs[i].name, number ? "integer" : "string");
     }
 }
 
-static void table_text(struct jsonw *w, size_t place, const char *prefix, const char *name,
+static void table_text(struct jsonw *w, size_t position, const char *prefix, const char *name,
                        struct slice v)
 {
     char text[128];
 
-    (void)snprintf(text, sizeof text, "%zu_%s%s", place, prefix, name);
+    (void)snprintf(text, sizeof text, "%zu_%s%s", position, prefix, name);
     phoenix_write_text(w, text, v);
 }
 
@@ -247,26 +247,26 @@ static void table_row(struct jsonw *w, const struct row *r)
                                   r->why,    r->id,
                                   r->trace};
     struct pattr attrs[PATTRS];
-    size_t place = 0;
+    size_t position = 0;
     char key[128];
 
     pattrs_of(r, attrs);
     jsonw_obj(w);
-    table_text(w, place++, "", "context.span_id", r->id);
-    for (size_t i = 0; i < TABLE_COLUMNS; i++, place++) {
+    table_text(w, position++, "", "context.span_id", r->id);
+    for (size_t i = 0; i < TABLE_COLUMNS; i++, position++) {
         if (slice_ends(slice_str(table_columns[i]), SLICE("_time"))) {
-            (void)snprintf(key, sizeof key, "%zu_%s", place, table_columns[i]);
+            (void)snprintf(key, sizeof key, "%zu_%s", position, table_columns[i]);
             row_json_time(w, key, r->at_us + (table_columns[i][0] == 'e' ? r->total_us : 0));
         } else {
-            table_text(w, place, "", table_columns[i], texts[i]);
+            table_text(w, position, "", table_columns[i], texts[i]);
         }
     }
-    for (size_t i = 0; i < PATTRS; i++, place++) {
+    for (size_t i = 0; i < PATTRS; i++, position++) {
         if (slice_starts(slice_str(attrs[i].name), SLICE("llm.token_count"))) {
-            (void)snprintf(key, sizeof key, "%zu_attributes.%s", place, attrs[i].name);
+            (void)snprintf(key, sizeof key, "%zu_attributes.%s", position, attrs[i].name);
             jsonw_ku64(w, key, attrs[i].number);
         } else {
-            table_text(w, place, "attributes.", attrs[i].name, attrs[i].text);
+            table_text(w, position, "attributes.", attrs[i].name, attrs[i].text);
         }
     }
     jsonw_obj_end(w);

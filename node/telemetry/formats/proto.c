@@ -50,7 +50,7 @@ static bool proto_value(struct proto *p, struct proto_field *f)
         p->rest = slice_of(p->rest.p + f->v, p->rest.n - (size_t)f->v);
         return true;
     }
-    return false; /* Groups, which nobody sends any more. */
+    return false; /* Groups are deprecated and not supported. */
 }
 
 bool proto_next(struct proto *p, struct proto_field *ret)

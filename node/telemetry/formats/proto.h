@@ -1,5 +1,5 @@
-/* Reads protocol buffers field by field; nothing is copied. What a reader does not know it leaves
- * out. Pure functions. */
+/* A minimal protobuf reader and writer. It reads one field at a time without copying, so callers
+ * simply skip unknown fields. Does no I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_PROTO_H_
 #define NODE_TELEMETRY_FORMATS_PROTO_H_
 
@@ -13,23 +13,24 @@ enum proto_type { PROTO_VARINT = 0, PROTO_FIXED64 = 1, PROTO_BYTES = 2, PROTO_FI
 
 struct proto {
     struct slice rest;
-    bool bad; /* It was no protocol buffer, or was cut. */
+    bool bad; /* The input is malformed or truncated. */
 };
 struct proto_field {
     uint32_t no;
     enum proto_type type;
     uint64_t v;
-    struct slice bytes; /* Of PROTO_BYTES. */
+    struct slice bytes; /* The payload of PROTO_BYTES. */
 };
-/* False: the end, or p->bad. */
+/* Returns false at the end, or on an error, which sets p->bad. */
 bool proto_next(struct proto *p, struct proto_field *ret);
-/* The submessages of an embedded field are read the same way. */
+/* Starts reading a message, or the payload of a field that embeds one. */
 static inline struct proto proto_of(struct slice bytes)
 {
     return (struct proto){bytes, false};
 }
 
 void proto_add_varint(struct buf *out, uint64_t v);
-void proto_add_bytes(struct buf *out, unsigned no, struct slice bytes); /* A whole field. */
+/* Includes the tag and length. */
+void proto_add_bytes(struct buf *out, unsigned no, struct slice bytes);
 
 #endif /* NODE_TELEMETRY_FORMATS_PROTO_H_ */

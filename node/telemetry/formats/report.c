@@ -7,10 +7,10 @@
 
 #define REPORT_DECIMALS 6
 
-struct report { /* Of one experiment. */
+struct report { /* The rows of one experiment. */
     struct row head;
-    struct groups runs;     /* By item. */
-    struct groups verdicts; /* By run. */
+    struct groups runs;     /* Keyed by item. */
+    struct groups verdicts; /* Keyed by run. */
     struct group all;
 };
 
@@ -64,7 +64,7 @@ static void report_init(struct report *e, struct group all)
         if (r->kind == ROW_EXPERIMENT) {
             e->head = *r;
         } else if (r->kind == ROW_RUN && r->attempts == 0) {
-            /* Langfuse's runs have the id of their item, and no row for the experiment. */
+            /* A Langfuse run has the id of its item, and there is no experiment row. */
             r->parent = r->id;
             e->head.name = r->name;
             e->head.at_us = r->at_us;
@@ -175,9 +175,9 @@ void report_experiments(struct jsonw *w, const struct row *rows, size_t n, uint6
     groups_deinit(&all);
 }
 
-/* --- side by side --- */
+/* --- comparing experiments --- */
 
-/* Of several repetitions, the newest. */
+/* Writes the newest run of @item, if it was repeated. */
 static void report_run(struct jsonw *w, const struct report *e, struct slice item)
 {
     const struct row *run = groups_get(&e->runs, item).rows;
@@ -208,7 +208,8 @@ static void report_run(struct jsonw *w, const struct report *e, struct slice ite
     jsonw_obj_end(w);
 }
 
-static void report_item(struct jsonw *w, const struct row *item, const struct report *of, size_t n)
+static void report_item(struct jsonw *w, const struct row *item, const struct report *reports,
+                        size_t n)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "id", item->id);
@@ -219,7 +220,7 @@ static void report_item(struct jsonw *w, const struct row *item, const struct re
     jsonw_key(w, "runs");
     jsonw_arr(w);
     for (size_t i = 0; i < n; i++) {
-        report_run(w, &of[i], item->id);
+        report_run(w, &reports[i], item->id);
     }
     jsonw_arr_end(w);
     jsonw_obj_end(w);
@@ -228,7 +229,7 @@ static void report_item(struct jsonw *w, const struct row *item, const struct re
 int report_table(struct jsonw *w, struct row *rows, size_t n, const struct report_page *page,
                  uint64_t now_us)
 {
-    struct report of[REPORT_COLUMNS_MAX];
+    struct report reports[REPORT_COLUMNS_MAX];
     char next[SLICE_U64_BYTES];
     struct groups all;
     size_t at;
@@ -238,9 +239,9 @@ int report_table(struct jsonw *w, struct row *rows, size_t n, const struct repor
     jsonw_key(w, "experiments");
     jsonw_arr(w);
     for (size_t i = 0; i < page->n_ids; i++) {
-        report_init(&of[i], groups_get(&all, page->ids[i]));
-        rv = of[i].all.n == 0 ? Q_ENOTFOUND : rv;
-        report_summary(w, &of[i], now_us);
+        report_init(&reports[i], groups_get(&all, page->ids[i]));
+        rv = reports[i].all.n == 0 ? Q_ENOTFOUND : rv;
+        report_summary(w, &reports[i], now_us);
     }
     jsonw_arr_end(w);
     n = report_items(rows, n);
@@ -249,14 +250,14 @@ int report_table(struct jsonw *w, struct row *rows, size_t n, const struct repor
     jsonw_arr(w);
     for (at = page->after; at < n && at - page->after < page->limit && w->out->n < w->out->cap / 2;
          at++) {
-        report_item(w, &rows[at], of, page->n_ids);
+        report_item(w, &rows[at], reports, page->n_ids);
     }
     jsonw_arr_end(w);
     if (at < n) {
         jsonw_kslice(w, "next", slice_u64(at, next));
     }
     for (size_t i = 0; i < page->n_ids; i++) {
-        report_deinit(&of[i]);
+        report_deinit(&reports[i]);
     }
     groups_deinit(&all);
     return rv;

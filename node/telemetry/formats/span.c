@@ -1,5 +1,5 @@
-/* One span becomes one row: what SDKs call by different names finds its member by attrs.def, and
- * what has none stays in the metadata under its own name. */
+/* One span becomes one row. Attributes listed in attrs.def fill row fields, and the rest go into
+ * the metadata under their own names. */
 #include "node/telemetry/formats/span.h"
 
 #include <string.h>
@@ -9,8 +9,8 @@
 #include "base/money.h"
 
 #define SPAN_META_BYTES ROW_TEXT_BYTES_MAX
-#define SPAN_MESSAGES   64 /* Of a list whose members are attributes of their own. */
-#define SPAN_HEX_MAX    64 /* Langfuse's own traces may have any name. */
+#define SPAN_MESSAGES   64 /* The most messages in a list that is flattened into attributes. */
+#define SPAN_HEX_MAX    64 /* Langfuse's own trace ids may be any string. */
 #define SPAN_TOKENS_MAX UINT32_MAX
 
 enum span_field {
@@ -49,7 +49,7 @@ static const struct span_name {
 #undef X
 };
 
-/* What was found so far: the earlier row of attrs.def wins. */
+/* The best attribute so far for each field. The earlier entry of attrs.def wins. */
 struct span_found {
     const struct span_attr *v[SPAN_FIELD_N_];
     size_t rank[SPAN_FIELD_N_];
@@ -60,8 +60,8 @@ void spans_begin(struct spans *s, struct buf *rows, const struct row *like)
     *s = (struct spans){.rows = rows, .like = *like};
     arena_init(&s->arena, NULL);
     s->span = arena_alloc(&s->arena, sizeof *s->span);
-    s->all = arena_alloc(&s->arena, sizeof *s->all);
-    span_init(s->all);
+    s->resource = arena_alloc(&s->arena, sizeof *s->resource);
+    span_init(s->resource);
     buf_init(&s->meta, SPAN_META_BYTES);
 }
 
@@ -113,7 +113,7 @@ const char *spans_problems(const struct spans *s, struct arena *a)
     return all;
 }
 
-/* The attributes are set by who adds them. */
+/* Leaves the large attribute array uninitialized. */
 void span_init(struct span *span)
 {
     memset(span, 0, offsetof(struct span, attrs));
@@ -128,7 +128,7 @@ void span_add_attr(struct span *span, struct slice key, struct slice value, bool
     span->attrs[span->n_attrs++] = (struct span_attr){key, value, is_json};
 }
 
-static enum span_field span_place(struct slice key, size_t *ret_rank)
+static enum span_field span_lookup(struct slice key, size_t *ret_rank)
 {
     for (size_t i = 0; i < ARRAY_LEN(span_names); i++) {
         if (slice_eq(span_names[i].attr, key)) {
@@ -142,7 +142,7 @@ static enum span_field span_place(struct slice key, size_t *ret_rank)
 static bool span_take(struct span_found *f, const struct span_attr *a)
 {
     size_t rank = 0;
-    enum span_field field = span_place(a->key, &rank);
+    enum span_field field = span_lookup(a->key, &rank);
 
     if (field == SPAN_NONE || a->value.n == 0 || (f->v[field] != NULL && f->rank[field] <= rank)) {
         return field != SPAN_NONE;
@@ -159,7 +159,7 @@ static struct slice span_text(const struct span_found *f, enum span_field field)
 
 /* --- metadata --- */
 
-/* Under the name that its author gave it. */
+/* Strips the SDK's prefix, leaving the name that the application chose. */
 static struct slice span_meta_key(struct slice key)
 {
     static const char *const prefixes[] = {
@@ -175,7 +175,7 @@ static struct slice span_meta_key(struct slice key)
     return key;
 }
 
-/* Some SDKs send each value as JSON in a text: "\"pro\"". */
+/* Some SDKs JSON-encode each value inside a string: "\"pro\"". */
 static void span_meta_value(struct jsonw *w, const struct span_attr *a)
 {
     char first = a->value.n > 0 ? a->value.p[0] : 0;
@@ -192,7 +192,7 @@ static void span_meta_value(struct jsonw *w, const struct span_attr *a)
     }
 }
 
-/* Whole members only: what does not fit is left out. */
+/* Adds a whole member, or drops it if it does not fit. */
 static void span_meta(struct spans *s, struct jsonw *w, const struct span_attr *a)
 {
     size_t at = s->meta.n;
@@ -233,7 +233,7 @@ static bool span_member(const struct span_attr *a, struct slice prefix, unsigned
 
 static struct slice span_messages(struct spans *s, const struct span *span, const char *prefix)
 {
-    struct slice member, of = slice_str(prefix), found;
+    struct slice member, start = slice_str(prefix), found;
     unsigned n = 0;
     struct jsonw w;
     struct buf b;
@@ -244,7 +244,7 @@ static struct slice span_messages(struct spans *s, const struct span *span, cons
     for (bool any = true; any && n < SPAN_MESSAGES; n += any) {
         any = false;
         for (size_t i = 0; i < span->n_attrs; i++) {
-            if (!span_member(&span->attrs[i], of, n, &member)) {
+            if (!span_member(&span->attrs[i], start, n, &member)) {
                 continue;
             }
             if (!any) {
@@ -312,8 +312,8 @@ static uint64_t span_member_count(yyjson_val *obj, const char *a, const char *b)
     return span_count(span_number(v != NULL ? v : yyjson_obj_get(obj, b)));
 }
 
-/* Langfuse: either the provider's own usage, where the input has the cached part in it, or buckets
- * that exclude each other. */
+/* Langfuse sends either the provider's usage, whose input includes cached tokens, or mutually
+ * exclusive buckets. */
 void span_usage(struct slice json, struct row *r)
 {
     yyjson_val *root, *details, *key, *v;
@@ -341,7 +341,7 @@ void span_usage(struct slice json, struct row *r)
             r->output_tokens += slice_starts(name, SLICE("output")) ? tokens : 0;
             r->cached_tokens += cached ? tokens : 0;
         }
-        /* Older SDKs leave the cached part in `input` as well; their total gives it away. */
+        /* Older SDKs also count cached tokens in `input`, which their total reveals. */
         if (r->cached_tokens > 0 && r->input_tokens - r->cached_tokens + r->output_tokens ==
                                         span_member_count(root, "total", "total_tokens")) {
             r->input_tokens -= r->cached_tokens;
@@ -359,7 +359,8 @@ static uint64_t span_usd(struct slice text)
                : 0;
 }
 
-/* {"input": 0.001, "output": 0.002, "total": 0.003} */
+/* Parses {"input": 0.001, "output": 0.002, "total": 0.003}, or sums the parts if there is no
+ * total. */
 uint64_t span_cost(struct slice json)
 {
     yyjson_val *total, *key, *v;
@@ -379,7 +380,7 @@ uint64_t span_cost(struct slice json)
     return sum;
 }
 
-static void span_spent(const struct span_found *f, struct row *r)
+static void span_set_usage(const struct span_found *f, struct row *r)
 {
     if (f->v[SPAN_USAGE] != NULL) {
         span_usage(span_text(f, SPAN_USAGE), r);
@@ -418,20 +419,21 @@ static uint64_t span_kind(const struct span_found *f)
             return kinds[i].kind;
         }
     }
-    if (slice_starts(name, SLICE("ai."))) { /* "ai.streamText.doStream" is one call of a model. */
+    if (slice_starts(name, SLICE("ai."))) {
+        /* Names such as "ai.streamText.doStream" are single model calls. */
         return slice_ends(name, SLICE(".doEmbed"))         ? ROW_EMBEDDING
                : slice_search(name, SLICE(".do")) < name.n ? ROW_GENERATION
                                                            : ROW_SPAN;
     }
     if (name.n > 0) {
-        /* Any key may send spans: none may pass for a request, or for an item of a dataset. */
+        /* Any key may send spans, so none may pose as a gateway request or a dataset item. */
         return row_kind_parse(name, &kind) && kind != ROW_REQUEST && kind < ROW_TRACE ? kind
                                                                                       : ROW_SPAN;
     }
     return f->v[SPAN_MODEL] != NULL ? ROW_GENERATION : ROW_SPAN;
 }
 
-static void span_trouble(const struct span_found *f, const struct span *span, struct row *r)
+static void span_set_error(const struct span_found *f, const struct span *span, struct row *r)
 {
     struct slice level = span_text(f, SPAN_LEVEL);
 
@@ -500,11 +502,11 @@ void spans_add(struct spans *s, const struct span *span)
             span_meta(s, &w, &span->attrs[i]);
         }
     }
-    for (size_t i = 0; i < s->all->n_attrs; i++) { /* Where the span itself says nothing. */
+    for (size_t i = 0; i < s->resource->n_attrs; i++) { /* The resource supplies defaults. */
         size_t rank;
-        enum span_field field = span_place(s->all->attrs[i].key, &rank);
+        enum span_field field = span_lookup(s->resource->attrs[i].key, &rank);
         if (field != SPAN_NONE && f.v[field] == NULL) {
-            (void)span_take(&f, &s->all->attrs[i]);
+            (void)span_take(&f, &s->resource->attrs[i]);
         }
     }
     jsonw_obj_end(&w);
@@ -517,10 +519,10 @@ void spans_add(struct spans *s, const struct span *span)
     r.total_us = span->end_ns > span->begin_ns ? (span->end_ns - span->begin_ns) / 1000 : 0;
     r.kind = span_kind(&f);
     span_texts(s, &f, span, &r);
-    span_trouble(&f, span, &r);
+    span_set_error(&f, span, &r);
     if (r.kind != ROW_EVENT &&
         (r.kind != ROW_SPAN || !slice_starts(span_text(&f, SPAN_KIND), SLICE("ai.")))) {
-        span_spent(&f, &r); /* Else it repeats what other spans say themselves. */
+        span_set_usage(&f, &r); /* Events and wrapper spans only repeat the usage of other spans. */
     }
     r.meta = s->meta.n > 2 ? buf_slice(&s->meta) : SLICE("");
     if (span->n_dropped > 0 || span_text(&f, SPAN_TAGS).n > ROW_TEXT_BYTES_MAX) {

@@ -3,13 +3,13 @@
 #include "base/check.h"
 #include "base/strmap.h"
 
-#define FOLD_BATCH_US  30000000u   /* How long an SDK may hold a span back, */
-#define FOLD_JUDGE_US  200000000u  /* and a judge may take. */
-#define FOLD_WINDOW_US 3600000000u /* Bounds the lookup for a page that spans days. */
+#define MERGE_BATCH_US  30000000u   /* How long an SDK may buffer a span. */
+#define MERGE_JUDGE_US  200000000u  /* How long a judge may take. */
+#define MERGE_WINDOW_US 3600000000u /* Bounds the lookup for a page that spans days. */
 
-static void fold_go_on(struct fold *j);
+static void merge_advance(struct fold *j);
 
-static bool fold_filters(const struct fold *j, const char *name)
+static bool merge_filters_by(const struct fold *j, const char *name)
 {
     for (size_t i = 0; i < QUERY_NAMES; i++) {
         for (size_t k = 0; k < j->query.n_terms; k++) {
@@ -22,29 +22,29 @@ static bool fold_filters(const struct fold *j, const char *name)
     return false;
 }
 
-/* Whether the lookup of this step is about row @i of the page. */
-static bool fold_needs(const struct fold *j, size_t i)
+/* Returns whether this step's lookup concerns row @i of the page. */
+static bool merge_needs(const struct fold *j, size_t i)
 {
-    const struct row *r = &j->twins.rows[i], *other = j->twins.other[i];
+    const struct row *r = &j->pairing.rows[i], *other = j->pairing.other[i];
 
     if (j->step == FOLD_REQUESTS) {
-        return twins_is_call(r) && other == NULL;
+        return pairing_is_call(r) && other == NULL;
     }
     if (j->step == FOLD_COUNTS) {
-        /* A busy team has more requests in that time than one lookup gives. */
-        return j->looks[FOLD_REQUESTS].look.more && twins_is_call(r) && other == NULL &&
+        /* A busy team has more requests than one lookup returns. */
+        return j->lookups[FOLD_REQUESTS].query.more && pairing_is_call(r) && other == NULL &&
                r->input_tokens > 0 && r->input_tokens <= UINT32_MAX;
     }
     if (j->step == FOLD_SPANS) {
         return r->kind == ROW_REQUEST && other == NULL && j->query.before_us > 0 &&
-               r->seen_us + FOLD_BATCH_US > j->query.before_us;
+               r->seen_us + MERGE_BATCH_US > j->query.before_us;
     }
-    return twins_is_call(r) && other != NULL && !slice_eq(other->trace, r->trace) &&
-           fold_filters(j, "trace");
+    return pairing_is_call(r) && other != NULL && !slice_eq(other->trace, r->trace) &&
+           merge_filters_by(j, "trace");
 }
 
-/* The same filter, on the pages before this one. */
-static void fold_query_spans(const struct fold *j, uint64_t until_us, struct buf *out)
+/* Builds a query with the same filter for the pages before this one. */
+static void merge_query_spans(const struct fold *j, uint64_t until_us, struct buf *out)
 {
     for (struct slice rest = j->text; rest.n > 0;) {
         size_t end = slice_find(rest, '&');
@@ -60,18 +60,18 @@ static void fold_query_spans(const struct fold *j, uint64_t until_us, struct buf
                (unsigned long long)(until_us / 1000));
 }
 
-/* False: this step has nothing to look for. */
-static bool fold_query(const struct fold *j, struct buf *out)
+/* Builds this step's query. Returns false if there is nothing to look up. */
+static bool merge_query(const struct fold *j, struct buf *out)
 {
     uint64_t from_us = UINT64_MAX, to_us = 0;
     struct slice team = SLICE("");
 
     for (size_t i = 0; i < j->n; i++) {
-        const struct row *r = &j->twins.rows[i];
+        const struct row *r = &j->pairing.rows[i];
         uint64_t end_us = r->at_us + r->total_us;
 
-        if (fold_needs(j, i) && end_us > FOLD_WINDOW_US + TWINS_SKEW_US &&
-            end_us < r->seen_us + TWINS_SKEW_US) {
+        if (merge_needs(j, i) && end_us > MERGE_WINDOW_US + PAIRING_SKEW_US &&
+            end_us < r->seen_us + PAIRING_SKEW_US) {
             team = to_us == 0 || slice_eq(team, r->team) ? r->team : SLICE("");
             from_us = end_us < from_us ? end_us : from_us;
             to_us = end_us > to_us ? end_us : to_us;
@@ -81,11 +81,12 @@ static bool fold_query(const struct fold *j, struct buf *out)
         return false;
     }
     if (j->step == FOLD_SPANS) {
-        fold_query_spans(j, to_us + FOLD_BATCH_US, out);
+        merge_query_spans(j, to_us + MERGE_BATCH_US, out);
         return !out->full;
     }
-    from_us = (to_us - from_us > FOLD_WINDOW_US ? to_us - FOLD_WINDOW_US : from_us) - TWINS_SKEW_US;
-    to_us += j->step == FOLD_SCORES ? FOLD_JUDGE_US : TWINS_SKEW_US;
+    from_us =
+        (to_us - from_us > MERGE_WINDOW_US ? to_us - MERGE_WINDOW_US : from_us) - PAIRING_SKEW_US;
+    to_us += j->step == FOLD_SCORES ? MERGE_JUDGE_US : PAIRING_SKEW_US;
     buf_printf(out, "%s&since=%llu&until=%llu",
                j->step == FOLD_SCORES ? "kind=score&source=LLM&content=1" : "kind=request",
                (unsigned long long)(from_us / 1000), (unsigned long long)(to_us / 1000));
@@ -93,24 +94,24 @@ static bool fold_query(const struct fold *j, struct buf *out)
         buf_printf(out, "&team=%.*s", SLICE_FMT(team));
     }
     for (size_t i = 0, n = 0; j->step == FOLD_COUNTS && i < j->n && n < QUERY_COUNTS_MAX; i++) {
-        if (fold_needs(j, i)) {
+        if (merge_needs(j, i)) {
             buf_printf(out, "%s%llu", n++ == 0 ? "&input_tokens=" : ",",
-                       (unsigned long long)j->twins.rows[i].input_tokens);
+                       (unsigned long long)j->pairing.rows[i].input_tokens);
         }
     }
     return true;
 }
 
-static void fold_found(struct look *l)
+static void merge_on_lookup(struct look *l)
 {
-    struct fold *j = CONTAINER_OF(l, struct fold_look, look)->of;
-    size_t n = j->twins.n;
+    struct fold *j = CONTAINER_OF(l, struct merge_lookup, query)->merge;
+    size_t n = j->pairing.n;
     struct row *all = arena_alloc(&j->arena, (n + l->n) * sizeof *all);
     struct strmap known;
 
     strmap_init(&known);
     for (size_t i = 0; i < n; i++) {
-        all[i] = j->twins.rows[i];
+        all[i] = j->pairing.rows[i];
         (void)strmap_put(&known, all[i].id, j);
     }
     for (size_t i = 0; i < l->n; i++) {
@@ -119,13 +120,13 @@ static void fold_found(struct look *l)
         }
     }
     strmap_deinit(&known);
-    twins_find(&j->twins, all, n, &j->arena);
+    pairing_find(&j->pairing, all, n, &j->arena);
     j->step++;
-    fold_go_on(j);
+    merge_advance(j);
 }
 
-/* What referred to either twin refers to the one row. */
-static bool fold_adopt(const struct strmap *joined, struct row *r)
+/* Points a child of either partner at the merged row. */
+static bool merge_reparent(const struct strmap *joined, struct row *r)
 {
     const struct row *parent = r->parent.n > 0 ? strmap_get(joined, r->parent) : NULL;
 
@@ -137,9 +138,9 @@ static bool fold_adopt(const struct strmap *joined, struct row *r)
     return true;
 }
 
-static void fold_show(struct fold *j)
+static void merge_finish(struct fold *j)
 {
-    const struct twins *t = &j->twins;
+    const struct pairing *t = &j->pairing;
     struct row *shown = arena_alloc(&j->arena, (t->n + 1) * sizeof *shown);
     struct strmap joined;
     size_t n = 0;
@@ -149,16 +150,16 @@ static void fold_show(struct fold *j)
         if (t->other[i] == NULL) {
             shown[n++] = t->rows[i];
         } else if (t->rows[i].kind != ROW_REQUEST) {
-            shown[n] = twins_join(t->other[i], &t->rows[i], j->as_span);
+            shown[n] = pairing_join(t->other[i], &t->rows[i], j->as_span);
             (void)strmap_put(&joined, t->other[i]->id, &shown[n]);
             (void)strmap_put(&joined, t->rows[i].id, &shown[n++]);
         }
     }
     for (size_t i = 0; i < n; i++) {
-        (void)fold_adopt(&joined, &shown[i]);
+        (void)merge_reparent(&joined, &shown[i]);
     }
     for (size_t i = j->n; i < t->n; i++) {
-        if (t->rows[i].kind == ROW_SCORE && fold_adopt(&joined, &t->rows[i])) {
+        if (t->rows[i].kind == ROW_SCORE && merge_reparent(&joined, &t->rows[i])) {
             shown[n++] = t->rows[i];
         }
     }
@@ -167,22 +168,22 @@ static void fold_show(struct fold *j)
     j->n = n;
 }
 
-static void fold_go_on(struct fold *j)
+static void merge_advance(struct fold *j)
 {
     for (; j->step < FOLD_STEP_N_; j->step++) {
         struct buf query;
 
         buf_init(&query, QUERY_BYTES_MAX - 32);
-        if (fold_query(j, &query)) {
-            j->looks[j->step].of = j;
-            look_begin(&j->looks[j->step].look, j->by, buf_slice(&query), QUERY_LIMIT_MAX, j->reply,
-                       fold_found);
+        if (merge_query(j, &query)) {
+            j->lookups[j->step].merge = j;
+            look_begin(&j->lookups[j->step].query, j->by, buf_slice(&query), QUERY_LIMIT_MAX,
+                       j->reply, merge_on_lookup);
             buf_deinit(&query);
             return;
         }
         buf_deinit(&query);
     }
-    fold_show(j);
+    merge_finish(j);
     j->done(j);
 }
 
@@ -192,21 +193,21 @@ void fold_begin(struct fold *j, struct slice query)
 
     arena_init(&j->arena, NULL);
     j->text = query;
-    /* Who asks for one kind, or one id, gets the rows as they were recorded. */
+    /* A query for one kind or one id gets the rows as they were recorded. */
     if (query_read(query, &j->arena, &j->query, &err) != 0 || j->query.has_kind ||
-        j->query.lasting || fold_filters(j, "id")) {
+        j->query.lasting || merge_filters_by(j, "id")) {
         j->done(j);
         return;
     }
-    twins_find(&j->twins, j->rows, j->n, &j->arena);
-    fold_go_on(j);
+    pairing_find(&j->pairing, j->rows, j->n, &j->arena);
+    merge_advance(j);
 }
 
 void fold_end(struct fold *j)
 {
     for (size_t i = 0; i < FOLD_STEP_N_; i++) {
-        if (j->looks[i].of != NULL) {
-            look_end(&j->looks[i].look);
+        if (j->lookups[i].merge != NULL) {
+            look_end(&j->lookups[i].query);
         }
     }
     arena_deinit(&j->arena);

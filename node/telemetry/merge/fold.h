@@ -1,42 +1,43 @@
-/* Shows a request and an SDK's span of it as one row, where the span stands in the list. The twin
- * of a row may be on another page, or outside the filter, so up to three more lookups follow:
+/* Shows a gateway request and an SDK's span of the same call as one row, at the span's position in
+ * the list. A row's partner may be on another page or outside the filter, so up to four lookups
+ * follow:
  *
- *   spans without a request     -> requests that ended at that time; they add cost and route
- *   requests, on a later page   -> spans that earlier pages showed; those requests are left out
- *   a trace that gained requests -> what evaluators said of them
+ *     SPAN_MERGE_REQUESTS  requests that ended when the unpaired spans did
+ *     SPAN_MERGE_COUNTS    the same, narrowed by token count, if there were too many
+ *     SPAN_MERGE_SPANS     spans on earlier pages, whose requests are then omitted
+ *     SPAN_MERGE_SCORES    evaluator scores of the requests that joined a trace
  *
- * Each reads one page. A twin that is not found stays a row of its own, so nothing is ever
- * hidden. */
+ * Each reads one page. A row whose partner is not found is shown on its own. */
 #ifndef NODE_TELEMETRY_MERGE_FOLD_H_
 #define NODE_TELEMETRY_MERGE_FOLD_H_
 
-#include "node/telemetry/formats/twins.h"
+#include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/query/look.h"
 
 enum fold_step { FOLD_REQUESTS, FOLD_COUNTS, FOLD_SPANS, FOLD_SCORES, FOLD_STEP_N_ };
 
 struct fold {
-    /* Set by the caller; the rest is zero. */
+    /* Set by the caller. Other fields start as zero. */
     const struct finder *by;
     struct mailbox *reply;
     void (*done)(struct fold *j);
-    bool as_span;     /* twins_join() */
-    struct row *rows; /* What was found; for done(), what to show. Until fold_end(). */
+    bool as_span;     /* See pairing_join(). */
+    struct row *rows; /* The page; in done(), the merged rows, valid until span_merge_end(). */
     size_t n;
-    /* internal */
+    /* Internal. */
     struct arena arena;
     struct slice text;
     struct query query;
-    struct twins twins; /* The page, then what the lookups have added. */
-    struct fold_look {
-        struct look look;
-        struct fold *of; /* NULL: it was not needed. */
-    } looks[FOLD_STEP_N_];
+    struct pairing pairing; /* The page, followed by the rows that lookups added. */
+    struct merge_lookup {
+        struct look query;
+        struct fold *merge; /* NULL if this lookup was not needed. */
+    } lookups[FOLD_STEP_N_];
     unsigned step;
 };
 
-/* @query has found j->rows. Calls j->done(), at once when there is nothing to look up: it is the
- * caller's last statement. */
+/* Merges j->rows, which are the result of @query. If no lookup is needed, j->done() is called
+ * before this returns, so make it the caller's last statement. */
 void fold_begin(struct fold *j, struct slice query);
 void fold_end(struct fold *j);
 

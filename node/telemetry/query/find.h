@@ -1,10 +1,6 @@
-/* Records of all nodes at once: this node's and every other one's are asked, and what they say
- * becomes one list, the newest first.
- *
- *   asker's loop ─► raft loop: own records, each linked member, the archive ─► all, or 3 s
- *                ◄─ one page
- *
- * Each row is on two nodes, so that one may be away and nothing is missing. */
+/* Runs a records query on the whole cluster. The raft loop sends it to the local store, every
+ * connected member and the archive, waits up to 3 s, and merges the results into one page, newest
+ * first. Each row is on two nodes, so the result is complete even if one node is down. */
 #ifndef NODE_TELEMETRY_QUERY_FIND_H_
 #define NODE_TELEMETRY_QUERY_FIND_H_
 
@@ -15,44 +11,44 @@
 #include "raft/cluster/consensus.h"
 
 struct confirmer;
-struct finder { /* Who can ask; one a node. */
+struct finder { /* What a query needs from its node. There is one per node. */
     struct mailbox *raft_mailbox;
     struct consensus *consensus; /* Used on the raft loop only. */
-    struct records *records;     /* NULL: none are kept, and nobody may ask. */
+    struct records *records;     /* NULL if records are disabled; queries are then not allowed. */
     const char *node;
-    struct confirmer *confirmer; /* For who writes resources; raft loop only. */
+    struct confirmer *confirmer; /* For handlers that write resources. Raft loop only. */
 };
 
 struct find_all;
-struct find_node {
-    struct find_all *find;
+struct peer_query {
+    struct find_all *parent;
     struct consensus_call call;
-    struct buf answer;
+    struct buf result;
     struct slice name;
-    bool answered;
+    bool responded;
 };
-/* The asker's from find_begin() to done(), and then until find_end(). */
+/* The caller owns it, and must keep it until done() and then call cluster_query_end(). */
 struct find_all {
     const struct finder *by;
     struct mailbox *reply;
-    void (*done)(struct find_all *f); /* On @reply's loop. */
+    void (*done)(struct find_all *f); /* Called on the loop of `reply`. */
     struct search_page page;
-    struct slice missing[MEMBERS_MAX + 1]; /* Nodes, or the archive, that said nothing. */
+    struct slice missing[MEMBERS_MAX + 1]; /* The nodes, or archive, that did not respond. */
     size_t n_missing;
-    struct arena arena; /* Of what was found. */
-    /* internal */
+    struct arena arena; /* Holds the results. */
+    /* Internal. */
     struct letter letter;
     size_t limit;
     struct slice query;
-    struct sums *sums; /* In place of a page. */
-    struct records_ask own, archive;
-    struct find_node nodes[MEMBERS_MAX];
-    size_t n, left;
+    struct sums *sums; /* Set to collect sums instead of a page. */
+    struct records_ask local, archive;
+    struct peer_query nodes[MEMBERS_MAX];
+    size_t n, pending;
 };
-/* @query: as query_read() has understood it, with its limit. */
+/* @query must have passed query_read(), and @limit is its limit. */
 void find_begin(struct find_all *f, const struct finder *by, struct slice query, size_t limit,
                 struct mailbox *reply, void (*done)(struct find_all *f));
-/* The same for sums, which are added to @sums. */
+/* Does the same for sums, which are added to @sums. */
 void find_sums(struct find_all *f, const struct finder *by, struct slice query, struct sums *sums,
                struct mailbox *reply, void (*done)(struct find_all *f));
 void find_end(struct find_all *f);

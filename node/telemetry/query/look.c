@@ -3,16 +3,16 @@
 #include "base/check.h"
 #include "base/mem.h"
 
-struct look_page {
-    struct look_page *next;
-    struct look *look;
-    struct find_all find;
+struct query_page {
+    struct query_page *next;
+    struct look *owner;
+    struct find_all result;
 };
 
-static void look_page(struct look *l, struct slice query);
+static void paged_query_fetch(struct look *l, struct slice query);
 
-/* A place in the list, as a URL has it. */
-static void look_place(const struct search_page *p, struct buf *out)
+/* Appends the `after` parameter that selects the next page. */
+static void paged_query_cursor(const struct search_page *p, struct buf *out)
 {
     buf_printf(out, "&after=%llu:", (unsigned long long)p->next_us);
     for (size_t i = 0; i < p->next_id.n; i++) {
@@ -20,24 +20,24 @@ static void look_place(const struct search_page *p, struct buf *out)
     }
 }
 
-static void look_join(struct look *l)
+static void paged_query_join(struct look *l)
 {
     size_t n = l->n_rows;
 
     l->rows = arena_alloc(&l->arena, (n + 1) * sizeof *l->rows);
-    for (struct look_page *p = l->pages; p != NULL; p = p->next) {
-        n -= p->find.page.n;
-        if (p->find.page.n > 0) {
-            memcpy(&l->rows[n], p->find.page.rows, p->find.page.n * sizeof *l->rows);
+    for (struct query_page *p = l->pages; p != NULL; p = p->next) {
+        n -= p->result.page.n;
+        if (p->result.page.n > 0) {
+            memcpy(&l->rows[n], p->result.page.rows, p->result.page.n * sizeof *l->rows);
         }
     }
     l->n = search_unique(l->rows, l->n_rows);
 }
 
-static void look_found(struct find_all *f)
+static void paged_query_on_page(struct find_all *f)
 {
-    struct look_page *p = CONTAINER_OF(f, struct look_page, find);
-    struct look *l = p->look;
+    struct query_page *p = CONTAINER_OF(f, struct query_page, result);
+    struct look *l = p->owner;
     struct buf query;
 
     l->n_rows += f->page.n;
@@ -47,29 +47,29 @@ static void look_found(struct find_all *f)
         l->n_rows < LOOK_ROWS_MAX) {
         buf_init(&query, QUERY_BYTES_MAX);
         buf_add_slice(&query, l->query);
-        look_place(&f->page, &query);
+        paged_query_cursor(&f->page, &query);
         if (!query.full) {
-            look_page(l, buf_slice(&query));
+            paged_query_fetch(l, buf_slice(&query));
             buf_deinit(&query);
             return;
         }
         buf_deinit(&query);
     }
     l->more = f->page.next_us > 0;
-    look_join(l);
+    paged_query_join(l);
     l->done(l);
 }
 
-static void look_page(struct look *l, struct slice query)
+static void paged_query_fetch(struct look *l, struct slice query)
 {
-    struct look_page *p = mem_zalloc(sizeof *p);
+    struct query_page *p = mem_zalloc(sizeof *p);
 
-    p->look = l;
+    p->owner = l;
     p->next = l->pages;
     l->pages = p;
     l->n_pages++;
-    find_begin(&p->find, l->by, query, l->limit > 0 ? l->limit : QUERY_LIMIT_MAX, l->reply,
-               look_found);
+    find_begin(&p->result, l->by, query, l->limit > 0 ? l->limit : QUERY_LIMIT_MAX, l->reply,
+               paged_query_on_page);
 }
 
 void look_begin(struct look *l, const struct finder *by, struct slice query, size_t limit,
@@ -79,15 +79,15 @@ void look_begin(struct look *l, const struct finder *by, struct slice query, siz
     arena_init(&l->arena, NULL);
     l->query = slice_str(arena_printf(&l->arena, "limit=%zu&%.*s",
                                       limit > 0 ? limit : QUERY_LIMIT_MAX, SLICE_FMT(query)));
-    look_page(l, l->query);
+    paged_query_fetch(l, l->query);
 }
 
 void look_end(struct look *l)
 {
     while (l->pages != NULL) {
-        struct look_page *p = l->pages;
+        struct query_page *p = l->pages;
         l->pages = p->next;
-        find_end(&p->find);
+        find_end(&p->result);
         mem_free(p);
     }
     arena_deinit(&l->arena);

@@ -1,4 +1,5 @@
-/* All that matches, however many pages it takes: one after the other, then put together. */
+/* Collects all rows that match a query by fetching pages from the cluster one after another, up to
+ * a fixed limit. */
 #ifndef NODE_TELEMETRY_QUERY_LOOK_H_
 #define NODE_TELEMETRY_QUERY_LOOK_H_
 
@@ -7,24 +8,24 @@
 #define LOOK_ROWS_MAX  50000
 #define LOOK_PAGES_MAX 64
 
-struct look_page;
+struct query_page;
 struct look {
-    struct row *rows; /* The newest first; as long as the look. */
+    struct row *rows; /* Newest first. Valid until paged_query_end(). */
     size_t n;
-    uint64_t next_us; /* Of one page: where the next one begins; 0: there is none. */
+    uint64_t next_us; /* Where the next page starts; 0 if there is none. */
     struct slice next_id;
-    bool more; /* It is not all: there was too much, or a node took too long. */
+    bool more; /* The result is incomplete: a limit was reached or a node ran out of time. */
     void (*done)(struct look *l);
     struct arena arena;
-    /* internal */
+    /* Internal. */
     const struct finder *by;
     struct mailbox *reply;
     struct slice query;
-    struct look_page *pages; /* The newest first. */
+    struct query_page *pages; /* The most recently fetched first. */
     size_t n_pages, n_rows, limit;
 };
-/* @query: as query_read() has understood it, without a limit. @limit: one page of so many; 0: all,
- * and @query has no `after`. */
+/* @query must have passed query_read() and have no limit. A nonzero @limit fetches one page of that
+ * size. With 0, all pages are fetched, and @query must have no `after`. */
 void look_begin(struct look *l, const struct finder *by, struct slice query, size_t limit,
                 struct mailbox *reply, void (*done)(struct look *l));
 void look_end(struct look *l);

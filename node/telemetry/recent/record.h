@@ -33,7 +33,7 @@ struct record {
     char model_asked[NAME_BYTES_MAX * 2 + 1];                         /* As the client named it. */
     char provider[NAME_BYTES_MAX + 1], model[NAME_BYTES_MAX * 2 + 1]; /* Of the last attempt. */
     int status;                                                       /* HTTP. */
-    char code[40];                  /* CONTRACT.md's vocabulary; "" when it went well. */
+    char code[40];                  /* The error code sent to the client; "" on success. */
     const char *chosen;             /* Why the first attempt went where it did; static, or NULL. */
     char why[RECORD_WHY_BYTES];     /* The story in sentences: each attempt, each refusal. */
     struct record_attempt *earlier; /* In the request's arena: not valid in the ring. */

@@ -1,13 +1,14 @@
-/* This node's own rows. A quiet node writes and copies them as they come. A busy one gathers a
- * whole block first: then they never pass through the tail, and are compressed and indexed once,
- * here, for the neighbour too. */
+/* Batches this node's own rows. A quiet node writes and replicates rows as they come. A busy node
+ * gathers a whole block first, so that the rows bypass the tail and are compressed and indexed only
+ * once for both nodes. */
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/telemetry/store/records_i.h"
 
-#define GATHER_MS 800 /* With a worker's own wait, under the second that a crash may cost. */
+#define GATHER_MS 800 /* With a worker's own delay, under the second that a crash may lose. */
 
-/* Whether @bytes, which are @rows in some form, go into @queue for the neighbour. */
+/* Returns whether the replication @queue has room for @bytes. If not, @rows are counted as
+ * uncopied. */
 static bool gather_may_copy(const struct records *r, const struct buf *queue, size_t bytes,
                             struct slice rows)
 {
@@ -18,32 +19,32 @@ static bool gather_may_copy(const struct records *r, const struct buf *queue, si
     return r->cfg.copy != NULL;
 }
 
-static void gather_pass_rows(struct records *r, struct slice rows)
+static void gather_submit_rows(struct records *r, struct slice rows)
 {
-    buf_add_slice(&r->news, rows);
+    buf_add_slice(&r->pending, rows);
     if (gather_may_copy(r, &r->copies, rows.n, rows)) {
         buf_add_slice(&r->copies, rows);
     }
     loop_at_turn_end(r->loop, &r->flush);
 }
 
-/* False: the disk does not take it. */
-static bool gather_pass_block(struct records *r, struct slice rows)
+/* Returns false if the block cannot be written. */
+static bool gather_submit_block(struct records *r, struct slice rows)
 {
-    struct buf made;
+    struct buf block;
     bool written;
 
     if (!records_has_room(r, rows.n)) {
         return false;
     }
-    buf_init(&made, 2 * STORE_BLOCK_BYTES);
-    store_make_block(r->store, rows, &made);
-    written = !made.full && records_write_block(r, buf_slice(&made)) == 0;
-    if (written && gather_may_copy(r, &r->blocks, sizeof(uint32_t) + made.n, rows)) {
-        buf_add_u32le(&r->blocks, (uint32_t)made.n);
-        buf_add_slice(&r->blocks, buf_slice(&made));
+    buf_init(&block, 2 * STORE_BLOCK_BYTES);
+    store_make_block(r->store, rows, &block);
+    written = !block.full && records_write_block(r, buf_slice(&block)) == 0;
+    if (written && gather_may_copy(r, &r->blocks, sizeof(uint32_t) + block.n, rows)) {
+        buf_add_u32le(&r->blocks, (uint32_t)block.n);
+        buf_add_slice(&r->blocks, buf_slice(&block));
     }
-    buf_deinit(&made);
+    buf_deinit(&block);
     return written;
 }
 
@@ -53,7 +54,7 @@ void gather_flush(struct records *r)
 
     timer_stop(&g->timer);
     if (g->rows.n > 0) {
-        gather_pass_rows(r, buf_slice(&g->rows));
+        gather_submit_rows(r, buf_slice(&g->rows));
     }
     buf_clear(&g->rows);
     g->n = 0;
@@ -64,15 +65,15 @@ static void gather_on_timer(struct timer *t)
     gather_flush(CONTAINER_OF(t, struct records, gather.timer));
 }
 
-/* Busy: a block's worth has come in this span of GATHER_MS, or in the one before. */
+/* A node is busy if a block's worth of rows arrived in this window of GATHER_MS or the last. */
 static bool gather_is_busy(struct gather *g, size_t n_more, uint64_t now_ms)
 {
-    uint64_t span = now_ms / GATHER_MS;
+    uint64_t window = now_ms / GATHER_MS;
 
-    g->n_span = (span == g->span ? g->n_span : 0) + n_more;
-    g->span = span;
-    g->quiet_span = g->n_span >= STORE_BLOCK_ROWS ? span + 2 : g->quiet_span;
-    return span < g->quiet_span;
+    g->n_window = (window == g->window ? g->n_window : 0) + n_more;
+    g->window = window;
+    g->quiet_window = g->n_window >= STORE_BLOCK_ROWS ? window + 2 : g->quiet_window;
+    return window < g->quiet_window;
 }
 
 void gather_add(struct records *r, struct slice rows)
@@ -82,13 +83,13 @@ void gather_add(struct records *r, struct slice rows)
     bool busy = gather_is_busy(g, n, loop_now_ms(r->loop));
 
     if (!busy || r->closing || rows.n > RECORDS_PART_BYTES) {
-        gather_pass_rows(r, rows);
+        gather_submit_rows(r, rows);
         return;
     }
     buf_add_slice(&g->rows, rows);
     g->n += n;
     if (g->n >= STORE_BLOCK_ROWS || g->rows.n >= RECORDS_PART_BYTES) {
-        if (gather_pass_block(r, buf_slice(&g->rows))) {
+        if (gather_submit_block(r, buf_slice(&g->rows))) {
             buf_clear(&g->rows);
         }
         gather_flush(r);

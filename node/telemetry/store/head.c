@@ -1,5 +1,6 @@
-/* On disk: n, bytes, oldest, newest; if n has HEAD_TEAMS: rollup_from, the length of the teams and
- * the teams; then the sieve. A team is its length, its numbers and its name. */
+/* The disk format is n, bytes, oldest_us and newest_us. If n has the HEAD_TEAMS bit, rollup_from,
+ * the length of the teams and the teams follow. The Bloom filter comes last. Each team is a length,
+ * its numbers and its name. */
 #include "node/telemetry/store/head.h"
 
 #include "base/check.h"
@@ -17,7 +18,7 @@ void head_write(const struct head *h, struct buf *out)
         buf_add_u64le(out, v[i]);
     }
     buf_add_slice(out, h->teams);
-    buf_add_slice(out, h->sieve);
+    buf_add_slice(out, h->bloom);
 }
 
 bool head_read(struct slice s, struct head *ret)
@@ -33,9 +34,9 @@ bool head_read(struct slice s, struct head *ret)
                          .oldest_us = v[2],
                          .newest_us = v[3],
                          .rollup_from = v[4],
-                         .knows_teams = (v[0] & HEAD_TEAMS) != 0,
+                         .has_teams = (v[0] & HEAD_TEAMS) != 0,
                          .teams = slice_of(s.p, v[5]),
-                         .sieve = slice_of(s.p + v[5], s.n - v[5])};
+                         .bloom = slice_of(s.p + v[5], s.n - v[5])};
     return true;
 }
 
@@ -82,14 +83,14 @@ static void head_count(struct strmap *teams, struct arena *a, const struct row *
     }
 }
 
-void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const struct row *r),
+void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, const struct row *r),
                void *arg, struct buf *out)
 {
     struct head h = {.bytes = bytes, .oldest_us = UINT64_MAX};
     const struct strmap_entry *e;
     struct slice rest = rows, one;
     struct strmap teams;
-    struct sieve sieve;
+    struct bloom bloom;
     struct buf list;
     struct arena a;
     struct row r;
@@ -97,14 +98,14 @@ void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const 
     arena_init(&a, NULL);
     strmap_init(&teams);
     buf_init(&list, HEAD_BYTES_MAX);
-    sieve_begin(&sieve);
+    bloom_begin(&bloom);
     while (row_next(&rest, &one) == 1 && row_read(one, &r) == 0) {
         h.n++;
         h.oldest_us = r.seen_us < h.oldest_us ? r.seen_us : h.oldest_us;
         h.newest_us = r.seen_us > h.newest_us ? r.seen_us : h.newest_us;
-        sieve_add(&sieve, &r);
-        if (also != NULL) {
-            also(arg, &r);
+        bloom_add(&bloom, &r);
+        if (on_row != NULL) {
+            on_row(arg, &r);
         }
         if (!ROW_LASTS(r.kind)) {
             head_count(&teams, &a, &r, one.n);
@@ -117,32 +118,32 @@ void head_make(struct slice rows, uint64_t bytes, void (*also)(void *arg, const 
     }
     h.teams = buf_slice(&list);
     head_write(&h, out);
-    sieve_end(&sieve, out);
+    bloom_end(&bloom, out);
     buf_deinit(&list);
     strmap_deinit(&teams);
     arena_deinit(&a);
 }
 
-/* Whether a team that is asked for has a row that is slow and dear enough. */
-static bool head_reaches(const struct head *h, const struct query *q)
+/* Returns whether a matching team may have rows with the query's minimum latency and cost. */
+static bool head_meets_minimums(const struct head *h, const struct query *q)
 {
     struct slice teams = h->teams;
     struct head_team t;
-    bool reaches = !h->knows_teams || q->lasting || (q->min_total_us == 0 && q->min_cost_pusd == 0);
+    bool meets = !h->has_teams || q->lasting || (q->min_total_us == 0 && q->min_cost_pusd == 0);
 
-    while (!reaches && head_next_team(&teams, &t)) {
-        reaches = t.total_us >= q->min_total_us && t.cost_pusd >= q->min_cost_pusd;
-        for (size_t i = 0; i < q->n_terms && reaches; i++) {
-            reaches = q->terms[i].tag != QUERY_TAG_team || slice_eq(q->terms[i].value, t.name);
+    while (!meets && head_next_team(&teams, &t)) {
+        meets = t.total_us >= q->min_total_us && t.cost_pusd >= q->min_cost_pusd;
+        for (size_t i = 0; i < q->n_terms && meets; i++) {
+            meets = q->terms[i].tag != QUERY_TAG_team || slice_eq(q->terms[i].value, t.name);
         }
     }
-    return reaches;
+    return meets;
 }
 
 bool head_may_match(const struct head *h, const struct query *q)
 {
     return h->rollup_from == 0 && h->newest_us >= q->since_us &&
            (q->until_us == 0 || h->oldest_us < q->until_us) &&
-           (q->before_us == 0 || h->oldest_us <= q->before_us) && sieve_may_match(h->sieve, q) &&
-           head_reaches(h, q);
+           (q->before_us == 0 || h->oldest_us <= q->before_us) && bloom_may_match(h->bloom, q) &&
+           head_meets_minimums(h, q);
 }

@@ -9,9 +9,9 @@
 #include "base/crypto.h"
 #include "base/money.h"
 
-/* --- reading --- */
+/* --- parsing --- */
 
-/* As forms write it: a plus is a space. */
+/* Decodes form encoding, in which a plus is a space. */
 static struct slice query_decode(struct arena *a, struct slice s)
 {
     char *text = arena_dup(a, s.p, s.n);
@@ -22,7 +22,7 @@ static struct slice query_decode(struct arena *a, struct slice s)
     return percent_decode(a, slice_of(text, s.n));
 }
 
-/* Unix milliseconds, "7d" ago, or a date. */
+/* Parses Unix milliseconds, an age such as "7d", or a date. */
 static int query_time(struct slice v, uint64_t *ret_us)
 {
     char text[64];
@@ -45,8 +45,8 @@ static int query_time(struct slice v, uint64_t *ret_us)
     return 0;
 }
 
-/* "1796000000000000:req_..." */
-static int query_place(struct slice v, struct query *q)
+/* Parses a cursor such as "1796000000000000:req_...". */
+static int query_cursor(struct slice v, struct query *q)
 {
     struct slice us;
 
@@ -69,7 +69,7 @@ static int query_usd(struct slice v, uint64_t *ret)
     return 0;
 }
 
-static int query_yes(struct slice v, bool *ret)
+static int query_bool(struct slice v, bool *ret)
 {
     *ret = slice_eq(v, SLICE("1")) || slice_eq(v, SLICE("true"));
     return *ret || slice_eq(v, SLICE("0")) || slice_eq(v, SLICE("false")) ? 0 : Q_EINVAL;
@@ -129,7 +129,7 @@ static uint64_t query_group(struct slice name)
                                                      : 0;
 }
 
-/* "hour,team,model" */
+/* Parses a grouping such as "hour,team,model". */
 static int query_by(struct slice v, struct query *q)
 {
     while (v.n > 0) {
@@ -147,7 +147,7 @@ static int query_by(struct slice v, struct query *q)
     return 0;
 }
 
-/* "12,345" */
+/* Parses a list of token counts such as "12,345". */
 static int query_counts(struct slice v, struct arena *a, struct query *q)
 {
     q->input_tokens = arena_alloc(a, (v.n / 2 + 1) * sizeof *q->input_tokens);
@@ -166,13 +166,13 @@ static int query_param(struct slice name, struct slice v, struct arena *a, struc
 {
     return slice_eq(name, SLICE("since"))          ? query_time(v, &q->since_us)
            : slice_eq(name, SLICE("until"))        ? query_time(v, &q->until_us)
-           : slice_eq(name, SLICE("after"))        ? query_place(v, q)
+           : slice_eq(name, SLICE("after"))        ? query_cursor(v, q)
            : slice_eq(name, SLICE("limit"))        ? query_limit(v, q)
            : slice_eq(name, SLICE("by"))           ? query_by(v, q)
            : slice_eq(name, SLICE("kind"))         ? query_kind(v, q)
-           : slice_eq(name, SLICE("errors"))       ? query_yes(v, &q->errors)
-           : slice_eq(name, SLICE("content"))      ? query_yes(v, &q->content)
-           : slice_eq(name, SLICE("lasting"))      ? query_yes(v, &q->lasting)
+           : slice_eq(name, SLICE("errors"))       ? query_bool(v, &q->errors)
+           : slice_eq(name, SLICE("content"))      ? query_bool(v, &q->content)
+           : slice_eq(name, SLICE("lasting"))      ? query_bool(v, &q->lasting)
            : slice_eq(name, SLICE("status"))       ? scan_u64(v, 999, &q->status)
            : slice_eq(name, SLICE("min_ms"))       ? query_ms(v, &q->min_total_us)
            : slice_eq(name, SLICE("min_cost"))     ? query_usd(v, &q->min_cost_pusd)
@@ -202,8 +202,8 @@ int query_read(struct slice text, struct arena *a, struct query *ret, struct err
         rv = name.n > 0 ? query_param(name, v, a, ret) : 0;
         if (rv != 0) {
             errmsg_set(err,
-                       rv == Q_ENOTFOUND ? "Requests are not filtered by %.*s."
-                                         : "%.*s: the value is not understood.",
+                       rv == Q_ENOTFOUND ? "Requests cannot be filtered by %.*s."
+                                         : "%.*s: the value is not valid.",
                        SLICE_FMT(name));
             return Q_EINVAL;
         }

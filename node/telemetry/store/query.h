@@ -1,5 +1,5 @@
-/* What is looked for among rows, as the query of a URL says it: "team=search&errors=1&limit=50".
- * The same text goes to other nodes. Pure functions. */
+/* Parses and evaluates a filter on rows, written as a URL query such as
+ * "team=search&errors=1&limit=50". The same text is sent to other nodes. Does no I/O. */
 #ifndef NODE_TELEMETRY_STORE_QUERY_H_
 #define NODE_TELEMETRY_STORE_QUERY_H_
 
@@ -21,38 +21,39 @@ enum query_tag {
 };
 
 struct query_term {
-    unsigned tag; /* Of row.def. */
+    unsigned tag; /* A tag from row.def. */
     struct slice value;
 };
 struct query {
-    struct query_term terms[QUERY_TERMS_MAX]; /* All hold. */
+    struct query_term terms[QUERY_TERMS_MAX]; /* All must match. */
     size_t n_terms;
-    uint64_t since_us, until_us; /* Of coming in; until 0: now. */
-    uint64_t before_us;          /* A place in the list: only what comes after it. 0: the top. */
+    uint64_t since_us, until_us; /* Arrival times; an until_us of 0 is unbounded. */
+    uint64_t before_us; /* The page cursor: only rows after it match. 0 for the first page. */
     struct slice before_id;
     uint64_t min_total_us, min_cost_pusd;
     uint64_t status;
-    uint64_t *input_tokens; /* One of these, if there are any. */
+    uint64_t *input_tokens; /* If not empty, the row's count must be in this list. */
     size_t n_input_tokens;
     enum row_kind kind;
     bool has_kind, errors, content;
-    bool lasting;      /* What datasets have, and nothing else; such a kind says so as well. */
-    struct slice text; /* Somewhere in a text of the row. */
+    bool lasting;      /* Match only dataset rows. Filtering by such a kind sets it too. */
+    struct slice text; /* A substring of any text field. */
     size_t limit;
-    uint64_t by;        /* Sums are grouped by the members with these QUERY_BIT()s, */
-    uint64_t bucket_us; /* and by stretches of time; 0: not by time. */
+    uint64_t by;        /* The QUERY_BIT()s of the fields that sums are grouped by. */
+    uint64_t bucket_us; /* The width of their time buckets; 0 for none. */
 };
 
-/* @text percent-encoded; values are decoded into @a. Q_EINVAL names the parameter. */
+/* Parses the percent-encoded @text, and decodes values into @a. On Q_EINVAL, @err names the
+ * parameter. */
 int query_read(struct slice text, struct arena *a, struct query *ret, struct errmsg *err);
-/* @bytes: the row as it is stored. */
+/* @bytes is the encoded form of @r. */
 bool query_matches(const struct query *q, const struct row *r, struct slice bytes);
 
-/* Members of a row that are compared whole. */
+/* The row fields that can be filtered by exact match. */
 #define QUERY_NAMES 19
 struct query_name {
     const char *name;
-    unsigned tag; /* Of row.def. */
+    unsigned tag; /* A tag from row.def. */
 };
 extern const struct query_name query_names[QUERY_NAMES];
 struct slice query_text_of(const struct row *r, unsigned tag);

@@ -11,14 +11,14 @@
 #include "node/telemetry/store/records_i.h"
 #include "storage/shelf.h"
 
-#define RECORDS_WAITING_BYTES (16u << 20) /* From workers, not on the disk yet; more is dropped. */
-#define RECORDS_SYNC_MS       1000
-#define RECORDS_EXPIRE_MS     2000
-#define RECORDS_SWEEP_MS      60000
-#define RECORDS_NEWS_BYTES    (256u << 20)
-#define RECORDS_AGAIN_MS      30000 /* A disk that has failed is tried again. */
-#define RECORDS_RETRY_MS      500
-#define RECORDS_SURE_MS       600000 /* A node that comes back learns of datasets one by one. */
+#define RECORDS_WAITING_BYTES     (16u << 20) /* The queue from workers; more is dropped. */
+#define RECORDS_SYNC_MS           1000
+#define RECORDS_EXPIRE_MS         2000
+#define RECORDS_SWEEP_MS          60000
+#define RECORDS_PENDING_BYTES     (256u << 20)
+#define RECORDS_REOPEN_MS         30000 /* The pause before reopening a failed store. */
+#define RECORDS_RETRY_MS          500
+#define RECORDS_DATASETS_DELAY_MS 600000 /* A rejoining node learns of datasets gradually. */
 
 /* --- the disk --- */
 
@@ -46,24 +46,24 @@ static void records_open(struct records *r)
 
     if (store_open(&cfg, &r->store, &err) != 0) {
         r->store = NULL;
-        LOG_WARN("requests are not recorded for now", LOG_STR("why", err.text));
-        timer_start(&r->again, RECORDS_AGAIN_MS);
+        LOG_WARN("the record store is unavailable; recording is paused", LOG_STR("why", err.text));
+        timer_start(&r->reopen, RECORDS_REOPEN_MS);
     }
 }
 
-static void records_on_again(struct timer *t)
+static void records_on_reopen(struct timer *t)
 {
-    records_open(CONTAINER_OF(t, struct records, again));
+    records_open(CONTAINER_OF(t, struct records, reopen));
 }
 
 static void records_failed(struct records *r, const struct errmsg *err)
 {
-    LOG_WARN("requests are not recorded for now", LOG_STR("why", err->text));
+    LOG_WARN("the record store is unavailable; recording is paused", LOG_STR("why", err->text));
     timer_stop(&r->sweep);
     store_close(r->store);
     r->store = NULL;
     if (!r->closing) {
-        timer_start(&r->again, RECORDS_AGAIN_MS);
+        timer_start(&r->reopen, RECORDS_REOPEN_MS);
     }
 }
 
@@ -73,10 +73,10 @@ bool records_has_room(const struct records *r, size_t bytes)
            shelf_has_room(r->cfg.dir, bytes);
 }
 
-int records_write_block(struct records *r, struct slice made)
+int records_write_block(struct records *r, struct slice block)
 {
     struct errmsg err = {{0}};
-    int n = store_add_block(r->store, made, &err);
+    int n = store_add_block(r->store, block, &err);
 
     if (n < 0) {
         if (n != Q_EPROTO) {
@@ -166,11 +166,11 @@ static void records_on_expire(struct timer *t)
         return;
     }
     bytes = (int64_t)store_bytes(r->store);
-    metric_add(METRIC_records_bytes, bytes - r->told_bytes);
-    r->told_bytes = bytes;
+    metric_add(METRIC_records_bytes, bytes - r->reported_bytes);
+    r->reported_bytes = bytes;
 }
 
-/* --- copies --- */
+/* --- replication --- */
 
 static void records_copy_more(struct records *r);
 
@@ -212,7 +212,7 @@ static void records_copy(struct records *r, struct records_copy *c,
     r->cfg.copy(r->cfg.arg, c);
 }
 
-/* Nobody could take them, as while nodes start: the same ones again. */
+/* If no node took the rows, as happens while nodes start, they are sent again. */
 static void records_own_copied(struct records_copy *c)
 {
     struct records *r = c->records;
@@ -233,7 +233,7 @@ static void records_on_retry(struct timer *t)
     records_copy(r, &r->copy, records_own_copied);
 }
 
-/* As many whole rows as go into one call. */
+/* Returns the size of the whole rows that fit in one call, and at least one row. */
 static size_t records_part(struct slice rows)
 {
     struct slice rest = rows, bytes;
@@ -245,7 +245,7 @@ static size_t records_part(struct slice rows)
     return n;
 }
 
-/* Rows and blocks take turns. */
+/* Sends the next batch, alternating between rows and blocks. */
 static void records_copy_more(struct records *r)
 {
     struct slice blocks = buf_slice(&r->blocks), part;
@@ -268,26 +268,26 @@ static void records_copy_more(struct records *r)
     records_copy(r, &r->copy, records_own_copied);
 }
 
-/* --- who waits --- */
+/* --- acknowledged writes --- */
 
-static void keep_deliver(struct letter *l)
+static void ingest_deliver(struct letter *l)
 {
     struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
 
     k->done(k);
 }
 
-static void keep_done(struct records_keep *k, int status)
+static void ingest_done(struct records_keep *k, int status)
 {
     k->status = status;
-    k->letter.deliver = keep_deliver;
+    k->letter.deliver = ingest_deliver;
     mailbox_send(k->reply, &k->letter);
 }
 
-static void keep_copied(struct records_copy *c);
+static void ingest_copied(struct records_copy *c);
 
-/* As much at a time as a link between nodes carries. */
-static void keep_copy_more(struct records *r, struct records_keep *k)
+/* Replicates the next part of the batch. */
+static void ingest_copy_more(struct records *r, struct records_keep *k)
 {
     struct slice rest = slice_of(k->rows.p + k->n_copied, k->rows.n - k->n_copied);
     size_t n = records_part(rest);
@@ -295,51 +295,51 @@ static void keep_copy_more(struct records *r, struct records_keep *k)
     k->n_copied += n;
     buf_init(&k->copy.rows, n + 1);
     buf_add(&k->copy.rows, rest.p, n);
-    records_copy(r, &k->copy, keep_copied);
+    records_copy(r, &k->copy, ingest_copied);
 }
 
-static void keep_copied(struct records_copy *c)
+static void ingest_copied(struct records_copy *c)
 {
     struct records_keep *k = c->owner;
 
     buf_deinit(&c->rows);
     if (c->status == 0 && k->n_copied < k->rows.n) {
-        keep_copy_more(k->records, k);
+        ingest_copy_more(k->records, k);
     } else {
-        keep_done(k, c->status);
+        ingest_done(k, c->status);
     }
 }
 
-static void keep_written(struct records *r, struct records_keep *k)
+static void ingest_written(struct records *r, struct records_keep *k)
 {
     if (k->is_copy || k->rows.n == 0) {
-        keep_done(k, 0);
+        ingest_done(k, 0);
         return;
     }
     k->copy.owner = k;
     k->n_copied = 0;
-    keep_copy_more(r, k);
+    ingest_copy_more(r, k);
 }
 
-/* Everything that came in this turn, with one sync. */
+/* Writes everything that arrived in this loop turn, with at most one sync. */
 static void records_on_flush(struct loop_task *t)
 {
     struct records *r = CONTAINER_OF(t, struct records, flush);
-    struct records_keep *k = r->keeps;
-    int rv = r->news.n > 0 ? records_write(r, buf_slice(&r->news), k != NULL) : 0;
+    struct records_keep *k = r->waiters;
+    int rv = r->pending.n > 0 ? records_write(r, buf_slice(&r->pending), k != NULL) : 0;
 
     if (rv != 0) {
-        records_drop(buf_slice(&r->news));
+        records_drop(buf_slice(&r->pending));
         r->gap_us = ((uint64_t)clock_wall_ms(clock_system()) + 1) * 1000;
     }
-    buf_clear(&r->news);
-    r->keeps = NULL;
+    buf_clear(&r->pending);
+    r->waiters = NULL;
     while (k != NULL) {
         struct records_keep *next = k->next;
         if (rv == 0) {
-            keep_written(r, k);
+            ingest_written(r, k);
         } else {
-            keep_done(k, rv);
+            ingest_done(k, rv);
         }
         k = next;
     }
@@ -354,37 +354,37 @@ void records_flush(struct records *r)
     records_on_flush(&r->flush);
 }
 
-static void records_on_keep(struct letter *l)
+static void records_on_ingest(struct letter *l)
 {
     struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
     struct records *r = k->records;
 
     if (k->is_block) {
-        keep_done(k, records_has_room(r, k->rows.n) ? records_write_block(r, buf_slice(&k->rows))
-                                                    : Q_ENOSPC);
+        ingest_done(k, records_has_room(r, k->rows.n) ? records_write_block(r, buf_slice(&k->rows))
+                                                      : Q_ENOSPC);
         return;
     }
-    if (r->news.n + k->rows.n > RECORDS_NEWS_BYTES - RECORDS_WAITING_BYTES) {
+    if (r->pending.n + k->rows.n > RECORDS_PENDING_BYTES - RECORDS_WAITING_BYTES) {
         records_drop(buf_slice(&k->rows));
-        keep_done(k, Q_ENOSPC);
+        ingest_done(k, Q_ENOSPC);
         return;
     }
-    buf_add_slice(&r->news, buf_slice(&k->rows));
-    k->next = r->keeps;
-    r->keeps = k;
+    buf_add_slice(&r->pending, buf_slice(&k->rows));
+    k->next = r->waiters;
+    r->waiters = k;
     loop_at_turn_end(r->loop, &r->flush);
 }
 
 void records_keep(struct records *r, struct records_keep *k)
 {
     k->records = r;
-    k->letter.deliver = records_on_keep;
+    k->letter.deliver = records_on_ingest;
     mailbox_send(r->mailbox, &k->letter);
 }
 
 /* --- workers --- */
 
-struct records_letter {
+struct records_message {
     struct letter letter;
     struct records *records;
     struct buf rows;
@@ -393,7 +393,7 @@ struct records_letter {
 
 static void records_on_add(struct letter *l)
 {
-    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
 
     atomic_fetch_sub(&r->waiting_bytes, m->rows.n);
@@ -407,7 +407,7 @@ static void records_on_add(struct letter *l)
 
 void records_add(struct records *r, struct buf *rows)
 {
-    struct records_letter *m;
+    struct records_message *m;
 
     if (atomic_load(&r->waiting_bytes) + rows->n > RECORDS_WAITING_BYTES) {
         records_drop(buf_slice(rows));
@@ -425,19 +425,19 @@ void records_add(struct records *r, struct buf *rows)
 
 static void records_on_datasets(struct letter *l)
 {
-    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
 
     buf_clear(&r->datasets);
     buf_add_slice(&r->datasets, buf_slice(&m->rows));
-    r->datasets_ms = loop_now_ms(r->loop) + RECORDS_SURE_MS;
+    r->datasets_ms = loop_now_ms(r->loop) + RECORDS_DATASETS_DELAY_MS;
     buf_deinit(&m->rows);
     mem_free(m);
 }
 
 void records_datasets(struct records *r, struct slice names)
 {
-    struct records_letter *m = mem_zalloc(sizeof *m);
+    struct records_message *m = mem_zalloc(sizeof *m);
 
     m->letter.deliver = records_on_datasets;
     m->records = r;
@@ -448,7 +448,7 @@ void records_datasets(struct records *r, struct slice names)
 
 static void records_on_rules(struct letter *l)
 {
-    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
 
     if (r->rules != NULL && r->rules->hash == m->rules->hash) {
@@ -464,9 +464,9 @@ static void records_on_rules(struct letter *l)
 
 void records_retain(struct records *r, struct retention *rules)
 {
-    struct records_letter *m = mem_zalloc(sizeof *m);
+    struct records_message *m = mem_zalloc(sizeof *m);
 
-    *m = (struct records_letter){.letter.deliver = records_on_rules, .records = r, .rules = rules};
+    *m = (struct records_message){.letter.deliver = records_on_rules, .records = r, .rules = rules};
     mailbox_send(r->mailbox, &m->letter);
 }
 
@@ -480,7 +480,7 @@ const struct retention *records_rules(const struct records *r)
     return r->rules;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void *records_thread(void *arg)
 {
@@ -506,7 +506,7 @@ struct records *records_start(const struct records_cfg *cfg)
     r->cfg = *cfg;
     r->loop = loop_new(clock_system());
     r->mailbox = mailbox_new(r->loop);
-    buf_init(&r->news, RECORDS_NEWS_BYTES);
+    buf_init(&r->pending, RECORDS_PENDING_BYTES);
     buf_init(&r->copies, RECORDS_COPIES_BYTES);
     buf_init(&r->blocks, RECORDS_COPIES_BYTES);
     gather_init(r);
@@ -515,7 +515,7 @@ struct records *records_start(const struct records_cfg *cfg)
     timer_init(&r->sync, r->loop, records_on_sync);
     timer_init(&r->expire, r->loop, records_on_expire);
     timer_init(&r->sweep, r->loop, records_on_sweep);
-    timer_init(&r->again, r->loop, records_on_again);
+    timer_init(&r->reopen, r->loop, records_on_reopen);
     timer_init(&r->retry, r->loop, records_on_retry);
     records_open(r);
     timer_start(&r->expire, RECORDS_EXPIRE_MS);
@@ -525,13 +525,13 @@ struct records *records_start(const struct records_cfg *cfg)
 
 static void records_on_close(struct letter *l)
 {
-    struct records_letter *m = CONTAINER_OF(l, struct records_letter, letter);
+    struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
 
     gather_flush(r);
     timer_stop(&r->sync);
     timer_stop(&r->expire);
-    timer_stop(&r->again);
+    timer_stop(&r->reopen);
     timer_stop(&r->sweep);
     if (r->cfg.archive != NULL) {
         r->cfg.archive->stop(r->cfg.archive);
@@ -547,7 +547,7 @@ static void records_on_close(struct letter *l)
 
 void records_close(struct records *r, struct letter *closed, struct mailbox *to)
 {
-    struct records_letter *m = mem_zalloc(sizeof *m);
+    struct records_message *m = mem_zalloc(sizeof *m);
 
     r->closed = closed;
     r->closed_to = to;
@@ -563,7 +563,7 @@ void records_free(struct records *r)
     }
     (void)pthread_join(r->thread, NULL);
     retention_free(r->rules);
-    buf_deinit(&r->news);
+    buf_deinit(&r->pending);
     buf_deinit(&r->copies);
     buf_deinit(&r->blocks);
     buf_deinit(&r->gather.rows);

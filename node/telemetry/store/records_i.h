@@ -1,4 +1,4 @@
-/* Inside the thread of the records: gather.c and records.c write, ask.c answers. */
+/* The state of the records thread. gather.c and records.c write, and records_query.c reads. */
 #ifndef NODE_TELEMETRY_STORE_RECORDS_I_H_
 #define NODE_TELEMETRY_STORE_RECORDS_I_H_
 
@@ -7,15 +7,15 @@
 #include "node/telemetry/store/records.h"
 #include "node/telemetry/store/store.h"
 
-#define RECORDS_COPIES_BYTES (8u << 20) /* On their way to another node. */
-#define RECORDS_STEP_US      5000       /* Of a search or a sweep; then writers have their turn. */
+#define RECORDS_COPIES_BYTES (8u << 20) /* The limit of each replication queue. */
+#define RECORDS_STEP_US      5000       /* The time slice of a search or sweep. */
 
 struct gather {
     struct buf rows;
     size_t n;
     struct timer timer;
-    uint64_t span, quiet_span;
-    size_t n_span;
+    uint64_t window, quiet_window;
+    size_t n_window;
 };
 
 struct records {
@@ -23,38 +23,39 @@ struct records {
     pthread_t thread;
     struct loop *loop;
     struct mailbox *mailbox;
-    struct store *store; /* NULL: it cannot be opened, for now. */
+    struct store *store; /* NULL while it cannot be opened. */
     _Atomic uint64_t waiting_bytes;
     struct gather gather;
-    uint64_t gap_us;            /* When the disk last refused rows; 0: never. */
-    struct buf news;            /* Rows of this turn. */
-    struct records_keep *keeps; /* Who waits for them to be synced. */
+    uint64_t gap_us;              /* When the disk last rejected rows; 0 if never. */
+    struct buf pending;           /* The rows of this loop turn. */
+    struct records_keep *waiters; /* Callers that wait for them to be synced. */
     struct loop_task flush;
-    struct timer sync, expire, again, retry, sweep;
-    struct retention *rules; /* NULL: not known yet. */
+    struct timer sync, expire, reopen, retry, sweep;
+    struct retention *rules; /* NULL until they are known. */
     uint64_t sweep_ms;       /* When the next sweep is due. */
     bool dirty;
-    struct buf datasets;  /* That there are, */
-    uint64_t datasets_ms; /* which counts from then on; 0: not known. */
-    struct buf copies;    /* Own rows that no other node has yet. */
-    struct buf blocks;    /* Likewise whole blocks, each after its length. */
+    struct buf datasets;  /* The names of existing datasets. */
+    uint64_t datasets_ms; /* When that list takes effect; 0 if there is none. */
+    struct buf copies;    /* This node's rows that are not yet replicated. */
+    struct buf blocks;    /* Likewise for whole blocks, each prefixed with its length. */
     struct records_copy copy;
     bool is_copying;
-    unsigned n_copies; /* Given to another thread, not back yet. */
-    int64_t told_bytes;
+    unsigned n_copies; /* Copies in flight on another thread. */
+    int64_t reported_bytes;
     bool closing;
-    struct letter *closed; /* Goes to @closed_to when the thread is over. */
+    struct letter *closed; /* Sent to `closed_to` when the thread ends. */
     struct mailbox *closed_to;
 };
 
 unsigned records_count(struct slice rows);
 bool records_has_room(const struct records *r, size_t bytes);
-/* Of store_make_block(); ask for room first. It is synced within a second. */
-int records_write_block(struct records *r, struct slice made);
-void records_flush(struct records *r); /* All that has come is in the store, or gathered. */
+/* Writes a block from store_make_block(), which is synced within a second. Check records_has_room()
+ * first. */
+int records_write_block(struct records *r, struct slice block);
+void records_flush(struct records *r); /* Writes the pending rows now. */
 
 void gather_init(struct records *r);
 void gather_add(struct records *r, struct slice rows);
-void gather_flush(struct records *r); /* What waits for its block is written in this turn. */
+void gather_flush(struct records *r); /* Writes the gathered rows in this turn. */
 
 #endif /* NODE_TELEMETRY_STORE_RECORDS_I_H_ */

@@ -1,17 +1,17 @@
-/* What teams say about how long their records stay, and how much of them. */
+/* Each team's limits on how long its records and their content are retained, and on their size. */
 #ifndef NODE_TELEMETRY_STORE_RETENTION_H_
 #define NODE_TELEMETRY_STORE_RETENTION_H_
 
 #include "base/strmap.h"
 
 struct retention_rule {
-    uint64_t keep_ms, content_ms, bytes_max; /* 0: no bound. */
-    uint64_t bytes;                          /* That a sweep has passed so far. */
+    uint64_t keep_ms, content_ms, bytes_max; /* 0 means no limit. */
+    uint64_t bytes;                          /* The team's bytes that the current sweep has seen. */
 };
 struct retention {
-    struct strmap teams;  /* Name -> its rule; only teams that have one. */
-    uint64_t hash;        /* Of all rules, in the order in which they were added. */
-    uint64_t shortest_ms; /* Of their times; UINT64_MAX: there is none. */
+    struct strmap teams;  /* Maps a name to its rule, for teams that have one. */
+    uint64_t hash;        /* A hash of all rules, in insertion order. */
+    uint64_t shortest_ms; /* The shortest retention time, or UINT64_MAX. */
 };
 struct retention *retention_new(void);
 void retention_free(struct retention *r); /* NULL is fine. */

@@ -1,13 +1,16 @@
-/* After every STORE_ROLLUP_BLOCKS blocks comes one that holds their sums by hour, so that a day's
- * sums read few rows. A search meets it before them. Where there is none, the rows are read.
- * On disk: for each of rollup_by, a length and the sums; 0 where there were too many groups. */
+/* After every STORE_ROLLUP_BLOCKS blocks comes a rollup block with their hourly sums, so that
+ * aggregating a day reads few rows. A search reaches it before the blocks that it covers, and reads
+ * rows only where there is none.
+ *
+ * On disk, each grouping of rollup_by is a length and the sums. The length is 0 if there were too
+ * many groups. */
 #include "base/check.h"
 #include "node/telemetry/store/store_i.h"
 #include "node/telemetry/store/sums.h"
 
 #define ROLLUP_BY (QUERY_BIT(node) | QUERY_BIT(team) | QUERY_BIT(status) | QUERY_BIT(code))
 
-/* Apart, since keys times models would be nearly as many groups as there are rows. */
+/* Keys and models are grouped separately, because their product has nearly one group per row. */
 static const uint64_t rollup_by[ROLLUP_KINDS] = {ROLLUP_BY | QUERY_BIT(provider) | QUERY_BIT(model),
                                                  ROLLUP_BY | QUERY_BIT(key)};
 
@@ -17,7 +20,7 @@ struct rollup {
     struct store *store;
     struct head head;
     struct rollup_running read;
-    bool reads; /* Else the store has the sums already. */
+    bool reads; /* If false, the store's running sums are used. */
     bool unreadable;
     struct buf block;
 };
@@ -78,7 +81,7 @@ void rollup_write(const struct rollup_running *r, struct buf *out)
     }
 }
 
-/* Cuts the sums of the next kind off @written; "": there are none. */
+/* Consumes the sums of the next grouping, which may be "". */
 static struct slice rollup_next(struct slice *written)
 {
     uint64_t n;
@@ -100,12 +103,12 @@ void rollup_add_written(struct rollup_running *r, struct slice written)
     }
 }
 
-int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t was_bytes, struct errmsg *err)
+int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t old_bytes, struct errmsg *err)
 {
     struct rollup r = {.store = s, .head = {.rollup_from = from, .oldest_us = UINT64_MAX}};
     int rv;
 
-    r.reads = was_bytes > 0 || s->running.stale;
+    r.reads = old_bytes > 0 || s->running.stale;
     rollup_begin(&r.read);
     buf_init(&r.block, STORE_PLAIN_BYTES);
     rv = shelf_heads(s->shelf, at, rollup_block, &r, err);
@@ -114,7 +117,7 @@ int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t was_bytes,
         rollup_write(r.reads ? &r.read : &s->running, &r.block);
     }
     rollup_end(&r.read);
-    rv = rv != 0 ? rv : store_put(s, at, buf_slice(&r.block), &r.head, was_bytes, err);
+    rv = rv != 0 ? rv : store_put(s, at, buf_slice(&r.block), &r.head, old_bytes, err);
     buf_deinit(&r.block);
     return rv;
 }

@@ -10,7 +10,7 @@
 
 #define VARINT_BYTES_MAX 10
 
-enum { /* How many there are. */
+enum { /* Counts the fields. */
 #define X(tag, type, member) ROW_HAS_##member,
 #include "node/telemetry/store/row.def"
 #undef X
@@ -62,7 +62,7 @@ bool row_varint(struct slice *s, uint64_t *ret)
     return false;
 }
 
-/* Most have one byte. Times have eight, which are gathered without a loop. */
+/* Most varints have one byte. Timestamps have eight, which are decoded without a loop. */
 static inline __attribute__((always_inline)) bool read_varint(struct slice *s, uint64_t *ret)
 {
     uint64_t v = UINT64_MAX, ends;
@@ -77,10 +77,10 @@ static inline __attribute__((always_inline)) bool read_varint(struct slice *s, u
         v = le64toh(v);
         ends = ~v & 0x8080808080808080u;
         if (ends == 0) {
-            struct slice rest = *s; /* So that the caller's stays in registers. */
-            bool good = row_varint(&rest, ret);
+            struct slice rest = *s; /* A copy keeps the caller's slice in registers. */
+            bool ok = row_varint(&rest, ret);
             *s = rest;
-            return good;
+            return ok;
         }
         n += (size_t)__builtin_ctzll(ends) / 8;
         v &= ends ^ (ends - 1);
@@ -93,7 +93,7 @@ static inline __attribute__((always_inline)) bool read_varint(struct slice *s, u
     return true;
 }
 
-/* --- writing: a field is tag * 2 + 1 and a text, or tag * 2 and a number --- */
+/* --- writing; a field is tag * 2 + 1 and a text, or tag * 2 and a number --- */
 
 static inline char *put_TEXT(char *p, unsigned tag, struct slice v)
 {
@@ -115,7 +115,7 @@ static inline char *put_NUM(char *p, unsigned tag, uint64_t v)
     return p;
 }
 
-/* Whole characters: a cut in the middle of one would be shown as damage. */
+/* Returns a truncated length that does not split a UTF-8 character. */
 static size_t row_cut(struct slice v)
 {
     size_t n = ROW_TEXT_BYTES_MAX;
@@ -131,7 +131,7 @@ static void row_bound(struct slice *v)
     v->n = v->n > ROW_TEXT_BYTES_MAX ? row_cut(*v) : v->n;
 }
 
-/* Every request has one made: the space is taken once, then fields are only put in. */
+/* Runs for every request, so it reserves space once and then writes without checks. */
 static void row_put(struct buf *out, const struct row *r, size_t texts)
 {
     char *begin = buf_reserve(out, 4 + texts + (size_t)ROW_FIELDS * (VARINT_BYTES_MAX + 1));
@@ -284,7 +284,7 @@ static void row_set_num(struct row *r, unsigned tag, uint64_t v)
     }
 }
 
-/* The field with @tag, if it comes next and is well formed. */
+/* Consumes the field with @tag, if it comes next and is well formed. */
 static inline __attribute__((always_inline)) uint64_t take_NUM(struct slice *s, unsigned tag)
 {
     struct slice rest;
@@ -309,8 +309,8 @@ static inline __attribute__((always_inline)) struct slice take_TEXT(struct slice
     return v;
 }
 
-/* Fields are expected in the order in which they are written. From the first that is long, unknown
- * or out of order on, they are looked up. */
+/* The fast path expects fields in the order in which they are written. The loop takes over at the
+ * first field that is long, unknown or out of order. */
 int row_read(struct slice bytes, struct row *ret)
 {
 #define X(tag, type, member) ret->member = take_##type(&bytes, tag);
@@ -357,7 +357,7 @@ int row_order(uint64_t a_us, struct slice a_id, uint64_t b_us, struct slice b_id
     return a_us != b_us ? (a_us > b_us ? -1 : 1) : slice_cmp(b_id, a_id);
 }
 
-/* --- as JSON: the members that a request's record has always had, then the rest where known --- */
+/* --- JSON; core fields are always present, the others only when set --- */
 
 static void row_json_text(struct jsonw *w, const char *key, struct slice v)
 {
@@ -366,7 +366,8 @@ static void row_json_text(struct jsonw *w, const char *key, struct slice v)
     }
 }
 
-/* What was JSON when it came; a cut one is shown as text. */
+/* Writes a stored object or array as JSON, and anything else, such as a truncated one, as a
+ * string. */
 static void row_json_raw(struct jsonw *w, const char *key, struct slice v)
 {
     yyjson_doc *doc;
@@ -394,7 +395,7 @@ void row_json_time(struct jsonw *w, const char *key, uint64_t at_us)
     jsonw_kstr(w, key, text);
 }
 
-static void row_json_who(struct jsonw *w, const struct row *r)
+static void row_json_identity(struct jsonw *w, const struct row *r)
 {
     char at[CIVIL_TEXT_BYTES];
 
@@ -430,7 +431,7 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     char cost[AMOUNT_TEXT_BYTES];
 
     jsonw_obj(w);
-    row_json_who(w, r);
+    row_json_identity(w, r);
     jsonw_kslice(w, "model_asked", r->model_asked);
     jsonw_kslice(w, "provider", r->provider);
     jsonw_kslice(w, "model", r->model);

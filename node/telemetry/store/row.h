@@ -1,6 +1,6 @@
-/* An observation and its bytes: a request that the gateway served, or a span that an application
- * tells of. A row is a list of fields, each a tag and a value; what a reader does not know it
- * passes over. Pure functions. */
+/* A row and its encoding. A row describes a request that the gateway served, a span that an
+ * application reported, or part of a dataset. It is encoded as tagged fields, and readers skip tags
+ * that they do not know. Does no I/O. */
 #ifndef NODE_TELEMETRY_STORE_ROW_H_
 #define NODE_TELEMETRY_STORE_ROW_H_
 
@@ -12,10 +12,10 @@
 #include "base/json.h"
 #include "base/slice.h"
 
-#define ROW_TEXT_BYTES_MAX (64u << 10) /* Of one field; the rest is cut off. */
+#define ROW_TEXT_BYTES_MAX (64u << 10) /* Longer text fields are truncated. */
 #define ROW_BYTES_MAX      (512u << 10)
 
-/* name: as users write it. The order is on disk. */
+/* X(id, name in the API). The order is part of the disk format. */
 #define ROW_KINDS(X)            \
     X(REQUEST, "request")       \
     X(SPAN, "span")             \
@@ -39,7 +39,7 @@ enum row_kind {
 #undef X
         ROW_KIND_N_
 };
-/* Of datasets: what people have made stays, however old it is. */
+/* Dataset rows never expire. */
 #define ROW_LASTS(kind) ((kind) >= ROW_ITEM)
 const char *row_kind_text(uint64_t kind);
 bool row_kind_parse(struct slice name, enum row_kind *ret);
@@ -48,7 +48,7 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
 #define ROW_CLIENT_LEFT 2u
 #define ROW_CUT         4u /* A text was longer than ROW_TEXT_BYTES_MAX. */
 
-struct row { /* "" and 0: not known. */
+struct row { /* Unknown fields are "" or 0. */
 #define ROW_TYPE_TEXT        struct slice
 #define ROW_TYPE_NUM         uint64_t
 #define X(tag, type, member) ROW_TYPE_##type member;
@@ -56,27 +56,28 @@ struct row { /* "" and 0: not known. */
 #undef X
 };
 
-bool row_is_long(const struct row *r); /* row_add() would cut one of its texts. */
-/* Appends the row with its length before it. */
+bool row_is_long(const struct row *r); /* Whether row_add() would truncate a text. */
+/* Appends the row, prefixed with its length. */
 void row_add(struct buf *out, const struct row *r);
-/* Appends, without a length, the members whose tags are bits of @tags, and @seen_us. */
+/* Appends a grouping key, without a length: the fields whose tags are set in @tags, and
+ * @seen_us. */
 void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us);
-/* Cuts the next one off @rows. 1 a row, 0 the end, Q_EPROTO. */
+/* Consumes the next row of @rows. Returns 1 for a row, 0 at the end, or Q_EPROTO. */
 int row_next(struct slice *rows, struct slice *ret_row);
-/* Cuts @n numbers of 8 bytes, little-endian, off @bytes. False: there are fewer. */
+/* Consumes @n little-endian 64-bit numbers. Returns false if there are fewer. */
 bool row_numbers(struct slice *bytes, uint64_t *ret, size_t n);
-bool row_varint(struct slice *s, uint64_t *ret); /* Cuts a LEB128 number off @s. */
-/* Slices point into @bytes. Q_EPROTO. */
+bool row_varint(struct slice *s, uint64_t *ret); /* Consumes a LEB128 number. */
+/* Decodes a row, whose strings point into @bytes. Returns Q_EPROTO if it is malformed. */
 int row_read(struct slice bytes, struct row *ret);
-/* False: it has another id. Much faster than reading it. */
+/* Returns false if the row certainly has another id. This is much faster than row_read(). */
 bool row_may_be(struct slice bytes, struct slice id);
-/* What @r does not say is taken from what was said of the same before. */
+/* Fills the empty fields of @r from @before, an earlier version of the same row. */
 void row_fill(struct row *r, const struct row *before);
-/* As the admin API shows it. @content: with input and output. */
+/* Writes the row as the admin API shows it. @content includes input and output. */
 void row_json(struct jsonw *w, const struct row *r, bool content);
-/* "2026-12-18T02:59:43.189071+00:00" */
+/* Writes a time such as "2026-12-18T02:59:43.189071+00:00". */
 void row_json_time(struct jsonw *w, const char *key, uint64_t at_us);
-/* The newest first; equal times by id. */
+/* Compares rows in list order: newest first, with ties broken by id. */
 int row_order(uint64_t a_us, struct slice a_id, uint64_t b_us, struct slice b_id);
 
 #endif /* NODE_TELEMETRY_STORE_ROW_H_ */

@@ -1,8 +1,9 @@
-/* Looks at blocks from the newest on, and stops when what is left can only be older than what a
- * page needs. What a step has not finished, the next one goes on with.
+/* Scans blocks from newest to oldest, in resumable steps, and stops when the rest is too old for
+ * the page.
  *
- * Several nodes have the same rows, and each may know of a different stretch of time: an answer
- * says down to which place it is whole, and a page ends at the highest of these places. */
+ * Several nodes hold the same rows, and each may have covered a different time range. So each
+ * result starts with the cursor down to which it is complete, and a merged page ends at the newest
+ * of these cursors. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,28 +13,28 @@
 #include "node/telemetry/store/store_i.h"
 #include "node/telemetry/store/sums.h"
 
-#define SEARCH_MS           2500       /* Other nodes wait for 3 s. */
-#define SEARCH_LIST_MS      700        /* For people, who can ask for the next page. */
-#define SEARCH_ANSWER_BYTES (2u << 20) /* With one more row it goes from node to node. */
+#define SEARCH_MS           2500       /* Peers wait for 3 s. */
+#define SEARCH_LIST_MS      700        /* For interactive lists, which can fetch the next page. */
+#define SEARCH_RESULT_BYTES (2u << 20) /* This plus one row fits in a call between nodes. */
 
 struct hit {
     uint64_t seen_us;
     struct slice id;
-    size_t at, n; /* In `bytes`. */
+    size_t at, n; /* Its range in `bytes`. */
 };
 struct search {
     struct arena arena;
     struct query query;
-    struct buf bytes; /* Rows that match; what is cut off stays until the next tidying. */
+    struct buf bytes; /* The matching rows, encoded; search_trim() compacts them. */
     struct hit *hits;
     size_t n, alloc;
-    bool looked_open, over, unsorted;
-    struct sums *sums; /* In place of hits; NULL: it is for a list. */
-    uint64_t below;    /* The blocks under this key are left. */
-    uint64_t whole_us; /* Everything that came in since has been looked at. */
+    bool searched_open, finished, unsorted;
+    struct sums *sums;    /* Set to collect sums instead of hits. */
+    uint64_t below;       /* Blocks below this key remain to be searched. */
+    uint64_t complete_us; /* All rows that arrived since this time have been searched. */
     uint64_t began_us;
     struct buf block;
-    /* of a step */
+    /* These two are set for each step. */
     struct store *store;
     uint64_t until_us;
 };
@@ -52,7 +53,7 @@ struct search *search_new(struct slice query, struct errmsg *err)
     buf_init(&f->block, STORE_PLAIN_BYTES);
     f->began_us = (uint64_t)clock_wall_ms(clock_system()) * 1000;
     f->below = UINT64_MAX;
-    f->whole_us = UINT64_MAX;
+    f->complete_us = UINT64_MAX;
     return f;
 }
 
@@ -74,10 +75,11 @@ uint64_t search_patience_ms(const struct search *f)
             return SEARCH_MS; /* An empty page would look like "not found". */
         }
     }
-    /* SDKs ask with content, and may take a page for all there is. A list ends early only once it
-     * has come some way, so that the next page begins further down. */
+    /* SDKs request content and may mistake one page for the whole result, so they get the long
+     * limit. A list stops early only after making progress, so that the next page starts further
+     * down. */
     return !q->content && f->sums == NULL &&
-                   f->whole_us < (q->before_us > 0 ? q->before_us : f->began_us)
+                   f->complete_us < (q->before_us > 0 ? q->before_us : f->began_us)
                ? SEARCH_LIST_MS
                : SEARCH_MS;
 }
@@ -103,8 +105,8 @@ static int hit_cmp(const void *a, const void *b)
     return row_order(x->seen_us, x->id, y->seen_us, y->id);
 }
 
-/* Keeps the newest `limit`. */
-static void search_cut(struct search *f)
+/* Keeps the newest `limit` hits. */
+static void search_trim(struct search *f)
 {
     struct buf kept;
 
@@ -152,7 +154,7 @@ static void search_hit(struct search *f, struct row *r)
     row_add(&f->bytes, r);
     h->n = f->bytes.n - h->at;
     if (f->n >= 2 * f->query.limit + 64) {
-        search_cut(f);
+        search_trim(f);
     }
 }
 
@@ -169,7 +171,8 @@ static struct slice search_id(const struct query *q)
 void search_rows(struct search *f, struct slice rows)
 {
     struct slice bytes, needle = f->query.text, id = search_id(&f->query);
-    size_t left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n; /* From it on. */
+    /* Bytes from the next match on. */
+    size_t left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n;
     struct row r;
 
     if (f->sums != NULL && left > 0) {
@@ -197,19 +200,19 @@ static void search_block(struct search *f, uint64_t at)
     }
 }
 
-/* What came in before this is of no use: the page is full of newer rows. */
+/* Returns the oldest arrival time that can still enter the page. */
 static uint64_t search_floor_us(struct search *f)
 {
     if (f->n >= f->query.limit && f->unsorted) {
-        search_cut(f);
+        search_trim(f);
     }
     return f->query.since_us;
 }
 
-/* True: the blocks that it covers need not be read. */
+/* Adds a rollup's sums. Returns true if the blocks that it covers need not be read. */
 static bool search_rollup(struct search *f, uint64_t at, const struct head *h)
 {
-    struct query timeless = f->query; /* Its cells have the hour, not the time. */
+    struct query timeless = f->query; /* Its cells have only the hour. */
     struct slice cells;
 
     buf_clear(&f->block);
@@ -235,7 +238,7 @@ static bool search_head(void *arg, uint64_t at, struct slice bytes)
     struct head h;
 
     if (at + STORE_SKEW_US < search_floor_us(f)) {
-        f->over = true;
+        f->finished = true;
         return false;
     }
     f->below = at;
@@ -243,12 +246,13 @@ static bool search_head(void *arg, uint64_t at, struct slice bytes)
         search_block(f, at);
     } else if (h.rollup_from > 0 &&
                (search_is_too_new(&f->query, &h) || search_rollup(f, at, &h))) {
-        f->below = h.rollup_from; /* The next step begins under its blocks. */
-        f->whole_us = at + STORE_SKEW_US;
+        f->below = h.rollup_from; /* The next step skips the rollup's blocks. */
+        f->complete_us = at + STORE_SKEW_US;
         return false;
     }
-    if (clock_mono_us(clock_system()) >= f->until_us) { /* At least one block a step. */
-        f->whole_us = at + STORE_SKEW_US;
+    if (clock_mono_us(clock_system()) >= f->until_us) {
+        /* Checked last, so each step makes progress. */
+        f->complete_us = at + STORE_SKEW_US;
         return false;
     }
     return true;
@@ -256,49 +260,50 @@ static bool search_head(void *arg, uint64_t at, struct slice bytes)
 
 bool search_step(struct search *f, struct store *s, uint64_t until_us)
 {
-    uint64_t whole = f->whole_us;
+    uint64_t complete = f->complete_us;
 
     f->store = s;
     f->until_us = until_us;
-    if (!f->looked_open) {
-        f->looked_open = true;
+    if (!f->searched_open) {
+        f->searched_open = true;
         search_rows(f, buf_slice(&s->open));
     }
-    f->whole_us = 0;
-    if (!f->over && shelf_heads(s->shelf, f->below, search_head, f, NULL) != 0) {
-        f->over = true;
-        f->whole_us = whole; /* What cannot be read is not said to be whole. */
+    f->complete_us = 0;
+    if (!f->finished && shelf_heads(s->shelf, f->below, search_head, f, NULL) != 0) {
+        f->finished = true;
+        f->complete_us = complete; /* Do not report unreadable blocks as searched. */
     }
-    f->over = f->over || f->whole_us == 0;
-    return f->over;
+    f->finished = f->finished || f->complete_us == 0;
+    return f->finished;
 }
 
-/* --- answers: down to where it is whole, then the rows --- */
+/* --- results: the cursor down to which they are complete, then the rows --- */
 
 void search_answer(struct search *f, struct buf *out)
 {
-    struct row place = {.seen_us = f->over ? 0 : f->whole_us};
+    struct row cursor = {.seen_us = f->finished ? 0 : f->complete_us};
     size_t bytes = 0, n = 0;
 
     if (f->sums != NULL) {
-        f->sums->partial = f->sums->partial || !f->over || f->whole_us > 0;
+        f->sums->partial = f->sums->partial || !f->finished || f->complete_us > 0;
         sums_write(f->sums, out);
         return;
     }
-    if (f->query.before_us > 0 && place.seen_us >= f->query.before_us) { /* Never back up. */
-        place = (struct row){.seen_us = f->query.before_us, .id = f->query.before_id};
+    if (f->query.before_us > 0 && cursor.seen_us >= f->query.before_us) {
+        /* Never move the cursor backward. */
+        cursor = (struct row){.seen_us = f->query.before_us, .id = f->query.before_id};
     }
-    search_cut(f);
-    while (n < f->n && bytes < SEARCH_ANSWER_BYTES) {
+    search_trim(f);
+    while (n < f->n && bytes < SEARCH_RESULT_BYTES) {
         bytes += f->hits[n++].n;
     }
     if (n > 0 && (n == f->query.limit || n < f->n)) { /* There may be more. */
         const struct hit *last = &f->hits[n - 1];
-        if (row_order(last->seen_us, last->id, place.seen_us, place.id) < 0) {
-            place = (struct row){.seen_us = last->seen_us, .id = last->id};
+        if (row_order(last->seen_us, last->id, cursor.seen_us, cursor.id) < 0) {
+            cursor = (struct row){.seen_us = last->seen_us, .id = last->id};
         }
     }
-    row_add(out, &place);
+    row_add(out, &cursor);
     for (size_t i = 0; i < n; i++) {
         buf_add(out, f->bytes.p + f->hits[i].at, f->hits[i].n);
     }
@@ -311,13 +316,13 @@ static int page_cmp(const void *a, const void *b)
     return row_order(x->seen_us, x->id, y->seen_us, y->id);
 }
 
-static size_t search_count(const struct slice *answers, size_t n)
+static size_t search_count(const struct slice *results, size_t n)
 {
     size_t rows = 0;
     struct slice bytes;
 
     for (size_t i = 0; i < n; i++) {
-        struct slice rest = answers[i];
+        struct slice rest = results[i];
         while (row_next(&rest, &bytes) == 1) {
             rows++;
         }
@@ -325,9 +330,9 @@ static size_t search_count(const struct slice *answers, size_t n)
     return rows;
 }
 
-/* By what a row is about. Clients choose ids, so these reach neither into another team nor into the
- * gateway's own records. */
-static int page_cmp_about(const struct row *x, const struct row *y)
+/* Compares identities. Clients choose span ids, so a span must not be able to merge with another
+ * team's row or with a gateway request. */
+static int page_cmp_identity(const struct row *x, const struct row *y)
 {
     int by = slice_cmp(x->id, y->id);
 
@@ -336,15 +341,15 @@ static int page_cmp_about(const struct row *x, const struct row *y)
     return by != 0 ? by : (x->kind == ROW_REQUEST) - (y->kind == ROW_REQUEST);
 }
 
-/* Then the newest first. */
+/* Sorts by identity, then newest first. */
 static int page_cmp_id(const void *a, const void *b)
 {
-    int by = page_cmp_about(a, b);
+    int by = page_cmp_identity(a, b);
 
     return by != 0 ? by : page_cmp(a, b);
 }
 
-/* The same row from a node and from its neighbour is one; so is a batch that was sent twice. */
+/* This also removes replicas, and batches that were sent twice. */
 size_t search_unique(struct row *v, size_t n)
 {
     size_t kept = 0;
@@ -353,7 +358,7 @@ size_t search_unique(struct row *v, size_t n)
         qsort(v, n, sizeof *v, page_cmp_id);
     }
     for (size_t i = 0; i < n; i++) {
-        if (kept == 0 || page_cmp_about(&v[i], &v[kept - 1]) != 0) {
+        if (kept == 0 || page_cmp_identity(&v[i], &v[kept - 1]) != 0) {
             v[kept++] = v[i];
         } else {
             row_fill(&v[kept - 1], &v[i]);
@@ -365,16 +370,16 @@ size_t search_unique(struct row *v, size_t n)
     return kept;
 }
 
-void search_merge(const struct slice *answers, size_t n, size_t limit, struct arena *a,
+void search_merge(const struct slice *results, size_t n, size_t limit, struct arena *a,
                   struct search_page *ret)
 {
-    struct row *rows = arena_alloc(a, (search_count(answers, n) + 1) * sizeof *rows);
+    struct row *rows = arena_alloc(a, (search_count(results, n) + 1) * sizeof *rows);
     struct row low = {.seen_us = 0}, r;
     struct slice bytes;
     size_t n_rows = 0, i;
 
     for (i = 0; i < n; i++) {
-        struct slice rest = answers[i];
+        struct slice rest = results[i];
         if (row_next(&rest, &bytes) == 1 && row_read(bytes, &r) == 0 &&
             row_order(r.seen_us, r.id, low.seen_us, low.id) < 0) {
             low = r;
@@ -386,7 +391,7 @@ void search_merge(const struct slice *answers, size_t n, size_t limit, struct ar
     n_rows = search_unique(rows, n_rows);
     for (i = 0; i < n_rows && i < limit; i++) {
         if (low.seen_us > 0 && row_order(low.seen_us, low.id, rows[i].seen_us, rows[i].id) < 0) {
-            break; /* Some node has not looked so far back. */
+            break; /* Some node has not searched this far back. */
         }
     }
     *ret = (struct search_page){.rows = rows, .n = i, .next_us = low.seen_us, .next_id = low.id};

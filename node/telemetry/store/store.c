@@ -1,6 +1,6 @@
-/* When it goes well: rows are appended to the open block in memory and to the tail on disk, which
- * is what a start reads back; a full block is compressed and takes the tail's place. When it does
- * not: the error goes to the caller, who drops and counts. */
+/* Rows are appended to the open block in memory and to the tail on disk, which is replayed at
+ * startup. A full block is compressed and replaces the tail. Errors go to the caller, which drops
+ * and counts the rows. */
 #include "node/telemetry/store/store.h"
 
 #include "base/clock.h"
@@ -9,13 +9,13 @@
 #include "base/metrics.h"
 #include "node/telemetry/store/store_i.h"
 
-#define STORE_OPEN_BYTES (64u << 20) /* Earlier versions left so much in the tail. */
-#define STORE_SAVE_BYTES (8u << 20)  /* Moved on in one go; the rest next time. */
-#define STORE_OPEN_MS    3600000     /* Only blocks expire: a quiet node closes one so often. */
+#define STORE_OPEN_BYTES   (64u << 20) /* Older versions left up to this much in the tail. */
+#define STORE_RESCUE_BYTES (8u << 20)  /* Permanent rows moved in one expiry pass. */
+#define STORE_OPEN_MS      3600000 /* Only blocks expire, so a quiet node seals one this often. */
 
 /* --- writing --- */
 
-static bool store_seen(void *arg, uint64_t no, struct slice rows)
+static bool store_replay(void *arg, uint64_t no, struct slice rows)
 {
     struct store *s = arg;
     struct slice bytes, rest = rows;
@@ -28,7 +28,7 @@ static bool store_seen(void *arg, uint64_t no, struct slice rows)
     return true;
 }
 
-/* The block at last_at is new. True: it is time for a rollup. */
+/* Counts the new block at last_at. Returns true if a rollup is due. */
 static bool store_count_block(struct store *s)
 {
     s->rollup_from = s->n_unrolled == 0 ? s->last_at : s->rollup_from;
@@ -62,17 +62,17 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
         return rv;
     }
     if (lost) {
-        LOG_WARN("the records of requests are damaged: they are put aside",
+        LOG_WARN("the record store is damaged; moved it aside and started a new one",
                  LOG_STR("folder", cfg->dir));
     }
     s->cfg = *cfg;
     s->next_no = 1;
-    s->edits = clock_mono_us(clock_system()); /* Unlike that of a store that has failed. */
+    s->edits = clock_mono_us(clock_system()); /* Differs from a previous store's value. */
     s->followed_at = UINT64_MAX;
     buf_init(&s->open, STORE_OPEN_BYTES);
     strmap_init(&s->datasets);
     rollup_begin(&s->running);
-    rv = shelf_tail(s->shelf, store_seen, s, err);
+    rv = shelf_tail(s->shelf, store_replay, s, err);
     rv = rv != 0 ? rv : shelf_heads_old(s->shelf, 0, store_count_head, s, err);
     if (rv != 0) {
         store_close(s);
@@ -102,10 +102,10 @@ void store_datasets(struct store *s, struct slice names)
         (void)strmap_put(&s->datasets, slice_of(names.p, n), s);
         names = n < names.n ? slice_of(names.p + n + 1, names.n - n - 1) : SLICE("");
     }
-    s->knows_datasets = true;
+    s->has_datasets = true;
 }
 
-/* A block as it goes to the shelf. */
+/* A block packed for the shelf. */
 struct store_packed {
     struct buf head, block;
 };
@@ -126,7 +126,7 @@ static void store_packed_deinit(struct store_packed *p)
 }
 
 int store_put(struct store *s, uint64_t at, struct slice plain, struct head *rollup,
-              uint64_t was_bytes, struct errmsg *err)
+              uint64_t old_bytes, struct errmsg *err)
 {
     struct store_packed p;
     int rv;
@@ -141,13 +141,13 @@ int store_put(struct store *s, uint64_t at, struct slice plain, struct head *rol
     s->running.stale = s->running.stale || (s->n_unrolled > 0 && at >= s->rollup_from);
     rv = shelf_put(s->shelf, at, buf_slice(&p.head), buf_slice(&p.block), err);
     s->bytes += p.head.n + p.block.n;
-    s->bytes -= was_bytes < s->bytes ? was_bytes : s->bytes;
+    s->bytes -= old_bytes < s->bytes ? old_bytes : s->bytes;
     store_packed_deinit(&p);
     s->edits += rollup == NULL;
     return rv;
 }
 
-/* In place of the tail. The running sums have its rows. */
+/* Appends a block that replaces the tail. Its rows must already be in the running sums. */
 static int store_append(struct store *s, struct slice head, struct slice block, struct errmsg *err)
 {
     uint64_t now = (uint64_t)clock_wall_ms(s->cfg.clock) * 1000;
@@ -182,7 +182,7 @@ int store_seal(struct store *s, struct errmsg *err)
     return rv;
 }
 
-/* The head and the block, each after its length as a row is; then the sums. */
+/* The format is the header and the block, each prefixed with its length, followed by the sums. */
 void store_make_block(struct store *s, struct slice rows, struct buf *out)
 {
     struct rollup_running sums;
@@ -200,20 +200,20 @@ void store_make_block(struct store *s, struct slice rows, struct buf *out)
     store_packed_deinit(&p);
 }
 
-int store_add_block(struct store *s, struct slice made, struct errmsg *err)
+int store_add_block(struct store *s, struct slice packed, struct errmsg *err)
 {
     struct slice head, block;
     struct head h;
     int rv;
 
-    if (row_next(&made, &head) != 1 || row_next(&made, &block) != 1 || !head_read(head, &h) ||
+    if (row_next(&packed, &head) != 1 || row_next(&packed, &block) != 1 || !head_read(head, &h) ||
         h.bytes != block.n || h.rollup_from != 0 || h.n > INT32_MAX) {
         return Q_EPROTO;
     }
     rv = s->n_open > 0 ? store_seal(s, err)
-                       : 0; /* An archive expects the open rows in the next block. */
+                       : 0; /* Archive cursors expect the open rows in the next block. */
     if (rv == 0) {
-        rollup_add_written(&s->running, made);
+        rollup_add_written(&s->running, packed);
         rv = store_append(s, head, block, err);
     }
     return rv != 0 ? rv : (int)h.n;
@@ -254,12 +254,12 @@ uint64_t store_bytes(const struct store *s)
 
 struct expiry {
     struct store *s;
-    uint64_t before_us, drop_at; /* Blocks up to drop_at go, */
-    struct buf block, lasting;   /* but for these rows. */
+    uint64_t before_us, drop_at; /* Blocks up to drop_at are dropped. */
+    struct buf block, permanent; /* The permanent rows rescued from them. */
 };
 
-/* What datasets have is moved on to the newest block. */
-static void store_save(struct expiry *e, uint64_t at)
+/* Collects a block's permanent rows, to be rewritten in the newest block. */
+static void store_rescue(struct expiry *e, uint64_t at)
 {
     struct slice rest, bytes;
     struct row r;
@@ -271,28 +271,29 @@ static void store_save(struct expiry *e, uint64_t at)
     rest = buf_slice(&e->block);
     while (row_next(&rest, &bytes) == 1) {
         if (row_read(bytes, &r) == 0 && ROW_LASTS(r.kind) &&
-            (!e->s->knows_datasets || strmap_get(&e->s->datasets, r.dataset) != NULL)) {
-            row_add(&e->lasting, &r);
+            (!e->s->has_datasets || strmap_get(&e->s->datasets, r.dataset) != NULL)) {
+            row_add(&e->permanent, &r);
         }
     }
 }
 
-static bool store_look_old(void *arg, uint64_t at, struct slice bytes)
+static bool store_expire_block(void *arg, uint64_t at, struct slice bytes)
 {
     struct expiry *e = arg;
     struct head h;
-    bool lasts, old;
+    bool has_permanent, old;
 
     if (!head_read(bytes, &h)) {
         h = (struct head){.bytes = 0};
     }
-    lasts = h.sieve.n > 0 && sieve_may_last(h.sieve);
-    old = (lasts ? at : h.newest_us) < e->before_us; /* So that they are not moved every minute. */
-    if ((!old && e->s->bytes <= e->s->cfg.bytes_max) || e->lasting.n > STORE_SAVE_BYTES) {
+    has_permanent = h.bloom.n > 0 && bloom_may_have_permanent(h.bloom);
+    /* Rescued rows age by block key, or they would move again at once. */
+    old = (has_permanent ? at : h.newest_us) < e->before_us;
+    if ((!old && e->s->bytes <= e->s->cfg.bytes_max) || e->permanent.n > STORE_RESCUE_BYTES) {
         return false;
     }
-    if (lasts) {
-        store_save(e, at);
+    if (has_permanent) {
+        store_rescue(e, at);
     }
     e->s->bytes -= h.bytes + bytes.n < e->s->bytes ? h.bytes + bytes.n : e->s->bytes;
     if (at > e->s->followed_at && h.rollup_from == 0) {
@@ -324,18 +325,18 @@ int store_expire(struct store *s, int64_t now_ms, struct errmsg *err)
     int rv;
 
     buf_init(&e.block, 2 * STORE_OPEN_BYTES);
-    buf_init(&e.lasting, 2 * STORE_OPEN_BYTES);
+    buf_init(&e.permanent, 2 * STORE_OPEN_BYTES);
     rv = store_open_is_old(s, now) ? store_seal(s, err) : 0;
-    rv = rv != 0 ? rv : shelf_heads_old(s->shelf, s->first_at, store_look_old, &e, err);
-    if (rv == 0 && e.lasting.n > 0) { /* They are there twice before they are there once. */
-        rv = store_add(s, buf_slice(&e.lasting), true, err);
+    rv = rv != 0 ? rv : shelf_heads_old(s->shelf, s->first_at, store_expire_block, &e, err);
+    if (rv == 0 && e.permanent.n > 0) { /* Write the new copies before dropping the old. */
+        rv = store_add(s, buf_slice(&e.permanent), true, err);
     }
     if (rv == 0 && e.drop_at > 0) {
         s->first_at = e.drop_at + 1;
         rv = shelf_drop(s->shelf, s->first_at, err);
     }
     buf_deinit(&e.block);
-    buf_deinit(&e.lasting);
+    buf_deinit(&e.permanent);
     return rv;
 }
 
@@ -381,7 +382,7 @@ void store_follow(struct store *s, struct store_cursor *c, size_t bytes, struct 
     if (shelf_heads_old(s->shelf, c->at + 1, store_follow_block, &f, NULL) == 0 && out->n < bytes) {
         store_follow_rows(&f, buf_slice(&s->open));
         c->at = s->last_at;
-        c->offset = s->open.n; /* The next block will begin with these very bytes. */
+        c->offset = s->open.n; /* The next block will start with these same bytes. */
     }
     buf_deinit(&f.block);
 }

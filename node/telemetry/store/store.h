@@ -1,5 +1,5 @@
-/* Rows on a node's disk: the newest in memory and in the shelf's tail, the rest in compressed
- * blocks of a thousand. Thread: one, that of records.c. */
+/* Stores rows on a node's disk, through storage/shelf.h. The newest rows are in memory and in the
+ * shelf's tail, and the rest in compressed blocks of about a thousand. Thread: records. */
 #ifndef NODE_TELEMETRY_STORE_STORE_H_
 #define NODE_TELEMETRY_STORE_STORE_H_
 
@@ -15,68 +15,71 @@
 struct store;
 struct store_cfg {
     const char *dir;
-    const uint8_t *key;          /* 32 bytes that seal it; copied. */
-    uint64_t keep_ms, bytes_max; /* What is older or more goes, the oldest first. */
-    struct clock *clock;         /* Orders the blocks. */
+    const uint8_t *key;          /* The 32-byte encryption key, which is copied. */
+    uint64_t keep_ms, bytes_max; /* Beyond either limit, the oldest blocks are dropped. */
+    struct clock *clock;         /* Supplies the block keys. */
 };
 int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *err);
 void store_close(struct store *s);
-/* @rows: made by row_add(). @sync: on the disk when this returns. */
+/* Adds @rows from row_add(). With @sync, they are durable when this returns. */
 int store_add(struct store *s, struct slice rows, bool sync, struct errmsg *err);
-/* @rows as a block that any store takes without reading them: compressed, with its head and its
- * sums. */
+/* Packs @rows as a compressed block with its header and sums, which any store can add without
+ * parsing the rows. */
 void store_make_block(struct store *s, struct slice rows, struct buf *out);
-/* Gives how many rows it has, or an error. Q_EPROTO: nothing was written. */
-int store_add_block(struct store *s, struct slice made, struct errmsg *err);
+/* Returns the block's row count, or an error. On Q_EPROTO nothing was written. */
+int store_add_block(struct store *s, struct slice block, struct errmsg *err);
 int store_sync(struct store *s, struct errmsg *err);
-/* Of datasets that are not among @names, a line each, nothing is kept any longer than of the rest;
- * before the first call everything that lasts is. */
+/* Sets the existing datasets, one name per line. Rows of other datasets then expire like ordinary
+ * rows. Before the first call, all dataset rows are kept. */
 void store_datasets(struct store *s, struct slice names);
-/* Drops what is too old or too much. */
+/* Drops the blocks that exceed the age or size limit. */
 int store_expire(struct store *s, int64_t now_ms, struct errmsg *err);
 uint64_t store_bytes(const struct store *s);
 
-/* A sweep takes out of blocks what their teams' rules no longer allow, in steps. */
+/* Starts a sweep, which removes from blocks whatever the teams' retention rules do not allow. */
 int sweep_begin(struct store *s, struct retention *rules, int64_t now_ms, struct errmsg *err);
-/* With the same rules, until @until_us of the monotonic clock. 1: more is left; 0; an error. */
+/* Continues the sweep with the same rules until the monotonic time @until_us. Returns 1 if work
+ * remains, 0 when done, or an error. */
 int sweep_step(struct store *s, struct retention *rules, uint64_t until_us, struct errmsg *err);
 
 /* How far an archive has read. */
 struct store_cursor {
-    uint64_t at;     /* All blocks up to this key, */
-    uint64_t offset; /* and so many bytes of the next, */
-    uint64_t edits;  /* unless blocks have changed since. */
+    uint64_t at;     /* The key of the last block that was read. */
+    uint64_t offset; /* Bytes read of the next block. */
+    uint64_t edits;  /* `offset` is valid only while this matches the store's. */
 };
-/* Appends some @bytes of the rows after @c, which it moves on. A row may come twice. */
+/* Appends about @bytes of the rows after @c, and advances @c. A row may be returned twice. */
 void store_follow(struct store *s, struct store_cursor *c, size_t bytes, struct buf *out);
-/* Rows of blocks above @at that expire from now on are counted as lost to the archive. */
+/* Records the archive's progress. Rows that expire in blocks above @at are counted as lost to
+ * it. */
 void store_followed(struct store *s, uint64_t at);
 
-/* A search goes on in steps, so that writers need not wait for it. */
+/* A search runs in steps, so that it does not block writers. */
 struct search;
-struct search *search_new(struct slice query, struct errmsg *err); /* NULL: not understood. */
-/* Its answer is then for sums_merge(). Rows from before @gap_us may be missing here. */
+struct search *search_new(struct slice query, struct errmsg *err); /* NULL if it is invalid. */
+/* Makes the search produce sums for sums_merge(). This node may lack rows from before @gap_us. */
 void search_for_sums(struct search *f, uint64_t gap_us);
-/* Rows that are in no store yet; right before the first step. */
+/* Also searches @rows, which are not stored yet. Call it just before the first step. */
 void search_rows(struct search *f, struct slice rows);
-/* How long it may go on before it answers with what it has. */
+/* Returns how long the search may run before it returns a partial result. */
 uint64_t search_patience_ms(const struct search *f);
 void search_free(struct search *f);
-/* True: it is over, or @until_us (of the monotonic clock) has come. */
+/* Searches until the monotonic time @until_us at most. Returns true when the search is finished. */
 bool search_step(struct search *f, struct store *s, uint64_t until_us);
-/* What was found, the newest first, for search_merge(). */
+/* Writes the rows found, newest first, for search_merge(). */
 void search_answer(struct search *f, struct buf *out);
 
-/* Rows of the same become one, with what the newest say; the newest first. How many are left. */
+/* Merges the versions of each row, with newer fields winning, and sorts newest first. Returns the
+ * remaining count. */
 size_t search_unique(struct row *rows, size_t n);
-/* Answers of several nodes as one page. */
+/* One page, merged from the results of several nodes. */
 struct search_page {
     struct row *rows;
     size_t n;
-    uint64_t next_us; /* Where the next page begins; 0: there is none. */
+    uint64_t next_us; /* Where the next page starts; 0 if there is none. */
     struct slice next_id;
 };
-void search_merge(const struct slice *answers, size_t n, size_t limit, struct arena *a,
+void search_merge(const struct slice *results, size_t n, size_t limit, struct arena *a,
                   struct search_page *ret);
 
 #endif /* NODE_TELEMETRY_STORE_STORE_H_ */

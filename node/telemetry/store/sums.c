@@ -12,7 +12,7 @@
 #define SUMS_GAPS         2
 
 struct sums_cell {
-    struct slice bytes; /* Of the key. */
+    struct slice bytes; /* The encoded key. */
     struct row key;
     uint64_t v[SUMS_N_];
 };
@@ -32,7 +32,7 @@ void sums_deinit(struct sums *s)
     arena_deinit(&s->arena);
 }
 
-/* The numbers of @r's group. NULL: there is no room for another. */
+/* Returns the totals of @r's group, or NULL if there is no room for a new group. */
 static uint64_t *sums_group(struct sums *s, const struct row *r)
 {
     struct slice key;
@@ -93,7 +93,7 @@ void sums_add_rows(struct sums *s, size_t n_sums, const struct query *q, struct 
     }
 }
 
-/* --- as bytes --- */
+/* --- encoding --- */
 
 void sums_write(const struct sums *s, struct buf *out)
 {
@@ -110,7 +110,7 @@ void sums_write(const struct sums *s, struct buf *out)
     }
 }
 
-/* The cells of @written; if they are partial, so is @s. */
+/* Returns the cells of @written, and marks @s as partial if they are. */
 static struct slice sums_open(struct sums *s, struct slice written)
 {
     if (written.n == 0) {
@@ -137,11 +137,11 @@ void sums_add_cells(struct sums *s, const struct query *q, struct slice written)
     }
 }
 
-/* --- of all nodes --- */
+/* --- merging the results of all nodes --- */
 
-/* Each holder has a part of the same requests: whoever has most of a group knows best.
- * @node: only of its requests; "": of all. */
-static void sums_take_most(struct sums *s, struct slice written, struct slice node)
+/* Each holder has a subset of the same requests, so the largest count of a group is the best. A
+ * non-empty @node restricts this to that node's requests. */
+static void sums_take_largest(struct sums *s, struct slice written, struct slice node)
 {
     struct sums_cell c;
 
@@ -167,36 +167,37 @@ static void sums_move(struct sums *to, struct sums *from)
     sums_deinit(from);
 }
 
-/* Copies count last: they may be spread over several nodes, and one that was sent again after a
- * timeout is there twice. */
-void sums_merge(struct sums *s, const struct sums_answer *answers, size_t n, struct slice archive)
+/* Replicas are the last resort: they may be spread over several nodes, and one that was resent
+ * after a timeout exists twice. */
+void sums_merge(struct sums *s, const struct sums_answer *results, size_t n, struct slice archive)
 {
     struct sums_cell c;
-    struct sums own;
+    struct sums merged;
 
-    sums_init(&own, s->by | QUERY_BIT(node), s->bucket_us);
+    sums_init(&merged, s->by | QUERY_BIT(node), s->bucket_us);
     for (size_t i = 0; i < n; i++) {
-        bool has_gaps = answers[i].written.n > 0 && (answers[i].written.p[0] & SUMS_GAPS) != 0;
+        bool has_gaps = results[i].written.n > 0 && (results[i].written.p[0] & SUMS_GAPS) != 0;
         for (size_t holder = 0; holder < n; holder++) {
             if (holder == i || has_gaps) {
-                sums_take_most(&own, answers[holder].written, answers[i].node);
+                sums_take_largest(&merged, results[holder].written, results[i].node);
             }
         }
-        s->partial = s->partial || has_gaps; /* Its neighbours need not have all of them. */
+        s->partial = s->partial || has_gaps; /* Its replicas may be incomplete too. */
     }
-    own.partial = own.partial && archive.n == 0; /* The archive has what nodes did not reach. */
-    sums_take_most(&own, archive, SLICE(""));
-    for (size_t i = 0; i < n && archive.n == 0 && !own.partial; i++) {
-        for (struct slice rest = sums_open(s, answers[i].written); sums_next(&rest, &c);) {
-            if (strmap_get(&own.cells, c.bytes) == NULL) {
+    /* The archive covers what the nodes missed. */
+    merged.partial = merged.partial && archive.n == 0;
+    sums_take_largest(&merged, archive, SLICE(""));
+    for (size_t i = 0; i < n && archive.n == 0 && !merged.partial; i++) {
+        for (struct slice rest = sums_open(s, results[i].written); sums_next(&rest, &c);) {
+            if (strmap_get(&merged.cells, c.bytes) == NULL) {
                 sums_add(s, &c.key, c.v);
             }
         }
     }
-    sums_move(s, &own);
+    sums_move(s, &merged);
 }
 
-/* --- as JSON --- */
+/* --- JSON --- */
 
 static int sums_cmp(const void *a, const void *b)
 {

@@ -1,6 +1,6 @@
-/* Sums of the gateway's own requests, by group. A cell is the numbers of one group and its key: a
- * row with only the members that are grouped by. Spans are left out: they may come twice, and tell
- * of requests that are counted already. Pure functions. */
+/* Aggregates the gateway's own requests by group. A cell holds one group's totals and its key,
+ * which is a row with only the grouping fields. Spans are excluded, because they may arrive twice
+ * and describe requests that are already counted. Does no I/O. */
 #ifndef NODE_TELEMETRY_STORE_SUMS_H_
 #define NODE_TELEMETRY_STORE_SUMS_H_
 
@@ -8,9 +8,9 @@
 #include "node/telemetry/store/query.h"
 
 #define SUMS_CELLS_MAX 20000
-#define SUMS_BYTES_MAX (3u << 20) /* They go from node to node. */
+#define SUMS_BYTES_MAX (3u << 20) /* They must fit in a call between nodes. */
 
-/* The order is on disk and on the wire. */
+/* The order is part of the disk and wire formats. */
 enum sums_value {
     SUMS_REQUESTS,
     SUMS_ERRORS,
@@ -23,9 +23,9 @@ enum sums_value {
 };
 
 struct sums {
-    uint64_t by, bucket_us; /* As in a query. */
-    struct strmap cells;    /* The bytes of a key -> its numbers. */
-    size_t bytes;           /* As they would be written. */
+    uint64_t by, bucket_us; /* As in struct query. */
+    struct strmap cells;    /* Maps an encoded key to its totals. */
+    size_t bytes;           /* The encoded size. */
     bool partial;           /* There were too many groups, or time ran out. */
     bool has_gaps;          /* This node has dropped some of its rows. */
     struct buf key;
@@ -35,19 +35,19 @@ void sums_init(struct sums *s, uint64_t by, uint64_t bucket_us);
 void sums_deinit(struct sums *s);
 void sums_add(struct sums *s, const struct row *key, const uint64_t v[SUMS_N_]);
 void sums_add_row(struct sums *s, const struct row *r);
-/* Of @rows, or of what sums_write() wrote, those that match. */
+/* These add the matching entries of @rows, or of the output of sums_write(). */
 void sums_add_rows(struct sums *s, size_t n_sums, const struct query *q, struct slice rows);
 void sums_add_cells(struct sums *s, const struct query *q, struct slice written);
-/* A byte that says whether they are partial or have gaps, then the cells. */
+/* Writes a byte with the `partial` and `has_gaps` flags, followed by the cells. */
 void sums_write(const struct sums *s, struct buf *out);
 
 struct sums_answer {
-    struct slice node;    /* Who says so. */
-    struct slice written; /* Grouped by node as well. */
+    struct slice node;    /* The node that sent it. */
+    struct slice written; /* Also grouped by node. */
 };
-/* Counts each request once, although two nodes and the archive have it. */
-void sums_merge(struct sums *s, const struct sums_answer *answers, size_t n, struct slice archive);
-/* An array: by time, then those with the most requests first. */
+/* Counts each request once, although two nodes and the archive may have it. */
+void sums_merge(struct sums *s, const struct sums_answer *results, size_t n, struct slice archive);
+/* Writes an array, ordered by time and then by descending request count. */
 void sums_json(struct sums *s, struct jsonw *w);
 
 #endif /* NODE_TELEMETRY_STORE_SUMS_H_ */

@@ -1,6 +1,6 @@
-/* Teams share blocks, so a team's own bounds cannot be kept by dropping ranges. A sweep passes the
- * heads from new to old, adds up what each team has, and rewrites only those blocks that hold
- * something too old or too much. One that a restart cuts short leaves nothing to mend. */
+/* Teams share blocks, so their retention limits cannot be enforced by dropping ranges. A sweep
+ * walks the headers from newest to oldest, adds up each team's bytes, and rewrites only the blocks
+ * that exceed a limit. An interrupted sweep needs no recovery. */
 #include "node/telemetry/store/store_i.h"
 
 struct sweep_pass {
@@ -36,10 +36,10 @@ static bool sweep_is_due(const struct sweep_pass *p, const struct head *h)
             return true;
         }
     }
-    return !h->knows_teams;
+    return !h->has_teams;
 }
 
-/* What stays of @rows, and how many. */
+/* Appends the rows that are retained to @out, and returns their count. */
 static uint64_t sweep_rows(const struct sweep_pass *p, struct slice rows, struct buf *out)
 {
     struct slice bytes;
@@ -56,7 +56,9 @@ static uint64_t sweep_rows(const struct sweep_pass *p, struct slice rows, struct
         if (rule != NULL && sweep_is_old(p, r.seen_us, rule->content_ms)) {
             r.input = r.output = SLICE("");
             row_add(out, &r);
-        } else { /* As it is: a newer node's copy may have members that we do not know. */
+        } else {
+            /* Copy the bytes: a newer node's row may have fields that this version does not
+             * know. */
             buf_add_u32le(out, (uint32_t)bytes.n);
             buf_add_slice(out, bytes);
         }
@@ -87,7 +89,7 @@ static void sweep_block(struct sweep_pass *p, uint64_t at, const struct head *h,
     }
 }
 
-/* All blocks of a rollup have been passed: if rows have gone, it is made anew. */
+/* Rebuilds the current rollup if the sweep removed rows from its blocks. */
 static void sweep_end_rollup(struct sweep_pass *p)
 {
     struct sweep *w = &p->store->sweep;

@@ -9,28 +9,28 @@
 #include "base/strmap.h"
 #include "node/telemetry/store/row.h"
 
-#define TALLY_KEY_BYTES   2048
-#define TALLY_VALUE_BYTES 200 /* Of a name; each may take two. */
-#define TALLY_BUCKETS     12
+#define SERIES_KEY_BYTES   2048
+#define SERIES_VALUE_BYTES 200 /* The longest label value; escaping may double it. */
+#define SERIES_BUCKETS     12
 
-struct tally_sum {
+struct series_sum {
     uint64_t requests, input, output;
     i128 cost_pusd;
 };
-struct tally_times {
-    uint64_t buckets[TALLY_BUCKETS + 1], n, sum_us;
+struct series_histogram {
+    uint64_t buckets[SERIES_BUCKETS + 1], n, sum_us;
 };
-enum { TALLY_TOTAL, TALLY_FIRST, TALLY_OVERHEAD, TALLY_KINDS };
+enum { SERIES_TOTAL, SERIES_FIRST, SERIES_OVERHEAD, SERIES_KINDS };
 struct tally {
     pthread_mutex_t lock;
-    struct strmap sums;   /* Its key is the text of the labels. */
-    struct strmap models; /* struct tally_times[TALLY_KINDS] */
+    struct strmap sums;   /* Keyed by the label text. */
+    struct strmap models; /* Each value is SERIES_KINDS histograms. */
 };
 static const struct {
     const char *name, *help;
-    const char *le[TALLY_BUCKETS]; /* Seconds, */
-    uint64_t us[TALLY_BUCKETS];    /* and microseconds. */
-} tally_kinds[TALLY_KINDS] = {
+    const char *le[SERIES_BUCKETS]; /* The bucket bounds in seconds. */
+    uint64_t us[SERIES_BUCKETS];    /* The same in microseconds. */
+} series_kinds[SERIES_KINDS] = {
     {"request_seconds",
      "Latency from the request headers to the end of the response.",
      {"0.1", "0.25", "0.5", "1", "2.5", "5", "10", "20", "40", "80", "160", "320"},
@@ -58,7 +58,7 @@ struct tally *tally_new(void)
     return t;
 }
 
-static void tally_free_map(struct strmap *m)
+static void series_free_map(struct strmap *m)
 {
     struct strmap_entry *e;
 
@@ -71,8 +71,8 @@ static void tally_free_map(struct strmap *m)
 void tally_free(struct tally *t)
 {
     if (t != NULL) {
-        tally_free_map(&t->sums);
-        tally_free_map(&t->models);
+        series_free_map(&t->sums);
+        series_free_map(&t->models);
         (void)pthread_mutex_destroy(&t->lock);
         mem_free(t);
     }
@@ -80,12 +80,12 @@ void tally_free(struct tally *t)
 
 /* --- counting --- */
 
-/* @name: `provider="`, and a comma before it unless it is the first. */
-static void tally_label(struct buf *b, struct slice name, struct slice v)
+/* Appends one label. @name includes the separators, as in `,model="`. */
+static void series_label(struct buf *b, struct slice name, struct slice v)
 {
     size_t from = 0;
 
-    v.n = v.n < TALLY_VALUE_BYTES ? v.n : TALLY_VALUE_BYTES;
+    v.n = v.n < SERIES_VALUE_BYTES ? v.n : SERIES_VALUE_BYTES;
     buf_add_slice(b, name);
     for (size_t i = 0; i < v.n; i++) {
         if (v.p[i] == '\n' || v.p[i] == '"' || v.p[i] == '\\') {
@@ -98,8 +98,8 @@ static void tally_label(struct buf *b, struct slice name, struct slice v)
     buf_add_u8(b, '"');
 }
 
-static void *tally_of(struct strmap *m, struct slice key, const char *other, size_t max,
-                      size_t bytes)
+static void *series_get(struct strmap *m, struct slice key, const char *other, size_t max,
+                        size_t bytes)
 {
     void *v = strmap_get(m, key);
 
@@ -114,11 +114,11 @@ static void *tally_of(struct strmap *m, struct slice key, const char *other, siz
     return v;
 }
 
-static void tally_time(struct tally_times *t, unsigned kind, uint64_t us)
+static void series_time(struct series_histogram *t, unsigned kind, uint64_t us)
 {
     size_t i = 0;
 
-    while (i < TALLY_BUCKETS && us > tally_kinds[kind].us[i]) {
+    while (i < SERIES_BUCKETS && us > series_kinds[kind].us[i]) {
         i++;
     }
     t->buckets[i]++;
@@ -126,82 +126,84 @@ static void tally_time(struct tally_times *t, unsigned kind, uint64_t us)
     t->sum_us += us;
 }
 
-/* Where a row is counted. */
-struct tally_at {
-    struct row of;
-    struct tally_times *times;
-    struct tally_sum *sum;
+/* The series in which a row is counted. */
+struct series_ref {
+    struct row labels;
+    struct series_histogram *times;
+    struct series_sum *sum;
 };
 
-static void tally_find(struct tally *t, const struct row *r, struct buf *key, struct tally_at *at)
+static void series_find(struct tally *t, const struct row *r, struct buf *key,
+                        struct series_ref *at)
 {
     char status[SLICE_U64_BYTES];
 
     buf_clear(key);
-    tally_label(key, SLICE("provider=\""), r->provider);
-    tally_label(key, SLICE(",model=\""), r->model);
-    at->times = tally_of(&t->models, buf_slice(key), "provider=\"other\",model=\"other\"",
-                         TALLY_MODELS_MAX, TALLY_KINDS * sizeof *at->times);
-    tally_label(key, SLICE(",team=\""), r->team);
-    tally_label(key, SLICE(",status=\""), slice_u64(r->status, status));
-    at->sum = tally_of(&t->sums, buf_slice(key),
-                       "provider=\"other\",model=\"other\",team=\"other\",status=\"other\"",
-                       TALLY_SERIES_MAX, sizeof *at->sum);
-    at->of = *r;
+    series_label(key, SLICE("provider=\""), r->provider);
+    series_label(key, SLICE(",model=\""), r->model);
+    at->times = series_get(&t->models, buf_slice(key), "provider=\"other\",model=\"other\"",
+                           REQUEST_MODELS_MAX, SERIES_KINDS * sizeof *at->times);
+    series_label(key, SLICE(",team=\""), r->team);
+    series_label(key, SLICE(",status=\""), slice_u64(r->status, status));
+    at->sum = series_get(&t->sums, buf_slice(key),
+                         "provider=\"other\",model=\"other\",team=\"other\",status=\"other\"",
+                         REQUEST_SERIES_MAX, sizeof *at->sum);
+    at->labels = *r;
 }
 
-/* Most are counted where the one before was. */
-static bool tally_is_at(const struct tally_at *at, const struct row *r)
+/* Consecutive rows usually share their series, which saves the lookup. */
+static bool series_matches(const struct series_ref *at, const struct row *r)
 {
-    return at->sum != NULL && at->of.status == r->status && slice_eq(at->of.model, r->model) &&
-           slice_eq(at->of.provider, r->provider) && slice_eq(at->of.team, r->team);
+    return at->sum != NULL && at->labels.status == r->status &&
+           slice_eq(at->labels.model, r->model) && slice_eq(at->labels.provider, r->provider) &&
+           slice_eq(at->labels.team, r->team);
 }
 
-static void tally_row(const struct row *r, const struct tally_at *at)
+static void series_row(const struct row *r, const struct series_ref *at)
 {
     at->sum->requests++;
     at->sum->input += r->input_tokens;
     at->sum->output += r->output_tokens;
     at->sum->cost_pusd += (i128)r->cost_pusd;
     if (r->provider.n > 0) {
-        tally_time(&at->times[TALLY_TOTAL], TALLY_TOTAL, r->total_us);
-        tally_time(&at->times[TALLY_OVERHEAD], TALLY_OVERHEAD, r->overhead_us);
+        series_time(&at->times[SERIES_TOTAL], SERIES_TOTAL, r->total_us);
+        series_time(&at->times[SERIES_OVERHEAD], SERIES_OVERHEAD, r->overhead_us);
     }
     if (r->first_byte_us > 0) {
-        tally_time(&at->times[TALLY_FIRST], TALLY_FIRST, r->first_byte_us);
+        series_time(&at->times[SERIES_FIRST], SERIES_FIRST, r->first_byte_us);
     }
 }
 
 void tally_add(struct tally *t, struct slice rows)
 {
-    struct tally_at at = {.sum = NULL};
+    struct series_ref at = {.sum = NULL};
     struct slice bytes;
     struct buf key;
     struct row r;
 
-    buf_init(&key, TALLY_KEY_BYTES);
+    buf_init(&key, SERIES_KEY_BYTES);
     (void)pthread_mutex_lock(&t->lock);
     while (row_next(&rows, &bytes) == 1) {
         if (row_read(bytes, &r) != 0 || r.kind != ROW_REQUEST) {
             continue;
         }
-        if (!tally_is_at(&at, &r)) {
-            tally_find(t, &r, &key, &at);
+        if (!series_matches(&at, &r)) {
+            series_find(t, &r, &key, &at);
         }
-        tally_row(&r, &at);
+        series_row(&r, &at);
     }
     (void)pthread_mutex_unlock(&t->lock);
     buf_deinit(&key);
 }
 
-/* --- telling --- */
+/* --- exposition --- */
 
-static void tally_head(struct buf *out, const char *name, const char *type, const char *help)
+static void series_head(struct buf *out, const char *name, const char *type, const char *help)
 {
     buf_printf(out, "# HELP quorate_%s %s\n# TYPE quorate_%s %s\n", name, help, name, type);
 }
 
-static void tally_print_sums(struct tally *t, struct buf *out, unsigned what)
+static void series_print_sums(struct tally *t, struct buf *out, unsigned what)
 {
     static const char *const heads[][2] = {
         {"model_requests_total", "Requests by provider, model, team and status."},
@@ -211,32 +213,33 @@ static void tally_print_sums(struct tally *t, struct buf *out, unsigned what)
     char text[AMOUNT_TEXT_BYTES];
     struct strmap_entry *e;
 
-    tally_head(out, heads[what][0], "counter", heads[what][1]);
+    series_head(out, heads[what][0], "counter", heads[what][1]);
     for (size_t at = 0; (e = strmap_next(&t->sums, &at)) != NULL;) {
-        const struct tally_sum *s = e->value;
+        const struct series_sum *s = e->value;
         const i128 v[] = {s->requests, s->input, s->output, s->cost_pusd};
         buf_printf(out, "quorate_%s{%.*s} %s\n", heads[what][0], (int)e->key_n, e->key,
                    amount_text(v[what], what == 3 ? 12 : 0, text));
     }
 }
 
-static void tally_print_times(struct tally *t, struct buf *out, unsigned kind)
+static void series_print_times(struct tally *t, struct buf *out, unsigned kind)
 {
-    const char *name = tally_kinds[kind].name;
+    const char *name = series_kinds[kind].name;
     struct strmap_entry *e;
 
-    tally_head(out, name, "histogram", tally_kinds[kind].help);
+    series_head(out, name, "histogram", series_kinds[kind].help);
     for (size_t at = 0; (e = strmap_next(&t->models, &at)) != NULL;) {
-        const struct tally_times *v = &((const struct tally_times *)e->value)[kind];
+        const struct series_histogram *v = &((const struct series_histogram *)e->value)[kind];
         char text[AMOUNT_TEXT_BYTES];
         uint64_t n = 0;
         if (v->n == 0) {
             continue;
         }
-        for (size_t i = 0; i <= TALLY_BUCKETS; i++) {
+        for (size_t i = 0; i <= SERIES_BUCKETS; i++) {
             n += v->buckets[i];
             buf_printf(out, "quorate_%s_bucket{%.*s,le=\"%s\"} %llu\n", name, (int)e->key_n, e->key,
-                       i < TALLY_BUCKETS ? tally_kinds[kind].le[i] : "+Inf", (unsigned long long)n);
+                       i < SERIES_BUCKETS ? series_kinds[kind].le[i] : "+Inf",
+                       (unsigned long long)n);
         }
         buf_printf(out, "quorate_%s_sum{%.*s} %s\nquorate_%s_count{%.*s} %llu\n", name,
                    (int)e->key_n, e->key, amount_text((i128)v->sum_us, 6, text), name,
@@ -248,10 +251,10 @@ void tally_print(struct tally *t, struct buf *out)
 {
     (void)pthread_mutex_lock(&t->lock);
     for (unsigned i = 0; i < 4; i++) {
-        tally_print_sums(t, out, i);
+        series_print_sums(t, out, i);
     }
-    for (unsigned i = 0; i < TALLY_KINDS; i++) {
-        tally_print_times(t, out, i);
+    for (unsigned i = 0; i < SERIES_KINDS; i++) {
+        series_print_times(t, out, i);
     }
     (void)pthread_mutex_unlock(&t->lock);
 }

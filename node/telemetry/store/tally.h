@@ -1,13 +1,13 @@
-/* Requests by team, provider, model and status, and how long they took, for Prometheus. Counted
- * where rows arrive, off the way of requests; labels are bounded: what is too many is "other".
- * Thread: any. */
+/* Prometheus counters and latency histograms by team, provider, model and status. They are computed
+ * from rows on the records thread, off the request path. Cardinality is bounded: further label sets
+ * are counted as "other". Thread: any. */
 #ifndef NODE_TELEMETRY_STORE_TALLY_H_
 #define NODE_TELEMETRY_STORE_TALLY_H_
 
 #include "base/buf.h"
 
-#define TALLY_SERIES_MAX 2000 /* Of team, provider, model and status, */
-#define TALLY_MODELS_MAX 200  /* and of provider and model. */
+#define REQUEST_SERIES_MAX 2000 /* Combinations of team, provider, model and status. */
+#define REQUEST_MODELS_MAX 200  /* Combinations of provider and model. */
 
 struct tally;
 struct tally *tally_new(void);

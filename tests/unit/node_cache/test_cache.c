@@ -1,4 +1,4 @@
-/* One fills, others read along; what is kept has a bound. */
+/* The in-memory response cache: request coalescing, expiry and eviction. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,20 +10,20 @@
 #include "base/rng.h"
 #include "node/policy/cache/cache.h"
 
-struct shelf {
+struct fixture {
     struct loop *loop;
     struct mailbox *mailbox;
     struct cache *cache;
 };
 
-static void shelf_init(struct shelf *s, uint64_t bytes_max)
+static void fixture_init(struct fixture *s, uint64_t bytes_max)
 {
     s->loop = loop_new(clock_system());
     s->mailbox = mailbox_new(s->loop);
     s->cache = cache_new(bytes_max);
 }
 
-static void shelf_deinit(struct shelf *s)
+static void fixture_deinit(struct fixture *s)
 {
     mailbox_close(s->mailbox);
     loop_run(s->loop);
@@ -31,20 +31,21 @@ static void shelf_deinit(struct shelf *s)
     cache_free(s->cache);
 }
 
-static void no_news(void *owner)
+static void count_update(void *owner)
 {
     ++*(unsigned *)owner;
 }
 
-static enum cache_got get(struct shelf *s, uint8_t no, int64_t now_ms, bool fresh, unsigned *told,
-                          struct cache_answer **fill, struct cache_reader **reader)
+static enum cache_got get(struct fixture *s, uint8_t no, int64_t now_ms, bool fresh,
+                          unsigned *updates, struct cache_answer **fill,
+                          struct cache_reader **reader)
 {
     uint8_t key[CACHE_KEY_BYTES] = {no, 1};
 
-    return cache_get(s->cache, key, now_ms, fresh, s->mailbox, no_news, told, fill, reader);
+    return cache_get(s->cache, key, now_ms, fresh, s->mailbox, count_update, updates, fill, reader);
 }
 
-static void add(struct shelf *s, struct cache_answer *a, const char *text, size_t n)
+static void add(struct fixture *s, struct cache_answer *a, const char *text, size_t n)
 {
     struct chunkq q;
 
@@ -59,15 +60,15 @@ static enum cache_news read_all(struct cache_reader *r, struct chunkq *q)
     return cache_read(r, false, q);
 }
 
-static void test_it_is_read_in_any_pieces(void **state)
+static void test_readers_follow_a_growing_entry(void **state)
 {
     static char text[200000];
     static char got[sizeof text];
     struct cache_source source = {.provider = "p", .model = "m", .at_ms = 5};
     struct cache_answer *fill = NULL;
     struct cache_reader *early = NULL, *late = NULL;
-    unsigned told = 0;
-    struct shelf s;
+    unsigned updates = 0;
+    struct fixture s;
     struct chunkq q;
     struct rng rng;
 
@@ -76,10 +77,10 @@ static void test_it_is_read_in_any_pieces(void **state)
     for (size_t i = 0; i < sizeof text; i++) {
         text[i] = (char)rng_below(&rng, 256);
     }
-    shelf_init(&s, 1u << 20);
+    fixture_init(&s, 1u << 20);
     chunkq_init(&q);
-    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &early), CACHE_FILL);
-    assert_int_equal(get(&s, 1, 0, true, &told, &fill, &early), CACHE_READ);
+    assert_int_equal(get(&s, 1, 0, false, &updates, &fill, &early), CACHE_FILL);
+    assert_int_equal(get(&s, 1, 0, true, &updates, &fill, &early), CACHE_READ);
     cache_begin(s.cache, fill, &source);
     for (size_t at = 0, n; at < sizeof text; at += n) {
         n = rng_below(&rng, 9000);
@@ -95,7 +96,7 @@ static void test_it_is_read_in_any_pieces(void **state)
     assert_false(cache_was_kept(early));
     chunkq_consume(&q, q.n_bytes);
 
-    assert_int_equal(get(&s, 1, 99, false, &told, &fill, &late), CACHE_READ);
+    assert_int_equal(get(&s, 1, 99, false, &updates, &fill, &late), CACHE_READ);
     assert_true(cache_was_kept(late));
     assert_int_equal(read_all(late, &q), CACHE_WHOLE);
     assert_int_equal(q.n_bytes, sizeof text);
@@ -104,66 +105,67 @@ static void test_it_is_read_in_any_pieces(void **state)
     cache_close(late);
     chunkq_deinit(&q);
 
-    assert_int_equal(get(&s, 1, 100, false, &told, &fill, &late),
-                     CACHE_FILL); /* Its time is over. */
-    assert_int_equal(cache_count(s.cache).answers, 0);
+    assert_int_equal(get(&s, 1, 100, false, &updates, &fill, &late),
+                     CACHE_FILL); /* It has expired. */
+    assert_int_equal(cache_count(s.cache).entries, 0);
     cache_drop(s.cache, fill, true);
-    shelf_deinit(&s);
+    fixture_deinit(&s);
 }
 
-static void test_who_fills_leaves(void **state)
+static void test_an_abandoned_entry_can_be_refilled(void **state)
 {
     struct cache_answer *fill = NULL, *next = NULL;
     struct cache_reader *reader = NULL;
-    unsigned told = 0;
-    struct shelf s;
+    unsigned updates = 0;
+    struct fixture s;
     struct chunkq q;
 
     (void)state;
-    shelf_init(&s, 1u << 20);
+    fixture_init(&s, 1u << 20);
     chunkq_init(&q);
-    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &reader), CACHE_FILL);
-    assert_int_equal(get(&s, 1, 0, false, &told, &next, &reader), CACHE_READ);
+    assert_int_equal(get(&s, 1, 0, false, &updates, &fill, &reader), CACHE_FILL);
+    assert_int_equal(get(&s, 1, 0, false, &updates, &next, &reader), CACHE_READ);
     assert_true(cache_is_read(s.cache, fill));
     cache_drop(s.cache, fill, false);
     assert_int_equal(read_all(reader, &q), CACHE_LEFT);
     cache_close(reader);
-    assert_int_equal(get(&s, 1, 0, false, &told, &next, &reader), CACHE_FILL);
-    cache_end(s.cache, next, 0); /* Not to be kept. */
-    assert_int_equal(get(&s, 1, 0, false, &told, &fill, &reader), CACHE_FILL);
+    assert_int_equal(get(&s, 1, 0, false, &updates, &next, &reader), CACHE_FILL);
+    cache_end(s.cache, next, 0); /* Not stored. */
+    assert_int_equal(get(&s, 1, 0, false, &updates, &fill, &reader), CACHE_FILL);
     cache_drop(s.cache, fill, true);
     chunkq_deinit(&q);
-    shelf_deinit(&s);
+    fixture_deinit(&s);
 }
 
-static void test_it_has_a_bound(void **state)
+static void test_memory_is_bounded(void **state)
 {
     static char text[3000];
     struct cache_answer *fill = NULL;
     struct cache_reader *reader = NULL;
-    unsigned told = 0;
-    struct shelf s;
+    unsigned updates = 0;
+    struct fixture s;
 
     (void)state;
-    shelf_init(&s, 100000);
+    fixture_init(&s, 100000);
     for (int i = 0; i < 250; i++) {
-        assert_int_equal(get(&s, (uint8_t)i, 0, false, &told, &fill, &reader), CACHE_FILL);
+        assert_int_equal(get(&s, (uint8_t)i, 0, false, &updates, &fill, &reader), CACHE_FILL);
         add(&s, fill, text, sizeof text);
         cache_end(s.cache, fill, 10);
         assert_true(cache_count(s.cache).bytes <= 100000);
     }
-    assert_in_range(cache_count(s.cache).answers, 20, 33);
-    assert_int_equal(get(&s, 249, 0, false, &told, &fill, &reader), CACHE_READ); /* The newest. */
+    assert_in_range(cache_count(s.cache).entries, 20, 33);
+    /* The newest survives. */
+    assert_int_equal(get(&s, 249, 0, false, &updates, &fill, &reader), CACHE_READ);
     cache_close(reader);
-    shelf_deinit(&s);
+    fixture_deinit(&s);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_is_read_in_any_pieces),
-        cmocka_unit_test(test_who_fills_leaves),
-        cmocka_unit_test(test_it_has_a_bound),
+        cmocka_unit_test(test_readers_follow_a_growing_entry),
+        cmocka_unit_test(test_an_abandoned_entry_can_be_refilled),
+        cmocka_unit_test(test_memory_is_bounded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

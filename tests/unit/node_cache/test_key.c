@@ -1,4 +1,4 @@
-/* Two requests that differ in anything that may matter have two keys. */
+/* Requests that differ in anything that may affect the response get different cache keys. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static bool same(const char *x, const char *y)
     return is;
 }
 
-static void test_what_does_not_matter(void **state)
+static void test_irrelevant_differences_are_ignored(void **state)
 {
     (void)state;
     assert_true(same("{\"model\":\"m\",\"seed\":1}", " { \"seed\" : 1 , \"model\" : \"m\" } "));
@@ -46,7 +46,7 @@ static void test_what_does_not_matter(void **state)
     assert_false(same("{\"a\":\"b\",\"c\":1}", "{\"a\":\"b\\\",\\\"c\\\":1\"}"));
 }
 
-static void test_what_is_kept_elsewhere(void **state)
+static void test_stateful_requests_are_not_cached(void **state)
 {
     static const char *const bodies[] = {"{\"store\":true}",
                                          "{\"background\": true}",
@@ -79,15 +79,16 @@ static const char *const values[] = {"1",       "0",        "\"a\"",     "\"a,\"
                                      "[1,[2]]", "{}",       "{\"a\":1}", "true",   "null",
                                      "\"\"",    "\"\\\\\"", "\"}\"",     "1.0"};
 
-/* Fields in any order; one of them is left out, or has another value, when @odd says so. */
-static void write_body(struct rng *rng, const unsigned *chosen, int odd, unsigned value, char *out,
-                       size_t cap)
+/* Writes the fields in a rotated order. Field @changed gets @value, or is omitted if that is out of
+ * range. */
+static void write_body(struct rng *rng, const unsigned *chosen, int changed, unsigned value,
+                       char *out, size_t cap)
 {
     size_t n = (size_t)snprintf(out, cap, "{"), first = rng_below(rng, ARRAY_LEN(names));
 
     for (size_t k = 0; k < ARRAY_LEN(names); k++) {
         size_t i = (first + k) % ARRAY_LEN(names);
-        unsigned v = (int)i == odd ? value : chosen[i];
+        unsigned v = (int)i == changed ? value : chosen[i];
         if (v < ARRAY_LEN(values)) {
             n += (size_t)snprintf(out + n, cap - n, "%s\"%s\":%s%s", n > 1 ? "," : "", names[i],
                                   values[v], rng_below(rng, 2) ? " " : "");
@@ -96,7 +97,7 @@ static void write_body(struct rng *rng, const unsigned *chosen, int odd, unsigne
     (void)snprintf(out + n, cap - n, "}");
 }
 
-static void test_any_one_field(void **state)
+static void test_any_field_changes_the_key(void **state)
 {
     unsigned chosen[ARRAY_LEN(names)];
     char x[2048], y[2048];
@@ -105,22 +106,22 @@ static void test_any_one_field(void **state)
     (void)state;
     rng_init_seed(&rng, 17);
     for (int i = 0; i < PAIRS; i++) {
-        int odd = (int)rng_below(&rng, ARRAY_LEN(names));
+        int changed = (int)rng_below(&rng, ARRAY_LEN(names));
         unsigned other;
         for (size_t k = 0; k < ARRAY_LEN(names); k++) {
             chosen[k] = (unsigned)rng_below(&rng, ARRAY_LEN(values) + 4);
         }
         other = (unsigned)rng_below(&rng, ARRAY_LEN(values) + 1);
         write_body(&rng, chosen, -1, 0, x, sizeof x);
-        write_body(&rng, chosen, odd, other, y, sizeof y);
-        if (chosen[odd] >= ARRAY_LEN(values)) {
-            chosen[odd] = ARRAY_LEN(values); /* Left out. */
+        write_body(&rng, chosen, changed, other, y, sizeof y);
+        if (chosen[changed] >= ARRAY_LEN(values)) {
+            chosen[changed] = ARRAY_LEN(values); /* Omitted. */
         }
-        assert_int_equal(same(x, y), chosen[odd] == other);
+        assert_int_equal(same(x, y), chosen[changed] == other);
     }
 }
 
-static void test_calls_of_tools(void **state)
+static void test_tool_calls_are_detected(void **state)
 {
     static const char *const calls[] = {
         "{\"tool_calls\": [ {\"id\":1}]}", "{\"type\": \"tool_use\"}",
@@ -142,10 +143,10 @@ static void test_calls_of_tools(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_does_not_matter),
-        cmocka_unit_test(test_what_is_kept_elsewhere),
-        cmocka_unit_test(test_any_one_field),
-        cmocka_unit_test(test_calls_of_tools),
+        cmocka_unit_test(test_irrelevant_differences_are_ignored),
+        cmocka_unit_test(test_stateful_requests_are_not_cached),
+        cmocka_unit_test(test_any_field_changes_the_key),
+        cmocka_unit_test(test_tool_calls_are_detected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Answers of every dialect, and of judges, are understood; texts stay texts in requests. */
+/* Text extraction from responses of every dialect, and parsing of judges' replies. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,9 +12,9 @@
 
 static struct arena arena;
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
-    static const char *const answers[] = {
+    static const char *const responses[] = {
         "plain",
         "{\"choices\":[{\"message\":{\"content\":\"plain\"}}]}",
         "{\"role\":\"assistant\",\"content\":[{\"thinking\":\"hm\"},{\"text\":\"plain\"}]}",
@@ -24,8 +24,8 @@ static void test_answers(void **state)
     };
 
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(answers); i++) {
-        assert_string_equal(arena_strdup(&arena, sample_answer(&arena, slice_str(answers[i]))),
+    for (size_t i = 0; i < ARRAY_LEN(responses); i++) {
+        assert_string_equal(arena_strdup(&arena, sample_answer(&arena, slice_str(responses[i]))),
                             "plain");
     }
     assert_true(slice_eq(sample_question(&arena, SLICE("{\"model\":\"m\",\"input\":\"well?\"}")),
@@ -34,7 +34,7 @@ static void test_answers(void **state)
 
 static void test_scores(void **state)
 {
-    static const char *const said[][2] = {
+    static const char *const replies[][2] = {
         {"```json\n{\"score\": 0.50, \"reason\": \"r\"}\n```", "0.5"},
         {"-2\nbecause", "-2"},
         {"Yes.", "1"},
@@ -54,15 +54,16 @@ static void test_scores(void **state)
     };
 
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(said); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
         struct row score = {.output = SLICE("")};
 
-        assert_int_equal(sample_score(&arena, slice_str(said[i][0]), &score), said[i][1][0] != 0);
-        assert_string_equal(arena_strdup(&arena, score.output), said[i][1]);
+        assert_int_equal(sample_score(&arena, slice_str(replies[i][0]), &score),
+                         replies[i][1][0] != 0);
+        assert_string_equal(arena_strdup(&arena, score.output), replies[i][1]);
     }
 }
 
-/* The question of the request for an item is the item's text, whatever it holds. */
+/* A dataset item's text reaches the request unchanged, whatever characters it contains. */
 static void test_round_trip(void **state)
 {
     struct rng g;
@@ -86,7 +87,7 @@ static void test_round_trip(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_responses),
         cmocka_unit_test(test_scores),
         cmocka_unit_test(test_round_trip),
     };

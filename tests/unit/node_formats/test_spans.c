@@ -1,5 +1,5 @@
-/* What the SDKs call by different names becomes the same row; one bad span does not cost the rest.
- */
+/* Ingestion formats: every SDK's conventions give the same row, and a bad span does not fail its
+ * batch. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,8 +13,8 @@
 #include "node/telemetry/formats/grpc.h"
 #include "node/telemetry/formats/helicone.h"
 #include "node/telemetry/formats/otlp.h"
+#include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/formats/phoenix.h"
-#include "node/telemetry/formats/twins.h"
 
 #define TRACE "0af7651916cd43dd8448eb211c80319c"
 #define HEAD                                                                                 \
@@ -25,13 +25,13 @@
     "\"startTimeUnixNano\":\"1796000000000000000\",\"endTimeUnixNano\":1796000000250000000," \
     "\"status\":{\"code\":2,\"message\":\"no\"},\"attributes\":["
 
-struct read_one {
+struct fixture {
     struct spans spans;
     struct buf rows;
     struct row row;
 };
 
-/* Numbers as numbers, everything else as text: "name=value". */
+/* Writes "name=value" attributes, as integers where possible and as strings otherwise. */
 static void add_attrs(struct buf *out, const char *const *attrs)
 {
     struct jsonw w;
@@ -52,7 +52,7 @@ static void add_attrs(struct buf *out, const char *const *attrs)
     }
 }
 
-static void read_span(struct read_one *o, const char *const *attrs)
+static void read_span(struct fixture *o, const char *const *attrs)
 {
     const struct row like = {.team = SLICE("dev"), .seen_us = 7};
     struct errmsg err = {{0}};
@@ -75,7 +75,7 @@ static void read_span(struct read_one *o, const char *const *attrs)
     assert_int_equal(row_read(bytes, &o->row), 0);
 }
 
-static void read_end(struct read_one *o)
+static void read_end(struct fixture *o)
 {
     spans_end(&o->spans);
     buf_deinit(&o->rows);
@@ -89,7 +89,7 @@ static void assert_text(struct slice got, const char *expected)
 
 static void test_common(void **state)
 {
-    struct read_one o;
+    struct fixture o;
 
     (void)state;
     read_span(&o, (const char *const[]){"gen_ai.usage.input_tokens=12", NULL});
@@ -107,7 +107,7 @@ static void test_common(void **state)
     read_end(&o);
 }
 
-/* The same call, as each family of SDKs tells it. */
+/* The same model call, as each family of SDKs reports it. */
 static const char *const families[][10] = {
     {"gen_ai.operation.name=chat", "gen_ai.request.model=m", "gen_ai.usage.input_tokens=12",
      "gen_ai.usage.cache_read.input_tokens=2", "user.id=ann", "gen_ai.conversation.id=s",
@@ -130,7 +130,7 @@ static void test_families(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
-        struct read_one o;
+        struct fixture o;
         read_span(&o, families[i]);
         assert_int_equal(o.row.kind, ROW_GENERATION);
         assert_text(o.row.model, "m");
@@ -152,7 +152,7 @@ static void test_metadata(void **state)
                                         "gen_ai.prompt.0.content=hi",
                                         "gen_ai.prompt.1.content=ho",
                                         NULL};
-    struct read_one o;
+    struct fixture o;
     const char *meta;
 
     (void)state;
@@ -165,7 +165,7 @@ static void test_metadata(void **state)
     read_end(&o);
 }
 
-/* Phoenix's annotations are scores, and come back as they went in. */
+/* Phoenix annotations are stored as scores and read back unchanged. */
 static void test_annotation(void **state)
 {
     static const char body[] =
@@ -174,7 +174,7 @@ static void test_annotation(void **state)
     const struct row like = {.team = SLICE("dev"), .seen_us = 7};
     struct errmsg err = {{0}};
     struct slice rest, bytes;
-    struct read_one o;
+    struct fixture o;
     struct jsonw w;
     struct buf out;
 
@@ -210,7 +210,7 @@ static void test_helicone(void **state)
     const struct row like = {.team = SLICE("dev"), .seen_us = 7, .id = SLICE("i")};
     struct errmsg err = {{0}};
     struct slice rest, bytes;
-    struct read_one o;
+    struct fixture o;
 
     (void)state;
     buf_init(&o.rows, 1u << 20);
@@ -224,7 +224,7 @@ static void test_helicone(void **state)
     assert_int_equal(o.row.output_tokens, 4);
     assert_int_equal(o.row.total_us, 1000000);
     assert_int_equal(helicone_read(&o.spans, SLICE("{}"), &err), Q_EPROTO);
-    assert_int_equal(helicone_read(&o.spans, /* What should be numbers are objects. */
+    assert_int_equal(helicone_read(&o.spans, /* Objects where numbers belong. */
                                    SLICE("{\"providerRequest\":{\"json\":{}},\"providerResponse\":"
                                          "{\"status\":{\"a\":1}},\"timing\":{\"startTime\":"
                                          "{\"seconds\":{\"b\":0}}}}"),
@@ -233,12 +233,12 @@ static void test_helicone(void **state)
     read_end(&o);
 }
 
-/* Whatever it holds, what is framed comes out again, and a cut one is refused. */
+/* Framing round-trips any message, and a truncated frame is rejected. */
 static void test_grpc(void **state)
 {
     struct slice message;
     struct rng g;
-    bool packed;
+    bool compressed;
 
     (void)state;
     rng_init_seed(&g, 5);
@@ -251,16 +251,15 @@ static void test_grpc(void **state)
         }
         buf_init(&out, 1000);
         grpc_write(slice_of(plain, n), &out);
-        assert_int_equal(grpc_read(buf_slice(&out), &message, &packed), 0);
-        assert_false(packed);
+        assert_int_equal(grpc_read(buf_slice(&out), &message, &compressed), 0);
+        assert_false(compressed);
         assert_true(slice_eq(message, slice_of(plain, n)));
-        assert_int_equal(grpc_read(slice_of(out.p, out.n - 1), &message, &packed), Q_EPROTO);
+        assert_int_equal(grpc_read(slice_of(out.p, out.n - 1), &message, &compressed), Q_EPROTO);
         buf_deinit(&out);
     }
 }
 
-/* What is exported reads the same as JSON and as protobuf; damaged, it is read safely as any
- * signal. */
+/* An export reads the same as JSON and as protobuf. A damaged one is safe to read as any signal. */
 static void test_encodings(void **state)
 {
     const struct export_cfg cfg = {.percent = 100};
@@ -304,12 +303,12 @@ static void test_encodings(void **state)
     }
 }
 
-/* Of many equal calls, each span finds its own request, unless one thing about it differs. */
-static void test_twins(void **state)
+/* Among many identical calls, each span pairs with its own request, unless some field differs. */
+static void test_pairing(void **state)
 {
     enum { CALLS = 600 };
     static struct row rows[2 * CALLS];
-    struct twins t;
+    struct pairing t;
     struct arena a;
 
     (void)state;
@@ -333,7 +332,7 @@ static void test_twins(void **state)
         span->output_tokens += i % 6 == 4;
         span->at_us += i % 6 == 5 ? 100000000 : 0;
     }
-    twins_find(&t, rows, sizeof rows / sizeof *rows, &a);
+    pairing_find(&t, rows, sizeof rows / sizeof *rows, &a);
     for (size_t i = 0; i < CALLS; i++) {
         assert_ptr_equal(t.other[CALLS + i], i % 6 == 0 ? &rows[i] : NULL);
     }
@@ -346,7 +345,7 @@ int main(void)
         cmocka_unit_test(test_common),    cmocka_unit_test(test_families),
         cmocka_unit_test(test_metadata),  cmocka_unit_test(test_annotation),
         cmocka_unit_test(test_helicone),  cmocka_unit_test(test_grpc),
-        cmocka_unit_test(test_encodings), cmocka_unit_test(test_twins),
+        cmocka_unit_test(test_encodings), cmocka_unit_test(test_pairing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* JSON within a text is checked as its reader will decode it, and goes on as it was written. */
+/* JSON inside a text is checked in its decoded form, and forwarded as it was written. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "node/policy/guardrails/flow.h"
 #include "node/policy/guardrails/texts.h"
-#include "tests/unit/node_guardrails/desk.h"
+#include "tests/unit/node_guardrails/fixture.h"
 
 static const char checks[] =
     "{\"on\":[\"input\",\"output\"],\"checks\":["
@@ -20,8 +20,8 @@ static const char checks[] =
     "{\"type\":\"urls\",\"allow_hosts\":[\"good.example\"],\"action\":\"redact\"},"
     "{\"type\":\"list\",\"words\":[\"Müller\",\"тайна\",\"💣\"],\"action\":\"redact\"}]}";
 
-/* In pieces of every size. */
-static void expect(struct desk *d, const char *text, const char *want)
+/* Feeds @text in fragments of many sizes. */
+static void expect(struct fixture *d, const char *text, const char *want)
 {
     size_t n = strlen(text);
     struct buf b;
@@ -51,18 +51,18 @@ static void test_an_escaped_value_gets_the_same_placeholder(void **state)
                                            {"https:\\/\\/bad.example\\/x", "https://bad.example/x"},
                                            {"a\\u200bb\\udb40\\udc41", "a\u200bb"}};
     char in[256], name[64], want[256];
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d, checks, SPEC_ON_OUTPUT);
+    fixture_init(&d, checks, SPEC_ON_OUTPUT);
     for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        assert_string_not_equal(whole(&d, pairs[i][1], name, sizeof name), pairs[i][1]);
-        guard_text_is_json(d.text, true);
+        assert_string_not_equal(check_whole(&d, pairs[i][1], name, sizeof name), pairs[i][1]);
+        guard_text_set_json(d.text, true);
         (void)snprintf(in, sizeof in, "[\"\\u0022\\u00E4 \\u003c%s\\u003e\"]", pairs[i][0]);
         (void)snprintf(want, sizeof want, "[\"\\u0022\\u00E4 \\u003c%s\\u003e\"]", name);
         expect(&d, in, want);
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
 static void test_a_clean_text_keeps_its_bytes(void **state)
@@ -73,25 +73,25 @@ static void test_a_clean_text_keeps_its_bytes(void **state)
                                         "C:\\users\\u12 \\ud83d\\u0041 \\udc00 \\ud83d\\ud",
                                         "text.strip('\\u200b')",
                                         "ends in \\"};
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d, checks, SPEC_ON_OUTPUT);
+    fixture_init(&d, checks, SPEC_ON_OUTPUT);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         expect(&d, texts[i], texts[i]);
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
 static void test_a_long_text(void **state)
 {
     struct buf in, want;
     char name[64];
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d, checks, SPEC_ON_OUTPUT);
-    (void)whole(&d, "Müller", name, sizeof name);
+    fixture_init(&d, checks, SPEC_ON_OUTPUT);
+    (void)check_whole(&d, "Müller", name, sizeof name);
     buf_init(&in, 1u << 20);
     buf_init(&want, 1u << 20);
     for (int i = 0; i < 500; i++) {
@@ -103,18 +103,18 @@ static void test_a_long_text(void **state)
     expect(&d, in.p, want.p);
     buf_deinit(&in);
     buf_deinit(&want);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* Each piece becomes a string of an event, where half a character cannot stand. */
+/* Each fragment becomes a string in an event, which cannot hold half a character. */
 static void test_a_stream_is_cut_between_characters(void **state)
 {
     static const char *const letters[] = {"д", "€", "😀", "ü"};
-    struct desk d;
+    struct fixture d;
     struct buf b;
 
     (void)state;
-    desk_init(&d, checks, SPEC_ON_OUTPUT);
+    fixture_init(&d, checks, SPEC_ON_OUTPUT);
     buf_init(&b, 4096);
     for (size_t i = 0; i < 800; i++) {
         buf_clear(&b);
@@ -122,17 +122,17 @@ static void test_a_stream_is_cut_between_characters(void **state)
         assert_true(b.n == 0 || (b.p[0] & 0xc0) != 0x80);
     }
     buf_deinit(&b);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* One of these tails is as long as the placeholder adds. */
-static void test_the_held_end_of_a_stream_is_never_lost(void **state)
+/* For one of these lengths, the held tail is exactly as long as what the placeholder adds. */
+static void test_held_bytes_are_never_lost(void **state)
 {
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"}]}",
-              SPEC_ON_OUTPUT);
+    fixture_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"}]}",
+                 SPEC_ON_OUTPUT);
     for (int tail = 0; tail < 12; tail++) {
         struct guard_flow *f = guard_flow_new(&d.c, DIALECT_OPENAI, false);
         char text[1024];
@@ -148,20 +148,21 @@ static void test_the_held_end_of_a_stream_is_never_lost(void **state)
         chunkq_deinit(&q);
         guard_flow_free(f);
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* After a BOM, with any line ends, cut anywhere, and without its empty line. */
+/* An event is checked after a BOM, with any line ending, at any split, and without its blank
+ * line. */
 static void test_every_event_is_checked(void **state)
 {
 #define EVENT "data: {\"choices\":[{\"delta\":{\"content\":\"al@bo.org \"}}]}"
     static const char *const streams[] = {"\xef\xbb\xbf" EVENT "\n\n", EVENT "\r\r" EVENT "\r\r",
                                           ": hi\r" EVENT "\r\n\r\n", EVENT "\n", EVENT};
 #undef EVENT
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\"}]}", SPEC_ON_OUTPUT);
+    fixture_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\"}]}", SPEC_ON_OUTPUT);
     for (size_t i = 0; i < ARRAY_LEN(streams); i++) {
         for (size_t cut = 1, n = strlen(streams[i]); cut < n; cut++) {
             struct guard_flow *f = guard_flow_new(&d.c, DIALECT_OPENAI, false);
@@ -177,26 +178,26 @@ static void test_every_event_is_checked(void **state)
             guard_flow_free(f);
         }
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
 static void test_arguments_of_a_request_stay_json(void **state)
 {
     char where[64];
-    struct desk d;
+    struct fixture d;
     struct buf b;
 
     (void)state;
-    desk_init(&d, checks, SPEC_ON_INPUT);
+    fixture_init(&d, checks, SPEC_ON_INPUT);
     buf_init(&b, 4096);
     assert_int_equal(
         guard_request(&d.c, SLICE("{\"arguments\":\"[4111111111111111]\"}"), &b, where), 0);
     assert_true(slice_starts(buf_slice(&b), SLICE("{\"arguments\":\"[\\\"<CARD_")));
     buf_deinit(&b);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-static void test_other_services_get_it_decoded(void **state)
+static void test_external_checks_get_decoded_text(void **state)
 {
     const struct slice doc = SLICE("[\"[\\\"\\\\u00fc\\\\u0022\\\\u0001\\\"]\",\"b\"]");
     struct guard_texts texts;
@@ -220,10 +221,10 @@ int main(void)
         cmocka_unit_test(test_a_clean_text_keeps_its_bytes),
         cmocka_unit_test(test_a_long_text),
         cmocka_unit_test(test_a_stream_is_cut_between_characters),
-        cmocka_unit_test(test_the_held_end_of_a_stream_is_never_lost),
+        cmocka_unit_test(test_held_bytes_are_never_lost),
         cmocka_unit_test(test_every_event_is_checked),
         cmocka_unit_test(test_arguments_of_a_request_stay_json),
-        cmocka_unit_test(test_other_services_get_it_decoded),
+        cmocka_unit_test(test_external_checks_get_decoded_text),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* What a JSON Schema allows, and which ones are refused because they would not be held. */
+/* JSON Schema validation, and the rejection of schemas that could not be enforced. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -22,7 +22,7 @@ static struct schema *make(const char *text)
     return s;
 }
 
-static void test_words(void **state)
+static void test_keywords(void **state)
 {
     static const struct {
         const char *schema, *good[6], *bad[8];
@@ -91,12 +91,12 @@ static void test_words(void **state)
     }
 }
 
-static void test_what_would_not_be_held(void **state)
+static void test_unsupported_schemas_are_rejected(void **state)
 {
     static const struct {
         const char *schema, *why;
     } cases[] = {
-        {"{\"properties\":{\"a\":{\"if\":{}}}}", "properties: a: if is not enforced here"},
+        {"{\"properties\":{\"a\":{\"if\":{}}}}", "properties: a: keyword if is not supported"},
         {"{\"anyOf\":[{},{\"format\":\"phone\"}]}", "anyOf: 1: format: expected date-time, "},
         {"{\"pattern\":\"a(\"}", "pattern: "},
         {"{\"pattern\":5}", "pattern: expected a pattern"},
@@ -108,7 +108,7 @@ static void test_what_would_not_be_held(void **state)
         {"{\"enum\":5}", "enum: expected a list"},
         {"{\"anyOf\":[]}", "anyOf: expected a list of JSON Schemas"},
         {"{\"properties\":[]}", "properties: expected a map of JSON Schemas"},
-        {"{\"$ref\":\"#/$defs/a\"}", "$ref: expected a place"},
+        {"{\"$ref\":\"#/$defs/a\"}", "$ref: expected a reference"},
         {"{\"uniqueItems\":1}", "uniqueItems: expected true or false"},
         {"{\"items\":7}", "items: expected a JSON Schema"},
         {"[", ""},
@@ -125,7 +125,7 @@ static void test_what_would_not_be_held(void **state)
     }
 }
 
-/* Such schemas may be stored: they load, and allow nothing. */
+/* Such schemas may already be stored, so they must load. They match nothing. */
 static void test_a_ref_that_leads_to_no_schema(void **state)
 {
     static const char *const cases[] = {"{\"$ref\":\"#\"}",
@@ -140,7 +140,7 @@ static void test_a_ref_that_leads_to_no_schema(void **state)
     }
 }
 
-/* Long lists stay quick; what is deep, or takes a pattern too long, is not allowed. */
+/* Long lists are validated quickly. Deep nesting and runaway patterns fail validation. */
 static void test_limits(void **state)
 {
     struct schema *s = make("{\"uniqueItems\":true}");
@@ -178,8 +178,8 @@ static void test_limits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_words),
-        cmocka_unit_test(test_what_would_not_be_held),
+        cmocka_unit_test(test_keywords),
+        cmocka_unit_test(test_unsupported_schemas_are_rejected),
         cmocka_unit_test(test_a_ref_that_leads_to_no_schema),
         cmocka_unit_test(test_limits),
     };

@@ -1,4 +1,5 @@
-/* What is found in texts, and that a stream is read as its whole text is, wherever it is cut. */
+/* Detection, redaction and restoration in texts. A stream gives the same result however it is
+ * split. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,9 +15,9 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "node/policy/guardrails/seen.h"
-#include "tests/unit/node_guardrails/desk.h"
+#include "tests/unit/node_guardrails/fixture.h"
 
-static void test_what_is_personal(void **state)
+static void test_pii_is_redacted(void **state)
 {
     static const char *const found[] = {"anna.b+c@mail.example.org",
                                         "4111 1111 1111 1111",
@@ -45,27 +46,28 @@ static void test_what_is_personal(void **state)
                                          "3.1415926535897932",
                                          "829,182,894"};
     char out[512], in[512];
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d,
-              "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"entities\":[\"email\","
-              "\"card\",\"iban\",\"us_ssn\",\"phone\",\"ipv4\"]}]}",
-              SPEC_ON_INPUT);
+    fixture_init(&d,
+                 "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"entities\":[\"email\","
+                 "\"card\",\"iban\",\"us_ssn\",\"phone\",\"ipv4\"]}]}",
+                 SPEC_ON_INPUT);
     for (size_t i = 0; i < ARRAY_LEN(found); i++) {
         (void)snprintf(in, sizeof in, "Write to %s, please.", found[i]);
-        assert_null(strstr(whole(&d, in, out, sizeof out), found[i]));
+        assert_null(strstr(check_whole(&d, in, out, sizeof out), found[i]));
         assert_non_null(strstr(out, ">, please."));
-        (void)snprintf(in, sizeof in, "{\"to\":\"one\\n%s\\ttwo\"}", found[i]); /* For a tool. */
-        assert_null(strstr(whole(&d, in, out, sizeof out), found[i]));
+        /* As tool arguments. */
+        (void)snprintf(in, sizeof in, "{\"to\":\"one\\n%s\\ttwo\"}", found[i]);
+        assert_null(strstr(check_whole(&d, in, out, sizeof out), found[i]));
         assert_non_null(strstr(out, "one\\n<"));
         assert_non_null(strstr(out, ">\\ttwo"));
     }
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         (void)snprintf(in, sizeof in, "It is %s and more", others[i]);
-        assert_string_equal(whole(&d, in, out, sizeof out), in);
+        assert_string_equal(check_whole(&d, in, out, sizeof out), in);
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
 static void test_a_redacted_number_leaves_valid_json(void **state)
@@ -73,12 +75,12 @@ static void test_a_redacted_number_leaves_valid_json(void **state)
     char in[1024];
     int n =
         snprintf(in, sizeof in, "{\"a\":\"\\\"%700s\",\"b\":4111111111111111}", "4111111111111111");
-    struct desk d;
+    struct fixture d;
     struct buf out;
 
     (void)state;
-    desk_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"}]}", SPEC_ON_INPUT);
-    guard_text_is_json(d.text, true);
+    fixture_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"}]}", SPEC_ON_INPUT);
+    guard_text_set_json(d.text, true);
     buf_init(&out, 4096);
     for (size_t cut = 0; cut < (size_t)n; cut++) {
         yyjson_doc *doc;
@@ -90,11 +92,11 @@ static void test_a_redacted_number_leaves_valid_json(void **state)
         yyjson_doc_free(doc);
     }
     buf_deinit(&out);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* The bars of the sets: all that is there is found, and next to nothing else. */
-static void test_the_lines(void **state)
+/* Every labeled value is detected, with at most three false positives. */
+static void test_labeled_lines(void **state)
 {
     static const struct {
         const char *text, *value;
@@ -103,32 +105,32 @@ static void test_the_lines(void **state)
 #include "tests/unit/node_guardrails/lines.def"
 #undef LINE
     };
-    unsigned missed = 0, false_ones = 0, there = 0;
+    unsigned missed = 0, false_positives = 0, positives = 0;
     char out[512];
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d,
-              "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"entities\":[\"email\","
-              "\"card\",\"iban\",\"us_ssn\",\"phone\",\"ipv4\"]},"
-              "{\"type\":\"secrets\",\"action\":\"redact\"}]}",
-              SPEC_ON_INPUT);
+    fixture_init(&d,
+                 "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"entities\":[\"email\","
+                 "\"card\",\"iban\",\"us_ssn\",\"phone\",\"ipv4\"]},"
+                 "{\"type\":\"secrets\",\"action\":\"redact\"}]}",
+                 SPEC_ON_INPUT);
     for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
         const char *value = lines[i].value;
-        bool same = strcmp(whole(&d, lines[i].text, out, sizeof out), lines[i].text) == 0;
-        there += value != NULL;
+        bool same = strcmp(check_whole(&d, lines[i].text, out, sizeof out), lines[i].text) == 0;
+        positives += value != NULL;
         if (value != NULL && (same || strstr(out, value) != NULL)) {
             print_message("missed: %s\n", lines[i].text);
             missed++;
         } else if (value == NULL && !same) {
             print_message("false: %s\n", out);
-            false_ones++;
+            false_positives++;
         }
     }
-    desk_deinit(&d);
-    assert_int_equal(there, 180);
+    fixture_deinit(&d);
+    assert_int_equal(positives, 180);
     assert_int_equal(missed, 0);
-    assert_in_range(false_ones, 0, 3);
+    assert_in_range(false_positives, 0, 3);
 }
 
 static const char *const pieces[] = {"anna@example.com",
@@ -217,74 +219,74 @@ static const char all_checks[] =
     "{\"type\":\"regex\",\"deny\":[\"(?i)internal\\\\s{1,3}only\",\"a{2,9}x\"],"
     "\"action\":\"redact\"}]}";
 
-static void test_any_way_of_cutting(void **state)
+static void test_any_split_gives_the_same_result(void **state)
 {
     static char text[8192], want[16384];
-    struct desk d, cut;
+    struct fixture d, cut;
     struct rng rng;
     struct buf b;
 
     (void)state;
     rng_init_seed(&rng, 5);
-    desk_init(&d, all_checks, SPEC_ON_OUTPUT);
-    desk_init(&cut, all_checks, SPEC_ON_OUTPUT);
+    fixture_init(&d, all_checks, SPEC_ON_OUTPUT);
+    fixture_init(&cut, all_checks, SPEC_ON_OUTPUT);
     buf_init(&b, 1u << 20);
     for (int round = 0; round < 3000; round++) {
         size_t n = make_text(&rng, text, sizeof text);
         size_t step = 1 + rng_below(&rng, 12);
-        (void)whole(&d, text, want, sizeof want);
+        (void)check_whole(&d, text, want, sizeof want);
         buf_clear(&b);
-        for (size_t at = 0, some; at < n; at += some) {
-            some = 1 + rng_below(&rng, step);
-            some = some < n - at ? some : n - at;
-            assert_true(guard_text_feed(cut.text, slice_of(text + at, some), false, &b));
+        for (size_t at = 0, size; at < n; at += size) {
+            size = 1 + rng_below(&rng, step);
+            size = size < n - at ? size : n - at;
+            assert_true(guard_text_feed(cut.text, slice_of(text + at, size), false, &b));
         }
         assert_true(guard_text_feed(cut.text, SLICE(""), true, &b));
         buf_add_u8(&b, 0);
         assert_string_equal(b.p, want);
     }
     buf_deinit(&b);
-    desk_deinit(&d);
-    desk_deinit(&cut);
+    fixture_deinit(&d);
+    fixture_deinit(&cut);
 }
 
-static void test_values_come_back(void **state)
+static void test_values_are_restored(void **state)
 {
-    static const char said[] = "Write to anna@example.com or +49 30 9639 5682 <b> <EMAIL_0>.";
-    struct guard_text *undo;
+    static const char original[] = "Write to anna@example.com or +49 30 9639 5682 <b> <EMAIL_0>.";
+    struct guard_text *restorer;
     char out[512], escaped[256];
-    struct desk d;
+    struct fixture d;
     struct buf b;
 
     (void)state;
-    desk_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true}]}",
-              SPEC_ON_INPUT);
-    (void)whole(&d, said, out, sizeof out);
+    fixture_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true}]}",
+                 SPEC_ON_INPUT);
+    (void)check_whole(&d, original, out, sizeof out);
     assert_non_null(strstr(out, "Write to <EMAIL_"));
     assert_null(strstr(out, "anna"));
-    undo = guard_text_undo(&d.c);
+    restorer = guard_text_new_restorer(&d.c);
     buf_init(&b, 4096);
     for (size_t i = 0; out[i] != 0; i++) {
-        assert_true(guard_text_feed(undo, slice_of(out + i, 1), false, &b));
+        assert_true(guard_text_feed(restorer, slice_of(out + i, 1), false, &b));
     }
-    assert_true(guard_text_feed(undo, SLICE(""), true, &b));
-    assert_true(slice_eq(buf_slice(&b), slice_str(said)));
+    assert_true(guard_text_feed(restorer, SLICE(""), true, &b));
+    assert_true(slice_eq(buf_slice(&b), slice_str(original)));
 
-    buf_clear(&b); /* As programs in Go write the arguments of a tool. */
+    buf_clear(&b); /* Go's JSON encoder escapes angle brackets. */
     *strstr(out, "> or") = 0;
     (void)snprintf(escaped, sizeof escaped, "{\"to\":\"\\u003c%s\\u003E\"}",
                    strstr(out, "<EMAIL_") + 1);
     for (size_t i = 0; escaped[i] != 0; i++) {
-        assert_true(guard_text_feed(undo, slice_of(escaped + i, 1), false, &b));
+        assert_true(guard_text_feed(restorer, slice_of(escaped + i, 1), false, &b));
     }
-    assert_true(guard_text_feed(undo, SLICE(""), true, &b));
+    assert_true(guard_text_feed(restorer, SLICE(""), true, &b));
     assert_true(slice_eq(buf_slice(&b), SLICE("{\"to\":\"anna@example.com\"}")));
     buf_deinit(&b);
-    guard_text_free(undo);
-    desk_deinit(&d);
+    guard_text_free(restorer);
+    fixture_deinit(&d);
 }
 
-static void test_what_is_refused(void **state)
+static void test_matches_block(void **state)
 {
     static const struct {
         const char *spec, *text, *what;
@@ -303,30 +305,30 @@ static void test_what_is_refused(void **state)
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct desk d;
+        struct fixture d;
         struct buf b;
         buf_init(&b, 4096);
-        desk_init(&d, cases[i].spec, SPEC_ON_INPUT);
+        fixture_init(&d, cases[i].spec, SPEC_ON_INPUT);
         assert_int_equal(guard_text_feed(d.text, slice_str(cases[i].text), true, &b),
                          cases[i].what == NULL);
         if (cases[i].what != NULL) {
             assert_string_equal(d.c.what, cases[i].what);
         }
         buf_deinit(&b);
-        desk_deinit(&d);
+        fixture_deinit(&d);
     }
 }
 
-static void test_what_cannot_be_held(void **state)
+static void test_invalid_patterns_are_rejected(void **state)
 {
     static const struct {
         const char *spec, *why;
     } cases[] = {
         {"{\"checks\":[{\"type\":\"regex\",\"deny\":[\"a(?=b\"]}]}", "spec.checks.0: a(?=b: "},
         {"{\"checks\":[{\"type\":\"regex\",\"deny\":[\"(\"]}]}", "spec.checks.0: (: "},
-        {"{\"checks\":[{\"type\":\"regex\",\"deny\":[\"a*\"]}]}", "finds the empty text"},
+        {"{\"checks\":[{\"type\":\"regex\",\"deny\":[\"a*\"]}]}", "matches the empty string"},
         {"{\"on\":[\"output\"],\"checks\":[{\"type\":\"regex\",\"deny\":[\"a.*b\"]}]}",
-         "cannot be held back"},
+         "too much to hold back"},
     };
     struct arena arena;
 
@@ -343,24 +345,25 @@ static void test_what_cannot_be_held(void **state)
     arena_deinit(&arena);
 }
 
-/* What only PCRE2 can do is found as well; one that would take hours is too much. */
+/* PCRE2 handles look-around and back-references. A runaway pattern blocks the text. */
 static void test_patterns_that_look_around(void **state)
 {
     char out[256], text[64];
-    struct desk d;
+    struct fixture d;
 
     (void)state;
-    desk_init(&d,
-              "{\"checks\":[{\"type\":\"regex\",\"action\":\"redact\",\"deny\":[\"pass(?!age)\","
-              "\"x{3}\",\"(\\\\w)\\\\1\\\\1\"]}]}",
-              SPEC_ON_INPUT);
-    assert_string_equal(whole(&d, "a passage", out, sizeof out), "a passage");
-    assert_null(strstr(whole(&d, "a pass", out, sizeof out), "pass"));
-    assert_null(strstr(whole(&d, "yyy xxx", out, sizeof out), "xxx"));
+    fixture_init(&d,
+                 "{\"checks\":[{\"type\":\"regex\",\"action\":\"redact\",\"deny\":[\"pass(?!age)\","
+                 "\"x{3}\",\"(\\\\w)\\\\1\\\\1\"]}]}",
+                 SPEC_ON_INPUT);
+    assert_string_equal(check_whole(&d, "a passage", out, sizeof out), "a passage");
+    assert_null(strstr(check_whole(&d, "a pass", out, sizeof out), "pass"));
+    assert_null(strstr(check_whole(&d, "yyy xxx", out, sizeof out), "xxx"));
     assert_null(strstr(out, "yyy"));
-    desk_deinit(&d);
+    fixture_deinit(&d);
 
-    desk_init(&d, "{\"checks\":[{\"type\":\"regex\",\"deny\":[\"(?=a)(a+)+$\"]}]}", SPEC_ON_INPUT);
+    fixture_init(&d, "{\"checks\":[{\"type\":\"regex\",\"deny\":[\"(?=a)(a+)+$\"]}]}",
+                 SPEC_ON_INPUT);
     memset(text, 'a', sizeof text);
     text[sizeof text - 2] = '!';
     text[sizeof text - 1] = 0;
@@ -370,47 +373,46 @@ static void test_patterns_that_look_around(void **state)
         assert_false(guard_text_feed(d.text, slice_str(text), true, &b));
         buf_deinit(&b);
     }
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* With each turn all that was said before comes again: what was clean is not looked at twice, what
- * was replaced is replaced again, and characters are still counted. */
+/* Returns the height of the placeholder tree. */
 static size_t depth_of(const struct guard_mark *m)
 {
-    size_t left = m != NULL ? depth_of(m->below[0]) : 0,
-           right = m != NULL ? depth_of(m->below[1]) : 0;
+    size_t left = m != NULL ? depth_of(m->children[0]) : 0,
+           right = m != NULL ? depth_of(m->children[1]) : 0;
 
     return (m != NULL) + (left > right ? left : right);
 }
 
-static void test_many_values_come_back(void **state)
+static void test_many_values_are_restored(void **state)
 {
-    struct buf said, sent, back;
-    struct guard_text *undo;
-    struct desk d;
+    struct buf original, sent, back;
+    struct guard_text *restorer;
+    struct fixture d;
 
     (void)state;
-    buf_init(&said, 1u << 20);
+    buf_init(&original, 1u << 20);
     buf_init(&sent, 1u << 20);
     buf_init(&back, 1u << 20);
-    desk_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true}]}",
-              SPEC_ON_INPUT);
+    fixture_init(&d, "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true}]}",
+                 SPEC_ON_INPUT);
     for (int i = 0; i < 5000; i++) {
-        buf_printf(&said, "user%d@example.com, ", i);
+        buf_printf(&original, "user%d@example.com, ", i);
     }
-    undo = guard_text_undo(&d.c);
-    assert_true(guard_text_feed(d.text, buf_slice(&said), true, &sent));
-    assert_true(guard_text_feed(undo, buf_slice(&sent), true, &back));
-    assert_true(slice_eq(buf_slice(&back), buf_slice(&said)));
-    assert_in_range(depth_of(d.c.marks), 13, 26); /* A look-up does not walk all of them. */
-    guard_text_free(undo);
-    buf_deinit(&said);
+    restorer = guard_text_new_restorer(&d.c);
+    assert_true(guard_text_feed(d.text, buf_slice(&original), true, &sent));
+    assert_true(guard_text_feed(restorer, buf_slice(&sent), true, &back));
+    assert_true(slice_eq(buf_slice(&back), buf_slice(&original)));
+    assert_in_range(depth_of(d.c.marks), 13, 26); /* Lookups stay logarithmic. */
+    guard_text_free(restorer);
+    buf_deinit(&original);
     buf_deinit(&sent);
     buf_deinit(&back);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-static void test_only_what_is_new(void **state)
+static void test_clean_texts_are_scanned_once(void **state)
 {
     static const char spec[] = "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"},"
                                "{\"type\":\"chars\",\"max\":%d}]}";
@@ -424,19 +426,19 @@ static void test_only_what_is_new(void **state)
     (void)snprintf(dirty, sizeof dirty, "%.300s anna@example.com", clean);
     for (int max = 2000; max > 0; max -= 1000) {
         int64_t before = metric_read(METRIC_guard_bytes_total);
-        struct desk d;
+        struct fixture d;
         (void)snprintf(json, sizeof json, spec, max);
-        desk_init(&d, json, SPEC_ON_INPUT);
+        fixture_init(&d, json, SPEC_ON_INPUT);
         d.c.seen = seen;
         for (size_t i = 0; i < ARRAY_LEN(turns); i++) {
             struct buf b;
-            bool good;
+            bool ok;
             buf_init(&b, 4096);
-            good = guard_text_once(d.text, slice_str(turns[i]), &b);
-            assert_int_equal(good, i < 2 || max == 2000);
-            assert_true(!good || slice_copy_str(buf_slice(&b), out, sizeof out));
+            ok = guard_text_check_cached(d.text, slice_str(turns[i]), &b);
+            assert_int_equal(ok, i < 2 || max == 2000);
+            assert_true(!ok || slice_copy_str(buf_slice(&b), out, sizeof out));
             buf_deinit(&b);
-            if (!good) {
+            if (!ok) {
                 assert_string_equal(d.c.what, "too many characters");
                 break;
             }
@@ -445,45 +447,45 @@ static void test_only_what_is_new(void **state)
         }
         assert_int_equal(metric_read(METRIC_guard_bytes_total) - before,
                          max == 2000 ? strlen(clean) + 2 * strlen(dirty) : strlen(dirty));
-        desk_deinit(&d);
+        fixture_deinit(&d);
     }
     guard_seen_free(seen);
 }
 
-/* An answer has placeholders where its client reads values: a schema is for what is read. */
+/* A schema validates what the client will see, so placeholders are resolved first. */
 static void test_a_schema_sees_values(void **state)
 {
     static const char spec[] =
         "{\"on\":[\"output\"],\"checks\":[{\"type\":\"json_schema\",\"schema\":"
         "{\"properties\":{\"a\":{\"format\":\"email\"}}}}]}";
-    struct guard_mark mark = {.name = SLICE("<EMAIL_0123abcd>"),
-                              .value = SLICE("anna@example.com")};
+    struct guard_mark placeholder = {.name = SLICE("<EMAIL_0123abcd>"),
+                                     .value = SLICE("anna@example.com")};
 
     (void)state;
     for (int knows = 0; knows < 2; knows++) {
-        struct desk d;
+        struct fixture d;
         struct buf b;
         buf_init(&b, 4096);
-        desk_init(&d, spec, SPEC_ON_OUTPUT);
-        d.c.known = knows ? &mark : NULL;
-        guard_text_is_said(d.text, true);
+        fixture_init(&d, spec, SPEC_ON_OUTPUT);
+        d.c.known = knows ? &placeholder : NULL;
+        guard_text_set_content(d.text, true);
         assert_int_equal(guard_text_feed(d.text, SLICE("{\"a\":\"<EMAIL_0123abcd>\"}"), true, &b),
                          knows);
         assert_true(!knows || slice_eq(buf_slice(&b), SLICE("{\"a\":\"<EMAIL_0123abcd>\"}")));
         buf_deinit(&b);
-        desk_deinit(&d);
+        fixture_deinit(&d);
     }
 }
 
-static void tell_cost(const char *what, const char *spec, struct slice text, size_t step)
+static void report_cost(const char *what, const char *spec, struct slice text, size_t step)
 {
     uint64_t best_us = UINT64_MAX;
     struct buf out;
-    struct desk d;
+    struct fixture d;
 
     buf_init(&out, 4u << 20);
-    desk_init(&d, spec, SPEC_ON_OUTPUT);
-    /* The best round of a tenth of a second: others use the processor, too. */
+    fixture_init(&d, spec, SPEC_ON_OUTPUT);
+    /* Take the best round within 0.1 s, because other processes share the CPU. */
     for (uint64_t end_us = clock_mono_us(clock_system()) + 100000;
          best_us == UINT64_MAX || clock_mono_us(clock_system()) < end_us;) {
         uint64_t from_us = clock_mono_us(clock_system()), us;
@@ -499,11 +501,11 @@ static void tell_cost(const char *what, const char *spec, struct slice text, siz
     print_message("%s, %zu bytes at a time: %.1f us a KB\n", what, step,
                   (double)best_us * 1024 / (double)text.n);
     buf_deinit(&out);
-    desk_deinit(&d);
+    fixture_deinit(&d);
 }
 
-/* Told and not judged: builds for tests are ten times slower. */
-static void test_what_it_costs(void **state)
+/* The times are reported, not asserted, because test builds are much slower than release builds. */
+static void test_throughput(void **state)
 {
     static const struct {
         const char *text, *value;
@@ -531,13 +533,13 @@ static void test_what_it_costs(void **state)
         buf_add_str(&clean, " ");
         buf_add_str(&plain, i % 5 == 0 ? prose : "");
     }
-    tell_cost("pii and secrets, prose", usual, buf_slice(&plain), plain.n);
-    tell_cost("pii and secrets, prose", usual, buf_slice(&plain), 20);
-    tell_cost("pii and secrets, one in each line", usual, buf_slice(&found), found.n);
-    tell_cost("pii and secrets, next to none", usual, buf_slice(&clean), clean.n);
-    tell_cost("pii and secrets, next to none", usual, buf_slice(&clean), 20);
-    tell_cost("all checks, one in each line", all_checks, buf_slice(&found), found.n);
-    tell_cost("all checks, next to none", all_checks, buf_slice(&clean), clean.n);
+    report_cost("pii and secrets, prose", usual, buf_slice(&plain), plain.n);
+    report_cost("pii and secrets, prose", usual, buf_slice(&plain), 20);
+    report_cost("pii and secrets, one in each line", usual, buf_slice(&found), found.n);
+    report_cost("pii and secrets, next to none", usual, buf_slice(&clean), clean.n);
+    report_cost("pii and secrets, next to none", usual, buf_slice(&clean), 20);
+    report_cost("all checks, one in each line", all_checks, buf_slice(&found), found.n);
+    report_cost("all checks, next to none", all_checks, buf_slice(&clean), clean.n);
     buf_deinit(&found);
     buf_deinit(&clean);
     buf_deinit(&plain);
@@ -546,17 +548,17 @@ static void test_what_it_costs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_personal),
-        cmocka_unit_test(test_the_lines),
+        cmocka_unit_test(test_pii_is_redacted),
+        cmocka_unit_test(test_labeled_lines),
         cmocka_unit_test(test_a_redacted_number_leaves_valid_json),
-        cmocka_unit_test(test_any_way_of_cutting),
-        cmocka_unit_test(test_values_come_back),
-        cmocka_unit_test(test_many_values_come_back),
-        cmocka_unit_test(test_only_what_is_new),
+        cmocka_unit_test(test_any_split_gives_the_same_result),
+        cmocka_unit_test(test_values_are_restored),
+        cmocka_unit_test(test_many_values_are_restored),
+        cmocka_unit_test(test_clean_texts_are_scanned_once),
         cmocka_unit_test(test_a_schema_sees_values),
-        cmocka_unit_test(test_what_it_costs),
-        cmocka_unit_test(test_what_is_refused),
-        cmocka_unit_test(test_what_cannot_be_held),
+        cmocka_unit_test(test_throughput),
+        cmocka_unit_test(test_matches_block),
+        cmocka_unit_test(test_invalid_patterns_are_rejected),
         cmocka_unit_test(test_patterns_that_look_around),
     };
 

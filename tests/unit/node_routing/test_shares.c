@@ -1,4 +1,5 @@
-/* Properties of the strategies, from seeds: shares are within the bounds that chance leaves. */
+/* Seeded property tests of the load-balancing strategies, with statistical bounds on traffic
+ * shares. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,23 +10,23 @@
 
 #include "base/check.h"
 #include "node/gov/permit/permit_hold.h"
-#include "tests/unit/node_routing/ways.h"
+#include "tests/unit/node_routing/fixture.h"
 
 #define SEEDS    8
 #define REQUESTS 4000
 
 static const char *const providers[] = {"a", "b", "c"};
 
-/* How often each provider came first. */
-static void count(struct ways *w, int n, int first[3])
+/* Counts how often each provider comes first. */
+static void count(struct fixture *w, int n, int first[3])
 {
     memset(first, 0, 3 * sizeof first[0]);
     for (int i = 0; i < n; i++) {
-        first[ways_ask(w, "r")[0] - 'a']++;
+        first[fixture_plan(w, "r")[0] - 'a']++;
     }
 }
 
-/* Five standard deviations: a false alarm in two million. */
+/* Allows five standard deviations, which chance exceeds about once in two million. */
 static void assert_share(int got, int n, double share)
 {
     double off = fabs(got - n * share), bound = 5 * sqrt(n * share * (1 - share)) + 1;
@@ -35,7 +36,7 @@ static void assert_share(int got, int n, double share)
     }
 }
 
-static void put(struct ways *w, const int weights[3], const char *more)
+static void put(struct fixture *w, const int weights[3], const char *more)
 {
     char spec[512];
 
@@ -44,16 +45,16 @@ static void put(struct ways *w, const int weights[3], const char *more)
                    "{\"provider\":\"b\",\"model\":\"m\",\"weight\":%d},"
                    "{\"provider\":\"c\",\"model\":\"m\",\"weight\":%d}]%s}",
                    weights[0], weights[1], weights[2], more);
-    ways_put(w, KIND_ROUTE, "r", spec);
+    fixture_put(w, KIND_ROUTE, "r", spec);
 }
 
-static void shares_are_as_the_weights_say(void **state)
+static void shares_follow_the_weights(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct ways w;
+        struct fixture w;
         int first[3], weights[3], total = 0;
-        ways_init(&w, seed);
+        fixture_init(&w, seed);
         for (int i = 0; i < 3; i++) {
             weights[i] = i == 0 ? 1 + (int)rng_below(&w.rng, 20) : (int)rng_below(&w.rng, 20);
             total += weights[i];
@@ -63,184 +64,184 @@ static void shares_are_as_the_weights_say(void **state)
         for (int i = 0; i < 3; i++) {
             assert_share(first[i], REQUESTS, (double)weights[i] / total);
         }
-        atomic_store(&w.health->led, true); /* Who is left has what was its share before. */
-        atomic_store(&ways_record(&w, "b")->gate, HEALTH_OPEN);
+        atomic_store(&w.health->led, true); /* The rest keep their ratio. */
+        atomic_store(&fixture_record(&w, "b")->gate, HEALTH_OPEN);
         count(&w, REQUESTS, first);
         assert_int_equal(first[1], 0);
         assert_share(first[0], REQUESTS, (double)weights[0] / (weights[0] + weights[2]));
-        ways_deinit(&w);
+        fixture_deinit(&w);
     }
 }
 
-/* A canary: the same users see it each time, and more of it brings no one back. */
+/* A canary keeps the same users, and raising its weight moves none of them back. */
 static void a_user_stays_with_a_target(void **state)
 {
     int before[3] = {95, 5, 0}, after[3] = {80, 20, 0}, canary = 0, grown = 0;
-    static bool was[REQUESTS];
-    struct ways w;
+    static bool was_on_canary[REQUESTS];
+    struct fixture w;
 
     (void)state;
-    ways_init(&w, 1);
+    fixture_init(&w, 1);
     for (int round = 0; round < 3; round++) {
         put(&w, round < 2 ? before : after, ",\"sticky\":\"user\"");
         for (int i = 0; i < REQUESTS; i++) {
             char name[24];
-            bool is;
+            bool on_canary;
             (void)snprintf(name, sizeof name, "user-%d", i);
             w.facts.user = slice_str(name);
-            is = ways_ask(&w, "r")[0] == 'b';
-            assert_true(round == 0 || is || !was[i]);
-            assert_true(round != 1 || is == was[i]);
-            canary += round == 0 && is;
-            grown += round == 2 && is;
-            was[i] = is;
+            on_canary = fixture_plan(&w, "r")[0] == 'b';
+            assert_true(round == 0 || on_canary || !was_on_canary[i]);
+            assert_true(round != 1 || on_canary == was_on_canary[i]);
+            canary += round == 0 && on_canary;
+            grown += round == 2 && on_canary;
+            was_on_canary[i] = on_canary;
         }
     }
     assert_share(canary, REQUESTS, 0.05);
     assert_share(grown, REQUESTS, 0.20);
-    ways_deinit(&w);
+    fixture_deinit(&w);
 }
 
-/* Requests that take as long as their provider does, 200 a second: whom do they go to? */
-static void run(struct ways *w, const uint64_t took_us[3], int seconds, int first[3])
+/* Simulates 200 requests a second with the latencies @took_us, and counts where they go. */
+static void run(struct fixture *w, const uint64_t took_us[3], int seconds, int first[3])
 {
     static struct {
         uint64_t at_us;
-        int who;
+        int provider;
     } open[1 << 14];
     size_t n = 0;
 
     memset(first, 0, 3 * sizeof first[0]);
     for (int i = 0; i < seconds * 200; i++) {
-        int who;
-        w->ask.now_us += 5000;
+        int provider;
+        w->request.now_us += 5000;
         for (size_t k = 0; k < n;) {
-            struct health_record *r = ways_record(w, providers[open[k].who]);
-            if (open[k].at_us > w->ask.now_us) {
+            struct health_record *r = fixture_record(w, providers[open[k].provider]);
+            if (open[k].at_us > w->request.now_us) {
                 k++;
                 continue;
             }
             atomic_fetch_sub(&r->open, 1);
-            health_quick(r, took_us[open[k].who], 0, 0, w->ask.now_us);
+            health_quick(r, took_us[open[k].provider], 0, 0, w->request.now_us);
             open[k] = open[--n];
         }
-        who = ways_ask(w, "r")[0] - 'a';
-        first[who]++;
-        atomic_fetch_add(&ways_record(w, providers[who])->open, 1);
+        provider = fixture_plan(w, "r")[0] - 'a';
+        first[provider]++;
+        atomic_fetch_add(&fixture_record(w, providers[provider])->open, 1);
         assert_true(n < ARRAY_LEN(open));
-        open[n].at_us = w->ask.now_us + took_us[who];
-        open[n++].who = who;
+        open[n].at_us = w->request.now_us + took_us[provider];
+        open[n++].provider = provider;
     }
-    for (size_t k = 0; k < n; k++) { /* The next run begins without them. */
-        atomic_fetch_sub(&ways_record(w, providers[open[k].who])->open, 1);
+    for (size_t k = 0; k < n; k++) { /* The next run starts with none in flight. */
+        atomic_fetch_sub(&fixture_record(w, providers[open[k].provider])->open, 1);
     }
 }
 
-static void a_slow_provider_is_left_and_found_again(void **state)
+static void a_slow_provider_loses_and_regains_traffic(void **state)
 {
-    const uint64_t alike[3] = {200000, 200000, 200000}, slow[3] = {200000, 200000, 2000000};
+    const uint64_t equal[3] = {200000, 200000, 200000}, slow[3] = {200000, 200000, 2000000};
     int first[3];
 
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct ways w;
-        ways_init(&w, seed);
-        w.ask.now_us = 100000000;
+        struct fixture w;
+        fixture_init(&w, seed);
+        w.request.now_us = 100000000;
         put(&w, (int[3]){1, 1, 1}, ",\"strategy\":\"latency\"");
-        run(&w, alike, 10, first);
-        run(&w, alike, 10, first);
+        run(&w, equal, 10, first);
+        run(&w, equal, 10, first);
         assert_true(first[0] > 500 && first[1] > 500 && first[2] > 500);
         run(&w, slow, 5, first);
         run(&w, slow, 5, first);
-        assert_true(first[2] < 1000 / 3 / 10); /* Nine in ten of its requests have gone. */
-        run(&w, alike, 5, first);
-        run(&w, alike, 5, first);
-        assert_true(first[2] > 250); /* It is as good as before. */
-        ways_deinit(&w);
+        assert_true(first[2] < 1000 / 3 / 10); /* It lost 90% of its traffic. */
+        run(&w, equal, 5, first);
+        run(&w, equal, 5, first);
+        assert_true(first[2] > 250); /* It has recovered. */
+        fixture_deinit(&w);
     }
 }
 
-static void the_cheapest_is_that_of_this_request(void **state)
+static void the_cheapest_depends_on_the_request(void **state)
 {
-    struct ways w;
+    struct fixture w;
 
     (void)state;
-    ways_init(&w, 1);
-    ways_put(&w, KIND_MODEL, "c/m",
-             "{\"input_usd_per_mtok\":0.1,\"output_usd_per_mtok\":50}"); /* For long prompts. */
+    fixture_init(&w, 1);
+    /* Cheap for long prompts. */
+    fixture_put(&w, KIND_MODEL, "c/m", "{\"input_usd_per_mtok\":0.1,\"output_usd_per_mtok\":50}");
     put(&w, (int[3]){1, 1, 1}, ",\"strategy\":\"cost\"");
-    assert_string_equal(ways_ask(&w, "r"), "abc");
+    assert_string_equal(fixture_plan(&w, "r"), "abc");
     w.chat.body_bytes = 400000;
-    assert_string_equal(ways_ask(&w, "r"), "cab");
-    ways_deinit(&w);
+    assert_string_equal(fixture_plan(&w, "r"), "cab");
+    fixture_deinit(&w);
 }
 
-static void the_least_busy_is_so_for_its_weight(void **state)
+static void least_busy_respects_weights(void **state)
 {
-    struct ways w;
+    struct fixture w;
     int first[3];
 
     (void)state;
-    ways_init(&w, 1);
+    fixture_init(&w, 1);
     put(&w, (int[3]){1, 2, 0}, ",\"strategy\":\"least_busy\"");
-    atomic_store(&ways_record(&w, "a")->open, 3);
-    atomic_store(&ways_record(&w, "b")->open, 5);
-    (void)ways_ask(&w, "r"); /* What is known of them is looked up for the next one. */
-    assert_string_equal(ways_ask(&w, "r"), "bac");
-    atomic_store(&ways_record(&w, "b")->open, 8);
-    assert_string_equal(ways_ask(&w, "r"), "abc");
+    atomic_store(&fixture_record(&w, "a")->open, 3);
+    atomic_store(&fixture_record(&w, "b")->open, 5);
+    (void)fixture_plan(&w, "r"); /* The first request caches the health records. */
+    assert_string_equal(fixture_plan(&w, "r"), "bac");
+    atomic_store(&fixture_record(&w, "b")->open, 8);
+    assert_string_equal(fixture_plan(&w, "r"), "abc");
     put(&w, (int[3]){1, 1, 1}, ",\"strategy\":\"least_busy\"");
-    atomic_store(&ways_record(&w, "a")->open, 0);
-    atomic_store(&ways_record(&w, "b")->open, 0);
+    atomic_store(&fixture_record(&w, "a")->open, 0);
+    atomic_store(&fixture_record(&w, "b")->open, 0);
     count(&w, REQUESTS, first);
-    for (int i = 0; i < 3; i++) { /* Among equals chance decides. */
+    for (int i = 0; i < 3; i++) { /* Ties are broken at random. */
         assert_share(first[i], REQUESTS, 1.0 / 3);
     }
-    ways_deinit(&w);
+    fixture_deinit(&w);
 }
 
-/* Of the only limit that @provider has: so many are left. */
-static void leave(struct ways *w, const char *provider, int64_t n)
+/* Leaves @n requests in the only rate limit of @provider. */
+static void set_remaining(struct fixture *w, const char *provider, int64_t n)
 {
     struct permit_path path;
 
-    assert_true(
-        view_permits_find(w->view, w->ask.key, &w->facts, slice_str(provider), SLICE("m"), &path));
+    assert_true(view_permits_find(w->view, w->request.key, &w->facts, slice_str(provider),
+                                  SLICE("m"), &path));
     assert_int_equal(path.n, 1);
     atomic_store(&path.permits[0]->elsewhere, n);
 }
 
-static void whose_limits_are_the_furthest_comes_first(void **state)
+static void most_headroom_comes_first(void **state)
 {
-    struct ways w;
+    struct fixture w;
     int first[3];
 
     (void)state;
-    ways_init(&w, 1);
+    fixture_init(&w, 1);
     for (int i = 0; i < 3; i++) {
-        ways_put(&w, KIND_PROVIDER, providers[i],
-                 "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:22001\","
-                 "\"requests_per_minute\":100}");
+        fixture_put(&w, KIND_PROVIDER, providers[i],
+                    "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:22001\","
+                    "\"requests_per_minute\":100}");
     }
     put(&w, (int[3]){1, 1, 1}, ",\"strategy\":\"headroom\"");
-    (void)ways_ask(&w, "r");
-    w.ask.key = view_key_find(w.view, SLICE(WAYS_KEY));
-    leave(&w, "a", 10);
-    leave(&w, "b", 90);
-    leave(&w, "c", 50);
-    assert_string_equal(ways_ask(&w, "r"), "bca");
-    leave(&w, "b", 0);
-    assert_string_equal(ways_ask(&w, "r"), "cab");
-    leave(&w, "a", 50);
-    leave(&w, "b", 50);
+    (void)fixture_plan(&w, "r");
+    w.request.key = view_key_find(w.view, SLICE(FIXTURE_KEY));
+    set_remaining(&w, "a", 10);
+    set_remaining(&w, "b", 90);
+    set_remaining(&w, "c", 50);
+    assert_string_equal(fixture_plan(&w, "r"), "bca");
+    set_remaining(&w, "b", 0);
+    assert_string_equal(fixture_plan(&w, "r"), "cab");
+    set_remaining(&w, "a", 50);
+    set_remaining(&w, "b", 50);
     count(&w, REQUESTS, first);
     for (int i = 0; i < 3; i++) {
         assert_share(first[i], REQUESTS, 1.0 / 3);
     }
-    ways_deinit(&w);
+    fixture_deinit(&w);
 }
 
-/* Long lists are sorted in another way than short ones. */
+/* Long lists use a different sort than short ones. */
 static void any_list_is_in_the_order_of_its_strategy(void **state)
 {
     static const char *const strategies[] = {"priority", "cost", "latency", "least_busy"};
@@ -249,16 +250,17 @@ static void any_list_is_in_the_order_of_its_strategy(void **state)
     for (uint64_t seed = 0; seed < 10 * SEEDS; seed++) {
         int values[ROUTE_TARGETS_MAX], n;
         bool listed = seed % 4 == 0;
-        struct ways w;
-        ways_init(&w, seed);
+        struct fixture w;
+        fixture_init(&w, seed);
         n = 1 + (int)rng_below(&w.rng, ROUTE_TARGETS_MAX);
         for (int i = 0; i < n; i++) {
             values[i] = 1 + (int)rng_below(&w.rng, 40);
         }
-        ways_put_many(&w, "r", arena_printf(&w.arena, "\"strategy\":\"%s\"", strategies[seed % 4]),
-                      values, n, false);
-        (void)ways_ask(&w, "r");
-        (void)ways_ask(&w, "r");
+        fixture_put_many(&w, "r",
+                         arena_printf(&w.arena, "\"strategy\":\"%s\"", strategies[seed % 4]),
+                         values, n, false);
+        (void)fixture_plan(&w, "r");
+        (void)fixture_plan(&w, "r");
         assert_int_equal(w.plan.n, n);
         for (int i = 1; i < n; i++) {
             ptrdiff_t a = w.plan.candidates[i - 1].target - w.plan.route->targets;
@@ -267,25 +269,25 @@ static void any_list_is_in_the_order_of_its_strategy(void **state)
                                : values[a] < values[b] ||
                                      (values[a] == values[b] && (a < b || seed % 4 == 3)));
         }
-        ways_deinit(&w);
+        fixture_deinit(&w);
     }
 }
 
-static void shares_of_a_long_list_are_as_the_weights_say(void **state)
+static void shares_of_a_long_list_follow_the_weights(void **state)
 {
     enum { N = ROUTE_TARGETS_MAX };
     int weights[N], first[N] = {0}, second[N] = {0}, total = 0;
-    struct ways w;
+    struct fixture w;
 
     (void)state;
-    ways_init(&w, 1);
+    fixture_init(&w, 1);
     for (int i = 0; i < N; i++) {
         weights[i] = i == 0 ? 500 : (int)rng_below(&w.rng, 20);
         total += weights[i];
     }
-    ways_put_many(&w, "r", "\"strategy\":\"weighted\"", weights, N, true);
+    fixture_put_many(&w, "r", "\"strategy\":\"weighted\"", weights, N, true);
     for (int i = 0; i < 5 * REQUESTS; i++) {
-        (void)ways_ask(&w, "r");
+        (void)fixture_plan(&w, "r");
         first[w.plan.candidates[0].target - w.plan.route->targets]++;
         second[w.plan.candidates[1].target - w.plan.route->targets] +=
             w.plan.candidates[0].target == w.plan.route->targets;
@@ -294,20 +296,20 @@ static void shares_of_a_long_list_are_as_the_weights_say(void **state)
         assert_share(first[i], 5 * REQUESTS, (double)weights[i] / total);
         assert_share(second[i], first[0], (double)weights[i] / (total - weights[0]));
     }
-    ways_deinit(&w);
+    fixture_deinit(&w);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shares_are_as_the_weights_say),
-        cmocka_unit_test(shares_of_a_long_list_are_as_the_weights_say),
+        cmocka_unit_test(shares_follow_the_weights),
+        cmocka_unit_test(shares_of_a_long_list_follow_the_weights),
         cmocka_unit_test(any_list_is_in_the_order_of_its_strategy),
         cmocka_unit_test(a_user_stays_with_a_target),
-        cmocka_unit_test(a_slow_provider_is_left_and_found_again),
-        cmocka_unit_test(the_cheapest_is_that_of_this_request),
-        cmocka_unit_test(the_least_busy_is_so_for_its_weight),
-        cmocka_unit_test(whose_limits_are_the_furthest_comes_first),
+        cmocka_unit_test(a_slow_provider_loses_and_regains_traffic),
+        cmocka_unit_test(the_cheapest_depends_on_the_request),
+        cmocka_unit_test(least_busy_respects_weights),
+        cmocka_unit_test(most_headroom_comes_first),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

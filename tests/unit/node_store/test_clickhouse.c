@@ -1,4 +1,4 @@
-/* What goes to ClickHouse and comes back, for any bytes. The engine itself: clickhouse.test.mjs. */
+/* SQL and RowBinary encoding with arbitrary bytes. clickhouse.test.mjs tests against the engine. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 #include "node/telemetry/clickhouse/sql.h"
 
 #define TEXT_BYTES    300
-#define TRAILER_BYTES 16 /* The digest and two times, which no answer has. */
+#define TRAILER_BYTES 16 /* The digest and two expiry times, which results omit. */
 
 static struct slice any_text(struct rng *g, char text[TEXT_BYTES])
 {
@@ -21,7 +21,7 @@ static struct slice any_text(struct rng *g, char text[TEXT_BYTES])
     return slice_of(text, 1 + rng_below(g, TEXT_BYTES));
 }
 
-/* A hash of the statement without its \xHH. */
+/* Hashes the statement without its \xHH escapes. */
 static uint64_t shape_with(struct slice v)
 {
     const struct query q = {

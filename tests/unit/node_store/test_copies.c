@@ -1,4 +1,4 @@
-/* Two nodes' records with their threads: the neighbour has every row, whichever way it went. */
+/* Replication between two records threads: the replica gets every row, as rows or in blocks. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -19,16 +19,16 @@ struct pair {
     struct loop *loop;
     struct mailbox *mailbox;
     struct records *nodes[2];
-    _Atomic bool disk_low;     /* Of the first. */
-    _Atomic bool is_away;      /* The second. */
-    struct records_copy *copy; /* One is under way at a time. */
-    struct records_keep keep;
-    unsigned n_added, n_copies, n_blocks, n_answers;
+    _Atomic bool disk_low;     /* The first node's disk. */
+    _Atomic bool is_down;      /* The second node. */
+    struct records_copy *copy; /* Only one is in flight at a time. */
+    struct records_keep ingest;
+    unsigned n_added, n_copies, n_blocks, n_replies;
 };
 static struct pair w;
-static char folder[32];
+static char dir[32];
 
-static void on_kept(struct records_keep *k)
+static void on_stored(struct records_keep *k)
 {
     assert_int_equal(k->status, 0);
     w.n_copies++;
@@ -40,27 +40,27 @@ static void on_kept(struct records_keep *k)
 static void on_copy(void *arg, struct records_copy *c)
 {
     (void)arg;
-    if (atomic_load(&w.is_away)) {
+    if (atomic_load(&w.is_down)) {
         records_copied(c, Q_ENOQUORUM);
         return;
     }
     w.copy = c;
-    w.keep = (struct records_keep){.rows = c->rows,
-                                   .is_copy = true,
-                                   .is_block = c->is_block,
-                                   .reply = w.mailbox,
-                                   .done = on_kept};
-    records_keep(w.nodes[1], &w.keep);
+    w.ingest = (struct records_keep){.rows = c->rows,
+                                     .is_copy = true,
+                                     .is_block = c->is_block,
+                                     .reply = w.mailbox,
+                                     .done = on_stored};
+    records_keep(w.nodes[1], &w.ingest);
 }
 
 static void on_letter(struct letter *l)
 {
     (void)l;
-    w.n_answers++;
+    w.n_replies++;
     loop_stop(w.loop);
 }
 
-static void on_answer(struct records_ask *a)
+static void on_result(struct records_ask *a)
 {
     on_letter(&a->letter);
 }
@@ -77,10 +77,10 @@ static int set_up(void **state)
     (void)state;
     w = (struct pair){.loop = loop_new(clock_system())};
     w.mailbox = mailbox_new(w.loop);
-    (void)snprintf(folder, sizeof folder, "/tmp/copies-XXXXXX");
-    assert_non_null(mkdtemp(folder));
+    (void)snprintf(dir, sizeof dir, "/tmp/copies-XXXXXX");
+    assert_non_null(mkdtemp(dir));
     for (int i = 0; i < 2; i++) {
-        (void)snprintf(w.dirs[i], sizeof w.dirs[i], "%s/%d", folder, i);
+        (void)snprintf(w.dirs[i], sizeof w.dirs[i], "%s/%d", dir, i);
         w.nodes[i] = records_start(&(struct records_cfg){.dir = w.dirs[i],
                                                          .keep_ms = 3600000,
                                                          .bytes_max = 1u << 30,
@@ -98,12 +98,12 @@ static int tear_down(void **state)
     for (int i = 0; i < 2; i++) {
         struct letter closed = {.deliver = on_letter};
         records_close(w.nodes[i], &closed, w.mailbox);
-        until_more(&w.n_answers);
+        until_more(&w.n_replies);
         records_free(w.nodes[i]);
     }
     mailbox_close(w.mailbox);
     loop_free(w.loop);
-    (void)snprintf(command, sizeof command, "rm -rf %s", folder);
+    (void)snprintf(command, sizeof command, "rm -rf %s", dir);
     return system(command);
 }
 
@@ -123,38 +123,38 @@ static void send_rows(unsigned n, struct slice input)
     records_add(w.nodes[0], &rows);
 }
 
-/* Returns when the neighbour has them. */
+/* Adds @n rows and waits until they are replicated. */
 static void add(unsigned n)
 {
     send_rows(n, SLICE(""));
     until_more(&w.n_copies);
 }
 
-/* By the answers of the nodes @from to @to. */
+/* Counts requests by merging the sums of nodes @from to @to. */
 static uint64_t count(size_t from, size_t to, const char *query, bool partial)
 {
-    struct sums_answer answers[2] = {{.node = SLICE("n1")}, {.node = SLICE("n2")}};
-    struct records_ask asks[2];
+    struct sums_answer results[2] = {{.node = SLICE("n1")}, {.node = SLICE("n2")}};
+    struct records_ask queries[2];
     const uint64_t *v;
     struct sums all;
     uint64_t n;
 
     for (size_t i = from; i <= to; i++) {
-        records_ask_init(&asks[i], slice_str(query), w.mailbox, on_answer);
-        asks[i].sums = true;
-        records_ask(w.nodes[i], &asks[i]);
-        until_more(&w.n_answers);
-        answers[i].written = buf_slice(&asks[i].answer);
+        records_ask_init(&queries[i], slice_str(query), w.mailbox, on_result);
+        queries[i].sums = true;
+        records_ask(w.nodes[i], &queries[i]);
+        until_more(&w.n_replies);
+        results[i].written = buf_slice(&queries[i].answer);
     }
     sums_init(&all, 0, 0);
-    sums_merge(&all, answers + from, to - from + 1, SLICE(""));
+    sums_merge(&all, results + from, to - from + 1, SLICE(""));
     assert_int_equal(all.partial, partial);
     v = strmap_get(&all.cells, SLICE(""));
     n = v != NULL ? v[SUMS_REQUESTS] : 0;
     sums_deinit(&all);
     for (size_t i = from; i <= to; i++) {
-        buf_deinit(&asks[i].query);
-        buf_deinit(&asks[i].answer);
+        buf_deinit(&queries[i].query);
+        buf_deinit(&queries[i].answer);
     }
     return n;
 }
@@ -167,14 +167,14 @@ static void test_a_busy_node_sends_blocks(void **state)
     for (int i = 0; i < STORE_ROLLUP_BLOCKS + 2; i++) {
         add(STORE_BLOCK_ROWS);
     }
-    add(7); /* The rest waits for its block, but not for ever. */
+    add(7); /* A partial block is sent after a timeout. */
     assert_int_equal(w.n_blocks, STORE_ROLLUP_BLOCKS + 2);
     assert_int_equal(count(0, 1, "", false), w.n_added);
     assert_int_equal(count(1, 1, "", false), w.n_added);
     assert_int_equal(count(1, 1, "id=2500", false), 1);
 }
 
-static void test_what_a_full_disk_dropped_is_counted_by_the_neighbour(void **state)
+static void test_the_replica_counts_what_a_full_disk_dropped(void **state)
 {
     (void)state;
     add(3);
@@ -186,7 +186,7 @@ static void test_what_a_full_disk_dropped_is_counted_by_the_neighbour(void **sta
     assert_int_equal(count(0, 1, "since=9000000000000", false), 0);
 }
 
-static void test_a_search_finds_what_waits_for_its_block(void **state)
+static void test_a_search_finds_gathered_rows(void **state)
 {
     (void)state;
     add(STORE_BLOCK_ROWS);
@@ -197,14 +197,14 @@ static void test_a_search_finds_what_waits_for_its_block(void **state)
     assert_int_equal(count(0, 1, "", false), w.n_added);
 }
 
-static void test_copies_that_cannot_wait_are_counted(void **state)
+static void test_replication_overflow_is_counted(void **state)
 {
     static const char text[32u << 10];
     const int64_t before = metric_read(METRIC_records_uncopied_total);
 
     (void)state;
-    atomic_store(&w.is_away, true);
-    for (int i = 0; i < 24; i++) { /* 12 MiB, of which 8 can wait. */
+    atomic_store(&w.is_down, true);
+    for (int i = 0; i < 24; i++) { /* 12 MiB, of which the queue holds 8. */
         send_rows(16, slice_of(text, sizeof text));
     }
     assert_int_equal(count(0, 0, "", false), w.n_added);
@@ -217,9 +217,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         PAIR_TEST(test_a_busy_node_sends_blocks),
-        PAIR_TEST(test_what_a_full_disk_dropped_is_counted_by_the_neighbour),
-        PAIR_TEST(test_a_search_finds_what_waits_for_its_block),
-        PAIR_TEST(test_copies_that_cannot_wait_are_counted),
+        PAIR_TEST(test_the_replica_counts_what_a_full_disk_dropped),
+        PAIR_TEST(test_a_search_finds_gathered_rows),
+        PAIR_TEST(test_replication_overflow_is_counted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

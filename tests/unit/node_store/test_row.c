@@ -1,4 +1,4 @@
-/* Rows keep what they are given, and damage is noticed; queries match what they say. */
+/* Row encoding, query matching, the Bloom filter and the merging of row versions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 #include "base/arena.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "node/telemetry/store/sieve.h"
+#include "node/telemetry/store/bloom.h"
 #include "node/telemetry/store/store.h"
 
 #define ROUNDS 500
@@ -75,7 +75,7 @@ static void test_round_trip(void **state)
     buf_deinit(&b);
 }
 
-/* A long text is cut between two characters, and it is said. */
+/* A long text is truncated at a character boundary, and the row is flagged. */
 static void test_long_text(void **state)
 {
     size_t n = ROW_TEXT_BYTES_MAX + 11;
@@ -163,40 +163,40 @@ static void test_queries(void **state)
     arena_deinit(&a);
 }
 
-/* Never a block left out that has the row; seldom one read for nothing. */
-static void test_sieve(void **state)
+/* The filter has no false negatives and few false positives. */
+static void test_bloom_filter(void **state)
 {
-    struct sieve maker;
-    struct buf sieve;
+    struct bloom builder;
+    struct buf bloom;
     char id[32], text[64];
     struct arena a;
     struct query q;
-    unsigned wrong = 0;
+    unsigned false_positives = 0;
 
     (void)state;
     arena_init(&a, NULL);
-    sieve_begin(&maker);
-    buf_init(&sieve, 1u << 20);
+    bloom_begin(&builder);
+    buf_init(&bloom, 1u << 20);
     for (unsigned i = 0; i < 1000; i++) {
         (void)snprintf(id, sizeof id, "req_%u", i);
-        sieve_add(&maker, &(struct row){.id = slice_str(id), .team = SLICE("dev")});
+        bloom_add(&builder, &(struct row){.id = slice_str(id), .team = SLICE("dev")});
     }
-    sieve_end(&maker, &sieve);
+    bloom_end(&builder, &bloom);
     for (unsigned i = 0; i < 3000; i++) {
         (void)snprintf(text, sizeof text, "team=dev&id=req_%u", i);
         assert_int_equal(query_read(slice_str(text), &a, &q, NULL), 0);
         if (i < 1000) {
-            assert_true(sieve_may_match(buf_slice(&sieve), &q));
+            assert_true(bloom_may_match(buf_slice(&bloom), &q));
         } else {
-            wrong += sieve_may_match(buf_slice(&sieve), &q);
+            false_positives += bloom_may_match(buf_slice(&bloom), &q);
         }
     }
-    assert_true(wrong < 60);
-    buf_deinit(&sieve);
+    assert_true(false_positives < 60);
+    buf_deinit(&bloom);
     arena_deinit(&a);
 }
 
-/* Clients choose their ids: those of another team, or of a request of the gateway. */
+/* Clients choose span ids, and could reuse those of another team or of a gateway request. */
 static void test_only_a_teams_own_spans_merge(void **state)
 {
     const struct row span = {
@@ -222,7 +222,7 @@ int main(void)
         cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_long_text),
         cmocka_unit_test(test_queries),
-        cmocka_unit_test(test_sieve),
+        cmocka_unit_test(test_bloom_filter),
         cmocka_unit_test(test_only_a_teams_own_spans_merge),
     };
 

@@ -1,4 +1,4 @@
-/* What is stored is found again: over restarts, in pages, by filters; what is too old goes. */
+/* The record store: restarts, paging, filters, rollups, expiry and retention. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -21,13 +21,13 @@
 
 #define ROWS 4500
 
-static char folder[64];
+static char dir[64];
 
 static int set_up(void **state)
 {
     (void)state;
-    (void)snprintf(folder, sizeof folder, "/tmp/records-XXXXXX");
-    return mkdtemp(folder) != NULL ? 0 : -1;
+    (void)snprintf(dir, sizeof dir, "/tmp/records-XXXXXX");
+    return mkdtemp(dir) != NULL ? 0 : -1;
 }
 
 static int tear_down(void **state)
@@ -35,14 +35,14 @@ static int tear_down(void **state)
     char command[128];
 
     (void)state;
-    (void)snprintf(command, sizeof command, "rm -rf %s", folder);
+    (void)snprintf(command, sizeof command, "rm -rf %s", dir);
     return system(command);
 }
 
 static struct store *open_store(uint64_t keep_ms, uint64_t bytes_max)
 {
     static const uint8_t key[32] = {7};
-    const struct store_cfg cfg = {folder, key, keep_ms, bytes_max, clock_system()};
+    const struct store_cfg cfg = {dir, key, keep_ms, bytes_max, clock_system()};
     struct errmsg err = {{0}};
     struct store *s = NULL;
 
@@ -66,8 +66,8 @@ static void add(struct store *s, unsigned i, uint64_t seen_us)
     buf_deinit(&b);
 }
 
-/* All pages of @query, in steps that end at once: as a busy node would. */
-static size_t find_all(struct store *s, const char *query, struct arena *a)
+/* Counts the rows on all pages of @query, in minimal steps as on a busy node. */
+static size_t search_all(struct store *s, const char *query, struct arena *a)
 {
     char next[128] = "", text[256];
     uint64_t last = UINT64_MAX;
@@ -76,7 +76,7 @@ static size_t find_all(struct store *s, const char *query, struct arena *a)
     do {
         struct search_page page;
         struct search *f;
-        struct slice answer;
+        struct slice result;
         struct buf out;
         (void)snprintf(text, sizeof text, "%s%s", query, next);
         f = search_new(slice_str(text), NULL);
@@ -86,9 +86,9 @@ static size_t find_all(struct store *s, const char *query, struct arena *a)
         buf_init(&out, 64u << 20);
         search_answer(f, &out);
         search_free(f);
-        answer = arena_slice(a, buf_slice(&out));
+        result = arena_slice(a, buf_slice(&out));
         buf_deinit(&out);
-        search_merge(&answer, 1, 100, a, &page);
+        search_merge(&result, 1, 100, a, &page);
         for (size_t i = 0; i < page.n; i++) {
             assert_true(page.rows[i].seen_us <= last);
             last = page.rows[i].seen_us;
@@ -103,7 +103,7 @@ static size_t find_all(struct store *s, const char *query, struct arena *a)
     return found;
 }
 
-static void test_found_again(void **state)
+static void test_rows_are_found_after_a_restart(void **state)
 {
     uint64_t now = (uint64_t)clock_wall_ms(clock_system()) * 1000 - ROWS;
     struct store *s = open_store(1000000, 1u << 30);
@@ -114,31 +114,31 @@ static void test_found_again(void **state)
     rng_init_seed(&g, 3);
     arena_init(&a, NULL);
     for (unsigned i = 0; i < ROWS; i++) {
-        add(s, i, now + i / 3 - rng_below(&g, 50)); /* Several at a time, not in order. */
+        add(s, i, now + i / 3 - rng_below(&g, 50)); /* With ties, and out of order. */
     }
-    assert_int_equal(find_all(s, "limit=100", &a), ROWS);
+    assert_int_equal(search_all(s, "limit=100", &a), ROWS);
     store_close(s);
     s = open_store(1000000, 1u << 30);
-    assert_int_equal(find_all(s, "limit=100", &a), ROWS);
-    assert_int_equal(find_all(s, "limit=100&user=u3", &a), (ROWS + 3) / 7);
-    assert_int_equal(find_all(s, "limit=100&id=req_00007", &a), 1);
-    assert_int_equal(find_all(s, "limit=100&team=none", &a), 0);
+    assert_int_equal(search_all(s, "limit=100", &a), ROWS);
+    assert_int_equal(search_all(s, "limit=100&user=u3", &a), (ROWS + 3) / 7);
+    assert_int_equal(search_all(s, "limit=100&id=req_00007", &a), 1);
+    assert_int_equal(search_all(s, "limit=100&team=none", &a), 0);
     store_close(s);
     arena_deinit(&a);
 }
 
-/* Who has the disk alone reads nothing of it. */
-static void test_sealed(void **state)
+/* The files contain no plaintext. */
+static void test_data_is_encrypted(void **state)
 {
     struct store *s = open_store(1000000, 1u << 30);
     char command[200];
 
     (void)state;
-    for (unsigned i = 0; i < 1500; i++) { /* A block, and some that are in none yet. */
+    for (unsigned i = 0; i < 1500; i++) { /* One block and some open rows. */
         add(s, i, (uint64_t)clock_wall_ms(clock_system()) * 1000);
     }
     store_close(s);
-    (void)snprintf(command, sizeof command, "grep -rqa req_0 %s", folder);
+    (void)snprintf(command, sizeof command, "grep -rqa req_0 %s", dir);
     assert_int_not_equal(system(command), 0);
 }
 
@@ -156,23 +156,23 @@ static void test_expires(void **state)
     }
     before = store_bytes(s);
     assert_int_equal(store_expire(s, now_ms, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100", &a), 2000);
+    assert_int_equal(search_all(s, "limit=100", &a), 2000);
     assert_int_equal(store_expire(s, now_ms + 1000100, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100", &a), 0);
+    assert_int_equal(search_all(s, "limit=100", &a), 0);
     assert_true(store_bytes(s) < before / 10);
     store_close(s);
-    s = open_store(1000000, 1); /* Hardly any room: only what is in no block yet stays. */
+    s = open_store(1000000, 1); /* With no room, only the open rows stay. */
     for (unsigned i = 0; i < 2500; i++) {
         add(s, i, (uint64_t)now_ms * 1000 + i);
     }
     assert_int_equal(store_expire(s, now_ms, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100", &a), 500);
+    assert_int_equal(search_all(s, "limit=100", &a), 500);
     store_close(s);
     arena_deinit(&a);
 }
 
-/* What people have put into datasets outlives the records around it. */
-static void test_lasts(void **state)
+/* Dataset rows outlive the records around them. */
+static void test_dataset_rows_do_not_expire(void **state)
 {
     int64_t now_ms = clock_wall_ms(clock_system());
     struct store *s = open_store(1000000, 1u << 30);
@@ -199,33 +199,33 @@ static void test_lasts(void **state)
     for (unsigned i = 0; i < STORE_BLOCK_ROWS - 30; i++) {
         add(s, i, (uint64_t)now_ms * 1000 + i);
     }
-    for (unsigned i = 0; i < 3; i++) { /* Again and again. */
+    for (unsigned i = 0; i < 3; i++) { /* Repeated expiry keeps them. */
         assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
-        assert_int_equal(find_all(s, "limit=100", &a), 0);
-        assert_int_equal(find_all(s, "limit=100&kind=item&trace=set", &a), 30);
-        assert_int_equal(find_all(s, "limit=100&lasting=1&parent=span", &a), 30);
-        assert_int_equal(find_all(s, "limit=100&kind=item&trace=other", &a), 0);
+        assert_int_equal(search_all(s, "limit=100", &a), 0);
+        assert_int_equal(search_all(s, "limit=100&kind=item&trace=set", &a), 30);
+        assert_int_equal(search_all(s, "limit=100&lasting=1&parent=span", &a), 30);
+        assert_int_equal(search_all(s, "limit=100&kind=item&trace=other", &a), 0);
     }
     store_close(s);
     s = open_store(1000000, 1u << 30);
-    assert_int_equal(find_all(s, "limit=100&kind=item&id=item_7", &a), 1);
+    assert_int_equal(search_all(s, "limit=100&kind=item&id=item_7", &a), 1);
     for (unsigned i = 0; i < STORE_BLOCK_ROWS; i++) {
         add(s, i, (uint64_t)now_ms * 1000 + i);
     }
     store_datasets(s, SLICE("other\nset\n"));
     assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100&kind=item", &a), 30);
+    assert_int_equal(search_all(s, "limit=100&kind=item", &a), 30);
     for (unsigned i = 0; i < STORE_BLOCK_ROWS; i++) {
         add(s, i, (uint64_t)now_ms * 1000 + i);
     }
-    store_datasets(s, SLICE("other\n")); /* Theirs has been deleted. */
+    store_datasets(s, SLICE("other\n")); /* Their dataset is deleted. */
     assert_int_equal(store_expire(s, now_ms + 1000100 + 100000, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100&kind=item", &a), 0);
+    assert_int_equal(search_all(s, "limit=100&kind=item", &a), 0);
     store_close(s);
     arena_deinit(&a);
 }
 
-/* A node that serves little never fills a block. */
+/* A quiet node never fills a block, but its rows must expire too. */
 static void test_few_expire_too(void **state)
 {
     int64_t now_ms = clock_wall_ms(clock_system());
@@ -236,12 +236,12 @@ static void test_few_expire_too(void **state)
     arena_init(&a, NULL);
     add(s, 1, (uint64_t)now_ms * 1000);
     assert_int_equal(store_expire(s, now_ms + 1000100, NULL), 0);
-    assert_int_equal(find_all(s, "limit=100", &a), 0);
+    assert_int_equal(search_all(s, "limit=100", &a), 0);
     store_close(s);
     arena_deinit(&a);
 }
 
-/* --- many rows, one a second, of three teams in turn --- */
+/* --- many rows, one per second, from three teams in turn --- */
 
 #define MANY     ((STORE_ROLLUP_BLOCKS + 1) * STORE_BLOCK_ROWS + 300)
 #define FIRST_MS 1700000000000ll
@@ -275,7 +275,7 @@ static struct store *open_many(struct buf *rows)
     return s;
 }
 
-/* Of the one group there is. @ret_steps: one for each block that was passed. */
+/* Returns one total of the ungrouped sums. @ret_steps counts the blocks visited. */
 static uint64_t sum_of(struct store *s, const char *query, enum sums_value which, size_t *ret_steps)
 {
     struct search *f = search_new(slice_str(query), NULL);
@@ -290,7 +290,7 @@ static uint64_t sum_of(struct store *s, const char *query, enum sums_value which
     buf_init(&out, SUMS_BYTES_MAX);
     search_answer(f, &out);
     search_free(f);
-    sums_init(&all, 0, 0); /* The neighbour has the same. */
+    sums_init(&all, 0, 0); /* The replica reports the same sums. */
     sums_merge(
         &all,
         (struct sums_answer[]){{SLICE("n2"), buf_slice(&out)}, {SLICE("n1"), buf_slice(&out)}}, 2,
@@ -347,7 +347,7 @@ static void test_heads_and_rollups_agree_with_rows(void **state)
         }
         assert_true(n > 0);
         assert_int_equal(sum_of(s, queries[i], SUMS_COST_PUSD, &steps), cost);
-        assert_int_equal(n < 1000 ? find_all(s, queries[i], &a) : count_of(s, queries[i]), n);
+        assert_int_equal(n < 1000 ? search_all(s, queries[i], &a) : count_of(s, queries[i]), n);
     }
     assert_int_equal(sum_of(s, "node=n1", SUMS_REQUESTS, &steps), MANY);
     assert_int_equal(steps, 2); /* The rollup, and the block after it. */
@@ -355,7 +355,7 @@ static void test_heads_and_rollups_agree_with_rows(void **state)
     assert_int_equal(steps, 2);
     store_close(s);
     s = open_store((MANY - STORE_BLOCK_ROWS) * 1000ull, 1u << 30);
-    assert_int_equal(store_expire(s, END_MS, NULL), 0); /* The rollup's first block. */
+    assert_int_equal(store_expire(s, END_MS, NULL), 0); /* Drops the rollup's first block. */
     assert_int_equal(count_of(s, ""), MANY - STORE_BLOCK_ROWS);
     store_close(s);
     buf_deinit(&rows);
@@ -375,19 +375,19 @@ static void sweep(struct store *s, const char *team, struct retention_rule rule)
     retention_free(rules);
 }
 
-static void test_bounds_of_teams(void **state)
+static void test_team_retention(void **state)
 {
     struct buf rows;
     struct store *s = open_many(&rows);
     uint64_t before = store_bytes(s), after;
 
     (void)state;
-    sweep(s, "c", (struct retention_rule){.bytes_max = before / 30}); /* A tenth of its third. */
+    sweep(s, "c", (struct retention_rule){.bytes_max = before / 30}); /* A tenth of its share. */
     assert_in_range(count_of(s, "team=c"), MANY / 30, MANY / 15);
     assert_int_equal(count_of(s, "team=c&until=1700020000000"), 0);
     sweep(s, "a", (struct retention_rule){.keep_ms = 4500000});
     assert_int_equal(count_of(s, "team=a"), 1500);
-    sweep(s, "b", (struct retention_rule){.content_ms = 150000}); /* Also in no block yet. */
+    sweep(s, "b", (struct retention_rule){.content_ms = 150000}); /* Includes open rows. */
     after = store_bytes(s);
     assert_true(after < before * 2 / 3);
     store_close(s);
@@ -400,7 +400,7 @@ static void test_bounds_of_teams(void **state)
     buf_deinit(&rows);
 }
 
-/* The sums that are kept for the next rollup forget what a sweep takes, and outlast a restart. */
+/* The running sums for the next rollup stay correct after a sweep and after a restart. */
 static void test_a_rollup_after_a_change(void **state)
 {
     struct buf rows;
@@ -418,8 +418,8 @@ static void test_a_rollup_after_a_change(void **state)
     buf_deinit(&rows);
 }
 
-/* However writing and following take turns, the archive gets each row, and once. */
-static void test_followed(void **state)
+/* The archive gets each row exactly once, however writes and reads interleave. */
+static void test_an_archive_gets_each_row_once(void **state)
 {
     struct store *s = open_store(1000000, 1u << 30);
     struct store_cursor cursor = {0};
@@ -448,8 +448,8 @@ static void test_followed(void **state)
     store_close(s);
 }
 
-/* It knows neither teams nor outcomes: its block is read. */
-static void test_earlier_head(void **state)
+/* An old header has no teams or outcomes, so its block must be read. */
+static void test_old_header_format(void **state)
 {
     const char bytes[41] = {[0] = 1, [8] = 99, [16] = 5, [24] = 5, [32] = 0x46};
     const struct query q = {.errors = true, .status = 429, .min_total_us = 1};
@@ -461,7 +461,7 @@ static void test_earlier_head(void **state)
     assert_true(head_may_match(&h, &q));
 }
 
-/* @n rows with 60 KB of content each, at once. */
+/* Adds @n rows with 60 KB of content each in one call. */
 static int add_large(struct store *s, unsigned n)
 {
     static const char text[60000];
@@ -481,7 +481,7 @@ static int add_large(struct store *s, unsigned n)
     return rv;
 }
 
-/* More than the open block has room for. */
+/* A burst may exceed the capacity of the open block. */
 static void test_burst(void **state)
 {
     struct store *s = open_store(1000000, 1u << 30);
@@ -517,18 +517,18 @@ static void test_failed_write(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_found_again, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_sealed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_rows_are_found_after_a_restart, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_data_is_encrypted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_expires, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_lasts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_dataset_rows_do_not_expire, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_few_expire_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_heads_and_rollups_agree_with_rows, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bounds_of_teams, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_team_retention, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_rollup_after_a_change, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_followed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_archive_gets_each_row_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_burst, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_write, set_up, tear_down),
-        cmocka_unit_test(test_earlier_head),
+        cmocka_unit_test(test_old_header_format),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

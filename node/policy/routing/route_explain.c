@@ -1,0 +1,67 @@
+/* Describes a routing decision: which targets would be tried, in what order, and which are
+ * excluded. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "node/policy/routing/route.h"
+
+static const char *explain_name(struct arena *a, const struct view_target *t)
+{
+    return t->route != NULL ? arena_printf(a, "route %.*s", SLICE_FMT(t->spec->route))
+                            : arena_printf(a, "%.*s/%.*s", SLICE_FMT(t->spec->provider),
+                                           SLICE_FMT(t->spec->model));
+}
+
+static void explain_add(struct route_notes *n, const char *name, const char *why)
+{
+    if (n->n < ARRAY_LEN(n->of)) {
+        n->of[n->n++] = (struct route_note){name, why};
+    }
+}
+
+void route_note(struct route_notes *n, const struct view_target *t, const char *fmt, ...)
+{
+    char text[256];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    explain_add(n, explain_name(n->arena, t), arena_strdup(n->arena, slice_str(text)));
+}
+
+static const char *explain_health(enum health_way way)
+{
+    switch (way) {
+    case HEALTH_FINE:
+        return "";
+    case HEALTH_PROBE:
+        return ", to find out whether it answers again";
+    case HEALTH_ILL:
+        return ", behind the others: it fails";
+    case HEALTH_COOLING:
+        break;
+    }
+    return ", if at all: it has asked for a pause";
+}
+
+void route_tell(const struct route_plan *p, struct route_notes *n)
+{
+    struct route_notes excluded = *n;
+
+    n->n = 0;
+    for (size_t i = 0; i < p->n_all; i++) {
+        const struct candidate *c = &p->candidates[i];
+        const char *name =
+            arena_printf(n->arena, "%.*s/%.*s", SLICE_FMT(c->provider->name), SLICE_FMT(c->model));
+        const char *why = c->why != NULL ? c->why : "as asked for";
+        bool inner = c->route != NULL && c->route != p->route;
+        explain_add(n, name,
+                    arena_printf(n->arena, "%zu: %s%s%.*s%s", i + 1, why, inner ? " in " : "",
+                                 inner ? (int)c->route->name.n : 0, inner ? c->route->name.p : "",
+                                 explain_health(c->way)));
+    }
+    for (size_t i = 0; i < excluded.n; i++) {
+        explain_add(n, excluded.of[i].name, excluded.of[i].why);
+    }
+}

@@ -1,0 +1,130 @@
+/* One request of an evaluator or experiment. No client is waiting, so it retries a 429 or 503 with
+ * backoff. */
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/money.h"
+#include "node/telemetry/evals/eval_i.h"
+#include "node/telemetry/formats/span.h"
+
+#define CALL_TIMEOUT_MS  "120000"
+#define CALL_TRIES       8 /* The backoff then outlasts a one-minute rate limit. */
+#define CALL_PAUSE_MS    250u
+#define CALL_QUOTE_BYTES 200
+
+static void call_finish(struct eval_call *q)
+{
+    timer_stop(&q->timer);
+    list_remove(&q->link);
+    q->result.end_us = eval_now_us(q->eval);
+    q->done(q);
+}
+
+static void call_read(struct eval_call *q, int status, struct slice response)
+{
+    struct row *r = &q->result;
+    yyjson_doc *doc = NULL;
+    yyjson_val *root, *error;
+    struct slice cost;
+    i128 pusd;
+
+    if (response.n > 0) {
+        (void)json_parse_loose_raw(response, &doc);
+    }
+    root = yyjson_doc_get_root(doc);
+    error = yyjson_obj_get(root, "error");
+    cost = span_number(yyjson_obj_get(yyjson_obj_get(root, "usage"), "cost"));
+    if (status == 200) {
+        r->output = sample_answer(q->arena, response);
+        r->cost_pusd = amount_parse_number(cost, 12, &pusd) == 0 && pusd > 0 ? (uint64_t)pusd : 0;
+    } else {
+        r->code = arena_slice(q->arena, json_slice(yyjson_obj_get(error, "code")));
+        r->why = arena_slice(q->arena, json_slice(yyjson_obj_get(error, "message")));
+        r->code = r->code.n > 0 ? r->code : SLICE("error");
+        r->why = r->why.n > 0 ? r->why : SLICE("The answer broke off.");
+    }
+    yyjson_doc_free(doc);
+}
+
+static void call_on_response(void *owner, int status, struct slice response)
+{
+    struct eval_call *q = owner;
+
+    q->inner = NULL;
+    call_read(q, status, response);
+    if ((status == 429 || status == 503) && !slice_eq(q->result.code, SLICE("budget_exceeded")) &&
+        ++q->tries < CALL_TRIES) {
+        timer_start(&q->timer, CALL_PAUSE_MS << q->tries);
+        return;
+    }
+    call_finish(q);
+}
+
+static void call_try(struct timer *t)
+{
+    struct eval_call *q = CONTAINER_OF(t, struct eval_call, timer);
+
+    q->result = (struct row){.at_us = eval_now_us(q->eval), .ran = q->result.ran};
+    q->inner = inner_own(q->eval->cfg.gateway, q->key, q->request.path, &q->headers,
+                         q->request.body, call_on_response, q);
+}
+
+void eval_call_send(struct eval_call *q, struct slice key, struct sample_request request,
+                    const char *tag, struct slice value)
+{
+    char *trace = arena_alloc(q->arena, EVAL_TRACE_CHARS + 1);
+    struct slice quoted = sample_quote(q->arena, value);
+    uint8_t id[EVAL_TRACE_CHARS / 2];
+
+    crypto_random(id, sizeof id);
+    hex_encode(id, sizeof id, trace);
+    headers_init(&q->headers, q->arena);
+    headers_add_str(&q->headers, "content-type", "application/json");
+    headers_add_str(&q->headers, "traceparent",
+                    arena_printf(q->arena, "00-%s-%.16s-01", trace, trace));
+    headers_add_str(&q->headers, "x-quorate-include-cost", "1");
+    headers_add_str(&q->headers, "x-quorate-timeout-ms", CALL_TIMEOUT_MS);
+    headers_add_str(&q->headers, "x-quorate-metadata",
+                    arena_printf(q->arena, "{\"%s\":%.*s}", tag, SLICE_FMT(quoted)));
+    q->key = key;
+    q->request = request;
+    q->tries = 0;
+    q->result.ran = slice_str(trace);
+    list_push_back(&q->eval->calls, &q->link);
+    timer_init(&q->timer, q->eval->cfg.loop, call_try);
+    timer_start(&q->timer, 0);
+}
+
+void eval_call_cancel(struct eval_call *q)
+{
+    if (q->inner != NULL) {
+        inner_cancel(q->inner);
+        q->inner = NULL;
+    }
+    q->result.code = SLICE("error");
+    q->result.why = SLICE("The node was stopped.");
+    call_finish(q);
+}
+
+void eval_call_judge(struct eval_call *q, const struct eval_judge *judge, const struct row *row,
+                     struct slice expected)
+{
+    const struct sample_target to = {judge->spec.prompt, judge->spec.model};
+
+    eval_call_send(q, judge->spec.key,
+                   sample_judge(q->arena, to, row->input, row->output, expected), "evaluator",
+                   judge->name);
+}
+
+void eval_call_score(const struct eval_call *q, struct row *score)
+{
+    struct slice reply = q->result.output;
+
+    score->source = SLICE("LLM"); /* Phoenix's annotator kind for a model. */
+    score->code = q->result.code;
+    score->why = q->result.why;
+    if (score->code.n == 0 && !sample_score(q->arena, reply, score)) {
+        reply.n = reply.n < CALL_QUOTE_BYTES ? reply.n : CALL_QUOTE_BYTES;
+        score->code = SLICE("error");
+        score->why = slice_str(arena_join(q->arena, SLICE("The judge gave no score: "), reply));
+    }
+}

@@ -1,0 +1,120 @@
+/* The semantic cache: which questions count as equivalent, and how the index finds them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "node/policy/cache/nearby.h"
+
+static bool equivalent(const char *a, const char *b)
+{
+    bool yes = equivalence_possible(slice_str(a), slice_str(b));
+
+    assert_int_equal(yes, equivalence_possible(slice_str(b), slice_str(a)));
+    return yes;
+}
+
+static void test_paraphrases_are_equivalent(void **state)
+{
+    (void)state;
+    assert_true(
+        equivalent("How do I reset my password?", "What are the steps to reset my password?"));
+    assert_true(equivalent("Do you ship to Canada?", "Is shipping to Canada possible?"));
+    assert_true(equivalent("How long do two eggs take to cook?", "For how long do I cook 2 eggs?"));
+    assert_true(equivalent("Why can’t I use GPT-4?", "Why can't I use GPT 4?"));
+}
+
+static void test_differences_in_meaning_are_detected(void **state)
+{
+    static const char *const pairs[][2] = {
+        {"Is 200 mg a lot?", "Is 300 mg a lot?"},
+        {"Do you ship to Canada?", "Do you ship to France?"},
+        {"Are you open on Monday?", "Are you open on Friday?"},
+        {"Can I eat this?", "Can I not eat this?"},
+        {"How do I enable sync?", "How do I disable sync?"},
+        {"Convert celsius to kelvin", "Convert kelvin to celsius"},
+        {"Can I eat hazelnuts?", "Can I eat peanuts?"},
+        {"Why can I log in?", "Why can’t I log in?"},
+        {"Why does it start?", "Why doesn’t it start?"},
+        {"Why can I log in?", "Why cant I log in?"},
+        {"What is 5+3?", "What is 5-3?"},
+        {"What is 5 * 3?", "What is 5 / 3?"},
+        {"Is -5 cold?", "Is 5 cold?"},
+        {"How do I sort in C++?", "How do I sort in C?"},
+        {"Is 5 km far?", "Is 5 miles far?"},
+        {"What does a = b do?", "What does a == b do?"},
+        {"Do you ship to Canada?", "Do you ship from Canada?"},
+        {"What causes inflation?", "What does inflation cause?"},
+        {"Is it safe to take aspirin daily?", "Is it unsafe to stop taking aspirin daily?"},
+        {"Undo the commit but keep the changes", "Undo the commit and discard the changes"},
+        {"How do TCP and UDP differ, what is the difference?",
+         "What do TCP and UDP have in common?"},
+        {"Explain print(i)", "Explain print(i * i)"}};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (equivalent(pairs[i][0], pairs[i][1])) {
+            fail_msg("%s / %s", pairs[i][0], pairs[i][1]);
+        }
+    }
+}
+
+static struct nearby_question question(uint8_t part, const char *text, double x, double y)
+{
+    const double v[] = {x, y, 0};
+    struct nearby_question q = {.part = {part}, .key = {(uint8_t)text[0]}, .until_ms = 100};
+
+    assert_true(nearby_vector_of(v, 3, &q.vector));
+    (void)snprintf(q.text, sizeof q.text, "%s", text);
+    return q;
+}
+
+static void test_the_most_similar_question_is_found(void **state)
+{
+    struct nearby *n = nearby_new(1u << 20);
+    struct nearby_question a = question(1, "about cats", 1, 0.1), b = question(1, "big cats", 1, 1);
+    struct nearby_question query = question(1, "so what of cats", 1, 0), ret;
+    struct nearby_question other = question(2, "so what of cats", 1, 0);
+
+    (void)state;
+    assert_int_equal(nearby_find(n, &query, 0, 1, &ret), 0);
+    nearby_add(n, &a);
+    nearby_add(n, &b);
+    assert_in_range(nearby_find(n, &query, 0, 5000, &ret), 9900, 10000);
+    assert_string_equal(ret.text, "about cats");
+    assert_int_equal(ret.key[0], 'a');
+    assert_int_equal(nearby_find(n, &other, 0, 1, &ret), 0);   /* Another partition. */
+    assert_int_equal(nearby_find(n, &query, 100, 1, &ret), 0); /* Expired. */
+    nearby_free(n);
+}
+
+static void test_the_oldest_entries_are_evicted(void **state)
+{
+    struct nearby *n = nearby_new(2000);
+    struct nearby_question query = question(1, "what of them", 1, 0), ret;
+
+    (void)state;
+    for (int i = 0; i < 100; i++) {
+        struct nearby_question q = question(1, i == 0 ? "all of them" : "again of them", 1, i);
+        nearby_add(n, &q);
+    }
+    assert_int_equal(nearby_find(n, &query, 0, 9999, &ret), 0);
+    nearby_free(n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_paraphrases_are_equivalent),
+        cmocka_unit_test(test_differences_in_meaning_are_detected),
+        cmocka_unit_test(test_the_most_similar_question_is_found),
+        cmocka_unit_test(test_the_oldest_entries_are_evicted),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
