@@ -1,5 +1,5 @@
-# The page at /ui/: bundled by esbuild from what the archive has, compressed, and compiled in. It asks
-# no network. Debian has packages for Node in two places.
+# Builds the dashboard served at /ui/. esbuild bundles it from Debian's packages, without network access, and the result
+# is compressed and compiled in. Debian installs Node packages in two directories.
 find_program(Q_ESBUILD esbuild)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(Q_NODE_PATH /usr/share/nodejs:/usr/lib/nodejs)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the files of the page as C: compressed, with their type and an ETag of what is in them.
+"""Writes the dashboard's files as C source: gzip data, content type and an ETag of the content.
 
     ui/pack.py OUT.c FILE...
 """
@@ -17,7 +17,7 @@ TYPES = {
 
 
 def as_c(number: int, path: Path) -> tuple[str, str]:
-    """The bytes of a file, and its row in the table."""
+    """Returns the C array for a file and its row in the file table."""
     data = path.read_bytes()
     packed = gzip.compress(data, 9, mtime=0)
     lines = (",".join(map(str, packed[at:at + 64])) for at in range(0, len(packed), 64))

@@ -1,8 +1,8 @@
-// The admin API, as quoratectl and everybody else speaks it. The token is kept for this tab alone.
+// Client for the admin API, which quoratectl also uses. The token is stored for this browser tab only.
 import m from 'mithril';
 
 const TOKEN = 'quorate.token';
-const TEAM = 'quorate.team'; // Which of several a person acts for.
+const TEAM = 'quorate.team'; // The selected team of a user who manages several.
 
 export class Failure extends Error {
   constructor(readonly status: number, readonly code: string, message: string) {
@@ -13,14 +13,14 @@ export class Failure extends Error {
 export interface Self { name: string; role: 'admin' | 'operator' | 'read' | 'team'; team?: string; teams?: string[] }
 let self: Self | null = null;
 let token = sessionStorage.getItem(TOKEN) ?? '';
-let why = ''; // One has to log in again.
+let why = ''; // Why the user has to log in again.
 
 export const whoami = (): Self | null => self;
 export const mayChange = (): boolean => self?.role === 'admin';
 export const mayOperate = (): boolean => mayChange() || self?.role === 'operator';
 export const mayManage = (team: string): boolean => mayChange() || self?.team === team;
 export const seesAll = (): boolean => self?.role !== 'team';
-export const farewell = (): string => why;
+export const logoutReason = (): string => why;
 export const hasToken = (): boolean => token !== '';
 
 export async function logIn(text: string): Promise<void> {
@@ -30,7 +30,7 @@ export async function logIn(text: string): Promise<void> {
   sessionStorage.setItem(TOKEN, text);
 }
 
-// Who it is that the token of this tab belongs to.
+// Looks up the identity behind this tab's token.
 export async function resume(): Promise<void> {
   try {
     self = await call<Self>('GET', 'whoami');
@@ -50,7 +50,7 @@ export function logOut(reason = ''): void {
   m.redraw();
 }
 
-// A login at the issuer ends on all nodes; an admin token, whose name has no @, is only forgotten.
+// Ends an OIDC login on all nodes. An admin token, whose name has no @, is only removed from this tab.
 export async function endLogin(): Promise<void> {
   try {
     if (self?.name.includes('@')) await call('POST', 'logout');

@@ -1,12 +1,12 @@
-// What the API says now: asked anew every few seconds while somebody looks. A view says what it
-// wants each time it is drawn; another question replaces the one before.
+// Polls an admin API path every few seconds while the tab is visible. A view names the path on each redraw; a new path
+// replaces the previous one.
 import m, { Children } from 'mithril';
 import { call, Failure, hasToken } from './api';
 import { clock } from './words';
 
 const running = new Set<Live<unknown>>();
 
-// Without a quorum the node's own copy is better than nothing. Gives the value, and whether it is that copy.
+// Falls back to the node's local copy when there is no quorum. Returns the value and whether it may be stale.
 async function read<T>(path: string): Promise<[T, boolean]> {
   try {
     return [await call<T>('GET', path), false];
@@ -21,7 +21,7 @@ export class Live<T> {
   error: Failure | undefined;
   private stale = false;
   private path = '';
-  private turn = 0;
+  private generation = 0;
   private at = 0;
   private timer = 0;
 
@@ -33,24 +33,24 @@ export class Live<T> {
     if (path !== this.path) {
       this.path = path;
       this.value = undefined;
-      void this.ask();
+      void this.refresh();
     }
     return this;
   }
 
-  async ask(): Promise<void> {
-    const turn = ++this.turn;
+  async refresh(): Promise<void> {
+    const generation = ++this.generation;
     clearTimeout(this.timer);
     if (this.path === '' || !hasToken()) return;
     try {
       const [value, stale] = await read<T>(this.path);
-      if (turn !== this.turn) return;
+      if (generation !== this.generation) return;
       this.value = value;
       this.stale = stale;
       this.error = undefined;
       this.at = Date.now();
     } catch (e) {
-      if (turn !== this.turn) return;
+      if (generation !== this.generation) return;
       this.error = e as Failure;
     }
     if (running.has(this as Live<unknown>)) this.timer = window.setTimeout(() => this.again(), this.everyMs);
@@ -58,21 +58,21 @@ export class Live<T> {
   }
 
   private again(): void {
-    if (document.visibilityState === 'visible') void this.ask();
-    else document.addEventListener('visibilitychange', () => void this.ask(), { once: true });
+    if (document.visibilityState === 'visible') void this.refresh();
+    else document.addEventListener('visibilitychange', () => void this.refresh(), { once: true });
   }
 
   stop(): void {
-    this.turn++;
+    this.generation++;
     clearTimeout(this.timer);
     running.delete(this as Live<unknown>);
   }
 
-  // What is known, or why nothing is.
+  // Renders the value, or the loading or error state.
   show(view: (value: T) => Children): Children {
     if (this.value === undefined) {
       return this.error
-        ? m('p.note.bad', { role: 'alert' }, this.error.message, ' ', m('button', { onclick: () => void this.ask() }, 'Try again'))
+        ? m('p.note.bad', { role: 'alert' }, this.error.message, ' ', m('button', { onclick: () => void this.refresh() }, 'Try again'))
         : m('p.quiet', { role: 'status' }, 'Loading…');
     }
     return [
@@ -83,12 +83,12 @@ export class Live<T> {
   }
 }
 
-// The screen has changed: nobody looks any more.
+// Stops all polling. Called when the screen changes.
 export function stopAll(): void {
   for (const live of [...running]) live.stop();
 }
 
-// Something was changed: what is shown is asked for at once.
-export function askAll(): void {
-  for (const live of running) void live.ask();
+// Refreshes all displayed data immediately. Called after a change.
+export function refreshAll(): void {
+  for (const live of running) void live.refresh();
 }

@@ -1,7 +1,7 @@
-// The frame around the screens: who is logged in, where one can go, what is shown.
+// The dashboard's entry point: the header, the navigation and routing to the current screen.
 import m, { Children, Closure, Component } from 'mithril';
 import { actFor, endLogin, hasToken, logIn, logOut, resume, seesAll, Self, whoami } from './api';
-import { comeBack } from './issuer';
+import { finishLogin } from './issuer';
 import { stopAll } from './live';
 import { close, Dialogs } from './parts/dialog';
 import { choice } from './parts/small';
@@ -28,7 +28,7 @@ import { Usage } from './screens/usage';
 import { UserOne, Users } from './screens/users';
 import { zone } from './words';
 
-// global: of the whole cluster, so not for team admins.
+// A global screen covers the whole cluster and is hidden from team admins.
 interface Screen { path: string; title: string; all: Closure; one?: Closure; global?: boolean }
 
 const SCREENS: Screen[] = [
@@ -85,7 +85,7 @@ const Head: Component = {
   ]),
 };
 
-// Another screen: what the last one asked for ends, and who reads by ear hears the new title.
+// On navigation, stop the previous screen's polling and focus the heading so that screen readers announce it.
 let last = '';
 function arrive(where: string): void {
   if (where === last) return;
@@ -111,7 +111,7 @@ const App: Component = {
   view: () => {
     if (whoami() === null) {
       arrive('');
-      close(); // A secret in it is not for the next who logs in.
+      close(); // The next user to log in must not see a secret in an open dialog.
       return starting ? m('main', { id: 'main' }, m('p.quiet', { role: 'status' }, 'Loading…')) : m(LogIn, {});
     }
     const { title, view } = content();
@@ -133,7 +133,7 @@ async function start(): Promise<void> {
   m.mount(document.body, App);
   if (!starting) return;
   try {
-    const token = await comeBack();
+    const token = await finishLogin();
     if (token !== null) await logIn(token);
     else if (hasToken()) await resume();
   } catch (e) {

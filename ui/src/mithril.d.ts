@@ -1,4 +1,4 @@
-// What we use of Mithril 1.1, for which the archive has no types.
+// Type declarations for the parts of Mithril 1.1 that the dashboard uses. Debian does not package them.
 declare module 'mithril' {
   export type Child = Vnode | string | number | boolean | null | undefined;
   export type Children = Child | Children[];

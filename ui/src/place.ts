@@ -1,9 +1,9 @@
-// Where one is: '#/budgets/research-month?sort=-spent'. All that a view depends on is in it, so that
-// a link leads back to the same view. Nothing secret ever is.
+// Hash routing, as in '#/budgets/research-month?sort=-spent'. The URL holds all view state, so a link restores the same
+// view. It never holds secrets.
 import m from 'mithril';
 
 export interface Place {
-  path: string[]; // ['budgets', 'research-month']
+  path: string[]; // For example ['budgets', 'research-month'].
   query: URLSearchParams;
 }
 
@@ -18,7 +18,7 @@ function decode(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // A link that somebody has cut: what is there is a name that does not exist.
+    return part; // A truncated link is treated as a name that does not exist.
   }
 }
 
@@ -29,8 +29,8 @@ export function link(path: string[], query: Record<string, string> = {}): string
 
 export const param = (name: string): string => place().query.get(name) ?? '';
 
-// Changes the view without a step in the history: filters, orders.
-export function keep(changes: Record<string, string>): void {
+// Updates query parameters, such as filters and sort order, without adding a history entry.
+export function setParams(changes: Record<string, string>): void {
   const { path, query } = place();
   const all = { ...Object.fromEntries(query), ...changes };
   history.replaceState(null, '', link(path, all));

@@ -1,4 +1,4 @@
-// What the admin API answers, as far as we look at it. Amounts are decimal text.
+// Types for the parts of admin API responses that the dashboard reads. Amounts are decimal strings.
 export interface Paged<T> { items: T[]; next?: string }
 export interface Resource<S> { kind: string; name: string; spec: S; revision: number }
 
@@ -49,7 +49,7 @@ export interface Change {
 }
 export interface Changes { changes: Change[]; next?: number }
 
-// Of a request, or of a span that an application told of.
+// The record of a gateway request, or of a span that an application reported.
 export interface Request {
   id: string; at: string; key: string; team: string; model_asked: string; provider: string; model: string; status: number; code: string; why: string;
   attempts: number; stream: boolean; client_left: boolean; input_tokens: number; output_tokens: number; cost_usd: string;
@@ -59,7 +59,7 @@ export interface Request {
 }
 export interface RequestPage { items: Request[]; next?: string; missing?: string[] }
 
-export interface Happening { id: string; type: string; at: string; budget?: string; unit?: string; spent?: string; limit?: string; percent?: number }
+export interface ClusterEvent { id: string; type: string; at: string; budget?: string; unit?: string; spent?: string; limit?: string; percent?: number }
 
 export interface PromptText { model?: string; params?: Record<string, unknown>; messages?: { role: string; content: unknown }[] }
 export interface Prompt extends PromptText { team?: string; version?: number; versions?: Record<string, PromptText>; labels?: Record<string, number>; aliases?: string[] }

@@ -1,5 +1,5 @@
-// Numbers with their units, times with their zone. Amounts come as exact decimal text; what is
-// shortened here has the whole of it as its title.
+// Formats numbers, amounts and times. Amounts arrive as exact decimal strings; a rounded amount shows the exact value
+// in its tooltip.
 import m, { Vnode } from 'mithril';
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
@@ -16,7 +16,7 @@ const time = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 
 export const count = (n: number): string => whole.format(n);
 export const percent = (part: number, all: number): string => (all > 0 ? `${small.format(Math.round((part / all) * 1000) / 10)} %` : '0 %');
-// Without its zone, which the title of the column names.
+// The short name of the time zone, for the headers of columns whose times omit it.
 export const here = new Intl.DateTimeFormat('en-GB', { timeZoneName: 'short' }).formatToParts().find((p) => p.type === 'timeZoneName')?.value ?? zone;
 export const second = (ms: number): string => exact.format(ms);
 export const clock = (ms: number): string => time.format(ms);
@@ -36,7 +36,7 @@ export const amountText = (text: string | number, unit: string): string => `${fi
 
 export const amount = (text: string, unit: string): Vnode => m('span.amount', { title: `${text} ${unitName(unit)}` }, amountText(text, unit));
 
-// Every digit, from the text itself: 4.9988 left of 5 is not 5.00.
+// Formats an amount without rounding, so that 4.9988 left of 5 does not appear as 5.00.
 export function exactly(text: string, unit: string): string {
   if (unit !== 'usd') return amountText(text, unit);
   const [dollars = '0', part = ''] = text.split('.');
@@ -45,7 +45,7 @@ export function exactly(text: string, unit: string): string {
 
 export const per = (window: string): string => (window === 'once' ? 'in total' : `per ${window}`);
 
-// For the axes of charts.
+// Formats a number compactly for chart axes.
 export const brief = (n: number): string => (Math.abs(n) >= 10000 ? short.format(n) : Math.abs(n) >= 1 || n === 0 ? whole.format(n) === String(n) ? String(n) : small.format(n) : small.format(n));
 
 export function duration(ms: number): string {
@@ -62,12 +62,12 @@ export function when(at: string | null): Vnode | string {
   return Number.isNaN(ms) ? at : m('time', { datetime: at, title: full.format(ms) }, (new Date(ms).getFullYear() === new Date().getFullYear() ? day : far).format(ms));
 }
 
-export function away(at: string): string {
+export function relativeTime(at: string): string {
   const ms = Date.parse(at) - Date.now();
   return ms >= 0 ? `in ${duration(ms)}` : `${duration(-ms)} ago`;
 }
 
 export const plural = (n: number, one: string, many = `${one}s`): string => `${count(n)} ${n === 1 ? one : many}`;
 
-// What applications have sent may be any JSON.
+// Formats client-supplied content, which may be any JSON value.
 export const asText = (v: unknown): string => (typeof v === 'string' ? v : JSON.stringify(v, null, 2) ?? '');

@@ -1,4 +1,4 @@
-// A chart over time. It is a picture for who sees; its label says in words what it shows.
+// A time series chart. Its label describes the data for screen readers.
 import { BarController, BarElement, Chart as Drawing, ChartConfiguration, ChartDataset, Filler, Legend, LinearScale, LineController, LineElement, PointElement, Tooltip } from 'chart.js';
 import m, { Closure } from 'mithril';
 import { brief } from '../words';
@@ -7,20 +7,20 @@ Drawing.register(BarController, BarElement, Filler, Legend, LinearScale, LineCon
 
 export interface Series {
   label: string;
-  points: { x: number; y: number }[]; // x: Unix milliseconds.
+  points: { x: number; y: number }[]; // x is in Unix milliseconds.
   kind?: 'line' | 'bar';
   dashed?: boolean;
-  second?: boolean; // By the scale on the right.
+  second?: boolean; // Plotted against the right axis.
 }
 
 export interface ChartAttrs {
-  label: string; // What it says, in a sentence.
+  label: string; // A one-sentence summary for screen readers.
   series: Series[];
   unit: string;
   secondUnit?: string;
   from: number;
   to: number;
-  step?: number; // Of bars: for how long each stands.
+  step?: number; // The interval that each bar covers, in milliseconds.
 }
 
 const HOUR = 3600000;
@@ -87,7 +87,7 @@ function configuration(a: ChartAttrs, width: number): ChartConfiguration<'line' 
 const night = matchMedia('(prefers-color-scheme: dark)');
 night.addEventListener('change', () => m.redraw());
 
-// A bar stands at the middle of its hour or day, which may be still to come.
+// Extends the range to whole steps, because a bar is centred on its hour or day and that point may be in the future.
 const whole = (a: ChartAttrs): ChartAttrs => (a.step ? { ...a, from: Math.floor(a.from / a.step) * a.step, to: Math.ceil(a.to / a.step) * a.step } : a);
 
 export const Chart: Closure<ChartAttrs> = () => {

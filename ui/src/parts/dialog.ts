@@ -1,48 +1,48 @@
-// One question at a time, in the browser's own dialog: it keeps the focus, and Escape closes it.
-// What destroys something asks for its name.
+// Modal dialogs, one at a time. The native dialog element traps the focus and closes on Escape. Destructive actions
+// require the user to type the object's name.
 import m, { Children, Closure, Component } from 'mithril';
-import { askAll } from '../live';
+import { refreshAll } from '../live';
 import { Field, Form, Values } from './form';
 
-export interface Question {
+export interface DialogSpec {
   title: string;
   text?: Children;
   fields?: Field[];
   button: string;
   danger?: boolean;
   typed?: string;
-  // What it returns, if anything, is shown before the dialog is closed: Children, such as a secret.
+  // If this returns content, such as a new secret, the dialog stays open and shows it.
   run(values: Values): Promise<unknown>;
 }
 
-let question: Question | null = null;
+let current: DialogSpec | null = null;
 let result: Children = null;
-let said = '';
+let announcement = '';
 
-export function ask(q: Question): void {
-  question = q;
+export function openDialog(q: DialogSpec): void {
+  current = q;
   result = null;
-  said = '';
+  announcement = '';
 }
 
 export function close(): void {
-  question = null;
+  current = null;
   result = null;
 }
 
-async function run(q: Question, values: Values): Promise<void> {
+async function run(q: DialogSpec, values: Values): Promise<void> {
   const shown = await q.run(values);
-  askAll();
-  if (question !== q) return; // Closed meanwhile; another may be open.
+  refreshAll();
+  if (current !== q) return; // The dialog was closed meanwhile, and another may be open.
   if (shown === undefined || shown === null) {
     close();
-    said = `Done: ${q.title}.`;
+    announcement = `Done: ${q.title}.`;
   } else {
     result = shown as Children;
   }
 }
 
-const Box: Closure<{ q: Question }> = () => {
+const Box: Closure<{ q: DialogSpec }> = () => {
   const opener = document.activeElement;
   return {
     oncreate: ({ dom }) => (dom as HTMLDialogElement).showModal(),
@@ -62,12 +62,12 @@ const Box: Closure<{ q: Question }> = () => {
 
 export const Dialogs: Component = {
   view: () => [
-    m('p.said', { role: 'status' }, said),
-    question === null ? null : m(Box, { q: question }),
+    m('p.said', { role: 'status' }, announcement),
+    current === null ? null : m(Box, { q: current }),
   ],
 };
 
-// Copied by a press; else it is there to be marked.
+// Shows a secret as selectable text, with a copy button if the clipboard is available.
 export const Secret: Closure<{ text: string; label: string }> = () => {
   let copied = false;
   return {

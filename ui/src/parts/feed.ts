@@ -1,21 +1,22 @@
-// A list of records without an end, the newest first. Its first page is live. Scrolling on fetches older ones; a few
-// pages are in the document at a time, so ten million records cost what a hundred do. The address has the first of them.
+// An infinitely scrolling list of records, newest first. The first page updates live, and scrolling fetches older ones.
+// Only a few pages are in the DOM at a time, so the cost does not depend on the number of records. The URL holds the
+// cursor of the first rendered page.
 import m, { Children, Closure } from 'mithril';
-import { Ahead, pagePath, ROWS } from '../ahead';
+import { Prefetcher, pagePath, ROWS } from '../ahead';
 import { Live } from '../live';
-import { keep, param } from '../place';
+import { setParams, param } from '../place';
 import { Request, RequestPage } from '../types';
 import { button } from './small';
 import { Column, Table } from './table';
 
 const PAGES = 5;
 
-// A button that presses itself when it comes near the window.
+// A button that also fires when it scrolls near the viewport.
 const Edge: Closure<{ text: string; near(): void; press(): void }> = ({ attrs }) => {
   const watcher = new IntersectionObserver((seen) => { if (seen.some((e) => e.isIntersecting)) attrs.near(); }, { rootMargin: '1000px' });
   return {
     oncreate: ({ dom }) => watcher.observe(dom),
-    onupdate: ({ dom }) => { watcher.disconnect(); watcher.observe(dom); }, // It may still be near.
+    onupdate: ({ dom }) => { watcher.disconnect(); watcher.observe(dom); }, // Fire again if it is still near.
     onremove: () => watcher.disconnect(),
     view: () => button(attrs.text, attrs.press),
   };
@@ -28,16 +29,16 @@ export function gap(missing: string[] = []): Children {
 }
 
 interface Page extends RequestPage { after: string }
-const DROPPED: Request[] = []; // Holds the place of a page, so that those below it keep their elements.
+const DROPPED: Request[] = []; // Placeholder for a dropped page, so that later pages keep their DOM elements.
 
 export const Feed: Closure<{ what: string; query: string; columns: Column<Request>[]; empty: Children }> = ({ attrs: { what } }) => {
   const first = new Live<RequestPage>(3000);
   let query = '';
-  let ahead = new Ahead(query);
-  let pages: Page[] = []; // None: only the live one is shown.
-  let above: string[] = []; // Where the pages begin that were dropped at the top.
-  let top: Page | undefined; // Kept: the newest are others by now, and would leave a gap.
-  let anchor: [Element, number] | undefined; // A row that stays where it is while others come and go above it.
+  let ahead = new Prefetcher(query);
+  let pages: Page[] = []; // Empty while only the live page is shown.
+  let above: string[] = []; // Start cursors of the pages dropped at the top.
+  let top: Page | undefined; // The frozen first page. Refetching it would return newer records and leave a gap.
+  let anchor: [Element, number] | undefined; // The row that holds the scroll position when pages change.
   let turned = false;
   let busy = false;
   let gone = false;
@@ -57,13 +58,13 @@ export const Feed: Closure<{ what: string; query: string; columns: Column<Reques
     try {
       if (pages.length === 0) top = now[0];
       const page = top?.after === after ? top : { ...await ahead.page(after), after };
-      if (gone || was !== pages) return; // Another filter by now.
+      if (gone || was !== pages) return; // The filter changed meanwhile.
       pages = older ? [...now, page] : [page, ...now.slice(0, PAGES - 1)];
       if (!older) above.pop();
       if (pages.length > PAGES) above.push((pages.shift() as Page).after);
       trouble = '';
       turned = true;
-      keep({ after: pages[0]?.after ?? '' });
+      setParams({ after: pages[0]?.after ?? '' });
     } catch (e) {
       trouble = (e as Error).message;
     } finally {
@@ -77,7 +78,7 @@ export const Feed: Closure<{ what: string; query: string; columns: Column<Reques
     near: () => { if (trouble === '' && param(`${what}.sort`) === '' && (!older || window.scrollY > 0)) void turn(older); },
   });
 
-  // The first page stays live until one scrolls, and is live again when one is back at the top.
+  // The first page is live until the user scrolls, and becomes live again at the top.
   function scrolled(): void {
     if (window.scrollY === 0 && pages[0]?.after === '') restart();
     if (pages.length === 0 && !busy) m.redraw();
@@ -92,7 +93,7 @@ export const Feed: Closure<{ what: string; query: string; columns: Column<Reques
     onremove: () => { gone = true; window.removeEventListener('scroll', scrolled); },
     view: ({ attrs: a }) => {
       if (a.query !== query || (pages[0] && pages[0].after !== param('after'))) restart();
-      if (a.query !== query) ahead = new Ahead(a.query);
+      if (a.query !== query) ahead = new Prefetcher(a.query);
       query = a.query;
       const middle = turned ? [...document.querySelectorAll('tbody tr')].slice(0, 2 * ROWS).pop() : undefined;
       anchor = middle ? [middle, middle.getBoundingClientRect().top] : undefined;
@@ -104,7 +105,7 @@ export const Feed: Closure<{ what: string; query: string; columns: Column<Reques
         return [
           gap([...new Set(all.flatMap((p) => p.missing ?? []))]),
           pages.length === 0 && param('after') === '' ? null : m('div.line',
-            button('Follow the newest', () => { restart(); keep({ after: '' }); }), above.length > 0 ? edge('Newer', false) : null),
+            button('Follow the newest', () => { restart(); setParams({ after: '' }); }), above.length > 0 ? edge('Newer', false) : null),
           m(Table, { id: what, what, columns: a.columns, rows: parts.flat(), pages: parts, empty: a.empty }),
           trouble === '' ? null : m('p.note.bad', { role: 'alert' }, trouble),
           all[all.length - 1]?.next === undefined ? null : edge('Older', true),

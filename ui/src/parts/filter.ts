@@ -1,7 +1,7 @@
-// The filter line: words that a row must have, or column=value, column!=value, column>number.
-// Values may have *; what has spaces goes between quotes, where "" is one quote.
+// Filter inputs for tables. A filter consists of words that a row must contain and of terms such as column=value,
+// column!=value and column>number. Values may contain *. Quote a value that has spaces, and write "" for a quote.
 import m, { Children } from 'mithril';
-import { keep, param } from '../place';
+import { setParams, param } from '../place';
 
 export interface Filtered<R> { name: string; value(row: R): string | number }
 type Test<R> = (row: R) => boolean;
@@ -39,15 +39,15 @@ export function FilterLine<R>(id: string, what: string, columns: Filtered<R>[], 
     m('input', {
       id, type: 'search', value: param('q'), spellcheck: false, autocomplete: 'off', 'aria-describedby': `${id}-hint`,
       placeholder: `words, ${columns[0]?.name ?? 'name'}=value, column>number`,
-      oninput: (e: Event) => keep({ q: (e.target as HTMLInputElement).value }),
+      oninput: (e: Event) => setParams({ q: (e.target as HTMLInputElement).value }),
     }),
     m('span.quiet', { id: `${id}-hint`, role: 'status' }, left),
   ]);
 }
 
-let draft: { at: string; text: string } | null = null; // A live list is redrawn while one types.
+let draft: { at: string; text: string } | null = null; // Preserves typed text across live redraws.
 
-// The same for what the node looks for: asked when Enter is pressed, not at every letter.
+// A filter input for server-side searches. It submits on Enter, not on every keystroke.
 export function SearchLine(id: string, what: string, hint: string): Children {
   return [
     m('div.filter', [
@@ -55,7 +55,7 @@ export function SearchLine(id: string, what: string, hint: string): Children {
       m('input', {
         id, type: 'search', value: draft?.at === location.hash ? draft.text : param('q'), spellcheck: false, autocomplete: 'off', 'aria-describedby': `${id}-hint`,
         oninput: (e: Event) => { draft = { at: location.hash, text: (e.target as HTMLInputElement).value }; },
-        onchange: (e: Event) => { draft = null; keep({ q: (e.target as HTMLInputElement).value, after: '' }); },
+        onchange: (e: Event) => { draft = null; setParams({ q: (e.target as HTMLInputElement).value, after: '' }); },
       }),
     ]),
     m('p.hint', { id: `${id}-hint` }, hint),

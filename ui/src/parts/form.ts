@@ -1,4 +1,4 @@
-// A form from a list of fields. What the node says against it stands above the button.
+// Renders a form from a list of fields. API errors appear above the submit button.
 import m, { Children, Closure } from 'mithril';
 import { Failure } from '../api';
 
@@ -7,7 +7,7 @@ export interface Field {
   label: string;
   hint?: string;
   type?: 'text' | 'password' | 'datetime-local' | 'select' | 'search' | 'textarea';
-  options?: [string, string][]; // value, what is read
+  options?: [string, string][]; // Pairs of value and label.
   value?: string;
   optional?: boolean;
   suggest?: string[];
@@ -20,10 +20,10 @@ export interface FormAttrs {
   fields: Field[];
   button: string;
   danger?: boolean;
-  typed?: string; // Must be typed before the button works.
+  typed?: string; // Text that the user must type to enable the button.
   run(values: Values): Promise<unknown> | unknown;
   cancel?: () => void;
-  line?: boolean; // All in a row.
+  line?: boolean; // Lay the fields out in one row.
 }
 
 function control(id: string, f: Field, values: Values): Children {

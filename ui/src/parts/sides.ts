@@ -1,9 +1,9 @@
-// Two texts side by side: what only one of them has is marked, line by line.
+// A side-by-side line diff of two texts.
 import m, { Children } from 'mithril';
 
-const LINES_MAX = 600; // Beyond it nothing is marked: the time grows with the square.
+const LINES_MAX = 600; // Longer texts are not diffed, because the algorithm is quadratic.
 
-// Which lines of each are in both, in the same order.
+// Returns the line numbers in each text that form the longest common subsequence.
 export function common(a: string[], b: string[]): [Set<number>, Set<number>] {
   const longest = Array.from({ length: a.length + 1 }, () => new Uint16Array(b.length + 1));
   const at = (i: number, j: number): number => longest[i]?.[j] ?? 0;

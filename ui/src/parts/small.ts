@@ -1,16 +1,16 @@
-// Small things that are the same everywhere.
+// Small components that all screens share.
 import m, { Children, Vnode } from 'mithril';
-import { keep } from '../place';
+import { setParams } from '../place';
 
-export type Mood = 'good' | 'warn' | 'bad' | 'plain';
+export type Severity = 'good' | 'warn' | 'bad' | 'plain';
 
-// Never by colour alone: the word is there.
-export const badge = (text: string, mood: Mood): Vnode => m('span.badge', { class: mood }, text);
+// A status badge. It always has text, so that colour is not the only signal.
+export const badge = (text: string, severity: Severity): Vnode => m('span.badge', { class: severity }, text);
 
-// How much of something: a picture beside the number that says it.
-export function bar(part: number, mood: Mood = 'plain'): Vnode {
+// A progress bar. It is decorative: callers show the number next to it.
+export function bar(part: number, severity: Severity = 'plain'): Vnode {
   const width = Math.max(0, Math.min(100, part * 100));
-  return m('svg.bar', { viewBox: '0 0 100 6', preserveAspectRatio: 'none', 'aria-hidden': 'true', class: mood },
+  return m('svg.bar', { viewBox: '0 0 100 6', preserveAspectRatio: 'none', 'aria-hidden': 'true', class: severity },
     m('rect.back', { width: 100, height: 6 }), m('rect.front', { width: width > 0 ? Math.max(1, width) : 0, height: 6 }));
 }
 
@@ -22,12 +22,12 @@ export const button = (text: string, onclick: () => void, about = ''): Vnode => 
 
 export const command = (text: string): Vnode => m('code.command', text);
 
-// One of several (value, what is read); kept in the address unless `chosen` does something else.
-export function choice(name: string, label: string, value: string, options: [string, string][], chosen = (v: string): void => keep({ [name]: v })): Vnode {
+// A select box of (value, label) options. The selection is stored in the URL unless `chosen` overrides that.
+export function choice(name: string, label: string, value: string, options: [string, string][], chosen = (v: string): void => setParams({ [name]: v })): Vnode {
   return m('div.choice', m('label', { for: name }, label), m('select', { id: name, onchange: (e: Event) => chosen((e.target as HTMLSelectElement).value) },
     options.map(([v, text]) => m('option', { value: v, selected: v === value }, text))));
 }
 
-// A team admin does not see what is set above the team, and cannot make teams.
+// The empty state for team admins, who cannot see organisation-level resources or create teams.
 export const noneOfTeam = (kind: string): Children => [
   `Your team has no ${kind} of its own; those of the organisation still apply. To give a key or user one, see `, command(`quoratectl explain ${kind}`), '.'];

@@ -1,4 +1,4 @@
-// How far back one looks; kept in the address.
+// The time range selector. The selection is stored in the URL.
 import { Children } from 'mithril';
 import { param } from '../place';
 import { choice } from './small';

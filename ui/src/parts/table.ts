@@ -1,31 +1,31 @@
-// A table: sorted by a press on a column's name, filtered by the line above it, both kept in the
-// address. On a narrow screen each row is a card; the roles say what it was.
+// A sortable, filterable table. The sort order and the filter are stored in the URL. On narrow screens each row becomes
+// a card, and ARIA roles preserve the table semantics.
 import m, { Children, Closure, Component } from 'mithril';
-import { keep, param } from '../place';
+import { setParams, param } from '../place';
 import { count, plural } from '../words';
 import { filter, FilterLine } from './filter';
 
 const ROWS_AT_ONCE = 200;
 
 export interface Column<R> {
-  name: string; // In the filter line and in the address.
+  name: string; // Identifies the column in filters and in the URL.
   label: string;
   value(row: R): string | number;
   view?: (row: R) => Children;
   number?: boolean;
-  long?: boolean; // Breaks anywhere, so that others need not.
+  long?: boolean; // Wraps at any character, so that other columns need not.
 }
 
 export interface TableAttrs<R> {
   id: string;
-  what: string; // 'budgets'
+  what: string; // Plural noun for the rows, such as 'budgets'.
   columns: Column<R>[];
   rows: R[];
-  empty: Children; // What to do next.
+  empty: Children; // Shown when there are no rows; says what to do next.
   filtered?: boolean;
-  sort?: string; // 'name', or '-spent': the largest first.
+  sort?: string; // Default order: 'name' is ascending, '-spent' descending.
   actions?: (row: R) => Children;
-  pages?: R[][]; // `rows` in parts that come and go while one scrolls: one that stays is not drawn again.
+  pages?: R[][]; // `rows` split into pages for infinite scrolling. Unchanged pages are not redrawn.
 }
 
 function compare(a: string | number, b: string | number): number {
@@ -42,13 +42,13 @@ function sorted<R>(rows: R[], columns: Column<R>[], by: string): R[] {
 function head<R>(c: Column<R>, by: string, key: string): Children {
   const up = by === c.name;
   const down = by === `-${c.name}`;
-  const next = up || (c.number && !down) ? `-${c.name}` : c.name; // Of numbers the largest first.
+  const next = up || (c.number && !down) ? `-${c.name}` : c.name; // Numbers sort descending first.
   return m('th', { role: 'columnheader', scope: 'col', class: c.number ? 'number' : '', 'aria-sort': up ? 'ascending' : down ? 'descending' : 'none' },
-    m('button.sort', { type: 'button', onclick: () => keep({ [key]: next }) },
+    m('button.sort', { type: 'button', onclick: () => setParams({ [key]: next }) },
       c.label, m('span', { 'aria-hidden': 'true' }, up ? ' ↑' : down ? ' ↓' : '')));
 }
 
-const Kept: Component<{ of: unknown; draw(): Children }> = {
+const Memo: Component<{ of: unknown; draw(): Children }> = {
   onbeforeupdate: (now, old) => now.attrs.of !== old.attrs.of,
   view: ({ attrs }) => attrs.draw(),
 };
@@ -74,13 +74,13 @@ export const Table: Closure<TableAttrs<any>> = () => {
       if (a.rows.length === 0) return m('div.empty', a.empty);
       return [
         a.filtered ? FilterLine(`${a.id}-filter`, a.what, a.columns, found.length === a.rows.length ? plural(found.length, 'row') : `${count(found.length)} of ${count(a.rows.length)}`) : null,
-        found.length === 0 ? m('div.empty', 'None fits the filter. ', m('button', { type: 'button', onclick: () => keep({ q: '' }) }, 'Show all'))
+        found.length === 0 ? m('div.empty', 'None fits the filter. ', m('button', { type: 'button', onclick: () => setParams({ q: '' }) }, 'Show all'))
           : m('div.scrolls', m('table', { role: 'table', 'aria-label': a.what }, [
               m('thead', { role: 'rowgroup' }, m('tr', { role: 'row' }, [
                 a.columns.map((c) => head(c, by, key)),
                 a.actions ? m('th', { role: 'columnheader' }, m('span.hidden', 'What can be done')) : null,
               ])),
-              a.pages && by === '' ? a.pages.map((of) => m(Kept, { of, draw: () => body(a, of) })) : body(a, sorted(found, a.columns, by)),
+              a.pages && by === '' ? a.pages.map((of) => m(Memo, { of, draw: () => body(a, of) })) : body(a, sorted(found, a.columns, by)),
             ])),
         found.length > shown ? m('button', { type: 'button', onclick: () => { shown += ROWS_AT_ONCE; } }, `Show ${plural(Math.min(ROWS_AT_ONCE, found.length - shown), 'more', 'more')}`) : null,
       ];

@@ -1,15 +1,15 @@
-// What has parts that have parts. All is open until somebody folds it.
+// A collapsible tree. All branches start expanded.
 import m, { Children, Closure, Vnode } from 'mithril';
 
 export interface Branch {
   text: Children;
-  name?: string; // What a folded branch is called to who reads by ear.
+  name?: string; // The branch's name for screen readers.
   more?: Children;
   branches?: Branch[];
 }
 
 const Tree: Closure<{ branches: Branch[]; label: string }> = () => {
-  const folded = new Set<string>(); // '0.2.1': the place of a branch.
+  const folded = new Set<string>(); // Index paths of collapsed branches, such as '0.2.1.'.
 
   function fold(place: string, b: Branch): Children {
     const open = !folded.has(place);

@@ -1,9 +1,9 @@
-// Who changed what, the newest first.
+// The audit log screen: who changed what, newest first.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { button, command } from '../parts/small';
 import { Column, Table } from '../parts/table';
-import { keep, param } from '../place';
+import { setParams, param } from '../place';
 import { Change, Changes } from '../types';
 import { amountText, when } from '../words';
 
@@ -38,8 +38,8 @@ export const Audit: Closure = () => {
         changes.show(({ changes: rows }) => [
           m(Table, { id: 'audit', what: 'changes', columns: COLUMNS, rows, filtered: true, sort: '-no', empty: 'Nobody has changed anything yet.' }),
           m('div.buttons', [
-            before > 0 ? button('Newest', () => keep({ before: '' })) : null,
-            (rows[0]?.no ?? 1) > 1 ? button('Older', () => keep({ before: String(rows[0]?.no ?? '') })) : null,
+            before > 0 ? button('Newest', () => setParams({ before: '' })) : null,
+            (rows[0]?.no ?? 1) > 1 ? button('Older', () => setParams({ before: String(rows[0]?.no ?? '') })) : null,
           ]),
         ]),
       ];

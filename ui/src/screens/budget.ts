@@ -1,21 +1,21 @@
-// One budget: how it goes down and where to, who holds what, and what an operator may do to it.
+// The screen for one budget: its burn-down and forecast, the leases per node, and operator actions.
 import m, { Children, Closure } from 'mithril';
 import { call, mayOperate } from '../api';
 import { Live } from '../live';
 import { Chart, Series } from '../parts/chart';
-import { ask } from '../parts/dialog';
+import { openDialog } from '../parts/dialog';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { place } from '../place';
 import { Budget, BudgetNode, BudgetSpec, Resource, Usage, UsageRows } from '../types';
-import { amount, amountText, away, exactly, per, unitName, when } from '../words';
-import { moodOf } from './budgets';
+import { amount, amountText, relativeTime, exactly, per, unitName, when } from '../words';
+import { severityOf } from './budgets';
 
 const HOUR = 3600000;
 const MONTHS: Record<string, number> = { month: 1, quarter: 3, year: 12 };
 const HOURS: Record<string, number> = { hour: 1, day: 24, week: 168 };
 
-// When the window began; the clock's change of an hour is left out.
+// Returns the start of the current window, ignoring daylight saving time changes.
 function beginning(b: Budget): number | null {
   if (b.resets_at === null) return null;
   const end = new Date(b.resets_at);
@@ -35,7 +35,7 @@ function appliesTo(b: Budget, spec: BudgetSpec): string {
   return [...Object.entries(matchOf(b, spec)).map((pair) => pair.join(' ')), ...each].join(', ');
 }
 
-// The rows of usage that are this budget's, or null when usage cannot tell them apart.
+// Returns the usage filter that selects this budget's spend, or null if no filter can express its match.
 function filterOf(b: Budget, spec: BudgetSpec): string | null {
   const match = matchOf(b, spec);
   const known = Object.entries(match).every(([name, v]) => (/^(org|team|key|user|provider)$/.test(name) || name.startsWith('tag.')) && !/[*,]/.test(v));
@@ -65,7 +65,7 @@ function burnDown(b: Budget, from: number, rows: Usage[]): Children {
   const empty = burn > 0 ? now + (left / burn) * HOUR : Infinity;
   const ahead = [{ x: now, y: left }, empty < to ? { x: empty, y: 0 } : { x: to, y: left - (burn * (to - now)) / HOUR }];
   const series: Series[] = [{ label: 'Left', points: past }, { label: 'If it goes on like this', dashed: true, points: ahead }];
-  const forecast = left <= 0 ? 'nothing is left' : b.exhausted_at ? `it runs out ${away(b.exhausted_at)}` : 'it lasts until the window ends';
+  const forecast = left <= 0 ? 'nothing is left' : b.exhausted_at ? `it runs out ${relativeTime(b.exhausted_at)}` : 'it lasts until the window ends';
   return m(Chart, { label: `${amountText(b.left, b.unit)} of ${amountText(b.limit, b.unit)} are left; ${forecast}.`, unit: unitName(b.unit), from, to, series });
 }
 
@@ -73,7 +73,7 @@ const path = (b: Budget): string => `budgets/${encodeURIComponent(b.name)}`;
 const REASON = { name: 'reason', label: 'Reason', hint: 'Goes into the audit log.' };
 
 function adjust(b: Budget): void {
-  ask({
+  openDialog({
     title: `Adjust ${b.name}`, button: 'Adjust', text: `Corrects what counts as spent in this window. +20 gives 20 ${unitName(b.unit)} back, -20 takes them away.`,
     fields: [{ name: 'amount', label: `Amount in ${unitName(b.unit)}`, hint: 'Such as +20 or -0.5.' }, REASON],
     run: async (v) => { await call('POST', `${path(b)}/adjust`, { amount: v.amount, reason: v.reason }); },
@@ -81,7 +81,7 @@ function adjust(b: Budget): void {
 }
 
 function override(b: Budget): void {
-  ask({
+  openDialog({
     title: `Another limit for ${b.name}`, button: 'Set the limit', text: 'For a while: then the stated limit holds again.',
     fields: [
       { name: 'limit', label: `Limit in ${unitName(b.unit)}`, value: b.limit },
@@ -92,14 +92,14 @@ function override(b: Budget): void {
 }
 
 function clear(b: Budget): void {
-  ask({
+  openDialog({
     title: `End the other limit of ${b.name}`, button: 'End it', text: `The limit is ${amountText(b.stated_limit ?? '0', b.unit)} again at once.`, fields: [REASON],
     run: async (v) => { await call('POST', `${path(b)}/override`, { reason: v.reason }); },
   });
 }
 
 function resolve(b: Budget, n: BudgetNode): void {
-  ask({
+  openDialog({
     title: `What ${n.node} has spent`, button: 'Say so', danger: true, typed: n.node,
     text: `${amountText(n.presumed, b.unit)} count as spent, because ${n.node} is gone with its journal. What you give back here can be spent a second time: be sure that the node has ended, and take the figure from the provider's records.`,
     fields: [{ name: 'actual', label: `Really spent, in ${unitName(b.unit)}` }, REASON],
@@ -142,13 +142,13 @@ export const BudgetOne: Closure = () => {
       resource.want(`budgets/${encodeURIComponent(name.split('/')[0] ?? '')}`);
       return status.show((b) => [
         panel('Now', facts([
-          ['Left', [m('strong', exactly(b.left, b.unit)), ' ', badge(`${b.used_percent} % used`, moodOf(b))]],
+          ['Left', [m('strong', exactly(b.left, b.unit)), ' ', badge(`${b.used_percent} % used`, severityOf(b))]],
           ['Spent', exactly(b.spent, b.unit)],
           ['Held by nodes', exactly(b.held, b.unit)],
           ['Limit', [amount(b.limit, b.unit), ` ${per(b.window)}, ${b.mode}`]],
           ...(b.override_until ? [['Stated limit', [amount(b.stated_limit ?? '0', b.unit), ' again ', when(b.override_until)]] as [string, Children]] : []),
           ['Burn', [amount(b.burn_per_hour, b.unit), ' an hour']],
-          ['Runs out', b.exhausted_at ? [when(b.exhausted_at), ` (${away(b.exhausted_at)})`] : Number(b.left) <= 0 ? 'now' : 'not in this window'],
+          ['Runs out', b.exhausted_at ? [when(b.exhausted_at), ` (${relativeTime(b.exhausted_at)})`] : Number(b.left) <= 0 ? 'now' : 'not in this window'],
           ['Begins anew', when(b.resets_at)],
           ['Applies to', resource.value ? appliesTo(b, resource.value.spec) : '–'],
           ...(Number(b.unconfirmed) > 0 ? [['Unconfirmed', amount(b.unconfirmed, b.unit)] as [string, Children]] : []),

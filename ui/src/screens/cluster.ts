@@ -1,15 +1,15 @@
-// The members, who leads, and how to move them.
+// The cluster screen: the members, the leader, and membership actions.
 import m, { Closure } from 'mithril';
 import { call, mayOperate } from '../api';
 import { Live } from '../live';
-import { ask } from '../parts/dialog';
+import { openDialog } from '../parts/dialog';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { Cluster as Status, Member } from '../types';
 import { count, duration, plural } from '../words';
 
 function move(verb: string, n: Member, title: string, text: string, danger = false): void {
-  ask({
+  openDialog({
     title, text, button: title, danger, ...(danger ? { typed: n.name } : {}),
     run: async () => { await call('POST', `cluster/${verb}`, { name: n.name }); },
   });

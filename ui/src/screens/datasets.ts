@@ -1,9 +1,9 @@
-// Datasets, the experiments that ran over them, and their answers side by side.
+// The dataset screens: datasets, their experiments, and experiment outputs side by side.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { badge, button, command, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
-import { keep, link, param, place } from '../place';
+import { setParams, link, param, place } from '../place';
 import { Paged, Resource } from '../types';
 import { amount, asText, count, duration, plural, when } from '../words';
 import { linkTo } from './requests';
@@ -69,7 +69,7 @@ function itemTable({ experiments, items, total, next, incomplete }: Items): Chil
   return panel(plural(total, 'item'),
     incomplete ? m('p.note.warn', 'This dataset has more records than can be read at once: some are missing here.') : null,
     m(Table, { id: 'items', what: 'items', columns, rows: items, empty: ['No item yet. ', command('quoratectl dataset fill'), ' makes them from recorded requests.'] }),
-    m('div.buttons', param('after') === '' ? null : button('First', () => keep({ after: '' })), next === undefined ? null : button('Next', () => keep({ after: next }))));
+    m('div.buttons', param('after') === '' ? null : button('First', () => setParams({ after: '' })), next === undefined ? null : button('Next', () => setParams({ after: next }))));
 }
 
 export const DatasetOne: Closure = () => {
@@ -85,7 +85,7 @@ export const DatasetOne: Closure = () => {
         const chosen = param('compare') === '' ? ids.slice(-2) : param('compare').split(',').filter((id) => ids.includes(id));
         const toggle = (e: Experiment): Children => m('button.toggle', {
           'type': 'button', 'aria-label': `Compare ${titleOf(e)}`, 'aria-pressed': String(chosen.includes(e.id)), 'disabled': !chosen.includes(e.id) && chosen.length >= SIDES_MAX,
-          'onclick': () => keep({ compare: ids.filter((id) => chosen.includes(id) !== (id === e.id)).join(',') || 'none' }),
+          'onclick': () => setParams({ compare: ids.filter((id) => chosen.includes(id) !== (id === e.id)).join(',') || 'none' }),
         }, chosen.includes(e.id) ? '✓ Compare' : 'Compare');
         return [
           dataset.want(path).show(({ spec }) => panel(spec.title, facts([['Team', linkTo('teams', spec.team)], ['What it is for', spec.description || '–']]))),

@@ -1,4 +1,4 @@
-// Rate limits as the leader lends them out: what nodes hold may be used, or not yet.
+// The rate limits screen. It shows the shares that the leader has leased to nodes, whether or not they are used yet.
 import m, { Closure } from 'mithril';
 import { seesAll } from '../api';
 import { Live } from '../live';

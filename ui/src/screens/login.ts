@@ -1,20 +1,21 @@
+// The login screen: OpenID Connect if it is configured, or an admin token.
 import m, { Children, Closure } from 'mithril';
-import { farewell, logIn } from '../api';
-import { findIssuer, Issuer, leave } from '../issuer';
+import { logoutReason, logIn } from '../api';
+import { findIssuer, Issuer, startLogin } from '../issuer';
 import { Form } from '../parts/form';
 import { command } from '../parts/small';
 
 export const LogIn: Closure = () => {
   let issuer: Issuer | null = null;
   let trouble = '';
-  void findIssuer().then((found) => { issuer = found; m.redraw(); }, () => null); // Without it there is the token.
+  void findIssuer().then((found) => { issuer = found; m.redraw(); }, () => null); // Token login still works.
 
   function byIssuer(i: Issuer): Children {
     if (i.issuer === null) return null;
     const why = trouble || i.trouble;
     return [
       why === '' ? null : m('p.note.bad', { role: 'alert' }, `${i.issuer}: ${why}`),
-      m('p', m('button.main', { type: 'button', disabled: i.authorization_endpoint === '', onclick: () => leave(i).catch((e: Error) => { trouble = e.message; m.redraw(); }) }, `Log in at ${new URL(i.issuer).host}`)),
+      m('p', m('button.main', { type: 'button', disabled: i.authorization_endpoint === '', onclick: () => startLogin(i).catch((e: Error) => { trouble = e.message; m.redraw(); }) }, `Log in at ${new URL(i.issuer).host}`)),
       m('p.quiet', 'or with a token:'),
     ];
   }
@@ -22,7 +23,7 @@ export const LogIn: Closure = () => {
   return {
     view: () => m('main.login', { id: 'main' }, [
       m('h1', 'Quorate'),
-      farewell() === '' ? null : m('p.note.warn', { role: 'status' }, farewell()),
+      logoutReason() === '' ? null : m('p.note.warn', { role: 'status' }, logoutReason()),
       issuer === null ? null : byIssuer(issuer),
       m(Form, {
         id: 'login', button: 'Log in', fields: [{ name: 'token', label: 'Admin token', type: 'password' as const, hint: 'It stays in this tab, until you log out or close it.' }],

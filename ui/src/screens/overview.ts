@@ -1,15 +1,15 @@
-// What goes on, and what needs somebody now.
+// The overview screen: current traffic and the problems that need attention.
 import m, { Children, Closure } from 'mithril';
 import { seesAll } from '../api';
 import { Live } from '../live';
 import { Chart } from '../parts/chart';
-import { badge, Mood, panel } from '../parts/small';
+import { badge, Severity, panel } from '../parts/small';
 import { chooseSpan, HOUR, Span, span } from '../parts/span';
 import { link } from '../place';
-import { Budget, Cluster, Happening, Health, Paged, Request, RequestPage, Usage, UsageRows } from '../types';
-import { amount, amountText, away, count, duration, percent, plural, when } from '../words';
+import { Budget, Cluster, ClusterEvent, Health, Paged, Request, RequestPage, Usage, UsageRows } from '../types';
+import { amount, amountText, relativeTime, count, duration, percent, plural, when } from '../words';
 
-interface Need { mood: Mood; word: string; text: string; where: string }
+interface Need { severity: Severity; word: string; text: string; where: string }
 
 function needsOfBudgets(budgets: Budget[]): Need[] {
   return budgets.flatMap((b): Need[] => {
@@ -17,13 +17,13 @@ function needsOfBudgets(budgets: Budget[]): Need[] {
     const list: Need[] = [];
     if (Number(b.left) <= 0 && Number(b.limit) > 0) {
       list.push(b.mode === 'hard'
-        ? { mood: 'bad', word: 'Used up', text: `Budget ${b.name} refuses requests${b.resets_at ? ` until it begins anew ${away(b.resets_at)}` : ''}.`, where }
-        : { mood: 'warn', word: 'Passed', text: `Budget ${b.name} is at ${b.used_percent} % of its limit.`, where });
+        ? { severity: 'bad', word: 'Used up', text: `Budget ${b.name} refuses requests${b.resets_at ? ` until it begins anew ${relativeTime(b.resets_at)}` : ''}.`, where }
+        : { severity: 'warn', word: 'Passed', text: `Budget ${b.name} is at ${b.used_percent} % of its limit.`, where });
     } else if (b.exhausted_at) {
-      list.push({ mood: 'warn', word: 'Runs out', text: `Budget ${b.name} is used up ${away(b.exhausted_at)} if it goes on like this.`, where });
+      list.push({ severity: 'warn', word: 'Runs out', text: `Budget ${b.name} is used up ${relativeTime(b.exhausted_at)} if it goes on like this.`, where });
     }
     if (Number(b.presumed) > 0) {
-      list.push({ mood: 'warn', word: 'Presumed', text: `${amountText(b.presumed, b.unit)} of ${b.name} count as spent by a node that is gone.`, where });
+      list.push({ severity: 'warn', word: 'Presumed', text: `${amountText(b.presumed, b.unit)} of ${b.name} count as spent by a node that is gone.`, where });
     }
     return list;
   });
@@ -32,24 +32,24 @@ function needsOfBudgets(budgets: Budget[]): Need[] {
 function needsOfCluster(c: Cluster): Need[] {
   const where = link(['cluster']);
   return [
-    ...(c.leader === '' ? [{ mood: 'bad' as Mood, word: 'No leader', text: 'Without one nothing can be changed, and credit runs out.', where }] : []),
-    ...c.warnings.map((text) => ({ mood: 'warn' as Mood, word: 'Cluster', text, where })),
-    ...c.members.filter((x) => !x.connected).map((x) => ({ mood: 'bad' as Mood, word: 'Away', text: `Node ${x.name} does not answer.`, where })),
+    ...(c.leader === '' ? [{ severity: 'bad' as Severity, word: 'No leader', text: 'Without one nothing can be changed, and credit runs out.', where }] : []),
+    ...c.warnings.map((text) => ({ severity: 'warn' as Severity, word: 'Cluster', text, where })),
+    ...c.members.filter((x) => !x.connected).map((x) => ({ severity: 'bad' as Severity, word: 'Away', text: `Node ${x.name} does not answer.`, where })),
   ];
 }
 
 function needsOfHealth(all: Health[]): Need[] {
   return all.filter((h) => h.state !== 'ok').map((h) => ({
-    mood: h.state === 'open' ? 'bad' : 'warn', word: h.state === 'open' ? 'Failing' : h.state,
+    severity: h.state === 'open' ? 'bad' : 'warn', word: h.state === 'open' ? 'Failing' : h.state,
     text: `${h.name}: ${h.state === 'open' ? 'requests go elsewhere' : h.state}.`, where: link(['providers'], { q: h.name }),
   }));
 }
 
 function needsList(needs: Need[]): Children {
   if (needs.length === 0) return m('p', badge('All well', 'good'), ' Nothing needs you now.');
-  const rank: Record<Mood, number> = { bad: 0, warn: 1, plain: 2, good: 3 };
-  return m('ul.needs', [...needs].sort((a, b) => rank[a.mood] - rank[b.mood]).slice(0, 20)
-    .map((n) => m('li', badge(n.word, n.mood), ' ', m('a', { href: n.where }, n.text))));
+  const rank: Record<Severity, number> = { bad: 0, warn: 1, plain: 2, good: 3 };
+  return m('ul.needs', [...needs].sort((a, b) => rank[a.severity] - rank[b.severity]).slice(0, 20)
+    .map((n) => m('li', badge(n.word, n.severity), ' ', m('a', { href: n.where }, n.text))));
 }
 
 interface Sums { requests: number; errors: number; cost: number; input: number; output: number; unpriced: number }
@@ -68,7 +68,7 @@ function sum(rows: Usage[]): Sums {
 
 const tile = (name: string, value: Children, more: Children = null): Children => m('div.tile', m('dt', name), m('dd', m('strong', value), more === null ? null : m('span.quiet', more)));
 
-// Hours without requests are not in the answer: they are zero.
+// Returns one chart point per hour or day. The API omits intervals without requests, so they are filled with zero.
 export function points(rows: Usage[], by: string, from: number, to: number, value: (r: Usage) => number): { x: number; y: number }[] {
   const step = by === 'day' ? 24 * HOUR : HOUR;
   const known = new Map(rows.map((r) => [Date.parse(String(r[by])), value(r)]));
@@ -77,7 +77,7 @@ export function points(rows: Usage[], by: string, from: number, to: number, valu
   return list;
 }
 
-// Of the last requests that were answered: half were faster, one in twenty took longer.
+// Returns the p50 and p95 of `time` over the successful requests, or null if there are none.
 function speed(all: Request[], time: (r: Request) => number): [string, string] | null {
   const list = all.filter((r) => r.code === '' && time(r) > 0).map(time).sort((a, b) => a - b);
   const at = (share: number): string => duration((list[Math.min(list.length - 1, Math.floor(list.length * share))] ?? 0) / 1000);
@@ -95,7 +95,7 @@ export const Overview: Closure = () => {
   const budgets = new Live<Paged<Budget>>();
   const health = new Live<Paged<Health>>();
   const usage = new Live<UsageRows>();
-  const events = new Live<Paged<Happening>>(15000);
+  const events = new Live<Paged<ClusterEvent>>(15000);
   const lately = new Live<RequestPage>(15000);
 
   function traffic(rows: Usage[], s: Span): Children {
@@ -149,8 +149,8 @@ export const Overview: Closure = () => {
   };
 };
 
-// What the cluster has told webhooks of, too.
-function happened(all: Happening[]): Children {
+// Lists recent cluster events, which webhooks also receive.
+function happened(all: ClusterEvent[]): Children {
   if (all.length === 0) return m('p.quiet', 'Nothing of late: no alert, no budget that ran out.');
   return m('ul.needs', all.slice(-8).reverse().map((e) => m('li', when(e.at), ' ', badge(e.type.replace(/^budget\./, '').replace(/_/g, ' '), e.type === 'budget.alert' ? 'warn' : 'bad'), ' ',
     e.budget === undefined ? null : m('a', { href: link(['budgets', e.budget]) }, e.budget), e.spent === undefined ? null : `: ${amountText(e.spent, e.unit ?? '')} spent of ${amountText(e.limit ?? '0', e.unit ?? '')}`)));

@@ -1,8 +1,8 @@
-// Prompts with their versions: side by side, and which of them a label names.
+// The prompt screens: versions, a side-by-side diff, and labels.
 import m, { Children, Closure } from 'mithril';
 import { call, mayChange, mayOperate, whoami } from '../api';
 import { Live } from '../live';
-import { ask } from '../parts/dialog';
+import { openDialog } from '../parts/dialog';
 import { Field, Values } from '../parts/form';
 import { badge, button, choice, command, facts, panel } from '../parts/small';
 import { sides } from '../parts/sides';
@@ -45,7 +45,7 @@ export const Prompts: Closure = () => {
 };
 
 function moveLabel(p: One): void {
-  ask({
+  openDialog({
     title: `A label of ${p.name}`, button: 'Set it', text: 'Who asks for the label gets this version from now on, on all nodes at once.',
     fields: [
       { name: 'label', label: 'Label', value: 'production', suggest: ['production', 'staging', ...Object.keys(p.spec.labels ?? {})] },
@@ -57,7 +57,7 @@ function moveLabel(p: One): void {
 
 function write(p: One): void {
   const messages = p.spec.messages ?? [];
-  ask({
+  openDialog({
     title: `Another version of ${p.name}`, button: `Make version ${newest(p) + 1}`, text: 'The versions there are stay as they are. Labels stay where they are, too.',
     fields: messages.map((x, i) => ({ name: String(i), label: x.role, type: 'textarea' as const, value: typeof x.content === 'string' ? x.content : JSON.stringify(x.content) })),
     run: async (v) => {
@@ -71,7 +71,7 @@ const choose = (p: One, name: string, label: string, no: number): Children => ch
 
 interface Completion { model: string; choices: { message: { content: string | null } }[]; usage?: { prompt_tokens: number; completion_tokens: number } }
 
-// `last` has what was typed the time before: the key is kept while the prompt is open, and stored nowhere.
+// `last` holds the previous form values. The API key stays in memory while the prompt is open and is never stored.
 function tryOut(p: One, no: number, last: Values): void {
   const t = version(p, no);
   const names = [...new Set([...written(t).matchAll(/\{\{ *([\w.-]+) *\}\}/g)].map((found) => found[1] ?? ''))];
@@ -80,7 +80,7 @@ function tryOut(p: One, no: number, last: Values): void {
     { name: 'model', label: 'Model', hint: 'A route, or provider/model.', value: t.model ?? '' },
     { name: 'key', label: 'Key', type: 'password', hint: `${p.spec.team ? `One of the team ${p.spec.team}. ` : ''}It pays; its budgets and guardrails hold.` },
   ];
-  ask({
+  openDialog({
     title: `Try version ${no} of ${p.name}`, button: 'Send', fields: fields.map((f) => ({ ...f, value: last[f.name] ?? f.value ?? '' })),
     run: async (v) => {
       Object.assign(last, v);

@@ -1,8 +1,8 @@
-// Who answers, and how well: as all nodes have told of the last ten seconds, and by the hour before that.
+// The providers screen: health over the last ten seconds across all nodes, and the history of requests and errors.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { Chart } from '../parts/chart';
-import { badge, choice, command, Mood, panel } from '../parts/small';
+import { badge, choice, command, Severity, panel } from '../parts/small';
 import { chooseSpan, HOUR, span } from '../parts/span';
 import { Column, Table } from '../parts/table';
 import { param } from '../place';
@@ -10,7 +10,7 @@ import { Health, Paged, ProviderSpec, Resource, Usage, UsageRows } from '../type
 import { count, duration, percent, plural } from '../words';
 import { points } from './overview';
 
-const WORDS: Record<string, [string, Mood]> = {
+const WORDS: Record<string, [string, Severity]> = {
   'ok': ['well', 'good'], 'open': ['failing: requests go elsewhere', 'bad'], 'probing': ['being tried again', 'warn'],
   'recovering': ['recovering', 'warn'], 'paused': ['wants a pause', 'warn'], 'failing here': ['failing for this node', 'warn'],
 };

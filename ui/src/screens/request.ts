@@ -1,4 +1,4 @@
-// One request: what became of it, and why; and what else belongs to its trace.
+// The screen for one request: its outcome, its attempts and the rest of its trace.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { gap } from '../parts/feed';
@@ -7,11 +7,11 @@ import { tree } from '../parts/tree';
 import { link, place } from '../place';
 import { Request, RequestPage } from '../types';
 import { amount, asText, count, duration, plural, when } from '../words';
-import { answeredBy, linkTo, linkToSession, moodOfStatus, nameOf } from './requests';
+import { answeredBy, linkTo, linkToSession, severityOfStatus, nameOf } from './requests';
 import { ScoresOf } from './scores';
 import { steps } from './trace';
 
-// The record tells its story in sentences: one for each attempt and refusal.
+// Splits the record's `why` text, which has one sentence per attempt or refusal, into a list.
 const story = (r: Request): Children => (r.why === '' ? m('p', 'It went well at once.')
   : tree(r.why.split(/(?<=[.!?]) (?=[A-Z])| (?=Then )/).map((text) => ({ text })), 'What happened'));
 
@@ -20,13 +20,14 @@ export const RequestOne: Closure = () => {
   const trace = new Live<RequestPage>(10000);
   const stored = new Live<RequestPage>(10000);
   const id = encodeURIComponent(place().path[1] ?? '');
-  // The node that has just served it answers from its memory, without user, trace and texts.
+  // A node returns a request that it has just served from memory, without the user, trace and content. Fetch those from
+  // the stored record.
   const show = (view: (r: Request) => Children): Children => request.want(`requests/${id}`)
     .show((r) => view(r.kind ? r : { ...r, ...stored.want(`requests?limit=1&content=1&id=${id}`).value?.items[0] }));
   return {
     view: () => show((r) => [
       panel('What became of it', facts([
-        ['Answer', [badge(String(r.status || r.kind), r.code === '' ? 'good' : moodOfStatus(r.status)), ' ', r.code]],
+        ['Answer', [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), ' ', r.code]],
         ['At', when(r.at)],
         ['Team', linkTo('teams', r.team)],
         ['Key', r.key || '–'],

@@ -1,25 +1,25 @@
-// What was asked lately, of all nodes, the newest first.
+// The requests screen: recent requests of all nodes, newest first.
 import m, { Children, Closure } from 'mithril';
 import { Feed } from '../parts/feed';
 import { SearchLine, wordsOf } from '../parts/filter';
-import { badge, Mood } from '../parts/small';
+import { badge, Severity } from '../parts/small';
 import { Column } from '../parts/table';
 import { link, param } from '../place';
 import { Request } from '../types';
 import { amount, count, duration, here, second } from '../words';
 
-export const moodOfStatus = (status: number): Mood => (status < 400 ? 'good' : status < 500 ? 'warn' : 'bad');
+export const severityOfStatus = (status: number): Severity => (status < 400 ? 'good' : status < 500 ? 'warn' : 'bad');
 export const answeredBy = (r: Request): string => (r.provider === '' ? r.model : `${r.provider}/${r.model}`);
 export const nameOf = (r: Request): string => r.name || r.model_asked || answeredBy(r) || (r.kind === 'request' ? '–' : r.kind ?? r.id);
 export const linkTo = (screen: string, name = ''): Children => (name === '' ? '–' : m('a', { href: link([screen, name]) }, name));
-// Clients choose the names of sessions, so two teams may use the same.
+// Clients choose session names, so the link includes the team to make it unique.
 export const linkToSession = ({ session, team }: Request): Children => (session ? m('a', { href: link(['sessions', session], { team }) }, session) : '–');
 
 const NAMES = ['team', 'key', 'user', 'session', 'model', 'model_asked', 'provider', 'node', 'code', 'trace', 'name', 'prompt', 'environment', 'release', 'source', 'kind', 'status', 'errors', 'since', 'until'];
 const LEAST: Record<string, string> = { ms: 'min_ms', cost: 'min_cost' };
 
-// "team=search ms>2000 timeout" as the API wants it: words that are no filter are looked for as text.
-export function question(line: string): string {
+// Converts a filter such as "team=search ms>2000 timeout" to an API query. Other words become a text search.
+export function toApiQuery(line: string): string {
   const asked = new URLSearchParams();
   const words: string[] = [];
   for (const word of wordsOf(line)) {
@@ -35,7 +35,7 @@ export function question(line: string): string {
 
 const COLUMNS: Column<Request>[] = [
   { name: 'at', label: `When (${here})`, value: (r) => r.at_us ?? 0, view: (r) => m('a.amount', { href: link(['requests', r.id]), title: r.id }, second((r.at_us ?? 0) / 1000)) },
-  { name: 'status', label: 'Answer', value: (r) => r.status, view: (r) => [badge(String(r.status || r.kind), r.code === '' ? 'good' : moodOfStatus(r.status)), r.code === '' ? null : ` ${r.code.replace(/_/g, ' ')}`] },
+  { name: 'status', label: 'Answer', value: (r) => r.status, view: (r) => [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), r.code === '' ? null : ` ${r.code.replace(/_/g, ' ')}`] },
   { name: 'team', label: 'Team', value: (r) => r.team || '–' },
   { name: 'user', label: 'User', long: true, value: (r) => r.user ?? '–' },
   { name: 'asked', label: 'Asked for', long: true, value: nameOf },
@@ -50,7 +50,7 @@ export const requestFeed = (query: string, empty: Children): Children => m(Feed,
 
 export const Requests: Closure = () => ({
   view: () => {
-    const asked = question(param('q'));
+    const asked = toApiQuery(param('q'));
     return [
       SearchLine('requests-filter', 'requests', 'Press Enter. Such as: errors, status=429, team=search, user=alice, model=gpt-5, ms>2000, cost>0.05, since=1h, or any text.'),
       requestFeed(asked.includes('kind=') ? asked : `kind=request&${asked}`, asked === '' && param('after') === '' // Steps of applications are under Traces.

@@ -1,4 +1,4 @@
-// Routes as a picture: who is asked for a name, with which share, and what they have answered of late.
+// The routes screen: a diagram of each route's targets, their configured shares and their recent traffic.
 import m, { Children, Closure, Vnode } from 'mithril';
 import { Live } from '../live';
 import { badge, bar, command } from '../parts/small';
@@ -13,7 +13,7 @@ const HOW: Record<string, string> = {
   weighted: 'by shares', priority: 'the first that is well', latency: 'who answers soonest', cost: 'who is cheapest', least_busy: 'who is least busy',
   headroom: 'whose limits are the furthest',
 };
-const SLOT = 100; // Of the picture's height, for each target.
+const SLOT = 100; // Height per target in SVG units.
 
 interface Line { target: Target; share: number | null; fallback: boolean }
 
@@ -26,7 +26,7 @@ function lines(r: Route): Line[] {
   ];
 }
 
-// From the route, in the middle, to each target: the thicker, the larger its share.
+// Draws a line from the route to each target. Its width grows with the target's share.
 function wires(all: Line[]): Vnode {
   const height = all.length * SLOT;
   return m('svg.wires', { viewBox: `0 0 100 ${height}`, preserveAspectRatio: 'none', 'aria-hidden': 'true' }, all.map((l, i) => m('path', {

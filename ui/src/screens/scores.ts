@@ -1,4 +1,5 @@
-// What people and evaluators think of answers. A score is a record: its value is the output, its comment the why.
+// The scores screen: feedback from people and evaluators. A score is a record with its value in `output` and its
+// comment in `why`.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { Feed } from '../parts/feed';
@@ -8,7 +9,7 @@ import { Column, Table } from '../parts/table';
 import { link, param } from '../place';
 import { Request, RequestPage } from '../types';
 import { asText, here, second } from '../words';
-import { question } from './requests';
+import { toApiQuery } from './requests';
 
 const SCORES = 'kind=score&content=1';
 
@@ -29,12 +30,12 @@ const COLUMNS: Column<Request>[] = [
 export const Scores: Closure = () => ({
   view: () => [
     SearchLine('scores-filter', 'scores', 'Press Enter. Such as: name=helpful, team=search, since=7d, or any text.'),
-    m(Feed, { what: 'scores', query: `${question(param('q'))}&${SCORES}`, columns: COLUMNS,
+    m(Feed, { what: 'scores', query: `${toApiQuery(param('q'))}&${SCORES}`, columns: COLUMNS,
       empty: param('q') === '' ? 'No score yet. Send scores or feedback to the gateway with the SDK of Langfuse, Phoenix, Traceloop or Helicone.' : 'No score like this.' }),
   ],
 });
 
-// Of one step, trace or session; nothing where there are none.
+// Shows the scores of one span, trace or session, or nothing if there are none.
 export const ScoresOf: Closure<{ field: string; value: string; more?: string }> = () => {
   const scores = new Live<RequestPage>(10000);
   return {

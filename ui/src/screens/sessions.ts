@@ -1,15 +1,15 @@
-// Conversations: the requests and steps that name the same session.
+// The sessions screen: requests and spans grouped by session.
 import m, { Closure } from 'mithril';
 import { SearchLine } from '../parts/filter';
 import { command } from '../parts/small';
 import { param } from '../place';
-import { question } from './requests';
+import { toApiQuery } from './requests';
 import { groupOne, Groups } from './trace';
 
 export const Sessions: Closure = () => ({
   view: () => [
     SearchLine('sessions-filter', 'sessions', 'Press Enter. Such as: user=alice, team=search, errors, since=1h, or any text.'),
-    m(Groups, { field: 'session' as const, query: question(param('q')),
+    m(Groups, { field: 'session' as const, query: toApiQuery(param('q')),
       empty: ['No session yet. Send ', command('x-quorate-session'), ' with requests, or ', command('session.id'), ' with spans.'] }),
   ],
 });

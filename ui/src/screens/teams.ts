@@ -1,8 +1,8 @@
-// Teams, and their keys: made, renewed, ended.
+// The team screens: create and block teams, and create, rotate and revoke their keys.
 import m, { Children, Closure } from 'mithril';
 import { call, Failure, mayChange, mayManage, mayOperate } from '../api';
 import { Live } from '../live';
-import { ask, Secret } from '../parts/dialog';
+import { openDialog, Secret } from '../parts/dialog';
 import { Field, Values } from '../parts/form';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
@@ -16,7 +16,7 @@ type Key = Resource<KeySpec>;
 const secret = (text: string): Children => [m('p', 'Copy it now: it is not shown again.'), m(Secret, { text, label: 'The secret of the key' })];
 
 function makeTeam(): void {
-  ask({
+  openDialog({
     title: 'Make a team', button: 'Make it',
     fields: [{ name: 'name', label: 'Name' }, { name: 'org', label: 'Organisation', hint: 'One that exists.', optional: true }],
     run: async (v) => {
@@ -36,21 +36,21 @@ const rightsFields = (k: KeySpec): Field[] => [
   { name: 'can', label: 'May', type: 'select', value: canOf(k), options: mayChange() ? CAN : CAN.slice(0, 2) },
 ];
 
-// As a merge patch: null takes away.
+// Returns the permissions as a JSON merge patch, where null removes a field.
 function rights(v: Values): { models: string[] | null; can: string[] | null } {
   const models = (v.models ?? '').split(',').map((x) => x.trim()).filter((x) => x !== '');
   return { models: models.length > 0 ? models : null, can: v.can ? [v.can] : null };
 }
 
 function changeRights(k: Key): void {
-  ask({
+  openDialog({
     title: `Rights of ${k.name}`, button: 'Set them', fields: rightsFields(k.spec),
     run: async (v) => { await call('PATCH', `keys/${encodeURIComponent(k.name)}`, rights(v)); },
   });
 }
 
 function makeKey(team: string): void {
-  ask({
+  openDialog({
     title: `Make a key for ${team}`, button: 'Make it',
     fields: [
       { name: 'name', label: 'Name', hint: 'It is public: logs and usage have it.', optional: true },
@@ -67,7 +67,7 @@ function makeKey(team: string): void {
 }
 
 function rotate(k: Key): void {
-  ask({
+  openDialog({
     title: `A new secret for ${k.name}`, button: 'Make it', typed: k.name,
     fields: [{ name: 'overlap', label: 'The old one stays valid for', value: '24h', hint: 'Such as 24h; 0s ends it at once.' }],
     run: async (v) => secret((await call<{ secret: string }>('POST', `keys/${encodeURIComponent(k.name)}/rotate`, { overlap: v.overlap })).secret),
@@ -75,7 +75,7 @@ function rotate(k: Key): void {
 }
 
 function revoke(k: Key): void {
-  ask({
+  openDialog({
     title: `Revoke ${k.name}`, button: 'Revoke it', danger: true, typed: k.name, text: 'Who uses it is refused from now on. It cannot be taken back.',
     run: async () => { await call('POST', `keys/${encodeURIComponent(k.name)}/revoke`, {}); },
   });
@@ -83,7 +83,7 @@ function revoke(k: Key): void {
 
 function block(t: Team): void {
   const blocked = t.spec.blocked === true;
-  ask({
+  openDialog({
     title: blocked ? `Let ${t.name} in again` : `Block ${t.name}`, button: blocked ? 'Let it in' : 'Block it', danger: !blocked, ...(blocked ? {} : { typed: t.name }),
     text: blocked ? 'Its keys work again.' : 'Every request of its keys is refused until you let it in again.',
     run: async () => { await call('PATCH', `teams/${encodeURIComponent(t.name)}`, { blocked: blocked ? null : true }); },
@@ -92,7 +92,7 @@ function block(t: Team): void {
 
 const ended = (k: Key): boolean => k.spec.expires !== undefined && Date.parse(k.spec.expires) <= Date.now();
 const stateOf = (k: Key): string => (k.spec.revoked ? 'revoked' : ended(k) ? 'ended' : k.spec.disabled ? 'disabled' : 'valid');
-// Rights beyond its team make a key an admin's to change.
+// Only an admin may edit a key whose permissions go beyond what a team admin can grant.
 const mayEdit = (k: KeySpec): boolean => (canOf(k) === 'prompts' || k.see_amounts || k.byok === 'allow' || k.oidc_group ? mayChange() : mayManage(k.team ?? ''));
 
 const KEYS: Column<Key>[] = [

@@ -1,8 +1,8 @@
-// Who may use this page and quoratectl.
+// The admin tokens screen: who may use the dashboard and quoratectl.
 import m, { Closure } from 'mithril';
 import { call, mayChange } from '../api';
 import { Live } from '../live';
-import { ask, Secret } from '../parts/dialog';
+import { openDialog, Secret } from '../parts/dialog';
 import { button } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { Paged, Token } from '../types';
@@ -18,7 +18,7 @@ const COLUMNS: Column<Token>[] = [
 ];
 
 function make(): void {
-  ask({
+  openDialog({
     title: 'Make an admin token', button: 'Make it',
     fields: [
       { name: 'name', label: 'Name', hint: 'Of the person or program: the audit log has it.' },
@@ -34,14 +34,14 @@ function make(): void {
 }
 
 function end(t: Token): void {
-  ask({
+  openDialog({
     title: `End the token ${t.name}`, button: 'End it', danger: true, typed: t.name, text: 'Who uses it is logged out.',
     run: async () => { await call('DELETE', `tokens/${encodeURIComponent(t.name)}`); },
   });
 }
 
 function endLogins(): void {
-  ask({
+  openDialog({
     title: 'Log somebody out', button: 'End their logins', danger: true,
     text: 'For people who log in by OpenID Connect. After a minute they can log in again, unless the issuer has taken them out of their groups.',
     fields: [{ name: 'person', label: 'Person', hint: 'As the audit log names them, usually an e-mail address.' }],

@@ -1,4 +1,4 @@
-// Traces: what applications told of their steps, with the gateway's own requests among them.
+// The trace screens: spans that applications reported, together with the gateway's own requests.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { gap } from '../parts/feed';
@@ -6,16 +6,16 @@ import { quoted, SearchLine } from '../parts/filter';
 import { badge, button, facts, panel } from '../parts/small';
 import { Column, Table } from '../parts/table';
 import { Branch, tree } from '../parts/tree';
-import { keep, link, param, place } from '../place';
+import { setParams, link, param, place } from '../place';
 import { Request, RequestPage } from '../types';
 import { amount, count, duration, here, plural, second } from '../words';
-import { linkTo, linkToSession, nameOf, question } from './requests';
+import { linkTo, linkToSession, nameOf, toApiQuery } from './requests';
 import { ScoresOf } from './scores';
 
 interface Trace { id: string; root: Request; teams: string[]; steps: number; from: number; to: number; cost: number; tokens: number; errors: number }
 
-// A model's answer that the gateway gave is told of twice, by the application and by the gateway,
-// whose figures count.
+// A model call through the gateway is reported twice, by the application and by the gateway. Count only the gateway's
+// record.
 function counted(all: Request[]): Request[] {
   const served = new Set(all.filter((r) => r.kind === 'request').map((r) => r.parent ?? ''));
   return all.filter((r) => r.kind === 'request' || !served.has(r.id));
@@ -36,7 +36,7 @@ export function sumUp(id: string, all: Request[]): Trace {
 
 const isStep = (r: Request): boolean => r.kind !== 'score';
 
-// A trace may pass through several teams; a session belongs to one.
+// Groups records by trace or session. A trace may span several teams; a session belongs to one.
 function group(rows: Request[], field: 'trace' | 'session'): Trace[] {
   const by = new Map<string, Request[]>();
   for (const r of rows.filter(isStep)) {
@@ -46,7 +46,7 @@ function group(rows: Request[], field: 'trace' | 'session'): Trace[] {
   return [...by.values()].map((all) => sumUp(all[0]?.[field] ?? '', all));
 }
 
-// When it was, among all of the trace.
+// Draws a span's position on the trace's timeline.
 function timeline(r: Request, t: Trace): Children {
   const all = Math.max(1, t.to - t.from);
   return m('svg.bar', { 'viewBox': '0 0 100 6', 'preserveAspectRatio': 'none', 'aria-hidden': 'true' }, m('rect.back', { width: 100, height: 6 }),
@@ -62,7 +62,7 @@ export function steps(records: Request[], shown: string): Children {
     const above = r.parent !== undefined && known.has(r.parent) && r.parent !== r.id ? r.parent : '';
     below.set(above, [...(below.get(above) ?? []), r]);
   }
-  const seen = new Set<string>(); // What came from outside may say that it is above itself.
+  const seen = new Set<string>(); // Spans are client input, so parent links may form a cycle.
   const branches = (of: string): Branch[] => (below.get(of) ?? []).sort((a, b) => (a.at_us ?? 0) - (b.at_us ?? 0)).filter((r) => !seen.has(r.id) && seen.add(r.id)).map((r) => ({
     text: [
       r.id === shown ? m('strong', nameOf(r)) : m('a', { href: link(['requests', r.id]) }, nameOf(r)),
@@ -84,7 +84,7 @@ const COLUMNS: Column<Trace>[] = [
   { name: 'took', label: 'Took', number: true, value: (t) => t.to - t.from, view: (t) => m('span.amount', duration((t.to - t.from) / 1000)) },
 ];
 
-// Records summed up by their trace or their session, a thousand at a time.
+// Lists traces or sessions, aggregated from 1,000 records at a time.
 export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty: Children }> = ({ attrs: { field } }) => {
   const rows = new Live<RequestPage>(5000);
   const what = `${field}s`;
@@ -100,7 +100,7 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
         gap(missing),
         m(Table, { id: what, what, columns, rows: group(items, field), empty: a.query === '' && after === '' && next === undefined ? a.empty : 'Nothing like this here.' }),
         after === '' && next === undefined ? null : m('p.hint', `Summed over ${plural(items.length, 'record')}; open a ${field} for its own sums.`),
-        m('div.buttons', after === '' ? null : button('Newest', () => keep({ after: '' })), next === undefined ? null : button('Older', () => keep({ after: next }))),
+        m('div.buttons', after === '' ? null : button('Newest', () => setParams({ after: '' })), next === undefined ? null : button('Older', () => setParams({ after: next }))),
       ]);
     },
   };
@@ -109,12 +109,12 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
 export const Traces: Closure = () => ({
   view: () => [
     SearchLine('traces-filter', 'traces', 'Press Enter. Shows traces with a step like this, such as: errors, kind=tool, user=alice, session=..., ms>2000, or any text.'),
-    m(Groups, { field: 'trace' as const, query: question(param('q')),
+    m(Groups, { field: 'trace' as const, query: toApiQuery(param('q')),
       empty: 'No trace yet. Applications send theirs to the gateway by OpenTelemetry, with their key; requests with a traceparent header are filed under it.' }),
   ],
 });
 
-// One trace or session: its sums, its steps as a tree, its scores.
+// The screen for one trace or session: totals, the span tree and scores.
 export const groupOne = (field: 'trace' | 'session'): Closure => () => {
   const rows = new Live<RequestPage>(5000);
   return {

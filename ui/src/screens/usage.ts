@@ -1,11 +1,11 @@
-// Who spent what, by whatever one wants to know. A press on a value looks only at what has it.
+// The usage screen: spend grouped by any dimensions. Clicking a value filters by it.
 import m, { Children, Closure } from 'mithril';
 import { Live } from '../live';
 import { Chart } from '../parts/chart';
 import { bar, badge } from '../parts/small';
 import { chooseSpan, HOUR, span } from '../parts/span';
 import { Column, Table } from '../parts/table';
-import { keep, link, param } from '../place';
+import { setParams, link, param } from '../place';
 import { Usage as Row, UsageRows } from '../types';
 import { amount, amountText, count, plural, when } from '../words';
 
@@ -17,7 +17,7 @@ const list = (name: string): string[] => param(name).split(',').filter((x) => x 
 
 function toggle(by: string[], name: string): void {
   const next = by.includes(name) ? by.filter((x) => x !== name) : [...by, name];
-  keep({ by: next.join(','), sort: '' });
+  setParams({ by: next.join(','), sort: '' });
 }
 
 function choices(by: string[], only: string[]): Children {
@@ -38,7 +38,7 @@ function choices(by: string[], only: string[]): Children {
         },
       }, m('label', { for: 'tag' }, 'or tag'), m('input', { id: 'tag', name: 'tag', size: 10, autocomplete: 'off' }), m('button', { type: 'submit' }, 'Add')),
     ]),
-    only.length === 0 ? null : m('div.line', 'Only', only.map((f) => m('button', { type: 'button', 'aria-label': `Not only ${f}`, onclick: () => keep({ only: only.filter((x) => x !== f).join(',') }) }, f, ' ×'))),
+    only.length === 0 ? null : m('div.line', 'Only', only.map((f) => m('button', { type: 'button', 'aria-label': `Not only ${f}`, onclick: () => setParams({ only: only.filter((x) => x !== f).join(',') }) }, f, ' ×'))),
   ];
 }
 

@@ -1,4 +1,4 @@
-// The people behind the requests: what each has used, and asked.
+// The user screens: usage and requests per end user.
 import m, { Closure } from 'mithril';
 import { Live } from '../live';
 import { quoted } from '../parts/filter';
