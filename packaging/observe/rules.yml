@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: rule_files: [rules.yml]
+# Prometheus alert rules for Quorate. Load them with `rule_files: [rules.yml]`.
 groups:
   - name: quorate
     rules:

@@ -1,4 +1,4 @@
-"""A flame graph (SVG) of what `perf script -F comm,ip,sym` prints: the wider a box, the more samples were in it."""
+"""Renders the output of `perf script -F comm,ip,sym` as an SVG flame graph."""
 from html import escape
 from zlib import crc32
 
@@ -6,7 +6,7 @@ WIDTH, LINE = 1400, 17
 
 
 class Box:
-    """A function under its callers."""
+    """A node of the call tree: one function under a particular chain of callers."""
 
     def __init__(self) -> None:
         self.samples = 0
@@ -24,7 +24,7 @@ class Box:
 
 
 def read_stacks(text: str) -> Box:
-    """A sample is a thread's name, its frames from the inside out, and an empty line."""
+    """Builds the call tree. Each sample is a thread name, its frames from innermost to outermost, and a blank line."""
     root = Box()
     for sample in text.split("\n\n"):
         thread, *frames = sample.strip("\n").split("\n")
@@ -37,7 +37,7 @@ def draw(box: Box, name: str, x: float, y: int, scale: float, out: list[str]) ->
     width = box.samples * scale
     if width < 0.3:
         return
-    color = crc32(name.encode())  # The same in every graph.
+    color = crc32(name.encode())  # A function has the same colour in every graph.
     red, green = 205 + color % 50, 80 + color // 50 % 130
     text = escape(name[:int(width / 7)]) if width > 25 else ""
     out.append(f'<g><title>{escape(name)}: {box.samples} samples, {box.samples * scale * 100 / WIDTH:.1f} %</title>'

@@ -1,5 +1,5 @@
-/* Fills the records of three nodes that are not running, through the store itself: each has its own
- * requests and those of the node before it. For script/bench records.
+/* Populates the record stores of three stopped nodes for script/bench records. Each node gets its
+ * own requests and a replica of the previous node's.
  *
  *   bench_records FOLDER REQUESTS DAYS      FOLDER has master.key, n1-data, n2-data and n3-data */
 #include <stdio.h>
@@ -38,7 +38,7 @@ static struct slice fill_random(struct rng *g, char *to, size_t from, size_t n, 
     return slice_of(to, n);
 }
 
-/* Every request has a user and a session, every fourth a trace; one in a hundred fails. */
+/* Appends a random request. All have a user and a session, 25% have a trace, and 1% fail. */
 static void fill_row(struct rng *g, unsigned node, struct buf *out)
 {
     uint64_t user = rng_below(g, USERS), model = rng_below(g, 8);

@@ -1,13 +1,13 @@
-/* A provider for script/bench that costs next to nothing, over HTTP/1.1 without TLS.
+/* A mock provider for script/bench that uses almost no CPU. It speaks HTTP/1.1 without TLS.
  *
  *   bench_vendor PORT ANSWER EVENTS US
  *
- * Answers with the file ANSWER, or, when the question begins with `"stream": true`, with the events
- * of the file EVENTS, each sent by itself, US microseconds after the one before it. With `"brief":
- * true` beside it only the first and the last two are sent; with `"hold": true` only the first, and
- * the stream stays open until the client leaves.
+ * It responds with the file ANSWER. If the request body starts with `"stream": true`, it sends the
+ * events in the file EVENTS one at a time, US microseconds apart. With `"brief": true` it sends
+ * only the first and the last two. With `"hold": true` it sends only the first and keeps the stream
+ * open until the client disconnects.
  *
- * All streams wait equally long, so those that wait are a queue: the first is the next. */
+ * All streams use the same delay, so a FIFO queue keeps the waiting ones in deadline order. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -26,7 +26,7 @@
 #include "base/mem.h"
 
 #define VENDOR_EVENTS_MAX 64
-#define VENDOR_LOOK_BYTES 64 /* Where a body says what it wants. */
+#define VENDOR_LOOK_BYTES 64 /* Flags must appear within this prefix of the body. */
 
 struct piece {
     char *p;
@@ -35,12 +35,12 @@ struct piece {
 
 struct conn {
     int fd;
-    size_t missing; /* Bytes of the question that are still to come. */
-    bool asked;     /* The beginning of its body is there. */
+    size_t missing; /* Bytes of the request body not yet received. */
+    bool inspected; /* The start of the body has been inspected. */
     bool stream, hold, brief;
-    size_t next; /* Event. */
+    size_t next; /* Index of the next event to send. */
     uint64_t due_us;
-    struct list link; /* In vendor.waiting. */
+    struct list link; /* Entry in vendor.waiting. */
 };
 
 struct vendor {
@@ -60,7 +60,7 @@ static uint64_t vendor_now_us(void)
     return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-/* --- what is sent: made once --- */
+/* --- responses, built once at startup --- */
 
 static struct piece vendor_file(const char *name)
 {
@@ -124,7 +124,7 @@ static void vendor_close(struct conn *c)
 
 static void vendor_send(struct conn *c, const struct piece *p)
 {
-    /* A client that has left is seen by the next read. */
+    /* The next read detects a disconnected client. */
     ssize_t n = send(c->fd, p->p, p->n, MSG_NOSIGNAL);
 
     ASSERT(n < 0 || (size_t)n == p->n);
@@ -141,7 +141,7 @@ static void vendor_send_event(struct vendor *v, struct conn *c)
     }
 }
 
-static void vendor_answer(struct vendor *v, struct conn *c)
+static void vendor_respond(struct vendor *v, struct conn *c)
 {
     if (c->stream) {
         c->next = 0;
@@ -151,29 +151,29 @@ static void vendor_answer(struct vendor *v, struct conn *c)
     }
 }
 
-/* Returns the body's part of what has come, and learns how much of it is missing. */
+/* Reads the content length from the request head and returns the start of the body. */
 static char *vendor_begin(struct conn *c, char *text)
 {
     char *body = strstr(text, "\r\n\r\n"), *length = strcasestr(text, "\r\ncontent-length:");
 
     ASSERT(body != NULL && length != NULL && length < body);
     c->missing = strtoul(length + 17, NULL, 10);
-    c->asked = false;
+    c->inspected = false;
     return body + 4;
 }
 
-/* What a question wants stands at its beginning. */
-static bool vendor_wants(const char *body, const char *what)
+/* Returns whether the flag @what appears at the start of the request body. */
+static bool vendor_has_flag(const char *body, const char *what)
 {
     return memmem(body, strnlen(body, VENDOR_LOOK_BYTES), what, strlen(what)) != NULL;
 }
 
-static void vendor_look(struct conn *c, const char *body)
+static void vendor_read_flags(struct conn *c, const char *body)
 {
-    c->stream = vendor_wants(body, "\"stream\": true");
-    c->hold = vendor_wants(body, "\"hold\": true");
-    c->brief = vendor_wants(body, "\"brief\": true");
-    c->asked = true;
+    c->stream = vendor_has_flag(body, "\"stream\": true");
+    c->hold = vendor_has_flag(body, "\"hold\": true");
+    c->brief = vendor_has_flag(body, "\"brief\": true");
+    c->inspected = true;
 }
 
 static void vendor_read(struct vendor *v, struct conn *c)
@@ -193,13 +193,13 @@ static void vendor_read(struct vendor *v, struct conn *c)
     if (c->missing == 0) {
         body = vendor_begin(c, text);
     }
-    if (!c->asked && *body != '\0') {
-        vendor_look(c, body);
+    if (!c->inspected && *body != '\0') {
+        vendor_read_flags(c, body);
     }
     ASSERT((size_t)(text + n - body) <= c->missing);
     c->missing -= (size_t)(text + n - body);
     if (c->missing == 0) {
-        vendor_answer(v, c);
+        vendor_respond(v, c);
     }
 }
 
@@ -237,7 +237,7 @@ static void vendor_listen(struct vendor *v, uint16_t port)
     ASSERT(epoll_ctl(v->epoll, EPOLL_CTL_ADD, v->listener, &e) == 0);
 }
 
-/* Sends what is due; returns how many milliseconds nothing is. */
+/* Sends the events that are due. Returns the milliseconds until the next, or -1 if none waits. */
 static int vendor_send_due(struct vendor *v)
 {
     uint64_t now_us = vendor_now_us();

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Three nodes and two providers, of which one dies, fails half of the time, or becomes ten times slower.
+"""Tests failover on three nodes when one of two providers dies, fails half its requests, or slows down tenfold.
 
-    script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
+  script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
 
-    --only STEP   only this step; may repeat. Steps: %s
-    --seconds N   how long the provider is ill (20)
-    --rate N      requests a second, over all nodes (300)
-    --dir DIR     keep everything below DIR, which must not exist
+  --only STEP   run only this step; may be repeated. Steps: %s
+  --seconds N   how long the provider is unhealthy (20)
+  --rate N      requests per second across all nodes (300)
+  --dir DIR     keep all files in DIR, which must not exist
 
-Tells how many requests succeeded, when the nodes had left the provider and when it had its share again.
+Reports the success rate, the time until traffic left the provider, and the time until it returned.
 """
 import argparse
 import itertools
@@ -31,12 +31,12 @@ from api import Client, NoAnswer, Unsent
 from world import Failed, World
 
 CLIENTS = 60
-WELL = 0.999  # So many requests must succeed.
-LEFT = {"dies": 0.9, "halves": 0.9, "slows": 0.9}  # So many requests go straight to the other one,
-LEAVE_SECONDS = {"dies": 1.0, "halves": 5.0, "slows": 5.0}  # after so long.
+MIN_SUCCESS_RATE = 0.999  # Minimum success rate.
+LEFT = {"dies": 0.9, "halves": 0.9, "slows": 0.9}  # Share of requests that must go directly to the other provider.
+LEAVE_SECONDS = {"dies": 1.0, "halves": 5.0, "slows": 5.0}  # Time allowed to reach that share.
 BACK_SECONDS = 15.0
-RETRIES = 0.1  # Of the requests.
-PROBE_GAP_SECONDS = 0.5  # Probes that are closer were sent by nodes that did not know of each other.
+RETRIES = 0.1  # Maximum retries per request.
+PROBE_GAP_SECONDS = 0.5  # Probes closer together than this mean that nodes did not coordinate.
 ANSWER = json.dumps({
     "id": "b", "object": "chat.completion", "created": 0, "model": "m",
     "choices": [{"index": 0, "message": {"role": "assistant", "content": "fine"}, "finish_reason": "stop"}],
@@ -49,11 +49,11 @@ class Server(ThreadingHTTPServer):
     allow_reuse_address = True
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """A connection that breaks is what happens here."""
+        """Ignores broken connections, which this test causes on purpose."""
 
 
 class Provider:
-    """Answers after @seconds; the part @fails of the requests with a 500."""
+    """A mock provider that responds after `seconds` and fails the fraction `fails` of requests with a 500."""
 
     def __init__(self, seconds: float) -> None:
         self.seconds, self.fails, self.port = seconds, 0.0, 0
@@ -100,16 +100,16 @@ class Provider:
             try:
                 s.shutdown(socket.SHUT_RDWR)
             except OSError:
-                pass  # It has gone by itself.
+                pass  # The connection is already closed.
 
 
 class Load:
-    """@rate requests a second from now on; what each was told, by whom, when and after how many attempts."""
+    """Sends `rate` requests per second and records the time, success, provider and attempt count of each."""
 
     def __init__(self, world: World, secret: str, route: str, rate: float) -> None:
         self.world, self.secret, self.route = world, secret, route
-        self.told: list[tuple[float, bool, str, int]] = []
-        self.failure = ""  # The last one.
+        self.results: list[tuple[float, bool, str, int]] = []
+        self.failure = ""  # The most recent failure.
         self.going = True
         self.threads = [threading.Thread(target=self.run, args=(i, CLIENTS / rate)) for i in range(CLIENTS)]
         for t in self.threads:
@@ -128,12 +128,12 @@ class Load:
                 text = client.read(node.gateway, answer)
                 if answer.status != 200:
                     self.failure = text.decode()
-                told = (time.monotonic(), answer.status == 200, answer.getheader("x-quorate-provider") or "",
+                result = (time.monotonic(), answer.status == 200, answer.getheader("x-quorate-provider") or "",
                         int(answer.getheader("x-quorate-attempts") or 1))
             except (Unsent, NoAnswer) as e:
                 self.failure = repr(e)
-                told = (time.monotonic(), False, "", 1)
-            self.told.append(told)
+                result = (time.monotonic(), False, "", 1)
+            self.results.append(result)
         client.close()
 
     def stop(self) -> None:
@@ -142,11 +142,11 @@ class Load:
             t.join()
 
     def share(self, name: str, since: float, until: float) -> float:
-        some = [by if attempts == 1 else "" for at, _, by, attempts in list(self.told) if since <= at < until]
+        some = [by if attempts == 1 else "" for at, _, by, attempts in list(self.results) if since <= at < until]
         return some.count(name) / len(some) if some else 0.0
 
     def when(self, name: str, least: float, since: float, seconds: float) -> float:
-        """Seconds after @since from which on @name has had @least of a half second's requests."""
+        """Returns the seconds after `since` until provider `name` first served the share `least` over half a second."""
         while time.monotonic() < since + seconds + 1.0:
             for k in range(int(seconds * 10)):
                 at = since + k / 10
@@ -164,32 +164,32 @@ def play(world: World, secret: str, step: str, options: argparse.Namespace, a: P
     began = time.monotonic()
     try:
         load.when("a", back, time.monotonic(), 30)
-        time.sleep(10)  # As in real life, the window of the breaker is full of good answers.
-        ill = time.monotonic()
+        time.sleep(10)  # Fill the breaker's window with successes, as in production.
+        fault_at = time.monotonic()
         begin(a)
-        left = load.when("b", LEFT[step], ill, options.seconds)
-        time.sleep(max(0.0, ill + options.seconds - time.monotonic()))
-        well = time.monotonic()
+        left = load.when("b", LEFT[step], fault_at, options.seconds)
+        time.sleep(max(0.0, fault_at + options.seconds - time.monotonic()))
+        recovered_at = time.monotonic()
         end(a)
-        came = load.when("a", back, well, 4 * BACK_SECONDS)
+        came = load.when("a", back, recovered_at, 4 * BACK_SECONDS)
     finally:
         end(a)
         load.stop()
-    good = sum(ok for _, ok, _, _ in load.told) / len(load.told)
-    retries = [attempts - 1 for at, _, _, attempts in load.told if ill <= at < well]
-    probes = sorted(at for at, _, _, attempts in load.told if step == "dies" and attempts > 1 and at > ill + 1)
+    good = sum(ok for _, ok, _, _ in load.results) / len(load.results)
+    retries = [attempts - 1 for at, _, _, attempts in load.results if fault_at <= at < recovered_at]
+    probes = sorted(at for at, _, _, attempts in load.results if step == "dies" and attempts > 1 and at > fault_at + 1)
     together = sum(then - first < PROBE_GAP_SECONDS for first, then in itertools.pairwise(probes))
-    told = (f"{len(load.told)} requests, {len(load.told) / (time.monotonic() - began):.0f} a second, "
+    summary = (f"{len(load.results)} requests, {len(load.results) / (time.monotonic() - began):.0f} a second, "
             f"{good:.3%} succeeded, {sum(retries) / len(retries):.1%} retried; "
             f"left after {left:.1f} s, back after {came:.1f} s")
     if step == "dies":
-        told += f"; probes failed after {', '.join(f'{at - ill:.1f}' for at in probes)} s"
+        summary += f"; probes failed after {', '.join(f'{at - fault_at:.1f}' for at in probes)} s"
     if load.failure:
-        told += f"; last failure: {load.failure}"
-    if (good < WELL or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
+        summary += f"; last failure: {load.failure}"
+    if (good < MIN_SUCCESS_RATE or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
             or sum(retries) > RETRIES * len(retries)):
-        raise Failed(told)
-    return told
+        raise Failed(summary)
+    return summary
 
 
 def knows(world: World, secret: str) -> bool:
@@ -201,7 +201,7 @@ def knows(world: World, secret: str) -> bool:
     return True
 
 
-def back_to_life(a: Provider) -> None:
+def revive(a: Provider) -> None:
     if a.server.fileno() < 0:
         a.start()
 
@@ -211,7 +211,7 @@ def set_to(**values: float) -> Callable[[Provider], None]:
 
 
 STEPS: dict[str, tuple[Callable[[Provider], None], Callable[[Provider], None]]] = {
-    "dies": (Provider.die, back_to_life),
+    "dies": (Provider.die, revive),
     "halves": (set_to(fails=0.5), set_to(fails=0)),
     "slows": (set_to(seconds=0.3), set_to(seconds=0.03)),
 }

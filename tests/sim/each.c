@@ -10,25 +10,25 @@
 #include "tests/sim/check.h"
 #include "tests/sim/node.h"
 
-#define EACH_REGULARS   90 /* They are there for some time, away for twice as long. */
+#define EACH_REGULARS   90 /* Recurring users; each is active one turn in three. */
 #define EACH_TURN_US    (10 * SIM_S)
-#define EACH_PASSING    6              /* Others, at a time. */
-#define EACH_STEP_US    (6 * SIM_S)    /* So often it is later by ... */
-#define EACH_STEP_MS    (330ll * 1000) /* ... that. */
-#define EACH_UPGRADE_US (900 * SIM_MS) /* Between two nodes that get the new program. */
+#define EACH_PASSING    6              /* Transient users that are active at once. */
+#define EACH_STEP_US    (6 * SIM_S)    /* Interval between clock jumps. */
+#define EACH_STEP_MS    (330ll * 1000) /* Size of each clock jump. */
+#define EACH_UPGRADE_US (900 * SIM_MS) /* Interval between node upgrades. */
 
 struct each_book {
-    uint64_t acct; /* Of late. */
+    uint64_t acct; /* The value's most recent account. */
     i128 billed, open;
 };
 
 static struct {
     struct sim_event later, upgrade;
     bool there;
-    struct strmap books; /* value -> struct each_book */
+    struct strmap books; /* Maps a value to its struct each_book. */
 } each;
 
-/* --- time, and programs --- */
+/* --- clock jumps and upgrades --- */
 
 static void each_on_later(struct sim_event *e)
 {
@@ -133,7 +133,7 @@ void each_admitted(const char *value, uint64_t acct, i128 bound_usd)
     struct each_book *b = each_book(value);
 
     if (b->acct != 0 && b->acct != acct) {
-        sim_count(SIM_value_back); /* It was idle, and has another number now. */
+        sim_count(SIM_value_back); /* The value was idle and got a new account ID. */
     }
     b->acct = acct;
     b->open += bound_usd;

@@ -1,6 +1,6 @@
-/* Worlds with a budget and a limit for every value (`each`): values come, go and come back, clocks
- * go faster so that idle ones are dropped, and programs that do not know of it are replaced node by
- * node before. Whatever becomes of the ledger's accounts, no value spends more than its limit. */
+/* Simulates per-value budgets and limits (`each`). Values appear, go idle and return, and the clock
+ * jumps so that idle ones are evicted. Nodes that predate the feature are first upgraded one by
+ * one. The invariant is that no value spends more than its limit. */
 #ifndef TESTS_SIM_EACH_H_
 #define TESTS_SIM_EACH_H_
 
@@ -15,15 +15,16 @@
 struct cmd_resource_op;
 
 void each_start(void);
-/* The two resources, once every member knows of them; 0: not now. */
+/* Fills @ops with the budget and the limit, and returns their count. Returns 0 if they are not
+ * wanted, already exist, or are not yet supported by every member. */
 size_t each_resources(struct cmd_resource_op *ops);
-void each_made(void); /* They were acknowledged. */
+void each_made(void); /* Records that the resources were committed. */
 bool each_are_there(void);
-/* Whose request comes now: "" nobody's. */
+/* Picks the user of the next request. An empty string means no user. */
 void each_pick(char value[EACH_VALUE_BYTES]);
-/* What the provider may bill, then what it has billed, for @value. */
+/* Records an admitted request's bound for @value. each_billed() later records its actual cost. */
 void each_admitted(const char *value, uint64_t acct, i128 bound_usd);
-/* Nodes have nothing left of accounts whose numbers are never used again; else @why says who. */
+/* Returns whether all nodes have dropped the retired accounts. If not, @why names one. */
 bool each_is_forgotten(char *why, size_t cap);
 void each_billed(const char *value, i128 bound_usd, i128 cost_usd);
 

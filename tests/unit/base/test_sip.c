@@ -1,4 +1,4 @@
-/* Our SipHash is OpenSSL's. */
+/* Tests our SipHash implementation against OpenSSL's. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,7 +28,7 @@ static void reference(const uint8_t key[SIP_KEY_BYTES], const char *text, size_t
     EVP_MAC_free(mac);
 }
 
-static void test_it_is_siphash(void **state)
+static void test_matches_openssl(void **state)
 {
     uint8_t key[SIP_KEY_BYTES];
     char text[300];
@@ -54,7 +54,7 @@ static void test_it_is_siphash(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_it_is_siphash)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_matches_openssl)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Forms: parts as they were sent, whatever is in them; what could be read in two ways is none. */
+/* Tests the multipart form parser: any content round-trips, and ambiguous forms are rejected. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -22,7 +22,7 @@ static void test_boundary(void **state)
     assert_int_equal(form_boundary(SLICE("")).n, 0);
 }
 
-static void test_odd_forms_are_refused(void **state)
+static void test_malformed_forms_are_rejected(void **state)
 {
     static const char *const cases[] = {
         "",
@@ -46,7 +46,7 @@ static void test_odd_forms_are_refused(void **state)
     }
 }
 
-static void test_parts_come_back(void **state)
+static void test_parts_round_trip(void **state)
 {
     static const char letters[] = "\r\n-Bx\"; =";
     struct form_part part;
@@ -87,8 +87,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_boundary),
-        cmocka_unit_test(test_odd_forms_are_refused),
-        cmocka_unit_test(test_parts_come_back),
+        cmocka_unit_test(test_malformed_forms_are_rejected),
+        cmocka_unit_test(test_parts_round_trip),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* Amazon's frames: events, exceptions, errors, every type of header; cut anywhere, and damaged. */
+/* Tests the AWS event stream decoder with events, exceptions, errors and every header type, on
+ * input that is split at any point or corrupted. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,20 +45,20 @@ static void on_frame(void *arg, const struct frame *f)
                SLICE_FMT(f->payload));
 }
 
-static int feed(struct slice in, size_t piece, struct buf *told)
+static int feed(struct slice in, size_t piece, struct buf *decoded)
 {
     struct frames f;
     int rv = 0;
 
     frames_init(&f);
     for (size_t at = 0; at < in.n && rv == 0; at += piece) {
-        rv = frames_feed(&f, in.p + at, piece < in.n - at ? piece : in.n - at, on_frame, told);
+        rv = frames_feed(&f, in.p + at, piece < in.n - at ? piece : in.n - at, on_frame, decoded);
     }
     frames_deinit(&f);
     return rv;
 }
 
-/* One of each kind; the first has a header of every type. */
+/* Writes one frame of each kind. The first has a header of every type. */
 static void sample(struct buf *out)
 {
     static const char others[] = "\1a\0\1b\1\1c\2x\1d\3xx\1e\4xxxx\1f\5xxxxxxxx\1g\6\0\2xx"
@@ -70,7 +71,7 @@ static void sample(struct buf *out)
     add_text(&h, ":message-type", "event");
     add_frame(out, &h, "{\"delta\":1}");
     buf_clear(&h);
-    add_frame(out, &h, ""); /* The smallest. */
+    add_frame(out, &h, ""); /* The smallest possible frame. */
     add_text(&h, ":exception-type", "throttlingException");
     add_text(&h, ":message-type", "exception");
     add_frame(out, &h, "{\"message\":\"slow\"}");
@@ -84,41 +85,41 @@ static void sample(struct buf *out)
 
 static void test_frames(void **state)
 {
-    struct buf in, told;
+    struct buf in, decoded;
 
     (void)state;
     buf_init(&in, 4096);
-    buf_init(&told, 4096);
+    buf_init(&decoded, 4096);
     sample(&in);
     for (size_t piece = 1; piece <= in.n; piece++) {
-        buf_clear(&told);
-        assert_int_equal(feed(buf_slice(&in), piece, &told), 0);
+        buf_clear(&decoded);
+        assert_int_equal(feed(buf_slice(&in), piece, &decoded), 0);
         assert_true(
-            slice_eq(buf_slice(&told), SLICE("0 contentBlockDelta {\"delta\":1}\n0  \n"
-                                             "1 throttlingException {\"message\":\"slow\"}\n"
-                                             "2 Internal sorry\n")));
+            slice_eq(buf_slice(&decoded), SLICE("0 contentBlockDelta {\"delta\":1}\n0  \n"
+                                                "1 throttlingException {\"message\":\"slow\"}\n"
+                                                "2 Internal sorry\n")));
     }
     buf_deinit(&in);
-    buf_deinit(&told);
+    buf_deinit(&decoded);
 }
 
-/* Any byte that is not what was sent ends it. */
+/* Corrupting any byte causes a protocol error. */
 static void test_damage(void **state)
 {
-    struct buf in, told;
+    struct buf in, decoded;
 
     (void)state;
     buf_init(&in, 4096);
-    buf_init(&told, 4096);
+    buf_init(&decoded, 4096);
     sample(&in);
     for (size_t i = 0; i < in.n; i++) {
         in.p[i] ^= 4;
-        assert_int_equal(feed(buf_slice(&in), in.n, &told), Q_EPROTO);
-        assert_int_equal(feed(buf_slice(&in), 7, &told), Q_EPROTO);
+        assert_int_equal(feed(buf_slice(&in), in.n, &decoded), Q_EPROTO);
+        assert_int_equal(feed(buf_slice(&in), 7, &decoded), Q_EPROTO);
         in.p[i] ^= 4;
     }
     buf_deinit(&in);
-    buf_deinit(&told);
+    buf_deinit(&decoded);
 }
 
 int main(void)

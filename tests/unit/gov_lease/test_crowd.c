@@ -1,5 +1,5 @@
-/* A node that has served thousands of users: whatever ends its life, the ledger hears of each of
- * them, and the sums are what was charged. */
+/* Tests a node that has served thousands of users. However its incarnation ends, the ledger
+ * receives every user's usage, and the totals equal what was charged. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +15,7 @@
 
 #define TEAMS   20
 #define USERS   300
-#define BUDGETS 250 /* Of five teams. */
+#define BUDGETS 250 /* Spread over five teams. */
 #define COST    (LONE_USD / 10000)
 
 enum account_part { POSTED, HELD, PRESUMED };
@@ -28,7 +28,7 @@ static int setup(void **state)
 
     (void)state;
     lone_init(&n);
-    n.watermark = true; /* A reservation waits for nothing. */
+    n.watermark = true; /* Reservations do not wait for the journal. */
     kit_raise_level(&n.kit);
     assert_int_equal(kit_put(&n.kit, KIND_ORG, "o", "{}"), 0);
     assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "all",
@@ -55,13 +55,13 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Each user of each team asks once, of either worker; nothing of it is told before the end. */
-static void a_crowd_comes(void)
+/* Sends one request per user and team, on both workers, while no usage can reach the ledger. */
+static void serve_all_users(void)
 {
     char key[16], user[16];
 
     n.key = "k0000000100";
-    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD * 20), 0); /* Credit for all of them. */
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD * 20), 0); /* Lease credit for all of them. */
     n.deaf = true;
     n.key = key;
     for (unsigned i = 0; i < TEAMS * USERS; i++) {
@@ -77,46 +77,46 @@ static void a_crowd_comes(void)
     n.facts = (struct view_facts){.user = SLICE("")};
 }
 
-/* What the ledger says of each user, and of all that was ever charged. */
-static struct usage_sums told[TEAMS][USERS];
+/* The ledger's usage per team and user. scan_usage() fills it and returns the total cost. */
+static struct usage_sums reported[TEAMS][USERS];
 
-static i128 look(void)
+static i128 scan_usage(void)
 {
     struct usage_scan *scan = usage_scan_new(n.kit.f, 0, UINT32_MAX);
     struct usage_row row;
     uint64_t t, u;
     i128 sum = 0;
 
-    memset(told, 0, sizeof told);
+    memset(reported, 0, sizeof reported);
     while (usage_scan_next(scan, &row)) {
         struct slice team = row.dims.at[USAGE_TEAM], user = row.dims.at[USAGE_USER];
         sum += row.sums.cost_pusd;
         if (user.n > 1 && scan_u64(slice_of(team.p + 1, team.n - 1), TEAMS - 1, &t) == 0 &&
             scan_u64(slice_of(user.p + 1, user.n - 1), USERS - 1, &u) == 0) {
-            usage_sums_add(&told[t][u], &row.sums);
+            usage_sums_add(&reported[t][u], &row.sums);
         }
     }
     usage_scan_free(scan);
     return sum;
 }
 
-static bool all_is_told(struct lone *l)
+static bool all_is_reported(struct lone *l)
 {
-    return gov_ready(l->workers[0]) && look() >= kit_view(&l->kit, "all").posted;
+    return gov_ready(l->workers[0]) && scan_usage() >= kit_view(&l->kit, "all").posted;
 }
 
-static void everybody_is_told_of(void)
+static void assert_all_users_reported(void)
 {
-    assert_true(look() == kit_view(&n.kit, "all").posted);
+    assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
     for (int t = 0; t < TEAMS; t++) {
         for (int u = 0; u < USERS; u++) {
-            assert_int_equal(told[t][u].requests, 1);
-            assert_true(told[t][u].cost_pusd == COST);
+            assert_int_equal(reported[t][u].requests, 1);
+            assert_true(reported[t][u].cost_pusd == COST);
         }
     }
 }
 
-static bool registers_in_vain(struct lone *l)
+static bool register_keeps_failing(struct lone *l)
 {
     return l->no_quorum && l->n_registers >= 4;
 }
@@ -125,46 +125,46 @@ static void test_killed(void **state)
 {
     (void)state;
     lone_start(&n);
-    a_crowd_comes();
+    serve_all_users();
     lone_stop(&n, false);
     n.deaf = false;
     lone_start(&n);
-    lone_run(&n, all_is_told);
-    everybody_is_told_of();
+    lone_run(&n, all_is_reported);
+    assert_all_users_reported();
     lone_stop(&n, true);
-    everybody_is_told_of();
+    assert_all_users_reported();
 }
 
-/* The second life has told nothing of what it has inherited either. */
+/* The second incarnation is killed before it reports the usage that it inherited. */
 static void test_killed_twice(void **state)
 {
     (void)state;
     lone_start(&n);
-    a_crowd_comes();
+    serve_all_users();
     lone_stop(&n, false);
     lone_start(&n);
     lone_stop(&n, false);
     n.deaf = false;
     lone_start(&n);
-    lone_run(&n, all_is_told);
-    everybody_is_told_of();
+    lone_run(&n, all_is_reported);
+    assert_all_users_reported();
     lone_stop(&n, true);
 }
 
-/* The answer to the REGISTER that closes the first life is lost. */
+/* The response to the REGISTER that closes the first incarnation is lost. */
 static void test_killed_while_it_registers(void **state)
 {
     (void)state;
     lone_start(&n);
-    a_crowd_comes();
+    serve_all_users();
     lone_stop(&n, false);
     n.deaf = false;
     n.cut_off = true;
     lone_begin(&n);
-    lone_run(&n, registers_in_vain);
+    lone_run(&n, register_keeps_failing);
     n.no_quorum = false;
-    lone_run(&n, all_is_told);
-    everybody_is_told_of();
+    lone_run(&n, all_is_reported);
+    assert_all_users_reported();
     lone_stop(&n, true);
 }
 
@@ -172,36 +172,36 @@ static void test_stopped(void **state)
 {
     (void)state;
     lone_start(&n);
-    a_crowd_comes();
+    serve_all_users();
     n.deaf = false;
     lone_stop(&n, true);
-    everybody_is_told_of();
+    assert_all_users_reported();
     lone_start(&n);
     lone_stop(&n, true);
-    everybody_is_told_of();
+    assert_all_users_reported();
 }
 
-static bool it_lives_anew(struct lone *l)
+static bool has_reregistered(struct lone *l)
 {
-    return fsm_member(l->kit.f, SLICE("n1"))->inc == 2 && all_is_told(l);
+    return fsm_member(l->kit.f, SLICE("n1"))->inc == 2 && all_is_reported(l);
 }
 
 static void test_fenced_while_alive(void **state)
 {
     (void)state;
     lone_start(&n);
-    a_crowd_comes();
+    serve_all_users();
     lone_fence(&n);
     n.deaf = false;
-    lone_run(&n, it_lives_anew);
-    everybody_is_told_of();
+    lone_run(&n, has_reregistered);
+    assert_all_users_reported();
     lone_stop(&n, true);
-    everybody_is_told_of();
+    assert_all_users_reported();
 }
 
 /* --- accounts --- */
 
-static i128 in_all(enum account_part what)
+static i128 sum_accounts(enum account_part what)
 {
     i128 sum = 0;
     char name[16];
@@ -214,8 +214,8 @@ static i128 in_all(enum account_part what)
     return sum;
 }
 
-/* A life under more budgets than its last command holds: each is charged what was used of it, and
- * the rest is free again. */
+/* The node uses more budgets than fit in its final command. Each budget is charged what was used,
+ * and the remaining credit is released. */
 static void many_accounts(bool gracefully, bool fenced)
 {
     char name[16], spec[160];
@@ -246,10 +246,10 @@ static void many_accounts(bool gracefully, bool fenced)
         assert_true(n.journal_ok);
         lone_stop(&n, true);
     }
-    assert_true(in_all(HELD) == 0 && in_all(PRESUMED) == 0);
-    assert_true(in_all(POSTED) >= BUDGETS * COST);
-    assert_true(!gracefully || in_all(POSTED) == BUDGETS * COST);
-    assert_true(look() == kit_view(&n.kit, "all").posted);
+    assert_true(sum_accounts(HELD) == 0 && sum_accounts(PRESUMED) == 0);
+    assert_true(sum_accounts(POSTED) >= BUDGETS * COST);
+    assert_true(!gracefully || sum_accounts(POSTED) == BUDGETS * COST);
+    assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
 }
 
 static void test_many_accounts_released(void **state)
@@ -270,14 +270,14 @@ static void test_many_accounts_killed_and_fenced(void **state)
     many_accounts(false, true);
 }
 
-/* --- bounds --- */
+/* --- cardinality limits --- */
 
-static bool some_answers(struct lone *l)
+static bool has_synced(struct lone *l)
 {
     return l->n_replies >= 4;
 }
 
-static void ask(const char *key, const char *user, const char *job)
+static void send_request(const char *key, const char *user, const char *job)
 {
     struct spec_kv tag = {SLICE("job"), slice_str(job)};
 
@@ -290,8 +290,8 @@ static void ask(const char *key, const char *user, const char *job)
     n.facts = (struct view_facts){.user = SLICE("")};
 }
 
-/* What the usage says of that user and job; NULL: of any. */
-static unsigned asked(const char *key, const char *user, const char *job)
+/* Returns the request count in the usage for a key, user and job. NULL matches any user or job. */
+static unsigned count_requests(const char *key, const char *user, const char *job)
 {
     struct usage_scan *scan = usage_scan_new(n.kit.f, 0, UINT32_MAX);
     struct usage_row row;
@@ -308,9 +308,9 @@ static unsigned asked(const char *key, const char *user, const char *job)
     return (unsigned)sum;
 }
 
-/* One team's requests each have a job of their own, another's each a user: the users of the first
- * are all there, and the jobs of the second, and everything of the third. */
-static void test_what_is_made_up_becomes_other(void **state)
+/* One team uses a new job tag per request and another a new user. Only the high-cardinality
+ * dimension is folded into "other", and a third team is unaffected. */
+static void test_high_cardinality_folds_into_other(void **state)
 {
     enum { MANY = USAGE_CELLS_TEAM_MAX + 2 * USAGE_CELLS_OTHER_MAX };
     static const char *const keys[] = {"k0000000100", "k0000000101", "k0000000102"};
@@ -323,27 +323,27 @@ static void test_what_is_made_up_becomes_other(void **state)
     for (unsigned i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "x%u", i);
         (void)snprintf(few, sizeof few, "few%u", i % 4);
-        ask(keys[0], few, name);
-        ask(keys[1], name, few);
-        if (i % 1000 == 0) { /* Credit gets old. */
+        send_request(keys[0], few, name);
+        send_request(keys[1], name, few);
+        if (i % 1000 == 0) { /* Sync before the lease expires. */
             n.n_replies = 0;
-            lone_run(&n, some_answers);
+            lone_run(&n, has_synced);
         }
     }
-    ask(keys[2], "ann", "a job");
+    send_request(keys[2], "ann", "a job");
     lone_stop(&n, true);
-    assert_int_equal(asked(keys[0], NULL, NULL), MANY + 1);
-    assert_int_equal(asked(keys[0], "few3", NULL), MANY / 4);
-    assert_int_equal(asked(keys[0], NULL, USAGE_OTHER), MANY + 1 - USAGE_CELLS_TEAM_MAX);
-    assert_int_equal(asked(keys[1], NULL, NULL), MANY);
-    assert_int_equal(asked(keys[1], USAGE_OTHER, NULL),
+    assert_int_equal(count_requests(keys[0], NULL, NULL), MANY + 1);
+    assert_int_equal(count_requests(keys[0], "few3", NULL), MANY / 4);
+    assert_int_equal(count_requests(keys[0], NULL, USAGE_OTHER), MANY + 1 - USAGE_CELLS_TEAM_MAX);
+    assert_int_equal(count_requests(keys[1], NULL, NULL), MANY);
+    assert_int_equal(count_requests(keys[1], USAGE_OTHER, NULL),
                      MANY - USAGE_CELLS_TEAM_MAX - USAGE_CELLS_OTHER_MAX);
-    assert_int_equal(asked(keys[1], USAGE_OTHER, "few3"), USAGE_CELLS_OTHER_MAX / 4);
-    assert_int_equal(asked(keys[2], "ann", "a job"), 1);
-    assert_true(look() == kit_view(&n.kit, "all").posted);
+    assert_int_equal(count_requests(keys[1], USAGE_OTHER, "few3"), USAGE_CELLS_OTHER_MAX / 4);
+    assert_int_equal(count_requests(keys[2], "ann", "a job"), 1);
+    assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
 }
 
-/* --- long lives --- */
+/* --- long-running nodes --- */
 
 static size_t in_journal(void)
 {
@@ -357,9 +357,10 @@ static size_t in_journal(void)
     return past.n_cells;
 }
 
-/* Hour by hour others ask. What is told of hours that are over is one sum in the journal, so that
- * the next life has little to read, and charges the same. Who ends hours later counts too. */
-static void test_a_long_life_leaves_little(void **state)
+/* Different users send requests each hour. The journal compacts reported hours into one sum, so the
+ * next incarnation reads little and charges the same. A request that ends hours later counts
+ * too. */
+static void test_journal_stays_small(void **state)
 {
     enum { HOURS = 6, EACH = 100 };
     struct reservation *late = NULL;
@@ -373,22 +374,22 @@ static void test_a_long_life_leaves_little(void **state)
     for (unsigned h = 0; h < HOURS; h++) {
         for (unsigned i = 0; i < EACH; i++) {
             (void)snprintf(name, sizeof name, "h%u-%u", h, i);
-            ask("k0000000100", name, "j");
+            send_request("k0000000100", name, "j");
         }
         n.n_replies = 0;
-        lone_run(&n, some_answers);
+        lone_run(&n, has_synced);
         lone_pass_hour(&n);
     }
     lone_settle(&n, 0, late, COST);
     n.n_replies = 0;
-    lone_run(&n, some_answers);
+    lone_run(&n, has_synced);
     assert_true(in_journal() <= 2 * EACH + 8);
     lone_stop(&n, false);
     lone_start(&n);
-    lone_run(&n, all_is_told);
-    assert_true(look() == kit_view(&n.kit, "all").posted);
-    assert_int_equal(asked("k0000000100", NULL, NULL), HOURS * EACH + 2);
-    assert_int_equal(asked("k0000000100", "h0-7", "j"), 1);
+    lone_run(&n, all_is_reported);
+    assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
+    assert_int_equal(count_requests("k0000000100", NULL, NULL), HOURS * EACH + 2);
+    assert_int_equal(count_requests("k0000000100", "h0-7", "j"), 1);
     lone_stop(&n, true);
 }
 
@@ -402,8 +403,8 @@ int main(void)
         T(test_killed_while_it_registers),
         T(test_stopped),
         T(test_fenced_while_alive),
-        T(test_what_is_made_up_becomes_other),
-        T(test_a_long_life_leaves_little),
+        T(test_high_cardinality_folds_into_other),
+        T(test_journal_stays_small),
         T(test_many_accounts_released),
         T(test_many_accounts_killed),
         T(test_many_accounts_killed_and_fenced),

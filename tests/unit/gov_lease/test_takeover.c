@@ -1,5 +1,5 @@
-/* Shares of rate limits go from life to life of a node: what cools stays with it, the rest is
- * everybody's. */
+/* Tests how rate limit shares pass from one incarnation of a node to the next. Permits that are
+ * still cooling down stay with the node, and the rest return to the pool. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,7 +51,7 @@ static uint32_t inc_now(void)
     return fsm_member(n.kit.f, SLICE("n1"))->inc;
 }
 
-/* The leader lends, and says so. */
+/* Grants @g permits as the leader would, and delivers the grant to the node. */
 static struct permit *lend(int64_t g)
 {
     struct permit_op op = {.what = PERMIT_SHARE,
@@ -85,7 +85,7 @@ static bool is_taken_over(struct lone *l)
     return l->gov->sm.state == GOV_STATE_ACTIVE && !l->gov->permits.takeover.due;
 }
 
-/* One share is left, of the present life, and the node knows it. */
+/* Asserts that only the current incarnation holds a share, and that the node agrees on its size. */
 static void assert_share(int64_t held)
 {
     const struct permit_share *s = permit_share_next(n.kit.f, pool, NULL);
@@ -99,11 +99,11 @@ static void assert_share(int64_t held)
     }
 }
 
-static void test_a_killed_process_leaves_what_it_used(void **state)
+static void test_used_permits_survive_a_kill(void **state)
 {
     (void)state;
     use(lend(80), 7);
-    for (int i = 0; i < 10; i++) { /* Again and again: nothing more is lost. */
+    for (int i = 0; i < 10; i++) { /* Repeated crashes lose no further permits. */
         lone_stop(&n, false);
         lone_start(&n);
         lone_run(&n, is_taken_over);
@@ -112,7 +112,7 @@ static void test_a_killed_process_leaves_what_it_used(void **state)
     }
 }
 
-static void test_what_was_not_used_is_free_at_once(void **state)
+static void test_unused_permits_are_freed_immediately(void **state)
 {
     (void)state;
     (void)lend(100);
@@ -123,8 +123,8 @@ static void test_what_was_not_used_is_free_at_once(void **state)
     assert_int_equal(atomic_load(&lend(100)->free), 100);
 }
 
-/* Also what was taken and is not sent yet. */
-static void test_a_process_that_lives_on_keeps_what_is_in_use(void **state)
+/* Permits that are taken but not yet sent also count as in use. */
+static void test_fenced_process_keeps_permits_in_use(void **state)
 {
     struct permit *p = lend(60);
     uint32_t before = inc_now();
@@ -133,7 +133,7 @@ static void test_a_process_that_lives_on_keeps_what_is_in_use(void **state)
     use(p, 5);
     assert_true(permit_take(p, 3, loop_now_us(n.loop), true));
     lone_fence(&n);
-    n.gov->permits.takeover.due = true; /* Until the next life. */
+    n.gov->permits.takeover.due = true; /* Cleared by the next incarnation. */
     lone_run(&n, is_taken_over);
     assert_true(inc_now() > before);
     assert_share(8);
@@ -141,22 +141,22 @@ static void test_a_process_that_lives_on_keeps_what_is_in_use(void **state)
     assert_int_equal(atomic_load(&p->free), 3);
 }
 
-static void test_a_use_that_nobody_knows_counts_whole(void **state)
+static void test_unknown_usage_counts_as_the_whole_share(void **state)
 {
     struct clock *clock = loop_clock(n.loop);
 
     (void)state;
     use(lend(80), 7);
     lone_stop(&n, false);
-    permit_store_free(n.permits); /* The file is lost. */
+    permit_store_free(n.permits); /* Simulate the loss of the file. */
     n.permits = permit_store_new(NULL, clock);
     lone_start(&n);
     lone_run(&n, is_taken_over);
     assert_int_equal(permit_held(n.kit.f, pool), 80);
 }
 
-/* As before there was a takeover: all that it held counts for a window. */
-static void test_with_older_members_nothing_moves(void **state)
+/* Without takeover support, everything that the old incarnation held counts for one window. */
+static void test_no_takeover_with_older_members(void **state)
 {
     (void)state;
     use(lend(80), 7);
@@ -167,7 +167,7 @@ static void test_with_older_members_nothing_moves(void **state)
     assert_int_equal(atomic_load(&lend(10)->free), 3);
 }
 
-static void test_it_is_tried_until_there_is_a_quorum(void **state)
+static void test_takeover_retries_until_quorum(void **state)
 {
     (void)state;
     use(lend(80), 7);
@@ -186,12 +186,12 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
     const struct CMUnitTest tests[] = {
-        TEST(test_a_killed_process_leaves_what_it_used),
-        TEST(test_what_was_not_used_is_free_at_once),
-        TEST(test_a_process_that_lives_on_keeps_what_is_in_use),
-        TEST(test_a_use_that_nobody_knows_counts_whole),
-        TEST(test_it_is_tried_until_there_is_a_quorum),
-        cmocka_unit_test_setup_teardown(test_with_older_members_nothing_moves, begin_mixed, end),
+        TEST(test_used_permits_survive_a_kill),
+        TEST(test_unused_permits_are_freed_immediately),
+        TEST(test_fenced_process_keeps_permits_in_use),
+        TEST(test_unknown_usage_counts_as_the_whole_share),
+        TEST(test_takeover_retries_until_quorum),
+        cmocka_unit_test_setup_teardown(test_no_takeover_with_older_members, begin_mixed, end),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

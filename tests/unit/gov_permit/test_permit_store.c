@@ -1,5 +1,5 @@
-/* What is used of a limit is known to the next process: after a stop, a kill, a restart of the
- * machine, and with a file that is damaged. */
+/* Tests that rate limit usage survives a stop, a kill and a reboot, and that a corrupt file is
+ * handled safely. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -67,7 +67,7 @@ static void use(struct permit *p, int64_t n)
     (void)permit_send(p, n, mono_us);
 }
 
-/* As it is on the disk when the process is killed, at any place of the file. */
+/* Reads the file as a kill at this moment would leave it. */
 static void file_read(char *out, size_t n)
 {
     FILE *f = fopen(path, "rb");
@@ -85,8 +85,8 @@ static void file_write(const char *bytes, size_t n)
     (void)fclose(f);
 }
 
-/* Killed again and again, sometimes with the machine: no window is over, and nearly all is used. */
-static void test_no_window_is_over_whatever_ends(void **state)
+/* Across repeated kills and reboots, no window exceeds the limit and throughput stays high. */
+static void test_limit_holds_across_kills_and_reboots(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -110,8 +110,7 @@ static void test_no_window_is_over_whatever_ends(void **state)
             }
             permit_unref(p);
             permit_store_free(s);
-            if (rng_below(&r, 4) ==
-                0) { /* It counts from its start; it may run longer than before. */
+            if (rng_below(&r, 4) == 0) { /* A reboot resets the monotonic clock to any value. */
                 uint64_t us = rng_below(&r, WINDOW_US / 4);
                 wall_us += us;
                 true_us += us;
@@ -124,7 +123,7 @@ static void test_no_window_is_over_whatever_ends(void **state)
     }
 }
 
-static void test_what_a_killed_process_used_cools_in_time(void **state)
+static void test_usage_before_a_kill_expires_on_time(void **state)
 {
     static char bytes[4096 + 64 * 1024];
     struct permit_store *s = permit_store_new(dir, &store_clock);
@@ -136,7 +135,7 @@ static void test_what_a_killed_process_used_cools_in_time(void **state)
     use(p, 20);
     pass(WINDOW_US / 2);
     use(p, 5);
-    file_read(bytes, sizeof bytes); /* Here it is killed. */
+    file_read(bytes, sizeof bytes); /* The process is killed here. */
     permit_unref(p);
     permit_unref(other);
     permit_store_free(s);
@@ -158,8 +157,8 @@ static void test_what_a_killed_process_used_cools_in_time(void **state)
     permit_store_free(s);
 }
 
-/* Lives whose use is in the file, without a gap. */
-static void test_it_tells_of_lives_that_counted_here(void **state)
+/* The store reports the first incarnation since which it has recorded usage without a gap. */
+static void test_reports_covered_incarnations(void **state)
 {
     struct permit_store *s = permit_store_new(dir, &store_clock);
 
@@ -170,7 +169,7 @@ static void test_it_tells_of_lives_that_counted_here(void **state)
     s = permit_store_new(dir, &store_clock);
     permit_store_live(s, 9);
     assert_int_equal(permit_store_since(s), 7);
-    permit_store_live(s, 11); /* 10 was lived elsewhere. */
+    permit_store_live(s, 11); /* Incarnation 10 did not use this file. */
     assert_int_equal(permit_store_since(s), 11);
     permit_store_live(s, 12);
     assert_int_equal(permit_store_since(s), 11);
@@ -179,7 +178,7 @@ static void test_it_tells_of_lives_that_counted_here(void **state)
     permit_store_free(s);
 }
 
-static void test_more_limits_than_a_page_and_slots_are_used_again(void **state)
+static void test_file_grows_and_reuses_slots(void **state)
 {
     struct permit *all[200];
     char name[32];
@@ -206,15 +205,15 @@ static void test_more_limits_than_a_page_and_slots_are_used_again(void **state)
     (void)fclose(f);
 }
 
-/* Any byte may be anything: it opens, and two windows later everything is free. */
-static void test_what_is_forgotten_makes_room(void **state)
+/* The slots of forgotten limits are reused, so the file does not grow. */
+static void test_forgotten_limits_free_their_slots(void **state)
 {
     struct permit_store *s = permit_store_new(dir, &store_clock);
     char bytes[PERMIT_KEY_BYTES], name[16];
     struct stat first, now;
 
     (void)state;
-    for (int i = 0; i < 1000; i++) { /* Values that come once (`each`). */
+    for (int i = 0; i < 1000; i++) { /* Values of an `each` limit that occur once. */
         (void)snprintf(name, sizeof name, "l/%d", i);
         permit_unref(permit_of(s, name));
         permit_store_forget(s,
@@ -225,7 +224,7 @@ static void test_what_is_forgotten_makes_room(void **state)
     permit_store_free(s);
 }
 
-static void test_damage_cools_too(void **state)
+static void test_corrupt_file_opens_and_expires(void **state)
 {
     static char bytes[4096 + 64 * 1024];
     struct rng r;
@@ -264,12 +263,12 @@ static void test_damage_cools_too(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_no_window_is_over_whatever_ends, begin),
-        cmocka_unit_test_setup(test_what_a_killed_process_used_cools_in_time, begin),
-        cmocka_unit_test_setup(test_it_tells_of_lives_that_counted_here, begin),
-        cmocka_unit_test_setup(test_more_limits_than_a_page_and_slots_are_used_again, begin),
-        cmocka_unit_test_setup(test_what_is_forgotten_makes_room, begin),
-        cmocka_unit_test_setup(test_damage_cools_too, begin),
+        cmocka_unit_test_setup(test_limit_holds_across_kills_and_reboots, begin),
+        cmocka_unit_test_setup(test_usage_before_a_kill_expires_on_time, begin),
+        cmocka_unit_test_setup(test_reports_covered_incarnations, begin),
+        cmocka_unit_test_setup(test_file_grows_and_reuses_slots, begin),
+        cmocka_unit_test_setup(test_forgotten_limits_free_their_slots, begin),
+        cmocka_unit_test_setup(test_corrupt_file_opens_and_expires, begin),
     };
     int rv;
 

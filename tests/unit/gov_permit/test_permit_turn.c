@@ -1,4 +1,5 @@
-/* Teams that wait get equal amounts, whatever their requests' sizes and their number of lines. */
+/* Tests fair queuing: waiting teams get equal amounts, whatever their request sizes and their
+ * number of queues. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -67,8 +68,8 @@ static void on_turn(void *owner, const struct permit_refusal *why)
     assert_null(why);
 }
 
-/* Else the manager has to be quicker than the worker to give another node its share. */
-static void test_a_queue_leaves_what_is_owed(void **state)
+/* Otherwise the manager would have to race the worker to give another node its share. */
+static void test_queue_does_not_take_owed_permits(void **state)
 {
     char key[PERMIT_KEY_BYTES];
     struct permit *p = permit_new(permit_key(key, KIND_PROVIDER, METER_CONCURRENCY, SLICE("p")),
@@ -82,7 +83,7 @@ static void test_a_queue_leaves_what_is_owed(void **state)
     (void)state;
     permit_desk_init(&d, m.loop, &m);
     permit_learn(p, 1, 1, 2, 0);
-    atomic_store(&p->woken, true); /* No letters: the test plays the manager. */
+    atomic_store(&p->woken, true); /* Suppress wake-ups: the test acts as the manager. */
     atomic_store(&p->owed, true);
     permit_line_enter(&h);
     permit_desk_retry(&d);
@@ -98,7 +99,7 @@ static void test_a_queue_leaves_what_is_owed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_teams_get_equal_amounts),
-                                       cmocka_unit_test(test_a_queue_leaves_what_is_owed)};
+                                       cmocka_unit_test(test_queue_does_not_take_owed_permits)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-/* The built-in prices: every row can be read and found, and says what its vendor's page does. */
+/* Tests the built-in price list: every row parses and can be looked up, and sample prices match the
+ * vendors' published ones. */
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -51,7 +52,7 @@ static void every_row_is_found(void **state)
     assert_true(n > 2000);
 }
 
-/* Dollars for a million tokens, as pages of vendors said in December 2026. */
+/* The expected values are the vendors' prices of December 2026, in picodollars per token. */
 static void prices_are_those_of_the_vendors(void **state)
 {
     static const struct {
@@ -93,7 +94,7 @@ static void prices_are_those_of_the_vendors(void **state)
     arena_deinit(&arena);
 }
 
-static void a_text_says_all(void **state)
+static void every_row_field_is_parsed(void **state)
 {
     static const char text[] =
         "search=0.01 batch=0.5 region=1.1 ctx=9 in=1 out=2 read=0.1 >10 in=3 out=4 "
@@ -131,8 +132,8 @@ static int64_t input_of(const struct view *v, const char *provider, const char *
     return m->price.input_pusd;
 }
 
-/* A price counts from its day on, also when nobody makes a new view. */
-static void places_and_days_count(void **state)
+/* Regional prices apply, and a dated price takes effect without rebuilding the view. */
+static void regional_and_dated_prices_apply(void **state)
 {
     static const uint8_t secret[32] = {1};
     static const struct view_secrets secrets;
@@ -164,7 +165,7 @@ static void places_and_days_count(void **state)
     kit_deinit(&kit);
 }
 
-/* A sanitizer has an allocator of its own. */
+/* Sanitizers replace the allocator, so mallinfo2() does not see their allocations. */
 size_t sanitizer_bytes(void) __asm__("__sanitizer_get_current_allocated_bytes")
     __attribute__((weak));
 
@@ -173,7 +174,7 @@ static size_t heap_bytes(void)
     return sanitizer_bytes != NULL ? sanitizer_bytes() : mallinfo2().uordblks + mallinfo2().hblkhd;
 }
 
-/* With a provider of every vendor at once. */
+/* Measures a view that has a provider for every vendor. */
 static void all_prices_fit_in_two_megabytes(void **state)
 {
     static const uint8_t key[32] = {2};
@@ -198,7 +199,7 @@ static void all_prices_fit_in_two_megabytes(void **state)
     bytes = heap_bytes() - bytes;
     print_message("%zu bytes\n", bytes);
     assert_int_equal(input_of(v, "openai", "gpt-4o", 0), 2500000);
-    assert_in_range(bytes, 1, 1400000); /* Their text in the program is the rest. */
+    assert_in_range(bytes, 1, 1400000); /* The list's text in the binary takes the rest. */
     view_unref(v);
     view_builder_free(b);
     kit_deinit(&kit);
@@ -206,10 +207,11 @@ static void all_prices_fit_in_two_megabytes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_row_is_found), cmocka_unit_test(prices_are_those_of_the_vendors),
-        cmocka_unit_test(a_text_says_all), cmocka_unit_test(places_and_days_count),
-        cmocka_unit_test(all_prices_fit_in_two_megabytes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_row_is_found),
+                                       cmocka_unit_test(prices_are_those_of_the_vendors),
+                                       cmocka_unit_test(every_row_field_is_parsed),
+                                       cmocka_unit_test(regional_and_dated_prices_apply),
+                                       cmocka_unit_test(all_prices_fit_in_two_megabytes)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Three members in two regions, and one cell, for the tests of breakers. */
+/* Fixture for the circuit breaker tests: three members in two regions, and one model. */
 #ifndef TESTS_UNIT_RAFT_POLICY_BREAKERS_H_
 #define TESTS_UNIT_RAFT_POLICY_BREAKERS_H_
 
@@ -57,7 +57,7 @@ static inline void begin(struct kit *k)
 
 static inline void end(struct kit *k)
 {
-    fsm_free(kit_copy(k->f)); /* Through a snapshot, and from the log: the same. */
+    fsm_free(kit_copy(k->f)); /* A snapshot and a log replay must give the same state. */
     kit_replay(k);
     kit_deinit(k);
 }
@@ -74,7 +74,7 @@ static inline void probe(struct kit *k, const char *node)
     op(k, (struct breaker_op){.what = BREAKER_PROBE, .key = key_in("eu"), .node = slice_str(node)});
 }
 
-static inline void told(struct kit *k, uint64_t token, bool good)
+static inline void probe_result(struct kit *k, uint64_t token, bool good)
 {
     op(k, (struct breaker_op){
               .what = BREAKER_TOLD, .key = key_in("eu"), .token = token, .good = good});

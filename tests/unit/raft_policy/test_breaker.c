@@ -358,7 +358,7 @@ static void test_a_busy_provider_is_left_together_and_probed_soon(void **state)
         }
         assert_int_equal(k.t_ms - since_ms,
                          trip < 7 && due_ms > BREAKER_URGENT_MS ? BREAKER_URGENT_MS : due_ms);
-        told(&k, eu(&k)->token, false);
+        probe_result(&k, eu(&k)->token, false);
     }
     desk_end(&d, p);
 }

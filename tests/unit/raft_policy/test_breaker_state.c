@@ -1,4 +1,4 @@
-/* Circuit breakers in the state machine. */
+/* Tests circuit breakers in the state machine. */
 #include "base/check.h"
 #include "base/rng.h"
 #include "tests/unit/raft_policy/breakers.h"
@@ -12,25 +12,25 @@ static void test_a_probes_owner_dies(void **state)
     begin(&k);
     op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
     probe(&k, "n1");
-    assert_int_equal(eu(&k)->stage, BREAKER_OPEN); /* It is not time yet. */
+    assert_int_equal(eu(&k)->stage, BREAKER_OPEN); /* The backoff has not elapsed. */
     k.t_ms += BREAKER_BACKOFF_MS;
     probe(&k, "n1");
     first = eu(&k)->token;
     assert_int_not_equal(first, 0);
     assert_true(slice_eq(breaker_owner(k.f, eu(&k)), SLICE("n1")));
-    probe(&k, "n2"); /* One at a time. */
+    probe(&k, "n2"); /* Only one probe may be in flight. */
     assert_int_equal(eu(&k)->token, first);
-    k.t_ms += BREAKER_PROBE_MS; /* n1 says nothing. */
+    k.t_ms += BREAKER_PROBE_MS; /* n1 does not report a result. */
     probe(&k, "n2");
     second = eu(&k)->token;
     assert_int_not_equal(second, first);
-    told(&k, first, true); /* n1 was only slow: nobody asks it any more. */
+    probe_result(&k, first, true); /* The late result from n1 is ignored. */
     assert_int_equal(eu(&k)->token, second);
     assert_int_equal(eu(&k)->good, 0);
-    told(&k, second, true);
+    probe_result(&k, second, true);
     assert_int_equal(eu(&k)->good, 1);
     probe(&k, "n1");
-    told(&k, eu(&k)->token, true);
+    probe_result(&k, eu(&k)->token, true);
     assert_int_equal(eu(&k)->stage, BREAKER_RAMP);
     end(&k);
 }
@@ -58,7 +58,7 @@ static void test_a_models_breakers_are_found(void **state)
     end(&k);
 }
 
-static void test_who_fails_again_waits_twice_as_long(void **state)
+static void test_backoff_doubles_after_a_failed_probe(void **state)
 {
     int64_t ms = BREAKER_BACKOFF_MS;
     struct kit k;
@@ -70,14 +70,14 @@ static void test_who_fails_again_waits_twice_as_long(void **state)
         assert_int_equal(eu(&k)->until_ms - eu(&k)->since_ms, ms);
         k.t_ms += ms;
         probe(&k, "n1");
-        told(&k, eu(&k)->token, false);
+        probe_result(&k, eu(&k)->token, false);
         ms = ms * 2 < BREAKER_BACKOFF_MAX ? ms * 2 : BREAKER_BACKOFF_MAX;
     }
     end(&k);
 }
 
-/* Whatever is proposed, in whatever order: a token is held by a member, has an end, and what was
- * said with another one changes nothing. */
+/* For any sequence of commands, a probe token belongs to a member, and a result with another token
+ * does not replace it before it expires. */
 static void test_there_is_one_token_at_most(void **state)
 {
     static const char *const nodes[] = {"n1", "n2", "n3", "n9"};
@@ -120,7 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_probes_owner_dies),
         cmocka_unit_test(test_a_models_breakers_are_found),
-        cmocka_unit_test(test_who_fails_again_waits_twice_as_long),
+        cmocka_unit_test(test_backoff_doubles_after_a_failed_probe),
         cmocka_unit_test(test_there_is_one_token_at_most),
     };
 

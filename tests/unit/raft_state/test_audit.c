@@ -1,4 +1,4 @@
-/* The audit log of the state machine: who changed what, before and after, without secrets. */
+/* Tests the state machine's audit log: who changed what, with old and new values but no secrets. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,8 +51,8 @@ static size_t count(void)
     return n;
 }
 
-/* The newest record, from "who" on. */
-static void says(const char *expected)
+/* Asserts that the newest record, from its "who" field on, equals @expected. */
+static void assert_newest(const char *expected)
 {
     struct chain_link l = {.no = 0};
     const char *text;
@@ -67,7 +67,7 @@ static void says(const char *expected)
     }
 }
 
-static void test_nothing_is_written_before_all_know_it(void **state)
+static void test_nothing_is_logged_below_the_feature_level(void **state)
 {
     uint64_t hash;
 
@@ -82,27 +82,29 @@ static void test_nothing_is_written_before_all_know_it(void **state)
     assert_true(fsm_hash(kit.f) != hash);
 }
 
-static void test_a_change_tells_what_is_different(void **state)
+static void test_a_change_logs_only_changed_fields(void **state)
 {
     (void)state;
     kit_raise_level(&kit);
     assert_int_equal(put_as("alice", KIND_ORG, "o", "{}"), 0);
     assert_int_equal(put_as("alice", KIND_TEAM, "a", "{\"org\":\"o\"}"), 0);
-    says("\"who\":\"alice\",\"what\":\"create\",\"kind\":\"team\",\"name\":\"a\",\"before\":null,"
-         "\"after\":{\"org\":\"o\"}}");
+    assert_newest(
+        "\"who\":\"alice\",\"what\":\"create\",\"kind\":\"team\",\"name\":\"a\",\"before\":null,"
+        "\"after\":{\"org\":\"o\"}}");
     assert_int_equal(put_as("bob", KIND_TEAM, "a", "{\"blocked\":true,\"org\":\"o\"}"), 0);
-    says("\"who\":\"bob\",\"what\":\"change\",\"kind\":\"team\",\"name\":\"a\",\"before\":{},"
-         "\"after\":{\"blocked\":true}}");
+    assert_newest(
+        "\"who\":\"bob\",\"what\":\"change\",\"kind\":\"team\",\"name\":\"a\",\"before\":{},"
+        "\"after\":{\"blocked\":true}}");
     assert_int_equal(put_as("bob", KIND_TEAM, "a", "{\"blocked\":true,\"org\":\"o\"}"), 0);
-    assert_int_equal(count(), 3); /* That was none. */
+    assert_int_equal(count(), 3); /* A no-op is not logged. */
     assert_int_equal(put_as("bob", KIND_ORG, "o", NULL), Q_EINVAL);
     assert_int_equal(count(), 3);
     assert_int_equal(put_as("", KIND_TEAM, "a", NULL), 0);
-    says("\"who\":\"\",\"what\":\"delete\",\"kind\":\"team\",\"name\":\"a\","
-         "\"before\":{\"blocked\":true,\"org\":\"o\"},\"after\":null}");
+    assert_newest("\"who\":\"\",\"what\":\"delete\",\"kind\":\"team\",\"name\":\"a\","
+                  "\"before\":{\"blocked\":true,\"org\":\"o\"},\"after\":null}");
 }
 
-static void test_secrets_are_not_in_it(void **state)
+static void test_secrets_are_redacted(void **state)
 {
     (void)state;
     kit_raise_level(&kit);
@@ -110,33 +112,35 @@ static void test_secrets_are_not_in_it(void **state)
                             "{\"api_key\":{\"sealed\":\"AAAA\"},\"base_url\":\"http://h\","
                             "\"dialect\":\"openai\",\"headers\":{\"x\":\"y\"}}"),
                      0);
-    says("\"who\":\"a\",\"what\":\"create\",\"kind\":\"provider\",\"name\":\"p\",\"before\":null,"
-         "\"after\":{\"api_key\":\"set\",\"base_url\":\"http://h\",\"dialect\":\"openai\","
-         "\"headers\":\"set\"}}");
+    assert_newest(
+        "\"who\":\"a\",\"what\":\"create\",\"kind\":\"provider\",\"name\":\"p\",\"before\":null,"
+        "\"after\":{\"api_key\":\"set\",\"base_url\":\"http://h\",\"dialect\":\"openai\","
+        "\"headers\":\"set\"}}");
     assert_int_equal(put_as("a", KIND_PROVIDER, "p",
                             "{\"api_key\":{\"sealed\":\"BBBB\"},\"base_url\":\"http://i\","
                             "\"dialect\":\"openai\",\"headers\":{\"x\":\"y\"}}"),
                      0);
-    says("\"who\":\"a\",\"what\":\"change\",\"kind\":\"provider\",\"name\":\"p\","
-         "\"before\":{\"base_url\":\"http://h\"},\"after\":{\"api_key\":\"changed\","
-         "\"base_url\":\"http://i\",\"headers\":\"unchanged\"}}");
+    assert_newest("\"who\":\"a\",\"what\":\"change\",\"kind\":\"provider\",\"name\":\"p\","
+                  "\"before\":{\"base_url\":\"http://h\"},\"after\":{\"api_key\":\"changed\","
+                  "\"base_url\":\"http://i\",\"headers\":\"unchanged\"}}");
 }
 
-static void test_urls_of_webhooks_are_not_in_it(void **state)
+static void test_webhook_urls_are_redacted(void **state)
 {
     (void)state;
     kit_raise_level(&kit);
     assert_int_equal(put_as("a", KIND_WEBHOOK, "w",
                             "{\"secret\":{\"sealed\":\"AAAA\"},\"url\":\"https://h/T0/hush\"}"),
                      0);
-    says("\"who\":\"a\",\"what\":\"create\",\"kind\":\"webhook\",\"name\":\"w\",\"before\":null,"
-         "\"after\":{\"secret\":\"set\",\"url\":\"set\"}}");
+    assert_newest(
+        "\"who\":\"a\",\"what\":\"create\",\"kind\":\"webhook\",\"name\":\"w\",\"before\":null,"
+        "\"after\":{\"secret\":\"set\",\"url\":\"set\"}}");
 }
 
-static void test_what_becomes_of_a_key(void **state)
+static void test_key_lifecycle_actions(void **state)
 {
     static const struct {
-        const char *spec, *says;
+        const char *spec, *action;
     } steps[] = {
         {"{" KIT_MAC ",\"team\":\"t\"}", "create"},
         {"{" MAC_2 ",\"team\":\"t\"}", "rotate"},
@@ -150,7 +154,7 @@ static void test_what_becomes_of_a_key(void **state)
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         struct chain_link l = {.no = 0};
         char what[64];
-        int n = snprintf(what, sizeof what, "\"what\":\"%s\",\"kind\":\"key\"", steps[i].says);
+        int n = snprintf(what, sizeof what, "\"what\":\"%s\",\"kind\":\"key\"", steps[i].action);
         assert_int_equal(put_as("a", KIND_KEY, "k", steps[i].spec), 0);
         assert_true(fsm_note_next(kit.f, kit.f->s.audit_next - 1, &l));
         assert_non_null(memmem(l.text.p, l.text.n, what, (size_t)n));
@@ -174,10 +178,11 @@ static void test_budgets_and_members(void **state)
     c.adjust.amount = 30;
     c.adjust.reason = SLICE("a bill");
     assert_int_equal(kit_apply(&kit, &c), 0);
-    says("\"who\":\"carol\",\"what\":\"adjust\",\"kind\":\"budget\",\"name\":\"b\","
-         "\"before\":{\"limit\":\"100\",\"spent\":\"0\",\"presumed\":\"0\"},"
-         "\"after\":{\"limit\":\"100\",\"spent\":\"30\",\"presumed\":\"0\"},\"budget\":\"b\","
-         "\"unit\":\"tokens\",\"amount\":\"-30\",\"key\":\"\",\"reason\":\"a bill\"}");
+    assert_newest(
+        "\"who\":\"carol\",\"what\":\"adjust\",\"kind\":\"budget\",\"name\":\"b\","
+        "\"before\":{\"limit\":\"100\",\"spent\":\"0\",\"presumed\":\"0\"},"
+        "\"after\":{\"limit\":\"100\",\"spent\":\"30\",\"presumed\":\"0\"},\"budget\":\"b\","
+        "\"unit\":\"tokens\",\"amount\":\"-30\",\"key\":\"\",\"reason\":\"a bill\"}");
     assert_true(fsm_audit_next(kit.f, 0, &a) && a.no == kit.f->s.audit_next);
     assert_true(kit.res.revision == a.no);
     c = (struct cmd){.type = CMD_MEMBER, .who = SLICE("carol")};
@@ -185,14 +190,14 @@ static void test_budgets_and_members(void **state)
     c.member.wish = WISH_STANDBY;
     c.member.invite = true;
     assert_int_equal(kit_apply(&kit, &c), 0);
-    says("\"who\":\"carol\",\"what\":\"add\",\"kind\":\"member\",\"name\":\"n2\","
-         "\"before\":{\"role\":\"auto\"},\"after\":{\"role\":\"standby\"}}");
+    assert_newest("\"who\":\"carol\",\"what\":\"add\",\"kind\":\"member\",\"name\":\"n2\","
+                  "\"before\":{\"role\":\"auto\"},\"after\":{\"role\":\"standby\"}}");
     c = (struct cmd){.type = CMD_NOTE, .who = SLICE("carol")};
     c.note.what = SLICE("transfer");
     c.note.kind = SLICE("member");
     c.note.name = SLICE("n1");
     assert_int_equal(kit_apply(&kit, &c), 0);
-    says("\"who\":\"carol\",\"what\":\"transfer\",\"kind\":\"member\",\"name\":\"n1\"}");
+    assert_newest("\"who\":\"carol\",\"what\":\"transfer\",\"kind\":\"member\",\"name\":\"n1\"}");
 }
 
 static int token(const char *name, bool is_delete, uint8_t first)
@@ -214,8 +219,8 @@ static void test_tokens(void **state)
     (void)state;
     kit_raise_level(&kit);
     assert_int_equal(token("ci", false, 7), 0);
-    says("\"who\":\"admin\",\"what\":\"create\",\"kind\":\"token\",\"name\":\"ci\","
-         "\"after\":{\"role\":\"read\",\"secret\":\"set\"}}");
+    assert_newest("\"who\":\"admin\",\"what\":\"create\",\"kind\":\"token\",\"name\":\"ci\","
+                  "\"after\":{\"role\":\"read\",\"secret\":\"set\"}}");
     assert_int_equal(token("ci", false, 8), Q_EEXIST);
     assert_int_equal(token("a b", false, 8), Q_EINVAL);
     assert_int_equal(token("other", true, 0), Q_ENOTFOUND);
@@ -240,7 +245,7 @@ static int log_out(const char *person, int64_t until_ms)
     return kit_apply(&kit, &c);
 }
 
-/* A logout is no token, cannot be taken back, and is forgotten when its logins have expired. */
+/* A logout is not a token, cannot be undone, and is dropped once its logins have expired. */
 static void test_logouts(void **state)
 {
     const int64_t until_ms = kit.t_ms + 5000;
@@ -265,11 +270,11 @@ static void test_logouts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_nothing_is_written_before_all_know_it),
-        T(test_a_change_tells_what_is_different),
-        T(test_secrets_are_not_in_it),
-        T(test_urls_of_webhooks_are_not_in_it),
-        T(test_what_becomes_of_a_key),
+        T(test_nothing_is_logged_below_the_feature_level),
+        T(test_a_change_logs_only_changed_fields),
+        T(test_secrets_are_redacted),
+        T(test_webhook_urls_are_redacted),
+        T(test_key_lifecycle_actions),
         T(test_budgets_and_members),
         T(test_tokens),
         T(test_logouts),

@@ -1,5 +1,5 @@
-/* Of every command the largest that a node builds: as many parts as its sender puts into one, the
- * longest texts that reach it, the widest numbers. It must fit, and the other side must take it. */
+/* Tests that the largest command of each type that a node can build fits and round-trips. Each has
+ * the maximum number of parts, the longest strings and the widest numbers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,7 +54,7 @@ static struct cmd_final *finals(size_t n)
     return times(n, &f, sizeof f);
 }
 
-/* The leader's, or that of a node which stops and tells its usage. */
+/* Builds a leader's batch or, if @stops, the final usage report of a stopping node. */
 static void batch(struct cmd *c, bool stops)
 {
     const struct cmd_sync_item item = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE, WIDE, WIDE, true};
@@ -71,8 +71,8 @@ static void batch(struct cmd *c, bool stops)
     c->batch.n_fence = MEMBERS_MAX;
 }
 
-/* What its sender falls back to when a whole life does not fit. */
-static void life(struct cmd *c, bool of_cells)
+/* Builds the partial command that is sent when an incarnation's whole report does not fit. */
+static void incarnation_report(struct cmd *c, bool of_cells)
 {
     c->reg.node = NAME;
     c->reg.n_finals = of_cells ? 0 : CMD_PART_FINALS;
@@ -101,8 +101,8 @@ static void permits(struct cmd *c, bool short_names)
     c->permits.ops = times(c->permits.n, &op, sizeof op);
 }
 
-/* @other: the second way of being large, where there is one. A new type does not compile until it
- * is here. */
+/* Builds the largest command of a type. @other selects a second large variant, if there is one. The
+ * switch has no default, so a new type does not compile until it is added here. */
 static void largest(struct cmd *c, bool other)
 {
     const struct cmd_resource_op put = {
@@ -115,8 +115,8 @@ static void largest(struct cmd *c, bool other)
     case CMD_TICK:
     case CMD_CLUSTER:
     case CMD_GATE:
-        break;          /* Nothing of them grows. */
-    case CMD_RESOURCES: /* More is refused with a message, or sent in parts. */
+        break;          /* These have a fixed size. */
+    case CMD_RESOURCES: /* Larger requests are refused or split. */
         c->resources.n = (CMD_BYTES_MAX - 1024) / (put.name.n + put.spec.n + 20);
         c->resources.ops = times(c->resources.n, &put, sizeof put);
         break;
@@ -125,7 +125,7 @@ static void largest(struct cmd *c, bool other)
         break;
     case CMD_REGISTER:
     case CMD_RELEASE:
-        life(c, other);
+        incarnation_report(c, other);
         break;
     case CMD_RECONCILE:
         c->reconcile.node = NAME;
@@ -171,7 +171,7 @@ static void largest(struct cmd *c, bool other)
     }
 }
 
-static void test_the_largest_is_taken_whole(void **state)
+static void test_largest_commands_round_trip(void **state)
 {
     struct errmsg err = {{0}};
     struct buf sent, again;
@@ -200,7 +200,7 @@ static void test_the_largest_is_taken_whole(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_largest_is_taken_whole)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_largest_commands_round_trip)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Budgets and limits with one of their own for every value. */
+/* Tests per-value budgets and limits (`each`) in the state machine. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,7 +44,7 @@ static int each(enum kind kind, const char *name, const char *value)
     return kit_apply(&kit, &c);
 }
 
-static bool says(enum kind kind, const char *name, const char *spec)
+static bool has_spec(enum kind kind, const char *name, const char *spec)
 {
     struct resource r;
 
@@ -59,18 +59,18 @@ static void a_value_gets_a_budget_of_its_own_once(void **state)
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
     assert_int_equal(fsm_account_by_budget(kit.f, SLICE("devs"), &a), Q_ENOTFOUND);
     assert_int_equal(each(KIND_BUDGET, "devs", "ann@example.com"), 0);
-    assert_true(says(KIND_BUDGET, "devs/ann@example.com",
-                     "{\"limit\":20,\"match\":{\"team\":\"t\",\"user\":\"ann@example.com\"},"
-                     "\"of\":\"devs\",\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"));
+    assert_true(has_spec(KIND_BUDGET, "devs/ann@example.com",
+                         "{\"limit\":20,\"match\":{\"team\":\"t\",\"user\":\"ann@example.com\"},"
+                         "\"of\":\"devs\",\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"));
     a = kit_view(&kit, "devs/ann@example.com");
     assert_true(a.limit == 20);
-    assert_int_equal(each(KIND_BUDGET, "devs", "ann@example.com"), 0); /* The same one. */
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann@example.com"), 0); /* This is idempotent. */
     assert_true(kit_view(&kit, "devs/ann@example.com").acct == a.acct);
-    assert_int_equal(each(KIND_BUDGET, "devs", "a b"), 0); /* Any text. */
+    assert_int_equal(each(KIND_BUDGET, "devs", "a b"), 0); /* A value may be any text. */
     assert_int_equal(each(KIND_BUDGET, "nobody", "x"), 0);
 }
 
-static void children_follow(void **state)
+static void children_follow_their_parent(void **state)
 {
     (void)state;
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
@@ -84,7 +84,7 @@ static void children_follow(void **state)
     assert_false(fsm_get(kit.f, KIND_BUDGET, SLICE("devs/ann"), NULL));
 }
 
-static void one_for_each_key_ends_with_the_key(void **state)
+static void per_key_limit_is_deleted_with_the_key(void **state)
 {
     (void)state;
     assert_int_equal(kit_put(&kit, KIND_KEY, "k", "{" KIT_MAC ",\"team\":\"t\"}"), 0);
@@ -113,12 +113,12 @@ static void hours(int n)
     struct cmd tick = {.type = CMD_TICK};
 
     for (int i = 0; i < 12 * n; i++) {
-        kit.t_ms += 5 * 60 * 1000 + 1001; /* Everybody has a turn: EACH_SWEEP_S. */
+        kit.t_ms += 5 * 60 * 1000 + 1001; /* Longer than a full sweep (EACH_SWEEP_S). */
         assert_int_equal(kit_apply(&kit, &tick), 0);
     }
 }
 
-static bool there(const char *budget)
+static bool budget_exists(const char *budget)
 {
     return fsm_get(kit.f, KIND_BUDGET, slice_str(budget), NULL);
 }
@@ -139,20 +139,20 @@ static uint64_t spend(const char *budget, int64_t amount)
     return a.acct;
 }
 
-static void who_has_spent_nothing_is_forgotten(void **state)
+static void idle_value_without_spend_is_dropped(void **state)
 {
     (void)state;
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
     minutes(9);
-    assert_true(there("devs/ann"));
+    assert_true(budget_exists("devs/ann"));
     minutes(2);
-    assert_false(there("devs/ann"));
+    assert_false(budget_exists("devs/ann"));
     assert_true(acct_of("devs/ann") == 0);
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
 }
 
-static void what_an_idle_one_has_spent_still_counts(void **state)
+static void spend_of_an_idle_value_still_counts(void **state)
 {
     struct cmd adjust = {.type = CMD_ADJUST};
     uint64_t acct;
@@ -162,14 +162,14 @@ static void what_an_idle_one_has_spent_still_counts(void **state)
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
     acct = spend("devs/ann", 15);
     minutes(11);
-    assert_false(there("devs/ann"));
+    assert_false(budget_exists("devs/ann"));
     assert_true(fsm_budget_rests(kit.f, SLICE("devs/ann")));
     hours(72);
     assert_true(acct_of("devs/ann") == acct);
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
                              "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
                              "\"unit\":\"requests\",\"window\":{\"every\":\"once\"}}"),
-                     Q_EINVAL); /* 15 tokens are no requests. */
+                     Q_EINVAL); /* The unit cannot change while spend is recorded. */
     adjust.adjust.what = CMD_ADJUST_SPENT;
     adjust.adjust.budget = SLICE("devs/ann");
     adjust.adjust.credit = true;
@@ -177,14 +177,15 @@ static void what_an_idle_one_has_spent_still_counts(void **state)
     adjust.adjust.reason = SLICE("refund");
     assert_int_equal(kit_apply(&kit, &adjust), 0);
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
-    assert_true(acct_of("devs/ann") > acct); /* Which nodes have forgotten. */
+    assert_true(acct_of("devs/ann") > acct); /* Nodes have dropped the old account ID. */
     assert_true(fsm_account_rests(kit.f, acct));
     assert_true(kit_view(&kit, "devs/ann").posted == 12);
     assert_true(kit_view(&kit, "devs/ann").ends_at_ms == 0);
 }
 
-/* A window that ends, given to the budget, makes room; its end does so a while later. */
-static void sums_without_an_end_go_with_what_they_are_of(void **state)
+/* The spend of idle values in a `once` window is dropped when the budget gets a finite window, or
+ * some time after the budget is deleted. */
+static void lifetime_spend_is_dropped_with_its_budget(void **state)
 {
     (void)state;
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
@@ -220,8 +221,8 @@ static void a_rolling_window_ages(void **state)
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
     (void)spend("devs/ann", 5);
     minutes(45);
-    assert_false(there("devs/ann"));
-    assert_true(acct_of("devs/ann") != 0); /* It owes 5. */
+    assert_false(budget_exists("devs/ann"));
+    assert_true(acct_of("devs/ann") != 0); /* Its spend of 5 still counts. */
     minutes(20);
     assert_true(acct_of("devs/ann") == 0);
 }
@@ -252,7 +253,7 @@ static void seconds(int n)
     }
 }
 
-static void a_limit_ends_when_nobody_holds_any_of_it(void **state)
+static void limit_is_dropped_when_no_node_holds_a_share(void **state)
 {
     char bytes[PERMIT_KEY_BYTES];
     struct slice pool;
@@ -283,7 +284,7 @@ static void a_limit_ends_when_nobody_holds_any_of_it(void **state)
     assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("plain"), NULL));
 }
 
-static void there_is_an_end_to_them(void **state)
+static void number_of_values_is_capped(void **state)
 {
     char value[16];
 
@@ -295,9 +296,9 @@ static void there_is_an_end_to_them(void **state)
     }
     assert_int_equal(each(KIND_BUDGET, "devs", "one-more"), Q_ETOOBIG);
     assert_int_equal(each(KIND_BUDGET, "devs", "u7"), 0);
-    seconds(61); /* Who has been idle for a minute makes room. */
+    seconds(61); /* Values idle for a minute are evicted to make room. */
     assert_int_equal(each(KIND_BUDGET, "devs", "one-more"), 0);
-    assert_false(there("devs/u7"));
+    assert_false(budget_exists("devs/u7"));
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -306,14 +307,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_value_gets_a_budget_of_its_own_once),
-        T(children_follow),
-        T(one_for_each_key_ends_with_the_key),
-        T(who_has_spent_nothing_is_forgotten),
-        T(what_an_idle_one_has_spent_still_counts),
-        T(sums_without_an_end_go_with_what_they_are_of),
+        T(children_follow_their_parent),
+        T(per_key_limit_is_deleted_with_the_key),
+        T(idle_value_without_spend_is_dropped),
+        T(spend_of_an_idle_value_still_counts),
+        T(lifetime_spend_is_dropped_with_its_budget),
         T(a_rolling_window_ages),
-        T(a_limit_ends_when_nobody_holds_any_of_it),
-        T(there_is_an_end_to_them),
+        T(limit_is_dropped_when_no_node_holds_a_share),
+        T(number_of_values_is_capped),
     };
 
     return cmocka_run_group_tests_name("each", tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* Costs that no answer has told: how much of what was spent is a bound, and settling that. */
+/* Tests unconfirmed spend, which is charged at its bound because no response reported the cost, and
+ * how an operator resolves it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -46,7 +47,7 @@ static void pass(int64_t ms)
     assert_int_equal(kit_apply(&kit, &c), 0);
 }
 
-/* @actual below 0: all of it was spent. */
+/* Resolves the unconfirmed spend. A negative @actual confirms all of it. */
 static int resolve(int64_t actual, const char *key)
 {
     struct cmd c = {.type = CMD_ADJUST};
@@ -60,7 +61,7 @@ static int resolve(int64_t actual, const char *key)
     return kit_apply(&kit, &c);
 }
 
-/* Of 30 that were settled 12 are a bound: the node says so as a sum, again and again. */
+/* Of 30 settled, 12 are unconfirmed. The node repeats these cumulative totals in every sync. */
 static void check_bounds(const char *window)
 {
     struct cmd_sync_item item = {.S = 30, .unsure = 12};
@@ -79,32 +80,32 @@ static void check_bounds(const char *window)
         v = kit_view(&kit, "b");
         assert_true(v.posted == 30 && v.unsure == 12);
     }
-    fsm_free(kit_copy(kit.f)); /* A snapshot has it. */
+    fsm_free(kit_copy(kit.f)); /* The state survives a snapshot. */
     assert_int_equal(resolve(13, ""), Q_EINVAL);
     assert_int_equal(resolve(2, "k"), 0);
-    assert_int_equal(resolve(2, "k"), 0); /* Again: once. */
+    assert_int_equal(resolve(2, "k"), 0); /* The idempotency key makes this a no-op. */
     v = kit_view(&kit, "b");
     assert_true(v.posted == 20 && v.unsure == 0 && v.held == 30);
     item.S = 40;
-    item.unsure = 17; /* Five more. */
+    item.unsure = 17; /* Five more are unconfirmed. */
     s.seq = 9;
     assert_int_equal(kit_apply(&kit, &c), 0);
     v = kit_view(&kit, "b");
     assert_true(v.posted == 30 && v.unsure == 5);
-    assert_int_equal(resolve(-1, ""), 0); /* All of it was spent. */
+    assert_int_equal(resolve(-1, ""), 0); /* Confirm all of it as spent. */
     v = kit_view(&kit, "b");
     assert_true(v.posted == 30 && v.unsure == 0);
     kit_replay(&kit);
 }
 
-static void test_what_nobody_confirmed_is_told_apart_and_settled(void **state)
+static void test_unconfirmed_spend_is_tracked_and_resolved(void **state)
 {
     (void)state;
     check_bounds("{\"every\":\"hour\"}");
 }
 
-/* There it is told apart until what was spent then counts no more: what came later is not it. */
-static void test_what_nobody_confirmed_ages_in_a_rolling_window(void **state)
+/* In a rolling window, unconfirmed spend ages out with its bucket. Later spend is unaffected. */
+static void test_unconfirmed_spend_ages_in_a_rolling_window(void **state)
 {
     struct cmd_sync_item item = {.S = 45, .unsure = 24};
     struct cmd_sync s = {.node = SLICE("n1"), .inc = 1, .seq = 20, .items = &item, .n_items = 1};
@@ -140,8 +141,8 @@ static void check_stored(enum fsm_table of, const char *hex)
     assert_string_equal(text, hex);
 }
 
-/* Feature level 3 added the last number of each: data folders hold these bytes. */
-static void test_the_stored_form_of_bounds_stays(void **state)
+/* Feature level 3 added the last number of each row. Existing data directories hold these bytes. */
+static void test_stored_format_is_stable(void **state)
 {
     struct cmd_sync_item item = {.S = 30, .unsure = 12};
     struct cmd_sync s = {.node = SLICE("n1"), .inc = 1, .seq = 2, .items = &item, .n_items = 1};
@@ -165,8 +166,9 @@ static void test_the_stored_form_of_bounds_stays(void **state)
                                "00000000000000000000000000000");
 }
 
-/* A process died with a request of at most 25 in flight: its next life says so by its journal. */
-static void test_what_a_crash_charged_is_told_apart(void **state)
+/* A process dies with a request of bound 25 in flight. Its successor reports it from the
+ * journal. */
+static void test_spend_in_flight_at_a_crash_is_unconfirmed(void **state)
 {
     struct cmd c = {.type = CMD_REGISTER};
     struct cmd_final final = {.spent = 40, .unsure = 25};
@@ -198,10 +200,10 @@ static void test_what_a_crash_charged_is_told_apart(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_what_nobody_confirmed_is_told_apart_and_settled),
-        T(test_what_nobody_confirmed_ages_in_a_rolling_window),
-        T(test_what_a_crash_charged_is_told_apart),
-        T(test_the_stored_form_of_bounds_stays),
+        T(test_unconfirmed_spend_is_tracked_and_resolved),
+        T(test_unconfirmed_spend_ages_in_a_rolling_window),
+        T(test_spend_in_flight_at_a_crash_is_unconfirmed),
+        T(test_stored_format_is_stable),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* A chain of texts: whoever has them can tell that none was changed, left out or put in. */
+/* Tests the hash chain, which lets a reader detect changed, removed or inserted entries. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static void add(uint64_t no, size_t n_max, size_t bytes_max)
     chain_add(&t, no, slice_str(text), n_max, bytes_max);
 }
 
-/* How many links follow from what the chain begins with. */
+/* Returns how many consecutive links verify, starting from the chain's initial hash. */
 static size_t verified(void)
 {
     struct chain_link l = {.no = 0};
@@ -57,7 +57,7 @@ static size_t verified(void)
     return n;
 }
 
-static void test_each_follows_from_the_one_before(void **state)
+static void test_each_link_hashes_its_predecessor(void **state)
 {
     uint8_t hash[CHAIN_HASH_BYTES];
     struct chain_link l;
@@ -73,7 +73,7 @@ static void test_each_follows_from_the_one_before(void **state)
     assert_int_equal(chain_check(&t, 26), Q_EPROTO);
 }
 
-static void test_the_oldest_go_and_the_rest_can_be_checked(void **state)
+static void test_trimmed_chain_still_verifies(void **state)
 {
     uint8_t hash[CHAIN_HASH_BYTES];
     struct chain_link l;
@@ -86,9 +86,9 @@ static void test_the_oldest_go_and_the_rest_can_be_checked(void **state)
     }
     assert_true(chain_start(&t, hash) == 15);
     assert_true(chain_next(&t, 0, &l) && l.no == 16 && slice_eq(l.text, SLICE("text 16")));
-    add(21, 100, 20); /* Two of seven bytes. */
+    add(21, 100, 20); /* Two 7-byte entries fit. */
     assert_int_equal(verified(), 2);
-    add(22, 0, 0); /* The newest stays. */
+    add(22, 0, 0); /* The newest entry is always kept. */
     assert_int_equal(verified(), 1);
     assert_int_equal(chain_check(&t, 22), 0);
 }
@@ -123,8 +123,8 @@ static void test_a_change_or_a_gap_is_found(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_each_follows_from_the_one_before),
-        T(test_the_oldest_go_and_the_rest_can_be_checked),
+        T(test_each_link_hashes_its_predecessor),
+        T(test_trimmed_chain_still_verifies),
         T(test_a_change_or_a_gap_is_found),
     };
 
