@@ -1,10 +1,10 @@
-// Responses that a provider keeps: a route with several accounts finds who has one.
+// Tests that a route over several provider accounts finds the account that stores a response.
 import assert from 'node:assert';
 import test from 'node:test';
 import OpenAI from 'openai';
 import { provider, world } from './lib/provider.mjs';
 
-test('what an account keeps is found there, whichever a route asks first', { timeout: 120000 }, async (t) => {
+test('a stored response is found in its account, whichever account the route tries first', { timeout: 120000 }, async (t) => {
   const unknown = (id, status = 400) => ({ status, body: { error: { message: `Nothing with id '${id}' found.`, type: 'invalid_request_error', param: 'previous_response_id', code: 'previous_response_not_found' } } });
   const account = (name) => ({ body }) => (JSON.stringify(body).includes(`_${name}`)
     ? { body: { id: `resp_${name}2`, object: 'response', created_at: 0, status: 'completed', model: 'm', output: [{ type: 'message', id: 'msg_1', role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: name, annotations: [] }] }], usage: { input_tokens: 1, output_tokens: 1, total_tokens: 2 } } }

@@ -1,4 +1,4 @@
-// Who changed what: named admin tokens, and the audit log of every change through the admin API.
+// Tests named admin tokens and the audit log of changes made through the admin API.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import net from 'node:net';
@@ -16,13 +16,13 @@ const leaveHalfway = (n, token) => new Promise((ok) => {
   s.on('close', ok).on('error', () => {}).resume();
 });
 
-// The level of features rises when all members have said what they know.
+// Tokens need a feature level, which rises once all members have reported their versions.
 const tokensWork = (c) => c.until('tokens can be made', async () => {
   await c.admin('POST', 'tokens', { name: 'first' });
   return c.admin('DELETE', 'tokens/first');
 });
 
-test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (t) => {
+test('admin tokens have a name, a role and an expiry', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start({ nodes: 3 });
   t.after(() => c.stop());
   await tokensWork(c);
@@ -32,7 +32,7 @@ test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (
   assert.deepEqual([ci.name, ci.role, ci.secret.slice(0, 3)], ['ci', 'read', 'qt-']);
   const { secret: alice } = await c.admin('POST', 'tokens', { name: 'alice' });
 
-  // On any node at once.
+  // A new token works on every node immediately.
   for (const n of c.nodes) assert.equal((await as(c, alice, 'GET', 'teams', undefined, n)).status, 200);
   assert.equal((await as(c, alice, 'PUT', 'teams/a', {}, c.nodes[2])).status, 200);
   for (const [status, method, where, body] of [
@@ -42,7 +42,7 @@ test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (
     assert.equal((await as(c, ci.secret, method, where, body)).status, status, `${method} ${where}`);
   }
   assert.deepEqual((await c.admin('GET', 'teams')).items.map((x) => x.name), ['a']);
-  // What may carry a credential though it stands in clear is not for readers.
+  // Plain-text fields that may contain a credential are hidden from read-only tokens.
   await c.admin('PUT', 'providers/p', { dialect: 'openai', base_url: 'http://127.0.0.1:9/v1', headers: { 'x-auth': 'hush' } });
   await c.admin('PUT', 'webhooks/w', { url: 'http://127.0.0.1:9/T0/hush', secret: { value: 'a-long-enough-secret' } });
   for (const where of ['providers', 'providers/p', 'webhooks/w', 'audit']) {
@@ -52,7 +52,7 @@ test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (
   const tried = await as(c, ci.secret, 'POST', 'apply?dry_run=true', { resources: [{ kind: 'webhook', name: 'w', spec: { url: 'http://127.0.0.1:9/x', secret: { value: 'b' } } }] });
   assert.ok(!(await tried.text()).includes('hush'));
 
-  // What is no token, or not any more.
+  // Invalid and expired tokens are refused.
   const wrong = `${ci.secret.slice(0, -1)}${ci.secret.endsWith('x') ? 'y' : 'x'}`;
   for (const token of ['nonsense', wrong]) assert.equal((await as(c, token, 'GET', 'teams')).status, 401);
   const { secret: brief } = await c.admin('POST', 'tokens', { name: 'brief', expires: '1s' });
@@ -70,7 +70,7 @@ test('admin tokens have a name, a role and an end', { timeout: 120000 }, async (
   }
 });
 
-test('every change is on record: who, what, before and after; and the record can be verified', { timeout: 120000 }, async (t) => {
+test('the audit log records the author and the old and new values of every change, and can be verified', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start({ nodes: 3 });
   t.after(() => c.stop());
   await tokensWork(c);
@@ -92,7 +92,7 @@ test('every change is on record: who, what, before and after; and the record can
   await c.until('another leads', async () => (await c.leader()).name === next);
   assert.equal((await c.ctl('team', 'create', 'research', '--budget', '5usd/day')).code, 0);
 
-  // Who leaves in the middle of a request holds nothing up: the nodes stop below.
+  // A client that disconnects mid-request must not block the shutdown below.
   for (const token of [c.token, alice]) await leaveHalfway(c.nodes[0], token);
 
   const { out } = await c.ctl('audit', '-o', 'json');
@@ -105,10 +105,10 @@ test('every change is on record: who, what, before and after; and the record can
   assert.deepEqual([changed.before, changed.after], [{ limit: 5 }, { limit: 7 }]);
   assert.equal(rows.find((r) => r.what === 'change' && r.kind === 'provider').after.api_key, 'changed');
   for (const word of ['very-secret', secret, secret.split('-').at(-1), 'sealed', alice]) assert.ok(!out.includes(word), word);
-  // A program that knows of budgets alone finds these, as ever.
+  // `items` still lists only budget changes, for older clients.
   assert.deepEqual((await c.admin('GET', 'audit')).items.map((a) => [a.what, a.budget, a.amount, a.reason, a.who]), [['adjust', 'b', '-1', 'a bill', 'alice']]);
 
-  // It comes in pages.
+  // The log is paginated.
   for (let i = 0; i < 3; i++) await c.apply(...Array.from({ length: 800 }, (_, k) => ({ kind: 'team', name: `many-${k}`, spec: { blocked: i % 2 === 0 } })));
   const first = await c.admin('GET', 'audit');
   assert.deepEqual([first.changes.length, first.next], [1000, first.changes.at(-1).no]);
@@ -121,7 +121,7 @@ test('every change is on record: who, what, before and after; and the record can
   assert.equal((await c.ctl('audit', 'verify', last)).code, 0);
   assert.match((await c.ctl('audit', 'verify', last.replace(/.$/, (x) => (x === '0' ? '1' : '0')))).err, /does not have the given hash/);
 
-  // It goes along in a snapshot.
+  // The log survives a snapshot and restore.
   const file = path.join(c.dir, 'state');
   assert.equal((await c.ctl('snapshot', 'save', file)).code, 0);
   await Promise.all(c.nodes.map((n) => c.kill(n, 'SIGTERM')));

@@ -1,5 +1,5 @@
-// Requests that make no sense, from clients of every dialect to providers of every other: told which field is wrong and what
-// was expected, before any provider is asked, and free.
+// Tests invalid requests from clients of every dialect to providers of every other. The error names the field and the expected
+// value, no provider is called, and nothing is charged.
 import assert from 'node:assert';
 import test from 'node:test';
 import { dialects } from './lib/dialects.mjs';
@@ -9,7 +9,7 @@ const user = (content) => ({ role: 'user', content });
 const junk = Buffer.from('this is no picture at all').toString('base64');
 const f = { type: 'object', properties: {} };
 
-// What is wrong: the request, the field that the answer must name, and what it must say.
+// Each case has the request, the field that the error must name, and the text that it must contain.
 const chat = {
   'no messages': [{ messages: [] }, /messages/, /at least one/],
   'messages that are none': [{ messages: 'hi' }, /messages/, /array/],
@@ -63,7 +63,7 @@ const gemini = {
   'a tool without a name': [{ contents: [parts({ text: 'x' })], tools: [{ functionDeclarations: [{}] }] }, /tools/, /name/],
 };
 
-test('bad input', { timeout: 240000 }, async (t) => {
+test('invalid requests are refused with the field name before a provider is called', { timeout: 240000 }, async (t) => {
   const p = await provider(t, { '/': () => ({ status: 500, body: { error: { message: 'it should not have been asked' } } }) });
   const families = Object.fromEntries(['openai', 'anthropic', 'gemini', 'bedrock'].map((d) => [d, { dialect: d, base_url: d === 'openai' ? `${p.url}/v1` : p.url }]));
   const w = await world(t, families);
@@ -92,7 +92,7 @@ test('bad input', { timeout: 240000 }, async (t) => {
       });
     }
   }
-  await t.test('200 tools', async () => { // OpenAI takes 128; who knows how many a server of one's own does?
+  await t.test('the gateway does not limit the number of tools', async () => { // OpenAI allows 128, but a self-hosted server may allow more.
     const tools = Array.from({ length: 200 }, (_, i) => ({ name: `f${i}`, input_schema: f }));
     const r = await ask('messages', 'openai/m', { messages: [user('x')], tools });
     assert.equal(p.asked.at(-1).body.tools.length, 200);

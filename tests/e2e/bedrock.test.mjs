@@ -1,4 +1,4 @@
-// Clients of OpenAI's and Anthropic's SDKs are served by Bedrock's Converse: JSON, and its binary streams.
+// Tests the OpenAI and Anthropic SDKs against Bedrock's Converse API, with JSON responses and binary event streams.
 import assert from 'node:assert';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
@@ -11,7 +11,7 @@ const delta = (text) => frame('event', 'contentBlockDelta', { contentBlockIndex:
 const stream = (text) => Buffer.concat([frame('event', 'messageStart', { role: 'assistant' }), ...text.split(/(?<= )/).map(delta),
   frame('event', 'messageStop', { stopReason: 'end_turn' }), frame('event', 'metadata', { usage })]);
 
-test('Bedrock serves clients of others', { timeout: 120000 }, async (t) => {
+test('Bedrock serves OpenAI and Anthropic clients', { timeout: 120000 }, async (t) => {
   const model = 'anthropic.claude-sonnet-4-5-20250929-v1:0';
   const p = await provider(t, {
     '/converse-stream': ({ body }) => (body.messages[0].content[0].text === 'break' ? Buffer.concat([delta('so '), frame('exception', 'throttlingException', { message: 'slow down' })]) : stream('as it comes')),

@@ -1,14 +1,14 @@
-// A node that has served many different users starts again, and each of them is in the usage.
+// Tests that a node which has served many distinct users restarts without losing their usage.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
 const TEAMS = 20, USERS = 300;
-const LAST = 10; // Asked by 20 ms before a kill or later: the journal may not have them.
-const TAGS = JSON.stringify({ a: 'a'.repeat(120), b: 'b'.repeat(120) }); // With long team names: commands fill up by their bytes.
+const LAST = 10; // Requests in the last 20 ms before a kill may be missing from the journal.
+const TAGS = JSON.stringify({ a: 'a'.repeat(120), b: 'b'.repeat(120) }); // Large enough for commands to hit their byte limit.
 const BODY = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'hi' }] });
 
-test('after a kill or a stop, however many users it has had within the hour, with all that they cost', { timeout: 300000 }, async (t) => {
+test('the usage of thousands of users survives a kill and a clean stop', { timeout: 300000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   const busy = c.nodes[2], teams = Array.from({ length: TEAMS }, (_, i) => `t${i}`.padEnd(100, 'x'));

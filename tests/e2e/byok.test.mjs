@@ -1,4 +1,4 @@
-// `byok: allow`: a client's own key goes to the vendor that the request names, and nowhere else.
+// Tests `byok: allow`: a client's own provider key goes only to the provider that the request names.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,7 @@ const answer = { id: 'c', object: 'chat.completion', created: 0, model: 'm',
   choices: [{ index: 0, message: { role: 'assistant', content: 'fine' }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 10, total_tokens: 20 } };
 const refusal = (status, message) => ({ status, body: { error: { message, type: 'invalid_request_error', code: 'invalid_api_key' } } });
 
-test('a client brings its own key of a vendor', { timeout: 120000 }, async (t) => {
+test('a client can bring its own provider key', { timeout: 120000 }, async (t) => {
   let says = () => answer;
   const p = await provider(t, { '/a/': (q) => says(q), '/b/': () => answer });
   const spec = (name) => ({ dialect: 'openai', base_url: `${p.url}/${name}`, api_key: { value: `sk-ours-of-${name}` }, headers: { 'x-account': 'ours' } });
@@ -38,24 +38,24 @@ test('a client brings its own key of a vendor', { timeout: 120000 }, async (t) =
   };
   await cluster.until('the keys are known', async () => (await ask(allowed, 'a/m')).status === 200 && (await ask(plain, 'a/m')).status === 200);
 
-  // The vendor bills the client: a budget that has nothing left does not matter.
+  // The provider bills the client directly, so an exhausted budget does not apply.
   const r = await ask(allowed, 'a/m');
   assert.deepEqual([r.status, r.seen, Number(r.cost)], [200, [`a Bearer ${own} `], 0]);
   assert.match((await cluster.ctl('explain', r.id)).out, /The client's own key goes to a\./);
-  // What the operator chooses is asked with the operator's key, and paid by the budget.
+  // In all other cases the operator's key is used and the budget applies.
   assert.equal((await ask(allowed, 'ab')).code, 'budget_exceeded');
   assert.deepEqual((await ask(plain, 'a/m')).seen, ['a Bearer sk-ours-of-a ours']);
   assert.equal((await ask(allowed, 'a/m', { authorization: 'Bearer OPENAI_API_KEY' })).code, 'budget_exceeded');
-  // Whose is which? Neither vendor is shown the other's.
+  // Two provider keys are ambiguous, so neither is sent.
   assert.deepEqual(await ask(allowed, 'a/m', { 'x-api-key': 'sk-ant-another' }).then(({ status, seen }) => [status, seen]), [400, []]);
 
-  // The vendor's refusal is the client's alone.
+  // A rejected client key does not affect the provider's health.
   says = () => refusal(401, `Incorrect API key provided: ${own.slice(0, 14)}***`);
   for (let i = 0; i < 10; i++) assert.deepEqual(await ask(allowed, 'a/m').then(({ status, code }) => [status, code]), [401, 'upstream_auth']);
   says = () => answer;
   assert.ok((await cluster.admin('GET', 'health')).items.every((i) => i.state === 'ok' && i.bad === 0));
 
-  // Limits hold, and usage has it.
+  // Rate limits still apply, and usage is still recorded.
   await cluster.apply({ kind: 'limit', name: 'none', spec: { match: { team: 'paid' }, requests_per_day: 0 } });
   await cluster.until('the limit holds', async () => (await ask(allowed, 'a/m')).code === 'rate_limit_exceeded');
   await cluster.until('usage has the tokens and no cost', async () => {

@@ -1,4 +1,4 @@
-// Answers that are given again: whole, as streams, and to those who ask the same at the same time.
+// Tests the response cache with complete responses, streams and concurrent identical requests.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -8,7 +8,7 @@ import { provider, world } from './lib/provider.mjs';
 const chunk = (delta, finish = null) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', model: 'm', choices: [{ index: 0, delta, finish_reason: finish }] })}\n\n`;
 const usage = { prompt_tokens: 7, completion_tokens: 3, total_tokens: 10 };
 
-// Streams word by word, and counts. A prompt says what else it does.
+// A provider that streams word by word and counts requests. Keywords in the prompt select other behaviour.
 async function slow(t) {
   const seen = { n: 0, left: 0 };
   const server = http.createServer((q, r) => {
@@ -39,7 +39,7 @@ async function slow(t) {
   return { seen, url: `http://127.0.0.1:${server.address().port}` };
 }
 
-test('a route gives answers again', { timeout: 60000 }, async (t) => {
+test('a route caches responses', { timeout: 60000 }, async (t) => {
   const p = await slow(t);
   const { cluster, url, secret } = await world(t, { own: { dialect: 'openai', base_url: p.url } });
   const route = (name, cache) => ({ kind: 'route', name, spec: { targets: [{ provider: 'own', model: 'm' }], retries: { max: 0 }, ...(cache ? { cache } : {}) } });
@@ -58,7 +58,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
   };
   await cluster.until('the routes are known', async () => (await ask('calls', 'warm')).status === 200);
 
-  await t.test('whole, with its counts and no cost', async () => {
+  await t.test('a cache hit has the original usage and costs nothing', async () => {
     const first = await ask('kept', 'a');
     const again = await ask('kept', 'a', { user: 'somebody', metadata: { a: 'b' } });
     assert.deepEqual([first.cache, again.cache, again.cost], ['miss', 'hit', '0']);
@@ -68,7 +68,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     assert.equal((await ask('plain', 'a')).cache, null);
   });
 
-  await t.test('a stream as a stream', async () => {
+  await t.test('a cached stream is replayed as a stream', async () => {
     const first = await ask('kept', 's', { stream: true });
     const again = await ask('kept', 's', { stream: true });
     assert.deepEqual([first.cache, again.cache], ['miss', 'hit']);
@@ -76,7 +76,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     assert.match(again.text, /\[DONE\]\n\n$/);
   });
 
-  await t.test('not what calls tools, fails, is kept at the provider, or was not to be', async () => {
+  await t.test('tool calls, errors, stored responses and opted-out requests are not served from the cache', async () => {
     const tools = [{ type: 'function', function: { name: 'f', parameters: {} } }];
     for (const [route_, more, want] of [['kept', { tools }, 'miss'], ['calls', { tools }, 'hit'], ['kept', { store: true }, 'bypass']]) {
       await ask(route_, 'call', more);
@@ -91,7 +91,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     assert.equal((await ask('kept', 'a')).text, fresh.text);
   });
 
-  await t.test('within its scope and its time, until it is purged', async () => {
+  await t.test('entries respect their scope and TTL, and can be purged', async () => {
     const { secret: other } = await cluster.key({ team: 'a' });
     await cluster.until('the key is known', async () => (await ask('plain', 'x', { key: other })).status === 200);
     for (const [name, want] of [['kept', 'miss'], ['team', 'hit']]) {
@@ -114,11 +114,11 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('scope user tells the users of one key apart', async () => {
+  await t.test('scope: user separates the users of one key', async () => {
     for (const [user, want] of [['a', 'miss'], ['b', 'miss'], ['a', 'hit']]) assert.equal((await ask('user', 'mine', { headers: { 'x-quorate-user': user } })).cache, want);
   });
 
-  await t.test('another order of providers is another request', async () => {
+  await t.test('the provider order is part of the cache key', async () => {
     for (const first of ['own', 'sim']) {
       const r = await fetch(`${url}/api/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` },
         body: JSON.stringify({ model: 'two', provider: { order: [first] }, messages: [{ role: 'user', content: 'order' }] }) });
@@ -126,13 +126,13 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('answers stay when a target asks for a pause', async () => {
+  await t.test("entries survive a target's cooldown", async () => {
     await ask('two', 'before');
     assert.equal((await ask('two', 'pause')).status, 200);
     assert.equal((await ask('two', 'before')).cache, 'hit');
   });
 
-  await t.test('many ask at once: the provider is asked once', async () => {
+  await t.test('concurrent identical requests make one provider call', async () => {
     const before = p.seen.n;
     const streams = await Promise.all(Array.from({ length: 60 }, () => ask('kept', 'together', { stream: true })));
     assert.equal(new Set(streams.map((s) => s.text)).size, 1);
@@ -143,7 +143,7 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
     assert.equal(p.seen.n, before + 2);
   });
 
-  await t.test('who fills it leaves: the others have their answer', async () => {
+  await t.test('waiting clients get their response when the first client disconnects', async () => {
     const before = p.seen.n;
     for (const [content, stream, ms] of [['leaves', true, 150], ['slow leaves', false, 100]]) {
       const gone = new AbortController();
@@ -157,11 +157,11 @@ test('a route gives answers again', { timeout: 60000 }, async (t) => {
       assert.equal(new Set(texts).size, 1);
       assert.match(texts[0], stream ? /\[DONE\]\n\n$/ : /answer/);
     }
-    assert.equal(p.seen.n, before + 3); // The whole one had said nothing: it is asked for again.
+    assert.equal(p.seen.n, before + 3); // The non-streaming request had no output yet, so it is sent again.
   });
 });
 
-test('what is never kept, however it is said', { timeout: 60000 }, async (t) => {
+test('cacheability is decided correctly in every dialect', { timeout: 60000 }, async (t) => {
   let answer;
   const p = await provider(t, { '/': () => answer });
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
@@ -184,23 +184,23 @@ test('what is never kept, however it is said', { timeout: 60000 }, async (t) => 
     '/v1beta/models/google:generateContent', { contents: [{ parts: [{ text: `${seed++}` }] }], ...more });
   const whole = (reason, more) => ({ choices: [{ index: 0, message: { role: 'assistant', content: '{"finish_reason":"error"}', ...more }, finish_reason: reason }], usage });
 
-  await t.test('embeddings are kept', async () => {
+  await t.test('embeddings are cached', async () => {
     assert.equal(await again({ data: [{ index: 0, embedding: [1] }], usage }, '/v1/embeddings', { model: 'chat', input: 'a' }), 'hit');
   });
 
-  await t.test('a search of Google', async () => {
+  await t.test("requests with Google's server-side tools bypass the cache", async () => {
     assert.equal(await google('STOP', { tools: [{ functionDeclarations: [{ name: 'f' }] }] }), 'hit');
     for (const tool of ['googleSearch', 'codeExecution', 'url_context']) assert.equal(await google('STOP', { tools: [{ [tool]: {} }] }), 'bypass');
   });
 
-  await t.test('a failure as the reason to end', async () => {
+  await t.test('a response whose finish reason is an error is not cached', async () => {
     assert.equal(await chat(whole('stop')), 'hit');
     assert.equal(await chat(whole('error')), 'miss');
     assert.equal(await chat(`${chunk({ content: 'a' })}${chunk({}, 'error')}data: [DONE]\n\n`), 'miss');
     assert.equal(await google('MALFORMED_FUNCTION_CALL'), 'miss');
   });
 
-  await t.test('a call of a tool that the request does not list', async () => {
+  await t.test('a tool call is not cached even if the request lists no tools', async () => {
     assert.equal(await chat(whole('tool_calls', { tool_calls: [{ id: 'x', type: 'function', function: { name: 'f', arguments: '{}' } }] })), 'miss');
   });
 });

@@ -1,4 +1,4 @@
-// Kept answers survive a restart, and a purge reaches nodes that were down.
+// Tests that cached responses survive a restart, and that a purge reaches nodes that were down.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { Cluster } from './lib/cluster.mjs';
 import { dialects } from './lib/dialects.mjs';
 import { provider } from './lib/provider.mjs';
 
-test('answers on the disk', { timeout: 120000 }, async (t) => {
+test('the response cache is persisted on disk', { timeout: 120000 }, async (t) => {
   let n = 0;
   const chat = await provider(t, { '/chat/completions': ({ body }) => {
     const { body: said } = dialects.chat.answer({ text: `secret answer ${++n}`, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
@@ -30,7 +30,7 @@ test('answers on the disk', { timeout: 120000 }, async (t) => {
   await cluster.until('all nodes know the route', async () => (await Promise.all(cluster.nodes.map((x) => ask(x, 'warm')))).every((r) => r.status === 200));
   const [one, two, three] = cluster.nodes;
 
-  await t.test('a node that stops, or dies, has them when it is back', async () => {
+  await t.test('cached responses survive a stop and a kill, and are encrypted on disk', async () => {
     const before = [await ask(one, 'question'), await ask(one, 'question', true)];
     const written = async () => /quorate_cache_disk_bytes ([1-9]\d*)/.test(await (await fetch(`http://127.0.0.1:${one.admin}/metrics`, { headers: { authorization: `Bearer ${fs.readFileSync(path.join(cluster.dir, 'admin.token'), 'utf8').trim()}` } })).text());
     await cluster.until('they are on the disk', written);
@@ -46,14 +46,14 @@ test('answers on the disk', { timeout: 120000 }, async (t) => {
     for (const f of files) assert.doesNotMatch(fs.readFileSync(path.join(folder, f), 'latin1'), /secret answer/);
   });
 
-  await t.test('a purge holds for one that was down', async () => {
+  await t.test('a purge applies to a node that was down', async () => {
     const old = await ask(two, 'other');
     await ask(three, 'other');
     await cluster.kill(three, 'SIGTERM');
     const { code, err } = await cluster.ctl('cache', 'purge', 'kept');
     assert.equal(code, 0, err);
     cluster.run(three);
-    const first = await cluster.until('it serves', async () => { // Nothing before it knows of the purge.
+    const first = await cluster.until('it serves', async () => { // Its first response must already reflect the purge.
       const r = await ask(three, 'other');
       return r.status === 200 && r;
     });
@@ -61,7 +61,7 @@ test('answers on the disk', { timeout: 120000 }, async (t) => {
     await cluster.ready();
   });
 
-  await t.test('a disk that cannot be used costs nothing but the answers', async () => {
+  await t.test('an unusable cache directory leaves the in-memory cache working', async () => {
     await cluster.kill(two, 'SIGTERM');
     const folder = path.join(cluster.dir, `${two.name}-data`, 'answers');
     fs.rmSync(folder, { recursive: true });

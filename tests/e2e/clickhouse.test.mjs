@@ -1,4 +1,4 @@
-// Records in ClickHouse: it answers as the nodes do, and nothing waits for it.
+// Tests records in ClickHouse: queries return the same results as on the nodes, and requests never wait for it.
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ async function listen(t, handler) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
-// The engine, behind a relay that can be shut.
+// Starts the ClickHouse engine behind a proxy that can simulate an outage.
 async function startEngine(t) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chdb-'));
   const p = spawn(chdb, ['-B', path.join(import.meta.dirname, 'lib/clickhouse.py'), dir, 'writer', PASSWORD], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -46,7 +46,7 @@ const event = (type, body) => ({ id: `${type}-${body.id}`, type, timestamp: new 
 const spans = (n, traceId, more = {}) => Array.from({ length: n }, (_, i) => event('span-create', { id: `${traceId}${i}`, traceId, name: 'step', ...more }));
 const ingest = (c, key, batch) => post(c, c.nodes[0], key, '/api/public/ingestion', { batch });
 
-test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'needs chdb from PyPI, which script/test --only clickhouse installs' }, async (t) => {
+test('ClickHouse returns the same results as the nodes', { timeout: 400000, skip: !chdb && 'needs chdb from PyPI, which script/test --only clickhouse installs' }, async (t) => {
   const engine = await startEngine(t);
   const c = await Cluster.start({ more: `records: {clickhouse: "${engine.url}", clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}` });
   t.after(() => c.stop());
@@ -57,7 +57,7 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'ne
     for (let after = ''; after !== undefined;) {
       const page = await until(query, async () => {
         const p = await c.admin('GET', query + after);
-        if (engine.up && p.missing.length > 0) await engine.sql('SELECT 1'); // It was busy: let it finish first.
+        if (engine.up && p.missing.length > 0) await engine.sql('SELECT 1'); // Wait until it is no longer busy.
         return p.missing.join() === (engine.up ? '' : 'clickhouse') && p;
       });
       items.push(...page.items);
@@ -71,7 +71,7 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'ne
   await ingest(c, keys.dev, [...ODD.map((name, i) => event('span-create', { id: `s${i}`, traceId: 'odd', name, input: 'in' })),
     event('span-update', { id: 's0', traceId: 'odd', output: 'out' }), event('score-create', { id: 'v', traceId: 'odd', name: 'good', value: 1 })]);
   await ingest(c, keys.bulk, spans(1200, 'many'));
-  for (const trace of ['big', 'large']) await ingest(c, keys.bulk, spans(80, trace, { name: 'long', input: 'x'.repeat(60000) })); // More than one answer holds.
+  for (const trace of ['big', 'large']) await ingest(c, keys.bulk, spans(80, trace, { name: 'long', input: 'x'.repeat(60000) })); // Too large for one response.
   const last = await Promise.all(c.nodes.map((n) => chat(c, n, keys.shop, 'the last')));
   for (const id of last) await until('it is recorded', async () => (await allPages(`requests?id=${id}`)).length);
 
@@ -85,14 +85,14 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'ne
   const same = async () => { for (const [q, items] of ofNodes) assert.deepEqual(await allPages(q), items, q); };
   const n = (await allPages(`requests?${end}&limit=1000`)).length;
 
-  await t.test('what came while it was away reaches it, and counts once', async () => {
+  await t.test('records from an outage are delivered later and counted once', async () => {
     engine.up = true;
     for (const node of c.nodes) await until(`${node.name} sends`, async () => await metric(node, 'clickhouse_sent_total') > 0);
     await until('it has all', async () => Number(await engine.sql('SELECT uniqExact(id, trace) FROM gateway.quorate_records')) >= n);
     await same();
   });
 
-  await t.test('the same answers when the nodes have nothing any more', async () => {
+  await t.test('results stay the same after the nodes lose their records', async () => {
     for (const node of c.nodes) assert.equal((await c.kill(node, 'SIGTERM')).code, 0);
     for (const node of c.nodes) {
       fs.rmSync(path.join(c.dir, `${node.name}-data/records`), { recursive: true });
@@ -108,7 +108,7 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'ne
     });
   });
 
-  await t.test('a team\'s new bounds hold for what is there already', async () => {
+  await t.test("a team's new retention applies to existing records", async () => {
     await c.apply({ kind: 'team', name: 'shop', spec: { record_keep: '1s' } }, { kind: 'team', name: 'dev', spec: { record_content_keep: '1s' } });
     await until('shop has none', async () => (await allPages('requests?team=shop')).length === 0);
     await until('the table has none', async () => {
@@ -121,7 +121,7 @@ test('ClickHouse answers as the nodes do', { timeout: 400000, skip: !chdb && 'ne
   assert.ok(!fs.readFileSync(path.join(c.dir, 'n1.log'), 'utf8').includes(PASSWORD));
 });
 
-test('a ClickHouse that never answers holds nothing up; what it misses is counted', { timeout: 120000 }, async (t) => {
+test('a hanging ClickHouse blocks nothing, and dropped records are counted', { timeout: 120000 }, async (t) => {
   let asked = 0;
   const url = await listen(t, () => { asked++; });
   const c = await Cluster.start({ nodes: 1, more: `records: {size: 1KiB, clickhouse: "${url}"}` });

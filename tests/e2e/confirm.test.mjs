@@ -1,4 +1,5 @@
-// Once a purge, a prompt, a guardrail, a route, a new key or a revocation has been answered, every worker of every node goes by it.
+// Tests that once a write (a purge, prompt, guardrail, route, key or revocation) is acknowledged, it is in effect on every worker
+// of every node.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -8,7 +9,7 @@ import { provider } from './lib/provider.mjs';
 
 const WORKERS = 3;
 
-test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
+test('confirmed writes take effect on all nodes before they return', { timeout: 240000 }, async (t) => {
   let answers = 0;
   const usage = { input: 5, cached: 0, output: 3 };
   const chat = await provider(t, { '/chat/completions': () => JSON.parse(dialects.chat.answer({ text: `${++answers}`, end: 'stop', usage }, false).body) });
@@ -24,7 +25,7 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
   const { secret } = await cluster.key({ team: 'a', can: ['prompts'] });
   await cluster.until('all workers know all this', async () => !(await cluster.apply(prompt('moved', 'v2', { production: 1 }))).unconfirmed);
 
-  // A connection each, so that any worker may get it.
+  // Each request uses a new connection, so that any worker may get it.
   const post = (node, path, body, key = secret) => new Promise((ok, fail) => {
     http.request(`${cluster.gatewayUrl(node)}${path}`, { method: 'POST', agent: false, headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' } }, (r) => {
       const parts = [];
@@ -35,8 +36,8 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
   const render = async (node, name) => (await post(node, `/v1/prompts/${name}/render`, {})).text.match(/(?<=")v\d+(?=")/g)?.join();
   const known = (key) => cluster.until('all know the key', async () => (await Promise.all(cluster.nodes.map((n) => ask(n, 'kept', 'q', key)))).every((r) => r.status === 200));
 
-  // Writes at each node in turn, and reads at once. On a machine that stalls a node may be named as unconfirmed: nothing
-  // is promised of that one, and the round does not count. Nor does one that an election interrupts.
+  // Writes on each node in turn and reads immediately. On a slow machine a node may be reported as unconfirmed. Such a node has
+  // no guarantee, so the round does not count. Neither does a round that an election interrupts.
   async function rounds(n, write, check) {
     for (let i = 1, left = n; left > 0; i++) {
       assert.ok(i < 5 * n, 'nodes do not confirm');
@@ -54,12 +55,12 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     await Promise.all([work().finally(() => { over = true; }), ...cluster.nodes.map(async (n) => { while (!over) await request(n); })]);
   }
 
-  await t.test('a label that moves under load, never half', () => underLoad(
+  await t.test('a label moves atomically under load', () => underLoad(
     async (n) => assert.match(await render(n, 'moved'), /^(v1,v1|v2,v2)$/),
     () => rounds(30, (n, i) => cluster.admin('PATCH', 'prompts/moved', { labels: { production: 1 + i % 2 } }, n),
       async (n, i) => assert.equal(await render(n, 'moved'), i % 2 ? 'v2,v2' : 'v1,v1'))));
 
-  await t.test('a purge under load', () => {
+  await t.test('a purge takes effect immediately under load', () => {
     let before;
     return underLoad((n) => ask(n, 'kept', 'q'), () => rounds(30, (n, i) => {
       before = answers;
@@ -67,7 +68,7 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     }, async (n) => assert.ok(Number(JSON.parse((await ask(n, 'kept', 'q')).text).choices[0].message.content) > before)));
   });
 
-  await t.test('a prompt that is applied', () => rounds(9,
+  await t.test('an applied prompt takes effect immediately', () => rounds(9,
     (n, i) => cluster.admin('POST', 'apply', { resources: [prompt('applied', `v${i}`)] }, n),
     async (n, i) => assert.equal(await render(n, 'applied'), `v${i},v${i}`)));
 
@@ -77,20 +78,20 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
       model_provider: 'OPENAI', model_name: 'm', template_type: 'CHAT', template_format: 'MUSTACHE', template: { type: 'chat', messages: [{ role: 'user', content }] }, invocation_parameters: { type: 'openai', openai: {} } } }),
   };
   for (const [name, write] of Object.entries(sdks)) {
-    await t.test(`a prompt from the SDK of ${name}`, () => rounds(9, async (n, i) => {
+    await t.test(`a prompt from the ${name} SDK takes effect immediately`, () => rounds(9, async (n, i) => {
       const r = await write(n, `v${i}`);
       assert.ok(r.status < 300, r.status === 503 ? 'no_quorum' : r.text);
       return r;
     }, async (n, i) => assert.equal(await render(n, name), `v${i}`)));
   }
 
-  await t.test('a new key', () => {
+  await t.test('a new key works immediately', () => {
     let key;
     return rounds(9, async (n) => (key = await cluster.admin('POST', 'keys', { team: 'a' }, n)),
       async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 200));
   });
 
-  await t.test('a revocation', () => {
+  await t.test('a revoked key is refused immediately', () => {
     let key;
     return rounds(6, async (n) => {
       key = await cluster.key({ team: 'a' });
@@ -99,11 +100,11 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     }, async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 401));
   });
 
-  await t.test('a new route', () => rounds(9,
+  await t.test('a new route works immediately', () => rounds(9,
     (n, i) => cluster.admin('PUT', `routes/new${i}`, { targets: [{ provider: 'sim', model: 'echo' }] }, n),
     async (n, i) => assert.equal((await ask(n, `new${i}`, 'q')).status, 200)));
 
-  await t.test('a key that is deleted', () => {
+  await t.test('a deleted key is refused immediately', () => {
     let key;
     return rounds(6, async (n) => {
       key = await cluster.key({ team: 'a' });
@@ -112,14 +113,14 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     }, async (n) => assert.equal((await ask(n, 'sim/echo', 'q', key.secret)).status, 401));
   });
 
-  await t.test('a guardrail', () => rounds(6,
+  await t.test('a guardrail takes effect immediately', () => rounds(6,
     (n, i) => cluster.admin('PUT', 'guardrails/words', { checks: [{ type: 'list', words: [`word${i}`] }] }, n),
     async (n, i) => assert.equal((await ask(n, 'sim/echo', `word${i}`)).status, 403)));
 
   const [one, , away] = cluster.nodes;
   const named = (write) => cluster.until('only the absent node is named', async () => (await write()).unconfirmed.join() === away.name);
 
-  await t.test('a paused node is named, and the write holds on the others', async () => {
+  await t.test('a paused node is reported as unconfirmed, and the write applies on the others', async () => {
     away.process.kill('SIGSTOP');
     await named(() => cluster.apply(prompt('applied', 'v0')));
     for (const n of cluster.nodes.slice(0, 2)) assert.equal(await render(n, 'applied'), 'v0,v0');
@@ -127,7 +128,7 @@ test('writes that all nodes confirm', { timeout: 240000 }, async (t) => {
     await cluster.until('it catches up', async () => await render(away, 'applied') === 'v0,v0');
   });
 
-  await t.test('a stopped node is named, by quoratectl too; other writes ask nobody', async () => {
+  await t.test('a stopped node is reported, also by quoratectl; other writes need no confirmation', async () => {
     assert.equal((await cluster.kill(away, 'SIGTERM')).code, 0);
     await named(() => sdks.langfuse(one, 'v0'));
     const key = await cluster.until('a key is made', () => cluster.key({ team: 'a' }));

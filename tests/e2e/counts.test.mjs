@@ -1,4 +1,4 @@
-// Tokens are counted by whoever can, and texts become vectors, also where client and provider speak different dialects.
+// Tests token counting and embeddings, including between a client and a provider of different dialects.
 import assert from 'node:assert';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
@@ -13,14 +13,14 @@ function clients(w) {
     google: new GoogleGenAI({ apiKey: w.secret, httpOptions: { baseUrl: w.url } }) };
 }
 
-// What each asks for a prompt with a system text and a tool: a number.
+// Each function counts a prompt's tokens through one client API.
 const ways = {
   messages: (c, model) => c.anthropic.messages.countTokens({ model, system: 'brief', messages: [{ role: 'user', content: 'hi' }], tools: [{ name: 'weather', input_schema: schema }] }).then((r) => r.input_tokens),
   responses: (c, model) => c.openai.responses.inputTokens.count({ model, instructions: 'brief', input: 'hi', tools: [{ type: 'function', name: 'weather', parameters: schema, strict: false }] }).then((r) => r.input_tokens),
   gemini: (c, model) => c.google.models.countTokens({ model, contents: 'hi' }).then((r) => r.totalTokens),
 };
 
-test('each client\'s count is the provider\'s', { timeout: 120000 }, async (t) => {
+test("every client gets the provider's token count", { timeout: 120000 }, async (t) => {
   let fails = false;
   const say = (o) => () => (fails ? { status: 400, body: { error: { message: 'the prompt is odd' }, message: 'the prompt is odd' } } : o);
   const p = await provider(t, { '/v1/messages/count_tokens': say({ input_tokens: 41 }), ':countTokens': say({ totalTokens: 42 }), '/responses/input_tokens': say({ object: 'response.input_tokens', input_tokens: 43 }), '/count-tokens': say({ inputTokens: 44 }) });
@@ -33,14 +33,14 @@ test('each client\'s count is the provider\'s', { timeout: 120000 }, async (t) =
       const { body } = p.asked.at(-1);
       assert.match(JSON.stringify(body), /"hi"/);
       if (way !== 'gemini') assert.match(JSON.stringify(body), /brief.*weather|weather.*brief/);
-      if (members && way === 'responses') assert.deepEqual(Object.keys(body).sort(), members); // Providers refuse what is not about the prompt.
-      fails = true; // Agents size their context by it: an estimate in its place would be wrong.
+      if (members && way === 'responses') assert.deepEqual(Object.keys(body).sort(), members); // Providers reject other fields.
+      fails = true; // Agents size their context by the count, so an error must not become an estimate.
       await assert.rejects(ask(c, model), (e) => e.status === 400 && /the prompt is odd/.test(e.message), `${way} to ${model}`);
     }
   }
 });
 
-test('vectors of OpenAI\'s and Google\'s models for clients of both', { timeout: 120000 }, async (t) => {
+test("OpenAI and Google clients can use each other's embedding models", { timeout: 120000 }, async (t) => {
   const vector = [0.5, -0.25, 1e-3];
   const p = await provider(t, { ':batchEmbedContents': ({ body }) => ({ embeddings: body.requests.map(() => ({ values: vector })) }),
     '/embeddings': ({ body }) => ({ object: 'list', model: 'm', data: body.input.map((_, index) => ({ object: 'embedding', index, embedding: vector })), usage: { prompt_tokens: 3, total_tokens: 3 } }) });
@@ -48,7 +48,7 @@ test('vectors of OpenAI\'s and Google\'s models for clients of both', { timeout:
   const { openai, google } = clients(w);
   const near = (got) => got.forEach((v, i) => assert.ok(Math.abs(v - vector[i]) < 1e-6, `${got}`));
 
-  const packed = await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: ['a', 'b'], dimensions: 3 }); // In base64, unasked.
+  const packed = await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: ['a', 'b'], dimensions: 3 }); // The SDK defaults to base64.
   assert.equal(packed.data.length, 2);
   near(packed.data[1].embedding);
   assert.ok(packed.usage.prompt_tokens > 0);

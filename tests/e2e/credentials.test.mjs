@@ -1,5 +1,5 @@
-// What providers are asked with: keys in turns, AWS's signatures, tokens of three clouds' identity services. All of
-// those services are played here.
+// Tests provider credentials: key rotation, AWS signatures, and tokens from the identity services of three clouds. All services
+// are mocked.
 import assert from 'node:assert';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
@@ -13,7 +13,7 @@ const openai = { id: 'c', object: 'chat.completion', created: 1, model: 'm', cho
 const converse = { output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1, outputTokens: 1, totalTokens: 2 } };
 const gemini = { candidates: [{ content: { role: 'model', parts: [{ text: 'ok' }] }, finishReason: 'STOP' }], usageMetadata: { promptTokenCount: 1, candidatesTokenCount: 1, totalTokenCount: 2 } };
 
-test('credentials', { timeout: 120000 }, async (t) => {
+test('providers are called with valid credentials', { timeout: 120000 }, async (t) => {
   const { privateKey, publicKey } = crypto.generateKeyPairSync('rsa', { modulusLength: 2048 });
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-cred-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
@@ -69,7 +69,7 @@ test('credentials', { timeout: 120000 }, async (t) => {
   const good = async (model) => { const r = await ask(model); assert.equal(r.status, 200, JSON.stringify(r.body)); };
   const status = async (name) => (await w.cluster.admin('GET', 'status/providers')).items.filter((i) => i.provider === name);
 
-  await t.test('a key that is refused rests, and the next one serves', async () => {
+  await t.test('a rejected key cools down and the next key is used', async () => {
     for (let i = 0; i < 8; i++) await good('turns/m');
     const keys = p.asked.map((a) => a.headers.authorization);
     for (const k of Object.keys(refusals)) assert.equal(keys.filter((x) => x === `Bearer ${k}`).length, 1, k);
@@ -78,24 +78,24 @@ test('credentials', { timeout: 120000 }, async (t) => {
     assert.equal(told[1].credential, 'env ROTATED_API_KEY');
     assert.doesNotMatch(JSON.stringify(told), /bad-1|good-2|poor/);
   });
-  await t.test('a 400 makes a key rest when it is about the account, not when it repeats the client', async () => {
+  await t.test('a 400 cools a key down if it concerns the account, but not if it echoes client input', async () => {
     for (let i = 0; i < 5; i++) await good('picky/m');
     for (const repeated of ['Unknown:spend_limit', 'Unknown:"code":"insufficient_quota"']) assert.equal((await ask(`picky/${repeated}`)).status, 400, repeated);
     assert.deepEqual((await status('picky')).map((i) => i.state), ['refused', 'refused', 'refused', 'ok', 'ok']);
   });
-  await t.test('AWS: what `aws sts assume-role` prints', async () => {
+  await t.test('AWS: the output of `aws sts assume-role` works as a credential', async () => {
     await good('role/anthropic.claude-x-v1:0');
     assert.equal(p.asked.at(-1).headers['x-amz-security-token'], 'role-session');
     assert.ok(signedWell(p.asked.at(-1), { secret: 'role-secret', region: 'eu-west-1', service: 'bedrock' }));
   });
-  await t.test('AWS: signed with a key, and with that of the machine', async () => {
+  await t.test('AWS: requests are signed with a static key or with the instance role', async () => {
     await good('aws/anthropic.claude-x-v1:0');
     assert.ok(signedWell(p.asked.at(-1), { secret: 'wJalrXUtnFEMI/K7MDENG', region: 'eu-west-1', service: 'bedrock' }));
     await good('host/anthropic.claude-x-v1:0');
     assert.equal(p.asked.at(-1).headers['x-amz-security-token'], 'session-1');
     assert.ok(signedWell(p.asked.at(-1), { secret: 'host-secret', region: 'us-west-2', service: 'bedrock' }));
   });
-  await t.test('Google and Azure: bearer tokens', async () => {
+  await t.test('Google and Azure: credentials are exchanged for bearer tokens', async () => {
     await good('vertex/gemini-x');
     assert.match(p.asked.at(-1).headers.authorization, /^Bearer ya29\./);
     assert.equal(p.asked.at(-1).url, '/v1/projects/p/locations/l/publishers/google/models/gemini-x:generateContent');
@@ -107,7 +107,7 @@ test('credentials', { timeout: 120000 }, async (t) => {
     await w.cluster.admin('PATCH', 'providers/vertex', { api_key: { value: account(name) } });
     await w.cluster.until('it is another one', async () => { const [i] = await status('vertex'); return i.credential !== credential && i.state !== 'waiting'; });
   };
-  await t.test('a token is renewed before its end, and used until then', async () => {
+  await t.test('a token is renewed before it expires, and a failed renewal is reported', async () => {
     life = 4;
     await change('two');
     const first = tokens;
@@ -119,14 +119,14 @@ test('credentials', { timeout: 120000 }, async (t) => {
     await w.cluster.until('it is well again', async () => (await status('vertex'))[0].why === undefined);
     await good('vertex/gemini-x');
   });
-  await t.test('the other clock counts', async () => {
+  await t.test('clock skew against the identity service is corrected', async () => {
     skewMs = -3600000;
     await change('three');
     assert.equal((await status('vertex'))[0].why, undefined);
     await good('vertex/gemini-x');
     skewMs = 0;
   });
-  await t.test('an account that is refused says why', async () => {
+  await t.test('a rejected service account reports the reason', async () => {
     google = 401;
     await change('four');
     const r = await ask('vertex/gemini-x');

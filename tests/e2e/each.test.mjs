@@ -1,9 +1,9 @@
-// A budget or a limit for every value: held from its first request, however many come at once and wherever.
+// Tests per-value budgets and limits (`each`). They apply from a value's first request, under concurrency and on any node.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
-// A machine that is busy may not agree on a new budget in time: 503 says to come again.
+// Retries on 503, which a busy cluster returns if it cannot commit a new budget in time.
 async function ask(c, n, key, user) {
   for (;;) {
     const r = await fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, {
@@ -14,7 +14,7 @@ async function ask(c, n, key, user) {
   }
 }
 
-test('each user has a budget of his own inside the team\'s, from the first request on', { timeout: 120000 }, async (t) => {
+test("each user has their own budget within the team's, from the first request", { timeout: 120000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   await c.until('all features are on', async () => {
@@ -28,7 +28,7 @@ test('each user has a budget of his own inside the team\'s, from the first reque
   const { secret } = await c.key({ team: 'dev' });
   for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${secret}` } })).status === 200);
 
-  // 99 at once, on three nodes, of a user whom nobody has heard of.
+  // Send 99 concurrent requests to three nodes for a new user.
   const many = async (user, n) => (await Promise.all(Array.from({ length: n }, async (_, i) => {
     const r = await ask(c, c.nodes[i % 3], secret, user);
     return [r.status, (await r.json()).error?.code];
@@ -44,7 +44,7 @@ test('each user has a budget of his own inside the team\'s, from the first reque
   assert.equal((await ask(c, c.nodes[1], secret, 'bob')).status, 200);
   assert.equal((await ask(c, c.nodes[1], secret, 'a name of "any" kind')).status, 200);
 
-  // A change holds for all of them; the end of it ends them.
+  // Changing or deleting the budget applies to all users.
   await c.admin('PATCH', 'budgets/devs', { limit: 9 });
   await c.until('ann may again', async () => (await ask(c, c.nodes[2], secret, 'ann')).status === 200);
   assert.ok(!(await c.ctl('export')).out.includes('devs/'));
@@ -52,7 +52,7 @@ test('each user has a budget of his own inside the team\'s, from the first reque
   await c.until('nobody holds her', async () => (await many('ann', 12))[200] === 12);
   await assert.rejects(c.admin('PUT', 'budgets/x', { match: { user: '*' }, unit: 'requests', limit: 1, window }), /each: user/);
 
-  // A limit for each key.
+  // A per-key limit works in the same way.
   await c.apply({ kind: 'limit', name: 'keys', spec: { match: { team: 'dev' }, each: 'key', requests_per_day: 4 } });
   const { secret: other } = await c.key({ team: 'dev', name: 'other' });
   await c.until('the key is known', async () => (await ask(c, c.nodes[0], other)).status !== 401);

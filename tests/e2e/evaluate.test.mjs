@@ -1,4 +1,4 @@
-// Evaluators and experiments that the cluster runs itself.
+// Tests the evaluators and experiments that the cluster runs.
 import assert from 'node:assert';
 import test from 'node:test';
 import { provider, world } from './lib/provider.mjs';
@@ -6,7 +6,7 @@ import { provider, world } from './lib/provider.mjs';
 const says = (content) => ({ choices: [{ index: 0, message: { role: 'assistant', content }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 5 } });
 const prompt = (name, model, content) => ({ kind: 'prompt', name, spec: { model, messages: [{ role: 'user', content }] } });
 
-test('evaluators and experiments', { timeout: 240000 }, async (t) => {
+test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (t) => {
   const models = {
     same: (text) => text,
     upper: (text) => text.toUpperCase(),
@@ -26,14 +26,14 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
   };
   const rows = async (query) => (await c.admin('GET', `requests?limit=1000&content=1&${query}`)).items;
   const some = (query, n = 1) => c.until(query, async () => { const r = await rows(query); return r.length >= n && r; });
-  // Workers learn of changes in order: a new key shows that they have the ones before it.
+  // Workers apply changes in order, so once a new key works, the earlier changes are in effect.
   const apply = async (...resources) => {
     await c.apply(...resources);
     const key = await c.key({ team: 'a' });
     await c.until('the change is known', async () => (await call('/v1/models', undefined, { authorization: `Bearer ${key.secret}` })).ok);
   };
 
-  await t.test('a score on the trace, of streams too; the judge is not judged', async () => {
+  await t.test('an evaluator scores requests and streams, but not its own judge calls', async () => {
     assert.match((await c.apply(evaluator('loud', { team: 'a', percent: 100 }))).warnings.join(), /record_content/);
     await assert.rejects(c.apply(evaluator('bad', { key: 'nobody' })), /nobody/);
     await assert.rejects(c.apply(evaluator('bad', { percent: 101 })), /percent/);
@@ -48,25 +48,25 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
     assert.equal(failed.why, 'loud: The judge gave no score: I cannot tell.');
     assert.deepEqual((await some('key=judge', 3)).map((r) => r.metadata), Array(3).fill({ evaluator: 'loud' }));
 
-    // Without a traceparent the score still reaches the trace of the SDK's span.
+    // The score reaches the trace of the SDK's span even without a traceparent.
     const [r] = await rows(`id=${streamed.parent}`), iso = (us) => new Date(us / 1000).toISOString();
     await call('/api/public/ingestion', { batch: [{ id: '1', type: 'generation-create', body: { id: 'g', traceId: 'own', model: 'sim/echo', startTime: iso(r.at_us), endTime: iso(r.at_us + r.total_us), usage: { input: r.input_tokens, output: r.output_tokens } } }] });
     assert.deepEqual((await (await call('/api/public/traces/own')).json()).scores.map((s) => [s.name, s.observationId]), [['loud', 'g']]);
   });
 
-  await t.test('a share of requests; a budget that stops the judge and nobody else', async () => {
+  await t.test("evaluators sample requests, and the judge's budget stops only the judge", async () => {
     await apply(evaluator('loud', {}), evaluator('half', { team: 'a', percent: 50 }), evaluator('never', { team: 'a', percent: 100, asked: 'other/*' }),
       evaluator('capped', { team: 'a', percent: 100, key: 'thrifty' }), { kind: 'budget', name: 'judging', spec: { match: { key: 'thrifty' }, unit: 'requests', limit: 3, window: { every: 'once' } } });
     for (let i = 0; i < 60; i++) await ask('v/same', `n${i}`);
     assert.match((await some('kind=event&code=budget_exceeded', 57))[0].why, /^capped: .*judging/);
     assert.equal((await some('kind=score&name=capped', 3)).length, 3);
-    assert.ok((await some('kind=score&name=half', 8)).length <= 52); // Each bound is missed once in a billion runs.
+    assert.ok((await some('kind=score&name=half', 8)).length <= 52); // Either bound fails once in a billion runs.
     assert.deepEqual(await rows('name=never'), []);
     for (const name of ['half', 'capped']) await c.admin('DELETE', `evaluators/${name}`);
   });
 
   const run = (...args) => c.ctl('experiment', 'run', ...args);
-  await t.test('two models over a dataset made of requests', async () => {
+  await t.test('an experiment compares two models on a dataset built from requests', async () => {
     await apply({ kind: 'dataset', name: 'words', spec: { team: 'a', title: 'words' } }, { kind: 'model', name: 'v/upper', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2 } });
     assert.match((await run('words', '--key', 'app', '--model', 'v/same')).err, /has 0 items/);
     for (const word of ['a', 'b', 'c', 'd', 'e', 'F']) await ask('v/upper', word, { 'x-quorate-session': 'good' });
@@ -82,12 +82,12 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
     assert.match((await c.ctl('experiment', 'list', 'words')).out, /v\/upper +done +6 .*exact_match=1/);
     const page = await c.admin('GET', 'datasets/words/items?limit=4');
     assert.equal((await c.admin('GET', `datasets/words/items?after=${page.next}`)).items.length, 2);
-    // The SDKs read them as their own.
+    // The SDKs can read these experiments.
     assert.equal((await (await call('/api/public/datasets/words/runs/v%2Fsame')).json()).datasetRunItems.length, 6);
     assert.equal((await (await call(`/v1/experiments/${encodeURIComponent(Buffer.from(`Experiment:${both[0].id}`).toString('base64'))}/json`)).json())[0].annotations.length, 2);
   });
 
-  await t.test('two versions of a prompt; mistakes are named', async () => {
+  await t.test('an experiment compares two prompt versions, and invalid arguments are reported', async () => {
     await c.apply(prompt('greet', 'v/same', 'Hi {{name}}'), { kind: 'dataset', name: 'names', spec: { team: 'a', title: 'names' } });
     await apply(prompt('greet', 'v/same', 'Dear {{name}}'));
     assert.ok((await call('/api/public/dataset-items', { datasetName: 'names', input: { name: 'Ada' }, expectedOutput: 'Dear Ada' })).ok);
@@ -103,14 +103,14 @@ test('evaluators and experiments', { timeout: 240000 }, async (t) => {
     }
   });
 
-  await t.test('a name means the prompt of the key’s team', async () => {
+  await t.test("a prompt name resolves within the key's team", async () => {
     const own = prompt('greet-own', 'v/same', 'Yo {{name}}');
     await apply({ ...own, spec: { ...own.spec, team: 'a', aliases: ['greet'] } });
     assert.match((await run('names', '--key', 'app', '--prompt', 'greet')).out, /greet-own@1 .*exact_match=0/);
     await c.admin('DELETE', 'prompts/greet-own');
   });
 
-  await t.test('a node that stops keeps the runs so far, and says that it stopped', async () => {
+  await t.test('a stopping node saves the completed runs and marks the experiment as stopped', async () => {
     await apply({ kind: 'limit', name: 'slow', spec: { match: { key: 'slow' }, requests_per_day: 2 } });
     const { ids } = await c.admin('POST', 'datasets/words/experiments', { key: 'slow', variants: [{ model: 'v/same' }] });
     const state = async () => (await c.admin('GET', `datasets/words/items?experiments=${ids}`)).experiments[0];

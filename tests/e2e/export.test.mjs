@@ -1,4 +1,4 @@
-// One cluster's resources in another: what has to be given there is named, or secrets come along for it alone.
+// Tests moving resources between clusters. An export either names the secrets to supply or encrypts them for the destination.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -6,7 +6,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
-// A provider that notes the credentials it is asked with.
+// A provider that records the credentials that it receives.
 async function provider(t) {
   const seen = [];
   const server = http.createServer((req, res) => {
@@ -19,7 +19,7 @@ async function provider(t) {
   return { seen, url: `http://127.0.0.1:${server.address().port}/v1` };
 }
 
-test('an export moves into another cluster, with its secrets', { timeout: 120000 }, async (t) => {
+test('an export can be applied to another cluster, with its secrets', { timeout: 120000 }, async (t) => {
   const vendor = await provider(t);
   const here = await Cluster.start({ nodes: 1 });
   t.after(() => here.stop());
@@ -33,15 +33,15 @@ test('an export moves into another cluster, with its secrets', { timeout: 120000
     { kind: 'team', name: 'a', spec: {} }, { kind: 'budget', name: 'b', spec: { match: { team: 'a' }, unit: 'requests', limit: 100, window: { every: 'day' } } });
   await here.key({ team: 'a', name: 'mine' });
 
-  // Without them: what to give is said, here and there.
+  // Without secrets, both export and apply report what is missing.
   const plain = await say(here, 'export');
   assert.match(plain.err, /provider vendor: api_key, webhook pager: secret/);
   assert.match(plain.err, /prints new secrets for 1 key/);
   assert.match((await there.ctl('apply', '-f', save(plain.out))).err, /provider vendor: spec.api_key: .* is not stored here .*--with-secrets/);
-  await say(here, 'apply', '-f', save(plain.out)); // At home nothing changes.
+  await say(here, 'apply', '-f', save(plain.out)); // On the source cluster this is a no-op.
   assert.equal((await here.ctl('diff', '--exit-code', '-f', save(plain.out))).code, 0);
 
-  // With them: for that cluster alone.
+  // With secrets, only the destination cluster can apply the export.
   const key = (await say(there, 'cluster', 'key')).out.trim();
   await here.until('secrets can be exported', async () => (await here.ctl('export', '--with-secrets', key)).code === 0);
   const moved = await say(here, 'export', '--with-secrets', key);
@@ -56,7 +56,7 @@ test('an export moves into another cluster, with its secrets', { timeout: 120000
   assert.equal(vendor.seen.at(-1), 'Bearer sk-very-secret');
   assert.equal((await there.ctl('diff', '--exit-code', '-f', save(moved.out))).code, 0);
 
-  // It is on record, who may only read may not, and a mistyped key is named.
+  // The export is audited, read-only tokens are refused, and a mistyped cluster key is reported.
   assert.deepEqual((await here.admin('GET', 'audit')).changes.filter((r) => r.what === 'export_secrets').slice(-2).map((r) => r.kind), ['provider', 'webhook']);
   const { secret } = await here.admin('POST', 'tokens', { name: 'reader', role: 'read' });
   const r = await fetch(`http://127.0.0.1:${here.nodes[0].admin}/admin/v1/providers?secrets_for=${key}`, { headers: { authorization: `Bearer ${secret}` } });

@@ -1,5 +1,5 @@
-// Under load a provider dies, fails half of the time, or becomes slow: clients of a route with another one hardly notice.
-// `script/chaos providers` does the same for longer, at a higher rate.
+// Tests failover under load when a provider dies, fails half its requests, or slows down. `script/chaos providers` runs the same
+// scenarios for longer and at a higher rate.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -8,7 +8,7 @@ import { Cluster } from './lib/cluster.mjs';
 const answer = JSON.stringify({ id: 'b', object: 'chat.completion', created: 0, model: 'm',
   choices: [{ index: 0, message: { role: 'assistant', content: 'fine' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } });
 
-// Takes @ms for an answer, and fails as often as @fails says; can die, and be back at the same port.
+// A provider that responds after `ms` and fails when `fails()` is true. It can die and restart on the same port.
 class Provider {
   ms = 5;
   fails = () => false;
@@ -56,7 +56,7 @@ async function world(t, strategy) {
   };
   await cluster.until('every gateway answers', async () => (await Promise.all(cluster.nodes.map(ask))).every((r) => r.status === 200));
 
-  // Nine clients, three a node, that think for a moment between two requests.
+  // Nine clients, three per node, pause briefly between requests.
   const told = [];
   let over = false;
   const clients = Array.from({ length: 9 }, async (_, i) => {
@@ -66,7 +66,7 @@ async function world(t, strategy) {
     }
   });
   const share = (name, of = 60) => told.slice(-of).filter((r) => r.by === name).length / of;
-  // From now on so many of the last requests go there.
+  // Waits until provider `name` has served the share `least` of 60 new requests.
   const until = (what, name, least, ms = 60000) => {
     const from = told.length;
     return cluster.until(what, async () => told.length >= from + 60 && share(name) >= least, ms);
@@ -80,7 +80,7 @@ async function world(t, strategy) {
   return { cluster, ...providers, until, end };
 }
 
-test('a provider dies under load, and is back', { timeout: 150000 }, async (t) => {
+test('traffic fails over when a provider dies, and returns when it recovers', { timeout: 150000 }, async (t) => {
   const { cluster, a, until, end } = await world(t, 'priority');
   await until('all go to the first', 'a', 1);
   a.die();
@@ -92,7 +92,7 @@ test('a provider dies under load, and is back', { timeout: 150000 }, async (t) =
   await end();
 });
 
-test('half of the answers of a provider are errors', { timeout: 150000 }, async (t) => {
+test('traffic leaves a provider that fails half its requests, and returns when it recovers', { timeout: 150000 }, async (t) => {
   const { a, until, end } = await world(t, 'priority');
   let n = 0;
   a.fails = () => n++ % 2 === 0;
@@ -102,7 +102,7 @@ test('half of the answers of a provider are errors', { timeout: 150000 }, async 
   await end();
 });
 
-test('a provider becomes ten times slower', { timeout: 150000 }, async (t) => {
+test('traffic leaves a provider that becomes ten times slower, and returns when it recovers', { timeout: 150000 }, async (t) => {
   const { a, b, until, end } = await world(t, 'latency');
   a.ms = 30;
   b.ms = 60;

@@ -1,10 +1,10 @@
-// The same request at several nodes of a region is one request to the provider.
+// Tests single-flight: identical requests on several nodes of a region make one provider call.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
-// Answers in three parts when it is told to; counts who asks.
+// A provider that records each request and streams three chunks once the test releases it.
 async function slow(t) {
   const asked = [];
   const server = http.createServer(async (q, r) => {
@@ -23,7 +23,7 @@ async function slow(t) {
   return { asked, url: `http://127.0.0.1:${server.address().port}/v1`, of: (text) => asked.filter((a) => a.text === text) };
 }
 
-test('one request for a region', { timeout: 90000 }, async (t) => {
+test('identical requests in a region share one provider call', { timeout: 90000 }, async (t) => {
   const provider = await slow(t);
   const cluster = await Cluster.start({ nodes: 3 });
   t.after(() => cluster.stop());
@@ -45,10 +45,10 @@ test('one request for a region', { timeout: 90000 }, async (t) => {
   });
   const waiting = (text, n = 1) => cluster.until(`the provider is asked ${text}`, async () => provider.of(text).length >= n);
 
-  // QUORATE_STREAMS=1000 with a release build: builds with sanitizers are busy for too long with so many.
-  await t.test('many at once over three nodes', async () => {
+  // Set QUORATE_STREAMS=1000 with a release build. Sanitizer builds are too slow for that many.
+  await t.test('concurrent requests on three nodes make one provider call', async () => {
     const many = Number(process.env.QUORATE_STREAMS ?? 60);
-    for (const round of ['first', 'second', 'third']) { // Whoever the key belongs to.
+    for (const round of ['first', 'second', 'third']) { // Vary the node that owns the cache key.
       const all = Promise.all(Array.from({ length: many }, (_, i) => ask(cluster.nodes[i % 3], round)));
       await waiting(round);
       provider.of(round)[0].go();
@@ -60,7 +60,7 @@ test('one request for a region', { timeout: 90000 }, async (t) => {
     }
   });
 
-  await t.test('when the node that asks dies, the next takes over', async () => {
+  await t.test('another node takes over when the calling node dies', async () => {
     const [dies, ...others] = cluster.nodes;
     const lost = ask(dies, 'who').catch(() => null);
     await waiting('who');

@@ -1,5 +1,6 @@
-// What vendors really answered, whole and streamed, says the same to clients of all four dialects; those of the vendor's own get
-// its bytes. Recordings lie outside of this repository, in the folder that QUORATE_RECORDED names.
+// Replays recorded provider responses, complete and streamed, to clients of all four dialects. All must decode the same content,
+// and a client of the provider's own dialect must get the original bytes. The recordings are not in this repository;
+// QUORATE_RECORDED names their directory.
 import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -14,7 +15,7 @@ const missing = !fs.existsSync(folder) && `no recordings: ${folder}`;
 const own = { openai: 'chat', responses: 'responses', anthropic: 'messages', gemini: 'gemini' };
 const hash = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
-// What is no answer of a model, or one that breaks off, and what the vendor's own tools did.
+// Excludes errors, truncated responses, non-chat endpoints and provider-side tool calls.
 const others = /^(cohere|bad-upstreams)\/|err|legacy|error|count-tokens|embed|list|oauth|unexpected-tool|no-ids|native|spliced|custom-tool|reasoning-encrypted|invoke/;
 
 function familyOf(file) {
@@ -31,7 +32,7 @@ function read(file) {
   return { stream: true, type: 'text/event-stream', body: file.endsWith('.ndjson') ? Buffer.from(bytes.toString().trim().split('\n').map((l) => `data: ${l}\n\n`).join('') + (familyOf(file) === 'openai' ? 'data: [DONE]\n\n' : '')) : bytes };
 }
 
-test('recorded answers in all forms', { timeout: 240000, skip: missing }, async (t) => {
+test('recorded responses have the same content in every client dialect', { timeout: 240000, skip: missing }, async (t) => {
   let answer;
   const server = http.createServer((q, r) => { q.resume().on('end', () => r.writeHead(200, { 'content-type': answer.type }).end(answer.body)); });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
@@ -59,7 +60,7 @@ test('recorded answers in all forms', { timeout: 240000, skip: missing }, async 
         }
         const { text, thoughts, calls, usage } = dialects[way].hear(bytes.toString(), answer.stream);
         heard[way] = { text, thoughts, calls, usage: usage && [usage.input, usage.cached, usage.output].map((n) => n ?? 0).join() };
-        if (heard[way].usage === '0,0,0') heard[way].usage = null; // Not told.
+        if (heard[way].usage === '0,0,0') heard[way].usage = null; // Usage was not reported.
       }
       const [first, ...rest] = Object.values(heard);
       for (const other of rest) assert.deepEqual(other, first);

@@ -1,4 +1,4 @@
-// Google's SDK against a cluster: answered by sim, by providers of other dialects, and by one of its own.
+// Tests Google's SDK against sim, providers of other dialects, and a Gemini provider.
 import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
@@ -17,7 +17,7 @@ async function googleWorld(t, providers) {
 const sse = (...events) => events.map((e) => `data: ${typeof e === 'string' ? e : JSON.stringify(e)}\n\n`).join('');
 const weather = { name: 'weather', description: 'The weather', parameters: { type: 'OBJECT', properties: { city: { type: 'STRING' } }, required: ['city'] } };
 
-test('sim answers, whole, as a stream and as a list', { timeout: 120000 }, async (t) => {
+test('sim serves complete responses, event streams and JSON array streams', { timeout: 120000 }, async (t) => {
   const { url, secret, google } = await googleWorld(t);
   for (const version of ['v1', 'v1beta']) {
     const answer = await google(version).models.generateContent({ model: 'sim/echo', contents: 'hello there' });
@@ -44,7 +44,7 @@ test('sim answers, whole, as a stream and as a list', { timeout: 120000 }, async
   assert.ok(models.some((m) => m.name === 'models/sim/echo'));
 });
 
-test('a stream that is no event stream is a list that grows', { timeout: 120000 }, async (t) => {
+test('a stream without alt=sse is sent incrementally as a JSON array', { timeout: 120000 }, async (t) => {
   const chunk = (text) => `data: ${JSON.stringify({ candidates: [{ content: { role: 'model', parts: [{ text }] } }] })}\r\n\r\n`;
   const said = (text) => `data: ${JSON.stringify({ choices: [{ index: 0, delta: { content: text } }] })}\n\n`;
   let more;
@@ -52,7 +52,7 @@ test('a stream that is no event stream is a list that grows', { timeout: 120000 
     const say = q.url.includes('completions') ? said : chunk;
     const end = say === said ? said('b').replace('"delta"', '"finish_reason":"stop","delta"') : chunk('b').replace('"content"', '"finishReason":"STOP","content"');
     r.writeHead(200, { 'content-type': 'text/event-stream' }).write(say('a,]\n'));
-    more = () => r.end(end); // Only when the client has the first.
+    more = () => r.end(end); // Called once the client has the first chunk.
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
   t.after(() => { server.close(); server.closeAllConnections(); });
@@ -72,7 +72,7 @@ test('a stream that is no event stream is a list that grows', { timeout: 120000 
   }
 });
 
-test('a stream that says nothing yet gives signs of life that the SDK takes', { timeout: 120000 }, async (t) => {
+test('the SDK accepts keep-alives on an idle stream', { timeout: 120000 }, async (t) => {
   const { google } = await googleWorld(t);
   let text = '';
   const headers = { 'x-quorate-metadata': JSON.stringify({ sim_delay_ms: '3000' }) };
@@ -82,7 +82,7 @@ test('a stream that says nothing yet gives signs of life that the SDK takes', { 
   assert.equal(text, 'slow');
 });
 
-test('errors are in its form', { timeout: 120000 }, async (t) => {
+test("errors use Google's format", { timeout: 120000 }, async (t) => {
   const { url, secret, google } = await googleWorld(t);
   await assert.rejects(google().models.generateContent({ model: 'nothing', contents: 'x' }),
     (e) => e.status === 404 && JSON.parse(e.message).error.status === 'NOT_FOUND');
@@ -95,8 +95,8 @@ test('errors are in its form', { timeout: 120000 }, async (t) => {
   assert.equal((await (await post('/v1beta/models/sim/echo:generateContent', '{}', 'qk-x')).json()).error.status, 'UNAUTHENTICATED');
 });
 
-test('providers that speak chat completions or Messages answer it', { timeout: 120000 }, async (t) => {
-  const thoughts = 'EqQBCkYIBRgC+/=='; // As Anthropic's: base64.
+test('Chat Completions and Messages providers serve Gemini clients', { timeout: 120000 }, async (t) => {
+  const thoughts = 'EqQBCkYIBRgC+/=='; // Anthropic's signatures are base64.
   const p = await provider(t, {
     '/chat/completions': ({ body }) => (body.stream
       ? sse({ model: 'm', choices: [{ index: 0, delta: { tool_calls: [{ index: 0, id: 'a', function: { name: 'weather', arguments: '{"city"' } }] } }] },
@@ -123,7 +123,7 @@ test('providers that speak chat completions or Messages answer it', { timeout: 1
   for await (const chunk of await w.google().models.generateContentStream({ model: 'o/gpt-5', contents: 'two cities', config })) calls.push(...(chunk.functionCalls ?? []));
   assert.deepEqual(calls.map((c) => c.args.city), ['Bern', 'Basel']);
 
-  // What the SDK gives back in the next turn reaches Anthropic with its own signature.
+  // Thinking that the SDK sends back in the next turn reaches Anthropic with its original signature.
   const chat = w.google().chats.create({ model: 'c/claude-sonnet-4-5', config });
   const first = await chat.sendMessage({ message: 'the weather?' });
   assert.deepEqual(first.functionCalls[0].args, { city: 'Bern' });
@@ -134,7 +134,7 @@ test('providers that speak chat completions or Messages answer it', { timeout: 1
   assert.equal(messages[2].content[0].content[0].text, 'sun');
 });
 
-test('a provider that speaks it gets the bytes as they came, and serves clients of others', { timeout: 120000 }, async (t) => {
+test('a Gemini provider gets Gemini requests unchanged, and serves clients of other dialects', { timeout: 120000 }, async (t) => {
   const said = { candidates: [{ content: { role: 'model', parts: [{ text: 'hm', thought: true }, { text: 'Bonjour' }, { functionCall: { name: 'weather', args: { city: 'Bern' } }, thoughtSignature: 'c2ln' }] }, finishReason: 'STOP' }],
     usageMetadata: { promptTokenCount: 7, candidatesTokenCount: 3, thoughtsTokenCount: 2, totalTokenCount: 12 }, modelVersion: 'gemini-3' };
   const p = await provider(t, { ':generateContent': () => said, ':streamGenerateContent?alt=sse': () => `data: ${JSON.stringify(said)}\r\n\r\n` });
@@ -171,7 +171,7 @@ test('a provider that speaks it gets the bytes as they came, and serves clients 
   assert.deepEqual(message.content.map((b) => b.type), ['thinking', 'text', 'tool_use']);
 });
 
-test('texts are counted and embedded', { timeout: 120000 }, async (t) => {
+test('token counting and embeddings work', { timeout: 120000 }, async (t) => {
   const p = await provider(t, { ':countTokens': () => ({ totalTokens: 3 }), ':batchEmbedContents': () => ({ embeddings: [{ values: [0.5] }] }) });
   const { google, cluster } = await googleWorld(t, { g: { dialect: 'gemini', base_url: p.url }, o: { dialect: 'openai', base_url: `${p.url}/v1` } });
   const { models } = google();
@@ -185,7 +185,7 @@ test('texts are counted and embedded', { timeout: 120000 }, async (t) => {
   assert.equal(p.asked.at(-1).url, '/v1beta/models/gemini-3-pro:countTokens');
   assert.deepEqual((await models.embedContent({ model: 'g/gemini-embedding-001', contents: 'x' })).embeddings, [{ values: [0.5] }]);
   assert.equal(p.asked.at(-1).body.requests[0].model, 'models/gemini-embedding-001');
-  assert.ok((await models.countTokens({ model: 'o/gpt-5', contents: 'twelve bytes' })).totalTokens >= 3); // Estimated.
+  assert.ok((await models.countTokens({ model: 'o/gpt-5', contents: 'twelve bytes' })).totalTokens >= 3); // This is an estimate.
   await cluster.until('both are in the usage', async () => {
     const { rows } = await cluster.admin('GET', 'usage?by=model');
     return rows.some((r) => r.model === 'gemini-embedding-001' && r.input_tokens > 0);

@@ -1,4 +1,4 @@
-// What guardrails refuse, replace and put back, for every client, whole and streamed.
+// Tests how guardrails block, redact and restore content, for every client dialect, with and without streaming.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -8,7 +8,7 @@ import { provider, world } from './lib/provider.mjs';
 const usage = { input: 12, cached: 0, output: 5 };
 const card = '4111 1111 1111 1111';
 
-// Answers with the words of the last text, the letters of a stream one by one; what it was sent is kept.
+// A provider that records requests and echoes the last text. Streams are sent one character at a time.
 async function parrot(t, dialect) {
   const asked = [];
   const server = http.createServer(async (req, res) => {
@@ -26,7 +26,7 @@ async function parrot(t, dialect) {
   return { asked, url: dialect.base(`http://127.0.0.1:${server.address().port}`) };
 }
 
-test('guardrails', { timeout: 60000 }, async (t) => {
+test('guardrails block, redact and restore content', { timeout: 60000 }, async (t) => {
   const chat = await parrot(t, dialects.chat), claude = await parrot(t, dialects.messages);
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: chat.url }, claude: { dialect: 'anthropic', base_url: claude.url } });
   await cluster.until('all features are on', async () => {
@@ -55,7 +55,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
   const clients = [dialects.chat, dialects.messages, dialects.responses, dialects.gemini];
 
   for (const d of clients) for (const [name, p] of [['chat', chat], ['claude', claude]]) for (const stream of [false, true]) {
-    await t.test(`${d.name} asks ${name}${stream ? ', streamed' : ''}: the provider sees no address, the client its own`, async () => {
+    await t.test(`${d.name} to ${name}${stream ? ', streamed' : ''}: PII is redacted for the provider and restored for the client`, async () => {
       const text = `Write to anna@example.com or +49 30 9639 5682.`;
       const heard = await ask(d, `${name}/m`, { text, tools: true }, stream);
       assert.equal(heard.status, 200, heard.raw);
@@ -65,13 +65,13 @@ test('guardrails', { timeout: 60000 }, async (t) => {
       assert.equal(heard.text, `You said: ${text}`);
       assert.deepEqual(heard.calls, [{ name: 'weather', args: { city: text } }]);
     });
-    await t.test(`${d.name} asks ${name}${stream ? ', streamed' : ''}: a card in the answer is replaced`, async () => {
+    await t.test(`${d.name} to ${name}${stream ? ', streamed' : ''}: a card number in the response is redacted`, async () => {
       const heard = await ask(d, `${name}/m`, { text: 'CARD and more' }, stream);
       assert.match(heard.text, /^You said: <CARD_[0-9a-f]{8}> and more$/);
     });
   }
 
-  await t.test('a value with quotes leaves the arguments of tools what they are', async () => {
+  await t.test('restoring a value with quotes keeps tool arguments valid', async () => {
     const text = 'Say "good \\ day" twice.';
     for (const d of clients) for (const stream of [false, true]) {
       const heard = await ask(d, 'chat/m', { text, tools: true }, stream);
@@ -80,7 +80,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('escapes in JSON within a text hide nothing, and the others stay', async () => {
+  await t.test('JSON escapes inside a text do not hide PII, and other escapes are preserved', async () => {
     const json = '{"to":"anna\\u0040example.com","from":"J\\u00FCrgen"}';
     const messages = [{ role: 'user', content: 'x' }, { role: 'assistant', tool_calls: [{ id: 'c', type: 'function', function: { name: 'f', arguments: json } }] },
       { role: 'tool', tool_call_id: 'c', content: json }];
@@ -93,7 +93,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('a refusal says what and where', async () => {
+  await t.test('a blocked request reports the finding and its location', async () => {
     for (const d of clients) {
       const { status, error } = await ask(d, 'chat/m', { text: 'my AKIAIOSFODNN7EXAMPLE', history: [] }, true);
       assert.equal(status, 403);
@@ -107,7 +107,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     assert.equal(chat.asked.length, before);
   });
 
-  await t.test('an answer that may not pass ends in an error', async () => {
+  await t.test('a blocked response ends with an error', async () => {
     const split = (d, stream) => ask(d, 'chat/m', { text: 'hello' }, stream);
     assert.equal((await split(dialects.chat, false)).status, 200);
     await cluster.apply(guard('said', [{ type: 'list', words: ['you said'] }], { on: ['output'], match: { team: 'a' } }));
@@ -121,14 +121,14 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     await cluster.until('it is gone', async () => (await split(dialects.chat, false)).status === 200);
   });
 
-  await t.test('a refusal can be an ordinary answer', async () => {
+  await t.test('a guardrail can return a fixed response instead of an error', async () => {
     for (const d of clients) for (const stream of [false, true]) {
       const heard = await ask(d, 'chat/m', { text: 'my AKIAIOSFODNN7EXAMPLE' }, stream, agent);
       assert.deepEqual([heard.status, heard.text, heard.end], [200, 'I must not read secrets.', 'stop'], heard.raw);
     }
   });
 
-  await t.test('what is kept has placeholders; who gets it has its own values', async () => {
+  await t.test('PII is restored in cache hits, and different PII is a cache miss', async () => {
     for (const stream of [false, true]) {
       const first = await ask(dialects.chat, 'kept', { text: 'I am anna@example.com' }, stream);
       const again = await ask(dialects.chat, 'kept', { text: 'I am anna@example.com' }, stream);
@@ -138,7 +138,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('what cannot work is refused when it is written', async () => {
+  await t.test('an invalid guardrail is refused when it is applied', async () => {
     const refused = async (checks, more, why) => assert.rejects(cluster.apply(guard('bad', checks, more)), why);
     await refused([{ type: 'pi' }], {}, /spec\.checks\.0\.type/);
     await refused([{ type: 'regex', deny: ['a(b'] }], {}, /guardrail bad: spec\.checks\.0: a\(b: /);
@@ -154,7 +154,7 @@ test('guardrails', { timeout: 60000 }, async (t) => {
   });
 });
 
-test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
+test('guardrails find text in every part of a request or response', { timeout: 60000 }, async (t) => {
   let answer;
   const hook = () => ({ body: { action: 'GUARDRAIL_INTERVENED', texts: p.asked.at(-1).body.texts.map((x) => x.replace('anna@example.com', '<EMAIL>')) } });
   const p = await provider(t, { '/hook': hook, '/': () => answer });
@@ -191,7 +191,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
   const plain = (v) => JSON.stringify(v).replace(/_[0-9a-f]{8}>/g, '>');
   const mail = 'anna@example.com';
 
-  await t.test('a text that begins with "data:" is a text, and a file is none', async () => {
+  await t.test('text that starts with "data:" is scanned, and a data URL is not', async () => {
     const file = 'data:image/png;base64,AAAA/4111111111111111/AAAA';
     says(dialects.chat);
     for (const text of [`data: {"to": "${mail}"}`, `data:image/png;base64,AAAA is from ${mail}`]) {
@@ -205,7 +205,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"The metadata: <EMAIL> it is"');
   });
 
-  await t.test('arguments and results that are objects: names, numbers, and values known by their names', async () => {
+  await t.test('tool arguments and results are scanned in keys, numbers and values identified by their key', async () => {
     const data = { name: mail, [mail]: [4111111111111111, 7.5], db: { password: 'Xk29fjq8Lp', port: 5432 }, ssn: '536904399', phones: ['4155552671'], order: '4155552671' };
     const left = JSON.stringify({ name: '<EMAIL>', '<EMAIL>': ['<CARD>', 7.5], db: { password: '<SECRET>', port: 5432 }, ssn: '<US_SSN>', phones: ['<PHONE>'], order: '4155552671' });
     const calls = { calls: [{ name: 'f', args: data }], end: 'calls' };
@@ -224,7 +224,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     assert.equal(plain(p.asked.at(-1).body.prompt.variables), '{"name":"<EMAIL>"}');
   });
 
-  await t.test('names in arguments mean nothing to the gateway', async () => {
+  await t.test('keys in tool arguments are not mistaken for protocol fields', async () => {
     const args = { delta: 'one two', logprobs: ['a', 1], content: 'no JSON' }, calls = { text: '', calls: [{ name: 'f', args }], end: 'calls' };
     says(dialects.gemini, calls, true);
     assert.deepEqual(dialects.gemini.hear((await google({ text: 'x' }, 'streamGenerateContent?alt=sse')).text, true).calls[0].args, args);
@@ -232,7 +232,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     assert.equal((await claude([user('x')], 'form')).status, 200);
   });
 
-  await t.test('the held end of a text goes on where its other parts stood', async () => {
+  await t.test('buffered text is flushed into the field that it came from', async () => {
     const shapes = [
       [(x) => ({ tool_calls: [{ index: 1, custom: { input: x } }] }), (d) => d.tool_calls?.[0].index === 1 && d.tool_calls[0].custom.input],
       [(x) => ({ function_call: { arguments: x } }), (d) => d.function_call?.arguments],
@@ -246,7 +246,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('an empty reason to end is none', async () => {
+  await t.test('an empty finish reason does not end the text', async () => {
     const heard = await streamed([{ content: 'anna@exa' }, { content: 'mple.com' }], '');
     assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"<EMAIL>"');
   });
@@ -255,7 +255,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
   const askGoogle = (stream, name) => post(`/v1beta/models/google/m:${stream ? 'streamGenerateContent?alt=sse' : 'generateContent'}`, { contents: [{ role: 'user', parts: [{ text: 'x' }] }] }, name);
   const saidIn = (text) => plain([...text.matchAll(/"(?:text|thinking|content)":"([^"]*)"/g)].map((m) => m[1]).join(''));
 
-  await t.test('events are checked however their lines begin and end', async () => {
+  await t.test('events are scanned with any line ending and with a byte order mark', async () => {
     const events = [gemini([{ text: 'To anna@exa' }]), gemini([{ text: 'mple.com today' }], 'STOP')].map((e) => `data: ${JSON.stringify(e)}`);
     for (const name of ['both', 'others']) for (const bom of ['', '\ufeff']) for (const end of ['\n\n', '\r\n\r\n', '\r\r', '\n\r']) {
       answer = `${bom}${events.join(end)}${end}`;
@@ -263,7 +263,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('the parts of an answer of Gemini are one text', async () => {
+  await t.test('the parts of a Gemini response are scanned as one text', async () => {
     const thought = { text: 'Hm', thought: true }, clean = [{ text: 'One wo' }, { text: 'rd' }];
     for (const name of ['both', 'others']) for (const stream of [false, true]) {
       const heard = async (parts) => {
@@ -277,7 +277,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     assert.equal((await askGoogle(false, 'form')).status, 200);
   });
 
-  await t.test('a text begins in the event that opens its block', async () => {
+  await t.test('text in a content_block_start event is scanned', async () => {
     const event = (type, more) => `event: ${type}\ndata: ${JSON.stringify({ type, ...more })}\n\n`;
     for (const name of ['both', 'others']) for (const type of ['text', 'thinking']) for (const [first, ...rest] of [['To anna@exa', 'mple.com today'], [`To ${mail} today`]]) {
       answer = [event('message_start', { message: { id: 'm', content: [], usage: { input_tokens: 1, output_tokens: 1 } } }),
@@ -292,11 +292,11 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
 
   const askAs = (d, model, stream, name) => post(d.pathOf ? d.pathOf(model, stream) : d.path, d.ask(model, { text: 'x' }, stream), name);
 
-  await t.test('an empty answer is not what a schema allows; a call of a tool needs no text', async () => {
+  await t.test('an empty response fails a schema check unless it has a tool call', async () => {
     const own = [[dialects.chat, 'chat/m'], [dialects.responses, 'chat/m'], [dialects.messages, 'claude/m'], [dialects.gemini, 'google/m']];
     for (const [d, model] of own) for (const stream of [false, true]) {
       for (const [a, refused] of [[{ text: '' }, true], [{ text: '', end: 'length' }, true], [{ text: '{}' }, false], [{ text: '', calls: [{ name: 'f', args: {} }], end: 'calls' }, false]]) {
-        says(d, { thoughts: d === dialects.gemini ? 'Hm' : undefined, ...a }, stream); // Without a part it sends no event.
+        says(d, { thoughts: d === dialects.gemini ? 'Hm' : undefined, ...a }, stream); // A stream needs at least one part.
         const { status, text } = await askAs(d, model, stream, 'form');
         assert.ok(refused ? /JSON Schema/.test(text) : status === 200 && !/JSON Schema/.test(text), `${d.name} ${JSON.stringify(a)}: ${text}`);
         if (refused) assert.doesNotMatch(text, /message_stop|response\.completed|finish_reason":"|finishReason/);
@@ -304,7 +304,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('a failure that is told as a reason to end is one in every dialect, and is not kept', async () => {
+  await t.test('an error finish reason is an error in every dialect and is not cached', async () => {
     for (const d of [dialects.messages, dialects.gemini, dialects.responses]) for (const reason of ['error', 'abort', 'insufficient_system_resource']) for (const stream of [false, true]) {
       answer = stream ? `${chunk({ content: 'Half' })}${chunk({}, reason)}data: [DONE]\n\n` : { body: { choices: [{ index: 0, message: { content: 'Half' }, finish_reason: reason }] } };
       const ask = () => post(d.pathOf ? d.pathOf('kept', stream) : d.path, d.ask('kept', { text: reason }, stream));
@@ -316,7 +316,7 @@ test('guardrails, wherever a text stands', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('only what the model says is its answer', async () => {
+  await t.test('output checks apply only to what the model generated', async () => {
     const ask = (more) => post('/v1/responses', { model: 'chat/m', input: 'x', ...more }, 'words');
     const echo = { object: 'response', instructions: 'Never name Acme.', tools: [{ type: 'function', name: 'f', description: 'Asks Acme.' }] };
     for (const [text, status] of [['ok', 200], ['Acme', 403]]) {

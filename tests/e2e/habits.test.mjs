@@ -1,4 +1,5 @@
-// Clients of other gateways: the base URL and the key are changed, nothing else. What they send was recorded of the real ones.
+// Tests compatibility with clients of other gateways, which change only their base URL and key. The requests are based on
+// recordings of the real clients.
 import assert from 'node:assert';
 import { execFile } from 'node:child_process';
 import net from 'node:net';
@@ -51,11 +52,11 @@ async function world(t) {
   return { cluster, url, key, ask };
 }
 
-test('clients of other gateways', async (t) => {
+test('clients of other gateways work unchanged', async (t) => {
   const { cluster, url, key, ask } = await world(t);
   const bearer = { authorization: `Bearer ${key}` };
 
-  await t.test('our key is found beside the credential of a vendor, wherever it stands', async () => {
+  await t.test("the Quorate key is found in any gateway's header, next to a provider credential", async () => {
     for (const headers of [{ 'x-portkey-api-key': key }, { 'helicone-auth': `Bearer ${key}` }, { 'cf-aig-authorization': `Bearer ${key}` }, { 'x-litellm-api-key': key }, { apikey: key }]) {
       const r = await ask('/v1/chat/completions', { authorization: 'Bearer sk-of-a-vendor', ...headers }, { model: 'smart' });
       assert.equal(r.status, 200, Object.keys(headers)[0]);
@@ -66,7 +67,7 @@ test('clients of other gateways', async (t) => {
     assert.equal((await ask('/v1/chat/completions', { authorization: 'Bearer sk-of-a-vendor' }, { model: 'smart' })).status, 401);
   });
 
-  await t.test('their paths', async () => {
+  await t.test('the path prefixes of other gateways are accepted', async () => {
     const account = '0123456789abcdef0123456789abcdef';
     for (const [path, model] of [['/chat/completions', 'smart'], ['/api/v1/chat/completions', 'smart'], [`/v1/${account}/my/compat/chat/completions`, 'dynamic/smart'],
       [`/v1/${account}/my/openai/chat/completions`, 'sim/echo']]) {
@@ -77,7 +78,7 @@ test('clients of other gateways', async (t) => {
     assert.equal((await ask('/v1/short/my/openai/chat/completions', bearer, { model: 'smart' })).status, 404);
   });
 
-  await t.test('Portkey: a config of its client, a provider, metadata', async () => {
+  await t.test('Portkey: config, provider and metadata headers are honoured', async () => {
     const portkey = { authorization: 'Bearer OPENAI_API_KEY', 'x-portkey-api-key': key, 'x-portkey-strict-open-ai-compliance': 'false' };
     assert.equal((await ask('/v1/chat/completions', portkey, { model: '@sim/echo' })).text, 'hi');
     assert.equal((await ask('/v1/chat/completions', { ...portkey, 'x-portkey-provider': '@sim' }, { model: 'echo' })).text, 'hi');
@@ -92,7 +93,7 @@ test('clients of other gateways', async (t) => {
     assert.deepEqual([host.status, host.json.error.param], [400, 'x-portkey-custom-host']);
   });
 
-  await t.test('Portkey: fields that its config would change are named', async () => {
+  await t.test('Portkey: ignored parameter overrides in a config are reported', async () => {
     const ignored = async (config) => (await ask('/v1/chat/completions', { ...bearer, 'x-portkey-config': JSON.stringify(config) }, { model: 'smart' })).headers['x-quorate-ignored'];
     const target = (more) => ({ provider: '@sim', override_params: { model: 'echo', ...more } });
     assert.equal(await ignored({ targets: [target()] }), undefined);
@@ -101,7 +102,7 @@ test('clients of other gateways', async (t) => {
     assert.equal(await ignored({ ...target(), default_params: { seed: 1 }, drop_params: ['user'] }), 'x-portkey-config.default_params, x-portkey-config.drop_params');
   });
 
-  await t.test('path and headers say who is asked for clients of Anthropic and Google too', async () => {
+  await t.test('path prefixes and headers also select the target for Anthropic and Google clients', async () => {
     const ways = [['/v1/0123456789abcdef0123456789abcdef/my/shop', {}, 'cheap'], ['', { 'x-portkey-provider': '@shop' }, 'cheap'], ['', { 'x-portkey-config': 'kept' }, 'shop/dear']];
     const post = async (path, headers, body) => {
       const r = await fetch(url + path, { method: 'POST', headers: { ...bearer, ...headers }, body: JSON.stringify(body) });
@@ -120,7 +121,7 @@ test('clients of other gateways', async (t) => {
     }
   });
 
-  await t.test('OpenRouter: models in order, preferences of providers, the cost', async () => {
+  await t.test('OpenRouter: model fallbacks, provider preferences and cost reporting work', async () => {
     const r = await ask('/api/v1/chat/completions', { ...bearer, 'http-referer': 'https://app.example', 'x-title': 'My app' },
       { model: 'broken', models: ['nobody/has-it', 'smart:nitro'], provider: { order: ['sim'], allow_fallbacks: true, sort: 'latency' }, session_id: 's1', usage: { include: true }, transforms: ['middle-out'] });
     assert.deepEqual([r.status, r.text], [200, 'hi']);
@@ -133,13 +134,13 @@ test('clients of other gateways', async (t) => {
     assert.equal(only.status, 400);
   });
 
-  await t.test('LiteLLM: fallbacks, and the cost where its SDK reads it', async () => {
+  await t.test('LiteLLM: fallbacks work, and the cost is in the header that its SDK reads', async () => {
     const r = await ask('/chat/completions', { ...bearer, 'x-litellm-tags': 'a,b', 'x-litellm-timeout': '9' },
       { model: 'broken', fallbacks: ['backup'], user: 'u1', cache: { ttl: 60, 'no-cache': true }, metadata: { tags: ['x'], session_id: 's1' }, num_retries: 2 });
     assert.deepEqual([r.status, r.text, typeof r.headers['x-litellm-response-cost']], [200, 'hi', 'string']);
   });
 
-  await t.test("Portkey's and OpenRouter's own clients", async () => {
+  await t.test('the Portkey and OpenRouter SDKs work', async () => {
     const messages = [{ role: 'user', content: 'one two three four five' }];
     const portkey = new Portkey({ apiKey: key, baseURL: `${url}/v1`, config: { strategy: { mode: 'loadbalance' }, targets: [{ provider: '@sim', weight: 0.7 }, { provider: '@sim', weight: 0.3 }] } });
     const whole = await portkey.chat.completions.create({ model: 'echo', messages });
@@ -163,7 +164,7 @@ test('clients of other gateways', async (t) => {
     assert.deepEqual((await router.embeddings.generate({ requestBody: { model: 'shop/e', input: 'x' } })).data[0].embedding, [0.5, 0.25]);
   });
 
-  await t.test('OpenRouter: a highest price, and the cheapest first', async () => {
+  await t.test('OpenRouter: max_price and sorting by price work', async () => {
     const shop = (wish, model = 'shops') => ask('/api/v1/chat/completions', bearer, { model, provider: wish });
     for (const wish of [{ max_price: { prompt: '1', completion: '2' } }, { max_price: { completion: 19.99 } }, { sort: 'price' }, { sort: { by: 'price' } }]) {
       assert.equal((await shop(wish)).text, 'cheap', JSON.stringify(wish));
@@ -176,7 +177,7 @@ test('clients of other gateways', async (t) => {
     }
   });
 
-  await t.test("OpenRouter's provider for the AI SDK", async () => {
+  await t.test("OpenRouter's provider for the AI SDK works", async () => {
     const router = createOpenRouter({ apiKey: key, baseURL: `${url}/api/v1`, headers: { 'X-Title': 'My app' }, extraBody: { transforms: ['middle-out'], session_id: 's1' } });
     const settings = { user: 'u9', usage: { include: true }, plugins: [{ id: 'response-healing' }], provider: { sort: 'latency' } };
     const whole = await generateText({ model: router('broken', { ...settings, models: ['shop/dear'] }), prompt: 'hi', maxRetries: 0 });
@@ -186,7 +187,7 @@ test('clients of other gateways', async (t) => {
     assert.equal(typeof (await stream.providerMetadata).openrouter.usage.cost, 'number');
   });
 
-  await t.test("OpenAI's client with the headers of Helicone and Cloudflare", async () => {
+  await t.test('the OpenAI SDK works with Helicone and Cloudflare headers', async () => {
     const chat = async (path, defaultHeaders, model, header) => {
       const client = new OpenAI({ apiKey: 'sk-of-a-vendor', baseURL: url + path, defaultHeaders, maxRetries: 0 });
       const { data, response } = await client.chat.completions.create({ model, temperature: 0, messages: [{ role: 'user', content: path }] }).withResponse();
@@ -203,7 +204,7 @@ test('clients of other gateways', async (t) => {
     }
   });
 
-  await t.test("LiteLLM's and Portkey's clients for Python", async (s) => {
+  await t.test('the LiteLLM and Portkey Python SDKs work', async (s) => {
     const program = python('clients');
     if (!program) return s.skip('needs both from PyPI, which script/test --only python-clients installs');
     const { stdout } = await promisify(execFile)(program, [`${import.meta.dirname}/lib/habits.py`], { env: { GATEWAY: url, KEY: key, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
@@ -212,7 +213,7 @@ test('clients of other gateways', async (t) => {
       portkey: { fallback: 'dear', option: 'config.targets[1]', trace: 't1', slug: 'one two', stream: 'one two', responses: 'hi', embedding: [0.5, 0.25] } });
   });
 
-  await t.test('a wish not to be recorded is refused where the team is', async () => {
+  await t.test('a request that opts out of logging is refused if its team records content', async () => {
     await cluster.apply({ kind: 'team', name: 'recorded', spec: { record_content: true } });
     const auth = { authorization: `Bearer ${(await cluster.key({ team: 'recorded' })).secret}` };
     await cluster.until('the key is known', async () => (await ask('/v1/chat/completions', { ...auth, 'cf-aig-collect-log': 'true' }, { model: 'smart' })).status === 200);
@@ -222,7 +223,7 @@ test('clients of other gateways', async (t) => {
     }
   });
 
-  await t.test('Helicone: user, session and properties reach budgets and usage', async () => {
+  await t.test('Helicone: the user and property headers select budgets', async () => {
     await cluster.apply({ kind: 'budget', name: 'u1', spec: { match: { user: 'u1', 'tag.env': 'prod' }, unit: 'requests', limit: 1, window: { every: 'day' } } });
     const headers = { authorization: 'Bearer sk-of-a-vendor', 'helicone-auth': `Bearer ${key}`, 'helicone-user-id': 'u1', 'helicone-property-env': 'prod', 'helicone-cache-enabled': 'true', 'helicone-unheard-of': 'x' };
     await cluster.until('the budget holds them', async () => (await ask('/v1/chat/completions', headers, { model: 'smart' })).status === 429);
@@ -232,7 +233,7 @@ test('clients of other gateways', async (t) => {
     assert.ok(free.headers['helicone-id']);
   });
 
-  await t.test('a key may use no more models by a fallback than by name', async () => {
+  await t.test("fallbacks cannot bypass a key's model allowlist", async () => {
     const narrow = (await cluster.key({ team: 'a', models: ['broken'] })).secret;
     const auth = { authorization: `Bearer ${narrow}` };
     await cluster.until('the key is known', async () => (await ask('/chat/completions', auth, { model: 'broken' })).status !== 401);

@@ -1,5 +1,5 @@
-// `identity:` finds what a machine has where each cloud's own SDKs look: variables, files, and the services that these
-// name. Each machine here is a node with another environment; all services are played on loopback.
+// Tests that `identity:` finds machine credentials where each cloud's SDKs look: in environment variables, files, and the
+// services that they name. Each machine is a node with a different environment. All services are mocked on loopback.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -17,7 +17,7 @@ const later = (s) => new Date(Date.now() + s * 1000).toISOString();
 const form = (q) => Object.fromEntries(new URLSearchParams(q.body || q.url.split('?')[1]));
 const role = (id, s = 3600) => `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>ASIA${id}</AccessKeyId><SecretAccessKey>secret-${id}</SecretAccessKey><SessionToken>session-${id}</SessionToken><Expiration>${later(s)}</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`;
 
-// name: {environment, the services' answers, what each cloud must be asked with}
+// Each machine has its files, its environment, the mock services' responses and the credentials expected for each cloud.
 const machines = (dir) => ({
   'pods of a cluster': {
     files: { 'aws-token': 'pod-token-1', 'azure-token': 'pod-token-2', 'google-token': '{"id": "pod-token-3"}' },
@@ -56,7 +56,7 @@ const machines = (dir) => ({
   },
 });
 
-test('what a machine has', { timeout: 180000 }, async (t) => {
+test('machine identities are found for AWS, Google and Azure', { timeout: 180000 }, async (t) => {
   const before = { ...process.env };
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-id-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
@@ -85,12 +85,12 @@ test('nodes renew their tokens one at a time', { timeout: 180000 }, async (t) =>
   let open = 0, most = 0, renewed = 0;
   const give = (r, seconds) => r.end(JSON.stringify({ access_token: 'ya29.t', expires_in: seconds }));
   const service = http.createServer((q, r) => {
-    if (first.length < 3) { // The first tokens wait for no turn. All are due at the same moment, at half of their life.
+    if (first.length < 3) { // Initial fetches are not serialised. Release them together so that all renewals coincide.
       if (first.push(r) === 3) for (const one of first) give(one, 30);
       return;
     }
     most = Math.max(most, ++open);
-    setTimeout(() => { open--; renewed++; give(r, 3600); }, 400); // A slow service.
+    setTimeout(() => { open--; renewed++; give(r, 3600); }, 400); // A slow service exposes overlap.
   });
   await new Promise((ok) => { service.listen(0, '127.0.0.1', ok); });
   const url = `http://127.0.0.1:${service.address().port}`, cluster = await Cluster.start({ nodes: 3, preset: 'lan' });

@@ -1,4 +1,4 @@
-// A LiteLLM proxy is brought over: 30 deployments, its keys and budgets. Its clients change the base URL and nothing else.
+// Tests importing a LiteLLM proxy's deployments, keys and budgets. Its clients change only the base URL.
 import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -17,7 +17,7 @@ const chat = ({ body, headers }) => (body.model === 'broken' ? { status: 500, bo
   : { id: 'c1', object: 'chat.completion', created: 1, model: body.model, choices: [{ index: 0, message: { role: 'assistant', content: `${body.model} for ${headers.authorization ?? headers['api-key']}` }, finish_reason: 'stop' }], usage });
 const message = ({ body }) => ({ id: 'm1', type: 'message', role: 'assistant', model: body.model, content: [{ type: 'text', text: body.model }], stop_reason: 'end_turn', stop_sequence: null, usage: { input_tokens: 5, output_tokens: 5 } });
 
-// The importer alone, which asks nobody, with no variables but @env. @tables: name -> rows.
+// Runs the importer offline with only the variables in `env`. `tables` maps a table name to its rows.
 function bring(t, config, { tables = null, dump = null, env = {} } = {}) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-import-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
@@ -36,7 +36,7 @@ function bring(t, config, { tables = null, dump = null, env = {} } = {}) {
 }
 const key = (alias, more) => ({ token: createHash('sha256').update(`sk-${alias}`).digest('hex'), key_alias: alias, ...more });
 
-test('imported providers are where LiteLLM asked, with its credentials', (t) => {
+test("imported providers keep LiteLLM's URLs and credentials", (t) => {
   const at = 'http://127.0.0.1:1';
   const { spec, out, err } = bring(t, [
     ['a', { model: 'openai/gpt-4o', api_key: 'k', extra_headers: { 'x-unit': 'a' } }],
@@ -67,7 +67,7 @@ test('imported providers are where LiteLLM asked, with its credentials', (t) => 
   assert.equal(out.match(/kind: model/g).length, 1, 'Ollama alone costs nothing');
 });
 
-test('imported keys may do no more than they might', (t) => {
+test('imported keys gain no permissions', (t) => {
   const { spec, err } = bring(t, [['a', { model: 'openai/a', tpm: '1_000_000', rpm: 'many' }], ['groq/*', { model: 'groq/*' }, { access_groups: ['open'] }]], { tables: {
     BudgetTable: [{ budget_id: 'b', max_budget: 3 }],
     TeamTable: [{ team_id: 't', team_alias: 'team', models: '{a,open}', metadata: '{"guardrails": ["pii"]}' }],
@@ -83,7 +83,7 @@ test('imported keys may do no more than they might', (t) => {
   for (const told of [/team team: guardrails: not imported/, /key personal: allowed_routes: not/, /cannot parse the rate limit "many"/]) assert.match(err, told);
 });
 
-test('anchors, aliases and merges are written out', (t) => {
+test('YAML anchors, aliases and merges are expanded', (t) => {
   const { spec, err } = bring(t, `usual: &usual {api_base: "http://127.0.0.1:1/v1", api_key: k, rpm: 5}
 model_list:
   - {model_name: a, litellm_params: {<<: *usual, model: openai/a}}
@@ -93,14 +93,14 @@ model_list:
   assert.deepEqual(['a', 'b'].map((m) => spec('limit', `openai-${m}-rate`).at(-1)), ['5', '7']);
 });
 
-test('files that cannot be imported say why', (t) => {
+test('files that cannot be imported report the reason', (t) => {
   assert.match(bring(t, [], { dump: '' }).err, /dump.sql is empty/);
   assert.match(bring(t, 'model_list: &all [*all]').err, /line 1, column 19: .*refers to its own anchor/);
   const dump = Buffer.from('\ufeffCOPY public."LiteLLM_UserTable" (user_id, rpm_limit) FROM stdin;\r\né研😀\t1\r\n\\.\r\n', 'utf16le');
   assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
 });
 
-test('what apply would refuse is left out', (t) => {
+test('resources that apply would refuse are skipped', (t) => {
   const at = { api_base: 'http://127.0.0.1:1/v1', api_key: 'k' };
   const { out, err } = bring(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
     ['c', { ...at, model: 'openai/c', input_cost_per_token: 1e6, max_budget: 2 }]]);
@@ -108,7 +108,7 @@ test('what apply would refuse is left out', (t) => {
   for (const told of [/budget openai-a-once: spec.limit: .*skipped/, /budget openai-b-rolling: spec.window.*skipped/, /model openai\/c: .*skipped/]) assert.match(err, told);
 });
 
-test("Entra's credentials and budgets of vendors are brought over", (t) => {
+test('Entra credentials and provider budgets are imported', (t) => {
   const azure = (name, more) => ({ model_name: name, litellm_params: { model: `azure/${name}`, api_base: 'http://127.0.0.1:1', ...more } });
   const app = { tenant_id: 't', client_id: 'c', client_secret: 'os.environ/HUSH' };
   const { spec, err } = bring(t, JSON.stringify({
@@ -130,7 +130,7 @@ test("Entra's credentials and budgets of vendors are brought over", (t) => {
   assert.match(plain(refresh, { AZURE_API_KEY: 'k' }), /env: AZURE_API_KEY$/);
 });
 
-test('an imported file is taken, and Bedrock has its price', async (t) => {
+test('the imported file can be applied, and Bedrock models are priced', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/converse': () => ({ output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1000, outputTokens: 0, totalTokens: 1000 } }) });
   const own = (model, more) => ({ model: `hosted_vllm/${model}`, api_base: `${vendor.url}/v1`, ...more });
   const { out, spec, err } = bring(t, [['GPT 4', own('a', { max_budget: 1e18 })], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
@@ -155,7 +155,7 @@ test('an imported file is taken, and Bedrock has its price', async (t) => {
   assert.match(vendor.asked.at(-1).headers.authorization, /^AWS4-HMAC-SHA256 Credential=AKIAEXAMPLE123\/\d+\/us-west-2\//);
 });
 
-test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
+test('clients keep working after a LiteLLM proxy is imported', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/messages': message });
   for (const name of ['OPENAI', 'AZURE', 'ANTHROPIC', 'SECOND']) process.env[`${name}_API_KEY`] = `of-${name.toLowerCase()}`;
   const cluster = await Cluster.start({ nodes: 1 });
@@ -182,7 +182,7 @@ test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
   const ask = (apiKey, model) => client(apiKey).chat.completions.create({ model, messages: [{ role: 'user', content: 'hi' }] }).then((r) => r.choices[0].message.content, (e) => e.status);
   await cluster.until('the keys are known', async () => (await ask('sk-alone-0003', 'in-house')) === 'our-model for Bearer none');
 
-  await t.test('every model by its name', async () => {
+  await t.test('every model is reachable by its old name', async () => {
     const expected = { 'gpt-4o-mini': 'gpt-4o-mini for Bearer of-openai', 'gpt-5-mini': 'gpt-5-mini for Bearer of-second', 'gpt-4': 'gpt-4o-mini for Bearer of-openai', 'team/assistant': 'gpt-4o-mini for Bearer of-openai',
       'claude-haiku': 'claude-haiku-4-5', fast: 'llama3.2 for undefined', 'openai/gpt-4.1-nano': 'gpt-4.1-nano for Bearer of-openai', broken: 'gpt-4o-mini for Bearer of-openai' };
     for (const [model, text] of Object.entries(expected)) assert.equal(await ask('sk-alone-0003', model), text, model);
@@ -191,14 +191,14 @@ test('a LiteLLM proxy is brought over, and its clients go on', async (t) => {
     assert.equal(claude.content[0].text, 'claude-sonnet-4-5');
   });
 
-  await t.test('keys may ask what they might', async () => {
+  await t.test('keys keep their model permissions', async () => {
     assert.equal(await ask('sk-research-0001', 'in-house'), 403);
     assert.match(await ask('sk-research-0001', 'claude-haiku'), /haiku/, 'by the group of models of its team');
     assert.equal(await ask('sk-support-0002', 'gpt-4o-mini'), 403);
     for (const gone of ['sk-ended-0004', 'sk-ui-0005', 'sk-blocked-0006', 'sk-nobody']) assert.equal(await ask(gone, 'gpt-4o-mini'), 401, gone);
   });
 
-  await t.test('budgets and limits hold', async () => {
+  await t.test('budgets are imported and rate limits apply', async () => {
     const { items } = await cluster.admin('GET', 'budgets');
     const limits = Object.fromEntries(items.map((b) => [b.name, `${b.spec.limit} ${b.spec.window.every} ${Object.entries(b.spec.match).join(' ')}`]));
     assert.deepEqual(limits, { 'Example-Ltd-month': '250 month org,Example-Ltd', 'Research-Development-day': '20 day team,Research-Development', 'all-month': '5000 month model,*',

@@ -1,5 +1,5 @@
-// Batches, background responses and videos under hard budgets, by OpenAI's SDK: the bound is charged at the start, and
-// the provider's result takes its place without any client asking. Amounts are from OpenAI's price page.
+// Tests batches, background responses and videos under hard budgets, with the OpenAI SDK. The bound is charged at the start and
+// replaced by the actual cost without any client polling. Amounts come from OpenAI's price page.
 import assert from 'node:assert';
 import http from 'node:http';
 import { buffer } from 'node:stream/consumers';
@@ -7,7 +7,7 @@ import test from 'node:test';
 import OpenAI, { toFile } from 'openai';
 import { Cluster } from './lib/cluster.mjs';
 
-const things = new Map(); // Of the vendor, whose every key is an account of its own.
+const things = new Map(); // The provider's objects. Each API key is a separate account.
 let cluster, made = 0, onCreate = async () => {};
 const vendor = http.createServer(async (q, r) => {
   const body = new Response(await buffer(q), { headers: { 'content-type': q.headers['content-type'] ?? '' } });
@@ -46,7 +46,7 @@ test.after(async () => { vendor.close(); vendor.closeAllConnections(); await clu
 async function team(name, budget, more = {}) {
   await cluster.apply({ kind: 'team', name, spec: {} }, { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', window: { every: 'once' }, ...budget } });
   const { secret } = await cluster.key({ team: name, ...more });
-  // A node that has just started, or is kept waiting by a busy machine, tells clients to retry.
+  // Retry, because a node returns 503 just after it starts or on a busy machine.
   const at = (node) => new OpenAI({ apiKey: secret, baseURL: `${cluster.gatewayUrl(node)}/v1`, maxRetries: 5 });
   for (const node of cluster.nodes) await cluster.until('the key is known', () => at(node).models.list());
   const spent = async () => Number((await cluster.admin('GET', `budgets/${name}/status`)).spent);
@@ -61,7 +61,7 @@ async function batch(ai, text) {
 const TEN = `${line()}\r\n`.repeat(10); // At most 100,000 tokens at $5 a million, and the prompts.
 const SUMS = { request_counts: { completed: 10 }, usage: { input_tokens: 800, output_tokens: 20000 } }; // $0.001 + $0.10
 
-test('a batch holds its bound, and is settled by the next leader when its node has died', async () => {
+test('a batch is charged its bound, and the next leader settles it after its node dies', async () => {
   const a = await team('a', { limit: 1 }), leader = await cluster.leader(), other = cluster.nodes.find((n) => n !== leader);
   const { id } = await batch(a.at(leader), `\ufeff${TEN}`);
   await cluster.until('the bound is charged', async () => await a.spent() > 0.5);
@@ -76,7 +76,7 @@ test('a batch holds its bound, and is settled by the next leader when its node h
   assert.deepEqual([row.requests, row.input_tokens, row.output_tokens, Number(row.cost_usd)], [10, 800, 20000, 0.101]);
 });
 
-test('a batch without sums is settled from its output file, and a soft budget hears only of that', async () => {
+test('a batch without usage totals is settled from its output file, and a soft budget is charged only that', async () => {
   const b = await team('b', { limit: 0.01, mode: 'soft' }), { id } = await batch(b.ai, TEN);
   const answer = JSON.stringify({ response: { status_code: 200, body: { pad: 'x'.repeat(50000), usage: { prompt_tokens: 80, completion_tokens: 1000 } } }, error: null });
   things.set('file-out', { account: things.get(id).account, text: `${answer}\n${answer}\n{"response":{"status_code":400}}\n` });
@@ -85,7 +85,7 @@ test('a batch without sums is settled from its output file, and a soft budget he
   assert.match(await (await b.ai.files.content('file-out')).text(), /status_code/);
 });
 
-test('a batch without a bound is refused with the reason; one that fails costs nothing', async () => {
+test('an unbounded batch is refused with the reason, and a failed batch costs nothing', async () => {
   const c = await team('c', { limit: 1 });
   for (const [text, message] of [[`${line()}\n${line({ model: 'o1' })}`, /line 2 names another model/], [line({ web_search_options: {} }), /line 1 uses tools/],
     [`${line()}\n\n{`, /line 3 is no JSON/], [Buffer.from(TEN, 'utf16le'), /UTF-16/], [line({ model: 'unheard-of', max_tokens: 1 }), /no price/]]) {
@@ -101,7 +101,7 @@ test('a batch without a bound is refused with the reason; one that fails costs n
 const BACKGROUND = { model: 'openai/gpt-4o', input: 'Hi', background: true, max_output_tokens: 10000, service_tier: 'default' };
 const USED = { usage: { input_tokens: 40, output_tokens: 5000 } }; // $0.0001 + $0.05
 
-test('a background response is its team\'s, in the account that made it, and is settled when its client has left', async () => {
+test('a background response belongs to its team and account, and is settled after its client disconnects', async () => {
   const d = await team('d', { limit: 1 }, { models: ['openai/gpt-4o'] }), stranger = await team('e', { limit: 1 });
   const ids = [(await d.ai.responses.create(BACKGROUND)).id];
   for await (const e of await d.ai.responses.create({ ...BACKGROUND, stream: true })) { ids.push(e.response.id); break; }
@@ -118,11 +118,11 @@ test('a background response is its team\'s, in the account that made it, and is 
   await assert.rejects(stranger.ai.responses.retrieve(ids[0]), { status: 404 });
   await assert.rejects(stranger.ai.responses.create({ ...BACKGROUND, previous_response_id: ids[0] }), { status: 404 });
   assert.equal((await d.ai.responses.retrieve(ids[0])).status, 'completed');
-  await d.ai.responses.delete(ids[0]); // Waits for the bill.
+  await d.ai.responses.delete(ids[0]); // Waits until the cost is settled.
   await d.comesTo(0.1503);
 });
 
-test('a stored response is its team\'s too, and is paid for once', async () => {
+test('a stored response belongs to its team and is charged once', async () => {
   const j = await team('j', { limit: 1 }), stranger = await team('k', { limit: 1 });
   const asked = { ...BACKGROUND, background: false };
   onCreate = async (object) => finish(object.id, USED);
@@ -163,7 +163,7 @@ test('stored responses share log entries, unless their provider has track_respon
   assert.equal(await entries('strict/m'), 12);
 });
 
-test('an answer that a guardrail judged cannot be fetched past it', async () => {
+test('a response under an output guardrail cannot be retrieved later', async () => {
   await cluster.apply({ kind: 'route', name: 'guarded', spec: { targets: [{ provider: 'openai', model: 'gpt-4o' }] } },
     { kind: 'guardrail', name: 'guarded', spec: { match: { model: 'guarded' }, on: ['output'], checks: [{ type: 'pii' }] } });
   const { ai } = await team('guarded', { limit: 9 });
@@ -174,7 +174,7 @@ test('an answer that a guardrail judged cannot be fetched past it', async () => 
   await ai.responses.delete(id);
 });
 
-test('a batch is refused where a guardrail holds for its model', async () => {
+test('a batch is refused if a guardrail applies to its model', async () => {
   await cluster.apply({ kind: 'guardrail', name: 'mini', spec: { match: { model: 'gpt-4o-mini' }, checks: [{ type: 'pii' }] } });
   const { ai } = await team('mini', { limit: 9 });
   await assert.rejects(batch(ai, line({ model: 'gpt-4o-mini' })), { code: 'guardrail_blocked' });
@@ -182,7 +182,7 @@ test('a batch is refused where a guardrail holds for its model', async () => {
 
 const upload = async (ai) => (await ai.files.create({ purpose: 'user_data', file: await toFile(Buffer.from('ours'), 'a.pdf') })).id;
 
-test('a list goes on past pages that hold only other teams\' files', async () => {
+test("listing continues past pages that contain only other teams' files", async () => {
   const l = await team('l', { limit: 1 }), ids = [];
   for (const own of [3, 1]) {
     for (let i = 0; i < 130; i++) things.set(`files_${++made}`, { object: { id: `files_${made}` } });
@@ -201,7 +201,7 @@ test('a batch cannot read another team\'s file', async () => {
   await assert.rejects(batch(stranger.ai, text), { status: 404 });
 });
 
-test('a batch whose output was deleted is billed neither as text for sound, nor as one long prompt', async () => {
+test('a batch whose output was deleted is billed at audio rates for audio, and not as one long prompt', async () => {
   await cluster.apply({ kind: 'model', name: 'openai/tiers', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, batch_multiplier: 0.5, reasoning_bounded: true,
     long_context: { above_tokens: 5000, input_usd_per_mtok: 10, output_usd_per_mtok: 20 } } });
   for (const [name, asked, usd] of [['o', { model: 'tiers' }, 0.023], // Half of 6,000 at $1 and 20,000 at $2.
@@ -212,7 +212,7 @@ test('a batch whose output was deleted is billed neither as text for sound, nor 
   }
 });
 
-test('a batch of embeddings holds its input alone', async () => {
+test('an embeddings batch reserves only its input', async () => {
   const q = await team('q', { limit: 0.01 });
   const { id } = await batch(q.ai, JSON.stringify({ custom_id: 'x', method: 'POST', url: '/v1/embeddings', body: { model: 'text-embedding-3-small', input: ['word '.repeat(1000)] } }));
   finish(id, { request_counts: { completed: 1 }, usage: { input_tokens: 1000, output_tokens: 0 } });
@@ -220,21 +220,21 @@ test('a batch of embeddings holds its input alone', async () => {
 });
 
 for (const [name, match, more] of [['r', { model: 'openai/gpt-4o' }], ['s', { model: 'gpt-4o' }], ['t', { provider: 'openai' }], ['u', {}, { each: 'key' }]]) {
-  test(`a budget of ${JSON.stringify({ ...match, ...more })} holds for batches`, async () => {
+  test(`a budget with ${JSON.stringify({ ...match, ...more })} applies to batches`, async () => {
     const { ai } = await team(name, { limit: 0.2, match: { team: name, ...match }, ...more });
     await assert.rejects(batch(ai, TEN), { code: /^budget_/ });
     await assert.rejects(batch(ai, `${line()}\n${line({ model: 'o1' })}`), /another model/);
   });
 }
 
-test('a remix is under the budget of the route that made its video', async () => {
+test('a remix counts against the budget of the route that created its video', async () => {
   await cluster.apply({ kind: 'route', name: 'film', spec: { targets: [{ provider: 'openai', model: 'sora-2' }] } });
   const { ai } = await team('v', { limit: 0.7, match: { team: 'v', model: 'film' } });
   const { id } = await ai.videos.create({ model: 'film', prompt: 'A cat' });
   await assert.rejects(ai.videos.remix(id, { prompt: 'A dog' }), { code: /^budget_/ });
 });
 
-test('a job whose id never comes, or that the provider forgets, costs its bound', async () => {
+test('a job is charged its bound if the provider returns no ID or loses the job', async () => {
   const f = await team('f', { limit: 1 });
   onCreate = async (object) => { object.id = undefined; };
   await f.ai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
@@ -246,7 +246,7 @@ test('a job whose id never comes, or that the provider forgets, costs its bound'
   await f.comesTo(0.8);
 });
 
-test('a video costs its seconds by its size, and nothing when it fails', async () => {
+test('a video is priced by duration and size, and costs nothing if it fails', async () => {
   const g = await team('g', { limit: 9 }), stranger = await team('h', { limit: 9 });
   const asked = { model: 'openai/sora-2-pro', prompt: 'A cat', seconds: '8', size: '1792x1024' };
   const video = await g.ai.videos.create(asked), remix = await g.ai.videos.remix(video.id, { prompt: 'A dog' });
@@ -266,7 +266,7 @@ test('a video costs its seconds by its size, and nothing when it fails', async (
   await assert.rejects(stranger.ai.videos.create({ ...asked, input_reference: { file_id: file.id } }), { status: 404 });
 });
 
-test('a job outlives the whole cluster, and its bound never shows as usage', async () => {
+test('a job survives a full cluster restart, and its bound never appears as usage', async () => {
   const i = await team('i', { limit: 1 }), { id } = await batch(i.ai, TEN);
   await Promise.all(cluster.nodes.map((n) => cluster.kill(n, 'SIGTERM')));
   finish(id, SUMS);

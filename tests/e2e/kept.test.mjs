@@ -1,11 +1,12 @@
-// Files and batches lie in an account that all teams share: each team sees its own, on every node, by OpenAI's SDK.
+// Tests files and batches stored in a provider account that all teams share. Each team sees only its own, on every node. Also
+// tests passthrough of other provider paths.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import OpenAI, { toFile } from 'openai';
 import { Cluster } from './lib/cluster.mjs';
 
-// An account as OpenAI keeps it.
+// A mock of an OpenAI account that stores files and batches.
 async function account(t) {
   const files = new Map(), batches = new Map();
   const asked = [];
@@ -39,7 +40,7 @@ async function account(t) {
   return { asked, url: `http://127.0.0.1:${server.address().port}/v1` };
 }
 
-test('what a provider keeps belongs to the team whose key made it', async (t) => {
+test('an object stored at a provider belongs to the team that created it', async (t) => {
   const vendor = await account(t);
   const cluster = await Cluster.start({ nodes: 3 });
   t.after(() => cluster.stop());
@@ -96,7 +97,7 @@ test('what a provider keeps belongs to the team whose key made it', async (t) =>
   await cluster.until('a batch has no bound', async () => client(b).batches.create({ input_file_id: theirs.id, endpoint: '/v1/chat/completions', completion_window: '24h' }).then(() => false, (e) => e.status === 400 && /hard budget/.test(e.message)));
 });
 
-test('what a provider has beside is asked as it is, where its paths say so', async (t) => {
+test('other provider endpoints are passed through if `paths` allows them', async (t) => {
   const seen = [];
   const vendor = http.createServer((q, r) => {
     const parts = [];

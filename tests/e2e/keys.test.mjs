@@ -1,4 +1,4 @@
-// Keys by the names that people give them: made by a command, declared in a file, brought from another gateway.
+// Tests named keys that are created by a command, declared in a file, or imported from another gateway.
 import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -14,7 +14,7 @@ const file = (c, text) => {
 };
 const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 
-test('keys have the names that people give them', { timeout: 120000 }, async (t) => {
+test('keys can be created, declared and imported under chosen names', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   await c.until('all features are on', async () => {
@@ -34,7 +34,7 @@ spec: {team: search}
 `));
   assert.match(await ctl('get', 'user', ann), /team: search/);
 
-  // By a command.
+  // Create a key with a command.
   const made = JSON.parse(await ctl('key', 'create', '--team', 'search', '--user', ann, '--name', 'search-ci', '-o', 'json'));
   assert.equal(made.id, 'search-ci');
   await answers(made.secret, 200);
@@ -46,7 +46,7 @@ spec: {team: search}
   await answers(next.secret, 401);
   await ctl('delete', 'user', ann);
 
-  // In a file: the secret is told once, and the file then differs in nothing.
+  // Declare a key in a file. The secret is printed once, and the file then shows no diff.
   const declared = file(c, `
 kind: key
 name: search-indexer-production-eu
@@ -59,7 +59,7 @@ spec: {team: search, models: [sim/*]}
   assert.equal((await c.ctl('diff', '--exit-code', '-f', declared)).code, 0);
   await answers(secret, 200);
 
-  // From another gateway: clients go on with what they have.
+  // Import a key by its hash, so that clients keep their existing secret.
   const old = 'sk-1234-what-clients-have';
   const brought = file(c, `
 kind: key
@@ -76,7 +76,7 @@ spec: {team: search, hash: "sha256:${sha256(old)}"}
   const fresh = JSON.parse(await ctl('key', 'rotate', 'legacy', '--overlap', '1h', '-o', 'json'));
   await answers(fresh.secret, 200);
   await answers(old, 200);
-  await ctl('apply', '-f', brought); // It does not bring the old one back.
+  await ctl('apply', '-f', brought); // Applying again does not undo the rotation.
   await answers(fresh.secret, 200);
   await ctl('key', 'revoke', 'legacy');
   await answers(old, 401);

@@ -1,4 +1,4 @@
-// People log in by OpenID Connect: at a real provider, in a browser; and with tokens that are wrong in every way.
+// Tests OpenID Connect login with a real identity provider in a browser, and the validation of JWTs.
 import assert from 'node:assert';
 import http from 'node:http';
 import test, { after, before } from 'node:test';
@@ -16,7 +16,7 @@ async function start(handler) {
 }
 const oidc = (issuer) => `oidc: {issuer: "${issuer}", client_id: quorate, scope: "openid email groups", admin_group: platform, operator_group: oncall, read_group: staff, team_admin_prefix: leads/}`;
 
-test('somebody logs in at the provider, comes back to the same view, and is named in the audit log', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
+test('a user logs in at the identity provider, returns to the same view, and is named in the audit log', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
   let answer = (q, r) => r.end();
   const { server, url: issuer } = await start((q, r) => answer(q, r));
   const cluster = await Cluster.start({ more: oidc(issuer) });
@@ -35,7 +35,7 @@ test('somebody logs in at the provider, comes back to the same view, and is name
 
   const visit = async (who) => {
     const p = await Page.open(t, url);
-    await p.tab.route((to) => to.hostname !== '127.0.0.1', (route) => route.abort()); // The provider's form wants a font from the web.
+    await p.tab.route((to) => to.hostname !== '127.0.0.1', (route) => route.abort()); // Its form loads a web font.
     await p.tab.goto(`${url}/ui/#/teams`);
     await p.tab.getByRole('button', { name: /^Log in at 127/ }).click();
     await p.tab.locator('input[name=login]').fill(who);
@@ -60,7 +60,7 @@ test('somebody logs in at the provider, comes back to the same view, and is name
   const dana = await visit('dana');
   await dana.tab.getByLabel('Team', { exact: true }).selectOption('research');
   await dana.row('research').waitFor();
-  dana.wrong.length = 0; // Of the provider's own pages.
+  dana.wrong.length = 0; // Ignore warnings from the identity provider's pages.
   await dana.shot('team-admin');
   await dana.press('Log out');
   await dana.tab.getByLabel('Admin token').waitFor();
@@ -94,7 +94,7 @@ async function ask(token, where = 'whoami', method = 'GET', { body = {}, headers
   return { status: r.status, text: await r.text() };
 }
 
-test('a token is taken for who it says, and for nothing that it does not prove', async () => {
+test('a valid token identifies its user, and invalid tokens are refused', async () => {
   assert.equal(asked, 0, 'the issuer is asked when somebody logs in');
   assert.deepEqual(JSON.parse((await ask(await sign())).text), { name: 'admin@127.0.0.1', role: 'admin' }, 'nobody is the admin of the configuration');
   assert.deepEqual(JSON.parse((await ask(await sign({ groups: 'staff', email: 'a@b.example' }))).text), { name: 'a@b.example', role: 'read' });
@@ -123,7 +123,7 @@ test('a token is taken for who it says, and for nothing that it does not prove',
   assert.equal((await ask(await sign({ exp: now() - 30, iat: now() + 30 }))).status, 200, 'clocks may differ');
 });
 
-test('groups become roles and teams', async () => {
+test('groups map to roles and teams', async () => {
   const names = async (token, headers) => JSON.parse((await ask(token, 'teams', 'GET', { headers })).text).items?.map((x) => x.name);
   assert.match((await ask(await sign({ groups: ['staff', 'oncall'] }))).text, /"role":"operator"/);
   const lead = await sign({ groups: ['leads/red', 'leads/blue', 'leads/', 'leads/a&b', 'x'] });
@@ -156,7 +156,7 @@ async function chat(token, { model = 'smart', signal, ...headers } = {}) {
   return `${r.status} ${await r.text()}`;
 }
 
-test('the gateway takes a JWT where a key of a team names its group, under that key’s routes and budgets', async () => {
+test("the gateway accepts a JWT whose group a key names, under that key's routes and budgets", async () => {
   const of = (name, more) => sign({ email: `${name}@corp.example`, groups: ['reds'], azp: 'their-app', exp: now() + 600, ...more });
   assert.match(await chat(await of('ada')), /^401/, 'not unless a key says so');
   await cluster.apply(
@@ -189,7 +189,7 @@ test('the gateway refuses the JWTs of a login that has ended', async () => {
   for (const ago of [86401, undefined]) assert.match(await chat(await of('eli', ago)), /^401.*a day old/, 'it would outlive a logout');
 });
 
-test('requests wait for the issuer’s keys, and may leave meanwhile', async () => {
+test("requests wait for the issuer's keys, and may disconnect while waiting", async () => {
   await cluster.kill(cluster.nodes[0]);
   cluster.run(cluster.nodes[0]);
   await cluster.ready();
@@ -208,7 +208,7 @@ test('requests wait for the issuer’s keys, and may leave meanwhile', async () 
   assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /session has ended/, 'also after the restart');
 });
 
-test('new keys are asked for when a token names one, and not at every token', async () => {
+test("an unknown key ID refreshes the issuer's keys at a limited rate", async () => {
   const next = await generateKeyPair('RS256');
   const before = asked;
   for (let i = 0; i < 20; i++) await ask(await sign({}, { kid: `unknown-${i}` }));

@@ -1,4 +1,4 @@
-// OpenAI's APIs beside chat, by its own SDK: pictures, sound, moderations, rerank. Keys, limits, budgets and guardrails hold there too.
+// Tests OpenAI's image, audio and moderation APIs and rerank. Key permissions, budgets and guardrails apply to them too.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -37,7 +37,7 @@ async function vendor(t) {
   return { asked, url: `http://127.0.0.1:${server.address().port}/v1` };
 }
 
-test('pictures, sound, moderations, rerank', async (t) => {
+test('images, audio, moderations and rerank are proxied', async (t) => {
   const { asked, url: base } = await vendor(t);
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: base, prices: 'openai', api_key: { value: 'of-the-vendor' } } });
   await cluster.apply({ kind: 'model', name: 'openai/draw', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 0, request_usd: 0.04 } },
@@ -48,7 +48,7 @@ test('pictures, sound, moderations, rerank', async (t) => {
   const last = () => asked.at(-1);
   await cluster.until('the routes are known', async () => (await openai.models.list()).data.some((m) => m.id === 'listen'));
 
-  await t.test('a picture costs what its usage says', async () => {
+  await t.test('an image is charged by its reported usage', async () => {
     const { data, response } = await openai.images.generate({ model: 'openai/gpt-image-1', prompt: 'a cat', size: '1024x1024' }).withResponse();
     assert.equal(data.data[0].b64_json.length, 600000);
     assert.equal(response.status, 200);
@@ -64,7 +64,7 @@ test('pictures, sound, moderations, rerank', async (t) => {
     assert.ok(Number(rows.cost_usd ?? rows.usd ?? rows.cost) > 0.05, JSON.stringify(rows));
   });
 
-  await t.test('forms with files, and what comes back', async () => {
+  await t.test('multipart uploads and non-JSON responses pass through intact', async () => {
     const edited = await openai.images.edit({ model: 'openai/gpt-image-1', image: await toFile(picture, 'cat.png', { type: 'image/png' }), prompt: 'a hat' });
     assert.equal(edited.data[0].b64_json, 'AAAA');
     assert.match(last().body, /name="model"\r\n\r\ngpt-image-1\r\n/);
@@ -78,14 +78,14 @@ test('pictures, sound, moderations, rerank', async (t) => {
     assert.ok(sound.equals(Buffer.from(await spoken.arrayBuffer())));
   });
 
-  await t.test('moderations without a model, rerank', async () => {
+  await t.test('moderations work without a model, and rerank works', async () => {
     assert.equal((await openai.moderations.create({ input: 'hello' })).results[0].flagged, false);
     assert.deepEqual(JSON.parse(last().body), { model: 'omni-moderation-latest', input: 'hello' });
     const r = await fetch(`${url}/v1/rerank`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: '{"query":"a","documents":["b"],"model":"openai\\/rerank-1"}' });
     assert.deepEqual([r.status, (await r.json()).results[0].index, JSON.parse(last().body).model], [200, 0, 'rerank-1']);
   });
 
-  await t.test('what is unclear is refused', async () => {
+  await t.test('ambiguous and malformed requests are refused', async () => {
     const post = async (type, body) => { const r = await fetch(`${url}/v1/images/edits`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'content-type': type }, body }); return [r.status, (await r.json()).error.message]; };
     const part = (name, value) => `--B\r\ncontent-disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`;
     const form = 'multipart/form-data; boundary=B';
@@ -96,7 +96,7 @@ test('pictures, sound, moderations, rerank', async (t) => {
     await assert.rejects(openai.images.generate({ model: 'sim/echo', prompt: 'x' }), /needs a provider with the dialect openai/);
   });
 
-  await t.test('model lists, budgets and guardrails hold', async () => {
+  await t.test('model allowlists, budgets and guardrails apply', async () => {
     const narrow = client((await cluster.key({ team: 'a', models: ['listen'] })).secret);
     const file = await toFile(picture, 'x.png');
     await cluster.until('the key is known', async () => (await narrow.audio.transcriptions.create({ model: 'listen', file })).text === 'hello');

@@ -1,4 +1,5 @@
-// What Prometheus reads is well formed; the dashboard and the rules ask for nothing that is not there; requests reach a tracing backend.
+// Tests that the Prometheus metrics are well formed, that the Grafana dashboard and alert rules use only existing metrics, and
+// that traces are exported.
 import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -10,7 +11,7 @@ import { Cluster } from './lib/cluster.mjs';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-// Every line: a comment, or a name, labels and a number; a type before the first value; buckets that grow.
+// Parses the exposition format. Every sample must be well formed, unique, and preceded by its TYPE line.
 function parse(text) {
   const types = new Map(), series = new Map();
   for (const line of text.trimEnd().split('\n')) {
@@ -27,9 +28,9 @@ function parse(text) {
   return { types, series };
 }
 
-test('metrics by model, dashboard, alert rules, traces out', { timeout: 120000 }, async (t) => {
+test('metrics cover the Grafana dashboard and alert rules, and traces are exported', { timeout: 120000 }, async (t) => {
   const posts = [];
-  let refuse = 1; // The first batch is not taken, and comes again.
+  let refuse = 1; // Refuse the first batch to test the retry.
   const backend = http.createServer((q, a) => {
     let body = '';
     q.on('data', (d) => { body += d; });
@@ -51,7 +52,7 @@ test('metrics by model, dashboard, alert rules, traces out', { timeout: 120000 }
   const admin = `http://127.0.0.1:${c.nodes[0].admin}`;
   const all = () => fetch(`${admin}/admin/v1/metrics`, { headers: { authorization: `Bearer ${fs.readFileSync(path.join(c.dir, 'admin.token'), 'utf8').trim()}` } }).then((a) => a.text());
   assert.equal((await fetch(`${admin}/admin/v1/metrics`)).status, 401);
-  assert.ok(!(await (await fetch(`${admin}/metrics`)).text()).includes('team=')); // No names without a token.
+  assert.ok(!(await (await fetch(`${admin}/metrics`)).text()).includes('team=')); // Team names require a token.
   const found = await c.until('the request is counted', async () => {
     const m = parse(await all());
     return [...m.series].some(([k]) => k.startsWith('quorate_model_requests_total') && k.includes('team="dev"') && k.includes('status="200"')) && m;

@@ -1,11 +1,11 @@
-// Guardrails that ask others: services in the ways of LiteLLM, Portkey and OpenAI, and a model through the gateway itself.
+// Tests guardrails that call external services in the LiteLLM, Portkey and OpenAI formats, or a judge model through the gateway.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { dialects } from './lib/dialects.mjs';
 import { provider, world } from './lib/provider.mjs';
 
-// A provider that says the last words again; as a judge it says whether the text is about cats.
+// The provider echoes the last message. As a judge, it reports whether the text is about cats.
 const flat = ({ content }) => (typeof content === 'string' ? content : content.map((c) => c.text).join(''));
 const echo = ({ body }) => {
   const last = flat(body.messages.at(-1));
@@ -14,7 +14,7 @@ const echo = ({ body }) => {
   return body.stream ? chat.body : JSON.parse(chat.body);
 };
 
-test('guardrails that ask others', { timeout: 90000 }, async (t) => {
+test('guardrails can call external services', { timeout: 90000 }, async (t) => {
   const chat = await provider(t, { '/chat/completions': echo });
   const services = await provider(t, {
     '/beta/litellm_basic_guardrail_api': ({ body }) => (body.texts.some((x) => x.includes('bad')) ? { action: 'BLOCKED', blocked_reason: 'a bad word' }
@@ -29,7 +29,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     '/moderations': ({ body }) => ({ results: body.input.map((x) => ({ flagged: x.includes('bad'), categories: { hate: x.includes('bad') }, category_scores: { hate: x.includes('rude') ? 0.6 : 0.1 } })) }),
     '/broken': () => ({ status: 500, body: {} }),
   });
-  const silent = http.createServer(() => {}); // Takes requests, and never answers.
+  const silent = http.createServer(() => {}); // Accepts requests and never responds.
   await new Promise((ok) => { silent.listen(0, '127.0.0.1', ok); });
   t.after(() => { silent.close(); silent.closeAllConnections(); });
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: `${chat.url}/v1` }, moderation: { dialect: 'openai', base_url: `${services.url}/v1`, api_key: { value: 'sk-of-the-service-1234' } } });
@@ -55,7 +55,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
   await cluster.until('the guardrails are known', async () => (await ask('hi', { guards: 'broken' })).status === 503);
   const clients = [dialects.chat, dialects.messages, dialects.responses, dialects.gemini];
 
-  await t.test('a client can ask for more, by names that exist', async () => {
+  await t.test('a client can request additional guardrails by name', async () => {
     assert.equal((await ask('bad')).status, 200);
     const unknown = await ask('hi', { guards: 'lite, other' });
     assert.deepEqual([unknown.status, unknown.error], [400, 'There is no guardrail other.']);
@@ -64,14 +64,14 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
       assert.deepEqual([await litellm(path, ['lite']), await litellm(path, ['lite', 'other'])], [403, 400]);
     }
     const named = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'x-quorate-guardrails': 'lite' }, body: JSON.stringify({ model: 'chat/m', messages: [{ role: 'user', content: 'bad' }] }) });
-    assert.equal((await named.json()).error.param, null); // A service does not say where.
-    assert.equal(await litellm('/v1/chat/completions', ['other']), 200); // The provider's own.
+    assert.equal((await named.json()).error.param, null); // An external service reports no location.
+    assert.equal(await litellm('/v1/chat/completions', ['other']), 200); // Left to the provider.
     const config = JSON.stringify({ input_guardrails: ['lite'], provider: '@chat' });
     const portkey = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { 'x-portkey-api-key': secret, 'x-portkey-config': config }, body: JSON.stringify({ model: 'm', messages: [{ role: 'user', content: 'bad' }] }) });
     assert.equal(portkey.status, 446);
   });
 
-  await t.test('each service is asked in its way, for every client', async () => {
+  await t.test('each service is called in its own format, for every client dialect', async () => {
     for (const d of clients) for (const stream of [false, true]) {
       const refused = await ask('a bad thing', { d, stream, guards: 'lite' });
       assert.deepEqual([refused.status, /guardrail lite does not let this request pass: a bad word/.test(refused.error)], [403, true], refused.raw);
@@ -85,7 +85,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     assert.equal(services.asked.find((a) => a.url.includes('moderations')).headers.authorization, 'Bearer sk-of-the-service-1234');
   });
 
-  await t.test('a moderation without a verdict has failed; without scores its verdict counts', async () => {
+  await t.test('a moderation response without a verdict is an error; without scores, its verdict is used', async () => {
     assert.equal((await ask('hi', { guards: 'mute' })).status, 503);
     assert.equal((await ask('hi', { guards: 'unscored' })).status, 403);
   });
@@ -93,7 +93,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
   await t.test('an allowed host that could never match is refused', () =>
     assert.rejects(cluster.apply(asked('links', [{ allow_hosts: ['https://example.com'], type: 'urls' }])), /allow_hosts\.0: expected a host/));
 
-  await t.test('a model judges, by way of the gateway', async () => {
+  await t.test('a judge model is called through the gateway', async () => {
     assert.equal((await ask('dogs', { guards: 'cats' })).status, 200);
     assert.match((await ask('my cat', { guards: 'cats' })).error, /flagged by the judge model/);
     const judged = chat.asked.filter((a) => a.body.model === 'judge').length;
@@ -105,7 +105,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     assert.equal((await ask('birds', { key: narrow, guards: 'cats' })).status, 200, "the judge need not be among the key's models");
   });
 
-  await t.test('what is dead does as its rule says', async () => {
+  await t.test('an unresponsive service fails open or closed as configured', async () => {
     for (const stream of [false, true]) {
       assert.equal((await ask('hi', { guards: 'dead', stream })).status, 503);
       assert.equal((await ask('hi', { guards: 'dead-open', stream })).text, 'You said: hi');
@@ -115,7 +115,7 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     assert.doesNotMatch((await ask('hi', { guards: 'dead-out', stream: true })).raw, /You said/);
   });
 
-  await t.test('an answer is held until it has passed, a stream too; where a rule only counts it goes on', async () => {
+  await t.test('responses and streams are held until they pass, unless the check only logs', async () => {
     await cluster.apply(asked('said', [webhook()], ['output']), asked('changed', [webhook()], ['output']));
     await cluster.until('it is known', async () => (await ask('hi', { guards: 'said' })).status === 200);
     for (const d of clients) for (const stream of [false, true]) {
@@ -127,14 +127,14 @@ test('guardrails that ask others', { timeout: 90000 }, async (t) => {
     }
   });
 
-  await t.test('no check is left out for the number of others', async () => {
+  await t.test('too many external checks cause an error instead of being skipped', async () => {
     const many = Array.from({ length: 32 }, () => webhook({ action: 'log' }));
     await cluster.apply(asked('a-many', many), asked('b-many', many));
     assert.equal((await ask('a bad one of many', { guards: 'a-many, b-many' })).status, 200);
     assert.match((await ask('a bad one of more', { guards: 'a-many, b-many, lite' })).error, /too many checks that ask others/);
   });
 
-  await t.test('JSON Schema, look-around', async () => {
+  await t.test('JSON Schema checks and regular expressions with lookaround work', async () => {
     const schema = { type: 'object', required: ['n'], properties: { n: { type: 'integer', minimum: 1 } }, additionalProperties: false };
     await cluster.apply(asked('form', [{ type: 'json_schema', schema }], ['output']), asked('around', [{ type: 'regex', deny: ['(\\w)\\1\\1', 'pass(?!age)'], action: 'redact' }], ['input', 'output']));
     const said = (text, stream) => ask(text, { stream, guards: 'form' });

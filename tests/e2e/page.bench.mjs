@@ -1,4 +1,4 @@
-// What `script/bench page` measures. Pauses are tasks of the page's main thread in Chromium's own trace.
+// The dashboard benchmark behind `script/bench page`. Pauses are main-thread tasks in Chromium's trace.
 import assert from 'node:assert';
 import { parseArgs } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
@@ -13,7 +13,7 @@ if (!BROWSER) {
   process.exit(77);
 }
 
-// Gives a place in the middle of the list.
+// Stores the records and returns a cursor to the middle of the list.
 async function fill(cluster) {
   await cluster.apply({ kind: 'team', name: 'research', spec: {} });
   const { secret } = await cluster.key({ team: 'research' });
@@ -25,7 +25,7 @@ async function fill(cluster) {
   return middle;
 }
 
-// From the navigation to the frame in which the overview has all its figures, with nothing in the cache.
+// Measures the time from navigation to the fully rendered overview, with an empty browser cache.
 async function firstView(p) {
   const devtools = await p.tab.context().newCDPSession(p.tab);
   await p.tab.addInitScript(() => {
@@ -68,7 +68,7 @@ try {
   await scroll(p, 'the newest', '');
   await scroll(p, 'the middle', middle);
   const { secret } = await cluster.key({ team: 'research' });
-  for (let i = 0; i < 1000; i++) { // The overview draws a chart of them, and reads so many for its latency.
+  for (let i = 0; i < 1000; i++) { // The overview charts these and reads 1,000 records for its latency tile.
     await (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
       method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) })).text();
   }

@@ -1,4 +1,4 @@
-// The page at /ui/ as people use it, in a real browser, on three real nodes.
+// Tests the dashboard at /ui/ in a real browser against three nodes.
 import assert from 'node:assert';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -34,7 +34,7 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-test('its files are small, asked for once, and let nothing in from elsewhere', async () => {
+test("the dashboard's files are small, cacheable and have a strict content security policy", async () => {
   let bytes = 0;
   for (const file of ['', 'app.js', 'style.css', 'icon.svg']) {
     const r = await fetch(`${url}/ui/${file}`);
@@ -49,13 +49,13 @@ test('its files are small, asked for once, and let nothing in from elsewhere', a
   assert.equal((await fetch(`${url}/ui/none.js`)).status, 404);
 });
 
-test('one logs in with a token, sees what goes on, and is remembered in this tab alone', { skip }, async (t) => {
+test('a token login shows the overview and lasts only for this tab', { skip }, async (t) => {
   const p = await Page.open(t, url);
   await p.isUsable('the log-in');
   await p.tab.getByLabel('Admin token').fill('qt-wrong');
   await p.press('Log in');
   await p.sees(/Send the admin token/);
-  p.wrong.length = 0; // The browser itself tells of a 401.
+  p.wrong.length = 0; // The browser logs the 401 to the console.
   await p.logIn(cluster.token);
   await p.settled();
   await p.sees('Budget research-trial is at 600 % of its limit.');
@@ -75,7 +75,7 @@ test('one logs in with a token, sees what goes on, and is remembered in this tab
   await p.tab.getByLabel('Admin token').waitFor();
 });
 
-test('budgets: who has what left, a link to the same view, another limit with a reason', { skip }, async (t) => {
+test('budgets can be filtered, linked to, and overridden with a reason', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('budgets');
   await p.tab.getByLabel('Filter budgets').fill('used<50');
@@ -111,7 +111,7 @@ test('budgets: who has what left, a link to the same view, another limit with a 
   assert.equal(items.at(-1).reason, 'launch <b>now</b>');
 });
 
-test('usage by any dimension, and what a value is made of', { skip }, async (t) => {
+test('usage can be grouped by any dimension and filtered by a value', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('usage?by=team');
   await p.row('research').waitFor();
@@ -133,7 +133,7 @@ test('usage by any dimension, and what a value is made of', { skip }, async (t) 
   await p.drawsBar();
 });
 
-test('a team is made, its key answers, gets a new secret, and ends when its name was typed', { skip }, async (t) => {
+test('a team and a key can be created, and the key rotated and revoked after confirmation', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('teams');
   await p.press('Make a team');
@@ -182,13 +182,13 @@ test('a team is made, its key answers, gets a new secret, and ends when its name
   await p.shot('audit');
 });
 
-test('one request is explained, and a route is a picture', { skip }, async (t) => {
+test('requests can be searched and inspected, and routes are drawn as diagrams', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   const id = (await chat(key)).headers.get('x-request-id');
   await cluster.until('its record is written', async () => (await cluster.admin('GET', `requests?id=${id}`)).items.length === 1);
   await p.go('requests');
   await p.tab.getByLabel('Filter requests').fill('team=research user=alice errors');
-  await p.tab.waitForResponse(/requests\?/); // The list is live: what is being typed stays.
+  await p.tab.waitForResponse(/requests\?/); // Typed text must survive a live refresh.
   await p.settled();
   await p.tab.keyboard.press('Enter');
   await p.sees('Nothing like this was asked');
@@ -214,7 +214,7 @@ test('one request is explained, and a route is a picture', { skip }, async (t) =
   await p.shot('limits');
 });
 
-test('a trace is a tree of steps, with the gateway’s request in its place', { skip }, async (t) => {
+test("a trace is shown as a span tree that includes the gateway's request", { skip }, async (t) => {
   const [trace, root, llm] = [32, 16, 16].map((n) => [...crypto.getRandomValues(new Uint8Array(n / 2))].map((b) => b.toString(16).padStart(2, '0')).join(''));
   const gateway = cluster.gatewayUrl(cluster.nodes[0]);
   const headers = { 'authorization': `Bearer ${key}`, 'content-type': 'application/json' };
@@ -238,7 +238,7 @@ test('a trace is a tree of steps, with the gateway’s request in its place', { 
   await p.isUsable('traces');
 });
 
-test('who may only read sees everything and is offered nothing else; what users wrote stays text', { skip }, async (t) => {
+test('a read-only user is offered no actions, and user input is not rendered as HTML', { skip }, async (t) => {
   const { secret } = await cluster.admin('POST', 'tokens', { name: 'eve', role: 'read' });
   const p = await Page.open(t, url, { token: secret, width: 390, theme: 'dark' });
   const markup = '<img src=x onerror=alert(1)>';
@@ -257,7 +257,7 @@ test('who may only read sees everything and is offered nothing else; what users 
   await p.sees(/does not exist or has been revoked/);
 });
 
-test('by the keyboard alone', { skip }, async (t) => {
+test('the dashboard can be used with the keyboard alone', { skip }, async (t) => {
   const p = await Page.open(t, url);
   const { keyboard } = p.tab;
   await p.tab.getByLabel('Admin token').focus();
@@ -280,7 +280,7 @@ async function tell(secret, where, body) {
   return r.json();
 }
 
-test('from a user to a session and its scores', { skip }, async (t) => {
+test('a user links to their sessions, and a session shows its scores', { skip }, async (t) => {
   await tell(key, '/api/public/scores', { sessionId: 'chat-7', name: 'helpful', value: 0.75, comment: 'to the <b>point</b>' });
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('users');
@@ -299,7 +299,7 @@ test('from a user to a session and its scores', { skip }, async (t) => {
   await p.shot('scores');
 });
 
-test('experiments stand side by side, item by item', { skip }, async (t) => {
+test('experiments are compared side by side for each item', { skip }, async (t) => {
   const { secret } = await cluster.key({ team: 'research', can: ['prompts'] });
   const { data: { dataset_id: id } } = await cluster.until('the key is known', () => tell(secret, '/v1/datasets/upload?sync=true',
     { action: 'create', name: 'capitals', inputs: [{ country: 'Australia' }], outputs: [{ city: 'Canberra' }] }));
@@ -325,7 +325,7 @@ test('experiments stand side by side, item by item', { skip }, async (t) => {
   assert.equal(await p.tab.getByText('Sydney').count(), 0);
 });
 
-test('a team admin is offered the screens that work, and makes a key', { skip }, async (t) => {
+test('a team admin sees only permitted screens and can create a key', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('tokens');
   await p.press('Make a token');
@@ -352,7 +352,7 @@ test('a team admin is offered the screens that work, and makes a key', { skip },
   await p.isUsable('the screens of a team admin');
 });
 
-test('a team admin is told the truth about keys, limits and what is left', { skip }, async (t) => {
+test('a team admin sees accurate key states, limits and remaining budget', { skip }, async (t) => {
   const team = 'lab';
   await cluster.apply(
     { kind: 'team', name: team, spec: {} },
@@ -371,7 +371,7 @@ test('a team admin is told the truth about keys, limits and what is left', { ski
   await p.isUsable('a budget');
 });
 
-test('a long list scrolls to its end and back, with a part of it in the document', { skip }, async (t) => {
+test('a long list scrolls to its end and back with a bounded number of rows in the DOM', { skip }, async (t) => {
   await sendSteps(cluster, key, 0, 400);
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('requests?q=kind%3Dspan+step-');
@@ -383,7 +383,7 @@ test('a long list scrolls to its end and back, with a part of it in the document
   assert.deepEqual(p.wrong, []);
 });
 
-test('a provider fails: the request tells its attempts and its texts, and the history has the failure', { skip }, async (t) => {
+test('after a provider failure, the request shows its attempts and content, and the history shows the error', { skip }, async (t) => {
   const broken = http.createServer((q, r) => r.writeHead(500).end('{}')).listen(0, '127.0.0.1');
   t.after(() => { broken.closeAllConnections(); broken.close(); });
   await once(broken, 'listening');
@@ -404,7 +404,7 @@ test('a provider fails: the request tells its attempts and its texts, and the hi
   await p.shot('providers');
 });
 
-// One request of a user in a session; returns when it is recorded.
+// Sends one request as a user in a session and waits until it is recorded.
 async function converse(secret, user, session) {
   const id = await cluster.until('the key is known', () => fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
     method: 'POST', headers: { 'authorization': `Bearer ${secret}`, 'x-quorate-user': user, 'x-quorate-session': session },
@@ -412,7 +412,7 @@ async function converse(secret, user, session) {
   await cluster.until('its record is written', async () => (await cluster.admin('GET', `requests?id=${id}`)).items.length === 1);
 }
 
-test('sessions of the same name in two teams are kept apart', { skip }, async (t) => {
+test('sessions with the same name in two teams stay separate', { skip }, async (t) => {
   await cluster.apply({ kind: 'team', name: 'sales', spec: {} });
   await converse(key, 'ann', 'default');
   await converse((await cluster.key({ team: 'sales' })).secret, 'bob', 'default');
@@ -425,7 +425,7 @@ test('sessions of the same name in two teams are kept apart', { skip }, async (t
   await p.sees('research, sales');
 });
 
-test('a secret on the screen goes with the login', { skip }, async (t) => {
+test('a displayed secret is cleared when the login ends', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: (await cluster.admin('POST', 'tokens', { name: 'brief', role: 'admin' })).secret });
   await p.go('teams/research');
   await p.press('Make a key');
@@ -437,7 +437,7 @@ test('a secret on the screen goes with the login', { skip }, async (t) => {
   assert.equal(await p.tab.getByLabel('The secret of the key').count(), 0);
 });
 
-test('a late answer stays out of the next dialog', { skip }, async (t) => {
+test('a late response does not appear in the next dialog', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   const held = Promise.withResolvers();
   await p.tab.route('**/admin/v1/keys', (r) => (r.request().method() === 'POST' ? held.resolve(r) : r.continue()));
@@ -455,9 +455,9 @@ test('a late answer stays out of the next dialog', { skip }, async (t) => {
   assert.equal(await p.tab.getByRole('button', { name: 'Revoke it' }).count(), 1);
 });
 
-test('names with quotes, without spaces or from right to left leave the page as it is', { skip }, async (t) => {
+test('quoted, long and right-to-left names do not break the dashboard', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token, width: 390 });
-  await t.test('a link finds a name with quotes', async () => {
+  await t.test('links work for a name with quotes', async () => {
     await converse(key, 'Ann "Red" Lee', 'quotes');
     await p.go(`users/${encodeURIComponent('Ann "Red" Lee')}`);
     await p.tab.getByRole('link', { name: 'Their sessions' }).click();
@@ -468,13 +468,13 @@ test('names with quotes, without spaces or from right to left leave the page as 
   const spans = [long, '\u202Eturned'].map((name, i) => ({ traceId, spanId: `c${i}`.repeat(8), parentSpanId: i ? 'c0'.repeat(8) : '', name, startTimeUnixNano: at, endTimeUnixNano: at }));
   await tell(key, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
   await cluster.until('both are there', async () => (await cluster.admin('GET', `requests?trace=${traceId}`)).items.length === 2);
-  await t.test('a long name is broken', async () => {
+  await t.test('a long name wraps', async () => {
     for (const screen of [`usage?only=user%3D${long}`, `traces/${traceId}`]) {
       await p.go(screen);
       await p.isUsable(screen);
     }
   });
-  await t.test('the figures stay behind a name that turns text around', async () => {
+  await t.test('a right-to-left override in a name does not reorder the figures after it', async () => {
     await p.go(`traces/${traceId}`);
     const [name, figures] = await Promise.all(['a', '.quiet'].map((part) => p.tab.locator('.leaf', { hasText: 'turned' }).locator(part).boundingBox()));
     assert.ok(name.x < figures.x);

@@ -1,11 +1,11 @@
-// What Portkey's clients expect beside answers: refusals of guardrails, and feedback on a trace.
+// Tests Portkey's formats for guardrail refusals and for feedback on a trace.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Portkey } from 'portkey-ai';
 import { dialects } from './lib/dialects.mjs';
 import { provider, world } from './lib/provider.mjs';
 
-test('clients of Portkey', { timeout: 60000 }, async (t) => {
+test('Portkey clients get guardrail errors and can send feedback', { timeout: 60000 }, async (t) => {
   const chat = await provider(t, { '/chat/completions': ({ body }) => {
     const { body: said } = dialects.chat.answer({ text: 'a forbidden word', end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
     return body.stream ? said : JSON.parse(said);
@@ -23,7 +23,7 @@ test('clients of Portkey', { timeout: 60000 }, async (t) => {
   const ask = (content, config, stream = false) => new Portkey({ apiKey: secret, baseURL: `${url}/v1`, config, traceID: 'trace-1' }).chat.completions.create({ model: 'chat/m', messages: [{ role: 'user', content }], stream });
   await cluster.until('the guardrail is known', () => ask('my AKIAIOSFODNN7EXAMPLE').then(() => false, () => true));
 
-  await t.test('a refusal has its status and hook_results', async () => {
+  await t.test('a blocked request returns status 446 and hook_results', async () => {
     for (const call of [() => ask('my AKIAIOSFODNN7EXAMPLE'), () => ask('my AKIAIOSFODNN7EXAMPLE', undefined, true), () => ask('hi', { output_guardrails: ['words'] })]) {
       const e = await call().then(() => assert.fail('it passed'), (x) => x);
       assert.equal(e.status, 446, e.message);
@@ -36,7 +36,7 @@ test('clients of Portkey', { timeout: 60000 }, async (t) => {
     assert.equal(other.status, 403);
   });
 
-  await t.test('feedback belongs to the trace of the request', async () => {
+  await t.test("feedback is attached to the request's trace", async () => {
     await ask('hi');
     const said = await portkey.feedback.create({ traceID: 'trace-1', value: 1, weight: 0.5, metadata: { a: 'b' } });
     assert.equal(said.status, 'success');

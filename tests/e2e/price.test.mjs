@@ -1,4 +1,5 @@
-// What a request costs is what its provider bills for it, by all that the answer says; and what nobody says is told apart.
+// Tests that a request costs what its provider bills, based on everything in the response, and that unknown costs are marked as
+// unconfirmed.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -6,7 +7,7 @@ import { Cluster } from './lib/cluster.mjs';
 
 const json = { 'content-type': 'application/json' };
 
-// Answers with what the test wants, and keeps what it was asked.
+// Starts a provider that records requests and responds through `answer`, which the test sets.
 async function startProvider() {
   const p = { asked: [] };
   p.server = http.createServer(async (req, res) => {
@@ -29,7 +30,7 @@ const openai = (usage, more) => (req, res, asked) => {
   else res.writeHead(200, json).end(JSON.stringify({ id: 'c', object: 'chat.completion', created: 0, model: 'm',
     choices: [{ index: 0, message: { role: 'assistant', content: 'fine' }, finish_reason: 'stop' }], usage, ...more }));
 };
-// What message_start has told some servers tell again as 0.
+// Some servers repeat the input tokens of message_start as 0 in message_delta, and so does this mock.
 const anthropic = (usage) => (req, res, asked) => {
   const message = { id: 'm', type: 'message', role: 'assistant', model: 'm' };
   if (asked.stream) events(res, [{ type: 'message_start', message: { ...message, content: [], usage: { ...usage, iterations: undefined, output_tokens: Math.min(1, usage.output_tokens) } } },
@@ -39,13 +40,13 @@ const anthropic = (usage) => (req, res, asked) => {
   else res.writeHead(200, json).end(JSON.stringify({ ...message, content: [{ type: 'text', text: 'fine' }], stop_reason: 'end_turn', usage }));
 };
 
-test('prices', { timeout: 240000 }, async (t) => {
+test('requests are priced as their provider bills them', { timeout: 240000 }, async (t) => {
   const cluster = await Cluster.start();
   t.after(() => cluster.stop());
   const provider = await startProvider();
   t.after(() => provider.stop());
   const price = { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_input_tokens: 1000000, max_output_tokens: 64000 };
-  // Some of the fields wait until all nodes have said that they know them.
+  // Some of these fields need a feature level that all nodes must reach first.
   await cluster.until('the prices are taken', () => cluster.apply(
     { kind: 'provider', name: 'o', spec: { dialect: 'openai', base_url: `${provider.url}/v1`, reasoning_bounded: true } },
     { kind: 'provider', name: 'a', spec: { dialect: 'anthropic', base_url: provider.url } },
@@ -55,7 +56,7 @@ test('prices', { timeout: 240000 }, async (t) => {
 
   let made = 0;
   const url = cluster.gatewayUrl(cluster.nodes[0]);
-  // A team of its own, under a budget if one is given.
+  // Creates a new team and key, with a budget if one is given.
   async function team(budget) {
     const name = `t${made++}`;
     await cluster.apply({ kind: 'team', name, spec: {} }, ...(budget ? [{ kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', window: { every: 'day' }, ...budget } }] : []));
@@ -74,7 +75,7 @@ test('prices', { timeout: 240000 }, async (t) => {
 
   const M = 1000000;
   const cases = [
-    // [what, model, answer, USD, more of the request]
+    // [title, model, response, cost in USD, extra request fields]
     ['priority is dearer', 'o/gpt-5', openai({ prompt_tokens: M, completion_tokens: 0 }, { service_tier: 'priority' }), 2],
     ['flex is cheaper', 'o/gpt-5', openai({ prompt_tokens: M, completion_tokens: 0 }, { service_tier: 'flex' }), 0.5],
     ['a dated name has its family\'s price', 'o/gpt-5-2025-08-07', openai({ prompt_tokens: M, completion_tokens: 0 }), 1],
@@ -110,18 +111,18 @@ test('prices', { timeout: 240000 }, async (t) => {
     'an error first': (req, res) => res.writeHead(200, { 'content-type': 'text/event-stream' }).end('data: {"error":{"message":"no capacity"}}\n\n'),
     'an empty stream': (req, res) => res.writeHead(200, { 'content-type': 'text/event-stream' }).end(),
   };
-  await t.test('a refusal costs nothing', async () => {
+  await t.test('a provider error costs nothing', async () => {
     const hard = await team({ limit: 5, mode: 'hard' });
     for (const [what, answer] of Object.entries(refusals)) {
       provider.answer = answer;
       const r = await ask(hard.key, 'o/m', { stream: what.includes('first') || what.includes('stream') });
-      assert.ok(r.status >= 500, `${what}: ${r.status}`); // Where a route has another target, that one is asked.
+      assert.ok(r.status >= 500, `${what}: ${r.status}`); // A route would fail over on this status.
       const s = await cluster.until('it is settled', async () => { const b = await cluster.admin('GET', `budgets/${hard.name}/status`); return b; });
       assert.equal(Number(s.spent), 0, what);
     }
   });
 
-  await t.test('what may have been processed is told apart, and can be settled', async () => {
+  await t.test('a request that may have been processed is unconfirmed and can be resolved', async () => {
     const hard = await team({ limit: 5, mode: 'hard' });
     provider.answer = (req) => req.socket.resetAndDestroy();
     await ask(hard.key, 'o/m');
@@ -142,7 +143,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.notEqual((await cluster.ctl('budget', 'resolve', hard.name, '--reason', 'again')).code, 0);
   });
 
-  await t.test('what broke off under a soft budget costs what was seen', async () => {
+  await t.test('an interrupted stream under a soft budget is charged for the output received', async () => {
     const soft = await team({ limit: 5, mode: 'soft' });
     provider.answer = (req, res) => res.writeHead(200, { 'content-type': 'text/event-stream' })
       .write(`data: ${JSON.stringify({ choices: [{ index: 0, delta: { content: 'word '.repeat(1000) } }] })}\n\n`, () => res.socket.destroySoon());
@@ -152,7 +153,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.equal(s.unconfirmed, s.spent);
   });
 
-  await t.test('a small picture is held at what it can cost', async () => {
+  await t.test('a small image reserves only what it can cost', async () => {
     const hard = await team({ limit: 0.5, mode: 'hard' });
     const png = Buffer.concat([Buffer.from('\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x40\0\0\0\x40\x08\x02\0\0\0', 'latin1'), Buffer.alloc(30000, 1)]).toString('base64');
     provider.answer = openai({ prompt_tokens: 300, completion_tokens: 1 });
@@ -163,13 +164,13 @@ test('prices', { timeout: 240000 }, async (t) => {
     provider.answer = anthropic({ input_tokens: 300, output_tokens: 1 });
     const r = await ask(hard.key, 'a/m', { messages: [{ role: 'user', content: [{ type: 'image', source: { type: 'base64', media_type: 'image/png', data: png } }] }] });
     assert.equal(r.status, 200, r.text);
-    // What SDKs send back of an answer only looks like sound.
+    // The `audio: null` that SDKs send back in the history is not audio input.
     provider.answer = openai({ prompt_tokens: 300, completion_tokens: 1 });
     const history = [{ role: 'user', content: 'Hi' }, { role: 'assistant', content: 'Hi', audio: null }, { role: 'user', content: 'Well?' }];
     assert.equal((await ask(hard.key, 'o/m', { messages: history })).status, 200);
   });
 
-  await t.test('the output\'s bound stays where the request allows it', async () => {
+  await t.test('clamping respects the thinking budget and uses a field that the request allows', async () => {
     const clamped = await team({ limit: 0.2, mode: 'hard', clamp: true });
     provider.answer = anthropic({ input_tokens: 10, output_tokens: 1 });
     const thinking = { type: 'enabled', budget_tokens: 30000 };
@@ -182,7 +183,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.ok(sent.max_tokens > 0 && !('max_completion_tokens' in sent), JSON.stringify(sent));
   });
 
-  await t.test('a key that allows fewer tokens than the request thinks with says so', async () => {
+  await t.test("a thinking budget at or above the key's output limit is refused with the reason", async () => {
     const { name } = await team();
     const { secret } = await cluster.key({ team: name, max_output_tokens: 2000 });
     provider.answer = anthropic({ input_tokens: 10, output_tokens: 1 });
@@ -194,7 +195,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.match(no.text, /At most 2000 output tokens are allowed here, and 2000 are to be for thinking/);
   });
 
-  await t.test('only what no cache had counts against Anthropic\'s input limits', async () => {
+  await t.test("cached tokens do not count against Anthropic's input rate limit", async () => {
     const { key } = await team();
     provider.answer = anthropic({ input_tokens: 10, cache_read_input_tokens: 2900, output_tokens: 1 });
     for (let i = 0; i < 8; i++) {
@@ -206,7 +207,7 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.equal(last[1].status, 429);
   });
 
-  await t.test('a model without a price is unknown, not free', async () => {
+  await t.test('a model without a price is reported as unpriced', async () => {
     const soft = await team({ limit: 5, mode: 'soft' });
     provider.answer = openai({ prompt_tokens: 10, completion_tokens: 1 });
     for (let i = 0; i < 3; i++) assert.equal((await ask(soft.key, 'o/nameless')).status, 200);
@@ -218,10 +219,10 @@ test('prices', { timeout: 240000 }, async (t) => {
     assert.match((await cluster.ctl('get', 'models')).out, /o\/nameless has no price/);
   });
 
-  await t.test('what was in flight when a node died is told apart too', async () => {
+  await t.test('a request in flight when its node dies is unconfirmed', async () => {
     const hard = await team({ limit: 5, mode: 'hard' });
     const asked = provider.asked.length;
-    provider.answer = () => {}; // For ever.
+    provider.answer = () => {}; // Never respond.
     const broken = assert.rejects(ask(hard.key, 'o/m'));
     await cluster.until('the provider has it', async () => provider.asked.length > asked);
     await cluster.kill(cluster.nodes[0]);

@@ -1,11 +1,11 @@
-// Newer prices: a published list is taken, every node bills by it, and `get models` says whose it is.
+// Tests price lists: importing a published list, billing by it, and showing its source in `get models`.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { provider, world } from './lib/provider.mjs';
 
-test('newer prices are taken from a published list', async (t) => {
+test('prices can be imported from a published list', async (t) => {
   const vendor = await provider(t, { '/chat/completions': ({ body }) => ({ id: 'c1', object: 'chat.completion', created: 1, model: body.model,
     choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1000000, completion_tokens: 0, total_tokens: 1000000 } }) });
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai' } });
@@ -18,7 +18,7 @@ test('newer prices are taken from a published list', async (t) => {
   assert.equal(await cost('openai/gpt-4o-mini'), 0.15);
   await cluster.until('it has been asked', async () => /built in +\d{4}-\d\d-\d\d/.test(await line('openai/gpt-4o-mini')));
 
-  // 4,000 further models: more than one change of the state holds.
+  // Add 20,000 more models, which is more than one state change can hold.
   const entry = (price) => ({ litellm_provider: 'openai', input_cost_per_token: price, output_cost_per_token: 4e-6, max_input_tokens: 128000, max_output_tokens: 16384 });
   const list = { 'gpt-4o-mini': entry(5e-7), 'gpt-new': entry(1e-6) };
   for (let i = 0; i < 20000; i++) list[`vendor${i % 10}/model-${i}`] = { ...entry(1e-6 * (i + 1)), litellm_provider: `vendor${i % 10}` };
@@ -46,7 +46,7 @@ test('newer prices are taken from a published list', async (t) => {
 const answer = (more) => ({ body }) => ({ id: 'c1', object: 'chat.completion', created: 1, model: body.model,
   choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 0, total_tokens: 10, ...more } });
 
-test('a small picture, and one in low detail, fit a small budget', async (t) => {
+test('small and low-detail images fit a small budget', async (t) => {
   const vendor = await provider(t, { '/chat/completions': answer(), '/responses': () => ({ id: 'r', object: 'response', output: [], usage: { input_tokens: 10, output_tokens: 0 } }) });
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai', responses: true } });
   const png = (side) => {
@@ -67,7 +67,7 @@ test('a small picture, and one in low detail, fit a small budget', async (t) => 
   assert.equal(await chat('gpt-4.1-mini', { url: png(4000), detail: 'low' }), 429, 'it counts patches all the same');
 });
 
-test('a vendor behind a proxy bills as it does at its own address', async (t) => {
+test('a vendor behind a proxy is priced as at its own address', async (t) => {
   const proxy = await provider(t, { '/chat/completions': answer({ cost: 0.5 }) });
   const at = { base_url: `${proxy.url}/v1` };
   const { url, secret } = await world(t, { told: { ...at, dialect: 'openai', prices: 'openrouter' }, named: { ...at, vendor: 'openai' }, plain: { ...at, dialect: 'openai' } });
@@ -79,7 +79,7 @@ test('a vendor behind a proxy bills as it does at its own address', async (t) =>
   assert.deepEqual([await cost('told/openai/gpt-4o'), await cost('named/gpt-4o'), await cost('plain/gpt-4o')], [0.5, 0.000025, 0]);
 });
 
-test('a list of genai-prices leaves the limits and tiers that it does not state', async (t) => {
+test('a genai-prices import keeps the limits and tiers that it does not specify', async (t) => {
   const vendor = await provider(t, { '/chat/completions': (q) => ({ ...answer()(q), service_tier: q.body.service_tier }) });
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai' } });
   await cluster.apply({ kind: 'model', name: 'openai/mine', spec: { same_as: 'openai/gpt-4o' } },

@@ -1,10 +1,10 @@
-// Prompts on the page: versions side by side, another one, and which of them a label names.
+// Tests the dashboard's prompt screens: comparing versions, adding one, moving a label and trying a prompt.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 import { BROWSER, Page } from './lib/page.mjs';
 
-test('a prompt gets another version and a label, and is tried on a model', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
+test('a prompt gets a new version and a label, and can be tried on a model', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
   const cluster = await Cluster.start();
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {

@@ -1,4 +1,4 @@
-// Prompts that the cluster keeps: versions, labels, and the clients that ask for them by their own ways.
+// Tests stored prompts: versions, labels, and the different ways in which clients refer to them.
 import assert from 'node:assert';
 import test from 'node:test';
 import OpenAI from 'openai';
@@ -14,7 +14,7 @@ const answer = ({ body }) => {
   return `${chunk({ role: 'assistant', content })}${chunk({}, 'stop')}data: [DONE]\n\n`;
 };
 
-test('prompts', { timeout: 60000 }, async (t) => {
+test('stored prompts are versioned and served to every client', { timeout: 60000 }, async (t) => {
   const chat = await provider(t, { '/chat/completions': answer });
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: `${chat.url}/v1` } });
   await cluster.until('all features are on', async () => {
@@ -35,7 +35,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
   const variables = { name: 'Ada' };
   await cluster.until('it is known', async () => (await ask('/v1/prompts/hello/completions', { variables })).status === 200);
 
-  await t.test('a value is text, whatever it holds', async () => {
+  await t.test('variable values are inserted literally', async () => {
     const odd = '"}], {{name}} \\ \n 😀';
     assert.equal((await ask('/v1/prompts/hello/completions', { variables: { name: odd } })).text, first.replace('Ada', odd));
     assert.equal((await ask('/v1/prompts/hello/completions', { variables: { name: 7 } })).text, first.replace('Ada', '7'));
@@ -44,7 +44,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     assert.equal((await ask('/v1/prompts/other/completions', {})).status, 404);
   });
 
-  await t.test('a changed text is the next version; labels name versions', async () => {
+  await t.test('changing the text creates a new version, and labels point to versions', async () => {
     await cluster.apply(hello('Goodbye', { labels: { production: 1, staging: 2 } }));
     const said = async (which) => (await ask(`/v1/prompts/pp-hello-123${which}/completions`, { variables })).text;
     await cluster.until('version 2 is known', async () => (await said('@2'))?.includes('Goodbye'));
@@ -66,7 +66,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     assert.deepEqual(await label('production=1', 'staging=2'), [0, ['production=1', 'staging=2']]);
   });
 
-  await t.test('what cannot work is refused when it is written', async () => {
+  await t.test('an invalid prompt is refused when it is applied', async () => {
     const refused = (resource, why) => assert.rejects(cluster.apply(resource), why);
     await refused(hello('Goodbye', { labels: { production: 3 } }), /prompt hello: spec\.labels: production: version 3 does not exist; the latest is 2/);
     await refused(hello('Goodbye', { versions: { 1: { messages: [{ role: 'user', content: 'other' }] } } }), /spec\.versions\.1: .*versions never change/);
@@ -74,7 +74,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     await refused(hello('Hi', { labels: { 7: 1 } }), /not all digits/);
   });
 
-  await t.test("Portkey's client", async () => {
+  await t.test('the Portkey SDK can run and render prompts', async () => {
     const portkey = new Portkey({ apiKey: secret, baseURL: `${url}/v1` });
     const whole = await portkey.prompts.completions.create({ promptID: 'pp-hello-123', variables });
     assert.equal(whole.choices[0].message.content, first);
@@ -85,7 +85,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     assert.deepEqual([success, data.model, data.messages[1].content], [true, 'smart', 'Hello Ada']);
   });
 
-  await t.test("OpenAI's client: its own prompt objects go on here", async () => {
+  await t.test("the OpenAI SDK's prompt objects resolve to stored prompts", async () => {
     const openai = new OpenAI({ apiKey: secret, baseURL: `${url}/v1`, maxRetries: 0 });
     const prompt = { id: 'pmpt_abc', version: '2', variables };
     const one = await openai.responses.create({ prompt });
@@ -96,7 +96,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     await assert.rejects(openai.responses.create({ prompt: { id: 'pmpt_unknown' } }), /There is no prompt pmpt_unknown here/);
   });
 
-  await t.test("OpenRouter's client, and LiteLLM's", async () => {
+  await t.test('OpenRouter presets and LiteLLM prompt IDs resolve to stored prompts', async () => {
     await cluster.apply({ kind: 'prompt', name: 'brief', spec: { model: 'smart', messages: [{ role: 'system', content: 'Be brief.' }] } });
     const router = new OpenRouter({ apiKey: secret, serverURL: `${url}/api/v1`, retryConfig: { strategy: 'none' } });
     const messages = [{ role: 'user', content: 'Hi' }];
@@ -113,7 +113,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('a route changes what it is asked, for every client', async () => {
+  await t.test('a route transforms requests in every client dialect', async () => {
     await cluster.apply({ kind: 'route', name: 'polite', spec: { targets: [{ provider: 'chat', model: 'm' }],
       transform: { prepend: [{ role: 'system', content: 'Be "polite".' }], append: [{ role: 'user', content: 'Now.' }], set: { temperature: 0.5 }, default: { top_p: 0.9 }, drop: ['seed'] } } });
     const want = '0.5 system: Be "polite".\nuser: Hi\nuser: Now.';
@@ -130,14 +130,14 @@ test('prompts', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('a key may use no more models by a prompt than by name', async () => {
+  await t.test("a prompt cannot bypass a key's model allowlist", async () => {
     const narrow = (await cluster.key({ team: 'a', models: ['chat/other'] })).secret;
     const auth = { authorization: `Bearer ${narrow}` };
     await cluster.until('the key is known', async () => (await ask('/v1/prompts/hello/completions', { variables }, auth)).status !== 401);
     assert.equal((await ask('/v1/prompts/hello/completions', { variables }, auth)).status, 403);
   });
 
-  await t.test('a text and its label change together, under load', async () => {
+  await t.test('a new version and its label take effect atomically under load', async () => {
     const seen = new Set();
     let busy = true;
     const load = Promise.all(Array.from({ length: 8 }, async () => { while (busy) seen.add((await ask('/v1/prompts/pair/completions', {})).text); }));
@@ -146,7 +146,7 @@ test('prompts', { timeout: 60000 }, async (t) => {
     await cluster.until('the last one is seen', async () => seen.has('0.9 user: 9'));
     busy = false;
     await load;
-    seen.delete(undefined); // Before there was one.
+    seen.delete(undefined); // Requests from before the prompt existed have no text.
     for (const one of seen) assert.match(one, /^0\.(\d) user: \1$/);
   });
 });

@@ -1,4 +1,4 @@
-// `quoratectl provider`: a vendor by its name, any server by its address; what a test of one says.
+// Tests `quoratectl provider`: adding a vendor by name or a server by URL, and diagnosing a provider.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { provider, world } from './lib/provider.mjs';
 
 const chat = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } };
 
-test('providers by quoratectl', { timeout: 120000 }, async (t) => {
+test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
   const good = ({ headers }) => headers.authorization === 'Bearer sk-good' || headers['x-api-key'] === 'sk-good';
   const p = await provider(t, {
     '/page/': () => '<!doctype html><title>Sign in</title>',
@@ -24,7 +24,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   Object.assign(process.env, { OPENAI_API_KEY: 'sk-good', OTHER_API_KEY: 'sk-bad\n' });
   delete process.env.GROQ_API_KEY;
 
-  await t.test('add: the key of this shell is stored sealed, and it works', async () => {
+  await t.test('add: a key from the environment is stored encrypted and works', async () => {
     const r = await run('provider', 'add', 'openai', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v1`);
     assert.equal(r.code, 0, r.err);
     assert.match(r.out, /^provider openai: created, openai at http/);
@@ -34,7 +34,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
     await w.cluster.until('it answers', async () => (await fetch(`${w.url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${w.secret}` }, body: JSON.stringify({ model: 'openai/gpt-a', messages: [{ role: 'user', content: 'hi' }] }) })).status === 200);
     assert.match((await run('provider', 'add', 'openai', '--url', p.url)).err, /already exists/);
   });
-  await t.test('test: says what is wrong', async () => {
+  await t.test('test: problems are diagnosed', async () => {
     const [port] = await freePorts(1);
     const says = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
     assert.match(await says('openai'), /^0 .*accepts the credential, and has 2 models/);
@@ -51,16 +51,16 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
     assert.match(await says('gone'), /^1 .*cannot connect to 127\.0\.0\.1/);
     assert.match((await run('provider', 'test', 'nobody')).err, /Provider nobody not found/);
   });
-  await t.test('status tells of each credential', async () => {
+  await t.test('status: every credential is listed', async () => {
     const r = await run('provider', 'status', '-o', 'json');
     assert.deepEqual(JSON.parse(r.out).filter((i) => i.provider === 'two').map((i) => i.state), ['ok', 'ok']);
   });
-  await t.test('test: a web page is no provider', async () => {
+  await t.test('test: a URL that serves a web page is reported', async () => {
     assert.equal((await run('provider', 'add', 'page', '--url', `${p.url}/page`)).code, 0);
     const r = await w.cluster.until('it is known', async () => { const x = await run('provider', 'test', 'page'); return x.out !== '' && x; });
     assert.match(`${r.code} ${r.out}`, /^1 .*it returned a web page/s);
   });
-  await t.test('add: a file as Windows writes it', async () => {
+  await t.test('add: key files in Windows encodings are accepted', async () => {
     const text = '\ufeffsk-good\r\n';
     for (const [name, bytes] of Object.entries({ marked: Buffer.from(text), little: Buffer.from(text, 'utf16le'), big: Buffer.from(text, 'utf16le').swap16() })) {
       const file = path.join(w.cluster.dir, name);
@@ -70,7 +70,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
       assert.equal(r.code, 0, r.out);
     }
   });
-  await t.test('what is missing is said', async () => {
+  await t.test('add: missing arguments are reported', async () => {
     const says = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
     assert.match(await says('nobody'), /unknown vendor 'nobody'.*pass --url/);
     assert.match(await says('azure'), /pass --url https:\/\/RESOURCE\.openai\.azure\.com/);
@@ -79,7 +79,7 @@ test('providers by quoratectl', { timeout: 120000 }, async (t) => {
   });
 });
 
-test('a node reads its files as Windows writes them', { timeout: 60000 }, async (t) => {
+test('a node reads files in Windows encodings', { timeout: 60000 }, async (t) => {
   const p = await provider(t, { '/chat/completions': () => chat, '/traces': () => ({}) });
   const c = await Cluster.start({ nodes: 1, more: 'secrets: {dir: .}' });
   t.after(() => c.stop());

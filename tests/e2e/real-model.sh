@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Puts a server with a real language model behind the gateway, and the official SDKs before it.
+# Tests the official SDKs through the gateway against a server that runs a real language model.
 #
-#   tests/e2e/real-model.sh              SmolLM2-135M-Instruct in `transformers serve`, on this machine's processor
-#   QUORATE_REAL_MODEL=http://127.0.0.1:8000 QUORATE_REAL_MODEL_NAME=NAME tests/e2e/real-model.sh    a server that runs
+#   tests/e2e/real-model.sh              runs SmolLM2-135M-Instruct with `transformers serve` on the local CPU
+#   QUORATE_REAL_MODEL=http://127.0.0.1:8000 QUORATE_REAL_MODEL_NAME=NAME tests/e2e/real-model.sh    uses a running server
 #
-# The first run fetches some GB into build/real-model. Ends with 0 also when that cannot be had, and says so.
+# The first run downloads several GB into build/real-model. If that fails, the script reports a skip and exits with 0.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 home=$root/build/real-model
@@ -25,7 +25,7 @@ start_server() {
         "$home/bin/pip" install --quiet 'transformers[serving]' torch || skip "PyPI cannot be reached"
     fi
     port=$("$home/bin/python" -c 'import socket; s = socket.create_server(("127.0.0.1", 0)); print(s.getsockname()[1])')
-    # Its threads wait by spinning: more than one are slow beside anything else.
+    # Use one thread: the server's threads busy-wait, which is slow on a shared machine.
     OMP_NUM_THREADS=1 "$home/bin/transformers" serve "$QUORATE_REAL_MODEL_NAME" --host 127.0.0.1 --port "$port" --device cpu \
         >"$home/server.log" 2>&1 &
     server=$!

@@ -1,4 +1,4 @@
-// The official SDKs in front of a gateway in front of a server with a real model: ./real-model.sh starts one and runs this.
+// Tests the official SDKs through the gateway against a real model. real-model.sh starts the model server and runs this file.
 import assert from 'node:assert';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
@@ -12,7 +12,7 @@ const question = 'What is the capital of France? Answer in one short sentence.';
 const says = [{ role: 'user', content: question }];
 const schema = { type: 'object', properties: { city: { type: 'string' } }, required: ['city'] };
 
-// Each way to ask: {text, input, output, end}, whole and streamed. All are to hear the same, since the model does not guess.
+// Each function calls one API and returns {text, input, output, cut}. At temperature 0 all results must be equal.
 const ways = {
   async chat(w, more = {}) {
     const r = await w.openai.chat.completions.create({ model: w.model, messages: says, max_tokens: 20, temperature: 0, ...more });
@@ -53,7 +53,7 @@ const ways = {
   },
 };
 
-test('a real model', { timeout: 600000, skip: missing }, async (t) => {
+test('every SDK gets the same response from a real model', { timeout: 600000, skip: missing }, async (t) => {
   const w = await world(t, { real: { dialect: 'openai', base_url: `${server}/v1` }, own: { dialect: 'openai', base_url: `${server}/v1`, responses: true } });
   w.model = `real/${name}`;
   w.openai = new OpenAI({ apiKey: w.secret, baseURL: `${w.url}/v1`, maxRetries: 0 });
@@ -66,12 +66,12 @@ test('a real model', { timeout: 600000, skip: missing }, async (t) => {
   for (const way of Object.keys(ways)) {
     await t.test(way, async () => assert.deepEqual(await ways[way](w), first));
   }
-  await t.test('its own Responses API', async () => {
+  await t.test("the server's native Responses API works", async () => {
     const r = await w.openai.responses.stream({ model: `own/${name}`, input: question, max_output_tokens: 20, temperature: 0 }).finalResponse();
     assert.equal(r.output_text, first.text);
   });
 
-  await t.test('tools are offered, and a conversation goes on with their results', async () => {
+  await t.test('tools are accepted, and a conversation continues with their results', async () => {
     const tools = [{ type: 'function', function: { name: 'weather', description: 'The weather of a city', parameters: schema } }];
     const offered = await w.openai.chat.completions.create({ model: w.model, messages: [{ role: 'user', content: 'Hello!' }], tools, max_tokens: 10 });
     assert.ok(offered.choices[0].message.content || offered.choices[0].message.tool_calls);
@@ -83,12 +83,12 @@ test('a real model', { timeout: 600000, skip: missing }, async (t) => {
     for (const message of ['Hello!', 'And now?']) assert.ok((await chat.sendMessage({ message })).candidates[0].finishReason);
   });
 
-  await t.test('what the server refuses is told in the client\'s words', async () => {
+  await t.test("server errors are returned in the client's format", async () => {
     await assert.rejects(w.anthropic.messages.create({ model: 'real/nobody/nothing', max_tokens: 5, messages: says }), (e) => e.status >= 400 && e.status < 500 && e.error.error.message.length > 10);
     await assert.rejects(w.google.models.generateContent({ model: 'real/nobody/nothing', contents: 'x' }), (e) => e.status >= 400 && e.status < 500);
   });
 
-  await t.test('its answers are counted', async () => {
+  await t.test('usage is recorded', async () => {
     const rows = await w.cluster.until('usage', async () => {
       const { rows: all } = await w.cluster.admin('GET', 'usage?by=model');
       return all.some((r) => r.output_tokens > 8 * first.output) && all;

@@ -1,11 +1,12 @@
-// Realtime sessions: the provider makes no response that budgets and limits have not admitted.
+// Tests Realtime sessions: the provider generates only responses that budgets and limits have admitted.
 import assert from 'node:assert';
 import { on, once } from 'node:events';
 import test from 'node:test';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Cluster } from './lib/cluster.mjs';
 
-// gpt-realtime-mini: 100 of text at $0.60 and 400 of sound at $10; cached 200 at $0.06 and 300 at $0.30; out 50 at $2.40 and 900 at $20.
+// gpt-realtime-mini, per million tokens. Input: 100 text at $0.60 and 400 audio at $10. Cached: 200 text at $0.06 and 300 audio
+// at $0.30. Output: 50 text at $2.40 and 900 audio at $20.
 const USAGE = { input_tokens: 1000, output_tokens: 950, output_token_details: { text_tokens: 50, audio_tokens: 900 },
   input_token_details: { text_tokens: 300, audio_tokens: 700, cached_tokens: 500, cached_tokens_details: { text_tokens: 200, audio_tokens: 300 } } };
 const MICRO_USD = 22282;
@@ -69,7 +70,7 @@ async function call(team, limit, { model = 'openai/gpt-realtime-mini', key = {},
   return { ws, closed, next, spent, send: (type, rest) => ws.send(JSON.stringify({ type, ...rest })) };
 }
 
-test('spoken turns are answered until the budget cannot hold another response', async () => {
+test('spoken turns get responses until the budget cannot cover another', async () => {
   const c = await call('a', 0.1, { model: 'voice' });
   c.send('session.update', { session: { type: 'realtime', model: 'a-dearer-one', max_output_tokens: 1000, audio: { input: { turn_detection: { type: 'semantic_vad' } } } } });
   const { session: now } = await c.next('session.updated');
@@ -87,7 +88,7 @@ test('spoken turns are answered until the budget cannot hold another response', 
   await last.closed;
 });
 
-test('errors name the event and cost nothing; who hangs up pays what was made', async () => {
+test('errors name their event and cost nothing, and a client that disconnects pays for what was generated', async () => {
   const c = await call('b', 5);
   c.send('response.create', { event_id: 'mine', response: { instructions: 'wrong' } });
   assert.deepEqual((await c.next('error')).error, { message: 'Wrong.', event_id: 'mine' });
@@ -104,7 +105,7 @@ test('errors name the event and cost nothing; who hangs up pays what was made', 
   await c.spent((n) => n === MICRO_USD);
 });
 
-test('a response that breaks off costs its bound; one that nobody admitted ends the session', async () => {
+test('an interrupted response costs its bound, and an unadmitted response ends the session', async () => {
   const c = await call('c', 5);
   c.send('response.create', { response: { instructions: 'break' } });
   await c.closed;
@@ -116,7 +117,7 @@ test('a response that breaks off costs its bound; one that nobody admitted ends 
   await Promise.all([d.closed, last.closed]);
 });
 
-test('lists of models and guardrails refuse a session, and rate limits a response', async () => {
+test('model allowlists and guardrails refuse a session, and rate limits refuse a response', async () => {
   for (const [team, code, how] of [['e', 'model_not_allowed', { key: { models: ['gpt-4o'] } }], ['f', 'model_not_found', { model: 'nobody/x' }],
     ['g', 'guardrail_blocked', { more: [{ kind: 'guardrail', name: 'g', spec: { match: { team: 'g' }, checks: [{ type: 'pii' }] } }] }]]) {
     const c = await call(team, 5, how);

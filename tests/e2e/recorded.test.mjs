@@ -1,5 +1,5 @@
-// Clients of two SDKs are served by what eight vendors really answered: recordings lie outside of this repository, in
-// the folder that QUORATE_RECORDED names. What vendors are asked is compared with what their own SDKs asked them.
+// Replays recorded responses of eight vendors to the OpenAI and Anthropic SDKs, and compares the gateway's requests with those of
+// the vendors' own SDKs. The recordings are not in this repository; QUORATE_RECORDED names their directory.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,7 +12,7 @@ import { provider, world } from './lib/provider.mjs';
 const folder = process.env.QUORATE_RECORDED ?? path.resolve(here, '../../../shared/reference/fixtures');
 const missing = !fs.existsSync(folder) && `no recordings: ${folder}`;
 
-// name: the provider; base: its path, as at the vendor; model; file; what the recording says; what the vendor must be asked.
+// Each case has the provider's name and base path, a model, a recording, the expected content and the expected request.
 const cases = [
   { name: 'openai', base: '/v1', model: 'gpt-5-nano', file: 'openai-chat/01-basic.json', asks: '/v1/chat/completions' },
   { name: 'openai-stream', base: '/v1', model: 'gpt-5-nano', file: 'openai-chat/07-stream-basic-no-usage.sse', asks: '/v1/chat/completions' },
@@ -37,7 +37,7 @@ const cases = [
 
 const bytesOf = (c) => fs.readFileSync(path.join(folder, c.file));
 const streams = (c) => !c.file.endsWith('.json');
-// The path that the vendor's own SDK asked when this was recorded.
+// Returns the path that the vendor's own SDK requested in the recording.
 function askedBySdk(c) {
   const url = JSON.parse(fs.readFileSync(path.join(folder, c.file.replace(/\.(json|sse|eventstream\.bin)$/, '.meta.json')))).request.url;
   return decodeURIComponent(url.replace(/^https?:\/\/[^/]+/, ''));
@@ -66,7 +66,7 @@ async function viaAnthropic(w, c) {
   return { text: m.content.filter((b) => b.type === 'text').map((b) => b.text).join(''), usage: [u.input_tokens + (u.cache_read_input_tokens ?? 0) + (u.cache_creation_input_tokens ?? 0), u.output_tokens] };
 }
 
-test('what vendors answered', { timeout: 120000, skip: missing }, async (t) => {
+test('recorded vendor responses work with the OpenAI and Anthropic SDKs', { timeout: 120000, skip: missing }, async (t) => {
   const p = await provider(t, Object.fromEntries(cases.map((c) => [`/of-${c.name}/`, () => (streams(c) ? bytesOf(c) : JSON.parse(bytesOf(c)))])));
   const w = await world(t, Object.fromEntries(cases.map((c) => [c.name, { dialect: c.dialect ?? 'openai', base_url: `${p.url}/of-${c.name}${c.base}`, api_key: { value: 'a-key' }, ...c.spec }])));
   for (const c of cases) {
@@ -86,7 +86,7 @@ test('what vendors answered', { timeout: 120000, skip: missing }, async (t) => {
   }
 });
 
-test('Cohere is asked in its own form, and bills its billed units', { timeout: 120000 }, async (t) => {
+test('Cohere is called in its own format and charged by its billed units', { timeout: 120000 }, async (t) => {
   const call = { id: 'c1', type: 'function', function: { name: 'weather', arguments: '{}' } };
   let answer = { id: 'a', finish_reason: 'TOOL_CALL', message: { role: 'assistant', tool_plan: 'I will look.', tool_calls: [call] },
     usage: { billed_units: { input_tokens: 100, output_tokens: 10 }, tokens: { input_tokens: 1500, output_tokens: 60 } } };
@@ -97,18 +97,18 @@ test('Cohere is asked in its own form, and bills its billed units', { timeout: 1
   const q = { model: 'cohere/command-a-03-2025', tools, messages: [{ role: 'user', content: 'hi' }] }, result = { role: 'tool', tool_call_id: 'c1', content: 'sun' };
 
   const { data, response } = await completions.create(q).withResponse();
-  assert.equal(response.headers.get('x-quorate-cost-usd'), '0.00035'); // $2.50 and $10 a million.
+  assert.equal(response.headers.get('x-quorate-cost-usd'), '0.00035'); // $2.50 and $10 per million tokens.
   await completions.create({ ...q, messages: [data.choices[0].message, result], max_completion_tokens: 9, top_p: 1, stop: 'END', user: 'u', n: 1,
     tools: [...['a', 'b', 'c'].map((name) => ({ type: 'function', function: { name } })), ...tools],
     tool_choice: { type: 'function', function: { name: 'weather' } }, response_format: { type: 'json_schema', json_schema: { name: 's', schema: { type: 'object' } } } });
   assert.deepEqual(p.asked.at(-1).body, { model: 'command-a-03-2025', messages: [answer.message, result], max_tokens: 9, p: 0.99, stop_sequences: ['END'],
     tools: [tools[0]], tool_choice: 'REQUIRED', response_format: { type: 'json_object', json_schema: { type: 'object' } } });
 
-  await t.test('recorded calls of tools', { skip: missing }, async () => {
+  await t.test('recorded tool calls are translated', { skip: missing }, async () => {
     answer = Buffer.from(bytesOf({ file: 'cohere/01-v2-stream-tool-call.chunks.ndjson' }).toString().replace(/^(.+)\n?/gm, 'data: $1\n\n'));
     const { choices: [c], usage } = await completions.stream(q, { headers: { 'x-quorate-include-cost': '1' } }).finalChatCompletion();
     assert.deepEqual(c.message.tool_calls.map((x) => Object.values(JSON.parse(x.function.arguments))), [['San Francisco'], ['San Francisco']]);
-    assert.deepEqual([c.finish_reason, usage.cost], ['tool_calls', 0.0007375]); // 119 and 44 tokens.
+    assert.deepEqual([c.finish_reason, usage.cost], ['tool_calls', 0.0007375]); // 119 input and 44 output tokens.
   });
   for (answer of [{ id: 'a', finish_reason: 'ERROR', message: {} }, { something: 'else' }]) await assert.rejects(completions.create(q), { status: 502 });
 });

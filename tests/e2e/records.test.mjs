@@ -1,4 +1,4 @@
-// What became of requests: told by every node, of all nodes, also of one that has died.
+// Tests request records: every node can list the records of all nodes, including a dead one.
 import assert from 'node:assert';
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -20,7 +20,7 @@ async function ask(c, n, key, { user, model = 'sim/echo', headers = {} } = {}) {
   }
 }
 
-test('requests of all nodes are in one list, with filters and pages; a dead node\'s too', { timeout: 120000 }, async (t) => {
+test('one filtered, paginated list has the requests of all nodes, including a dead one', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   await c.apply({ kind: 'team', name: 'dev', spec: {} });
@@ -51,7 +51,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   await assert.rejects(list('colour=red'), /cannot be filtered by colour/);
   await assert.rejects(list('limit=0'), /limit/);
 
-  // Page by page: each once, the newest first.
+  // Pages contain each record once, newest first.
   const seen = [];
   for (let next = ''; next !== undefined;) {
     const page = await list(`team=dev&limit=7&path=&${next ? `after=${encodeURIComponent(next)}` : ''}`.replace('&path=', ''), c.nodes[1]);
@@ -63,7 +63,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   assert.equal(new Set(seen.map((x) => x.id)).size, seen.length);
   for (let i = 1; i < seen.length; i++) assert.ok(seen[i - 1].seen_us >= seen[i].seen_us);
 
-  // explain on any node; the CLI's table.
+  // Any node can explain a request, and the CLI lists and follows them.
   const told = await c.admin('GET', `requests/${ids[0]}`, undefined, c.nodes[1]);
   assert.equal(told.node, c.nodes[0].name);
   assert.match((await c.ctl('explain', ids[0])).out, /sim/);
@@ -77,7 +77,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   await c.until('tail prints it', async () => printed.includes(late));
   tail.kill();
 
-  // What was said is recorded where a team wants it.
+  // Content is recorded only for teams that enable it.
   await c.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
     return on === known;
@@ -100,7 +100,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   }
   assert.equal((await list(`id=${ids[1]}&content=1`)).items[0].input, undefined);
 
-  // Sums count each request once, although two nodes have it.
+  // Sums count each request once, although two nodes store it.
   const sums = () => c.admin('GET', 'requests/sums?team=dev&model=echo&status=200&by=provider', undefined, c.nodes[1]);
   const served = (await list('team=dev&model=echo&status=200')).items;
   const summed = await sums();
@@ -108,7 +108,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   assert.equal(summed.partial, false);
   await assert.rejects(c.admin('GET', 'requests/sums?by=colour'), /by: the value/);
 
-  // Its neighbour has what a dead node served; a restart brings all back.
+  // A dead node's records are served from its replica, and by the node itself after a restart.
   await c.kill(c.nodes[0]);
   await c.until('the others tell of its requests', async () => {
     const { items, missing } = await list('team=dev&limit=1000', c.nodes[1]);
@@ -124,7 +124,7 @@ test('requests of all nodes are in one list, with filters and pages; a dead node
   });
 });
 
-test('a team says how long its records and their content stay, on every node', { timeout: 120000 }, async (t) => {
+test("a team's retention settings for records and content apply on every node", { timeout: 120000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   const spec = { record_content: true };
@@ -140,7 +140,7 @@ test('a team says how long its records and their content stay, on every node', {
   await has('discreet:false usual:true');
 });
 
-test('a record has the prompt\'s version, cached tokens and why its target was chosen', { timeout: 120000 }, async (t) => {
+test('a record has the prompt version, the cached tokens and the reason for its target', { timeout: 120000 }, async (t) => {
   const usage = { prompt_tokens: 9, completion_tokens: 1, total_tokens: 10, prompt_tokens_details: { cached_tokens: 4 } };
   const p = await provider(t, { '/chat/completions': () => ({ choices: [{ message: { role: 'assistant', content: 'hi' }, finish_reason: 'stop' }], usage }) });
   const { cluster: c } = await world(t, { own: { dialect: 'openai', base_url: `${p.url}/v1` } });
@@ -160,7 +160,7 @@ const large = { attributes: [{ key: 'input.value', value: { stringValue: 'x'.rep
 const send = (url, key, spans) => fetch(`${url}/v1/traces`, { method: 'POST', body: JSON.stringify(batch(spans)),
   headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' } });
 
-test('a full disk for records: requests go on, drops are counted, and it recovers', { timeout: 180000 }, async (t) => {
+test('when the records disk is full, requests continue, drops are counted, and recording recovers', { timeout: 180000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   const [n] = c.nodes;
   const dir = `${c.dir}/n1-data/records`;
@@ -196,7 +196,7 @@ test('a full disk for records: requests go on, drops are counted, and it recover
   await drops();
 });
 
-test('--follow prints each row once: more than a page of them, and one that is stored late', { timeout: 120000 }, async (t) => {
+test('--follow prints each row once, across pages and when a row is stored late', { timeout: 120000 }, async (t) => {
   const now = Date.now() * 1000;
   const rows = Array.from({ length: 2500 }, (_, i) => ({ id: `r${i}`, seen_us: now - i }));
   const later = [{ id: 'late', seen_us: now - 900000 }, { id: 'long', seen_us: now + 1, input: 'x'.repeat(70000) }];
@@ -235,7 +235,7 @@ async function assertStreamed(t, p, dialects, output) {
   }
 }
 
-test('the record of a stream has the answer, without reasoning or the reason to stop', { timeout: 120000 }, async (t) => {
+test("a stream's record has the response text without reasoning or the finish reason", { timeout: 120000 }, async (t) => {
   const choice = (delta, reason = null) => ({ choices: [{ index: 0, delta, finish_reason: reason }] });
   const part = (one, finishReason) => ({ candidates: [{ content: { parts: [one] }, finishReason }] });
   const block = (delta) => ({ type: 'content_block_delta', index: 0, delta });
@@ -247,7 +247,7 @@ test('the record of a stream has the answer, without reasoning or the reason to 
   await assertStreamed(t, p, ['openai', 'anthropic', 'gemini'], 'yes');
 });
 
-test('the record of a stream has a line for each call of a tool', { timeout: 120000 }, async (t) => {
+test("a stream's record has a line for each tool call", { timeout: 120000 }, async (t) => {
   const p = await provider(t, {
     '/chat/completions': () => `data: ${JSON.stringify({ choices: [{ index: 0, finish_reason: 'tool_calls', delta: { reasoning: 'hm', content: 'so: ',
       tool_calls: [{ index: 0, id: 'c1', type: 'function', function: { name: 'add', arguments: '{"a":1}' } }] } }] })}\n\ndata: [DONE]\n\n`,

@@ -1,4 +1,4 @@
-// OpenAI's Responses API: its SDK against models that speak other dialects, and against providers that have it themselves.
+// Tests OpenAI's Responses API against providers of other dialects and against providers that support it natively.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -9,7 +9,7 @@ import { Cluster } from './lib/cluster.mjs';
 const parameters = { type: 'object', properties: { city: { type: 'string' } }, required: ['city'], additionalProperties: false };
 const weather = { type: 'function', name: 'weather', parameters, strict: true };
 
-// A provider that has the API: it keeps what it was sent, and answers what it is told to.
+// A provider with a native Responses API. It records requests and returns the response that the test sets.
 async function provider(t) {
   const p = { seen: [], answer: '', status: 200 };
   const server = http.createServer(async (req, res) => {
@@ -41,7 +41,7 @@ async function world(t) {
   return { cluster, url, key, own, client: new OpenAI({ apiKey: key, baseURL: `${url}/v1`, maxRetries: 0 }) };
 }
 
-// The life of one text, in order; a delta may come several times.
+// The events of one text response, in order. The delta may repeat.
 const life = ['response.created', 'response.in_progress', 'response.output_item.added', 'response.content_part.added', 'response.output_text.delta',
   'response.output_text.done', 'response.content_part.done', 'response.output_item.done', 'response.completed'];
 
@@ -79,7 +79,7 @@ async function isCut(client, model) {
   assert.equal(cut.incomplete_details.reason, 'max_output_tokens');
 }
 
-test('the SDK talks to models of all dialects', { timeout: 120000 }, async (t) => {
+test('the SDK works with models of all dialects', { timeout: 120000 }, async (t) => {
   const { client } = await world(t);
   for (const provider of ['sim', 'claude/sim', 'gpt/sim']) {
     await talks(client, `${provider}/echo`);
@@ -88,7 +88,7 @@ test('the SDK talks to models of all dialects', { timeout: 120000 }, async (t) =
   }
 });
 
-test('what only the account of a provider knows is refused by name', { timeout: 120000 }, async (t) => {
+test('features that need provider-side state are refused with the field name', { timeout: 120000 }, async (t) => {
   const { client } = await world(t);
   const ask = (more) => client.responses.create({ model: 'sim/echo', input: 'x', ...more });
   await assert.rejects(ask({ previous_response_id: 'resp_1' }), (e) => e.status === 400 && e.param === 'previous_response_id' && e.code === 'previous_response_not_found');
@@ -116,7 +116,7 @@ async function send(w, body, path = '/v1/responses') {
   return { status: r.status, cost: r.headers.get('x-quorate-cost-usd'), text: await r.text() };
 }
 
-test('a provider that has the API gets and gives the very bytes', { timeout: 120000 }, async (t) => {
+test('requests to and responses from a native provider pass through byte for byte', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const body = '{ "model":"own/m", "previous_response_id":"resp_0",\n "input":[{"type":"item_reference","id":"rs_1"},{"type":"made_up","n":1.50}], "background":false, "stream":true }';
   w.own.answer = recorded;
@@ -137,17 +137,17 @@ test('a provider that has the API gets and gives the very bytes', { timeout: 120
   assert.equal((await send(w, '{"model":"own/m","input":"hi","tools":[{"type":"web_search"}]}')).status, 400);
 });
 
-test('tokens are counted by a provider that can, for nothing', { timeout: 120000 }, async (t) => {
+test('token counting uses a provider that supports it and is free', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   w.own.answer = '{"object":"response.input_tokens","input_tokens":7}';
   const counted = await send(w, '{"model":"own/m","input":"hi"}', '/v1/responses/input_tokens');
   assert.deepEqual(counted, { status: 200, cost: '0', text: w.own.answer });
   assert.deepEqual(w.own.seen, [{ url: '/v1/responses/input_tokens', text: '{"model":"m","input":"hi"}' }]);
-  const { text } = await send(w, '{"model":"sim/echo","input":"hi"}', '/v1/responses/input_tokens'); // By an estimate.
+  const { text } = await send(w, '{"model":"sim/echo","input":"hi"}', '/v1/responses/input_tokens'); // This is an estimate.
   assert.ok(JSON.parse(text).input_tokens > 0);
 });
 
-test('models that have no chat completions answer clients of those', { timeout: 120000 }, async (t) => {
+test('Responses-only models serve Chat Completions clients', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   w.own.answer = event('response.created', { response: { model: 'gpt-codex' } }) + event('response.output_text.delta', { output_index: 0, delta: 'so' }) +
     event('response.completed', { response: { usage: response.usage } });
@@ -156,7 +156,7 @@ test('models that have no chat completions answer clients of those', { timeout: 
   assert.equal(w.own.seen[0].url, '/v1/responses');
 });
 
-test('a request as Codex sends it', { timeout: 120000 }, async (t) => {
+test('a Codex request is translated', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const text = (role, words) => ({ type: 'message', role, content: [{ type: 'input_text', text: words }] });
   const body = { model: 'claude/sim/echo', instructions: 'You are Codex.', input: [text('developer', 'Be brief.'), text('user', 'please use tool')],
@@ -171,7 +171,7 @@ test('a request as Codex sends it', { timeout: 120000 }, async (t) => {
   assert.match((await send(w, JSON.stringify(body))).text, /"text":"and now\?"/);
 });
 
-test('a talk moves between providers: each is shown its own thoughts', { timeout: 120000 }, async (t) => {
+test('a provider receives only its own reasoning items when a conversation changes providers', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const thought = (sign) => ({ type: 'reasoning', id: 'rs_9', summary: [], encrypted_content: sign });
   w.own.answer = JSON.stringify(response);
@@ -179,7 +179,7 @@ test('a talk moves between providers: each is shown its own thoughts', { timeout
   assert.deepEqual(JSON.parse(w.own.seen[0].text).input, [{ role: 'user', content: 'hi' }, thought('gAAA')]);
 });
 
-test('failures are told as the API tells them', { timeout: 120000 }, async (t) => {
+test("errors use the Responses API's format", { timeout: 120000 }, async (t) => {
   const w = await world(t);
   w.own.answer = event('response.output_text.delta', { output_index: 0, delta: 'so' }) +
     event('error', { error: { message: 'no more' } }) + event('response.failed', { response: { status: 'failed', error: { code: 'server_error', message: 'no more' } } });

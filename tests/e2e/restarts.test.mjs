@@ -1,4 +1,4 @@
-// Rate limits over restarts of all nodes: what was used counts, by the provider's own count, and nothing else does.
+// Tests rate limits across restarts of all nodes. Only the requests that the provider received count against a limit.
 import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
@@ -34,7 +34,7 @@ async function world(t, rates) {
     for (const n of cluster.nodes) cluster.run(n);
     await cluster.ready();
   };
-  // Asks one node until all of the limit is used, or nothing more comes from the others; how much that was by the provider's count.
+  // Sends requests to one node until the limit is exhausted or progress stops. Returns the provider's request count.
   const useUp = async (node, limit) => {
     const used = async () => (await stamps.read()).seen.length;
     for (let before = 0, end = Date.now() + 30000; before < limit && Date.now() < end;) {
@@ -50,7 +50,7 @@ async function world(t, rates) {
   return { cluster, stamps, ask, restart, useUp };
 }
 
-test('all nodes stop and start ten times: the first requests are served, and of a day nothing is lost', { timeout: 240000 }, async (t) => {
+test('after each of ten clean restarts requests are served at once, and none of the daily limit is lost', { timeout: 240000 }, async (t) => {
   const w = await world(t, { requests_per_minute: 6000, requests_per_day: 200 });
   for (let i = 0; i < 10; i++) {
     await w.restart('SIGTERM');
@@ -59,7 +59,7 @@ test('all nodes stop and start ten times: the first requests are served, and of 
   assert.equal(await w.useUp(w.cluster.nodes[0], 200), 200);
 });
 
-test('all nodes are killed under load ten times: what they sent counts, and at most 1 % more', { timeout: 240000 }, async (t) => {
+test('after ten kills under load the daily limit holds, and at most 1% of it is lost', { timeout: 240000 }, async (t) => {
   const w = await world(t, { requests_per_minute: 6000, requests_per_day: 1000 });
   for (let i = 0; i < 10; i++) {
     const load = w.cluster.nodes.map(async (n) => { while (await w.ask(n).catch(() => 0) === 200) await sleep(20); });
@@ -73,13 +73,13 @@ test('all nodes are killed under load ten times: what they sent counts, and at m
   assert.ok(used <= 1000 && used >= 990, `${used} of 1000`);
 });
 
-test('a node that was silent until its life was closed gives back what it does not use', { timeout: 120000 }, async (t) => {
-  const w = await world(t, { requests_per_day: 300 }); // Of a day nothing cools meanwhile.
+test('a node that was fenced while unreachable returns its unused permits', { timeout: 120000 }, async (t) => {
+  const w = await world(t, { requests_per_day: 300 }); // A daily limit does not replenish during the test.
   const [silent, ...others] = w.cluster.nodes;
   const status = async () => (await w.cluster.admin('GET', 'status/limits', undefined, others[0])).items.find((l) => l.name === 't');
   const before = (await status()).nodes.find((n) => n.node === silent.name);
   while ((await status()).nodes.find((n) => n.node === silent.name).held < 30) await w.ask(silent);
-  silent.process.kill('SIGSTOP'); // As one whose links are all cut; it comes back as the process that it was.
+  silent.process.kill('SIGSTOP'); // Simulates a partition: the same process returns later.
   await w.cluster.until('its life is closed', async () =>
     (await w.cluster.admin('GET', 'cluster', undefined, others[0])).members.find((m) => m.name === silent.name).fenced, 60000);
   silent.process.kill('SIGCONT');

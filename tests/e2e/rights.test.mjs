@@ -1,4 +1,4 @@
-// Nobody gets more than their role gives: every line of the two tables of calls is tried with each of them.
+// Tests authorization by calling every endpoint in the admin and observability tables with each role.
 import assert from 'node:assert';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -14,7 +14,7 @@ const table = (file) => [...source(file).matchAll(/^X\((\w+), "([^"]+)", (.*)/gm
 const KINDS = [...source('base/spec/spec.h').matchAll(/^ +X\([A-Z]+, (\w+)\)/gm)].map(([, kind]) => `${kind}s`);
 const CALLS = table('node/admin/api/calls.def').flatMap((c) => (c.where[0] === '@' ? KINDS.map((k) => ({ ...c, where: c.where.replace('@', k) })) : [c]));
 
-// Whatever belongs to the other team is called "theirs", and holds "private" where it has a text.
+// The other team's resources are named "theirs", and their text fields contain "private".
 const budget = (match, more) => ({ match, unit: 'requests', limit: 1000, window: { every: 'once' }, ...more });
 let cluster, viewer, operator, lead, key, theirRequest;
 
@@ -26,7 +26,7 @@ const gateway = (secret, method, where, body) => ask(secret, method, where, body
 const chat = (secret, content) => gateway(secret, 'POST', '/v1/chat/completions', { model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content }] });
 const changes = async () => (await cluster.admin('GET', 'audit')).changes;
 
-// Makes every call on the other team's things; none may change anything.
+// Calls every admin endpoint on the other team's resources. Returns the audit entries that this produced.
 async function walk(token, check) {
   const known = await changes();
   for (const { method, where } of CALLS) {
@@ -64,7 +64,7 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-test('a key is nobody to the admin API, and without rights reads and changes nothing at the gateway', async () => {
+test('an API key cannot use the admin API, and needs permissions to read or write at the gateway', async () => {
   assert.deepEqual(await walk(key, (call, status) => status === 401), []);
   for (const { method, where, rest } of table('node/endpoints/observability/calls.def')) {
     const { status, text } = await gateway(key, method, where.replaceAll('{}', 'theirs'));
@@ -74,13 +74,13 @@ test('a key is nobody to the admin API, and without rights reads and changes not
   for (const token of [viewer, lead]) assert.equal((await chat(token, 'x')).status, 401, 'and an admin token is no key');
 });
 
-test('a viewer reads, but no snapshot and no secrets, and changes nothing', async () => {
+test('a viewer can read everything but snapshots and secrets, and can change nothing', async () => {
   const may = (call) => (call.startsWith('GET ') && call !== 'GET snapshot') || call === 'POST logout';
   assert.deepEqual(await walk(viewer, (call, status) => (may(call) ? ![401, 403].includes(status) : status === 403)), []);
   assert.equal((await ask(viewer, 'GET', 'providers?secrets_for=x')).status, 403);
 });
 
-test('a team admin gets nothing of another team from any call', async () => {
+test("no endpoint shows another team's data to a team admin", async () => {
   assert.deepEqual(await walk(lead, (call, status, text) => !text.includes('private')
     && (status === 200 ? call.startsWith('GET ') && !call.includes('*') && !text.includes('theirs') : [400, 403, 404].includes(status))), []);
   for (const where of ['cluster', 'audit', 'metrics', 'tokens', 'health', 'snapshot', 'keys?secrets_for=x']) assert.equal((await ask(lead, 'GET', where)).status, 403, where);
@@ -95,7 +95,7 @@ test('a team admin gets nothing of another team from any call', async () => {
   assert.equal(JSON.parse((await ask(lead, 'GET', 'status/budgets?limit=3')).text).next, undefined, 'pages count what is shown');
 });
 
-test('a team admin manages what is below the team, and not what holds it', async () => {
+test('a team admin manages resources within the team, but not those that constrain it', async () => {
   await cluster.key({ team: 'ours', name: 'editor', can: ['prompts'] });
   await cluster.apply({ kind: 'user', name: 'nomad', spec: {} });
   for (const [status, ...call] of [
@@ -132,7 +132,7 @@ test('a team admin manages what is below the team, and not what holds it', async
   assert.equal((await changes()).at(-1).who, 'lead');
 });
 
-test('the names of another team’s deleted key and budget bring nothing of their past', async () => {
+test("reusing the name of another team's deleted key or budget reveals none of its history", async () => {
   await cluster.apply({ kind: 'budget', name: 'reused', spec: budget({ team: 'theirs' }) });
   const { secret } = await cluster.key({ team: 'theirs', name: 'reused' });
   const status = async (token, kind) => JSON.parse((await ask(token, 'GET', `${kind}/reused/status`)).text);
@@ -147,14 +147,14 @@ test('the names of another team’s deleted key and budget bring nothing of thei
   await cluster.until('its own batch shows', async () => (await status(lead, 'keys')).last_batch_at);
 });
 
-test('an operator runs the cluster and revokes keys, and configures nothing', async () => {
+test('an operator can manage the cluster and revoke keys, but cannot change configuration', async () => {
   const never = /^(PUT|PATCH|DELETE) [^/]+\/\*$|^POST (apply|tokens|keys|keys\/\*\/rotate|datasets\/\*\/\w+)$|snapshot/;
   const always = /^GET|^POST (cluster|budgets|providers)|revoke/;
   const made = await walk(operator, (call, status) => (never.test(call) ? status === 403 : !always.test(call) || status !== 403));
   assert.deepEqual(made.filter((c) => c.kind === 'key').map((c) => [c.who, c.name]), [['oncall', 'theirs']]);
 });
 
-test('a prompt is tried with a key, which pays; who asks may leave before the answer', async (t) => {
+test('trying a prompt needs an API key, and the client may disconnect before the response', async (t) => {
   const silent = http.createServer().listen(0, '127.0.0.1');
   t.after(() => { silent.closeAllConnections(); silent.close(); });
   await once(silent, 'listening');
@@ -173,7 +173,7 @@ test('a prompt is tried with a key, which pays; who asks may leave before the an
   assert.match(await (await tried(key, 'sim/echo')).text(), /For this key, the name hello refers to the prompt hello-own/);
 });
 
-test('a token has a role or a team that exists, also after a restart', async () => {
+test('a token needs a valid role or an existing team, and survives a restart', async () => {
   for (const wrong of [{ team: 'none' }, { role: 'team' }, { role: 'admin', team: 'ours' }, { team: '' }, { team: 7 }, { team: 'x'.repeat(200) }, { role: 'logout' }]) {
     assert.equal((await ask(cluster.token, 'POST', 'tokens', { name: 'x', ...wrong })).status, 400, JSON.stringify(wrong));
   }
@@ -183,7 +183,7 @@ test('a token has a role or a team that exists, also after a restart', async () 
   assert.deepEqual(JSON.parse((await ask(lead, 'GET', 'whoami')).text), { name: 'lead', role: 'team', team: 'ours', teams: ['ours'] });
 });
 
-test('a token goes with its team, and does not rule the next team of that name', async () => {
+test('a token is deleted with its team and has no access to a new team of the same name', async () => {
   const team = { kind: 'team', name: 'brief', spec: {} };
   await cluster.apply(team);
   const { secret } = await cluster.admin('POST', 'tokens', { name: 'brief', team: 'brief' });

@@ -1,5 +1,5 @@
-// A rolling restart under load, through haproxy and nginx as docs/installing.md configures them, and from clients that know all nodes:
-// every request is answered, and the provider sees each of them once.
+// Tests a rolling restart under load, through HAProxy and nginx as configured in docs/installing.md and from clients that know
+// all nodes. Every request must succeed and reach the provider exactly once.
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
@@ -10,7 +10,7 @@ import { Cluster, freePorts } from './lib/cluster.mjs';
 import { here } from './lib/here.mjs';
 import { blocksOf } from './lib/examples.mjs';
 
-const PER_SECOND = 100; // By each way.
+const PER_SECOND = 100; // For each of the three paths.
 const CLIENTS = 10;
 const page = path.resolve(here, '../../docs/installing.md');
 const sleep = (ms) => new Promise((ok) => setTimeout(ok, ms));
@@ -33,7 +33,7 @@ async function provider(t) {
   return { seen, url: `http://127.0.0.1:${server.address().port}/v1` };
 }
 
-// Resolves to the status, or to the code of the error that ended it.
+// Resolves to 200, or to a description of the failure.
 function post(port, key, agent, id) {
   return new Promise((ok) => {
     const body = JSON.stringify({ model: 'p/m', max_tokens: 10, messages: [{ role: 'user', content: id }] });
@@ -47,7 +47,7 @@ function post(port, key, agent, id) {
   });
 }
 
-// The configuration of the manual, for this cluster.
+// Returns the manual's example configuration, adapted to this cluster.
 function example(lang, cluster, listen) {
   let { text } = blocksOf(page).find((b) => b.lang === lang);
   for (const [i, n] of cluster.nodes.entries()) text = text.replaceAll(`gw${i + 1}.example:8080`, `127.0.0.1:${n.gateway}`);
@@ -62,8 +62,8 @@ function proxy(t, cluster, command, args) {
   t.after(() => { p.kill('SIGTERM'); return gone; });
 }
 
-test('three nodes are restarted one after another under load: every request is answered, and none twice', { timeout: 240000 }, async (t) => {
-  const c = await Cluster.start({ limits: '' }); // All as it comes.
+test('during a rolling restart under load, every request succeeds exactly once', { timeout: 240000 }, async (t) => {
+  const c = await Cluster.start({ limits: '' }); // Use the default limits.
   t.after(() => c.stop());
   const p = await provider(t);
   await c.apply({ kind: 'provider', name: 'p', spec: { dialect: 'openai', base_url: p.url, allow_private: true } }, { kind: 'team', name: 'a', spec: {} });
@@ -88,7 +88,7 @@ ${example('nginx', c, nginx)}}`);
   const ways = {
     haproxy: (id) => post(haproxy, secret, agent, id),
     nginx: (id) => post(nginx, secret, agent, id),
-    bare: async (id) => { // The next node when one takes no connection; what has left is not sent again.
+    bare: async (id) => { // Tries the next node if the connection is refused, but never resends a request.
       const first = next++;
       let status;
       for (let tries = 0; tries < c.nodes.length; tries++) {
@@ -104,7 +104,7 @@ ${example('nginx', c, nginx)}}`);
       sent.push(id);
       const status = await ask(id);
       if (status !== 200) failed.push(`${id} ${status}`);
-      due = Math.max(due, Date.now() - 1000); // A busy machine is asked less, not later.
+      due = Math.max(due, Date.now() - 1000); // On a busy machine, lower the rate instead of building a backlog.
       await sleep(Math.max(0, due + CLIENTS * 1000 / PER_SECOND - Date.now()));
     }
   }));

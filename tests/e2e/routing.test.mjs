@@ -1,4 +1,4 @@
-// What a route does with a refusal, how many retries there are, and who says why.
+// Tests routing: failover on refusals, the retry budget, drills, explanations and queues.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -11,7 +11,7 @@ const route = (name, targets, more = {}) => ({ kind: 'route', name, spec: { stra
   targets: targets.map((t) => ({ provider: t.split('/')[0], model: t.split('/')[1] })) } });
 const model = (name, window) => ({ kind: 'model', name, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 100000, max_output_tokens: 100, max_input_tokens: window } });
 
-// Every provider of @ways is a folder of one server, and answers as its function says.
+// Starts a gateway with one provider per entry of `ways`. Each is a path prefix of one mock server.
 async function gateway(t, ways) {
   const p = await provider(t, Object.fromEntries(Object.entries(ways).map(([name, way]) => [`/${name}/`, way])));
   const w = await world(t, Object.fromEntries(Object.keys(ways).map((name) => [name, { dialect: 'openai', base_url: `${p.url}/${name}` }])));
@@ -33,7 +33,7 @@ async function gateway(t, ways) {
   return { ...w, ask, metric, count: (name) => p.asked.filter((a) => a.url.startsWith(`/${name}/`)).length };
 }
 
-test('what one target refuses goes to another where that is of use', { timeout: 120000 }, async (t) => {
+test('a refused request fails over only when another target could serve it', { timeout: 120000 }, async (t) => {
   const long = () => error(400, 'context_length_exceeded');
   const { cluster, ask, count } = await gateway(t, { small: long, same: long, large: () => answer('large'), filter: () => error(400, 'content_filter'),
     quiet: () => answer('', 'content_filter'), bad: () => error(400, 'invalid_value') });
@@ -43,28 +43,28 @@ test('what one target refuses goes to another where that is of use', { timeout: 
   const got = async (name) => { const { status, by, text, code } = await ask(name); return [status, by, text ?? code]; };
   await cluster.until('the routes are known', async () => (await got('large/m'))[0] === 200 && (await got('silent'))[0] === 200);
   assert.deepEqual(await got('long'), [200, 'large', 'large']);
-  assert.equal(count('same'), 0); // Its context is no longer.
+  assert.equal(count('same'), 0); // Its context window is no larger.
   assert.deepEqual(await got('short'), [400, 'small', 'context_length_exceeded']);
   assert.deepEqual(await got('filtered'), [200, 'large', 'large']);
   assert.deepEqual(await got('strict'), [400, 'filter', 'content_filter']);
   assert.deepEqual(await got('silent'), [200, 'quiet', '']);
-  assert.deepEqual(await got('bad'), [400, 'bad', 'invalid_value']); // The request's own fault: nobody else is asked.
+  assert.deepEqual(await got('bad'), [400, 'bad', 'invalid_value']); // Client errors do not fail over.
 });
 
-test('when all fail, retries are a tenth of the requests', { timeout: 120000 }, async (t) => {
+test('when all targets fail, retries are limited to a tenth of the requests', { timeout: 120000 }, async (t) => {
   const down = () => error(500, 'server_error');
   const { cluster, ask, count, metric } = await gateway(t, { a: down, b: down, c: down });
   await cluster.apply(route('all', ['a/m', 'b/m', 'c/m']));
   await cluster.until('the route is known', async () => (await ask('all')).status >= 500);
   for (let i = 0; i < 300; i++) assert.ok((await ask('all')).status >= 500);
   const asked = count('a') + count('b') + count('c');
-  // 20 that were saved up, 30 that the requests pay for, and the few until all three are known to fail.
+  // Allow for the initial 20 retries, 30 that the requests earn, and a few more until all three breakers open.
   assert.ok(asked <= 300 + 20 + 30 + 30, `${asked} requests to providers for 300`);
   const refused = await metric('retries_refused_total');
   assert.ok(refused > 200, `${refused} retries refused, ${asked} asked`);
 });
 
-test('a drill plays a fault, a route says what it would do, and a budget near its end goes to the cheaper one', { timeout: 120000 }, async (t) => {
+test('route explain, fault drills and rerouting near the end of a budget work', { timeout: 120000 }, async (t) => {
   const { cluster, ask, count } = await gateway(t, { dear: () => answer('dear'), cheap: () => answer('cheap') });
   await cluster.apply(model('dear/m', 1000), { ...model('cheap/m', 1000), spec: { ...model('cheap/m', 1000).spec, output_usd_per_mtok: 1 } },
     route('both', ['dear/m', 'cheap/m']), route('cheap', ['cheap/m']));
@@ -87,7 +87,7 @@ test('a drill plays a fault, a route says what it would do, and a budget near it
   assert.equal((await cluster.ctl('drill', 'provider=dear', 'fault=none')).code, 0);
   await cluster.until('it is over', async () => (await ask('both')).by === 'dear');
 
-  // A dollar an answer: after nine of ten the cheap route answers, and when nothing is left nobody does.
+  // Each response costs a dollar. Once the budget is half spent the cheap route serves, until the request budget runs out.
   await cluster.apply({ kind: 'team', name: 'b', spec: {} },
     { kind: 'budget', name: 'b', spec: { match: { team: 'b' }, unit: 'usd', limit: 10, window: { every: 'month' }, near_end: { at: 50, route: 'cheap' } } },
     { kind: 'budget', name: 'few', spec: { match: { team: 'b' }, unit: 'requests', limit: 12, window: { every: 'month' } } });
@@ -99,7 +99,7 @@ test('a drill plays a fault, a route says what it would do, and a budget near it
   assert.match(by.join(' '), /^(dear ){3,9}(cheap )+budget_exceeded$/);
 });
 
-test('who waits for a provider has its turn by team, until its time is over', { timeout: 120000 }, async (t) => {
+test('queued requests take turns by team and time out', { timeout: 120000 }, async (t) => {
   const asked = [], held = [];
   const server = http.createServer(async (q, r) => {
     const parts = [];
@@ -130,7 +130,7 @@ test('who waits for a provider has its turn by team, until its time is over', { 
   first();
   for (let i = 0; i < 10; i++) (await next())();
   assert.deepEqual(await Promise.all(all), Array(11).fill(200));
-  assert.ok(asked.lastIndexOf('few') <= 5, asked.join(' ')); // Eight others came before them.
+  assert.ok(asked.lastIndexOf('few') <= 5, asked.join(' ')); // Eight requests were queued before them.
 
   for (const name of ['brief', 'strict']) {
     const one = ask('many', name);
@@ -141,7 +141,7 @@ test('who waits for a provider has its turn by team, until its time is over', { 
   }
 });
 
-test('what could never work is refused, with the field and the reason', { timeout: 60000 }, async (t) => {
+test('invalid routing configuration is refused with the field and the reason', { timeout: 60000 }, async (t) => {
   const { cluster } = await gateway(t, {});
   const refused = (message, ...resources) => assert.rejects(cluster.apply(...resources), (e) => { assert.match(e.message, message); return true; });
   const to = (name, ...targets) => ({ kind: 'route', name, spec: { targets } });

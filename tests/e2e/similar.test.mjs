@@ -1,4 +1,4 @@
-// A route may give the answer to a question that is only like the new one; shadow only tells the log.
+// Tests the semantic cache, which reuses the response to a similar question. Shadow mode only logs would-be hits.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { provider, world } from './lib/provider.mjs';
 
 const flat = ({ content }) => (typeof content === 'string' ? content : content.map((c) => c.text).join(''));
 
-test('questions that are alike', { timeout: 60000 }, async (t) => {
+test('the semantic cache serves similar questions', { timeout: 60000 }, async (t) => {
   let answers = 0;
   const chat = await provider(t, {
     '/chat/completions': ({ body }) => {
@@ -16,7 +16,7 @@ test('questions that are alike', { timeout: 60000 }, async (t) => {
       const { body: said } = dialects.chat.answer({ text, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
       return body.stream ? said : JSON.parse(said);
     },
-    // What the question is about, and little else.
+    // The mock embedding encodes only the question's topic.
     '/embeddings': ({ body }) => ({ object: 'list', model: body.model, data: [{ object: 'embedding', index: 0, embedding: ['password', 'days', 'ship', ''].map((w) => (body.input.includes(w) ? 1 : 0.05)) }], usage: { prompt_tokens: 3, total_tokens: 3 } }),
   });
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: `${chat.url}/v1` } });
@@ -37,7 +37,7 @@ test('questions that are alike', { timeout: 60000 }, async (t) => {
   const first = 'How do I reset my password?', second = 'What are the steps to reset my password?';
   await cluster.until('the routes are known', async () => (await ask('slow', 'x')).cache === 'miss');
 
-  await t.test('the same question in other words, for every client', async () => {
+  await t.test('a rephrased question is a hit in every client dialect', async () => {
     for (const d of [dialects.chat, dialects.messages, dialects.responses, dialects.gemini]) for (const stream of [false, true]) {
       const one = await ask('faq', first, { d, stream });
       assert.equal(one.cache, 'miss');
@@ -47,24 +47,24 @@ test('questions that are alike', { timeout: 60000 }, async (t) => {
     }
   });
 
-  await t.test('another number, name or "not" is another question; so is another system text', async () => {
+  await t.test('a different number, name, negation or system prompt is a miss', async () => {
     assert.equal((await ask('faq', 'Do you ship 2 parcels to Canada?')).cache, 'miss');
     for (const other of ['Do you ship 3 parcels to Canada?', 'Do you ship 2 parcels to France?', 'Do you not ship 2 parcels to Canada?', 'How long does it take to ship parcels?']) assert.equal((await ask('faq', other)).cache, 'miss', other);
     assert.equal((await ask('faq', second, { system: 'Be long.' })).cache, 'miss');
   });
 
-  await t.test('a model may have the last word', async () => {
+  await t.test('a verifier model can reject a hit', async () => {
     await ask('judged', first);
     assert.equal((await ask('judged', second)).cache, 'similar');
     await ask('judged', 'How many days of holiday do I get?');
     assert.equal((await ask('judged', 'How many holiday days are there for me each year?')).cache, 'miss');
   });
 
-  await t.test('shadow gives nothing, and tells what it would have given', async () => {
+  await t.test('shadow mode logs a would-be hit without serving it', async () => {
     const one = await ask('shadowed', first), two = await ask('shadowed', second);
     assert.deepEqual([one.cache, two.cache], ['miss', 'miss']);
     const line = await cluster.until('the log has it', async () => fs.readFileSync(path.join(cluster.dir, 'n1.log'), 'utf8').split('\n').filter((l) => l.includes('shadow')).map(JSON.parse).find((l) => l.asked));
     assert.deepEqual([line.route, line.asked, line.before, line.answer, line.answer_before, line.same], ['shadowed', second, first, two.text, one.text, false]);
-    assert.match(line.similarity, /^[01]\.\d{4}$/); // As min_similarity has it.
+    assert.match(line.similarity, /^[01]\.\d{4}$/); // The same scale as min_similarity.
   });
 });

@@ -1,11 +1,11 @@
-// Many resources: files of any length, and lists in pages.
+// Tests large numbers of resources: applying files of any size, and paginated lists.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
-// quoratectl, whose output may be long.
+// Runs quoratectl without a limit on the size of its output.
 const run = (c, ...args) => new Promise((ok) => {
   const p = c.spawnCtl(...args);
   const said = { out: '', err: '' };
@@ -15,13 +15,13 @@ const run = (c, ...args) => new Promise((ok) => {
 });
 const names = (items) => items.map((i) => i.name ?? i.id ?? i.no);
 
-test('an export of more than one change holds can be applied again', { timeout: 600000 }, async (t) => {
+test('an export larger than one revision can be applied again', { timeout: 600000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   const file = path.join(c.dir, 'all.yaml');
   const say = async (...args) => { const r = await run(c, ...args); assert.equal(r.code, 0, `${args}: ${r.err}`); return r.out; };
 
-  // 17,000 teams, and targets of 1.5 MB. What others refer to stands last.
+  // The file has 17,000 teams and 1.5 MB of targets. Referenced resources come last.
   const targets = Array.from({ length: 32 }, (_, i) => ({ provider: 'sim', model: `${'m'.repeat(90)}${i}` }));
   const resources = [
     ...Array.from({ length: 400 }, (_, i) => ({ kind: 'route', name: `r${i}`, spec: { targets } })),
@@ -40,7 +40,7 @@ test('an export of more than one change holds can be applied again', { timeout: 
   assert.equal((await run(c, 'diff', '--exit-code', '-f', file)).code, 0);
   assert.equal(JSON.parse(await say('get', 'team', '-o', 'json')).length, 17000);
 
-  // What is wrong in itself is refused before anything changes; else what is applied is said.
+  // A schema error is refused before anything changes. A later failure reports how much was applied.
   const good = fs.readFileSync(file, 'utf8');
   fs.writeFileSync(file, `${good}---\n{kind: webhook, name: w, spec: {colour: red}}\n`);
   assert.match((await run(c, 'apply', '-f', file)).err, /^quoratectl: [^\n]*all\.yaml:\d+: webhook w: spec\.colour[^\n]*\n$/);
@@ -51,7 +51,7 @@ test('an export of more than one change holds can be applied again', { timeout: 
   assert.match(err, /\d+ of 17402 resources were applied, because one revision holds at most 1 MiB; apply the file again/);
 });
 
-test('every list has pages', { timeout: 120000 }, async (t) => {
+test('every list is paginated', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   await c.until('tokens can be made', () => c.admin('POST', 'tokens', { name: 'x0', role: 'read' }));

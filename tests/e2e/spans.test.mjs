@@ -1,4 +1,4 @@
-// Traces of applications: in protobuf and JSON, compressed or not; kept when a node dies; of one's own team.
+// Tests trace ingestion in protobuf and JSON, with and without compression, including team isolation and the loss of a node.
 import assert from 'node:assert';
 import { randomBytes } from 'node:crypto';
 import test from 'node:test';
@@ -14,7 +14,7 @@ const protoSpan = (trace, name, attrs) => Buffer.concat([bytes(1, trace), bytes(
   ...Object.entries(attrs).map(([k, v]) => bytes(9, Buffer.concat([text(1, k), bytes(2, text(1, v))])))]);
 const protoBatch = (spans) => bytes(1, bytes(2, Buffer.concat(spans.map((s) => bytes(2, s)))));
 
-test('traces come in by OTLP and are found on every node', { timeout: 120000 }, async (t) => {
+test('traces sent by OTLP can be read on every node', { timeout: 120000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   await c.until('all features are on', async () => {
@@ -25,7 +25,7 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   const { secret } = await c.key({ team: 'dev' });
   const { secret: other } = await c.key({ team: 'shop', name: 'shop' });
   for (const n of c.nodes) for (const k of [secret, other]) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${k}` } })).status === 200);
-  const send = async (...args) => { // As exporters do: 503 is tried again.
+  const send = async (...args) => { // Retries on 503, as exporters do.
     for (;;) {
       const a = await once(...args);
       if (a.status !== 503) return a;
@@ -40,7 +40,7 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   assert.equal(r.status, 200);
   assert.equal(r.headers.get('content-type'), 'application/x-protobuf');
   assert.equal((await r.arrayBuffer()).byteLength, 0);
-  // What was acknowledged is there at once, wherever it is asked for.
+  // Acknowledged spans are immediately readable on every node.
   for (const n of c.nodes) assert.deepEqual((await found(n, `trace=${trace.toString('hex')}`)).map((x) => x.name).sort(), ['first', 'second']);
   assert.equal((await found(c.nodes[1], `user=${encodeURIComponent('<b>ann</b>')}`)).length, 1);
 
@@ -52,13 +52,13 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   assert.equal((await r.json()).partialSuccess.rejectedSpans, 1);
   assert.equal((await found(c.nodes[0], `trace=${trace.toString('hex')}`)).length, 4);
 
-  // More than nodes tell each other in one message.
+  // This batch is larger than one message between nodes.
   const big = randomBytes(16);
   r = await send(c.nodes[0], protoBatch(Array.from({ length: 110 }, (_, i) => protoSpan(big, `big${i}`, { 'input.value': `${i}`.padEnd(60000, 'x') }))));
   assert.equal(r.status, 200);
   for (const n of c.nodes) assert.equal((await found(n, `trace=${big.toString('hex')}`)).length, 110);
 
-  // The last exception is kept, and ids in capitals are of the same trace.
+  // The last exception is stored, and trace IDs are case-insensitive.
   const failed = randomBytes(16), event = (name, message) => bytes(11, Buffer.concat([text(2, name), bytes(3, Buffer.concat([text(1, 'exception.message'), bytes(2, text(1, message))]))]));
   const events = [['exception', 'first'], ['exception', 'last'], ['other', 'none']];
   await send(c.nodes[0], protoBatch([Buffer.concat([protoSpan(failed, 'proto', {}), ...events.map((e) => event(...e))])]));
@@ -67,12 +67,12 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   await send(c.nodes[0], JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans: [capitals] }] }] }), { 'content-type': 'application/json' });
   assert.deepEqual((await found(c.nodes[0], `trace=${failed.toString('hex')}`)).map((x) => x.metadata), Array(2).fill({ 'exception.message': 'last' }));
 
-  // A key speaks for its own team.
+  // Spans belong to the team of the key that sent them.
   await send(c.nodes[0], protoBatch([protoSpan(trace, 'foreign', {})]), { authorization: `Bearer ${other}` });
   assert.deepEqual((await found(c.nodes[0], 'team=shop&kind=span')).map((x) => x.name), ['foreign']);
   assert.equal((await send(c.nodes[0], protoBatch([]), { authorization: 'Bearer qk-no-such' })).status, 401);
 
-  // Bad input: said to the sender, and shown where the traces would be.
+  // Bad input is reported to the sender and recorded as an event.
   assert.equal((await send(c.nodes[0], 'hello')).status, 400);
   assert.equal((await send(c.nodes[0], 'hello', { 'content-encoding': 'gzip' })).status, 400);
   assert.equal((await send(c.nodes[0], gzipSync(Buffer.alloc(64 << 20)), { 'content-encoding': 'gzip' })).status, 413);
@@ -80,7 +80,7 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   await c.until('the reasons are told', async () => (await found(c.nodes[1], 'errors=1&kind=event&team=dev')).length >= 4);
   assert.equal((await send(c.nodes[0], protoBatch([]), {}, '/v1/metrics')).status, 200);
 
-  // Langfuse's own calls: events in any order, scores, and reading them back, for keys that may.
+  // Langfuse's API accepts scores and out-of-order events, and keys with the read permission can read them back.
   const call = async (key, method, where, body) => {
     for (;;) {
       const a = await fetch(`${c.gatewayUrl(c.nodes[2])}/api/public/${where}`, { method, body: body && JSON.stringify(body), headers: { authorization: `Basic ${Buffer.from(`pk:${key}`).toString('base64')}` } });
@@ -107,7 +107,7 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   assert.deepEqual((await call(reader, 'GET', 'traces?userId=ann&limit=10')).json.data.map((x) => [x.id, x.name]), [['t1', '<script>']]);
   assert.equal((await call(reader, 'GET', 'sessions/none')).status, 404);
   assert.equal((await call(secret, 'GET', 'traces/t1')).status, 403);
-  // Prompts of the cluster, as its SDK fetches them.
+  // The Langfuse SDK can fetch the cluster's prompts.
   await c.apply({ kind: 'prompt', name: 'greet', spec: { aliases: ['team/greet'], model: 'sim/echo', messages: [{ role: 'user', content: 'Hello {{name}}' }], labels: { production: 1 } } });
   await c.apply({ kind: 'prompt', name: 'greet', spec: { aliases: ['team/greet'], messages: [{ role: 'system', content: 'Be kind' }, { role: 'user', content: 'Hi' }], labels: { production: 1 } } });
   await c.until('the prompt is known', async () => (await call(reader, 'GET', 'v2/prompts/team%2Fgreet?version=2')).status === 200);
@@ -121,7 +121,7 @@ test('traces come in by OTLP and are found on every node', { timeout: 120000 }, 
   await c.until('the other key is known', async () => (await call(foreign, 'GET', 'projects')).status === 200);
   assert.equal((await call(foreign, 'GET', 'traces/t1')).status, 404);
 
-  // A node dies in the middle: nothing that was acknowledged is lost.
+  // No acknowledged span is lost when a node dies during ingestion.
   const leader = await c.leader(), rest = c.nodes.filter((n) => n !== leader);
   const names = [];
   let killed = false;

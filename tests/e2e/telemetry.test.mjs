@@ -1,4 +1,4 @@
-// A request and its span as one; coding agents; what a sender is told of bad spans; spans and metrics for a backend.
+// Tests merging a request with its span, telemetry from coding agents, the handling of bad spans, and export to an OTLP backend.
 import assert from 'node:assert';
 import { randomBytes } from 'node:crypto';
 import test from 'node:test';
@@ -13,7 +13,7 @@ const attrs = (o) => Object.entries(o).map(([key, v]) => ({ key, value: value(v)
 const plain = (x) => Object.fromEntries(x.attributes.map((a) => [a.key, Object.values(a.value)[0]]));
 const chat = (model, content = 'Hello') => ({ model, messages: [{ role: 'user', content }] });
 
-test('what applications and agents report', { timeout: 240000 }, async (t) => {
+test('telemetry from applications and agents is ingested', { timeout: 240000 }, async (t) => {
   const { cluster: c, url } = await world(t);
   const { secret } = await c.until('all features are on', () => c.key({ team: 'a', name: 'app', can: ['read'] }));
   const call = (where, body, headers) => fetch(url + where, { method: body ? 'POST' : 'GET', body: JSON.stringify(body), headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json', ...headers } });
@@ -25,7 +25,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
   assert.match((await c.ctl('key', 'status', 'app')).out, /^No spans have arrived/);
 
   for (const linked of [true, false]) {
-    await t.test(`a request and its span are one row, ${linked ? 'with' : 'without'} traceparent`, async () => {
+    await t.test(`a request and its span merge into one row, ${linked ? 'with' : 'without'} traceparent`, async () => {
       const traceId = hex(16), spanId = hex(8), user = hex(4), startTimeUnixNano = now();
       const a = await call('/v1/chat/completions', chat('sim/echo'), { 'x-quorate-user': user, ...linked && { traceparent: `00-${traceId}-${spanId}-01` } });
       const { usage } = await a.json(), id = a.headers.get('x-request-id');
@@ -34,7 +34,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
         'user.id': user, 'gen_ai.request.model': 'sim/echo', 'gen_ai.usage.input_tokens': usage.prompt_tokens, 'gen_ai.usage.output_tokens': usage.completion_tokens, 'gen_ai.usage.cost': 9, 'input.value': 'Hello' }) });
       const trace = await json(`/api/public/traces/${traceId}`);
       assert.deepEqual([trace.totalCost, trace.observations.map((o) => [o.id, o.input])], [Number(request.cost_usd), [[spanId, 'Hello']]]);
-      for (const limit of [1, 100]) { // Also when they are on different pages.
+      for (const limit of [1, 100]) { // They also merge across page boundaries.
         const seen = [];
         for (let after = ''; after !== undefined;) {
           const page = await c.admin('GET', `requests?user=${user}&limit=${limit}${after}`);
@@ -46,7 +46,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     });
   }
 
-  await t.test('a span finds its request among more than a page of others', async () => {
+  await t.test('a span is matched to its request among more than a page of others', async () => {
     const traceId = hex(16), asked = async (content) => {
       const a = await call('/v1/chat/completions', chat('sim/echo', content)), { usage } = await a.json();
       return { usage, id: a.headers.get('x-request-id') };
@@ -63,7 +63,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual((await rows(`trace=${traceId}`)).map((r) => r.provider), ['sim', 'sim']);
   });
 
-  await t.test('logs and metrics of coding agents, sent twice', async () => {
+  await t.test('logs and metrics of coding agents are ingested and deduplicated', async () => {
     const log = (body, o) => ({ timeUnixNano: now(), body: value(body), attributes: attrs(o) }), turn = { 'session.id': 'cc', 'prompt.id': 'p1' };
     const logRecords = [
       log('claude_code.api_request', { ...turn, 'event.name': 'api_request', model: 'claude', input_tokens: '3', cache_read_tokens: 100, cache_creation_tokens: 20, output_tokens: 7, cost_usd: 0.25, duration_ms: 1500 }),
@@ -86,7 +86,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual((await json('/api/public/sessions')).data.map((s) => s.id).sort(), ['cc', 'cx', 'gm', 'lines']);
   });
 
-  await t.test('cached tokens count once; Traceloop finds a prompt by each of its names', async () => {
+  await t.test('cached tokens count once, and Traceloop finds a prompt by each of its names', async () => {
     await teamsWithKeys(c, {}); // Waits for the feature level that prompts need.
     await json('/api/public/ingestion', { batch: [10, 12].map((input) => ({ id: `${input}`, type: 'generation-create', body: { id: `g${input}`, traceId: 'cached', usageDetails: { input, input_cached_tokens: 2, output: 4, total: 16 } } })) });
     assert.deepEqual((await rows('trace=cached')).map((r) => r.input_tokens), [12, 12]);
@@ -95,7 +95,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.equal(keys, 'greet,hello');
   });
 
-  await t.test('odd spans are bounded and kept as text, and the sender is told', async () => {
+  await t.test('oversized and unusual spans are truncated or stored as text, and the sender is warned', async () => {
     const traceId = hex(16), span = (name, o = {}, more = {}) => ({ traceId, spanId: hex(8), name, attributes: attrs(o), ...more });
     const spans = [span('huge', { 'input.value': 'x'.repeat(10 << 20) }), span('tags', { 'tag.tags': JSON.stringify(Array.from({ length: 1e6 }, (_, i) => `${i}`)) }),
       span('orphan', {}, { parentSpanId: hex(8) }), span('future', { 'gen_ai.request.model': 'm' }, { startTimeUnixNano: '18000000000000000000' }), span('=SUM(A1) <img src=x> مرحبا 你好'),
@@ -114,7 +114,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await c.until('also of Langfuse', async () => /last batch +20[^]*expected a traceId/.test((await c.ctl('key', 'status', 'app')).out));
   });
 
-  await t.test('half an emoji costs no span, and a name that is cut is told of', async () => {
+  await t.test('an unpaired surrogate does not drop a span, and a truncated name is reported', async () => {
     const traceId = hex(16), names = ['cut \ud83d', '\ude00\ud83d\ud83d\ude00', '\\ud83d'];
     assert.deepEqual(await send(...names.map((name) => ({ traceId, spanId: hex(8), name }))), {});
     await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 'half', traceId, name: '\ud83d' } }] });
@@ -122,7 +122,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.match((await send({ traceId, spanId: hex(8), name: 'x'.repeat(70000) })).partialSuccess.errorMessage, /shortened/);
   });
 
-  await t.test('within a batch of Langfuse the last update wins', async () => {
+  await t.test('the last update in a Langfuse batch wins', async () => {
     const traceId = hex(16), of = (id, output) => ({ id, traceId, output });
     await ingest(['trace-create', { id: traceId, name: 'first' }], ['span-update', of('early', 'final')], ['span-create', of('early', 'draft')],
       ['span-create', of('late', 'draft')], ['span-update', of('late', 'second')], ['span-update', of('late', 'final')], ['trace-create', { id: traceId, name: 'last' }]);
@@ -131,7 +131,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual([trace.name, trace.observations.map((o) => o.output), trace.scores.map((s) => s.value)], ['last', ['final', 'final'], [2]]);
   });
 
-  await t.test('odd tags and scores leave the lists of SDKs readable', async () => {
+  await t.test("malformed tags and scores do not break the SDKs' lists", async () => {
     const traceId = hex(16), spanId = hex(8), score = (value, more) => ({ traceId, observationId: spanId, name: 'odd', dataType: 'NUMERIC', value, ...more });
     await send({ traceId, spanId, name: 'odd', attributes: attrs({ 'tag.tags': "['a', 'b']" }) });
     await json('/api/public/scores', [score('x'), score('007'), score(1, { metadata: { long: 'x'.repeat(70000) } })]);
@@ -142,7 +142,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.deepEqual([trace.tags, trace.scores.map((s) => s.stringValue ?? s.value)], [["['a', 'b']"], ['x', '007', 1]]);
   });
 
-  await t.test('the older lists of Langfuse have numbered pages, then a cursor', async () => {
+  await t.test("Langfuse's older lists use page numbers and then a cursor", async () => {
     const traceId = hex(16);
     await ingest(...['a', 'b', 'c'].map((id) => ['span-create', { id, traceId }]));
     const second = await json(`/api/public/observations?traceId=${traceId}&limit=2&page=2`);
@@ -155,7 +155,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.equal(new Set(pages.flatMap((p) => p.data.map((s) => s.value))).size, 1005);
   });
 
-  await t.test('the filters of Langfuse and Phoenix choose', async () => {
+  await t.test('Langfuse and Phoenix filters select the right records', async () => {
     const [one, two, user] = [hex(16), hex(16), hex(4)], [root, llm, tool] = [hex(8), hex(8), hex(8)];
     const span = (traceId, spanId, name, o, more) => ({ traceId, spanId, name, attributes: attrs({ 'user.id': user, 'openinference.project.name': user, ...o }), ...more });
     await send(span(one, root, 'a b', { 'tag.tags': ['eu', 'x y'] }), span(one, llm, 'llm', { 'llm.model_name': 'm' }, { parentSpanId: root }),
@@ -178,7 +178,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     }
   });
 
-  await t.test('the status of a key names the wrong path of a batch', async () => {
+  await t.test("a key's status reports a batch sent to the wrong path", async () => {
     const basic = { authorization: `Basic ${Buffer.from(`pk:${secret}`).toString('base64')}` };
     for (const where of ['/', '/v1/traces/v1/traces', '/v1/v1/traces', '/api/public/otel', '/v1/api/public/ingestion']) {
       const a = await call(where, {}, where.includes('public') ? basic : {}), { error } = await a.json();
@@ -189,7 +189,7 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     assert.equal((await fetch(`${url}/`)).status, 404);
   });
 
-  await t.test('texts of Langfuse and Helicone that are cut are told of', async () => {
+  await t.test('truncated Langfuse and Helicone content is reported', async () => {
     const long = 'x'.repeat(70000), told = (a) => c.until('the key knows', async () => /shortened/.test((await rows(`id=${a.headers.get('x-request-id')}&kind=event`))[0].why));
     const a = await call('/api/public/ingestion', { batch: ['short', long].map((input) => ({ id: 'e', type: 'span-create', body: { id: hex(8), traceId: 'long', input } })) });
     assert.deepEqual((await a.json()).successes.map((e) => [e.status, /shortened/.test(e.message)]), [[201, false], [201, true]]);
@@ -197,27 +197,27 @@ test('what applications and agents report', { timeout: 240000 }, async (t) => {
     await told(await call('/custom/v1/log', { providerRequest: { json: chat('m', long) }, providerResponse: {} }));
   });
 
-  await t.test('an agent and its call count their tokens once', async () => {
+  await t.test('an agent span and its model call count their tokens once', async () => {
     const traceId = hex(16);
     await send(...['invoke_agent', 'chat'].map((name) => ({ traceId, spanId: hex(8), name, attributes: attrs({ 'gen_ai.operation.name': name, 'gen_ai.usage.input_tokens': 12, 'openinference.project.name': 'agents' }) })));
     assert.deepEqual((await json('/v1/projects/agents/traces')).data.map((x) => x.token_count_total), [12]);
   });
 
-  await t.test('a long name is cut in the table, and whole in JSON', async () => {
+  await t.test('a long name is truncated in the table and complete in JSON', async () => {
     const traceId = hex(16), user = '語'.repeat(5000), list = async (...args) => (await c.ctl('requests', '--filter', `trace=${traceId}`, ...args)).out;
     await send({ traceId, spanId: hex(8), name: 'wide', attributes: attrs({ 'user.id': user }) });
     assert.match(await list(), / 語{33}\.\.\. /);
     assert.equal(JSON.parse(await list('-o', 'json'))[0].user, user);
   });
 
-  await t.test('the status of a key says that it is refused', async () => {
+  await t.test("a key's status reports that it is revoked", async () => {
     const { id } = await c.key({ team: 'a' });
     await c.admin('POST', `keys/${id}/revoke`, {});
     assert.match((await c.ctl('key', 'status', id)).out, /refused.*revoked/);
   });
 });
 
-test('a backend gets a span for each attempt of costly requests, and metrics of all', { timeout: 120000 }, async (t) => {
+test('a backend receives a span per attempt of costly requests, and metrics for all requests', { timeout: 120000 }, async (t) => {
   const backend = await provider(t, { '/otlp': () => ({}), '/down': () => ({ status: 500, body: {} }),
     '/up': ({ body }) => ({ choices: [{ index: 0, message: { content: 'hi' }, finish_reason: 'stop' }], usage: { prompt_tokens: body.messages[0].content.length, completion_tokens: 1 } }) });
   const c = await Cluster.start({ nodes: 1, more: `traces: {export: "${backend.url}/otlp", metrics: "${backend.url}/otlp", interval: 200ms, encoding: json, percent: 0, cost: 0.0001, names: langfuse}` });

@@ -1,4 +1,4 @@
-// What the nodes of a cluster do together for a provider: active checks, latencies, a fair queue.
+// Tests how nodes coordinate their use of a provider: shared health checks, shared latencies and fair queuing.
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
@@ -7,8 +7,8 @@ import { Cluster } from './lib/cluster.mjs';
 const ANSWER = JSON.stringify({ id: 'c', object: 'chat.completion', created: 0, model: 'm', usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
   choices: [{ index: 0, message: { role: 'assistant', content: 'fine' }, finish_reason: 'stop' }] });
 
-test('three nodes of four workers', { timeout: 300000 }, async (t) => {
-  const ways = {}; // By the first part of the path: (answer, request, its text).
+test('three nodes with four workers each coordinate their use of providers', { timeout: 300000 }, async (t) => {
+  const ways = {}; // Handlers by first path segment, called with (respond, request, prompt).
   const server = http.createServer(async (q, r) => {
     const body = Buffer.concat(await q.toArray());
     const answer = (status = 200) => r.writeHead(status, { 'content-type': 'application/json' }).end(ANSWER);
@@ -38,7 +38,7 @@ test('three nodes of four workers', { timeout: 300000 }, async (t) => {
   };
   for (const n of cluster.nodes) await cluster.until('the keys are known', () => ask(n, 'sim/echo'));
 
-  await t.test('a node knows who is slow before it has asked', async () => {
+  await t.test('a node learns from other nodes which provider is slow', async () => {
     ways.slow = (answer) => setTimeout(answer, 500);
     await cluster.until('the other node has heard of both', async () => {
       await Promise.all([ask(n1, 'soonest'), ask(n1, 'slow/m')]);
@@ -49,7 +49,7 @@ test('three nodes of four workers', { timeout: 300000 }, async (t) => {
     assert.ok(by.filter((name) => name === 'quick/m').length > 4, by.join());
   });
 
-  // Sends @n requests and waits until @waiting of them are in the queue.
+  // Sends `n` requests and waits until `waiting` of them are queued.
   const flood = async (all, node, model, team, n, waiting = n) => {
     const before = await queued(node);
     all.push(...Array.from({ length: n }, () => ask(node, model, team)));
@@ -67,7 +67,7 @@ test('three nodes of four workers', { timeout: 300000 }, async (t) => {
     assert.equal(order.slice(0, 10).join(' '), Array(5).fill('many few').join(' '));
   });
 
-  await t.test("a long queue on one node does not keep the limit from another's", async () => {
+  await t.test('a long queue on one node does not starve another node', async () => {
     const all = [], held = [];
     let served = false, passed = 0;
     ways.four = (answer, q, team) => { served ||= team === 'few'; held.push(answer); };
@@ -81,7 +81,7 @@ test('three nodes of four workers', { timeout: 300000 }, async (t) => {
     assert.ok(passed < 100, `${passed} of 150 came first`);
   });
 
-  await t.test('one node checks a provider for all, and another goes on when it dies', async () => {
+  await t.test("one node runs a provider's health checks, and another takes over when it dies", async () => {
     const checks = [], running = () => cluster.nodes.filter((n) => n.process);
     let status = 503;
     ways.ping = (answer, q) => { checks.push({ port: q.socket.remotePort, is: `${q.method} ${q.headers.authorization}` }); answer(status); };
@@ -93,7 +93,7 @@ test('three nodes of four workers', { timeout: 300000 }, async (t) => {
     await assert.rejects(check({ path: '/ping', every: '10ms' }), /health_check\.every: expected at least 1s/);
     await check({ path: '/ping', every: '1s' });
     await everywhere('down', 'quick');
-    assert.equal(await ask(n1, 'checked/m'), 'checked'); // It has no other way.
+    assert.equal(await ask(n1, 'checked/m'), 'checked'); // A direct request has no other target.
     await cluster.until('five checks in a row are of one node', async () => checks.length >= 5 && new Set(checks.slice(-5).map((c) => c.port)).size === 1);
     assert.deepEqual([...new Set(checks.map((c) => c.is))], ['GET Bearer sk-ours']);
     await cluster.kill(await cluster.until('a node says that it checks', async () => {

@@ -1,4 +1,5 @@
-// What SDKs of Langfuse, Phoenix, Traceloop and Helicone ask for beside traces: prompts, datasets, experiments, scores.
+// Tests the Langfuse, Phoenix, Traceloop and Helicone APIs for prompts, datasets, experiments and scores, imports from those
+// services, and OTLP over gRPC.
 import assert from 'node:assert';
 import { randomBytes } from 'node:crypto';
 import http from 'node:http';
@@ -11,7 +12,7 @@ const varint = (n) => { const b = []; for (let v = n; ; v = Math.floor(v / 128))
 const bytes = (no, b) => Buffer.concat([varint(no * 8 + 2), varint(b.length), b]);
 const protoBatch = (trace, name) => bytes(1, bytes(2, bytes(2, Buffer.concat([bytes(1, trace), bytes(2, randomBytes(8)), bytes(5, Buffer.from(name))]))));
 
-// One call by gRPC; gives the trailers.
+// Makes one gRPC call and returns its status, trailers and body.
 function grpc(url, key, message, { packed = false, path = '/opentelemetry.proto.collector.trace.v1.TraceService/Export' } = {}) {
   return new Promise((resolve, reject) => {
     const session = http2.connect(url);
@@ -30,7 +31,7 @@ function grpc(url, key, message, { packed = false, path = '/opentelemetry.proto.
   });
 }
 
-test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout: 180000 }, async (t) => {
+test("the observability SDKs' APIs work on any node", { timeout: 180000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   await c.until('all features are on', async () => {
@@ -42,7 +43,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
   const { secret: reader } = await c.key({ team: 'dev', name: 'reader', can: ['read'] });
   const { secret: other } = await c.key({ team: 'shop', name: 'other', can: ['read', 'prompts'] });
   const call = async (key, method, where, body, n = c.nodes[Math.floor(Math.random() * 3)]) => {
-    for (;;) { // As SDKs do: 503 is tried again.
+    for (;;) { // Retry on 503, as SDKs do.
       const a = await fetch(`${c.gatewayUrl(n)}${where}`, { method, body: body && JSON.stringify(body), headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' } });
       const text = await a.text();
       if (a.status !== 503) return { status: a.status, json: /^[[{]/.test(text) ? JSON.parse(text) : text };
@@ -51,7 +52,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
   for (const n of c.nodes) for (const k of [secret, reader, other]) await c.until('the key is known', async () => (await call(k, 'GET', '/api/public/projects', undefined, n)).status === 200);
   const lf = (method, where, body, key = secret) => call(key, method, `/api/public/${where}`, body);
 
-  await t.test('Langfuse: versions and labels of a prompt, read at once on every node', async () => {
+  await t.test('Langfuse: prompt versions and labels are immediately readable on every node', async () => {
     const name = 'team/Greet "us" é', at = `v2/prompts/${encodeURIComponent(name)}`;
     let a = await lf('POST', 'v2/prompts', { name, prompt: 'Hello {{name}}', labels: ['production'], tags: ['t1'], config: { model: 'sim/echo', temperature: 0.20 }, commitMessage: 'first' });
     assert.deepEqual([a.status, a.json.version, a.json.labels, a.json.tags], [201, 1, ['production', 'latest'], ['t1']]);
@@ -68,12 +69,12 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await lf('POST', 'v2/prompts', { name, prompt: '{{#if a}}x{{/if}}' })).status, 400);
     assert.equal((await lf('POST', 'v2/prompts', { name, prompt: 'x' }, reader)).status, 403);
     assert.equal((await lf('GET', 'v2/prompts/none')).status, 404);
-    // Two at once: each has a version of its own.
+    // Concurrent writes each get their own version.
     const many = await Promise.all(Array.from({ length: 8 }, (_, i) => lf('POST', 'v2/prompts', { name: 'race', prompt: `p${i}` })));
     assert.deepEqual(many.map((x) => x.json.version).sort((x, y) => x - y), [1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
-  await t.test('a team\'s prompts are its own, by every way of asking; shared ones are everybody\'s', async () => {
+  await t.test("a team's prompts are private in every API, and shared prompts are visible to all", async () => {
     const add = (key, name, prompt) => lf('POST', 'v2/prompts', { name, prompt, labels: ['production'], config: { model: 'sim/echo' } }, key);
     const render = (key, name) => call(key, 'POST', `/v1/prompts/${name}/render`, {});
     const lists = async (key) => JSON.stringify(await Promise.all(['/api/public/v2/prompts', '/v1/prompts', '/v1/traceloop/prompts'].map((at) => call(key, 'GET', at))));
@@ -92,7 +93,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.doesNotMatch(await lists(secret), /offer/);
     assert.equal((await lists(other)).match(/"(name|key)":"offer"/g).length, 3);
 
-    // The same name is another prompt there, with versions of its own.
+    // In another team the same name is a separate prompt with its own versions.
     for (const no of [1, 2]) assert.equal((await add(secret, 'offer', `of dev ${no}`)).json.version, no);
     assert.equal((await render(reader, 'offer')).json.data.messages[0].content, 'of dev 2');
     assert.equal((await render(other, 'offer')).json.data.messages[0].content, 'of the shop');
@@ -105,7 +106,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.deepEqual(warnings, ['prompt lost: no key can use it: team shpo does not exist']);
   });
 
-  await t.test('Langfuse: datasets, items that change and go, runs', async () => {
+  await t.test('Langfuse: datasets, item updates and deletions, and runs work', async () => {
     assert.equal((await lf('POST', 'v2/datasets', { name: 'q a', metadata: { k: 1 } })).json.name, 'q a');
     for (let i = 0; i < 3; i++) assert.equal((await lf('POST', 'dataset-items', { datasetName: 'q a', id: `i${i}`, input: { q: i }, expectedOutput: i === 0 ? '7' : 7 })).status, 200);
     await lf('POST', 'dataset-items', { datasetName: 'q a', id: 'i1', metadata: { seen: true } });
@@ -119,12 +120,12 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await lf('POST', 'scores', { name: 'avg', value: 1, datasetRunId: a.json.datasetRunId })).status, 200);
     assert.equal((await lf('POST', 'dataset-items', { datasetName: 'q a', input: 'x'.repeat(70000) })).status, 413);
     assert.equal((await lf('POST', 'dataset-items', { datasetName: 'none', input: 1 })).status, 404);
-    assert.equal((await lf('GET', 'v2/datasets/q%20a', undefined, other)).status, 404); // Another team's.
+    assert.equal((await lf('GET', 'v2/datasets/q%20a', undefined, other)).status, 404); // It belongs to another team.
     assert.equal((await lf('POST', 'v2/datasets', { name: 'q a' }, other)).status, 200);
     assert.equal((await lf('GET', 'dataset-items?datasetName=q%20a', undefined, other)).json.data.length, 0);
-    assert.deepEqual((await c.admin('GET', 'requests?text=q%20a')).items, []); // A list of requests has none of it.
+    assert.deepEqual((await c.admin('GET', 'requests?text=q%20a')).items, []); // Items are not listed as requests.
 
-    // Of what was recorded, by filter.
+    // Fill a dataset from the records that match a filter.
     await lf('POST', 'ingestion', { batch: [1, 2].map((i) => ({ id: `${i}`, type: 'generation-create', body: { id: `g${i}`, traceId: 'tf', name: 'ask', input: i === 1 ? { q: 1 } : 'text', output: 'out', metadata: { i } } })) });
     await c.apply({ kind: 'dataset', name: 'hard', spec: { team: 'dev', title: 'hard ones' } });
     const filled = await c.ctl('dataset', 'fill', 'hard', '--filter', 'trace=tf');
@@ -133,7 +134,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await c.ctl('dataset', 'fill', 'none')).code, 1);
   });
 
-  await t.test('Phoenix: spans and annotations, prompts, a dataset in versions, an experiment', async () => {
+  await t.test('Phoenix: spans, annotations, prompts, versioned datasets and experiments work', async () => {
     const px = (method, where, body, key = secret) => call(key, method, `/v1/${where}`, body);
     const span = { name: 'manual', context: { trace_id: randomBytes(16).toString('hex'), span_id: randomBytes(8).toString('hex') }, span_kind: 'LLM', start_time: '2026-01-01T00:00:00+00:00', end_time: '2026-01-01T00:00:01+00:00', status_code: 'OK', attributes: { 'input.value': '<b>', 'session.id': 's1', more: { a: [1] } } };
     assert.equal((await px('GET', 'projects/p1/spans')).status, 404);
@@ -148,7 +149,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
 
     const up = (action, n) => px('POST', 'datasets/upload', { action, name: 'set', inputs: n.map((q) => ({ q })), outputs: n.map((q) => ({ a: q })) });
     const first = (await up('update', [1, 2])).json.data;
-    await new Promise((r) => { setTimeout(r, 5); }); // Versions are told apart by milliseconds.
+    await new Promise((r) => { setTimeout(r, 5); }); // Versions have millisecond resolution.
     assert.equal((await up('append', [3])).json.data.num_created_examples, 1);
     const examples = async (version = '') => (await px('GET', `datasets/${encodeURIComponent(first.dataset_id)}/examples${version && `?version_id=${encodeURIComponent(version)}`}`)).json.data.examples;
     assert.deepEqual((await examples()).map((x) => x.input.q), [1, 2, 3]);
@@ -182,7 +183,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     await c.until('the prompt answers', async () => (await px('POST', 'prompts/pxp@live/completions', { variables: { name: 'Ada' } })).json.choices?.[0].message.content === 'Hello Ada');
   });
 
-  await t.test('Traceloop and Helicone', async () => {
+  await t.test('Traceloop and Helicone: prompts, annotations and logs work', async () => {
     await lf('POST', 'v2/prompts', { name: 'hc', prompt: [{ role: 'system', content: 'Hello {{name}}' }], labels: ['production'] });
     const found = await c.until('the prompt is told', async () => (await call(reader, 'GET', '/v1/traceloop/prompts')).json.prompts.find((x) => x.key === 'hc'));
     assert.equal(found.versions[0].messages[0].template, 'Hello {{name}}');
@@ -196,7 +197,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await call(secret, 'POST', '/custom/v1/log', { a: 1 })).status, 400);
   });
 
-  await t.test('import langfuse: another cluster speaks its API as its own server does', async () => {
+  await t.test('import langfuse copies prompts, datasets and scores from a Langfuse-compatible server', async () => {
     const to = await Cluster.start({ nodes: 1 });
     t.after(() => to.stop());
     await to.until('all features are on', async () => {
@@ -222,7 +223,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.equal((await run()).code, 1);
   });
 
-  await t.test('import helicone: versions in order, environments, datasets, scores over several pages', async () => {
+  await t.test('import helicone copies ordered versions, environments, datasets and paginated scores', async () => {
     const versions = [{ id: 'v2', major_version: 1, minor_version: 0, commit_message: 'kinder', created_at: '2026-02-01', environment: 'staging' }, { id: 'v1', major_version: 0, minor_version: 0, commit_message: 'first', created_at: '2026-01-01' }];
     const text = (content) => ({ model: 'sim/echo', temperature: 0.5, messages: [{ role: 'user', content }] });
     const stored = { v1: text('Hi {{hc:name:string}}'), v2: text('Dear {{ hc : name : string }}'), row: { request: text('2+2'), response: { choices: [] } } };
@@ -260,7 +261,7 @@ test('prompts, datasets, experiments and scores of SDKs, on any node', { timeout
     assert.match((await run()).err, /401: no such key/);
   });
 
-  await t.test('traces by gRPC, packed or not; refusals in its words', async () => {
+  await t.test('traces are accepted over gRPC with and without gzip, and errors use gRPC status codes', async () => {
     const trace = randomBytes(16), url = c.gatewayUrl(c.nodes[1]);
     const send = async (...args) => { for (;;) { const a = await grpc(...args); if (a['grpc-status'] !== '14') return a; } };
     let a = await send(url, secret, protoBatch(trace, 'plain'));

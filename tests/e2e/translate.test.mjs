@@ -1,4 +1,4 @@
-// Clients of one dialect, providers of another, over HTTP: the cluster is its own provider, so that both sides are real.
+// Tests translation between client and provider dialects over HTTP. The cluster acts as its own provider, so both sides are real.
 import assert from 'node:assert';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
@@ -50,7 +50,7 @@ async function openaiAsksClaude(w) {
   assert.equal(next.choices[0].message.content, 'and now?');
 }
 
-// Its SDK's loop sends only what is new after the first answer, and all of it to who keeps no conversations.
+// The SDK's tool runner sends only new messages after the first response, and the full history if the server keeps no state.
 async function loopsOfAnthropic(w) {
   for (const model of ['sim/echo', 'gpt/sim/echo', 'claude/sim/echo']) {
     const heard = [];
@@ -61,7 +61,7 @@ async function loopsOfAnthropic(w) {
   }
 }
 
-// OpenAI's older form of tools.
+// Uses OpenAI's deprecated `functions` form of tools.
 async function functionsOfOld(w) {
   const ask = { model: 'claude/sim/echo', functions: [{ name: 'weather', parameters: schema }] };
   const first = (await w.openai.chat.completions.create({ ...ask, messages: say('please use tool') })).choices[0];
@@ -93,7 +93,7 @@ async function anthropicAsksGpt(w) {
   assert.equal(next.content[0].text, 'and now?');
 }
 
-test('each SDK asks the other one\'s models, under a hard budget', { timeout: 120000 }, async (t) => {
+test("the OpenAI and Anthropic SDKs can call each other's models under a hard budget", { timeout: 120000 }, async (t) => {
   const w = await world(t);
   await openaiAsksClaude(w);
   await anthropicAsksGpt(w);
@@ -101,7 +101,7 @@ test('each SDK asks the other one\'s models, under a hard budget', { timeout: 12
   await functionsOfOld(w);
 });
 
-test('a prompt is counted by who can, else estimated', { timeout: 120000 }, async (t) => {
+test('tokens are counted by the provider if it can, and estimated otherwise', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const count = (model) => w.anthropic.messages.countTokens({ model, system: 'x'.repeat(40), messages: say('y'.repeat(40)) }).withResponse();
   for (const model of ['claude/sim/echo', 'gpt/sim/echo', 'sim/echo']) {
@@ -111,7 +111,7 @@ test('a prompt is counted by who can, else estimated', { timeout: 120000 }, asyn
   }
 });
 
-test('a route may go on without what a model cannot do', { timeout: 120000 }, async (t) => {
+test('a route can drop parameters that a model does not support', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const ask = (model) => w.openai.chat.completions.create({ model, n: 2, messages: say('hi') }).withResponse();
   await assert.rejects(ask('claude/sim/echo'), (e) => e.status === 400 && e.param === 'n');
@@ -126,16 +126,16 @@ test('a route may go on without what a model cannot do', { timeout: 120000 }, as
   assert.equal(response.headers.get('x-quorate-ignored'), 'n');
 });
 
-test('embeddings, completions and Azure\'s paths', { timeout: 120000 }, async (t) => {
+test('embeddings, legacy completions and Azure paths work', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const embed = (more) => w.openai.embeddings.create({ model: 'sim/embed', input: ['a', 'b', 'a'], dimensions: 8, ...more });
-  const [asked, plain] = [await embed({}), await embed({ encoding_format: 'float' })]; // The SDK asks for base64 unasked.
+  const [asked, plain] = [await embed({}), await embed({ encoding_format: 'float' })]; // The SDK defaults to base64.
   assert.deepEqual(asked.data.map((d) => d.embedding.length), [8, 8, 8]);
   assert.deepEqual(asked.data[0].embedding, asked.data[2].embedding);
   asked.data[1].embedding.forEach((v, i) => assert.ok(Math.abs(v - plain.data[1].embedding[i]) < 1e-6));
 
   const { response } = await w.openai.embeddings.create({ model: 'gpt/sim/echo', input: 'costs something', dimensions: 8 }).withResponse();
-  assert.ok(Number(response.headers.get('x-quorate-cost-usd')) > 0); // Under the hard budget.
+  assert.ok(Number(response.headers.get('x-quorate-cost-usd')) > 0); // Charged to the hard budget.
 
   const free = new OpenAI({ apiKey: w.freeKey, baseURL: `${w.url}/v1`, maxRetries: 0 });
   await free.embeddings.create({ model: 'bad/ok', input: 'hi', encoding_format: 'float' });
@@ -157,7 +157,7 @@ test('embeddings, completions and Azure\'s paths', { timeout: 120000 }, async (t
   assert.equal(w.bad.seen.at(-1).text, '{"model":"ok","messages":[{"role":"user","content":"hi"}]}');
 });
 
-test('errors come in the client\'s own words', { timeout: 120000 }, async (t) => {
+test("errors use the client's format", { timeout: 120000 }, async (t) => {
   const w = await world(t);
   const ask = (model, more = {}) => w.free.messages.create({ model, max_tokens: 9, messages: say('hi'), ...more });
   await assert.rejects(ask('bad/echo-400'), (e) => e.status === 400 && e.error.type === 'error' && e.error.error.type === 'invalid_request_error' && /is odd/.test(e.error.error.message));

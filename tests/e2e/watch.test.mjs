@@ -1,4 +1,4 @@
-// Three nodes, looked at while they are moved and lost: by the page, and by `quoratectl top`.
+// Tests the dashboard and `quoratectl top` on three nodes during leadership changes and node failures.
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +19,7 @@ after(() => cluster.stop());
 const chat = (n, secret = key) => fetch(`${cluster.gatewayUrl(n)}/v1/chat/completions`, {
   method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) });
 
-test('top tells the rate of nodes and teams', async () => {
+test('top shows the request rates of nodes and teams', async () => {
   for (const n of cluster.nodes) await cluster.until('the key is known', async () => (await chat(n)).status === 200);
   const top = cluster.ctl('top', '-o', 'json');
   const end = Date.now() + 1500;
@@ -33,7 +33,7 @@ test('top tells the rate of nodes and teams', async () => {
   assert.match((await cluster.ctl('top')).out, /^NODE +ROLE.*\n(.*\n)+\nTEAM.*\nresearch /);
 });
 
-test('top leaves out teams before the nodes scroll off a terminal', async (t) => {
+test('top omits teams so that the nodes fit the terminal', async (t) => {
   for (let i = 0; i < 6; i++) {
     await cluster.apply({ kind: 'team', name: `t${i}`, spec: {} });
     const { secret } = await cluster.key({ team: `t${i}` });
@@ -49,7 +49,7 @@ test('top leaves out teams before the nodes scroll off a terminal', async (t) =>
   assert.ok(screen.split('\n').length <= 13, screen);
 });
 
-test('work that takes long tells a terminal how far it is, and leaves no trace', { timeout: 60000 }, async (t) => {
+test('a slow command shows progress on a terminal and then clears it', { timeout: 60000 }, async (t) => {
   let answer, seen = '';
   const slow = http.createServer((q, r) => { answer = r; r.write(`{"items": []${' '.repeat(300000)}`); }).listen(0, '127.0.0.1');
   t.after(() => { slow.closeAllConnections(); slow.close(); });
@@ -63,7 +63,7 @@ test('work that takes long tells a terminal how far it is, and leaves no trace',
   assert.deepEqual(JSON.parse(seen.split('\r\x1b[K').at(-1)), []);
 });
 
-test('the page hands over leadership, and tells of a node that is lost', { skip }, async (t) => {
+test('the dashboard transfers leadership and reports a lost node', { skip }, async (t) => {
   const leader = await cluster.leader();
   const [next, lost] = cluster.nodes.filter((n) => n !== leader);
   const p = await Page.open(t, `http://127.0.0.1:${next.admin}`, { token: cluster.token });
@@ -83,7 +83,7 @@ test('the page hands over leadership, and tells of a node that is lost', { skip 
   assert.match((await cluster.ctl('top')).out, new RegExp(`${lost.name} .*away`));
 });
 
-test('the page drains a node when its name was typed', { skip }, async (t) => {
+test('the dashboard drains a node after its name is typed', { skip }, async (t) => {
   const lost = cluster.nodes.find((n) => !n.process);
   cluster.run(lost);
   await cluster.ready();
@@ -96,7 +96,7 @@ test('the page drains a node when its name was typed', { skip }, async (t) => {
   assert.equal((await lost.gone).code, 0);
 });
 
-test('without a quorum the page and top show what one node knows, and who is away', { skip }, async (t) => {
+test("without a quorum, the dashboard and top show one node's view and the unreachable nodes", { skip }, async (t) => {
   const three = await Cluster.start();
   t.after(() => three.stop());
   await three.apply({ kind: 'team', name: 'research', spec: {} },

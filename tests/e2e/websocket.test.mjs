@@ -1,4 +1,4 @@
-// The Responses API by WebSocket, as Codex and OpenAI's SDK ask it, with models that know nothing of it.
+// Tests the Responses API over WebSocket, as Codex and the OpenAI SDK use it, with models that have no WebSocket support.
 import assert from 'node:assert';
 import test from 'node:test';
 import OpenAI from 'openai';
@@ -16,7 +16,7 @@ async function world(t) {
   return { cluster, url, key };
 }
 
-// What comes in, in order; next() gives the events of one answer.
+// Buffers incoming events. next() resolves to the events of one response.
 function listen(socket) {
   const come = [];
   const waiting = [];
@@ -39,10 +39,10 @@ async function open(url, key) {
 const textOf = (events) => events.at(-1).response.output.flatMap((o) => o.content ?? []).map((c) => c.text).join('');
 const user = (text) => [{ type: 'message', role: 'user', content: [{ type: 'input_text', text }] }];
 
-test('by WebSocket', async (t) => {
+test('the Responses API works over WebSocket', async (t) => {
   const { cluster, url, key } = await world(t);
 
-  await t.test("OpenAI's SDK has a conversation on one connection", async () => {
+  await t.test('the OpenAI SDK gets a response over a WebSocket', async () => {
     const ws = new ResponsesWS(new OpenAI({ apiKey: key, baseURL: `${url}/v1` }));
     const events = [];
     const ended = new Promise((ok, bad) => { ws.on('error', bad); ws.on('response.completed', ok); });
@@ -55,7 +55,7 @@ test('by WebSocket', async (t) => {
     ws.close();
   });
 
-  await t.test('only what is new is sent again, and the model gets all of it', async () => {
+  await t.test('the client sends only new input, and the model gets the whole conversation', async () => {
     const c = await open(url, key);
     const first = await c.ask({ input: user('one') });
     assert.equal(textOf(first), 'one');
@@ -71,7 +71,7 @@ test('by WebSocket', async (t) => {
     c.socket.close();
   });
 
-  await t.test('a warm-up asks nobody, and is gone on from', async () => {
+  await t.test('a warm-up request calls no provider and can be continued', async () => {
     const c = await open(url, key);
     const warm = await c.ask({ input: user('a long beginning of a conversation'), generate: false });
     assert.deepEqual(warm.map((e) => e.type), ['response.created', 'response.completed']);
@@ -80,7 +80,7 @@ test('by WebSocket', async (t) => {
     c.socket.close();
   });
 
-  await t.test('lanes answer side by side, each in its order', async () => {
+  await t.test('requests with different stream IDs are multiplexed, each stream in order', async () => {
     const c = await open(url, key);
     const all = [];
     c.socket.on('message', (m) => all.push(JSON.parse(m)));
@@ -92,7 +92,7 @@ test('by WebSocket', async (t) => {
     c.socket.close();
   });
 
-  await t.test('what is wrong is told, by the handshake or by an event', async () => {
+  await t.test('errors are reported in the handshake or as an event', async () => {
     await assert.rejects(open(url, 'qk-wrong'), /401/);
     const c = await open(url, key);
     const answers = [];
@@ -104,11 +104,11 @@ test('by WebSocket', async (t) => {
     const unknown = await c.ask({ model: 'nobody/knows', input: 'x' });
     assert.deepEqual([unknown.length, unknown[0].type, unknown[0].status, unknown[0].error.code], [1, 'error', 404, 'model_not_found']);
     const closed = new Promise((ok) => c.socket.on('close', ok));
-    c.socket.send(Buffer.alloc(33 << 20, 32).toString()); // Over the largest body.
+    c.socket.send(Buffer.alloc(33 << 20, 32).toString()); // Exceeds the maximum body size.
     assert.equal(await closed, 1009);
   });
 
-  await t.test('each request is checked and counted for itself', async () => {
+  await t.test('budgets apply to each request on a connection', async () => {
     await cluster.apply({ kind: 'budget', name: 'two', spec: { match: { team: 'a' }, unit: 'requests', limit: 2, window: { every: 'day' } } });
     const c = await open(url, key);
     await cluster.until('the budget is known', async () => (await c.ask({ input: 'x' }))[0].type === 'error');
@@ -117,7 +117,7 @@ test('by WebSocket', async (t) => {
     c.socket.close();
   });
 
-  await t.test('a node that stops says so, and waits for nobody', async () => {
+  await t.test('a stopping node closes idle connections with code 1001', async () => {
     const c = await open(url, key);
     const closed = new Promise((ok) => c.socket.on('close', ok));
     const stopped = cluster.kill(cluster.nodes[0], 'SIGTERM');

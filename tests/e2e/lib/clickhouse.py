@@ -1,6 +1,6 @@
-"""ClickHouse's engine (chdb) behind as much of its HTTP interface as is needed. Prints its port.
+"""Serves chdb, the embedded ClickHouse engine, through a subset of its HTTP interface. Prints its port.
 
-usage: clickhouse.py FOLDER USER PASSWORD
+  usage: clickhouse.py FOLDER USER PASSWORD
 """
 import http.server
 import os
@@ -17,7 +17,7 @@ ENGINE = session.Session(os.path.join(FOLDER, "engine"))
 def run(body: bytes) -> bytes:
     statement, _, data = body.partition(b"\n")
     sql = statement.decode()
-    if data:  # The library takes no binary data in a statement.
+    if data:  # chdb does not accept binary data inside a statement.
         file = os.path.join(FOLDER, "insert.bin")
         with open(file, "wb") as f:
             f.write(data)
@@ -33,7 +33,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 raise RuntimeError("Code: 516. Authentication failed")
             ENGINE.query(f"USE {self.headers.get('x-clickhouse-database', 'default')}")
             settings = {"max_execution_time": "0", **dict(urllib.parse.parse_qsl(self.path.partition("?")[2]))}
-            settings.pop("wait_end_of_query", None)  # Of the HTTP interface, and always so here.
+            settings.pop("wait_end_of_query", None)  # An HTTP-only setting; responses here are always buffered.
             ENGINE.query("SET " + ", ".join(f"{name} = {int(value)}" for name, value in settings.items()))
             answer = run(body)
             self.send_response(200)

@@ -1,11 +1,12 @@
 import { frame } from './eventstream.mjs';
 
-// Both ends of each dialect, in one neutral form: what a client asks and hears, what a provider is asked and answers.
+// Implements the client and provider sides of each API dialect over one neutral representation. A client encodes a request with
+// ask() and decodes the response with hear(). A provider decodes the request with asked() and encodes the response with answer().
 //
-//   asks     {text, image, document, tools, choice, schema, effort, max, history, odds, search}
-//   answers  {text, calls: [{name, args}], thoughts, end: stop|length|calls|refused, usage: {input, cached, output}, source, odds}
+//   request   {text, image, document, tools, choice, schema, effort, max, history, odds, search}
+//   response  {text, calls: [{name, args}], thoughts, end: stop|length|calls|refused, usage: {input, cached, output}, source, odds}
 //
-// `source` is a page that a part of the text is from, {url, title, said}; `odds` the logarithm of each letter's likelihood.
+// `source` is a citation, {url, title, said}, where `said` is the cited text. `odds` holds each character's log probability.
 const png = 'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==';
 const pdf = Buffer.from('%PDF-1.4\n%%EOF\n').toString('base64');
 const schema = { type: 'object', properties: { city: { type: 'string' } }, required: ['city'], additionalProperties: false };
@@ -17,7 +18,7 @@ const named = (type, o = {}) => `event: ${type}\n${data({ type, ...o })}`;
 const flip = (o) => Object.fromEntries(Object.entries(o).map(([k, v]) => [v, k]));
 
 const heard = () => ({ text: '', thoughts: '', calls: [], usage: null, end: null, source: null, odds: [] });
-const slice = (text, from, to) => [...text].slice(from, to).join(''); // Characters, not JavaScript's halves of them.
+const slice = (text, from, to) => [...text].slice(from, to).join(''); // Counts code points, not UTF-16 units.
 const annotation = (a) => {
   const from = [...a.text.split(a.source.said)[0]].length;
   return { start_index: from, end_index: from + [...a.source.said].length, url: a.source.url, title: a.source.title };
@@ -76,7 +77,7 @@ const chat = {
     out.calls = out.calls.map((c) => ({ name: c.name, args: JSON.parse(c.args) }));
     return out;
   },
-  // The provider's side.
+  // The provider side starts here.
   asked(body) {
     const parts = body.messages.flatMap((m) => (Array.isArray(m.content) ? m.content : [{ type: 'text', text: m.content }]));
     return { stream: !!body.stream, text: parts.map((p) => p.text ?? '').join('\n'), image: parts.some((p) => p.image_url?.url.endsWith(png)), document: parts.some((p) => p.file?.file_data.endsWith(pdf)),
@@ -106,7 +107,7 @@ const messages = {
   base: (url) => url,
   headers: { 'anthropic-version': '2023-06-01' },
   ask(model, q, stream) {
-    if (q.odds) return null; // It has no word for it.
+    if (q.odds) return null; // This API has no log probabilities.
     const content = [{ type: 'text', text: q.text }];
     if (q.image) content.push({ type: 'image', source: { type: 'base64', media_type: 'image/png', data: png } });
     if (q.document) content.push({ type: 'document', source: { type: 'base64', media_type: 'application/pdf', data: pdf } });
@@ -132,7 +133,7 @@ const messages = {
       out.end = flip(messageEnds)[m.stop_reason];
       out.usage = readMessageUsage(m.usage);
     }
-    let told = {}; // What the end does not tell stays as it was at the beginning.
+    let told = {}; // Usage fields that message_delta omits keep their values from message_start.
     for (const e of stream ? sse(text) : []) {
       out.error ??= e.error?.message;
       told = { ...told, ...e.message?.usage, ...e.usage };
@@ -145,7 +146,7 @@ const messages = {
     }
     for (const b of blocks) {
       if (b.type === 'text') out.text += b.text;
-      if (b.citations?.length > 0) out.source = { url: b.citations[0].url, title: b.citations[0].title }; // Of all of the block.
+      if (b.citations?.length > 0) out.source = { url: b.citations[0].url, title: b.citations[0].title }; // It covers the whole block.
       if (b.type === 'thinking') out.thoughts += b.thinking;
       if (b.type === 'tool_use') out.calls.push({ name: b.name, args: JSON.parse(b.json) });
     }
@@ -191,7 +192,7 @@ const responses = {
   name: 'Responses',
   dialect: 'openai',
   spec: { responses: true },
-  model: 'gpt-codex', // Others are asked for a chat where the client wants one.
+  model: 'gpt-codex', // For other models, chat clients are sent to Chat Completions.
   path: '/v1/responses',
   base: (url) => `${url}/v1`,
   ask(model, q, stream) {
@@ -321,7 +322,7 @@ const gemini = {
 
 const converseEnds = { stop: 'end_turn', length: 'max_tokens', calls: 'tool_use', refused: 'content_filtered' };
 
-// Of providers alone: clients of Bedrock sign their requests.
+// Bedrock has only a provider side, because its clients sign their requests.
 const bedrock = {
   name: 'Converse',
   dialect: 'bedrock',
@@ -333,7 +334,7 @@ const bedrock = {
       effort: body.outputConfig?.effort, max: body.inferenceConfig?.maxTokens, results: parts.filter((p) => p.toolResult).map((p) => p.toolResult.content[0].text) };
   },
   answer(a, stream) {
-    if (a.formed) return this.answer({ ...a, formed: false, text: '', calls: [{ name: 'answer', args: JSON.parse(a.text) }], end: 'calls' }, stream); // A form is a call here.
+    if (a.formed) return this.answer({ ...a, formed: false, text: '', calls: [{ name: 'answer', args: JSON.parse(a.text) }], end: 'calls' }, stream); // Sent as a tool call.
     const content = [...(a.thoughts ? [{ reasoningContent: { reasoningText: { text: a.thoughts, signature: 'sig' } } }] : []), ...this.texts(a), ...(a.calls ?? []).map((c, i) => ({ toolUse: { toolUseId: `t_${i}`, name: c.name, input: c.args } }))];
     const usage = { inputTokens: a.usage.input - a.usage.cached, cacheReadInputTokens: a.usage.cached, outputTokens: a.usage.output, totalTokens: a.usage.input + a.usage.output };
     if (!stream) return { type: 'application/json', body: JSON.stringify({ output: { message: { role: 'assistant', content } }, stopReason: converseEnds[a.end], usage, metrics: { latencyMs: 1 } }) };

@@ -1,6 +1,6 @@
 import zlib from 'node:zlib';
 
-// One frame of application/vnd.amazon.eventstream.
+// Encodes one frame of application/vnd.amazon.eventstream.
 export function frame(kind, type, payload) {
   const header = (name, value) => Buffer.concat([Buffer.from([name.length]), Buffer.from(name), Buffer.from([7, 0, value.length]), Buffer.from(value)]);
   const headers = Buffer.concat([header(`:${kind}-type`, type), header(':message-type', kind)]);

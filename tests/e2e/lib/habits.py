@@ -1,4 +1,4 @@
-"""Asks the gateway with LiteLLM's and Portkey's clients, and prints what they made of it for habits.test.mjs."""
+"""Calls the gateway with the LiteLLM and Portkey SDKs, and prints the results for habits.test.mjs."""
 import json
 import os
 import sys
@@ -10,7 +10,7 @@ MESSAGES = [{"role": "user", "content": "one two"}]
 
 
 def stay_here(event: str, args: tuple[Any, ...]) -> None:
-    """These clients know their makers' addresses: nothing but the gateway is looked up or connected to."""
+    """Blocks lookups and connections to anything but the gateway, because these SDKs have built-in remote addresses."""
     to = args[:2] if event == "socket.getaddrinfo" else args[1][:2] if event == "socket.connect" else None
     if to not in (None, (urlsplit(URL).hostname, urlsplit(URL).port)):
         raise OSError(f"{to} is not the gateway")

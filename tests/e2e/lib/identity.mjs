@@ -1,11 +1,11 @@
-// What clouds ask of requests, played here: their identity services, and AWS's check of a signature.
+// Mocks of cloud authentication: identity services and AWS signature verification.
 import crypto from 'node:crypto';
 import http from 'node:http';
 
 const hex = (text) => crypto.createHash('sha256').update(text).digest('hex');
 const mac = (key, text) => crypto.createHmac('sha256', key).update(text).digest();
 
-// As AWS checks it: from what came over the wire.
+// Verifies a SigV4 signature against the request as it was received.
 export function signedWell({ url, headers, bytes }, { secret, region, service }) {
   const [, credential, names, signature] = /^AWS4-HMAC-SHA256 Credential=([^,]+), SignedHeaders=([^,]+), Signature=(.+)$/.exec(headers.authorization);
   const [, ...scope] = credential.split('/');
@@ -16,7 +16,7 @@ export function signedWell({ url, headers, bytes }, { secret, region, service })
   return mac(key, text).toString('hex') === signature;
 }
 
-// An identity service: answers by path; what it was asked is kept.
+// Starts a mock identity service that responds by path prefix and records its requests.
 export async function identity(t, answers) {
   const asked = [];
   const server = http.createServer((q, r) => {

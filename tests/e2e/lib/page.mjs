@@ -1,4 +1,4 @@
-// The page of a node in headless Chromium, as somebody uses it: by what is read and heard, not by how it is made.
+// Drives the dashboard in headless Chromium as a user would, by visible text and accessible roles.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -6,9 +6,9 @@ import { chromium } from 'playwright-core';
 
 export const BROWSER = process.env.PATH.split(':').flatMap((dir) => [`${dir}/chromium`, `${dir}/google-chrome`]).find((f) => fs.existsSync(f));
 const AXE = fs.readFileSync(path.resolve(import.meta.dirname, '../node_modules/axe-core/axe.min.js'), 'utf8');
-const SHOTS = process.env.QUORATE_SHOTS; // A folder: pictures of what the tests see, for people to look at.
+const SHOTS = process.env.QUORATE_SHOTS; // If set, screenshots for manual review are saved in this directory.
 
-// Spans "step-N" for a long list, ten in a trace.
+// Sends n spans named "step-N", ten per trace, to build a long list.
 export function sendSteps(cluster, key, from, n) {
   const ms = Date.now();
   const spans = Array.from({ length: n }, (_, i) => from + i + 1).map((no) => ({
@@ -45,7 +45,7 @@ export class Page {
     await this.settled();
   }
 
-  // Everything that was asked for is there.
+  // Waits until the current screen has finished loading.
   async settled() {
     await this.tab.waitForFunction((at) => at === location.hash && document.querySelector('h1') && !document.body.textContent.includes('Loading…'),
       await this.tab.evaluate(() => new Promise((ok) => { requestAnimationFrame(() => requestAnimationFrame(() => ok(location.hash))); })));
@@ -55,7 +55,7 @@ export class Page {
   sees(text) { return this.tab.getByText(text).first().waitFor(); }
   row(name) { return this.tab.getByRole('row').filter({ has: this.tab.getByRole('rowheader', { name, exact: true }) }); }
 
-  // What axe-core finds that keeps somebody from using the page.
+  // Asserts that axe-core finds no serious violation, nothing overflows horizontally, and the console is clean.
   async isUsable(what) {
     await this.tab.evaluate(AXE);
     const { violations } = await this.tab.evaluate(() => globalThis.axe.run(document, { resultTypes: ['violations'] }));
@@ -80,8 +80,8 @@ export class Page {
     });
   }
 
-  // Scrolls a list of records, frame by frame, until so many rows have passed. `most`: in the document at a time;
-  // `leap`: the most pixels that a row in the window has moved by itself; `stalls`: ms at the end, waiting for rows.
+  // Scrolls a record list frame by frame until `rows` rows have passed. Returns `most`, the peak number of rows in the DOM;
+  // `leap`, the largest layout shift in pixels; and `stalls`, the milliseconds of each wait for more rows.
   scrollList(rows, pixels = 150) {
     return this.tab.evaluate(async ([wanted, step]) => {
       const seen = new Set();
@@ -108,7 +108,7 @@ export class Page {
     }, [rows, pixels]);
   }
 
-  // With QUORATE_SHOTS: checked and pictured at three widths in both themes.
+  // If QUORATE_SHOTS is set, checks the screen and saves screenshots at three widths in both themes.
   async shot(name) {
     if (!SHOTS) return;
     const size = this.tab.viewportSize();

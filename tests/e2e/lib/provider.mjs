@@ -1,9 +1,9 @@
-// A provider whose answers a test gives, and a cluster of one node that knows it.
+// Test fixtures: a scriptable mock provider, and a one-node cluster configured with given providers.
 import assert from 'node:assert';
 import http from 'node:http';
 import { Cluster } from './cluster.mjs';
 
-// Answers every path by a function of its own; what it was asked is kept.
+// Starts a provider that records its requests. `answers` maps a URL substring to the function that responds.
 export async function provider(t, answers) {
   const asked = [];
   const server = http.createServer((q, r) => {

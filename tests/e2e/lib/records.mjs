@@ -1,7 +1,7 @@
-// For tests of records: teams with keys that every node knows, and requests of theirs.
+// Helpers for the tests of records: create teams and keys, and send requests with them.
 import assert from 'node:assert';
 
-// @specs: by name. Gives a key of each, by name.
+// Creates a team for each entry of `specs` and waits until every node knows its key. Returns the keys by team name.
 export async function teamsWithKeys(c, specs) {
   await c.until('the newest fields are taken', async () => {
     const cluster = await c.admin('GET', 'cluster');
@@ -17,7 +17,7 @@ export async function teamsWithKeys(c, specs) {
   return keys;
 }
 
-// A POST to the gateway, again after 503 as SDKs do; gives the id of the request.
+// Sends a POST to the gateway, retrying on 503 as SDKs do. Returns the request ID.
 export async function post(c, n, key, path, body) {
   for (;;) {
     const r = await fetch(c.gatewayUrl(n) + path, { method: 'POST', body: JSON.stringify(body),
