@@ -9,7 +9,7 @@ import { Cluster } from './lib/cluster.mjs';
 const as = (c, token, method, where, body, n = c.nodes[0]) => fetch(`http://127.0.0.1:${n.admin}/admin/v1/${where}`, {
   method, headers: { authorization: `Bearer ${token}` }, body: body === undefined ? undefined : JSON.stringify(body) });
 
-const leaveHalfway = (n, token) => new Promise((ok) => {
+const disconnectMidRequest = (n, token) => new Promise((ok) => {
   const s = net.connect(n.admin, '127.0.0.1', () => {
     s.write(`PUT /admin/v1/teams/half HTTP/1.1\r\nhost: 127.0.0.1\r\nauthorization: Bearer ${token}\r\ncontent-length: 100\r\n\r\n{`, () => s.end());
   });
@@ -75,25 +75,25 @@ test('the audit log records the author and the old and new values of every chang
   t.after(() => c.stop());
   await tokensWork(c);
   const { secret: alice } = await c.admin('POST', 'tokens', { name: 'alice' });
-  const does = async (...args) => { const r = await as(c, alice, ...args); assert.ok(r.ok, await r.clone().text()); return r.json(); };
-  await does('PUT', 'teams/a', {});
-  await does('PUT', 'budgets/b', { match: { team: 'a' }, unit: 'usd', limit: 5, window: { every: 'month' } });
-  await does('PATCH', 'budgets/b', { limit: 7 });
-  await does('PUT', 'providers/p', { dialect: 'openai', base_url: 'http://127.0.0.1:9/v1', api_key: { value: 'very-secret-1' } });
-  await does('PATCH', 'providers/p', { api_key: { value: 'very-secret-2' } });
-  const { id, secret } = await does('POST', 'keys', { team: 'a' });
-  await does('POST', `keys/${id}/rotate`, {});
-  await does('POST', `keys/${id}/revoke`, {});
-  await does('POST', 'budgets/b/adjust', { amount: '-1', reason: 'a bill' });
-  await does('DELETE', 'providers/p');
+  const mustSucceed = async (...args) => { const r = await as(c, alice, ...args); assert.ok(r.ok, await r.clone().text()); return r.json(); };
+  await mustSucceed('PUT', 'teams/a', {});
+  await mustSucceed('PUT', 'budgets/b', { match: { team: 'a' }, unit: 'usd', limit: 5, window: { every: 'month' } });
+  await mustSucceed('PATCH', 'budgets/b', { limit: 7 });
+  await mustSucceed('PUT', 'providers/p', { dialect: 'openai', base_url: 'http://127.0.0.1:9/v1', api_key: { value: 'very-secret-1' } });
+  await mustSucceed('PATCH', 'providers/p', { api_key: { value: 'very-secret-2' } });
+  const { id, secret } = await mustSucceed('POST', 'keys', { team: 'a' });
+  await mustSucceed('POST', `keys/${id}/rotate`, {});
+  await mustSucceed('POST', `keys/${id}/revoke`, {});
+  await mustSucceed('POST', 'budgets/b/adjust', { amount: '-1', reason: 'a bill' });
+  await mustSucceed('DELETE', 'providers/p');
   const was = await c.leader();
   const next = c.nodes.find((n) => n !== was).name;
-  await does('POST', 'cluster/transfer', { name: next });
+  await mustSucceed('POST', 'cluster/transfer', { name: next });
   await c.until('another leads', async () => (await c.leader()).name === next);
   assert.equal((await c.ctl('team', 'create', 'research', '--budget', '5usd/day')).code, 0);
 
   // A client that disconnects mid-request must not block the shutdown below.
-  for (const token of [c.token, alice]) await leaveHalfway(c.nodes[0], token);
+  for (const token of [c.token, alice]) await disconnectMidRequest(c.nodes[0], token);
 
   const { out } = await c.ctl('audit', '-o', 'json');
   const rows = JSON.parse(out).filter((r) => r.kind !== 'token');
@@ -117,7 +117,7 @@ test('the audit log records the author and the old and new values of every chang
   const whole = await c.ctl('audit', 'verify');
   assert.equal(whole.code, 0, whole.err);
   const [, last] = /^last: (\d+:[0-9a-f]{64})$/m.exec(whole.out);
-  await does('PUT', 'teams/c', {});
+  await mustSucceed('PUT', 'teams/c', {});
   assert.equal((await c.ctl('audit', 'verify', last)).code, 0);
   assert.match((await c.ctl('audit', 'verify', last.replace(/.$/, (x) => (x === '0' ? '1' : '0')))).err, /does not have the given hash/);
 

@@ -22,12 +22,12 @@ test('the usage of thousands of users survives a kill and a clean stop', { timeo
     return r.status;
   };
   const known = () => Promise.all(keys.map((key) => c.until('the key is known', async () => await ask(key, 'first') === 200, 30000)));
-  const crowd = async (name) => {
+  const sendAsManyUsers = async (name) => {
     for (let user = 0; user < USERS; user++) {
       assert.deepEqual(new Set(await Promise.all(keys.map((key) => ask(key, `${name}${user}`)))), new Set([200]));
     }
   };
-  const everybody = (name, n = USERS) => c.until(`the usage has every ${name}`, async () => {
+  const waitForUsage = (name, n = USERS) => c.until(`the usage has every ${name}`, async () => {
     const requests = new Map();
     for (let after = ''; after !== undefined;) {
       const page = await c.admin('GET', `usage?by=team,user&limit=10000&after=${after}`, undefined, c.nodes[0]);
@@ -38,15 +38,15 @@ test('the usage of thousands of users survives a kill and a clean stop', { timeo
   }, 30000);
 
   await known();
-  await crowd('killed');
+  await sendAsManyUsers('killed');
   await c.kill(busy);
   c.run(busy);
   await known();
-  await everybody('killed', USERS - LAST);
-  await crowd('stopped');
+  await waitForUsage('killed', USERS - LAST);
+  await sendAsManyUsers('stopped');
   await c.kill(busy, 'SIGTERM');
-  await everybody('stopped');
+  await waitForUsage('stopped');
   c.run(busy);
   await known();
-  await everybody('killed', USERS - LAST);
+  await waitForUsage('killed', USERS - LAST);
 });

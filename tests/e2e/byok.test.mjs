@@ -11,8 +11,8 @@ const answer = { id: 'c', object: 'chat.completion', created: 0, model: 'm',
 const refusal = (status, message) => ({ status, body: { error: { message, type: 'invalid_request_error', code: 'invalid_api_key' } } });
 
 test('a client can bring its own provider key', { timeout: 120000 }, async (t) => {
-  let says = () => answer;
-  const p = await provider(t, { '/a/': (q) => says(q), '/b/': () => answer });
+  let respond = () => answer;
+  const p = await provider(t, { '/a/': (q) => respond(q), '/b/': () => answer });
   const spec = (name) => ({ dialect: 'openai', base_url: `${p.url}/${name}`, api_key: { value: `sk-ours-of-${name}` }, headers: { 'x-account': 'ours' } });
   const { cluster, url } = await world(t, { a: spec('a'), b: spec('b') });
   await cluster.until('all features are on', async () => {
@@ -50,9 +50,9 @@ test('a client can bring its own provider key', { timeout: 120000 }, async (t) =
   assert.deepEqual(await ask(allowed, 'a/m', { 'x-api-key': 'sk-ant-another' }).then(({ status, seen }) => [status, seen]), [400, []]);
 
   // A rejected client key does not affect the provider's health.
-  says = () => refusal(401, `Incorrect API key provided: ${own.slice(0, 14)}***`);
+  respond = () => refusal(401, `Incorrect API key provided: ${own.slice(0, 14)}***`);
   for (let i = 0; i < 10; i++) assert.deepEqual(await ask(allowed, 'a/m').then(({ status, code }) => [status, code]), [401, 'upstream_auth']);
-  says = () => answer;
+  respond = () => answer;
   assert.ok((await cluster.admin('GET', 'health')).items.every((i) => i.state === 'ok' && i.bad === 0));
 
   // Rate limits still apply, and usage is still recorded.

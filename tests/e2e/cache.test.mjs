@@ -9,7 +9,7 @@ const chunk = (delta, finish = null) => `data: ${JSON.stringify({ id: 'c', objec
 const usage = { prompt_tokens: 7, completion_tokens: 3, total_tokens: 10 };
 
 // A provider that streams word by word and counts requests. Keywords in the prompt select other behaviour.
-async function slow(t) {
+async function slowProvider(t) {
   const seen = { n: 0, left: 0 };
   const server = http.createServer((q, r) => {
     const parts = [];
@@ -40,7 +40,7 @@ async function slow(t) {
 }
 
 test('a route caches responses', { timeout: 60000 }, async (t) => {
-  const p = await slow(t);
+  const p = await slowProvider(t);
   const { cluster, url, secret } = await world(t, { own: { dialect: 'openai', base_url: p.url } });
   const route = (name, cache) => ({ kind: 'route', name, spec: { targets: [{ provider: 'own', model: 'm' }], retries: { max: 0 }, ...(cache ? { cache } : {}) } });
   await cluster.until('all features are on', async () => {
@@ -171,15 +171,15 @@ test('cacheability is decided correctly in every dialect', { timeout: 60000 }, a
   });
   await cluster.apply(...['chat', 'google'].map((name) => ({ kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], cache: {} } })));
   let seed = 0;
-  const again = async (said, path, body) => {
-    answer = said;
+  const again = async (upstream, path, body) => {
+    answer = upstream;
     const ask = () => fetch(`${url}${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify(body) });
     await (await ask()).text();
     const r = await ask();
     assert.equal(r.status, 200, await r.text());
     return r.headers.get('x-quorate-cache');
   };
-  const chat = (said) => again(said, '/v1/chat/completions', { model: 'chat', stream: typeof said === 'string', messages: [{ role: 'user', content: `${seed++}` }] });
+  const chat = (upstream) => again(upstream, '/v1/chat/completions', { model: 'chat', stream: typeof upstream === 'string', messages: [{ role: 'user', content: `${seed++}` }] });
   const google = (finishReason, more) => again({ candidates: [{ content: { role: 'model', parts: [{ text: 'a' }] }, finishReason }], usageMetadata: { promptTokenCount: 1 } },
     '/v1beta/models/google:generateContent', { contents: [{ parts: [{ text: `${seed++}` }] }], ...more });
   const whole = (reason, more) => ({ choices: [{ index: 0, message: { role: 'assistant', content: '{"finish_reason":"error"}', ...more }, finish_reason: reason }], usage });

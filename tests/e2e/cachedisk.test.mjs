@@ -10,8 +10,8 @@ import { provider } from './lib/provider.mjs';
 test('the response cache is persisted on disk', { timeout: 120000 }, async (t) => {
   let n = 0;
   const chat = await provider(t, { '/chat/completions': ({ body }) => {
-    const { body: said } = dialects.chat.answer({ text: `secret answer ${++n}`, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
-    return body.stream ? said : JSON.parse(said);
+    const { body: encoded } = dialects.chat.answer({ text: `secret answer ${++n}`, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
+    return body.stream ? encoded : JSON.parse(encoded);
   } });
   const cluster = await Cluster.start({ nodes: 3 });
   t.after(() => cluster.stop());
@@ -26,7 +26,7 @@ test('the response cache is persisted on disk', { timeout: 120000 }, async (t) =
     const r = await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'kept', stream, messages: [{ role: 'user', content }] }) });
     return { status: r.status, cache: r.headers.get('x-quorate-cache'), provider: r.headers.get('x-quorate-provider'), text: await r.text() };
   };
-  const again = async (node) => { cluster.run(node); await cluster.ready(); };
+  const restart = async (node) => { cluster.run(node); await cluster.ready(); };
   await cluster.until('all nodes know the route', async () => (await Promise.all(cluster.nodes.map((x) => ask(x, 'warm')))).every((r) => r.status === 200));
   const [one, two, three] = cluster.nodes;
 
@@ -36,7 +36,7 @@ test('the response cache is persisted on disk', { timeout: 120000 }, async (t) =
     await cluster.until('they are on the disk', written);
     for (const signal of ['SIGTERM', 'SIGKILL']) {
       await cluster.kill(one, signal);
-      await again(one);
+      await restart(one);
       const after = [await ask(one, 'question'), await ask(one, 'question', true)];
       assert.deepEqual(after.map((a) => [a.cache, a.provider, a.text]), before.map((b) => ['hit', 'chat', b.text]), signal);
     }
@@ -66,7 +66,7 @@ test('the response cache is persisted on disk', { timeout: 120000 }, async (t) =
     const folder = path.join(cluster.dir, `${two.name}-data`, 'answers');
     fs.rmSync(folder, { recursive: true });
     fs.writeFileSync(folder, 'not a folder');
-    await again(two);
+    await restart(two);
     assert.equal((await ask(two, 'third')).status, 200);
     assert.equal((await ask(two, 'third')).cache, 'hit');
   });

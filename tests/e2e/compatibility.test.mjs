@@ -83,10 +83,10 @@ async function tryOne(w, way, family, name, stream) {
   const text = await r.text();
   assert.ok(r.status !== 200 || vendor.seen, text);
   if (r.status === 400 && !vendor.seen) { // Only what one side does not know.
-    assert.match(d.hear(text, false).error, /cannot be used with this model/);
+    assert.match(d.decode(text, false).error, /cannot be used with this model/);
     return 'refused';
   }
-  check(feature, vendor.seen, d.hear(text, stream && r.status === 200));
+  check(feature, vendor.seen, d.decode(text, stream && r.status === 200));
   return r.headers.get('x-quorate-ignored') ? `without ${r.headers.get('x-quorate-ignored')}` : 'works';
 }
 

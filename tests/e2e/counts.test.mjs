@@ -22,8 +22,8 @@ const ways = {
 
 test("every client gets the provider's token count", { timeout: 120000 }, async (t) => {
   let fails = false;
-  const say = (o) => () => (fails ? { status: 400, body: { error: { message: 'the prompt is odd' }, message: 'the prompt is odd' } } : o);
-  const p = await provider(t, { '/v1/messages/count_tokens': say({ input_tokens: 41 }), ':countTokens': say({ totalTokens: 42 }), '/responses/input_tokens': say({ object: 'response.input_tokens', input_tokens: 43 }), '/count-tokens': say({ inputTokens: 44 }) });
+  const respondWith = (o) => () => (fails ? { status: 400, body: { error: { message: 'the prompt is odd' }, message: 'the prompt is odd' } } : o);
+  const p = await provider(t, { '/v1/messages/count_tokens': respondWith({ input_tokens: 41 }), ':countTokens': respondWith({ totalTokens: 42 }), '/responses/input_tokens': respondWith({ object: 'response.input_tokens', input_tokens: 43 }), '/count-tokens': respondWith({ inputTokens: 44 }) });
   const w = await world(t, { a: { dialect: 'anthropic', base_url: p.url }, g: { dialect: 'gemini', base_url: p.url }, o: { dialect: 'openai', base_url: `${p.url}/v1`, responses: true }, b: { dialect: 'bedrock', base_url: p.url } });
   const c = clients(w);
   for (const [model, tokens, members] of [['a/claude-sonnet-4-5', 41, ['messages', 'model', 'system', 'tools']], ['g/gemini-3-pro', 42, null], ['o/gpt-5', 43, null], ['b/claude-x', 44, ['input']]]) {

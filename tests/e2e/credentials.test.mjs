@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
-import { identity, signedWell } from './lib/identity.mjs';
+import { identity, hasValidSignature } from './lib/identity.mjs';
 import { provider, world } from './lib/provider.mjs';
 
 const openai = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } };
@@ -21,10 +21,10 @@ test('providers are called with valid credentials', { timeout: 120000 }, async (
   const ids = await identity(t, {
     '/google': ({ body }) => {
       const [head, claims, signature] = new URLSearchParams(body).get('assertion').split('.');
-      const said = JSON.parse(Buffer.from(claims, 'base64url'));
+      const payload = JSON.parse(Buffer.from(claims, 'base64url'));
       const good = crypto.verify('sha256', Buffer.from(`${head}.${claims}`), publicKey, Buffer.from(signature, 'base64url'));
       const now = Date.now() + skewMs;
-      const fresh = Math.abs(said.iat * 1000 - now) < 60000;
+      const fresh = Math.abs(payload.iat * 1000 - now) < 60000;
       if (google !== 200 || !good || !fresh) return { status: good && fresh ? google : 400, headers: { date: new Date(now).toUTCString() }, body: JSON.stringify({ error: 'invalid_grant', error_description: good ? 'Token must be a short-lived token' : 'Invalid JWT Signature.' }) };
       tokens++;
       return { access_token: `ya29.${tokens}`, expires_in: life, token_type: 'Bearer' };
@@ -73,10 +73,10 @@ test('providers are called with valid credentials', { timeout: 120000 }, async (
     for (let i = 0; i < 8; i++) await good('turns/m');
     const keys = p.asked.map((a) => a.headers.authorization);
     for (const k of Object.keys(refusals)) assert.equal(keys.filter((x) => x === `Bearer ${k}`).length, 1, k);
-    const told = await status('turns');
-    assert.deepEqual(told.map((i) => i.state), ['refused', 'ok', 'refused', 'refused', 'unusable']);
-    assert.equal(told[1].credential, 'env ROTATED_API_KEY');
-    assert.doesNotMatch(JSON.stringify(told), /bad-1|good-2|poor/);
+    const statuses = await status('turns');
+    assert.deepEqual(statuses.map((i) => i.state), ['refused', 'ok', 'refused', 'refused', 'unusable']);
+    assert.equal(statuses[1].credential, 'env ROTATED_API_KEY');
+    assert.doesNotMatch(JSON.stringify(statuses), /bad-1|good-2|poor/);
   });
   await t.test('a 400 cools a key down if it concerns the account, but not if it echoes client input', async () => {
     for (let i = 0; i < 5; i++) await good('picky/m');
@@ -86,14 +86,14 @@ test('providers are called with valid credentials', { timeout: 120000 }, async (
   await t.test('AWS: the output of `aws sts assume-role` works as a credential', async () => {
     await good('role/anthropic.claude-x-v1:0');
     assert.equal(p.asked.at(-1).headers['x-amz-security-token'], 'role-session');
-    assert.ok(signedWell(p.asked.at(-1), { secret: 'role-secret', region: 'eu-west-1', service: 'bedrock' }));
+    assert.ok(hasValidSignature(p.asked.at(-1), { secret: 'role-secret', region: 'eu-west-1', service: 'bedrock' }));
   });
   await t.test('AWS: requests are signed with a static key or with the instance role', async () => {
     await good('aws/anthropic.claude-x-v1:0');
-    assert.ok(signedWell(p.asked.at(-1), { secret: 'wJalrXUtnFEMI/K7MDENG', region: 'eu-west-1', service: 'bedrock' }));
+    assert.ok(hasValidSignature(p.asked.at(-1), { secret: 'wJalrXUtnFEMI/K7MDENG', region: 'eu-west-1', service: 'bedrock' }));
     await good('host/anthropic.claude-x-v1:0');
     assert.equal(p.asked.at(-1).headers['x-amz-security-token'], 'session-1');
-    assert.ok(signedWell(p.asked.at(-1), { secret: 'host-secret', region: 'us-west-2', service: 'bedrock' }));
+    assert.ok(hasValidSignature(p.asked.at(-1), { secret: 'host-secret', region: 'us-west-2', service: 'bedrock' }));
   });
   await t.test('Google and Azure: credentials are exchanged for bearer tokens', async () => {
     await good('vertex/gemini-x');

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import test from 'node:test';
 import { provider, world } from './lib/provider.mjs';
 
-const says = (content) => ({ choices: [{ index: 0, message: { role: 'assistant', content }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 5 } });
+const completion = (content) => ({ choices: [{ index: 0, message: { role: 'assistant', content }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 5 } });
 const prompt = (name, model, content) => ({ kind: 'prompt', name, spec: { model, messages: [{ role: 'user', content }] } });
 
 test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (t) => {
@@ -12,7 +12,7 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
     upper: (text) => text.toUpperCase(),
     judge: (text) => (text.includes('riddle') ? 'I cannot tell.' : JSON.stringify({ score: Number(/A: [A-Z]+$/.test(text)), reason: text })),
   };
-  const vendor = await provider(t, { '/chat/completions': ({ body }) => says(models[body.model](body.messages.at(-1).content)) });
+  const vendor = await provider(t, { '/chat/completions': ({ body }) => completion(models[body.model](body.messages.at(-1).content)) });
   const { cluster: c, url } = await world(t, { v: { dialect: 'openai', base_url: `${vendor.url}/v1` } });
   const evaluator = (name, spec) => ({ kind: 'evaluator', name, spec: { prompt: 'judge', key: 'judge', ...spec } });
   await c.until('all features are on', () => c.apply(prompt('judge', 'v/judge', 'Q: {{input}} A: {{output}}')));

@@ -57,25 +57,25 @@ async function world(t, strategy) {
   await cluster.until('every gateway answers', async () => (await Promise.all(cluster.nodes.map(ask))).every((r) => r.status === 200));
 
   // Nine clients, three per node, pause briefly between requests.
-  const told = [];
+  const results = [];
   let over = false;
   const clients = Array.from({ length: 9 }, async (_, i) => {
     while (!over) {
-      told.push(await ask(cluster.nodes[i % 3]).catch((e) => ({ status: 0, by: String(e) })));
+      results.push(await ask(cluster.nodes[i % 3]).catch((e) => ({ status: 0, by: String(e) })));
       await new Promise((ok) => { setTimeout(ok, 60); });
     }
   });
-  const share = (name, of = 60) => told.slice(-of).filter((r) => r.by === name).length / of;
+  const share = (name, of = 60) => results.slice(-of).filter((r) => r.by === name).length / of;
   // Waits until provider `name` has served the share `least` of 60 new requests.
   const until = (what, name, least, ms = 60000) => {
-    const from = told.length;
-    return cluster.until(what, async () => told.length >= from + 60 && share(name) >= least, ms);
+    const from = results.length;
+    return cluster.until(what, async () => results.length >= from + 60 && share(name) >= least, ms);
   };
   const end = async () => {
     over = true;
     await Promise.all(clients);
-    const failed = told.filter((r) => r.status !== 200);
-    assert.ok(failed.length <= told.length / 1000, `${failed.length} of ${told.length} failed: ${JSON.stringify(failed.slice(0, 5))}`);
+    const failed = results.filter((r) => r.status !== 200);
+    assert.ok(failed.length <= results.length / 1000, `${failed.length} of ${results.length} failed: ${JSON.stringify(failed.slice(0, 5))}`);
   };
   return { cluster, ...providers, until, end };
 }

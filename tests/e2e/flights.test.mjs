@@ -5,7 +5,7 @@ import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
 // A provider that records each request and streams three chunks once the test releases it.
-async function slow(t) {
+async function gatedProvider(t) {
   const asked = [];
   const server = http.createServer(async (q, r) => {
     const parts = [];
@@ -24,7 +24,7 @@ async function slow(t) {
 }
 
 test('identical requests in a region share one provider call', { timeout: 90000 }, async (t) => {
-  const provider = await slow(t);
+  const provider = await gatedProvider(t);
   const cluster = await Cluster.start({ nodes: 3 });
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {

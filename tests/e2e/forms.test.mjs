@@ -51,18 +51,18 @@ test('recorded responses have the same content in every client dialect', { timeo
     await t.test(file, async () => {
       const family = familyOf(file);
       answer = read(file);
-      const heard = {};
+      const decoded = {};
       for (const way of Object.keys(dialects).filter((k) => dialects[k].ask)) {
         const bytes = await ask(way, family);
         if (way === own[family]) {
           assert.equal(hash(bytes), hash(answer.body), 'its own bytes');
           continue;
         }
-        const { text, thoughts, calls, usage } = dialects[way].hear(bytes.toString(), answer.stream);
-        heard[way] = { text, thoughts, calls, usage: usage && [usage.input, usage.cached, usage.output].map((n) => n ?? 0).join() };
-        if (heard[way].usage === '0,0,0') heard[way].usage = null; // Usage was not reported.
+        const { text, thoughts, calls, usage } = dialects[way].decode(bytes.toString(), answer.stream);
+        decoded[way] = { text, thoughts, calls, usage: usage && [usage.input, usage.cached, usage.output].map((n) => n ?? 0).join() };
+        if (decoded[way].usage === '0,0,0') decoded[way].usage = null; // Usage was not reported.
       }
-      const [first, ...rest] = Object.values(heard);
+      const [first, ...rest] = Object.values(decoded);
       for (const other of rest) assert.deepEqual(other, first);
     });
   }

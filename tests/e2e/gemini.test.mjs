@@ -46,12 +46,12 @@ test('sim serves complete responses, event streams and JSON array streams', { ti
 
 test('a stream without alt=sse is sent incrementally as a JSON array', { timeout: 120000 }, async (t) => {
   const chunk = (text) => `data: ${JSON.stringify({ candidates: [{ content: { role: 'model', parts: [{ text }] } }] })}\r\n\r\n`;
-  const said = (text) => `data: ${JSON.stringify({ choices: [{ index: 0, delta: { content: text } }] })}\n\n`;
+  const upstream = (text) => `data: ${JSON.stringify({ choices: [{ index: 0, delta: { content: text } }] })}\n\n`;
   let more;
   const server = http.createServer((q, r) => {
-    const say = q.url.includes('completions') ? said : chunk;
-    const end = say === said ? said('b').replace('"delta"', '"finish_reason":"stop","delta"') : chunk('b').replace('"content"', '"finishReason":"STOP","content"');
-    r.writeHead(200, { 'content-type': 'text/event-stream' }).write(say('a,]\n'));
+    const encode = q.url.includes('completions') ? upstream : chunk;
+    const end = encode === upstream ? upstream('b').replace('"delta"', '"finish_reason":"stop","delta"') : chunk('b').replace('"content"', '"finishReason":"STOP","content"');
+    r.writeHead(200, { 'content-type': 'text/event-stream' }).write(encode('a,]\n'));
     more = () => r.end(end); // Called once the client has the first chunk.
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
@@ -96,7 +96,7 @@ test("errors use Google's format", { timeout: 120000 }, async (t) => {
 });
 
 test('Chat Completions and Messages providers serve Gemini clients', { timeout: 120000 }, async (t) => {
-  const thoughts = 'EqQBCkYIBRgC+/=='; // Anthropic's signatures are base64.
+  const thinkingSignature = 'EqQBCkYIBRgC+/=='; // Anthropic's signatures are base64.
   const p = await provider(t, {
     '/chat/completions': ({ body }) => (body.stream
       ? sse({ model: 'm', choices: [{ index: 0, delta: { tool_calls: [{ index: 0, id: 'a', function: { name: 'weather', arguments: '{"city"' } }] } }] },
@@ -104,7 +104,7 @@ test('Chat Completions and Messages providers serve Gemini clients', { timeout: 
         { choices: [{ index: 0, delta: {}, finish_reason: 'tool_calls' }] }, { choices: [], usage: { prompt_tokens: 5, completion_tokens: 9 } }, '[DONE]')
       : { choices: [{ index: 0, message: { content: '{"n":1}' }, finish_reason: 'length' }], usage: { prompt_tokens: 5, completion_tokens: 9, completion_tokens_details: { reasoning_tokens: 4 } } }),
     '/v1/messages': () => ({ type: 'message', model: 'claude', stop_reason: 'tool_use', usage: { input_tokens: 3, output_tokens: 4 }, content: [
-      { type: 'thinking', thinking: 'hm', signature: thoughts }, { type: 'tool_use', id: 'toolu_1', name: 'weather', input: { city: 'Bern' } }] }) });
+      { type: 'thinking', thinking: 'hm', signature: thinkingSignature }, { type: 'tool_use', id: 'toolu_1', name: 'weather', input: { city: 'Bern' } }] }) });
   const w = await googleWorld(t, { o: { dialect: 'openai', base_url: `${p.url}/v1` }, c: { dialect: 'anthropic', base_url: p.url } });
   const png = 'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==';
   const answer = await w.google().models.generateContent({ model: 'o/gpt-5', contents: [{ role: 'user', parts: [{ text: 'what is it' }, { inlineData: { mimeType: 'image/png', data: png } }] }],
@@ -129,20 +129,20 @@ test('Chat Completions and Messages providers serve Gemini clients', { timeout: 
   assert.deepEqual(first.functionCalls[0].args, { city: 'Bern' });
   await chat.sendMessage({ message: [{ functionResponse: { name: 'weather', response: { result: 'sun' } } }] });
   const { messages } = p.asked.at(-1).body;
-  assert.deepEqual(messages[1].content[0], { type: 'thinking', thinking: 'hm', signature: thoughts });
+  assert.deepEqual(messages[1].content[0], { type: 'thinking', thinking: 'hm', signature: thinkingSignature });
   assert.equal(messages[2].content[0].tool_use_id, messages[1].content[1].id);
   assert.equal(messages[2].content[0].content[0].text, 'sun');
 });
 
 test('a Gemini provider gets Gemini requests unchanged, and serves clients of other dialects', { timeout: 120000 }, async (t) => {
-  const said = { candidates: [{ content: { role: 'model', parts: [{ text: 'hm', thought: true }, { text: 'Bonjour' }, { functionCall: { name: 'weather', args: { city: 'Bern' } }, thoughtSignature: 'c2ln' }] }, finishReason: 'STOP' }],
+  const upstream = { candidates: [{ content: { role: 'model', parts: [{ text: 'hm', thought: true }, { text: 'Bonjour' }, { functionCall: { name: 'weather', args: { city: 'Bern' } }, thoughtSignature: 'c2ln' }] }, finishReason: 'STOP' }],
     usageMetadata: { promptTokenCount: 7, candidatesTokenCount: 3, thoughtsTokenCount: 2, totalTokenCount: 12 }, modelVersion: 'gemini-3' };
-  const p = await provider(t, { ':generateContent': () => said, ':streamGenerateContent?alt=sse': () => `data: ${JSON.stringify(said)}\r\n\r\n` });
+  const p = await provider(t, { ':generateContent': () => upstream, ':streamGenerateContent?alt=sse': () => `data: ${JSON.stringify(upstream)}\r\n\r\n` });
   const w = await googleWorld(t, { g: { dialect: 'gemini', base_url: p.url, api_key: { value: 'google-key' } } });
   const bytes = Buffer.from('{ "contents" : [ {"parts":[{"text":"Gr\\u00fc\u00dfe"}]} ],\n\t"generationConfig": {"maxOutputTokens": 100, "odd": 1.50}, "unknown": [null]}');
   const path = '/v1beta/models/g/gemini-3-pro:generateContent';
   const own = await fetch(w.url + path, { method: 'POST', headers: { 'x-goog-api-key': w.secret }, body: bytes });
-  assert.deepEqual(await own.json(), said);
+  assert.deepEqual(await own.json(), upstream);
   const asked = p.asked.at(-1);
   const hash = (b) => createHash('sha256').update(b).digest('hex');
   assert.equal(hash(asked.bytes), hash(bytes));

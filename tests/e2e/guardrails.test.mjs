@@ -9,7 +9,7 @@ const usage = { input: 12, cached: 0, output: 5 };
 const card = '4111 1111 1111 1111';
 
 // A provider that records requests and echoes the last text. Streams are sent one character at a time.
-async function parrot(t, dialect) {
+async function echoProvider(t, dialect) {
   const asked = [];
   const server = http.createServer(async (req, res) => {
     const parts = [];
@@ -27,7 +27,7 @@ async function parrot(t, dialect) {
 }
 
 test('guardrails block, redact and restore content', { timeout: 60000 }, async (t) => {
-  const chat = await parrot(t, dialects.chat), claude = await parrot(t, dialects.messages);
+  const chat = await echoProvider(t, dialects.chat), claude = await echoProvider(t, dialects.messages);
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: chat.url }, claude: { dialect: 'anthropic', base_url: claude.url } });
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
@@ -46,7 +46,7 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
   const ask = async (d, model, q, stream, key = secret, headers = {}) => {
     const r = await fetch(`${url}${d.pathOf ? d.pathOf(model, stream) : d.path}`, { method: 'POST', headers: { authorization: `Bearer ${key}`, ...d.headers, ...headers }, body: JSON.stringify(d.ask(model, q, stream)) });
     const text = await r.text();
-    return { status: r.status, raw: text, cache: r.headers.get('x-quorate-cache'), ...(r.status === 200 ? d.hear(text, stream) : { error: JSON.parse(text).error }) };
+    return { status: r.status, raw: text, cache: r.headers.get('x-quorate-cache'), ...(r.status === 200 ? d.decode(text, stream) : { error: JSON.parse(text).error }) };
   };
   await cluster.until('the guardrails are known', async () => {
     const seen = await Promise.all([secret, agent].map((key) => ask(dialects.chat, 'chat/m', { text: 'AKIAIOSFODNN7EXAMPLE' }, false, key)));
@@ -57,26 +57,26 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
   for (const d of clients) for (const [name, p] of [['chat', chat], ['claude', claude]]) for (const stream of [false, true]) {
     await t.test(`${d.name} to ${name}${stream ? ', streamed' : ''}: PII is redacted for the provider and restored for the client`, async () => {
       const text = `Write to anna@example.com or +49 30 9639 5682.`;
-      const heard = await ask(d, `${name}/m`, { text, tools: true }, stream);
-      assert.equal(heard.status, 200, heard.raw);
+      const decoded = await ask(d, `${name}/m`, { text, tools: true }, stream);
+      assert.equal(decoded.status, 200, decoded.raw);
       const { bytes } = p.asked.at(-1);
       assert.match(bytes, /Write to <EMAIL_[0-9a-f]{8}> or <PHONE_[0-9a-f]{8}>\./);
       assert.doesNotMatch(bytes, /anna|9639/);
-      assert.equal(heard.text, `You said: ${text}`);
-      assert.deepEqual(heard.calls, [{ name: 'weather', args: { city: text } }]);
+      assert.equal(decoded.text, `You said: ${text}`);
+      assert.deepEqual(decoded.calls, [{ name: 'weather', args: { city: text } }]);
     });
     await t.test(`${d.name} to ${name}${stream ? ', streamed' : ''}: a card number in the response is redacted`, async () => {
-      const heard = await ask(d, `${name}/m`, { text: 'CARD and more' }, stream);
-      assert.match(heard.text, /^You said: <CARD_[0-9a-f]{8}> and more$/);
+      const decoded = await ask(d, `${name}/m`, { text: 'CARD and more' }, stream);
+      assert.match(decoded.text, /^You said: <CARD_[0-9a-f]{8}> and more$/);
     });
   }
 
   await t.test('restoring a value with quotes keeps tool arguments valid', async () => {
     const text = 'Say "good \\ day" twice.';
     for (const d of clients) for (const stream of [false, true]) {
-      const heard = await ask(d, 'chat/m', { text, tools: true }, stream);
+      const decoded = await ask(d, 'chat/m', { text, tools: true }, stream);
       assert.match(chat.asked.at(-1).bytes, /Say <TEXT_[0-9a-f]{8}> twice/);
-      assert.deepEqual(heard.calls, [{ name: 'weather', args: { city: text } }]);
+      assert.deepEqual(decoded.calls, [{ name: 'weather', args: { city: text } }]);
     }
   });
 
@@ -113,9 +113,9 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
     await cluster.apply(guard('said', [{ type: 'list', words: ['you said'] }], { on: ['output'], match: { team: 'a' } }));
     await cluster.until('it is known', async () => (await split(dialects.chat, false)).status === 403);
     for (const d of clients) {
-      const heard = await split(d, true);
-      assert.match(JSON.stringify(heard), /guardrail said/);
-      assert.doesNotMatch(heard.raw, /You said|"Y"/);
+      const decoded = await split(d, true);
+      assert.match(JSON.stringify(decoded), /guardrail said/);
+      assert.doesNotMatch(decoded.raw, /You said|"Y"/);
     }
     await cluster.admin('DELETE', 'guardrails/said');
     await cluster.until('it is gone', async () => (await split(dialects.chat, false)).status === 200);
@@ -123,8 +123,8 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
 
   await t.test('a guardrail can return a fixed response instead of an error', async () => {
     for (const d of clients) for (const stream of [false, true]) {
-      const heard = await ask(d, 'chat/m', { text: 'my AKIAIOSFODNN7EXAMPLE' }, stream, agent);
-      assert.deepEqual([heard.status, heard.text, heard.end], [200, 'I must not read secrets.', 'stop'], heard.raw);
+      const decoded = await ask(d, 'chat/m', { text: 'my AKIAIOSFODNN7EXAMPLE' }, stream, agent);
+      assert.deepEqual([decoded.status, decoded.text, decoded.end], [200, 'I must not read secrets.', 'stop'], decoded.raw);
     }
   });
 
@@ -178,7 +178,7 @@ test('guardrails find text in every part of a request or response', { timeout: 6
   const chat = (more, name) => post('/v1/chat/completions', { model: 'chat/m', messages: [user('x')], ...more }, name);
   const claude = (messages, name) => post('/v1/messages', { model: 'claude/m', max_tokens: 9, messages }, name);
   const google = (part, how = 'generateContent') => post(`/v1beta/models/google/m:${how}`, { contents: [{ role: 'user', parts: [part] }] });
-  const says = (d, a, stream = false) => {
+  const respondWith = (d, a, stream = false) => {
     const { body } = d.answer({ text: 'ok', end: 'stop', usage, ...a }, stream);
     answer = stream ? body : { body: JSON.parse(body) };
   };
@@ -193,7 +193,7 @@ test('guardrails find text in every part of a request or response', { timeout: 6
 
   await t.test('text that starts with "data:" is scanned, and a data URL is not', async () => {
     const file = 'data:image/png;base64,AAAA/4111111111111111/AAAA';
-    says(dialects.chat);
+    respondWith(dialects.chat);
     for (const text of [`data: {"to": "${mail}"}`, `data:image/png;base64,AAAA is from ${mail}`]) {
       await chat({ messages: [user(text)] });
       assert.equal(plain(p.asked.at(-1).body.messages), plain([user(text.replace(mail, '<EMAIL>'))]));
@@ -201,34 +201,34 @@ test('guardrails find text in every part of a request or response', { timeout: 6
     const messages = [user(file), user([{ type: 'image_url', image_url: { url: file } }])];
     await chat({ messages });
     assert.deepEqual(p.asked.at(-1).body.messages, messages);
-    const heard = await streamed(['The meta', `data: ${mail}`, ' it is'].map((content) => ({ content })));
-    assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"The metadata: <EMAIL> it is"');
+    const decoded = await streamed(['The meta', `data: ${mail}`, ' it is'].map((content) => ({ content })));
+    assert.equal(plain(decoded.map((d) => d.content ?? '').join('')), '"The metadata: <EMAIL> it is"');
   });
 
   await t.test('tool arguments and results are scanned in keys, numbers and values identified by their key', async () => {
     const data = { name: mail, [mail]: [4111111111111111, 7.5], db: { password: 'Xk29fjq8Lp', port: 5432 }, ssn: '536904399', phones: ['4155552671'], order: '4155552671' };
     const left = JSON.stringify({ name: '<EMAIL>', '<EMAIL>': ['<CARD>', 7.5], db: { password: '<SECRET>', port: 5432 }, ssn: '<US_SSN>', phones: ['<PHONE>'], order: '4155552671' });
     const calls = { calls: [{ name: 'f', args: data }], end: 'calls' };
-    says(dialects.messages, calls);
-    assert.equal(plain(dialects.messages.hear((await claude([user('x')])).text, false).calls[0].args), left);
+    respondWith(dialects.messages, calls);
+    assert.equal(plain(dialects.messages.decode((await claude([user('x')])).text, false).calls[0].args), left);
     const back = await claude([user('x'), { role: 'assistant', content: [{ type: 'tool_use', id: 't', name: 'f', input: data }] }]);
     assert.equal(plain(p.asked.at(-1).body.messages[1].content[0].input), left);
-    assert.deepEqual(dialects.messages.hear(back.text, false).calls[0].args[mail], ['4111111111111111', 7.5]);
-    says(dialects.gemini, calls);
+    assert.deepEqual(dialects.messages.decode(back.text, false).calls[0].args[mail], ['4111111111111111', 7.5]);
+    respondWith(dialects.gemini, calls);
     for (const spelled of ['functionResponse', 'function_response']) {
       await google({ [spelled]: { name: 'f', response: data } });
       assert.equal(plain(p.asked.at(-1).body.contents[0].parts[0][spelled].response), left);
     }
-    says(dialects.responses);
+    respondWith(dialects.responses);
     await post('/v1/responses', { model: 'chat/m', prompt: { id: 'pmpt_theirs', variables: { name: mail } } });
     assert.equal(plain(p.asked.at(-1).body.prompt.variables), '{"name":"<EMAIL>"}');
   });
 
   await t.test('keys in tool arguments are not mistaken for protocol fields', async () => {
     const args = { delta: 'one two', logprobs: ['a', 1], content: 'no JSON' }, calls = { text: '', calls: [{ name: 'f', args }], end: 'calls' };
-    says(dialects.gemini, calls, true);
-    assert.deepEqual(dialects.gemini.hear((await google({ text: 'x' }, 'streamGenerateContent?alt=sse')).text, true).calls[0].args, args);
-    says(dialects.messages, calls);
+    respondWith(dialects.gemini, calls, true);
+    assert.deepEqual(dialects.gemini.decode((await google({ text: 'x' }, 'streamGenerateContent?alt=sse')).text, true).calls[0].args, args);
+    respondWith(dialects.messages, calls);
     assert.equal((await claude([user('x')], 'form')).status, 200);
   });
 
@@ -241,37 +241,37 @@ test('guardrails find text in every part of a request or response', { timeout: 6
       [(x) => ({ content: [{ type: 'text', text: x }] }), (d) => d.content?.[0].text],
       [(x) => ({ content: [{ type: 'thinking', thinking: [{ type: 'text', text: x }] }] }), (d) => d.content?.[0].thinking[0].text]];
     for (const [write, read] of shapes) {
-      const heard = await streamed(['To anna@exa', 'mple.com today'].map(write));
-      assert.equal(plain(heard.map((d) => read(d ?? {}) || '').join('')), '"To <EMAIL> today"', JSON.stringify(heard));
+      const decoded = await streamed(['To anna@exa', 'mple.com today'].map(write));
+      assert.equal(plain(decoded.map((d) => read(d ?? {}) || '').join('')), '"To <EMAIL> today"', JSON.stringify(decoded));
     }
   });
 
   await t.test('an empty finish reason does not end the text', async () => {
-    const heard = await streamed([{ content: 'anna@exa' }, { content: 'mple.com' }], '');
-    assert.equal(plain(heard.map((d) => d.content ?? '').join('')), '"<EMAIL>"');
+    const decoded = await streamed([{ content: 'anna@exa' }, { content: 'mple.com' }], '');
+    assert.equal(plain(decoded.map((d) => d.content ?? '').join('')), '"<EMAIL>"');
   });
 
   const gemini = (parts, finishReason) => ({ candidates: [{ index: 0, content: { role: 'model', parts }, finishReason }] });
   const askGoogle = (stream, name) => post(`/v1beta/models/google/m:${stream ? 'streamGenerateContent?alt=sse' : 'generateContent'}`, { contents: [{ role: 'user', parts: [{ text: 'x' }] }] }, name);
-  const saidIn = (text) => plain([...text.matchAll(/"(?:text|thinking|content)":"([^"]*)"/g)].map((m) => m[1]).join(''));
+  const textIn = (text) => plain([...text.matchAll(/"(?:text|thinking|content)":"([^"]*)"/g)].map((m) => m[1]).join(''));
 
   await t.test('events are scanned with any line ending and with a byte order mark', async () => {
     const events = [gemini([{ text: 'To anna@exa' }]), gemini([{ text: 'mple.com today' }], 'STOP')].map((e) => `data: ${JSON.stringify(e)}`);
     for (const name of ['both', 'others']) for (const bom of ['', '\ufeff']) for (const end of ['\n\n', '\r\n\r\n', '\r\r', '\n\r']) {
       answer = `${bom}${events.join(end)}${end}`;
-      assert.equal(saidIn((await askGoogle(true, name)).text), '"To <EMAIL> today"', JSON.stringify([name, answer]));
+      assert.equal(textIn((await askGoogle(true, name)).text), '"To <EMAIL> today"', JSON.stringify([name, answer]));
     }
   });
 
   await t.test('the parts of a Gemini response are scanned as one text', async () => {
     const thought = { text: 'Hm', thought: true }, clean = [{ text: 'One wo' }, { text: 'rd' }];
     for (const name of ['both', 'others']) for (const stream of [false, true]) {
-      const heard = async (parts) => {
+      const decoded = async (parts) => {
         answer = stream ? `data: ${JSON.stringify(gemini(parts, 'STOP'))}\r\n\r\n` : { body: gemini(parts, 'STOP') };
         return plain(JSON.parse((await askGoogle(stream, name)).text.replace(/^data: /, '')).candidates[0].content.parts);
       };
-      assert.equal(await heard([{ text: 'Tö ' }, { text: 'anna@' }, thought, { text: 'exa' }, { text: 'mple.com ü' }]), plain([{ text: 'Tö ' }, { text: '<EMAIL>' }, thought, { text: '' }, { text: ' ü' }]));
-      assert.equal(await heard(clean), plain(clean));
+      assert.equal(await decoded([{ text: 'Tö ' }, { text: 'anna@' }, thought, { text: 'exa' }, { text: 'mple.com ü' }]), plain([{ text: 'Tö ' }, { text: '<EMAIL>' }, thought, { text: '' }, { text: ' ü' }]));
+      assert.equal(await decoded(clean), plain(clean));
     }
     answer = { body: gemini([{ text: '{"a"' }, { text: ':1}' }], 'STOP') };
     assert.equal((await askGoogle(false, 'form')).status, 200);
@@ -285,7 +285,7 @@ test('guardrails find text in every part of a request or response', { timeout: 6
         ...rest.map((x) => event('content_block_delta', { index: 0, delta: { type: `${type}_delta`, [type]: x } })),
         event('content_block_stop', { index: 0 }), event('message_delta', { delta: { stop_reason: 'end_turn' }, usage: { output_tokens: 1 } }), event('message_stop')].join('');
       const { text } = await post('/v1/messages', { model: 'claude/m', max_tokens: 9, messages: [user('x')], stream: true }, name);
-      assert.equal(saidIn(text), '"To <EMAIL> today"');
+      assert.equal(textIn(text), '"To <EMAIL> today"');
       assert.doesNotMatch(text, /"delta":\{"type":"(text|thinking)"/);
     }
   });
@@ -296,7 +296,7 @@ test('guardrails find text in every part of a request or response', { timeout: 6
     const own = [[dialects.chat, 'chat/m'], [dialects.responses, 'chat/m'], [dialects.messages, 'claude/m'], [dialects.gemini, 'google/m']];
     for (const [d, model] of own) for (const stream of [false, true]) {
       for (const [a, refused] of [[{ text: '' }, true], [{ text: '', end: 'length' }, true], [{ text: '{}' }, false], [{ text: '', calls: [{ name: 'f', args: {} }], end: 'calls' }, false]]) {
-        says(d, { thoughts: d === dialects.gemini ? 'Hm' : undefined, ...a }, stream); // A stream needs at least one part.
+        respondWith(d, { thoughts: d === dialects.gemini ? 'Hm' : undefined, ...a }, stream); // A stream needs at least one part.
         const { status, text } = await askAs(d, model, stream, 'form');
         assert.ok(refused ? /JSON Schema/.test(text) : status === 200 && !/JSON Schema/.test(text), `${d.name} ${JSON.stringify(a)}: ${text}`);
         if (refused) assert.doesNotMatch(text, /message_stop|response\.completed|finish_reason":"|finishReason/);
@@ -311,7 +311,7 @@ test('guardrails find text in every part of a request or response', { timeout: 6
       const { text } = await ask();
       assert.match(text, /failed/);
       assert.doesNotMatch(text, /end_turn|STOP|response\.completed/);
-      says(dialects.chat, { text: 'Whole ' }, stream);
+      respondWith(dialects.chat, { text: 'Whole ' }, stream);
       assert.doesNotMatch((await ask()).text, /Half|failed/);
     }
   });
@@ -320,14 +320,14 @@ test('guardrails find text in every part of a request or response', { timeout: 6
     const ask = (more) => post('/v1/responses', { model: 'chat/m', input: 'x', ...more }, 'words');
     const echo = { object: 'response', instructions: 'Never name Acme.', tools: [{ type: 'function', name: 'f', description: 'Asks Acme.' }] };
     for (const [text, status] of [['ok', 200], ['Acme', 403]]) {
-      says(dialects.responses, { text });
+      respondWith(dialects.responses, { text });
       Object.assign(answer.body, echo);
       assert.equal((await ask()).status, status);
     }
-    says(dialects.responses, {}, true);
+    respondWith(dialects.responses, {}, true);
     answer = answer.replaceAll('"object":"response"', JSON.stringify(echo).slice(1, -1));
     assert.match((await ask({ stream: true })).text, /response\.completed.*Never name Acme/);
-    says(dialects.chat, { text: '{}' });
+    respondWith(dialects.chat, { text: '{}' });
     answer.body.provider = 'Acme';
     answer.body.choices[0].message.reasoning_details = [{ type: 'reasoning.text', text: 'I think.' }];
     assert.equal((await chat({}, 'words, form')).status, 200);

@@ -109,9 +109,9 @@ test('clients of other gateways work unchanged', async (t) => {
       return { status: r.status, type: r.headers.get('content-type'), text: await r.text() };
     };
     const messages = [{ role: 'user', content: 'who?' }], contents = [{ parts: [{ text: 'who?' }] }];
-    for (const [door, headers, model] of ways) {
+    for (const [prefix, headers, model] of ways) {
       for (const [path, body] of [['/v1/messages', { model, max_tokens: 9, messages }], [`/v1beta/models/${model}:generateContent`, { contents }]]) {
-        const r = await post(door + path, headers, body);
+        const r = await post(prefix + path, headers, body);
         assert.equal(r.status, 200, r.text);
         assert.match(r.text, /"text":"cheap"/);
       }
@@ -165,9 +165,9 @@ test('clients of other gateways work unchanged', async (t) => {
   });
 
   await t.test('OpenRouter: max_price and sorting by price work', async () => {
-    const shop = (wish, model = 'shops') => ask('/api/v1/chat/completions', bearer, { model, provider: wish });
-    for (const wish of [{ max_price: { prompt: '1', completion: '2' } }, { max_price: { completion: 19.99 } }, { sort: 'price' }, { sort: { by: 'price' } }]) {
-      assert.equal((await shop(wish)).text, 'cheap', JSON.stringify(wish));
+    const shop = (preferences, model = 'shops') => ask('/api/v1/chat/completions', bearer, { model, provider: preferences });
+    for (const preferences of [{ max_price: { prompt: '1', completion: '2' } }, { max_price: { completion: 19.99 } }, { sort: 'price' }, { sort: { by: 'price' } }]) {
+      assert.equal((await shop(preferences)).text, 'cheap', JSON.stringify(preferences));
     }
     assert.equal((await shop({}, 'shops:floor')).text, 'cheap');
     for (const most of [{ prompt: '0.01' }, { prompt: 'little' }, { prompt: -1 }, { image: '1' }, 5]) {
@@ -195,12 +195,12 @@ test('clients of other gateways work unchanged', async (t) => {
     };
     const helicone = { 'Helicone-Auth': `Bearer ${key}`, 'Helicone-Cache-Enabled': 'true', 'Helicone-Session-Id': 's1', 'Helicone-Omit-Request': 'true' };
     const cloudflare = { 'cf-aig-authorization': `Bearer ${key}`, 'cf-aig-metadata': '{"team": "a"}', 'cf-aig-max-attempts': '3', 'cf-aig-collect-log': 'false' };
-    const door = '/v1/0123456789abcdef0123456789abcdef/my';
+    const prefix = '/v1/0123456789abcdef0123456789abcdef/my';
     assert.equal(await chat('/v1', helicone, 'y/gone,dear/shop', 'helicone-fallback-index'), 'dear 1');
-    assert.equal(await chat(`${door}/shop`, cloudflare, 'dear', 'cf-aig-step'), 'dear 0');
+    assert.equal(await chat(`${prefix}/shop`, cloudflare, 'dear', 'cf-aig-step'), 'dear 0');
     for (const status of ['MISS', 'HIT']) {
       assert.equal(await chat('/v1', helicone, 'kept', 'helicone-cache'), `cheap ${status}`);
-      assert.equal(await chat(`${door}/compat`, cloudflare, 'dynamic/kept', 'cf-aig-cache-status'), `cheap ${status}`);
+      assert.equal(await chat(`${prefix}/compat`, cloudflare, 'dynamic/kept', 'cf-aig-cache-status'), `cheap ${status}`);
     }
   });
 

@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { identity, signedWell } from './lib/identity.mjs';
+import { identity, hasValidSignature } from './lib/identity.mjs';
 import { provider, world } from './lib/provider.mjs';
 
 const converse = { output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1, outputTokens: 1, totalTokens: 2 } };
@@ -73,7 +73,7 @@ test('machine identities are found for AWS, Google and Azure', { timeout: 180000
       for (const cloud of ['aws', 'google', 'azure']) {
         const r = await fetch(`${w.url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${w.secret}` }, body: JSON.stringify({ model: `${cloud}/m`, messages: [{ role: 'user', content: 'hi' }], max_tokens: 5 }) });
         assert.equal(r.status, 200, await r.text());
-        if (cloud === 'aws') assert.ok(signedWell(p.asked.at(-1), { secret: m.secret, region: 'eu-west-1', service: 'bedrock' }));
+        if (cloud === 'aws') assert.ok(hasValidSignature(p.asked.at(-1), { secret: m.secret, region: 'eu-west-1', service: 'bedrock' }));
         else assert.equal(p.asked.at(-1).headers.authorization, m[cloud]);
       }
     });

@@ -18,7 +18,7 @@ const chat = ({ body, headers }) => (body.model === 'broken' ? { status: 500, bo
 const message = ({ body }) => ({ id: 'm1', type: 'message', role: 'assistant', model: body.model, content: [{ type: 'text', text: body.model }], stop_reason: 'end_turn', stop_sequence: null, usage: { input_tokens: 5, output_tokens: 5 } });
 
 // Runs the importer offline with only the variables in `env`. `tables` maps a table name to its rows.
-function bring(t, config, { tables = null, dump = null, env = {} } = {}) {
+function runImport(t, config, { tables = null, dump = null, env = {} } = {}) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-import-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
   const table = ([name, rows]) => {
@@ -38,7 +38,7 @@ const key = (alias, more) => ({ token: createHash('sha256').update(`sk-${alias}`
 
 test("imported providers keep LiteLLM's URLs and credentials", (t) => {
   const at = 'http://127.0.0.1:1';
-  const { spec, out, err } = bring(t, [
+  const { spec, out, err } = runImport(t, [
     ['a', { model: 'openai/gpt-4o', api_key: 'k', extra_headers: { 'x-unit': 'a' } }],
     ['b', { model: 'openai/gpt-4o', api_key: 'k', extra_headers: { 'x-unit': 'os.environ/UNIT' } }],
     ['openai/*', { model: 'openai/*', api_key: 'for-all' }],
@@ -68,7 +68,7 @@ test("imported providers keep LiteLLM's URLs and credentials", (t) => {
 });
 
 test('imported keys gain no permissions', (t) => {
-  const { spec, err } = bring(t, [['a', { model: 'openai/a', tpm: '1_000_000', rpm: 'many' }], ['groq/*', { model: 'groq/*' }, { access_groups: ['open'] }]], { tables: {
+  const { spec, err } = runImport(t, [['a', { model: 'openai/a', tpm: '1_000_000', rpm: 'many' }], ['groq/*', { model: 'groq/*' }, { access_groups: ['open'] }]], { tables: {
     BudgetTable: [{ budget_id: 'b', max_budget: 3 }],
     TeamTable: [{ team_id: 't', team_alias: 'team', models: '{a,open}', metadata: '{"guardrails": ["pii"]}' }],
     TeamMembership: [{ user_id: 'ann', team_id: 't', budget_id: 'b' }],
@@ -80,11 +80,11 @@ test('imported keys gain no permissions', (t) => {
   assert.deepEqual(['wider', 'all', 'apart', 'personal'].map(models), ['- a - groq/x', '- a - groq/*', '- no-default-models', '- b']);
   assert.match(spec('budget', 'team-ann-once'), /^match: team: team user: ann unit: usd limit: 3 /);
   assert.match(spec('limit', 'openai-a-rate'), /tokens_per_minute: 1000000$/);
-  for (const told of [/team team: guardrails: not imported/, /key personal: allowed_routes: not/, /cannot parse the rate limit "many"/]) assert.match(err, told);
+  for (const note of [/team team: guardrails: not imported/, /key personal: allowed_routes: not/, /cannot parse the rate limit "many"/]) assert.match(err, note);
 });
 
 test('YAML anchors, aliases and merges are expanded', (t) => {
-  const { spec, err } = bring(t, `usual: &usual {api_base: "http://127.0.0.1:1/v1", api_key: k, rpm: 5}
+  const { spec, err } = runImport(t, `usual: &usual {api_base: "http://127.0.0.1:1/v1", api_key: k, rpm: 5}
 model_list:
   - {model_name: a, litellm_params: {<<: *usual, model: openai/a}}
   - {model_name: b, litellm_params: {rpm: 7, <<: *usual, model: openai/b}}
@@ -94,24 +94,24 @@ model_list:
 });
 
 test('files that cannot be imported report the reason', (t) => {
-  assert.match(bring(t, [], { dump: '' }).err, /dump.sql is empty/);
-  assert.match(bring(t, 'model_list: &all [*all]').err, /line 1, column 19: .*refers to its own anchor/);
+  assert.match(runImport(t, [], { dump: '' }).err, /dump.sql is empty/);
+  assert.match(runImport(t, 'model_list: &all [*all]').err, /line 1, column 19: .*refers to its own anchor/);
   const dump = Buffer.from('\ufeffCOPY public."LiteLLM_UserTable" (user_id, rpm_limit) FROM stdin;\r\né研😀\t1\r\n\\.\r\n', 'utf16le');
-  assert.match(bring(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
+  assert.match(runImport(t, [], { dump }).out, /user: "?é研😀/, 'as PowerShell writes it');
 });
 
 test('resources that apply would refuse are skipped', (t) => {
   const at = { api_base: 'http://127.0.0.1:1/v1', api_key: 'k' };
-  const { out, err } = bring(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
+  const { out, err } = runImport(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
     ['c', { ...at, model: 'openai/c', input_cost_per_token: 1e6, max_budget: 2 }]]);
   assert.deepEqual(out.match(/(?<=kind: (budget|model)\nname: ).*/g), ['openai-c-once']);
-  for (const told of [/budget openai-a-once: spec.limit: .*skipped/, /budget openai-b-rolling: spec.window.*skipped/, /model openai\/c: .*skipped/]) assert.match(err, told);
+  for (const note of [/budget openai-a-once: spec.limit: .*skipped/, /budget openai-b-rolling: spec.window.*skipped/, /model openai\/c: .*skipped/]) assert.match(err, note);
 });
 
 test('Entra credentials and provider budgets are imported', (t) => {
   const azure = (name, more) => ({ model_name: name, litellm_params: { model: `azure/${name}`, api_base: 'http://127.0.0.1:1', ...more } });
   const app = { tenant_id: 't', client_id: 'c', client_secret: 'os.environ/HUSH' };
-  const { spec, err } = bring(t, JSON.stringify({
+  const { spec, err } = runImport(t, JSON.stringify({
     model_list: [azure('a', app), azure('b', { client_secret: 'os.environ/AZURE_CLIENT_SECRET' }), azure('c', { ...app, api_key: 'k' }),
       { model_name: 'd', litellm_params: { model: 'openai/d', api_base: 'http://127.0.0.1:1/v1' } }],
     router_settings: { provider_budget_config: { azure: { budget_limit: 90, time_period: '1d' }, openai: { budget_limit: 5, time_period: '1mo' }, groq: { budget_limit: 1 } } },
@@ -121,9 +121,9 @@ test('Entra credentials and provider budgets are imported', (t) => {
   assert.match(spec('provider', 'azure-3'), /value: k$/);
   assert.match(spec('budget', 'openai-month'), /^match: provider: openai unit: usd limit: 5 /);
   for (const name of ['azure', 'azure-2', 'azure-3']) assert.match(spec('budget', `${name}-day`), / limit: 30 /);
-  for (const told of [/provider_budget_config.azure: split equally among 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, told);
+  for (const note of [/provider_budget_config.azure: split equally among 3 providers/, /provider_budget_config.groq: no provider/]) assert.match(err, note);
   assert.doesNotMatch(err, /no equivalent/);
-  const plain = (more, env) => bring(t, JSON.stringify({ model_list: [azure('a')], ...more }), { env }).spec('provider', 'azure');
+  const plain = (more, env) => runImport(t, JSON.stringify({ model_list: [azure('a')], ...more }), { env }).spec('provider', 'azure');
   const refresh = { litellm_settings: { enable_azure_ad_token_refresh: true } };
   assert.match(plain(refresh), /identity: azure$/);
   assert.match(plain({}, { AZURE_CLIENT_SECRET: 's' }), /identity: azure$/);
@@ -133,7 +133,7 @@ test('Entra credentials and provider budgets are imported', (t) => {
 test('the imported file can be applied, and Bedrock models are priced', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/converse': () => ({ output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1000, outputTokens: 0, totalTokens: 1000 } }) });
   const own = (model, more) => ({ model: `hosted_vllm/${model}`, api_base: `${vendor.url}/v1`, ...more });
-  const { out, spec, err } = bring(t, [['GPT 4', own('a', { max_budget: 1e18 })], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
+  const { out, spec, err } = runImport(t, [['GPT 4', own('a', { max_budget: 1e18 })], ['GPT-4', own('b', { weight: 0.75 })], ['GPT-4', own('c', { weight: 0.25 })], ['模型', own('d')], ['助手', own('e')],
     ['claude', { model: 'bedrock/global.anthropic.claude-sonnet-4-5-20250929-v1:0', aws_region_name: 'us-west-2', aws_bedrock_runtime_endpoint: vendor.url, aws_access_key_id: 'AKIAEXAMPLE123', aws_secret_access_key: 'hush' }],
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
@@ -166,7 +166,7 @@ test('clients keep working after a LiteLLM proxy is imported', async (t) => {
 
   const { code, out, err } = await cluster.ctlOffline('import', 'litellm', at('config.yaml'), '--db', at('dump.sql'));
   assert.equal(code, 0, err);
-  for (const told of [/triton\/x: skipped, because its vendor is unknown/, /litellm_params.temperature \(of broken\): has no equivalent/, /success_callback/, /budget adjust ci-runner-week -0.25usd/]) assert.match(err, told);
+  for (const note of [/triton\/x: skipped, because its vendor is unknown/, /litellm_params.temperature \(of broken\): has no equivalent/, /success_callback/, /budget adjust ci-runner-week -0.25usd/]) assert.match(err, note);
   assert.doesNotMatch(`${out}${err}`, /sk-/, 'a key is known by its hash alone');
   fs.writeFileSync(at('cluster.yaml'), out);
   await cluster.until('it is applied', async () => {
@@ -203,7 +203,7 @@ test('clients keep working after a LiteLLM proxy is imported', async (t) => {
     const limits = Object.fromEntries(items.map((b) => [b.name, `${b.spec.limit} ${b.spec.window.every} ${Object.entries(b.spec.match).join(' ')}`]));
     assert.deepEqual(limits, { 'Example-Ltd-month': '250 month org,Example-Ltd', 'Research-Development-day': '20 day team,Research-Development', 'all-month': '5000 month model,*',
       'ann-example.com-month': '100 month user,ann@example.com', 'ci-runner-gpt-4o-day': '1.5 day key,ci-runner model,gpt-4o', 'ci-runner-week': '5 week key,ci-runner' });
-    const said = await cluster.until('two in a minute are enough', async () => (await ask('sk-support-0002', 'claude-sonnet')) === 429);
-    assert.ok(said);
+    const limited = await cluster.until('two in a minute are enough', async () => (await ask('sk-support-0002', 'claude-sonnet')) === 429);
+    assert.ok(limited);
   });
 });

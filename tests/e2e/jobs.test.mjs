@@ -7,33 +7,33 @@ import test from 'node:test';
 import OpenAI, { toFile } from 'openai';
 import { Cluster } from './lib/cluster.mjs';
 
-const things = new Map(); // The provider's objects. Each API key is a separate account.
+const stored = new Map(); // The provider's objects. Each API key is a separate account.
 let cluster, made = 0, onCreate = async () => {};
 const vendor = http.createServer(async (q, r) => {
   const body = new Response(await buffer(q), { headers: { 'content-type': q.headers['content-type'] ?? '' } });
   const [, , kind, id, tail] = q.url.split('?')[0].split('/');
-  const say = (answer, status = 200) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(answer));
-  const found = things.get(id), account = q.headers.authorization;
-  if (id && found?.account !== account) return say({ error: { message: 'No such object' } }, 404);
+  const reply = (answer, status = 200) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(answer));
+  const found = stored.get(id), account = q.headers.authorization;
+  if (id && found?.account !== account) return reply({ error: { message: 'No such object' } }, 404);
   if (q.method === 'POST' && (!id || tail === 'remix')) {
     const asked = /form/.test(q.headers['content-type']) ? Object.fromEntries(await body.formData()) : await body.json();
     const object = { ...found?.object, ...asked, id: `${kind}_${++made}`, status: 'queued', error: null, usage: null };
-    things.set(object.id, { account, object });
+    stored.set(object.id, { account, object });
     await onCreate(object, r);
-    if (!asked.stream) return say(object);
+    if (!asked.stream) return reply(object);
     r.writeHead(200, { 'content-type': 'text/event-stream' });
     for (const e of [{ type: 'response.created', response: object }, { type: 'response.output_text.delta', delta: 'Hi' }]) r.write(`event: ${e.type}\ndata: ${JSON.stringify(e)}\n\n`);
     return null;
   }
   if (!id) {
-    const query = new URLSearchParams(q.url.split('?')[1]), all = [...things.values()].map((x) => x.object).filter((x) => x?.id.startsWith(kind));
+    const query = new URLSearchParams(q.url.split('?')[1]), all = [...stored.values()].map((x) => x.object).filter((x) => x?.id.startsWith(kind));
     const from = all.findIndex((x) => x.id === query.get('after')) + 1, to = from + Number(query.get('limit') ?? 20);
-    return say({ object: 'list', has_more: to < all.length, data: all.slice(from, to) });
+    return reply({ object: 'list', has_more: to < all.length, data: all.slice(from, to) });
   }
-  if (q.method === 'DELETE') return say({ id, deleted: things.delete(id) });
-  return tail === 'content' ? r.writeHead(200, { 'content-type': 'application/octet-stream' }).end(found.text ?? 'a film') : say(found.object);
+  if (q.method === 'DELETE') return reply({ id, deleted: stored.delete(id) });
+  return tail === 'content' ? r.writeHead(200, { 'content-type': 'application/octet-stream' }).end(found.text ?? 'a film') : reply(found.object);
 });
-const finish = (id, more) => Object.assign(things.get(id).object, { status: 'completed', ...more });
+const finish = (id, more) => Object.assign(stored.get(id).object, { status: 'completed', ...more });
 
 test.before(async () => {
   await new Promise((ok) => { vendor.listen(0, '127.0.0.1', ok); });
@@ -79,7 +79,7 @@ test('a batch is charged its bound, and the next leader settles it after its nod
 test('a batch without usage totals is settled from its output file, and a soft budget is charged only that', async () => {
   const b = await team('b', { limit: 0.01, mode: 'soft' }), { id } = await batch(b.ai, TEN);
   const answer = JSON.stringify({ response: { status_code: 200, body: { pad: 'x'.repeat(50000), usage: { prompt_tokens: 80, completion_tokens: 1000 } } }, error: null });
-  things.set('file-out', { account: things.get(id).account, text: `${answer}\n${answer}\n{"response":{"status_code":400}}\n` });
+  stored.set('file-out', { account: stored.get(id).account, text: `${answer}\n${answer}\n{"response":{"status_code":400}}\n` });
   finish(id, { status: 'expired', output_file_id: 'file-out' });
   await b.comesTo(0.0102);
   assert.match(await (await b.ai.files.content('file-out')).text(), /status_code/);
@@ -110,7 +110,7 @@ test('a background response belongs to its team and account, and is settled afte
   await assert.rejects(d.ai.responses.create(BACKGROUND, { signal: leaving.signal }));
   onCreate = async () => {};
   await cluster.until('three bounds are charged', async () => await d.spent() > 0.3);
-  assert.equal(new Set(ids.map((id) => things.get(id).account)).size, 2);
+  assert.equal(new Set(ids.map((id) => stored.get(id).account)).size, 2);
   for (const id of ids) {
     for (const node of cluster.nodes) await cluster.until('it is known', () => d.at(node).responses.retrieve(id));
     finish(id, USED);
@@ -128,7 +128,7 @@ test('a stored response belongs to its team and is charged once', async () => {
   onCreate = async (object) => finish(object.id, USED);
   const { id } = await j.ai.responses.create(asked), next = await j.ai.responses.create({ ...asked, previous_response_id: id, store: false });
   onCreate = async () => {};
-  assert.equal(things.get(next.id).account, things.get(id).account);
+  assert.equal(stored.get(next.id).account, stored.get(id).account);
   assert.deepEqual((await j.ai.responses.retrieve(id)).usage, USED.usage);
   await assert.rejects(j.ai.responses.retrieve(next.id), { status: 404 });
   await assert.rejects(stranger.ai.responses.retrieve(id), { status: 404 });
@@ -185,7 +185,7 @@ const upload = async (ai) => (await ai.files.create({ purpose: 'user_data', file
 test("listing continues past pages that contain only other teams' files", async () => {
   const l = await team('l', { limit: 1 }), ids = [];
   for (const own of [3, 1]) {
-    for (let i = 0; i < 130; i++) things.set(`files_${++made}`, { object: { id: `files_${made}` } });
+    for (let i = 0; i < 130; i++) stored.set(`files_${++made}`, { object: { id: `files_${made}` } });
     for (let i = 0; i < own; i++) ids.push(await upload(l.ai));
   }
   await cluster.until('the last is known', () => l.ai.files.retrieve(ids[3]));
@@ -239,9 +239,9 @@ test('a job is charged its bound if the provider returns no ID or loses the job'
   onCreate = async (object) => { object.id = undefined; };
   await f.ai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
   onCreate = async () => {};
-  things.delete(`videos_${made}`);
+  stored.delete(`videos_${made}`);
   const { id } = await f.ai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
-  things.delete(id);
+  stored.delete(id);
   await cluster.until('both are in the usage', async () => Number((await usage('f'))[0].cost_usd) === 0.8);
   await f.comesTo(0.8);
 });

@@ -19,20 +19,20 @@ async function account(t) {
       if (what === 'chat') return r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ id: 'c', object: 'chat.completion', model: 'gpt-4o', usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
         choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: JSON.parse(body).messages[0].content[1].file.file_id } }] }));
       asked.push({ method: q.method, url: q.url, headers: q.headers });
-      const say = (status, answer, type = 'application/json') => r.writeHead(status, { 'content-type': type }).end(type === 'application/json' ? JSON.stringify(answer) : answer);
-      if (!id && q.method === 'GET') return say(200, { object: 'list', data: [...all.values()].map((x) => x.object), has_more: false, first_id: 'of-anybody', last_id: 'of-anybody' });
+      const reply = (status, answer, type = 'application/json') => r.writeHead(status, { 'content-type': type }).end(type === 'application/json' ? JSON.stringify(answer) : answer);
+      if (!id && q.method === 'GET') return reply(200, { object: 'list', data: [...all.values()].map((x) => x.object), has_more: false, first_id: 'of-anybody', last_id: 'of-anybody' });
       if (!id) {
         const made = `${what === 'files' ? 'file' : 'batch'}-${all.size + 1}`;
         const object = what === 'files' ? { id: made, object: 'file', filename: /filename="([^"]+)"/.exec(body)[1], purpose: 'batch' } : { id: made, object: 'batch', status: 'in_progress', ...JSON.parse(body) };
         all.set(made, { object, text: /\r\n\r\n({.*})\r\n/.exec(body)?.[1] });
-        return say(200, object);
+        return reply(200, object);
       }
       const found = all.get(id);
-      if (!found) return say(404, { error: { message: `No such object: ${id}` } });
-      if (q.method === 'DELETE') { all.delete(id); return say(200, { id, object: 'file', deleted: true }); }
-      if (tail === 'content') return say(200, found.text, 'application/octet-stream');
+      if (!found) return reply(404, { error: { message: `No such object: ${id}` } });
+      if (q.method === 'DELETE') { all.delete(id); return reply(200, { id, object: 'file', deleted: true }); }
+      if (tail === 'content') return reply(200, found.text, 'application/octet-stream');
       if (what === 'batches') { files.set('file-out', { object: { id: 'file-out', object: 'file' }, text: '{"done":1}' }); Object.assign(found.object, { status: 'completed', output_file_id: 'file-out' }); }
-      return say(200, found.object);
+      return reply(200, found.object);
     });
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });

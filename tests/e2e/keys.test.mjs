@@ -22,7 +22,7 @@ test('keys can be created, declared and imported under chosen names', { timeout:
     return on === known;
   });
   const ctl = async (...args) => { const r = await c.ctl(...args); assert.equal(r.code, 0, `${args}: ${r.err}`); return r.out; };
-  const answers = (key, status) => c.until(`${key} gets ${status}`, async () => (await ask(c, key)).status === status);
+  const expectStatus = (key, status) => c.until(`${key} gets ${status}`, async () => (await ask(c, key)).status === status);
   const ann = 'ann.lee+dev@example.com';
   await ctl('apply', '-f', file(c, `
 kind: team
@@ -37,13 +37,13 @@ spec: {team: search}
   // Create a key with a command.
   const made = JSON.parse(await ctl('key', 'create', '--team', 'search', '--user', ann, '--name', 'search-ci', '-o', 'json'));
   assert.equal(made.id, 'search-ci');
-  await answers(made.secret, 200);
+  await expectStatus(made.secret, 200);
   assert.match(await ctl('get', 'key', 'search-ci'), /user: "?ann/);
   const next = JSON.parse(await ctl('key', 'rotate', 'search-ci', '--overlap', '0s', '-o', 'json'));
-  await answers(next.secret, 200);
-  await answers(made.secret, 401);
+  await expectStatus(next.secret, 200);
+  await expectStatus(made.secret, 401);
   await ctl('delete', 'key', 'search-ci');
-  await answers(next.secret, 401);
+  await expectStatus(next.secret, 401);
   await ctl('delete', 'user', ann);
 
   // Declare a key in a file. The secret is printed once, and the file then shows no diff.
@@ -54,34 +54,34 @@ spec: {team: search, models: [sim/*]}
 `);
   assert.match(await ctl('diff', '-f', declared), /search-indexer/);
   const [, secret] = /^key search-indexer-production-eu: (qk-search-indexer-production-eu-\w+)$/m.exec(await ctl('apply', '-f', declared));
-  await answers(secret, 200);
+  await expectStatus(secret, 200);
   assert.ok(!(await ctl('apply', '-f', declared)).includes('qk-'));
   assert.equal((await c.ctl('diff', '--exit-code', '-f', declared)).code, 0);
-  await answers(secret, 200);
+  await expectStatus(secret, 200);
 
   // Import a key by its hash, so that clients keep their existing secret.
   const old = 'sk-1234-what-clients-have';
-  const brought = file(c, `
+  const imported = file(c, `
 kind: key
 name: legacy
 spec: {team: search, hash: "sha256:${sha256(old)}"}
 `);
-  await answers(old, 401);
-  assert.ok(!(await ctl('apply', '-f', brought)).includes('qk-'));
-  await answers(old, 200);
+  await expectStatus(old, 401);
+  assert.ok(!(await ctl('apply', '-f', imported)).includes('qk-'));
+  await expectStatus(old, 200);
   assert.equal((await fetch(`${c.gatewayUrl(c.nodes[0])}/v1/models`, { headers: { 'x-api-key': old } })).status, 200);
-  await answers(`${old}x`, 401);
-  assert.equal((await c.ctl('diff', '--exit-code', '-f', brought)).code, 0);
+  await expectStatus(`${old}x`, 401);
+  assert.equal((await c.ctl('diff', '--exit-code', '-f', imported)).code, 0);
   for (const out of [await ctl('get', 'key', 'legacy', '-o', 'json'), await ctl('audit', '-o', 'json')]) assert.ok(!out.includes(sha256(old)));
   const fresh = JSON.parse(await ctl('key', 'rotate', 'legacy', '--overlap', '1h', '-o', 'json'));
-  await answers(fresh.secret, 200);
-  await answers(old, 200);
-  await ctl('apply', '-f', brought); // Applying again does not undo the rotation.
-  await answers(fresh.secret, 200);
+  await expectStatus(fresh.secret, 200);
+  await expectStatus(old, 200);
+  await ctl('apply', '-f', imported); // Applying again does not undo the rotation.
+  await expectStatus(fresh.secret, 200);
   await ctl('key', 'revoke', 'legacy');
-  await answers(old, 401);
+  await expectStatus(old, 401);
   await ctl('key', 'create', '--team', 'search', '--name', 'other', '--hash', sha256('another text'));
-  await answers('another text', 200);
+  await expectStatus('another text', 200);
 
   for (const [why, spec] of [
     [/hash: expected the SHA-256 of the key that clients have/, { team: 'search', hash: 'sk-in-clear' }],

@@ -40,7 +40,7 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
   const ask = async (text, { stream = false, guards, d = dialects.chat, key = secret, history } = {}) => {
     const r = await fetch(`${url}${d.pathOf ? d.pathOf('chat/m', stream) : d.path}`, { method: 'POST', headers: { authorization: `Bearer ${key}`, ...d.headers, ...(guards && { 'x-quorate-guardrails': guards }) }, body: JSON.stringify(d.ask('chat/m', { text, history }, stream)) });
     const raw = await r.text();
-    return { status: r.status, raw, ...(r.status === 200 ? d.hear(raw, stream) : { error: JSON.parse(raw).error.message }) };
+    return { status: r.status, raw, ...(r.status === 200 ? d.decode(raw, stream) : { error: JSON.parse(raw).error.message }) };
   };
   const asked = (name, checks, on = ['input']) => ({ kind: 'guardrail', name, spec: { asked: true, on, checks } });
   const webhook = (more) => ({ type: 'webhook', url: services.url, timeout: '5s', ...more });
@@ -137,10 +137,10 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
   await t.test('JSON Schema checks and regular expressions with lookaround work', async () => {
     const schema = { type: 'object', required: ['n'], properties: { n: { type: 'integer', minimum: 1 } }, additionalProperties: false };
     await cluster.apply(asked('form', [{ type: 'json_schema', schema }], ['output']), asked('around', [{ type: 'regex', deny: ['(\\w)\\1\\1', 'pass(?!age)'], action: 'redact' }], ['input', 'output']));
-    const said = (text, stream) => ask(text, { stream, guards: 'form' });
-    await cluster.until('they are known', async () => (await said('x', false)).status === 403 && (await ask('x', { guards: 'around' })).status === 200);
-    assert.match((await said('x', false)).error, /does not match the JSON Schema/);
-    assert.match((await said('x', true)).raw, /does not match the JSON Schema/);
+    const askWithSchema = (text, stream) => ask(text, { stream, guards: 'form' });
+    await cluster.until('they are known', async () => (await askWithSchema('x', false)).status === 403 && (await ask('x', { guards: 'around' })).status === 200);
+    assert.match((await askWithSchema('x', false)).error, /does not match the JSON Schema/);
+    assert.match((await askWithSchema('x', true)).raw, /does not match the JSON Schema/);
     for (const stream of [false, true]) assert.match((await ask('passage pass aaab', { stream, guards: 'around' })).text, /^You said: passage <TEXT_[0-9a-f]{8}> <TEXT_[0-9a-f]{8}>b$/);
     await assert.rejects(cluster.apply(asked('bad', [{ type: 'json_schema', schema: { properties: { a: { if: {} } } } }], ['output'])), /checks\.0: schema: properties: a: keyword if is not supported/);
     await assert.rejects(cluster.apply(asked('bad', [{ type: 'json_schema', schema }])), /on: \[output\]/);

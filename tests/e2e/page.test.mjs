@@ -274,14 +274,14 @@ test('the dashboard can be used with the keyboard alone', { skip }, async (t) =>
   assert.match(p.tab.url(), /sort=-spent/);
 });
 
-async function tell(secret, where, body) {
+async function postJson(secret, where, body) {
   const r = await fetch(cluster.gatewayUrl(cluster.nodes[0]) + where, { method: 'POST', headers: { 'authorization': `Bearer ${secret}`, 'content-type': 'application/json' }, body: JSON.stringify(body) });
   assert.ok(r.ok, `${where}: ${r.status}`);
   return r.json();
 }
 
 test('a user links to their sessions, and a session shows its scores', { skip }, async (t) => {
-  await tell(key, '/api/public/scores', { sessionId: 'chat-7', name: 'helpful', value: 0.75, comment: 'to the <b>point</b>' });
+  await postJson(key, '/api/public/scores', { sessionId: 'chat-7', name: 'helpful', value: 0.75, comment: 'to the <b>point</b>' });
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('users');
   await p.isUsable('users');
@@ -301,15 +301,15 @@ test('a user links to their sessions, and a session shows its scores', { skip },
 
 test('experiments are compared side by side for each item', { skip }, async (t) => {
   const { secret } = await cluster.key({ team: 'research', can: ['prompts'] });
-  const { data: { dataset_id: id } } = await cluster.until('the key is known', () => tell(secret, '/v1/datasets/upload?sync=true',
+  const { data: { dataset_id: id } } = await cluster.until('the key is known', () => postJson(secret, '/v1/datasets/upload?sync=true',
     { action: 'create', name: 'capitals', inputs: [{ country: 'Australia' }], outputs: [{ city: 'Canberra' }] }));
   const { items: [dataset] } = await cluster.admin('GET', 'datasets');
   const { items: [item] } = await cluster.admin('GET', `datasets/${dataset.name}/items`);
   const times = { start_time: new Date(Date.now() - 800).toISOString(), end_time: new Date().toISOString() };
   for (const [name, output, score] of [['small', 'Sydney', 0], ['large', 'It is <b>Canberra</b>', 1]]) {
-    const experiment = await tell(secret, `/v1/datasets/${id}/experiments`, { name, repetitions: 1 });
-    const run = await tell(secret, `/v1/experiments/${experiment.data.id}/runs`, { dataset_example_id: item.id, output, repetition_number: 1, ...times });
-    await tell(secret, '/v1/experiment_evaluations', { experiment_run_id: run.data.id, name: 'correct', annotator_kind: 'CODE', result: { score }, ...times });
+    const experiment = await postJson(secret, `/v1/datasets/${id}/experiments`, { name, repetitions: 1 });
+    const run = await postJson(secret, `/v1/experiments/${experiment.data.id}/runs`, { dataset_example_id: item.id, output, repetition_number: 1, ...times });
+    await postJson(secret, '/v1/experiment_evaluations', { experiment_run_id: run.data.id, name: 'correct', annotator_kind: 'CODE', result: { score }, ...times });
   }
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('datasets');
@@ -405,7 +405,7 @@ test('after a provider failure, the request shows its attempts and content, and 
 });
 
 // Sends one request as a user in a session and waits until it is recorded.
-async function converse(secret, user, session) {
+async function sendInSession(secret, user, session) {
   const id = await cluster.until('the key is known', () => fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
     method: 'POST', headers: { 'authorization': `Bearer ${secret}`, 'x-quorate-user': user, 'x-quorate-session': session },
     body: JSON.stringify({ model: 'smart', max_tokens: 10, messages: [{ role: 'user', content: 'x' }] }) }).then((r) => r.ok && r.headers.get('x-request-id')));
@@ -414,8 +414,8 @@ async function converse(secret, user, session) {
 
 test('sessions with the same name in two teams stay separate', { skip }, async (t) => {
   await cluster.apply({ kind: 'team', name: 'sales', spec: {} });
-  await converse(key, 'ann', 'default');
-  await converse((await cluster.key({ team: 'sales' })).secret, 'bob', 'default');
+  await sendInSession(key, 'ann', 'default');
+  await sendInSession((await cluster.key({ team: 'sales' })).secret, 'bob', 'default');
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('sessions?q=session%3Ddefault');
   assert.equal(await p.tab.getByRole('rowheader').count(), 2);
@@ -458,7 +458,7 @@ test('a late response does not appear in the next dialog', { skip }, async (t) =
 test('quoted, long and right-to-left names do not break the dashboard', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token, width: 390 });
   await t.test('links work for a name with quotes', async () => {
-    await converse(key, 'Ann "Red" Lee', 'quotes');
+    await sendInSession(key, 'Ann "Red" Lee', 'quotes');
     await p.go(`users/${encodeURIComponent('Ann "Red" Lee')}`);
     await p.tab.getByRole('link', { name: 'Their sessions' }).click();
     await p.settled();
@@ -466,7 +466,7 @@ test('quoted, long and right-to-left names do not break the dashboard', { skip }
   });
   const [traceId, long, at] = ['cd'.repeat(16), 'W'.repeat(120), `${Date.now()}000000`];
   const spans = [long, '\u202Eturned'].map((name, i) => ({ traceId, spanId: `c${i}`.repeat(8), parentSpanId: i ? 'c0'.repeat(8) : '', name, startTimeUnixNano: at, endTimeUnixNano: at }));
-  await tell(key, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
+  await postJson(key, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans }] }] });
   await cluster.until('both are there', async () => (await cluster.admin('GET', `requests?trace=${traceId}`)).items.length === 2);
   await t.test('a long name wraps', async () => {
     for (const screen of [`usage?only=user%3D${long}`, `traces/${traceId}`]) {

@@ -7,8 +7,8 @@ import { provider, world } from './lib/provider.mjs';
 
 test('Portkey clients get guardrail errors and can send feedback', { timeout: 60000 }, async (t) => {
   const chat = await provider(t, { '/chat/completions': ({ body }) => {
-    const { body: said } = dialects.chat.answer({ text: 'a forbidden word', end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
-    return body.stream ? said : JSON.parse(said);
+    const { body: reply } = dialects.chat.answer({ text: 'a forbidden word', end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
+    return body.stream ? reply : JSON.parse(reply);
   } });
   const { cluster, url, secret } = await world(t, { chat: { dialect: 'openai', base_url: `${chat.url}/v1` } });
   await cluster.until('all features are on', async () => {
@@ -38,8 +38,8 @@ test('Portkey clients get guardrail errors and can send feedback', { timeout: 60
 
   await t.test("feedback is attached to the request's trace", async () => {
     await ask('hi');
-    const said = await portkey.feedback.create({ traceID: 'trace-1', value: 1, weight: 0.5, metadata: { a: 'b' } });
-    assert.equal(said.status, 'success');
+    const reply = await portkey.feedback.create({ traceID: 'trace-1', value: 1, weight: 0.5, metadata: { a: 'b' } });
+    assert.equal(reply.status, 'success');
     const read = async (path) => (await fetch(`${url}/api/public/${path}`, { headers: { authorization: `Bearer ${reads}` } })).json();
     const score = await cluster.until('it is kept', async () => (await read('scores')).data.find((s) => s.traceId === 'trace-1'));
     assert.deepEqual([score.name, score.value], ['feedback', 1]);

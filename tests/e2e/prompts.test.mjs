@@ -46,10 +46,10 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
 
   await t.test('changing the text creates a new version, and labels point to versions', async () => {
     await cluster.apply(hello('Goodbye', { labels: { production: 1, staging: 2 } }));
-    const said = async (which) => (await ask(`/v1/prompts/pp-hello-123${which}/completions`, { variables })).text;
-    await cluster.until('version 2 is known', async () => (await said('@2'))?.includes('Goodbye'));
+    const output = async (which) => (await ask(`/v1/prompts/pp-hello-123${which}/completions`, { variables })).text;
+    await cluster.until('version 2 is known', async () => (await output('@2'))?.includes('Goodbye'));
     const second = first.replace('Hello', 'Goodbye');
-    assert.deepEqual(await Promise.all(['', '@production', '@1', '@staging', '@latest'].map(said)), [first, first, first, second, second]);
+    assert.deepEqual(await Promise.all(['', '@production', '@1', '@staging', '@latest'].map(output)), [first, first, first, second, second]);
     assert.match((await ask('/v1/prompts/hello@9/completions', { variables })).error, /has no version 9/);
     const { revision, spec } = await cluster.admin('GET', 'prompts/hello');
     assert.deepEqual([spec.version, Object.keys(spec.versions)], [2, ['1']]);
@@ -78,9 +78,9 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
     const portkey = new Portkey({ apiKey: secret, baseURL: `${url}/v1` });
     const whole = await portkey.prompts.completions.create({ promptID: 'pp-hello-123', variables });
     assert.equal(whole.choices[0].message.content, first);
-    let said = '';
-    for await (const part of await portkey.prompts.completions.create({ promptID: 'pp-hello-123@staging', variables, temperature: 0.7, stream: true })) said += part.choices[0]?.delta.content ?? '';
-    assert.equal(said, first.replace('Hello', 'Goodbye').replace('0.2', '0.7'));
+    let output = '';
+    for await (const part of await portkey.prompts.completions.create({ promptID: 'pp-hello-123@staging', variables, temperature: 0.7, stream: true })) output += part.choices[0]?.delta.content ?? '';
+    assert.equal(output, first.replace('Hello', 'Goodbye').replace('0.2', '0.7'));
     const { success, data } = await portkey.prompts.render({ promptID: 'pp-hello-123', variables });
     assert.deepEqual([success, data.model, data.messages[1].content], [true, 'smart', 'Hello Ada']);
   });
@@ -123,10 +123,10 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
     const { body } = chat.asked.at(-1);
     assert.deepEqual([body.top_p, 'seed' in body], [0.9, false]);
     const post = async (path, request) => (await fetch(url + path, { method: 'POST', headers: bearer, body: JSON.stringify(request) })).json();
-    const said = (v) => JSON.stringify(v).replace(/\\n/g, ' ');
+    const output = (v) => JSON.stringify(v).replace(/\\n/g, ' ');
     for (const answer of [await post('/v1/responses', { model: 'polite', input: 'Hi' }), await post('/v1/messages', { model: 'polite', max_tokens: 9, system: 'x', messages }),
       await post('/v1beta/models/polite:generateContent', { contents: [{ role: 'user', parts: [{ text: 'Hi' }] }] })]) {
-      assert.match(said(answer), /system: Be \\+"polite\\+"\..*user: Hi.*Now\./);
+      assert.match(output(answer), /system: Be \\+"polite\\+"\..*user: Hi.*Now\./);
     }
   });
 

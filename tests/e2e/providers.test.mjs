@@ -36,10 +36,10 @@ test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
   });
   await t.test('test: problems are diagnosed', async () => {
     const [port] = await freePorts(1);
-    const says = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
-    assert.match(await says('openai'), /^0 .*accepts the credential, and has 2 models/);
-    assert.match(await says('openai', 'gpt-b'), /^0 /);
-    assert.match(await says('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
+    const outputOf = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
+    assert.match(await outputOf('openai'), /^0 .*accepts the credential, and has 2 models/);
+    assert.match(await outputOf('openai', 'gpt-b'), /^0 /);
+    assert.match(await outputOf('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
     for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
       ['claude', '--vendor', 'anthropic', '--url', p.url, '--key-env', 'OPENAI_API_KEY']]) { const r = await run('provider', 'add', ...args); assert.equal(r.code, 0, r.err); }
     await w.cluster.until('all are known', async () => (await run('provider', 'test', 'claude')).code === 0);
@@ -47,8 +47,8 @@ test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
     assert.equal(two.code, 1);
     assert.match(two.out, /yes +it is reachable.*\n.*no +it rejects the credential \(401\)/);
     assert.doesNotMatch(two.out, /sk-/);
-    assert.match(await says('short'), /^1 .*nothing found at .*base_url may lack a path/);
-    assert.match(await says('gone'), /^1 .*cannot connect to 127\.0\.0\.1/);
+    assert.match(await outputOf('short'), /^1 .*nothing found at .*base_url may lack a path/);
+    assert.match(await outputOf('gone'), /^1 .*cannot connect to 127\.0\.0\.1/);
     assert.match((await run('provider', 'test', 'nobody')).err, /Provider nobody not found/);
   });
   await t.test('status: every credential is listed', async () => {
@@ -71,10 +71,10 @@ test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
     }
   });
   await t.test('add: missing arguments are reported', async () => {
-    const says = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
-    assert.match(await says('nobody'), /unknown vendor 'nobody'.*pass --url/);
-    assert.match(await says('azure'), /pass --url https:\/\/RESOURCE\.openai\.azure\.com/);
-    assert.match(await says('groq'), /set GROQ_API_KEY/);
+    const outputOf = async (...args) => { const r = await run('provider', 'add', ...args); assert.equal(r.code, 2); return r.err; };
+    assert.match(await outputOf('nobody'), /unknown vendor 'nobody'.*pass --url/);
+    assert.match(await outputOf('azure'), /pass --url https:\/\/RESOURCE\.openai\.azure\.com/);
+    assert.match(await outputOf('groq'), /set GROQ_API_KEY/);
     assert.ok((await w.cluster.ctlOffline('provider', 'vendors')).out.split('\n').length > 61);
   });
 });

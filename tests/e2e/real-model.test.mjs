@@ -9,17 +9,17 @@ import { world } from './lib/provider.mjs';
 const server = process.env.QUORATE_REAL_MODEL, name = process.env.QUORATE_REAL_MODEL_NAME;
 const missing = !(server && name) && 'QUORATE_REAL_MODEL and QUORATE_REAL_MODEL_NAME name no server: run ./real-model.sh';
 const question = 'What is the capital of France? Answer in one short sentence.';
-const says = [{ role: 'user', content: question }];
+const conversation = [{ role: 'user', content: question }];
 const schema = { type: 'object', properties: { city: { type: 'string' } }, required: ['city'] };
 
 // Each function calls one API and returns {text, input, output, cut}. At temperature 0 all results must be equal.
 const ways = {
   async chat(w, more = {}) {
-    const r = await w.openai.chat.completions.create({ model: w.model, messages: says, max_tokens: 20, temperature: 0, ...more });
+    const r = await w.openai.chat.completions.create({ model: w.model, messages: conversation, max_tokens: 20, temperature: 0, ...more });
     return { text: r.choices[0].message.content, input: r.usage.prompt_tokens, output: r.usage.completion_tokens, cut: r.choices[0].finish_reason === 'length' };
   },
   async 'chat, streamed'(w) {
-    const stream = w.openai.chat.completions.stream({ model: w.model, messages: says, max_tokens: 20, temperature: 0, stream_options: { include_usage: true } });
+    const stream = w.openai.chat.completions.stream({ model: w.model, messages: conversation, max_tokens: 20, temperature: 0, stream_options: { include_usage: true } });
     const r = await stream.finalChatCompletion();
     return { text: r.choices[0].message.content, input: r.usage.prompt_tokens, output: r.usage.completion_tokens, cut: r.choices[0].finish_reason === 'length' };
   },
@@ -32,11 +32,11 @@ const ways = {
     return { text: r.output_text, input: r.usage.input_tokens, output: r.usage.output_tokens, cut: r.status === 'incomplete' };
   },
   async messages(w) {
-    const r = await w.anthropic.messages.create({ model: w.model, messages: says, max_tokens: 20, temperature: 0 });
+    const r = await w.anthropic.messages.create({ model: w.model, messages: conversation, max_tokens: 20, temperature: 0 });
     return { text: r.content[0].text, input: r.usage.input_tokens, output: r.usage.output_tokens, cut: r.stop_reason === 'max_tokens' };
   },
   async 'messages, streamed'(w) {
-    const r = await w.anthropic.messages.stream({ model: w.model, messages: says, max_tokens: 20, temperature: 0 }).finalMessage();
+    const r = await w.anthropic.messages.stream({ model: w.model, messages: conversation, max_tokens: 20, temperature: 0 }).finalMessage();
     return { text: r.content[0].text, input: r.usage.input_tokens, output: r.usage.output_tokens, cut: r.stop_reason === 'max_tokens' };
   },
   async gemini(w) {
@@ -84,7 +84,7 @@ test('every SDK gets the same response from a real model', { timeout: 600000, sk
   });
 
   await t.test("server errors are returned in the client's format", async () => {
-    await assert.rejects(w.anthropic.messages.create({ model: 'real/nobody/nothing', max_tokens: 5, messages: says }), (e) => e.status >= 400 && e.status < 500 && e.error.error.message.length > 10);
+    await assert.rejects(w.anthropic.messages.create({ model: 'real/nobody/nothing', max_tokens: 5, messages: conversation }), (e) => e.status >= 400 && e.status < 500 && e.error.error.message.length > 10);
     await assert.rejects(w.google.models.generateContent({ model: 'real/nobody/nothing', contents: 'x' }), (e) => e.status >= 400 && e.status < 500);
   });
 

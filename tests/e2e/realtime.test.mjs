@@ -13,29 +13,29 @@ const MICRO_USD = 22282;
 let cluster, vendor, responses = 0, last;
 
 function session(ws, request) {
-  const say = (type, more) => ws.send(JSON.stringify({ type, ...more }));
-  const done = (id, status) => say('response.done', { response: { id, status, usage: USAGE } });
+  const emit = (type, more) => ws.send(JSON.stringify({ type, ...more }));
+  const done = (id, status) => emit('response.done', { response: { id, status, usage: USAGE } });
   const respond = (how) => {
     const id = `resp_${++responses}`;
-    say('response.created', { response: { id } });
+    emit('response.created', { response: { id } });
     if (how === 'break') ws.close();
     else if (how !== 'go on') done(id, 'completed');
   };
-  let byItself = true;
+  let autoRespond = true;
   const mine = last = { url: request.url, bytes: 0, respond, closed: once(ws, 'close') };
-  say('session.created');
+  emit('session.created');
   ws.on('message', (text) => {
-    const e = mine.heard = JSON.parse(text), turns = e.session?.audio?.input?.turn_detection;
-    if (turns) byItself = turns.create_response !== false;
-    if (e.type === 'session.update') say('session.updated', { session: e.session });
+    const e = mine.received = JSON.parse(text), turns = e.session?.audio?.input?.turn_detection;
+    if (turns) autoRespond = turns.create_response !== false;
+    if (e.type === 'session.update') emit('session.updated', { session: e.session });
     else if (e.type === 'response.cancel') done(e.response_id, 'cancelled');
-    else if (e.response?.instructions === 'wrong' || e.type === 'wrong') say('error', { error: { message: 'Wrong.', event_id: e.event_id } });
+    else if (e.response?.instructions === 'wrong' || e.type === 'wrong') emit('error', { error: { message: 'Wrong.', event_id: e.event_id } });
     else if (e.type === 'response.create') respond(e.response?.instructions);
     else if (e.audio !== 'silence') mine.bytes += e.audio.length;
     else {
-      say('input_audio_buffer.speech_stopped');
-      say('input_audio_buffer.committed');
-      if (byItself) respond();
+      emit('input_audio_buffer.speech_stopped');
+      emit('input_audio_buffer.committed');
+      if (autoRespond) respond();
     }
   });
 }
@@ -79,7 +79,7 @@ test('spoken turns get responses until the budget cannot cover another', async (
     c.send('input_audio_buffer.append', { audio: 'silence' });
     assert.deepEqual((await c.next('response.done')).response.usage, USAGE);
   }
-  assert.equal(last.heard.response.max_output_tokens, 1000);
+  assert.equal(last.received.response.max_output_tokens, 1000);
   await c.spent((n) => n === 2 * MICRO_USD);
   c.send('input_audio_buffer.append', { audio: 'silence' });
   assert.match((await c.next('error')).error.code, /^budget_/);

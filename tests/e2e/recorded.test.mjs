@@ -71,10 +71,10 @@ test('recorded vendor responses work with the OpenAI and Anthropic SDKs', { time
   const w = await world(t, Object.fromEntries(cases.map((c) => [c.name, { dialect: c.dialect ?? 'openai', base_url: `${p.url}/of-${c.name}${c.base}`, api_key: { value: 'a-key' }, ...c.spec }])));
   for (const c of cases) {
     await t.test(c.name, async () => {
-      const heard = [await viaOpenai(w, c), await viaAnthropic(w, c)];
-      assert.equal(heard[1].text, heard[0].text);
-      assert.match(heard[0].text, c.text ?? /\w/);
-      if (c.usage) for (const h of heard) assert.deepEqual(h.usage, c.usage);
+      const decoded = [await viaOpenai(w, c), await viaAnthropic(w, c)];
+      assert.equal(decoded[1].text, decoded[0].text);
+      assert.match(decoded[0].text, c.text ?? /\w/);
+      if (c.usage) for (const h of decoded) assert.deepEqual(h.usage, c.usage);
       const { url, headers, body } = p.asked.at(-2);
       const target = url.slice(`/of-${c.name}`.length);
       if (c.sdk) assert.equal(decodeURIComponent(target), askedBySdk(c));

@@ -64,8 +64,8 @@ test('one filtered, paginated list has the requests of all nodes, including a de
   for (let i = 1; i < seen.length; i++) assert.ok(seen[i - 1].seen_us >= seen[i].seen_us);
 
   // Any node can explain a request, and the CLI lists and follows them.
-  const told = await c.admin('GET', `requests/${ids[0]}`, undefined, c.nodes[1]);
-  assert.equal(told.node, c.nodes[0].name);
+  const explained = await c.admin('GET', `requests/${ids[0]}`, undefined, c.nodes[1]);
+  assert.equal(explained.node, c.nodes[0].name);
   assert.match((await c.ctl('explain', ids[0])).out, /sim/);
   assert.match((await c.ctl('requests', '--filter', 'user=u3')).out, new RegExp(ids[3]));
 
@@ -90,13 +90,13 @@ test('one filtered, paginated list has the requests of all nodes, including a de
       body: JSON.stringify({ model: 'sim/echo', stream, messages: [{ role: 'user', content: 'say "äöü"\n<b>' }] }) });
     await r.text();
     const id = r.headers.get('x-request-id');
-    const said = await c.until('it is recorded', async () => {
+    const record = await c.until('it is recorded', async () => {
       const { items: [x] } = await list(`id=${id}&content=1`, c.nodes[1]);
       return x;
     });
-    assert.deepEqual((await c.admin('GET', `requests/${id}`, undefined, c.nodes[0])).input, said.input, 'also on the node that served it');
-    assert.equal(said.input.messages[0].content, 'say "äöü"\n<b>');
-    assert.equal(stream ? said.output : said.output.choices[0].message.content, 'say "äöü"\n<b>');
+    assert.deepEqual((await c.admin('GET', `requests/${id}`, undefined, c.nodes[0])).input, record.input, 'also on the node that served it');
+    assert.equal(record.input.messages[0].content, 'say "äöü"\n<b>');
+    assert.equal(stream ? record.output : record.output.choices[0].message.content, 'say "äöü"\n<b>');
   }
   assert.equal((await list(`id=${ids[1]}&content=1`)).items[0].input, undefined);
 

@@ -42,10 +42,10 @@ async function world(t) {
 }
 
 // The events of one text response, in order. The delta may repeat.
-const life = ['response.created', 'response.in_progress', 'response.output_item.added', 'response.content_part.added', 'response.output_text.delta',
+const eventOrder = ['response.created', 'response.in_progress', 'response.output_item.added', 'response.content_part.added', 'response.output_text.delta',
   'response.output_text.done', 'response.content_part.done', 'response.output_item.done', 'response.completed'];
 
-async function talks(client, model) {
+async function returnsText(client, model) {
   const whole = await client.responses.create({ model, input: 'Grüezi', instructions: 'Be brief.', metadata: { a: 'b' } });
   assert.equal(whole.output_text, 'Grüezi');
   assert.equal(whole.status, 'completed');
@@ -55,7 +55,7 @@ async function talks(client, model) {
   const events = [];
   const stream = client.responses.stream({ model, input: [{ role: 'user', content: [{ type: 'input_text', text: 'one two three four five six seven eight' }] }] });
   for await (const e of stream) events.push(e);
-  assert.deepEqual(events.map((e) => e.type).filter((e, i, all) => e !== all[i - 1]), life);
+  assert.deepEqual(events.map((e) => e.type).filter((e, i, all) => e !== all[i - 1]), eventOrder);
   assert.deepEqual(events.map((e) => e.sequence_number), events.map((_, i) => i));
   const final = await stream.finalResponse();
   assert.equal(final.output_text, 'one two three four five six seven eight');
@@ -73,7 +73,7 @@ async function callsTools(client, model) {
   assert.equal(next.output_text, 'and now?');
 }
 
-async function isCut(client, model) {
+async function isTruncated(client, model) {
   const cut = await client.responses.create({ model, input: 'x', max_output_tokens: 16 });
   assert.equal(cut.status, 'incomplete');
   assert.equal(cut.incomplete_details.reason, 'max_output_tokens');
@@ -82,9 +82,9 @@ async function isCut(client, model) {
 test('the SDK works with models of all dialects', { timeout: 120000 }, async (t) => {
   const { client } = await world(t);
   for (const provider of ['sim', 'claude/sim', 'gpt/sim']) {
-    await talks(client, `${provider}/echo`);
+    await returnsText(client, `${provider}/echo`);
     await callsTools(client, `${provider}/echo`);
-    await isCut(client, `${provider}/lorem`);
+    await isTruncated(client, `${provider}/lorem`);
   }
 });
 

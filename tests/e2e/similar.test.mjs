@@ -13,8 +13,8 @@ test('the semantic cache serves similar questions', { timeout: 60000 }, async (t
   const chat = await provider(t, {
     '/chat/completions': ({ body }) => {
       const text = body.model === 'judge' ? (/holiday/.test(flat(body.messages.at(-1))) ? 'no' : 'yes') : `answer ${++answers}`;
-      const { body: said } = dialects.chat.answer({ text, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
-      return body.stream ? said : JSON.parse(said);
+      const { body: encoded } = dialects.chat.answer({ text, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
+      return body.stream ? encoded : JSON.parse(encoded);
     },
     // The mock embedding encodes only the question's topic.
     '/embeddings': ({ body }) => ({ object: 'list', model: body.model, data: [{ object: 'embedding', index: 0, embedding: ['password', 'days', 'ship', ''].map((w) => (body.input.includes(w) ? 1 : 0.05)) }], usage: { prompt_tokens: 3, total_tokens: 3 } }),
@@ -32,7 +32,7 @@ test('the semantic cache serves similar questions', { timeout: 60000 }, async (t
     const r = await fetch(`${url}${d.pathOf ? d.pathOf(model, stream) : d.path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, ...d.headers }, body: JSON.stringify(body) });
     const raw = await r.text();
     assert.equal(r.status, 200, raw);
-    return { cache: r.headers.get('x-quorate-cache'), cost: r.headers.get('x-quorate-cost-usd'), text: d.hear(raw, stream).text };
+    return { cache: r.headers.get('x-quorate-cache'), cost: r.headers.get('x-quorate-cost-usd'), text: d.decode(raw, stream).text };
   };
   const first = 'How do I reset my password?', second = 'What are the steps to reset my password?';
   await cluster.until('the routes are known', async () => (await ask('slow', 'x')).cache === 'miss');

@@ -8,10 +8,10 @@ import { Cluster } from './lib/cluster.mjs';
 // Runs quoratectl without a limit on the size of its output.
 const run = (c, ...args) => new Promise((ok) => {
   const p = c.spawnCtl(...args);
-  const said = { out: '', err: '' };
-  p.stdout.setEncoding('utf8').on('data', (text) => { said.out += text; });
-  p.stderr.setEncoding('utf8').on('data', (text) => { said.err += text; });
-  p.on('close', (code) => ok({ code, ...said }));
+  const output = { out: '', err: '' };
+  p.stdout.setEncoding('utf8').on('data', (text) => { output.out += text; });
+  p.stderr.setEncoding('utf8').on('data', (text) => { output.err += text; });
+  p.on('close', (code) => ok({ code, ...output }));
 });
 const names = (items) => items.map((i) => i.name ?? i.id ?? i.no);
 
@@ -19,7 +19,7 @@ test('an export larger than one revision can be applied again', { timeout: 60000
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   const file = path.join(c.dir, 'all.yaml');
-  const say = async (...args) => { const r = await run(c, ...args); assert.equal(r.code, 0, `${args}: ${r.err}`); return r.out; };
+  const mustRun = async (...args) => { const r = await run(c, ...args); assert.equal(r.code, 0, `${args}: ${r.err}`); return r.out; };
 
   // The file has 17,000 teams and 1.5 MB of targets. Referenced resources come last.
   const targets = Array.from({ length: 32 }, (_, i) => ({ provider: 'sim', model: `${'m'.repeat(90)}${i}` }));
@@ -28,17 +28,17 @@ test('an export larger than one revision can be applied again', { timeout: 60000
     { kind: 'key', name: 'mine', spec: { team: 't16999' } },
     ...Array.from({ length: 17000 }, (_, i) => ({ kind: 'team', name: `t${i}`, spec: {} }))];
   fs.writeFileSync(file, resources.map((r) => `---\n${JSON.stringify(r)}\n`).join(''));
-  assert.match(await say('diff', '-f', file), /^17401 of 17401 would change$/m);
-  const applied = await say('apply', '-f', file);
+  assert.match(await mustRun('diff', '-f', file), /^17401 of 17401 would change$/m);
+  const applied = await mustRun('apply', '-f', file);
   const counts = [...applied.matchAll(/^applied: (\d+) resources?/gm)].map((m) => Number(m[1]));
   assert.equal(counts.reduce((a, b) => a + b), 17401);
   assert.ok(counts.length > 1);
   assert.match(applied, /^key mine: qk-mine-\w+$/m);
 
-  fs.writeFileSync(file, await say('export'));
-  assert.match(await say('apply', '-f', file), /^applied: /);
+  fs.writeFileSync(file, await mustRun('export'));
+  assert.match(await mustRun('apply', '-f', file), /^applied: /);
   assert.equal((await run(c, 'diff', '--exit-code', '-f', file)).code, 0);
-  assert.equal(JSON.parse(await say('get', 'team', '-o', 'json')).length, 17000);
+  assert.equal(JSON.parse(await mustRun('get', 'team', '-o', 'json')).length, 17000);
 
   // A schema error is refused before anything changes. A later failure reports how much was applied.
   const good = fs.readFileSync(file, 'utf8');

@@ -101,13 +101,13 @@ test('telemetry from applications and agents is ingested', { timeout: 240000 }, 
       span('orphan', {}, { parentSpanId: hex(8) }), span('future', { 'gen_ai.request.model': 'm' }, { startTimeUnixNano: '18000000000000000000' }), span('=SUM(A1) <img src=x> مرحبا 你好'),
       span('no dataset item', { 'langfuse.observation.type': 'item' })];
     assert.match((await send(...spans, spans[2], { name: 'no ids' })).partialSuccess.errorMessage, /shortened.*\(2 times\); a span has no trace id/);
-    const kept = await rows(`trace=${traceId}`);
-    assert.deepEqual(kept.map((r) => r.name).sort(), spans.map((s) => s.name).sort());
-    assert.deepEqual(kept.filter((r) => r.cut).map((r) => r.name).sort(), ['huge', 'tags']);
+    const stored = await rows(`trace=${traceId}`);
+    assert.deepEqual(stored.map((r) => r.name).sort(), spans.map((s) => s.name).sort());
+    assert.deepEqual(stored.filter((r) => r.cut).map((r) => r.name).sort(), ['huge', 'tags']);
     const exported = async (...args) => (await c.ctl('requests', 'export', '--filter', `trace=${traceId},limit=4`, ...args)).out.trim().split('\n');
-    assert.deepEqual((await exported()).map((line) => JSON.parse(line).id), kept.map((r) => r.id));
+    assert.deepEqual((await exported()).map((line) => JSON.parse(line).id), stored.map((r) => r.id));
     const csv = await exported('-o', 'csv');
-    assert.equal(csv.length, 1 + kept.length);
+    assert.equal(csv.length, 1 + stored.length);
     assert.match(csv.join(), /'=SUM\(A1\)/);
     await c.until('the key knows', async () => /shortened/.test((await c.admin('GET', 'keys/app/status')).last_problem));
     await json('/api/public/ingestion', { batch: [{ id: '1', type: 'span-create', body: { id: 's' } }] });
@@ -190,11 +190,11 @@ test('telemetry from applications and agents is ingested', { timeout: 240000 }, 
   });
 
   await t.test('truncated Langfuse and Helicone content is reported', async () => {
-    const long = 'x'.repeat(70000), told = (a) => c.until('the key knows', async () => /shortened/.test((await rows(`id=${a.headers.get('x-request-id')}&kind=event`))[0].why));
+    const long = 'x'.repeat(70000), waitForWarning = (a) => c.until('the key knows', async () => /shortened/.test((await rows(`id=${a.headers.get('x-request-id')}&kind=event`))[0].why));
     const a = await call('/api/public/ingestion', { batch: ['short', long].map((input) => ({ id: 'e', type: 'span-create', body: { id: hex(8), traceId: 'long', input } })) });
     assert.deepEqual((await a.json()).successes.map((e) => [e.status, /shortened/.test(e.message)]), [[201, false], [201, true]]);
-    await told(a);
-    await told(await call('/custom/v1/log', { providerRequest: { json: chat('m', long) }, providerResponse: {} }));
+    await waitForWarning(a);
+    await waitForWarning(await call('/custom/v1/log', { providerRequest: { json: chat('m', long) }, providerResponse: {} }));
   });
 
   await t.test('an agent span and its model call count their tokens once', async () => {

@@ -8,11 +8,11 @@ const ANSWER = JSON.stringify({ id: 'c', object: 'chat.completion', created: 0, 
   choices: [{ index: 0, message: { role: 'assistant', content: 'fine' }, finish_reason: 'stop' }] });
 
 test('three nodes with four workers each coordinate their use of providers', { timeout: 300000 }, async (t) => {
-  const ways = {}; // Handlers by first path segment, called with (respond, request, prompt).
+  const handlers = {}; // Handlers by first path segment, called with (respond, request, prompt).
   const server = http.createServer(async (q, r) => {
     const body = Buffer.concat(await q.toArray());
     const answer = (status = 200) => r.writeHead(status, { 'content-type': 'application/json' }).end(ANSWER);
-    (ways[q.url.split('/')[1]] ?? (() => answer()))(answer, q, body.length > 0 && JSON.parse(body).messages[0].content);
+    (handlers[q.url.split('/')[1]] ?? (() => answer()))(answer, q, body.length > 0 && JSON.parse(body).messages[0].content);
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
   const cluster = await Cluster.start({ workers: 4, preset: 'lan' });
@@ -39,7 +39,7 @@ test('three nodes with four workers each coordinate their use of providers', { t
   for (const n of cluster.nodes) await cluster.until('the keys are known', () => ask(n, 'sim/echo'));
 
   await t.test('a node learns from other nodes which provider is slow', async () => {
-    ways.slow = (answer) => setTimeout(answer, 500);
+    handlers.slow = (answer) => setTimeout(answer, 500);
     await cluster.until('the other node has heard of both', async () => {
       await Promise.all([ask(n1, 'soonest'), ask(n1, 'slow/m')]);
       return (await health(n2, 'slow/m')).first_ms > 400 + (await health(n2, 'quick/m')).first_ms;
@@ -58,8 +58,8 @@ test('three nodes with four workers each coordinate their use of providers', { t
 
   await t.test('teams take turns, whichever worker has their connections', async () => {
     const order = [], all = [];
-    const release = await new Promise((ok) => { ways.one = ok; all.push(ask(n1, 'one/m')); });
-    ways.one = (answer, q, team) => { order.push(team); answer(); };
+    const release = await new Promise((ok) => { handlers.one = ok; all.push(ask(n1, 'one/m')); });
+    handlers.one = (answer, q, team) => { order.push(team); answer(); };
     await flood(all, n1, 'one/m', 'many', 40);
     await flood(all, n1, 'one/m', 'few', 5);
     release();
@@ -70,12 +70,12 @@ test('three nodes with four workers each coordinate their use of providers', { t
   await t.test('a long queue on one node does not starve another node', async () => {
     const all = [], held = [];
     let served = false, passed = 0;
-    ways.four = (answer, q, team) => { served ||= team === 'few'; held.push(answer); };
+    handlers.four = (answer, q, team) => { served ||= team === 'few'; held.push(answer); };
     await flood(all, n1, 'four/m', 'many', 150, 146);
     await cluster.until('it has the whole limit', async () => held.length === 4);
     await flood(all, n2, 'four/m', 'few', 1);
     await cluster.until('the other team is served', async () => { passed += held.shift()?.() ? 1 : 0; return served; });
-    ways.four = null;
+    handlers.four = null;
     for (const answer of held) answer();
     await Promise.all(all);
     assert.ok(passed < 100, `${passed} of 150 came first`);
@@ -84,7 +84,7 @@ test('three nodes with four workers each coordinate their use of providers', { t
   await t.test("one node runs a provider's health checks, and another takes over when it dies", async () => {
     const checks = [], running = () => cluster.nodes.filter((n) => n.process);
     let status = 503;
-    ways.ping = (answer, q) => { checks.push({ port: q.socket.remotePort, is: `${q.method} ${q.headers.authorization}` }); answer(status); };
+    handlers.ping = (answer, q) => { checks.push({ port: q.socket.remotePort, is: `${q.method} ${q.headers.authorization}` }); answer(status); };
     const check = (given) => cluster.apply(provider('checked', { api_key: { value: 'sk-ours' }, health_check: given }));
     const everywhere = async (state, by) => {
       for (const n of running()) await cluster.until(`${n.name}: ${state}`, async () => (await health(n, 'checked/m')).state === state && await ask(n, 'first') === by);
@@ -97,8 +97,8 @@ test('three nodes with four workers each coordinate their use of providers', { t
     await cluster.until('five checks in a row are of one node', async () => checks.length >= 5 && new Set(checks.slice(-5).map((c) => c.port)).size === 1);
     assert.deepEqual([...new Set(checks.map((c) => c.is))], ['GET Bearer sk-ours']);
     await cluster.kill(await cluster.until('a node says that it checks', async () => {
-      const said = await Promise.all(cluster.nodes.map((n) => health(n, 'checked')));
-      return cluster.nodes[said.findIndex((h) => h.checked_here)];
+      const reports = await Promise.all(cluster.nodes.map((n) => health(n, 'checked')));
+      return cluster.nodes[reports.findIndex((h) => h.checked_here)];
     }));
     status = 200;
     const before = checks.length;

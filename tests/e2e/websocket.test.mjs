@@ -18,14 +18,14 @@ async function world(t) {
 
 // Buffers incoming events. next() resolves to the events of one response.
 function listen(socket) {
-  const come = [];
+  const received = [];
   const waiting = [];
   const over = (e) => ['response.completed', 'response.incomplete', 'response.failed', 'error'].includes(e.type);
   const look = () => {
-    const end = come.findIndex(over);
-    if (end >= 0 && waiting.length > 0) waiting.shift()(come.splice(0, end + 1));
+    const end = received.findIndex(over);
+    if (end >= 0 && waiting.length > 0) waiting.shift()(received.splice(0, end + 1));
   };
-  socket.on('message', (text) => { come.push(JSON.parse(text)); look(); });
+  socket.on('message', (text) => { received.push(JSON.parse(text)); look(); });
   return { next: () => new Promise((ok) => { waiting.push(ok); look(); }) };
 }
 

@@ -1,7 +1,7 @@
 import { frame } from './eventstream.mjs';
 
 // Implements the client and provider sides of each API dialect over one neutral representation. A client encodes a request with
-// ask() and decodes the response with hear(). A provider decodes the request with asked() and encodes the response with answer().
+// ask() and decodes the response with decode(). A provider decodes the request with asked() and encodes the response with answer().
 //
 //   request   {text, image, document, tools, choice, schema, effort, max, history, odds, search}
 //   response  {text, calls: [{name, args}], thoughts, end: stop|length|calls|refused, usage: {input, cached, output}, source, odds}
@@ -17,15 +17,15 @@ const data = (o) => `data: ${JSON.stringify(o)}\n\n`;
 const named = (type, o = {}) => `event: ${type}\n${data({ type, ...o })}`;
 const flip = (o) => Object.fromEntries(Object.entries(o).map(([k, v]) => [v, k]));
 
-const heard = () => ({ text: '', thoughts: '', calls: [], usage: null, end: null, source: null, odds: [] });
+const emptyResult = () => ({ text: '', thoughts: '', calls: [], usage: null, end: null, source: null, odds: [] });
 const slice = (text, from, to) => [...text].slice(from, to).join(''); // Counts code points, not UTF-16 units.
 const annotation = (a) => {
   const from = [...a.text.split(a.source.said)[0]].length;
   return { start_index: from, end_index: from + [...a.source.said].length, url: a.source.url, title: a.source.title };
 };
 const readAnnotation = (text, n) => n && { url: n.url, title: n.title, said: slice(text, n.start_index, n.end_index) };
-const oddsOf = (a) => (a.odds ?? []).map((logprob, i) => ({ token: a.text[i], logprob, bytes: [a.text.charCodeAt(i)], top_logprobs: [{ token: a.text[i], logprob, bytes: null }] }));
-const readOdds = (list) => (list ?? []).map((o) => { if (o.top_logprobs[0].token !== o.token) throw new Error('another token'); return o.logprob; });
+const logprobsOf = (a) => (a.odds ?? []).map((logprob, i) => ({ token: a.text[i], logprob, bytes: [a.text.charCodeAt(i)], top_logprobs: [{ token: a.text[i], logprob, bytes: null }] }));
+const readLogprobs = (list) => (list ?? []).map((o) => { if (o.top_logprobs[0].token !== o.token) throw new Error('another token'); return o.logprob; });
 
 const chatEnds = { stop: 'stop', length: 'length', calls: 'tool_calls', refused: 'content_filter' };
 const chatUsage = (u) => ({ prompt_tokens: u.input, completion_tokens: u.output, total_tokens: u.input + u.output, prompt_tokens_details: { cached_tokens: u.cached } });
@@ -54,8 +54,8 @@ const chat = {
     if (q.search) body.web_search_options = { user_location: { type: 'approximate', approximate: { city: 'Bern' } } };
     return body;
   },
-  hear(text, stream) {
-    const out = heard();
+  decode(text, stream) {
+    const out = emptyResult();
     const parts = stream ? sse(text) : [JSON.parse(text)];
     for (const p of parts) {
       out.error ??= p.error?.message;
@@ -64,7 +64,7 @@ const chat = {
       const m = c?.delta ?? c?.message ?? {};
       out.text += m.content ?? '';
       out.thoughts += m.reasoning_content ?? '';
-      out.odds.push(...readOdds(c?.logprobs?.content));
+      out.odds.push(...readLogprobs(c?.logprobs?.content));
       out.source ??= readAnnotation(out.text, m.annotations?.[0]?.url_citation);
       for (const [i, call] of (m.tool_calls ?? []).entries()) {
         const at = call.index ?? i;
@@ -87,9 +87,9 @@ const chat = {
   answer(a, stream) {
     const head = { id: 'c', created: 0, model: 'm' };
     const calls = a.calls?.map((c, index) => ({ index, id: `call_${index}`, type: 'function', function: { name: c.name, arguments: JSON.stringify(c.args) } }));
-    if (!stream) return { type: 'application/json', body: JSON.stringify({ ...head, object: 'chat.completion', choices: [{ index: 0, finish_reason: chatEnds[a.end], ...(a.odds ? { logprobs: { content: oddsOf(a), refusal: null } } : {}), message: { role: 'assistant', content: a.text || null, ...(a.source ? { annotations: [{ type: 'url_citation', url_citation: annotation(a) }] } : {}), ...(a.thoughts ? { reasoning_content: a.thoughts } : {}), ...(calls ? { tool_calls: calls } : {}) } }], usage: chatUsage(a.usage) }) };
+    if (!stream) return { type: 'application/json', body: JSON.stringify({ ...head, object: 'chat.completion', choices: [{ index: 0, finish_reason: chatEnds[a.end], ...(a.odds ? { logprobs: { content: logprobsOf(a), refusal: null } } : {}), message: { role: 'assistant', content: a.text || null, ...(a.source ? { annotations: [{ type: 'url_citation', url_citation: annotation(a) }] } : {}), ...(a.thoughts ? { reasoning_content: a.thoughts } : {}), ...(calls ? { tool_calls: calls } : {}) } }], usage: chatUsage(a.usage) }) };
     const chunk = (delta, finish_reason = null, more = {}) => data({ ...head, object: 'chat.completion.chunk', choices: [{ index: 0, delta, finish_reason, ...more }] });
-    const odds = oddsOf(a);
+    const odds = logprobsOf(a);
     return { type: 'text/event-stream', body: [chunk({ role: 'assistant', content: '' }), a.thoughts ? chunk({ reasoning_content: a.thoughts }) : '', ...[...(a.text ?? '')].map((t, i) => chunk({ content: t }, null, odds[i] ? { logprobs: { content: [odds[i]], refusal: null } } : {})),
       a.source ? chunk({ annotations: [{ type: 'url_citation', url_citation: annotation(a) }] }) : '', ...(calls ?? []).map((c) => chunk({ tool_calls: [c] })), chunk({}, chatEnds[a.end]), data({ ...head, choices: [], usage: chatUsage(a.usage) }), 'data: [DONE]\n\n'].join('') };
   },
@@ -123,8 +123,8 @@ const messages = {
     if (q.search) body.tools = [{ type: 'web_search_20250305', name: 'web_search', user_location: { type: 'approximate', city: 'Bern' } }];
     return body;
   },
-  hear(text, stream) {
-    const out = heard();
+  decode(text, stream) {
+    const out = emptyResult();
     const blocks = [];
     if (!stream) {
       const m = JSON.parse(text);
@@ -133,16 +133,16 @@ const messages = {
       out.end = flip(messageEnds)[m.stop_reason];
       out.usage = readMessageUsage(m.usage);
     }
-    let told = {}; // Usage fields that message_delta omits keep their values from message_start.
+    let reported = {}; // Usage fields that message_delta omits keep their values from message_start.
     for (const e of stream ? sse(text) : []) {
       out.error ??= e.error?.message;
-      told = { ...told, ...e.message?.usage, ...e.usage };
+      reported = { ...reported, ...e.message?.usage, ...e.usage };
       if (e.type === 'content_block_start') blocks[e.index] = { text: '', thinking: '', json: '', ...e.content_block };
       if (e.delta?.text) blocks[e.index].text += e.delta.text;
       if (e.delta?.thinking) blocks[e.index].thinking += e.delta.thinking;
       if (e.delta?.partial_json) blocks[e.index].json += e.delta.partial_json;
       if (e.delta?.citation) (blocks[e.index].citations ??= []).push(e.delta.citation);
-      if (e.type === 'message_delta') Object.assign(out, { end: flip(messageEnds)[e.delta.stop_reason], usage: readMessageUsage(told) });
+      if (e.type === 'message_delta') Object.assign(out, { end: flip(messageEnds)[e.delta.stop_reason], usage: readMessageUsage(reported) });
     }
     for (const b of blocks) {
       if (b.type === 'text') out.text += b.text;
@@ -213,7 +213,7 @@ const responses = {
     if (q.search) body.tools = [{ type: 'web_search', user_location: { type: 'approximate', city: 'Bern' } }];
     return body;
   },
-  hear(text, stream) {
+  decode(text, stream) {
     const events = stream ? sse(text) : [];
     const r = stream ? events.findLast((e) => e.response)?.response : JSON.parse(text);
     const error = events.find((e) => e.type === 'error') ?? r?.error;
@@ -224,7 +224,7 @@ const responses = {
     const calls = items('function_call').map((c) => ({ name: c.name, args: JSON.parse(c.arguments) }));
     const source = readAnnotation(content[0]?.text ?? '', content[0]?.annotations?.[0]) ?? null;
     if (stream && source && !events.some((e) => e.type === 'response.output_text.annotation.added')) throw new Error('no event tells the source');
-    return { text: content.map((c) => c.text ?? c.refusal).join(''), calls, source, odds: readOdds(content[0]?.logprobs), thoughts: items('reasoning').flatMap((i) => [...(i.summary ?? []), ...(i.content ?? [])]).map((s) => s.text).join(''),
+    return { text: content.map((c) => c.text ?? c.refusal).join(''), calls, source, odds: readLogprobs(content[0]?.logprobs), thoughts: items('reasoning').flatMap((i) => [...(i.summary ?? []), ...(i.content ?? [])]).map((s) => s.text).join(''),
       end: refused ? 'refused' : r.status === 'incomplete' ? 'length' : calls.length > 0 ? 'calls' : 'stop', usage: r.usage && { input: r.usage.input_tokens, cached: r.usage.input_tokens_details.cached_tokens, output: r.usage.output_tokens } };
   },
   asked(body) {
@@ -235,7 +235,7 @@ const responses = {
   },
   answer(a, stream) {
     const output = [...(a.thoughts ? [{ type: 'reasoning', id: 'rs_1', summary: [{ type: 'summary_text', text: a.thoughts }] }] : []),
-      ...(a.text ? [{ type: 'message', id: 'msg_1', role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: a.text, annotations: a.source ? [{ type: 'url_citation', ...annotation(a) }] : [], logprobs: oddsOf(a) }] }] : []),
+      ...(a.text ? [{ type: 'message', id: 'msg_1', role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: a.text, annotations: a.source ? [{ type: 'url_citation', ...annotation(a) }] : [], logprobs: logprobsOf(a) }] }] : []),
       ...(a.calls ?? []).map((c, i) => ({ type: 'function_call', id: `fc_${i}`, call_id: `call_${i}`, name: c.name, arguments: JSON.stringify(c.args), status: 'completed' }))];
     const reason = { length: 'max_output_tokens', refused: 'content_filter' }[a.end];
     const r = { id: 'resp_1', object: 'response', created_at: 0, model: 'm', status: reason ? 'incomplete' : 'completed', error: null, incomplete_details: reason ? { reason } : null, output, usage: responseUsage(a.usage) };
@@ -246,7 +246,7 @@ const responses = {
     for (const [output_index, item] of output.entries()) {
       const at = { item_id: item.id, output_index };
       body.push(event('response.output_item.added', { output_index, item: { ...item, ...(item.content ? { content: [] } : {}), ...(item.summary ? { summary: [] } : {}), ...(item.arguments ? { arguments: '' } : {}) } }));
-      for (const [i, t] of [...(item.content?.[0].text ?? '')].entries()) body.push(event('response.output_text.delta', { ...at, content_index: 0, delta: t, logprobs: oddsOf(a).slice(i, i + 1) }));
+      for (const [i, t] of [...(item.content?.[0].text ?? '')].entries()) body.push(event('response.output_text.delta', { ...at, content_index: 0, delta: t, logprobs: logprobsOf(a).slice(i, i + 1) }));
       for (const n of item.content?.[0].annotations ?? []) body.push(event('response.output_text.annotation.added', { ...at, content_index: 0, annotation_index: 0, annotation: n }));
       if (item.summary) body.push(event('response.reasoning_summary_text.delta', { ...at, summary_index: 0, delta: item.summary[0].text }));
       if (item.arguments) body.push(event('response.function_call_arguments.delta', { ...at, delta: item.arguments }));
@@ -281,8 +281,8 @@ const gemini = {
     if (q.odds) Object.assign(generationConfig, { responseLogprobs: true, logprobs: 1 });
     return { systemInstruction: { parts: [{ text: 'Be brief.' }] }, contents, generationConfig, ...(q.search ? { tools: [{ googleSearch: {} }] } : {}), ...(q.tools ? { tools: [{ functionDeclarations: [{ name: 'weather', parametersJsonSchema: schema }] }] } : {}) };
   },
-  hear(text, stream) {
-    const out = heard();
+  decode(text, stream) {
+    const out = emptyResult();
     for (const p of stream ? sse(text) : [JSON.parse(text)]) {
       out.error ??= p.error?.message;
       const c = p.candidates?.[0], u = p.usageMetadata;
@@ -292,7 +292,7 @@ const gemini = {
       }
       const g = c?.groundingMetadata, segment = g?.groundingSupports[0]?.segment, r = c?.logprobsResult;
       if (g) out.source = { url: g.groundingChunks[0].web.uri, title: g.groundingChunks[0].web.title, said: segment ? Buffer.from(out.text).subarray(segment.startIndex, segment.endIndex).toString() : '' };
-      out.odds.push(...readOdds(r?.chosenCandidates.map((o, i) => ({ token: o.token, logprob: o.logProbability, top_logprobs: r.topCandidates[i].candidates }))));
+      out.odds.push(...readLogprobs(r?.chosenCandidates.map((o, i) => ({ token: o.token, logprob: o.logProbability, top_logprobs: r.topCandidates[i].candidates }))));
       if (c?.finishReason) out.end = { MAX_TOKENS: 'length', SAFETY: 'refused', STOP: out.calls.length > 0 ? 'calls' : 'stop' }[c.finishReason];
       if (u) out.usage = { input: u.promptTokenCount, cached: u.cachedContentTokenCount ?? 0, output: (u.candidatesTokenCount ?? 0) + (u.thoughtsTokenCount ?? 0) };
     }
@@ -311,7 +311,7 @@ const gemini = {
     const bytes = (text) => Buffer.byteLength(text);
     const from = a.source && bytes(a.text.split(a.source.said)[0]);
     const grounding = a.source ? { groundingMetadata: { groundingChunks: [{ web: { uri: a.source.url, title: a.source.title } }], groundingSupports: [{ segment: { startIndex: from, endIndex: from + bytes(a.source.said), text: a.source.said }, groundingChunkIndices: [0] }] } } : {};
-    const odds = oddsOf(a).map((o) => ({ token: o.token, logProbability: o.logprob }));
+    const odds = logprobsOf(a).map((o) => ({ token: o.token, logProbability: o.logprob }));
     const result = a.odds ? { logprobsResult: { chosenCandidates: odds, topCandidates: odds.map((o) => ({ candidates: [o] })) } } : {};
     const chunk = (some, finishReason) => ({ candidates: [{ index: 0, content: { role: 'model', parts: some }, ...result, ...(finishReason ? { finishReason, ...grounding } : {}) }], usageMetadata, modelVersion: 'm' });
     if (!stream) return { type: 'application/json', body: JSON.stringify(chunk(parts, googleEnds[a.end])) };

@@ -9,14 +9,14 @@ URL, KEY = os.environ["GATEWAY"], os.environ["KEY"]
 MESSAGES = [{"role": "user", "content": "one two"}]
 
 
-def stay_here(event: str, args: tuple[Any, ...]) -> None:
+def block_other_hosts(event: str, args: tuple[Any, ...]) -> None:
     """Blocks lookups and connections to anything but the gateway, because these SDKs have built-in remote addresses."""
     to = args[:2] if event == "socket.getaddrinfo" else args[1][:2] if event == "socket.connect" else None
     if to not in (None, (urlsplit(URL).hostname, urlsplit(URL).port)):
         raise OSError(f"{to} is not the gateway")
 
 
-def said(answer: Any) -> str:
+def text_of(answer: Any) -> str:
     return answer.choices[0].message.content
 
 
@@ -34,13 +34,13 @@ def by_litellm() -> dict[str, object]:
         "fallbacks": ["shop/dear"], "cache": {"ttl": 60, "no-cache": True}, "metadata": {"tags": ["x"]}})
     to = {"api_base": URL, "api_key": KEY}
     return {
-        "fallback": said(whole),
+        "fallback": text_of(whole),
         "cost": whole._hidden_params["response_cost"],
-        "openai": said(chat("openai/smart", "/v1")),
+        "openai": text_of(chat("openai/smart", "/v1")),
         "stream": streamed(chat("litellm_proxy/smart", stream=True)),
         "responses": litellm.responses(model="litellm_proxy/smart", input="hi", **to).output_text,
         "embedding": litellm.embedding("litellm_proxy/shop/e", ["x"], **to).data[0]["embedding"],
-        "openrouter": said(chat("openrouter/broken", "/api/v1", models=["shop/cheap"], route="fallback")),
+        "openrouter": text_of(chat("openrouter/broken", "/api/v1", models=["shop/cheap"], route="fallback")),
     }
 
 
@@ -51,15 +51,15 @@ def by_portkey() -> dict[str, object]:
     config = {"strategy": {"mode": "fallback"}, "targets": [{"provider": "@gone"}, {"provider": "@shop"}]}
     whole = client.with_options(config=config, trace_id="t1").chat.completions.create(model="dear", messages=MESSAGES)
     return {
-        "fallback": said(whole),
+        "fallback": text_of(whole),
         "option": whole.get_headers()["last-used-option-index"],
         "trace": whole.get_headers()["trace-id"],
-        "slug": said(client.chat.completions.create(model="@sim/echo", messages=MESSAGES)),
+        "slug": text_of(client.chat.completions.create(model="@sim/echo", messages=MESSAGES)),
         "stream": streamed(client.chat.completions.create(model="smart", messages=MESSAGES, stream=True)),
         "responses": client.responses.create(model="smart", input="hi").output[0].content[0].text,
         "embedding": client.embeddings.create(model="@shop/e", input="x").data[0].embedding,
     }
 
 
-sys.addaudithook(stay_here)
+sys.addaudithook(block_other_hosts)
 print(json.dumps({"litellm": by_litellm(), "portkey": by_portkey()}))

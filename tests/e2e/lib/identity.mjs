@@ -6,7 +6,7 @@ const hex = (text) => crypto.createHash('sha256').update(text).digest('hex');
 const mac = (key, text) => crypto.createHmac('sha256', key).update(text).digest();
 
 // Verifies a SigV4 signature against the request as it was received.
-export function signedWell({ url, headers, bytes }, { secret, region, service }) {
+export function hasValidSignature({ url, headers, bytes }, { secret, region, service }) {
   const [, credential, names, signature] = /^AWS4-HMAC-SHA256 Credential=([^,]+), SignedHeaders=([^,]+), Signature=(.+)$/.exec(headers.authorization);
   const [, ...scope] = credential.split('/');
   const target = url.split('/').map(encodeURIComponent).join('/');
