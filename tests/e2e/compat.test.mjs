@@ -207,7 +207,7 @@ test('clients of other gateways work unchanged', async (t) => {
   await t.test('the LiteLLM and Portkey Python SDKs work', async (s) => {
     const program = python('clients');
     if (!program) return s.skip('needs both from PyPI, which script/test --only python-clients installs');
-    const { stdout } = await promisify(execFile)(program, [`${import.meta.dirname}/lib/habits.py`], { env: { GATEWAY: url, KEY: key, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
+    const { stdout } = await promisify(execFile)(program, [`${import.meta.dirname}/lib/compat.py`], { env: { GATEWAY: url, KEY: key, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
     return assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)), {
       litellm: { fallback: 'dear', cost: 0.0003, openai: 'one two', stream: 'one two', responses: 'hi', embedding: [0.5, 0.25], openrouter: 'cheap' },
       portkey: { fallback: 'dear', option: 'config.targets[1]', trace: 't1', slug: 'one two', stream: 'one two', responses: 'hi', embedding: [0.5, 0.25] } });

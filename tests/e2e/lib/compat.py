@@ -1,4 +1,4 @@
-"""Calls the gateway with the LiteLLM and Portkey SDKs, and prints the results for habits.test.mjs."""
+"""Calls the gateway with the LiteLLM and Portkey SDKs, and prints the results for compat.test.mjs."""
 import json
 import os
 import sys
