@@ -147,7 +147,7 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
     for (const format of [undefined, 'portkey']) await refused([{ type: 'webhook', url: chat.url, format, score: 0.5 }], {}, /checks\.0\.score: only for format openai/);
     for (const word of [' ', '\t\n']) await refused([{ type: 'list', words: ['a', word] }], {}, /words.1.*expected a word/);
     for (const schema of [{ $ref: '#' }, { anyOf: [{ type: 'null' }, { not: { $ref: '#' } }] }, { items: { $ref: '#/$defs/a' }, $defs: { a: { $ref: '#/$defs/b' }, b: { allOf: [{ $ref: '#/$defs/a' }] } } }]) {
-      await refused([{ type: 'json_schema', schema }], { on: ['output'] }, /\$ref: .*circle/);
+      await refused([{ type: 'json_schema', schema }], { on: ['output'] }, /\$ref: .*cycle/);
     }
     await cluster.apply(guard('tree', [{ type: 'json_schema', schema: { items: { $ref: '#' } } }], { on: ['output'], asked: true }));
     await refused([{ type: 'secrets' }], { match: { provider: 'chat' } }, /match\.provider/);
