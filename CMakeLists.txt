@@ -57,18 +57,22 @@ set(Q_FOLDERS
     node/gov/lease
     node/gov
     node/telemetry/query
-    node/endpoints/change
+    node/resources
     node/telemetry/merge
     node/telemetry/evals
     node/policy/compat
     node/admin/webhooks
     node/policy/routing
-    node/pipeline/request
+    node/telemetry/export
+    node/telemetry/replication
     node/auth
+    node/pipeline/request
+    node/pipeline/call
     node/pipeline/attempt
-    node/endpoints/jobs
-    node/endpoints/realtime
-    node/endpoints/observability
+    node/pipeline
+    node/policy/filters
+    node/endpoints/*
+    node/endpoints
     ui
     node/admin/api
     node

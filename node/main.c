@@ -24,16 +24,18 @@
 #include "node/args.h"
 #include "node/dev.h"
 #include "node/disk.h"
+#include "node/endpoints/endpoints.h"
 #include "node/endpoints/jobs/poller.h"
-#include "node/export.h"
 #include "node/gov/permit/permit_store.h"
 #include "node/node.h"
+#include "node/pipeline/pipeline.h"
 #include "node/policy/cache/kept.h"
 #include "node/policy/cache/nearby.h"
+#include "node/policy/filters/filters.h"
 #include "node/policy/guardrails/seen.h"
 #include "node/recover.h"
-#include "node/share.h"
 #include "node/telemetry/clickhouse/clickhouse.h"
+#include "node/telemetry/export/exporter.h"
 #include "node/telemetry/store/tally.h"
 
 #define RELEASE_MS             3000
@@ -55,7 +57,7 @@ static void node_on_applied(void *arg)
     gov_on_applied(n->gov);
     confirmer_on_applied(&n->confirmer);
     events_on_applied(&n->events);
-    share_look(n);
+    replication_on_applied(&n->replication);
     if (n->eval != NULL) {
         eval_look(n->eval, consensus_fsm(n->consensus));
     }
@@ -97,7 +99,7 @@ static void node_on_called(void *arg, const struct consensus_called *q)
     } else if (q->what == ASK_CONFIRM) {
         confirmer_called(&((struct node *)arg)->confirmer, q);
     } else {
-        share_called(arg, q);
+        replication_on_called(&((struct node *)arg)->replication, q);
     }
 }
 
@@ -156,7 +158,7 @@ static void node_on_released(void *arg)
 {
     struct node *n = arg;
 
-    n->records_closing = true;
+    n->replication.closing = true;
     if (n->records == NULL) {
         node_on_records_closed(&n->records_closed);
         return;
@@ -181,7 +183,7 @@ static void node_drain(struct timer *t)
     hooks_stop(n->hooks); /* Both before the worker that posts for them. */
     keeper_stop(n->keeper);
     poller_stop(n->poller);
-    export_stop(n->export);
+    exporter_stop(n->exporter);
     eval_stop(n->eval);
     n->workers_left = n->n_workers;
     for (unsigned i = 0; i < n->n_workers; i++) {
@@ -335,8 +337,8 @@ static void node_on_rows(void *arg, struct slice rows)
 
     tally_add(n->tally, rows);
     eval_rows(n->eval, rows);
-    if (n->export != NULL) {
-        export_rows(n->export, rows);
+    if (n->exporter != NULL) {
+        exporter_add_rows(n->exporter, rows);
     }
 }
 
@@ -347,10 +349,10 @@ static void node_start_records(struct node *n)
                               .keep_ms = n->cfg.records_keep_ms,
                               .bytes_max = n->cfg.records_bytes_max,
                               .disk_low = &n->disk_low,
-                              .copy = share_copy,
-                              .tick = share_tick,
+                              .copy = replication_copy,
+                              .tick = replication_tick,
                               .archive = n->archive,
-                              .arg = n,
+                              .arg = &n->replication,
                               .told = node_on_rows,
                               .told_arg = n};
 
@@ -358,7 +360,9 @@ static void node_start_records(struct node *n)
     eval_look(n->eval, consensus_fsm(n->consensus));
     n->tally = cfg.bytes_max > 0 ? tally_new() : NULL;
     crypto_derive(gov_seal_key(n->gov), "quorate records seal v1", cfg.key);
+    n->replication = (struct replication){.mailbox = n->mailbox, .consensus = n->consensus};
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
+    n->replication.records = n->records;
     n->finder = (struct finder){n->mailbox, n->consensus, n->records, n->cfg.name, &n->confirmer};
 }
 
@@ -417,7 +421,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     gov.master_key = master;
     rv = gov_new(&gov, &n->gov, err);
     confirmer_init(&n->confirmer, n->gov, n->mailbox);
-    rv = rv != 0 ? rv : export_new(&n->cfg, n->loop, n->mailbox, &n->export, err);
+    rv = rv != 0 ? rv : exporter_new(&n->cfg, n->loop, n->mailbox, &n->exporter, err);
     rv = rv != 0 ? rv : clickhouse_new(&n->cfg, &n->archive, err);
     rv = rv != 0 ? rv : node_start_consensus(n, master, err);
     mem_wipe(master, sizeof master);
@@ -431,6 +435,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     node_start_cache(n);
     n->seen = guard_seen_new();
     node_start_records(n);
+    pipeline_init(&n->pipeline, endpoints_table, filters_table);
     n->n_workers =
         n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     n->workers = mem_zalloc(n->n_workers * sizeof *n->workers);
@@ -440,8 +445,8 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     if (rv == 0) {
         node_start_hooks(n);
         keeper_start(n->keeper, &n->workers[0].poster, n->workers[0].mailbox);
-        if (n->export != NULL) {
-            export_start(n->export, &n->workers[0].poster, n->workers[0].mailbox);
+        if (n->exporter != NULL) {
+            exporter_start(n->exporter, &n->workers[0].poster, n->workers[0].mailbox);
         }
     }
     return rv;
@@ -510,7 +515,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     guard_seen_free(n->seen);
     records_free(n->records);
     clickhouse_free(n->archive);
-    export_free(n->export);
+    exporter_free(n->exporter);
     eval_free(n->eval);
     tally_free(n->tally);
     claims_free(n->claims);

@@ -20,6 +20,7 @@
 #include "node/pipeline/request/req.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/query/find.h"
+#include "node/telemetry/replication/replication.h"
 #include "node/telemetry/store/records.h"
 
 struct oidc;
@@ -62,20 +63,19 @@ struct node {
     struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
     _Atomic bool draining; /* Asked to stop: not ready any more. */
     struct timer leave_timer;
+    struct pipeline pipeline;
     struct req_bodies bodies;
     struct claims *claims; /* Which node fills what. */
     struct nearby *nearby; /* Questions that were answered. */
     struct cache *cache;
-    struct guard_seen *seen;    /* Texts that guardrails need not look at again. */
-    struct records *records;    /* NULL: none are kept. */
-    uint64_t datasets_revision; /* That the records have heard of. */
-    struct tally *tally;        /* Of requests, for Prometheus; NULL: no records are kept. */
-    struct export *export;      /* NULL: requests go to no tracing backend. */
+    struct guard_seen *seen; /* Texts that guardrails need not look at again. */
+    struct records *records; /* NULL: none are kept. */
+    struct replication replication;
+    struct tally *tally;       /* Of requests, for Prometheus; NULL: no records are kept. */
+    struct exporter *exporter; /* NULL: requests go to no tracing backend. */
     struct eval *eval;
     struct finder finder;
     struct records_archive *archive; /* NULL: the records have none. */
-    uint64_t rules_revision;         /* Of teams: the first that the records have not heard of. */
-    bool records_closing;
     struct letter records_closed;
     _Atomic bool disk_low;
     struct timer disk_timer;

@@ -1,6 +1,5 @@
 /* A worker thread: its loop and everything on it, from start to drained. */
 #include "node/node.h"
-#include "node/people.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -11,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version/version.h"
+#include "node/auth/oidc_config.h"
 #include "node/policy/routing/checker.h"
 
 static _Thread_local struct checker *worker_checker; /* Worker 0: of providers' health. */
@@ -204,7 +204,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->gov = gov_worker_new(n->gov, w->loop, no, worker_on_joined, w);
     w->upstream = upstream_new(w->loop);
     upstream_limit(w->upstream, (size_t)n->cfg.provider_conns);
-    req_worker_init(&w->req, w->loop, w->gov, w->upstream, n->cfg.body_bytes_max);
+    req_worker_init(&w->req, &n->pipeline, w->loop, w->gov, w->upstream, n->cfg.body_bytes_max);
     w->req.quiet_ms = n->cfg.quiet_ms;
     w->req.region = slice_str(n->cfg.region);
     w->req.disk_low = &n->disk_low;
@@ -222,7 +222,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.flights.region = slice_str(n->cfg.region);
     w->req.finder = &n->finder;
     poster_init(&w->poster, w->upstream, n->mailbox);
-    rv = people_new(&n->cfg, w->loop, w->upstream, &w->oidc, err);
+    rv = oidc_config_load(&n->cfg, w->loop, w->upstream, &w->oidc, err);
     if (rv != 0) {
         return rv;
     }

@@ -66,9 +66,11 @@ after(() => cluster.stop());
 
 test('an API key cannot use the admin API, and needs permissions to read or write at the gateway', async () => {
   assert.deepEqual(await walk(key, (call, status) => status === 401), []);
-  for (const { method, where, rest } of table('node/endpoints/observability/calls.def')) {
+  const sdkRows = table('node/endpoints/endpoints.def').filter(({ rest }) => / (langfuse|phoenix|traceloop|helicone|portkey)_/.test(rest));
+  assert.ok(sdkRows.length >= 76, `${sdkRows.length} SDK endpoints`);
+  for (const { method, where, rest } of sdkRows) {
     const { status, text } = await gateway(key, method, where.replaceAll('{}', 'theirs'));
-    assert.equal(status === 403, /TOLD_READ|TOLD_WRITE/.test(rest), `${method} ${where}: ${status} ${text}`);
+    assert.equal(status === 403, /^(READ|WRITE),/.test(rest), `${method} ${where}: ${status} ${text}`);
     assert.doesNotMatch(text, /private/, where);
   }
   for (const token of [viewer, lead]) assert.equal((await chat(token, 'x')).status, 401, 'and an admin token is no key');

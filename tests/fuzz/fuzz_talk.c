@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/pipeline/request/req.h"
+#include "node/endpoints/llm/responses_websocket.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -37,7 +37,7 @@ static void message(struct world *w, struct slice text)
         return;
     }
     buf_init(&out, 1u << 20);
-    if (req_talk_ops.on_message(w->talk, text, &out, &turn) == TALK_ASK) {
+    if (responses_websocket_ops.on_message(w->talk, text, &out, &turn) == TALK_ASK) {
         check_json(buf_slice(&out));
         w->turns[free_at] = turn;
     }
@@ -48,7 +48,7 @@ static void end(struct world *w)
 {
     for (size_t i = 0; i < TURNS; i++) {
         if (w->turns[i] != NULL) {
-            req_talk_ops.on_turn_end(w->talk, w->turns[i]);
+            responses_websocket_ops.on_turn_end(w->talk, w->turns[i]);
             w->turns[i] = NULL;
             return;
         }
@@ -61,7 +61,7 @@ static void event(struct world *w, struct slice text)
 
     for (size_t i = 0; i < TURNS && w->turns[i] != NULL; i++) {
         buf_init(&out, 1u << 20);
-        req_talk_ops.on_event(w->talk, w->turns[i], SLICE(""), text, &out);
+        responses_websocket_ops.on_event(w->talk, w->turns[i], SLICE(""), text, &out);
         buf_deinit(&out);
     }
 }
@@ -74,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 
     worker.loop = loop_new(clock_system());
     rng_init_seed(&worker.rng, 1);
-    w.talk = req_talk_new(&worker);
+    w.talk = responses_websocket_new(&worker);
     while (rest.n > 0) {
         size_t line = slice_find(rest, '\n');
         struct slice text = slice_of(rest.p + 1, line > 0 ? line - 1 : 0);
@@ -90,7 +90,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     for (size_t i = 0; i < TURNS; i++) {
         end(&w);
     }
-    req_talk_ops.on_close(w.talk);
+    responses_websocket_ops.on_close(w.talk);
     loop_free(worker.loop);
     return 0;
 }

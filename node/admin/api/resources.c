@@ -8,7 +8,7 @@
 #include "base/tz.h"
 #include "node/admin/api/advice.h"
 #include "node/admin/api/api_i.h"
-#include "node/endpoints/change/prompts.h"
+#include "node/resources/prompt_versions.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -250,7 +250,7 @@ static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
     if (op->kind == KIND_KEY) {
         rv = declare_key(c, op, old, &stored, &err);
     } else if (op->kind == KIND_PROMPT) {
-        rv = prompts_keep(&c->arena, op, old, &err);
+        rv = prompt_versions_update(&c->arena, op, old, &err);
     }
     rv = rv != 0 ? rv
                  : spec_seal(op->kind, op->name, op->spec, stored, gov_seal_key(c->api->cfg.gov),

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/pipeline/request/attempt.h"
+#include "node/pipeline/attempt/attempt.h"
 
 #define BATCH_CHOICES_MAX 1024
 
@@ -12,7 +12,7 @@ struct batch_counter {
     struct spec_object *file;
 };
 
-/* NULL: what requests to @url cost is not known before. */
+/* Returns NULL if the cost of requests to @url cannot be known in advance. */
 static struct chat_scan *batch_scanner(const struct batch_counter *c, struct slice url)
 {
     struct chat_scan *s = slice_ends(url, SLICE("/responses")) ? c->responses : c->chat;
@@ -31,7 +31,7 @@ static struct chat_scan *batch_scanner(const struct batch_counter *c, struct sli
     return s;
 }
 
-/* The line is sent as it stands: of two limits, the provider may go by the larger. */
+/* The line is sent unchanged, so if it has two output limits the provider may use the larger. */
 static int64_t batch_output(const struct chat_facts *f, yyjson_val *body)
 {
     uint64_t old = yyjson_get_uint(yyjson_obj_get(body, "max_tokens"));
@@ -62,7 +62,7 @@ static void batch_add(struct spec_work *w, const struct chat_facts *f, int64_t i
     }
 }
 
-/* NULL, or what is wrong with it. */
+/* Returns NULL, or what is wrong with the request. */
 static const char *batch_request(struct batch_counter *c, struct chat_scan *s, yyjson_val *body,
                                  struct slice text)
 {
@@ -77,7 +77,7 @@ static const char *batch_request(struct batch_counter *c, struct chat_scan *s, y
         c->file->model = arena_slice(c->arena, slice_str(f->model));
     }
     if (!slice_eq(c->file->model, slice_str(f->model))) {
-        c->file->model = SLICE(""); /* No one price is right for it. */
+        c->file->model = SLICE(""); /* With several models there is no single price. */
         return "names another model than the lines before it";
     }
     chunkq_init(&bytes);

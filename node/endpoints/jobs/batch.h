@@ -1,6 +1,6 @@
-/* The input file of a batch (JSON Lines, a request each), counted as it is uploaded. The counts
- * need no price, so that the bound is worked out by the prices of the day on which a batch starts.
- * Pure; fuzzed. */
+/* Counts the input file of a batch (JSON Lines, one request on each) when it is uploaded. The
+ * counts do not depend on prices, so the bound can use the prices of the day on which the batch
+ * starts. The functions are pure and fuzzed. */
 #ifndef NODE_ENDPOINTS_JOBS_BATCH_H_
 #define NODE_ENDPOINTS_JOBS_BATCH_H_
 
@@ -8,12 +8,13 @@
 #include "node/gov/permit/permit_hold.h"
 #include "raft/state/spec.h"
 
-#define BATCH_REQUESTS_MAX 100000 /* Azure's limit; OpenAI takes half as many. */
+#define BATCH_REQUESTS_MAX 100000 /* This is Azure's limit; OpenAI's is half of it. */
 
-/* Fills model and work of @ret, with texts in @a. work.unbounded names the first line whose cost
- * has no bound. */
+/* Fills the model and the work of @ret, with strings in @a. work.unbounded describes the first line
+ * whose cost has no bound. */
 void batch_read(struct slice file, struct arena *a, struct spec_object *ret);
-/* The most that it can use with the model @m (NULL: unknown). Gives NULL, or why there is none. */
+/* Computes the most that the batch can use with the model @m, which is NULL if unknown. Returns
+ * NULL, or the reason why there is no bound. */
 const char *batch_bound(const struct spec_work *w, const struct spec_model *m, struct bound *ret);
 
 #endif /* NODE_ENDPOINTS_JOBS_BATCH_H_ */

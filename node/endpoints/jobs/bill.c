@@ -1,7 +1,7 @@
 #include "node/endpoints/jobs/bill.h"
 
 #include "base/check.h"
-#include "node/pipeline/request/price.h"
+#include "node/pipeline/attempt/price.h"
 
 void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price)
 {
@@ -32,7 +32,7 @@ static int64_t bill_searches(yyjson_val *answer)
     return searches;
 }
 
-/* @answer has the usage of so many requests. */
+/* Adds the usage in @answer, which covers @requests requests. */
 static void bill_usage(struct bill *b, yyjson_val *answer, uint64_t requests)
 {
     struct chat_usage u = {.tier = USAGE_TIER_STANDARD};
@@ -54,7 +54,8 @@ static void bill_usage(struct bill *b, yyjson_val *answer, uint64_t requests)
     }
 }
 
-/* What stands if the output file is gone: each token at the dearest price that a line allowed. */
+/* The fallback if the output file is gone: every token at the highest price that any line
+ * allowed. */
 static void bill_coarse(struct bill *b)
 {
     const struct spec_work *w = &b->of->work;
@@ -67,7 +68,8 @@ static void bill_coarse(struct bill *b)
                             OBJECT_COUNT_MAX);
 }
 
-/* The sums of a batch do not tell long prompts, sound or searches apart; older ones have none. */
+/* A batch's totals do not distinguish long prompts, audio or searches, and older batches have no
+ * totals. */
 static enum bill_next bill_batch(struct bill *b, yyjson_val *batch, bool failed)
 {
     yyjson_val *done = yyjson_obj_get(yyjson_obj_get(batch, "request_counts"), "completed");
@@ -132,13 +134,14 @@ enum bill_next bill_read(struct bill *b, yyjson_val *job)
     return BILL_DONE;
 }
 
-/* {"custom_id": "1", "response": {"status_code": 200, "body": {"usage": ...}}, "error": null} */
+/* Reads a line such as {"custom_id": "1", "response": {"status_code": 200, "body": {"usage":
+ * ...}}}. */
 static void bill_line(struct bill *b)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *response;
 
-    if (b->line.n > 1) { /* More than the rest of a CRLF. */
+    if (b->line.n > 1) { /* Ignore a lone CR. */
         b->unreadable =
             b->unreadable || b->line.full || json_parse_loose(buf_slice(&b->line), &doc) != 0;
         response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");

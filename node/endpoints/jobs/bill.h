@@ -1,32 +1,34 @@
-/* What a job cost, from what its provider says about it. Whatever cannot be read counts at the
- * job's bound. Pure; fuzzed. */
+/* Computes what a job cost from the provider's report. Anything that cannot be read is charged at
+ * the job's bound. The functions are pure and fuzzed. */
 #ifndef NODE_ENDPOINTS_JOBS_BILL_H_
 #define NODE_ENDPOINTS_JOBS_BILL_H_
 
 #include "base/json.h"
 #include "raft/state/spec.h"
 
-#define BILL_LINE_BYTES_MAX (128u << 20) /* The embeddings of 2,048 texts are one line. */
+#define BILL_LINE_BYTES_MAX (128u << 20) /* One line can hold the embeddings of 2,048 texts. */
 
 struct bill {
     const struct spec_object *of;
-    const struct spec_model *price; /* NULL: not priced. */
+    const struct spec_model *price; /* NULL if the model has no price. */
     struct spec_bill sum;
-    i128 list_pusd;  /* Of tokens, before the tier's multiplier: rounded once, as the bound was. */
-    int64_t times;   /* That multiplier. */
-    struct buf line; /* Of an output file, until its end has come. */
+    /* The token cost before the tier's multiplier, so that it is rounded once, like the bound. */
+    i128 list_pusd;
+    int64_t times;   /* The tier's multiplier. */
+    struct buf line; /* The incomplete last line of an output file. */
     bool unreadable;
 };
 enum bill_next {
     BILL_RUNNING,
     BILL_DONE,
-    BILL_OUTPUT /* Done, but the output file tells it better: bill_feed() a new bill. */
+    /* Done, but the output file is more exact: pass it to bill_feed() of a new bill. */
+    BILL_OUTPUT
 };
 
 void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price);
 void bill_deinit(struct bill *b);
-bool bill_is_over(yyjson_val *job); /* By its `status`. */
-/* @job: the provider's batch, response or video object. */
+bool bill_is_over(yyjson_val *job); /* Goes by the job's `status`. */
+/* @job is the provider's batch, response or video object. */
 enum bill_next bill_read(struct bill *b, yyjson_val *job);
 void bill_feed(struct bill *b, struct slice bytes);
 struct spec_bill bill_end(struct bill *b);

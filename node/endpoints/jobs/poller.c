@@ -1,7 +1,8 @@
-/*   open job -> GET its object -> over? -> (GET a batch's output file) -> bill, by revision
+/* For each open job: GET its object; if it has ended, GET a batch's output file; then submit the
+ * bill, conditional on the object's revision.
  *
- * Whatever fails is tried again at the next turn. A job that the provider no longer knows, or that
- * has not ended after POLLER_GIVE_UP_MS, is billed at its bound. */
+ * Whatever fails is retried on the next round. A job that the provider no longer knows, or that has
+ * not ended after POLLER_GIVE_UP_MS, is billed at its bound. */
 #include "node/endpoints/jobs/poller.h"
 
 #include "base/check.h"
@@ -10,28 +11,31 @@
 #include "node/endpoints/jobs/bill.h"
 #include "node/llm/provider/provider.h"
 
-#define POLLER_TICK_MS      500
-#define POLLER_PAUSE_MS     5000 /* At most; a twentieth of its age before that. */
+#define POLLER_TICK_MS 500
+/* The longest interval between polls. A younger job is polled after a twentieth of its age. */
+#define POLLER_PAUSE_MS     5000
 #define POLLER_BATCH_MS     60000
-#define POLLER_GIVE_UP_MS   (8ll * 86400000) /* Some vendors give a batch a week. */
+#define POLLER_GIVE_UP_MS   (8ll * 86400000) /* Some vendors allow a batch a week. */
 #define POLLER_MISSES_MAX   10
 #define POLLER_BUSY_MAX     32
 #define POLLER_ANSWER_BYTES (32u << 20)
 #define POLLER_DOWNLOAD_MS  3600000
-#define POLLER_KEEP_MS      (30ll * 86400000) /* As OpenAI keeps responses; */
-#define POLLER_KEPT_MAX     50000             /* of more, the oldest are forgotten sooner. */
-#define POLLER_FORGET_MAX   5000              /* In one command. */
-#define POLLER_SCAN_PER_MS  20                /* Many objects are looked through less often. */
+#define POLLER_RETAIN_MS    (30ll * 86400000) /* OpenAI stores responses this long. */
+/* Beyond this number, the oldest are forgotten early. */
+#define POLLER_RESPONSES_MAX 50000
+#define POLLER_FORGET_MAX    5000 /* The most that one command forgets. */
+/* The more objects there are, the less often they are scanned. */
+#define POLLER_SCAN_PER_MS 20
 
 struct poller {
     struct poller_cfg cfg;
     struct timer timer;
-    struct list jobs;  /* Who was asked about last is last. */
-    uint64_t revision; /* Objects up to it have been looked at. */
+    struct list jobs;  /* Ordered by the time of the last poll. */
+    uint64_t revision; /* Objects up to this revision have been scanned. */
     size_t n_busy;
-    uint64_t scan_ms;     /* The next look is no sooner. */
-    int64_t forget_ms;    /* Responses from before it go at the next look. */
-    struct submit forget; /* Under way while it has a callback. */
+    uint64_t scan_ms;     /* The earliest time for the next scan. */
+    int64_t forget_ms;    /* The next scan forgets responses older than this. */
+    struct submit forget; /* It is in flight while it has a callback. */
     bool stopped;
 };
 
@@ -44,10 +48,10 @@ struct polled {
     struct spec_object object;
     unsigned misses;
     bool warned;
-    struct view *view; /* Of provider and price while it is asked about; else NULL. */
+    struct view *view; /* Holds the provider and price during a poll; otherwise NULL. */
     struct bill bill;
     struct spec_bill result;
-    char files[2][NAME_BYTES_MAX + 1]; /* Of a batch: output and errors. */
+    char files[2][NAME_BYTES_MAX + 1]; /* The ids of a batch's output and error files. */
     struct submit submit;
 };
 
@@ -68,7 +72,7 @@ static void poller_rest(struct polled *j)
     j->poller->n_busy--;
 }
 
-/* False: @s is not called back. */
+/* If this returns false, the callback of @s is not called. */
 static bool poller_submit(struct poller *p, struct cmd_resource_op *ops, size_t n, struct submit *s)
 {
     struct cmd c = {
@@ -92,7 +96,7 @@ static void poller_submitted(struct submit *s)
     poller_rest(CONTAINER_OF(s, struct polled, submit));
 }
 
-/* With the bill, the files that a batch made become its team's. */
+/* The same command makes the batch's result files its team's. */
 static void poller_settle(struct polled *j)
 {
     const struct spec_object *o = &j->object;
@@ -123,7 +127,7 @@ static void poller_settle(struct polled *j)
     arena_deinit(&arena);
 }
 
-/* There is no result yet. @status: of the provider's answer; 0 none. */
+/* There is no result yet. @status is the provider's HTTP status, or 0. */
 static void poller_wait(struct polled *j, int status)
 {
     j->misses = status == 404 ? j->misses + 1 : 0;
@@ -142,7 +146,8 @@ static void poller_wait(struct polled *j, int status)
     poller_settle(j);
 }
 
-/* A GET of /@what/@id@tail at its provider; NULL: that cannot be asked from here now. */
+/* Prepares a GET of /@what/@id@tail at the job's provider. Returns NULL if this node cannot call it
+ * now. */
 static struct post *poller_get(struct polled *j, const char *what, struct slice id,
                                const char *tail, void (*done)(struct post *p))
 {
@@ -182,7 +187,7 @@ static struct post *poller_get(struct polled *j, const char *what, struct slice 
     return p;
 }
 
-/* Thread: the poster's, which has the bill until the post is done. */
+/* Runs on the poster's thread, which owns the bill until the request is done. */
 static void poller_on_output(struct post *p, struct slice bytes)
 {
     bill_feed(&((struct polled *)p->owner)->bill, bytes);
@@ -198,7 +203,8 @@ static void poller_downloaded(struct post *p)
     if (status == 200 && read.basis != BASIS_BOUND && read.requests > 0) {
         j->result = read;
     }
-    if (status == 200 || status == 404) { /* Its client may have deleted it: the sums count. */
+    /* If the client has deleted the file, the totals are used. */
+    if (status == 200 || status == 404) {
         poller_settle(j);
     } else {
         j->result.basis = BASIS_NONE;
@@ -264,7 +270,7 @@ static void poller_ask(struct polled *j, const struct view *view)
     j->poller->n_busy++;
     j->view = view_ref((struct view *)(uintptr_t)view);
     bill_init(&j->bill, o, view_model_find(view, o->provider, o->model, o->job.at_ms));
-    if (j->result.basis != BASIS_NONE) { /* The ledger could not take it yet. */
+    if (j->result.basis != BASIS_NONE) { /* The ledger has not accepted the bill yet. */
         poller_settle(j);
     } else if ((p = poller_get(j, paths[o->job.kind], j->id, "", poller_heard)) == NULL) {
         poller_wait(j, 0);
@@ -330,7 +336,7 @@ static void poller_forgot(struct submit *s)
     s->cb = NULL;
 }
 
-/* Finds new jobs, and forgets old responses: few clients delete theirs. */
+/* Finds new jobs, and forgets old responses, which few clients delete. */
 static void poller_scan(struct poller *p, const struct fsm *f)
 {
     struct cmd_resource_op *old = mem_alloc(POLLER_FORGET_MAX * sizeof *old);
@@ -353,9 +359,9 @@ static void poller_scan(struct poller *p, const struct fsm *f)
         }
     }
     p->forget_ms =
-        n_kept > POLLER_KEPT_MAX
-            ? now_ms + 1 - (now_ms - oldest_ms) * (POLLER_KEPT_MAX * 9 / 10) / (int64_t)n_kept
-            : now_ms - POLLER_KEEP_MS;
+        n_kept > POLLER_RESPONSES_MAX
+            ? now_ms + 1 - (now_ms - oldest_ms) * (POLLER_RESPONSES_MAX * 9 / 10) / (int64_t)n_kept
+            : now_ms - POLLER_RETAIN_MS;
     p->scan_ms = n_old == POLLER_FORGET_MAX ? 0 : loop_now_ms(p->cfg.loop) + n / POLLER_SCAN_PER_MS;
     if (n_old > 0 && p->forget.cb == NULL) {
         p->forget = (struct submit){.cb = poller_forgot};

@@ -1,5 +1,5 @@
-/* The leader asks providers about the jobs that are open, and writes the bill of each that is over.
- * It keeps nothing that is not in the replicated state: another leader goes on where it stopped.
+/* The leader polls providers for open jobs, and submits the bill of each one that has ended. All
+ * state is replicated, so a new leader continues where the old one stopped.
  * Thread: raft. */
 #ifndef NODE_ENDPOINTS_JOBS_POLLER_H_
 #define NODE_ENDPOINTS_JOBS_POLLER_H_
@@ -12,11 +12,11 @@ struct poller_cfg {
     struct consensus *consensus;
     struct gov *gov;
     struct poster *poster;
-    struct mailbox *worker; /* The poster's. */
+    struct mailbox *worker; /* The mailbox of the poster's thread. */
 };
 struct poller;
 struct poller *poller_new(const struct poller_cfg *cfg);
-void poller_stop(struct poller *p); /* Before the worker stops that posts for it. */
-void poller_free(struct poller *p); /* After consensus has stopped. */
+void poller_stop(struct poller *p); /* Call this before the poster's worker stops. */
+void poller_free(struct poller *p); /* Call this after consensus has stopped. */
 
 #endif /* NODE_ENDPOINTS_JOBS_POLLER_H_ */

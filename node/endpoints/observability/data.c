@@ -10,16 +10,16 @@
 #define DATA_SLUG_CHARS 40
 #define DATA_LIST_MAX   10000
 
-struct data_ask { /* In the change's arena. */
+struct data_ask { /* It lives in the transaction's arena. */
     enum { DATA_FIND, DATA_PUT, DATA_DROP, DATA_LIST } what;
     struct slice id, team;
     struct spec_dataset spec;
-    struct resource *found; /* Of a list: names and specs. */
+    struct resource *found; /* For a list: the names and specs. */
     size_t n;
     uint64_t now_us;
 };
 
-/* --- raft loop --- */
+/* --- on the raft loop --- */
 
 static void data_write(struct jsonw *w, const struct spec_dataset *s, const struct data_ask *q)
 {
@@ -33,19 +33,19 @@ static void data_write(struct jsonw *w, const struct spec_dataset *s, const stru
         jsonw_kslice(w, "description", q->spec.description);
     }
     if (q->spec.metadata.n > 0) {
-        told_raw(w, "metadata", q->spec.metadata, "{}");
+        sdk_write_raw(w, "metadata", q->spec.metadata, "{}");
     }
     if (q->spec.input_schema.n > 0) {
-        told_raw(w, "input_schema", q->spec.input_schema, "{}");
+        sdk_write_raw(w, "input_schema", q->spec.input_schema, "{}");
     }
     if (q->spec.output_schema.n > 0) {
-        told_raw(w, "output_schema", q->spec.output_schema, "{}");
+        sdk_write_raw(w, "output_schema", q->spec.output_schema, "{}");
     }
     jsonw_kstr(w, "created", created);
     jsonw_obj_end(w);
 }
 
-static void data_change(struct change *c, const struct data_ask *q, const struct spec_dataset *old)
+static void data_change(struct txn *c, const struct data_ask *q, const struct spec_dataset *old)
 {
     struct jsonw w;
     struct buf out;
@@ -62,16 +62,16 @@ static void data_change(struct change *c, const struct data_ask *q, const struct
     }
 }
 
-static bool data_is_ours(struct change *c, const struct data_ask *q, const struct resource *r,
+static bool data_is_ours(struct txn *c, const struct data_ask *q, const struct resource *r,
                          struct spec *ret)
 {
     return spec_parse(KIND_DATASET, r->name, r->spec, &c->arena, ret, NULL) == 0 &&
            slice_eq(ret->dataset.team, q->team);
 }
 
-/* Also one that was applied under a name of its own; then q->id is that. */
-static bool data_look(struct change *c, struct data_ask *q, const struct fsm *f,
-                      struct resource *ret, struct spec *ret_spec)
+/* Also finds a dataset that was applied under another name, and then sets q->id to that. */
+static bool data_look(struct txn *c, struct data_ask *q, const struct fsm *f, struct resource *ret,
+                      struct spec *ret_spec)
 {
     if (fsm_get(f, KIND_DATASET, q->id, ret)) {
         return data_is_ours(c, q, ret, ret_spec);
@@ -87,7 +87,7 @@ static bool data_look(struct change *c, struct data_ask *q, const struct fsm *f,
     return false;
 }
 
-static int data_make_list(struct change *c, struct data_ask *q, const struct fsm *f)
+static int data_make_list(struct txn *c, struct data_ask *q, const struct fsm *f)
 {
     struct spec s;
 
@@ -104,7 +104,7 @@ static int data_make_list(struct change *c, struct data_ask *q, const struct fsm
     return 0;
 }
 
-static int data_make(struct change *c, const struct fsm *f)
+static int data_make(struct txn *c, const struct fsm *f)
 {
     struct data_ask *q = c->arg;
     struct spec s = {.dataset = {.created_ms = 0}};
@@ -134,11 +134,11 @@ static int data_make(struct change *c, const struct fsm *f)
     return 0;
 }
 
-/* --- what calls use --- */
+/* --- for endpoints --- */
 
-static enum step_next data_begin(struct told *t, const struct data_ask *ask, told_fn then)
+static enum step_result data_begin(struct sdk_request *t, const struct data_ask *ask, sdk_fn then)
 {
-    struct change *c = told_change_new(t);
+    struct txn *c = sdk_txn_new(t);
     struct data_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
     struct slice *const texts[] = {&q->spec.title, &q->spec.description, &q->spec.metadata,
                                    &q->spec.input_schema, &q->spec.output_schema};
@@ -148,36 +148,36 @@ static enum step_next data_begin(struct told *t, const struct data_ask *ask, tol
     }
     q->team = arena_slice(&c->arena, slice_str(t->req->record->team));
     q->id = q->id.n > 0 ? arena_slice(&c->arena, q->id)
-                        : told_name_apart(&c->arena, q->team, q->spec.title, DATA_SLUG_CHARS);
+                        : name_for_team(&c->arena, q->team, q->spec.title, DATA_SLUG_CHARS);
     q->now_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
     c->arg = q;
     c->make = data_make;
-    return told_change(t, c, then);
+    return sdk_txn_run(t, c, then);
 }
 
-enum step_next data_find(struct told *t, struct slice title, struct slice id, told_fn then)
+enum step_result data_find(struct sdk_request *t, struct slice title, struct slice id, sdk_fn then)
 {
     return data_begin(t, &(struct data_ask){.what = DATA_FIND, .id = id, .spec = {.title = title}},
                       then);
 }
 
-enum step_next data_put(struct told *t, const struct spec_dataset *spec, told_fn then)
+enum step_result data_put(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then)
 {
     return data_begin(t, &(struct data_ask){.what = DATA_PUT, .spec = *spec}, then);
 }
 
-enum step_next data_drop(struct told *t, struct slice id, told_fn then)
+enum step_result data_drop(struct sdk_request *t, struct slice id, sdk_fn then)
 {
     return data_begin(t, &(struct data_ask){.what = DATA_DROP, .id = id}, then);
 }
 
-enum step_next data_list(struct told *t, struct slice title, told_fn then)
+enum step_result data_list(struct sdk_request *t, struct slice title, sdk_fn then)
 {
     return data_begin(t, &(struct data_ask){.what = DATA_LIST, .spec = {.title = title}}, then);
 }
 
-static bool data_read(struct told *t, struct slice name, struct slice json, uint64_t changed_us,
-                      struct data_set *ret)
+static bool data_read(struct sdk_request *t, struct slice name, struct slice json,
+                      uint64_t changed_us, struct data_set *ret)
 {
     struct spec spec;
 
@@ -188,12 +188,12 @@ static bool data_read(struct told *t, struct slice name, struct slice json, uint
     return true;
 }
 
-bool data_found(struct told *t, struct data_set *ret)
+bool data_found(struct sdk_request *t, struct data_set *ret)
 {
-    const struct change *c = t->change;
+    const struct txn *c = t->txn;
     const struct data_ask *q = c->arg;
 
-    if (!told_changed(t)) {
+    if (!sdk_txn_ok(t)) {
         return false;
     }
     if (!data_read(t, c->op.name, c->op.spec, q->now_us, ret)) {
@@ -203,9 +203,9 @@ bool data_found(struct told *t, struct data_set *ret)
     return true;
 }
 
-size_t data_listed(struct told *t, struct data_set **ret)
+size_t data_listed(struct sdk_request *t, struct data_set **ret)
 {
-    const struct data_ask *q = t->change->arg;
+    const struct data_ask *q = t->txn->arg;
     size_t n = 0;
 
     *ret = arena_alloc(t->req->arena, (q->n + 1) * sizeof **ret);
@@ -218,7 +218,7 @@ size_t data_listed(struct told *t, struct data_set **ret)
 
 /* --- items --- */
 
-bool data_fits(struct told *t, const struct row *r)
+bool data_fits(struct sdk_request *t, const struct row *r)
 {
     const struct slice parts[] = {r->input, r->output, r->meta};
 
@@ -236,26 +236,26 @@ bool data_fits(struct told *t, const struct row *r)
     return true;
 }
 
-enum step_next data_items(struct told *t, struct slice set, told_fn then)
+enum step_result data_items(struct sdk_request *t, struct slice set, sdk_fn then)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item");
-    told_escape(&query, "trace", set);
-    next = told_look(t, &query, 0, then);
+    sdk_query_add(&query, "trace", set);
+    next = sdk_query(t, &query, 0, then);
     buf_deinit(&query);
     return next;
 }
 
-size_t data_items_found(struct told *t, struct row **ret)
+size_t data_items_found(struct sdk_request *t, struct row **ret)
 {
-    *ret = t->look->rows;
-    return report_items(t->look->rows, t->look->n);
+    *ret = t->result->rows;
+    return report_items(t->result->rows, t->result->n);
 }
 
-void data_id(struct told *t, char ret[25])
+void data_id(struct sdk_request *t, char ret[25])
 {
     base62_rng(&t->req->worker->rng, ret, 24);
 }

@@ -1,32 +1,34 @@
-/* Datasets: the cluster knows their names, the records what is in them. An item has the dataset's
- * name as its trace; a run, and what was judged of it, that of its experiment. */
+/* Datasets, as all SDKs share them. A dataset is a cluster resource, and its contents are rows in
+ * the telemetry store. An item's trace is the dataset's name; the trace of a run, and of its
+ * evaluations, is the experiment's name. */
 #ifndef NODE_ENDPOINTS_OBSERVABILITY_DATA_H_
 #define NODE_ENDPOINTS_OBSERVABILITY_DATA_H_
 
-#include "node/endpoints/observability/told.h"
+#include "node/endpoints/observability/sdk.h"
 #include "node/telemetry/formats/report.h"
 
 struct data_set {
-    struct slice name; /* Of the resource: its id. */
+    struct slice name; /* The resource's name, which SDKs see as the id. */
     struct spec_dataset spec;
     uint64_t changed_us;
 };
-/* Its team's dataset by @title, or by @id; data_found() in `then`. */
-enum step_next data_find(struct told *t, struct slice title, struct slice id, told_fn then);
-/* Makes or changes that of spec->title. */
-enum step_next data_put(struct told *t, const struct spec_dataset *spec, told_fn then);
-enum step_next data_drop(struct told *t, struct slice id, told_fn then);
-bool data_found(struct told *t, struct data_set *ret); /* False: refused. */
-/* All of the team; @title "": whatever it is. */
-enum step_next data_list(struct told *t, struct slice title, told_fn then);
-size_t data_listed(struct told *t, struct data_set **ret);
+/* Finds the team's dataset by @title or by @id. @then calls data_found(). */
+enum step_result data_find(struct sdk_request *t, struct slice title, struct slice id, sdk_fn then);
+/* Creates or updates the dataset with spec->title. */
+enum step_result data_put(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then);
+enum step_result data_drop(struct sdk_request *t, struct slice id, sdk_fn then);
+/* Returns false after req_fail(). */
+bool data_found(struct sdk_request *t, struct data_set *ret);
+/* Lists the team's datasets; all of them if @title is empty. */
+enum step_result data_list(struct sdk_request *t, struct slice title, sdk_fn then);
+size_t data_listed(struct sdk_request *t, struct data_set **ret);
 
-/* --- items: rows --- */
-/* False: refused, because a part of it is too long to be kept whole. */
-bool data_fits(struct told *t, const struct row *r);
-/* Items of @set, deleted ones left out, in the order in which they were made. */
-enum step_next data_items(struct told *t, struct slice set, told_fn then);
-size_t data_items_found(struct told *t, struct row **ret);
-void data_id(struct told *t, char ret[25]);
+/* --- items --- */
+/* Returns false after req_fail() if a part of @r is too long to be stored in full. */
+bool data_fits(struct sdk_request *t, const struct row *r);
+/* Finds the items of @set that are not deleted, in order of creation. */
+enum step_result data_items(struct sdk_request *t, struct slice set, sdk_fn then);
+size_t data_items_found(struct sdk_request *t, struct row **ret);
+void data_id(struct sdk_request *t, char ret[25]);
 
 #endif /* NODE_ENDPOINTS_OBSERVABILITY_DATA_H_ */

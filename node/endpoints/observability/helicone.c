@@ -1,18 +1,19 @@
-/* Helicone's manual logger, feedback, and its prompt manager. Who it was for and its tags stand in
- * headers, which node/policy/compat has read. */
+/* Helicone's manual logger, feedback and prompt manager. The user and the tags come in headers,
+ * which the compat filter has read. */
 #include "node/telemetry/formats/helicone.h"
 
 #include <stdlib.h>
 
 #include "base/crypto.h"
-#include "node/endpoints/observability/calls.h"
 #include "node/endpoints/observability/prompt.h"
+#include "node/endpoints/observability/sdk.h"
+#include "node/policy/filters/compat.h"
 
-#define HPROMPT_KIND ":string}}" /* What its manager expects of a variable. */
+#define HPROMPT_KIND ":string}}" /* The suffix that Helicone expects on a variable. */
 
-static struct slice hlog_meta(struct told *t)
+static struct slice hlog_meta(struct sdk_request *t)
 {
-    const struct habits *h = t->req->habits;
+    const struct habits *h = compat_filter_options(t->req);
     struct slice meta;
     struct jsonw w;
     struct buf b;
@@ -33,68 +34,68 @@ static struct slice hlog_meta(struct told *t)
     return meta;
 }
 
-enum step_next helicone_log(struct told *t)
+static enum step_result helicone_log(struct sdk_request *t)
 {
-    const struct habits *h = t->req->habits;
-    struct req_keep *k = told_keep_new(t);
+    const struct habits *h = compat_filter_options(t->req);
+    struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct spans s;
     struct row like;
     int rv;
 
-    req_row_like(t->req, &like);
+    ingest_row_template(t->req, &like);
     like.id = h != NULL && h->trace.n > 0 ? h->trace : slice_str(t->req->id);
     like.trace = like.id;
     like.source = SLICE("helicone");
     like.user = h != NULL ? h->user : SLICE("");
     like.session = h != NULL ? h->session : SLICE("");
     like.meta = hlog_meta(t);
-    spans_begin(&s, &k->keep.rows, &like);
+    spans_begin(&s, &k->write.rows, &like);
     rv = helicone_read(&s, t->body, &err);
     if (s.n_cut > 0) {
-        req_keep_tell(t->req, SPAN_CUT);
+        ingest_report(t->req, SPAN_CUT);
     }
     spans_end(&s);
     if (rv != 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 400, err.text);
+        ingest_free(k);
+        return ingest_refuse(t->req, 400, err.text);
     }
-    buf_add_str(&k->answer, "{\"data\":null,\"error\":null}");
-    return told_keep(t, k);
+    buf_add_str(&k->response, "{\"data\":null,\"error\":null}");
+    return sdk_ingest(t, k);
 }
 
 /* --- {"rating": true}, {"scores": {"name": 1}} --- */
 
-static void hscore_add(struct told *t, struct req_keep *k, struct slice name, yyjson_val *v)
+static void hscore_add(struct sdk_request *t, struct ingest *k, struct slice name, yyjson_val *v)
 {
     struct row r;
 
-    req_row_like(t->req, &r);
+    ingest_row_template(t->req, &r);
     r.kind = ROW_SCORE;
     r.at_us = r.seen_us;
-    r.trace = r.parent = t->part[0];
+    r.trace = r.parent = t->params[0];
     r.name = name;
-    r.id =
-        slice_str(arena_printf(t->req->arena, "%.*s:%.*s", SLICE_FMT(t->part[0]), SLICE_FMT(name)));
+    r.id = slice_str(
+        arena_printf(t->req->arena, "%.*s:%.*s", SLICE_FMT(t->params[0]), SLICE_FMT(name)));
     r.model_asked = yyjson_is_bool(v) ? SLICE("BOOLEAN") : SLICE("NUMERIC");
     r.output =
         yyjson_is_bool(v) ? (yyjson_get_bool(v) ? SLICE("true") : SLICE("false")) : span_number(v);
     if (r.output.n > 0) {
-        row_add(&k->keep.rows, &r);
+        row_add(&k->write.rows, &r);
     }
 }
 
-enum step_next helicone_score(struct told *t)
+static enum step_result helicone_score(struct sdk_request *t)
 {
     yyjson_val *root, *key, *v;
-    struct req_keep *k;
+    struct ingest *k;
     yyjson_doc *doc;
     size_t i, n;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
-    k = told_keep_new(t);
+    k = sdk_ingest_new(t);
     root = yyjson_doc_get_root(doc);
     if (yyjson_is_bool(yyjson_obj_get(root, "rating"))) {
         hscore_add(t, k, SLICE("feedback"), yyjson_obj_get(root, "rating"));
@@ -104,17 +105,17 @@ enum step_next helicone_score(struct told *t)
         hscore_add(t, k, json_slice(key), v);
     }
     yyjson_doc_free(doc);
-    if (k->keep.rows.n == 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 400, "Expected rating, or scores with numbers.");
+    if (k->write.rows.n == 0) {
+        ingest_free(k);
+        return ingest_refuse(t->req, 400, "Expected rating, or scores with numbers.");
     }
-    buf_add_str(&k->answer, "{\"data\":null,\"error\":null}");
-    return told_keep(t, k);
+    buf_add_str(&k->response, "{\"data\":null,\"error\":null}");
+    return sdk_ingest(t, k);
 }
 
 /* --- prompts --- */
 
-/* {{name}} -> {{hc:name:string}} */
+/* Converts {{name}} to {{hc:name:string}}. */
 static void hprompt_text(struct slice text, struct buf *out)
 {
     struct prompt_slot slot;
@@ -143,7 +144,7 @@ static void hprompt_body(const struct spec_prompt_text *v, struct buf *out)
     jsonw_init(&w, out);
     jsonw_obj(&w);
     jsonw_kslice(&w, "model", v->model);
-    told_raw(&w, "messages", buf_slice(&messages), "[]");
+    sdk_write_raw(&w, "messages", buf_slice(&messages), "[]");
     buf_deinit(&messages);
     if (v->params.n > 0 && json_parse_raw_numbers(v->params, &doc, NULL) == 0) {
         yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, value)
@@ -159,7 +160,7 @@ static void hprompt_body(const struct spec_prompt_text *v, struct buf *out)
     jsonw_obj_end(&w);
 }
 
-/* Its manager fetches the text by a URL, without a key: here the URL is the text. */
+/* The SDK fetches the text from a URL without a key, so the text is given as a data URL. */
 static void hprompt_url(struct jsonw *w, const struct spec_prompt_text *v)
 {
     struct buf body, url;
@@ -174,9 +175,9 @@ static void hprompt_url(struct jsonw *w, const struct spec_prompt_text *v)
     buf_deinit(&url);
 }
 
-static enum step_next hprompt_found(struct told *t)
+static enum step_result hprompt_found(struct sdk_request *t)
 {
-    struct slice *wanted = t->own;
+    struct slice *wanted = t->state;
     const struct spec_prompt_text *v;
     struct prompt_found p;
     struct jsonw w;
@@ -189,7 +190,7 @@ static enum step_next hprompt_found(struct told *t)
     if (v == NULL) {
         return req_fail(t->req, 404, "not_found", "There is no such version of the prompt.");
     }
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
     jsonw_key(&w, "data");
@@ -208,29 +209,33 @@ static enum step_next hprompt_found(struct told *t)
     jsonw_key(&w, "error");
     jsonw_null(&w);
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-/* "greet@3" is a version's id; an environment is a label. */
-enum step_next helicone_prompt(struct told *t)
+/* A version's id looks like "greet@3", and an environment is a label. */
+static enum step_result helicone_prompt(struct sdk_request *t)
 {
     struct slice *wanted = arena_zalloc(t->req->arena, sizeof *wanted), id, version;
     yyjson_val *root;
     yyjson_doc *doc;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    id = told_text(t, root, "promptId");
-    *wanted = told_text(t, root, "environment");
-    version = told_text(t, root, "promptVersionId");
+    id = sdk_text(t, root, "promptId");
+    *wanted = sdk_text(t, root, "environment");
+    version = sdk_text(t, root, "promptVersionId");
     yyjson_doc_free(doc);
     if (version.n > 0) {
         size_t at = slice_find(version, '@');
         id = slice_of(version.p, at);
         *wanted = at < version.n ? slice_of(version.p + at + 1, version.n - at - 1) : SLICE("");
     }
-    t->own = wanted;
+    t->state = wanted;
     return prompt_find(t, id, hprompt_found);
 }
+
+SDK_HANDLER(helicone_log, SDK_NEEDS_STORE);
+SDK_HANDLER(helicone_score, SDK_NEEDS_STORE);
+SDK_HANDLER(helicone_prompt, SDK_NEEDS_NOTHING);

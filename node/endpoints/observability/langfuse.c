@@ -1,16 +1,18 @@
-/* Langfuse's API beside OpenTelemetry: events of its older SDKs, scores, and what was recorded. */
+/* Langfuse's API apart from OpenTelemetry: the events of older SDKs, scores, and reading traces,
+ * observations and sessions. */
 #include "node/telemetry/formats/langfuse.h"
 
 #include "base/check.h"
-#include "node/endpoints/observability/calls.h"
+#include "node/endpoints/observability/sdk.h"
 
-enum step_next langfuse_health(struct told *t)
+static enum step_result langfuse_health(struct sdk_request *t)
 {
-    return told_say(t, 200, "application/json", SLICE("{\"status\":\"OK\",\"version\":\"3.0.0\"}"));
+    return sdk_respond_as(t, 200, "application/json",
+                          SLICE("{\"status\":\"OK\",\"version\":\"3.0.0\"}"));
 }
 
-/* Its SDK asks to see whether its keys are good. */
-enum step_next langfuse_projects(struct told *t)
+/* The SDK calls this to check its keys. */
+static enum step_result langfuse_projects(struct sdk_request *t)
 {
     struct slice team = slice_str(t->req->record->team);
     struct jsonw w;
@@ -31,47 +33,47 @@ enum step_next langfuse_projects(struct told *t)
     jsonw_obj_end(&w);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
 /* --- writing --- */
 
-static enum step_next langfuse_keep(struct told *t, struct req_keep *k, int rv,
-                                    const struct errmsg *err)
+static enum step_result langfuse_store(struct sdk_request *t, struct ingest *k, int rv,
+                                       const struct errmsg *err)
 {
     if (rv != 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 400, err->text);
+        ingest_free(k);
+        return ingest_refuse(t->req, 400, err->text);
     }
     if (k->why != NULL) {
-        req_keep_tell(t->req, k->why);
+        ingest_report(t->req, k->why);
     }
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-enum step_next langfuse_events(struct told *t)
+static enum step_result langfuse_events(struct sdk_request *t)
 {
-    struct req_keep *k = told_keep_new(t);
+    struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct spans s;
     struct row like;
     int rv;
 
-    req_row_like(t->req, &like);
-    spans_begin(&s, &k->keep.rows, &like);
+    ingest_row_template(t->req, &like);
+    spans_begin(&s, &k->write.rows, &like);
     k->http = 207;
-    rv = langfuse_read_events(&s, t->body, &k->answer, &err);
+    rv = langfuse_read_events(&s, t->body, &k->response, &err);
     k->why = spans_problems(&s, t->req->arena);
     spans_end(&s);
-    return langfuse_keep(t, k, rv, &err);
+    return langfuse_store(t, k, rv, &err);
 }
 
-static void langfuse_scores_say(const struct spans *s, struct slice id, struct req_keep *k)
+static void langfuse_scores_response(const struct spans *s, struct slice id, struct ingest *k)
 {
     struct jsonw w;
 
     k->http = s->n_refused > 0 ? 207 : id.n > 0 ? 200 : 202;
-    jsonw_init(&w, &k->answer);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     if (id.n > 0) {
         jsonw_kslice(&w, "id", id);
@@ -90,28 +92,28 @@ static void langfuse_scores_say(const struct spans *s, struct slice id, struct r
     jsonw_obj_end(&w);
 }
 
-enum step_next langfuse_scores_new(struct told *t)
+static enum step_result langfuse_scores_new(struct sdk_request *t)
 {
-    struct req_keep *k = told_keep_new(t);
+    struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct slice id;
     struct spans s;
     struct row like;
     int rv;
 
-    req_row_like(t->req, &like);
-    like.id = slice_str(t->req->id); /* Of scores that have none. */
-    spans_begin(&s, &k->keep.rows, &like);
+    ingest_row_template(t->req, &like);
+    like.id = slice_str(t->req->id); /* The id for scores that have none. */
+    spans_begin(&s, &k->write.rows, &like);
     rv = langfuse_read_scores(&s, t->body, &id, &err);
     k->why = spans_problems(&s, t->req->arena);
-    langfuse_scores_say(&s, id, k);
+    langfuse_scores_response(&s, id, k);
     spans_end(&s);
-    return langfuse_keep(t, k, rv, &err);
+    return langfuse_store(t, k, rv, &err);
 }
 
 /* --- reading --- */
 
-/* Its parameters by our names; the values stay encoded. */
+/* Renames Langfuse's query parameters to the store's. The values stay encoded. */
 static void langfuse_query(struct slice query, struct buf *out)
 {
     static const char *const names[][2] = {
@@ -141,37 +143,37 @@ static void langfuse_query(struct slice query, struct buf *out)
     }
 }
 
-static bool langfuse_path_ends(const struct told *t, const char *end)
+static bool langfuse_path_ends(const struct sdk_request *t, const char *end)
 {
     return slice_ends(exchange_request(t->req->exchange)->path, slice_str(end));
 }
 
-/* The older lists go by the number of a page, the newest first. They are made of one lookup; their
- * last page has a cursor for who wants what is older still. */
-static bool langfuse_is_numbered(const struct told *t)
+/* The older lists are paginated by number, newest first. They come from one query, and their last
+ * page has a cursor for older rows. */
+static bool langfuse_is_numbered(const struct sdk_request *t)
 {
     return !langfuse_path_ends(t, "/v2/observations") && !langfuse_path_ends(t, "/v3/scores") &&
-           told_param(t, "cursor").n == 0;
+           sdk_param(t, "cursor").n == 0;
 }
 
-static enum step_next langfuse_list(struct told *t, bool scores)
+static enum step_result langfuse_list(struct sdk_request *t, bool scores)
 {
     bool typed = langfuse_path_ends(t, "/v3/scores"), numbered = langfuse_is_numbered(t);
-    uint64_t limit = told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX), n = 0;
-    uint64_t page = numbered ? told_param_u64(t, "page", 1, UINT32_MAX) : 1;
-    struct told_filter types = told_filter(t, scores ? "dataType" : "type");
-    struct told_filter others = told_filter(t, scores ? "source" : "level");
-    const struct look *l = t->look;
+    uint64_t limit = sdk_param_u64(t, "limit", 100, QUERY_LIMIT_MAX), n = 0;
+    uint64_t page = numbered ? sdk_param_u64(t, "page", 1, UINT32_MAX) : 1;
+    struct sdk_filter types = sdk_filter(t, scores ? "dataType" : "type");
+    struct sdk_filter others = sdk_filter(t, scores ? "source" : "level");
+    const struct look *l = t->result;
     char type[LANGFUSE_TYPE_BYTES];
     struct jsonw w;
     struct buf out;
 
-    told_list(&w, &out, "data");
+    sdk_list_begin(&w, &out, "data");
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[numbered ? i : l->n - 1 - i];
         if ((r->kind == ROW_SCORE) != scores || r->kind == ROW_TRACE ||
-            !told_passes(types, scores ? r->model_asked : langfuse_type(r, type)) ||
-            !told_passes(others, scores ? langfuse_source(r) : langfuse_level(r))) {
+            !sdk_filter_matches(types, scores ? r->model_asked : langfuse_type(r, type)) ||
+            !sdk_filter_matches(others, scores ? langfuse_source(r) : langfuse_level(r))) {
             continue;
         }
         if (numbered && n++ / limit != page - 1) {
@@ -199,84 +201,84 @@ static enum step_next langfuse_list(struct told *t, bool scores)
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-static enum step_next langfuse_observations_found(struct told *t)
+static enum step_result langfuse_observations_found(struct sdk_request *t)
 {
     return langfuse_list(t, false);
 }
 
-static enum step_next langfuse_scores_found(struct told *t)
+static enum step_result langfuse_scores_found(struct sdk_request *t)
 {
     return langfuse_list(t, true);
 }
 
-static enum step_next langfuse_page(struct told *t, const char *kind, told_fn then)
+static enum step_result langfuse_page(struct sdk_request *t, const char *kind, sdk_fn then)
 {
-    uint64_t limit = told_param_u64(t, "limit", 100, QUERY_LIMIT_MAX);
-    enum step_next next;
+    uint64_t limit = sdk_param_u64(t, "limit", 100, QUERY_LIMIT_MAX);
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, kind);
     langfuse_query(exchange_request(t->req->exchange)->query, &query);
-    next = told_look(t, &query, langfuse_is_numbered(t) ? QUERY_LIMIT_MAX : limit, then);
+    next = sdk_query(t, &query, langfuse_is_numbered(t) ? QUERY_LIMIT_MAX : limit, then);
     buf_deinit(&query);
     return next;
 }
 
-enum step_next langfuse_observations(struct told *t)
+static enum step_result langfuse_observations(struct sdk_request *t)
 {
     return langfuse_page(t, "", langfuse_observations_found);
 }
 
-enum step_next langfuse_scores(struct told *t)
+static enum step_result langfuse_scores(struct sdk_request *t)
 {
     return langfuse_page(t, "&kind=score", langfuse_scores_found);
 }
 
-static enum step_next langfuse_trace_found(struct told *t)
+static enum step_result langfuse_trace_found(struct sdk_request *t)
 {
     struct jsonw w;
     struct buf out;
 
-    if (t->look->n == 0) {
+    if (t->result->n == 0) {
         return req_fail(t->req, 404, "not_found", "There is no such trace (yet).");
     }
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
-    langfuse_write_trace(&w, t->part[0], t->look->rows, t->look->n, false);
-    return told_answer(t, 200, &out);
+    langfuse_write_trace(&w, t->params[0], t->result->rows, t->result->n, false);
+    return sdk_respond(t, 200, &out);
 }
 
-enum step_next langfuse_trace(struct told *t)
+static enum step_result langfuse_trace(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
-    told_escape(&query, "trace", t->part[0]);
-    next = told_look(t, &query, 0, langfuse_trace_found);
+    sdk_query_add(&query, "trace", t->params[0]);
+    next = sdk_query(t, &query, 0, langfuse_trace_found);
     buf_deinit(&query);
     return next;
 }
 
-/* --- a list of traces, made of the newest rows that match --- */
+/* --- lists of traces, built from the newest matching rows --- */
 
-/* One page of the groups that the rows fall into. */
-static enum step_next langfuse_groups(struct told *t, size_t by,
-                                      void (*write)(struct jsonw *w, const struct group *g))
+/* Responds with one page of the groups that the rows form. */
+static enum step_result langfuse_groups(struct sdk_request *t, size_t by,
+                                        void (*write)(struct jsonw *w, const struct group *g))
 {
-    uint64_t page = told_param_u64(t, "page", 1, UINT32_MAX);
-    uint64_t limit = told_param_u64(t, "limit", 50, 100), n = 0;
-    struct told_filter tags = told_filter(t, "tags");
+    uint64_t page = sdk_param_u64(t, "page", 1, UINT32_MAX);
+    uint64_t limit = sdk_param_u64(t, "limit", 50, 100), n = 0;
+    struct sdk_filter tags = sdk_filter(t, "tags");
     struct groups groups;
     struct jsonw w;
     struct buf out;
 
-    groups_init(&groups, t->look->rows, t->look->n, by, GROUPS_ANY);
-    told_list(&w, &out, "data");
+    groups_init(&groups, t->result->rows, t->result->n, by, GROUPS_ANY);
+    sdk_list_begin(&w, &out, "data");
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *g = &groups.v[i];
         if (langfuse_has_tags(g->rows, g->n, tags.v, tags.n) && n++ / limit == page - 1) {
@@ -284,7 +286,7 @@ static enum step_next langfuse_groups(struct told *t, size_t by,
         }
     }
     groups_deinit(&groups);
-    return told_list_end(t, &w, &out, page, limit, n);
+    return sdk_list_end(t, &w, &out, page, limit, n);
 }
 
 static void langfuse_list_trace(struct jsonw *w, const struct group *g)
@@ -292,19 +294,19 @@ static void langfuse_list_trace(struct jsonw *w, const struct group *g)
     langfuse_write_trace(w, g->key, g->rows, g->n, true);
 }
 
-static enum step_next langfuse_traces_found(struct told *t)
+static enum step_result langfuse_traces_found(struct sdk_request *t)
 {
     return langfuse_groups(t, GROUPS_BY(trace), langfuse_list_trace);
 }
 
-enum step_next langfuse_traces(struct told *t)
+static enum step_result langfuse_traces(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     langfuse_query(exchange_request(t->req->exchange)->query, &query);
-    next = told_look(t, &query, QUERY_LIMIT_MAX, langfuse_traces_found);
+    next = sdk_query(t, &query, QUERY_LIMIT_MAX, langfuse_traces_found);
     buf_deinit(&query);
     return next;
 }
@@ -331,27 +333,27 @@ static void langfuse_list_session(struct jsonw *w, const struct group *g)
     jsonw_obj_end(w);
 }
 
-static enum step_next langfuse_sessions_found(struct told *t)
+static enum step_result langfuse_sessions_found(struct sdk_request *t)
 {
     return langfuse_groups(t, GROUPS_BY(session), langfuse_list_session);
 }
 
-enum step_next langfuse_sessions(struct told *t)
+static enum step_result langfuse_sessions(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&content=0");
     langfuse_query(exchange_request(t->req->exchange)->query, &query);
-    next = told_look(t, &query, QUERY_LIMIT_MAX, langfuse_sessions_found);
+    next = sdk_query(t, &query, QUERY_LIMIT_MAX, langfuse_sessions_found);
     buf_deinit(&query);
     return next;
 }
 
-static enum step_next langfuse_session_found(struct told *t)
+static enum step_result langfuse_session_found(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct groups traces;
     struct jsonw w;
     struct buf out;
@@ -359,7 +361,7 @@ static enum step_next langfuse_session_found(struct told *t)
     if (l->n == 0) {
         return req_fail(t->req, 404, "not_found", "There is no such session (yet).");
     }
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
     langfuse_write_session(&w, &l->rows[0], l->rows[l->n - 1].at_us);
@@ -372,17 +374,28 @@ static enum step_next langfuse_session_found(struct told *t)
     groups_deinit(&traces);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-enum step_next langfuse_session(struct told *t)
+static enum step_result langfuse_session(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
-    told_escape(&query, "session", t->part[0]);
-    next = told_look(t, &query, QUERY_LIMIT_MAX, langfuse_session_found);
+    sdk_query_add(&query, "session", t->params[0]);
+    next = sdk_query(t, &query, QUERY_LIMIT_MAX, langfuse_session_found);
     buf_deinit(&query);
     return next;
 }
+
+SDK_HANDLER(langfuse_health, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_projects, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_events, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_scores_new, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_observations, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_scores, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_traces, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_trace, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_sessions, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_session, SDK_NEEDS_STORE);

@@ -1,10 +1,10 @@
-/* Datasets, their items, and runs over them, as Langfuse's SDKs know them. */
+/* Langfuse's datasets, their items, and runs over them. */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "node/endpoints/observability/calls.h"
 #include "node/endpoints/observability/data.h"
+#include "node/endpoints/observability/sdk.h"
 
 #define LRUN_HEX_CHARS 16
 
@@ -15,17 +15,17 @@ static void lset_write(struct jsonw *w, const struct data_set *d)
     jsonw_obj(w);
     jsonw_kslice(w, "id", d->name);
     jsonw_kslice(w, "name", d->spec.title);
-    told_opt(w, "description", d->spec.description);
-    told_raw(w, "metadata", d->spec.metadata, "null");
-    told_raw(w, "inputSchema", d->spec.input_schema, "null");
-    told_raw(w, "expectedOutputSchema", d->spec.output_schema, "null");
+    sdk_write_optional(w, "description", d->spec.description);
+    sdk_write_raw(w, "metadata", d->spec.metadata, "null");
+    sdk_write_raw(w, "inputSchema", d->spec.input_schema, "null");
+    sdk_write_raw(w, "expectedOutputSchema", d->spec.output_schema, "null");
     jsonw_kslice(w, "projectId", d->spec.team);
     row_json_time(w, "createdAt", (uint64_t)d->spec.created_ms * 1000);
     row_json_time(w, "updatedAt", d->changed_us);
     jsonw_obj_end(w);
 }
 
-static enum step_next lset_answer(struct told *t)
+static enum step_result lset_answer(struct sdk_request *t)
 {
     struct data_set d;
     struct jsonw w;
@@ -37,54 +37,54 @@ static enum step_next lset_answer(struct told *t)
     buf_init(&out, 4 * SPEC_BYTES_MAX);
     jsonw_init(&w, &out);
     lset_write(&w, &d);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-enum step_next langfuse_dataset(struct told *t)
+static enum step_result langfuse_dataset(struct sdk_request *t)
 {
-    return data_find(t, t->part[0], SLICE(""), lset_answer);
+    return data_find(t, t->params[0], SLICE(""), lset_answer);
 }
 
-enum step_next langfuse_dataset_new(struct told *t)
+static enum step_result langfuse_dataset_new(struct sdk_request *t)
 {
     struct spec_dataset s = {.created_ms = 0};
     yyjson_val *root;
     yyjson_doc *doc;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    s.title = told_text(t, root, "name");
-    s.description = told_text(t, root, "description");
-    s.metadata = told_value(t, root, "metadata");
-    s.input_schema = told_value(t, root, "inputSchema");
-    s.output_schema = told_value(t, root, "expectedOutputSchema");
+    s.title = sdk_text(t, root, "name");
+    s.description = sdk_text(t, root, "description");
+    s.metadata = sdk_value(t, root, "metadata");
+    s.input_schema = sdk_value(t, root, "inputSchema");
+    s.output_schema = sdk_value(t, root, "expectedOutputSchema");
     yyjson_doc_free(doc);
     return data_put(t, &s, lset_answer);
 }
 
-static enum step_next lset_list(struct told *t)
+static enum step_result lset_list(struct sdk_request *t)
 {
-    uint64_t page = told_param_u64(t, "page", 1, UINT32_MAX);
-    uint64_t limit = told_param_u64(t, "limit", 50, 100);
+    uint64_t page = sdk_param_u64(t, "page", 1, UINT32_MAX);
+    uint64_t limit = sdk_param_u64(t, "limit", 50, 100);
     struct data_set *all;
     struct jsonw w;
     struct buf out;
     size_t n;
 
-    if (!told_changed(t)) {
+    if (!sdk_txn_ok(t)) {
         return STEP_REFUSED;
     }
     n = data_listed(t, &all);
-    told_list(&w, &out, "data");
+    sdk_list_begin(&w, &out, "data");
     for (size_t i = (page - 1) * limit; i < n && i < page * limit; i++) {
         lset_write(&w, &all[i]);
     }
-    return told_list_end(t, &w, &out, page, limit, n);
+    return sdk_list_end(t, &w, &out, page, limit, n);
 }
 
-enum step_next langfuse_datasets(struct told *t)
+static enum step_result langfuse_datasets(struct sdk_request *t)
 {
     return data_list(t, SLICE(""), lset_list);
 }
@@ -96,11 +96,11 @@ static void litem_write(struct jsonw *w, const struct row *r)
     jsonw_obj(w);
     jsonw_kslice(w, "id", r->id);
     jsonw_kslice(w, "status", r->code.n > 0 ? r->code : SLICE("ACTIVE"));
-    told_raw(w, "input", r->input, "null");
-    told_raw(w, "expectedOutput", r->output, "null");
-    told_raw(w, "metadata", r->meta, "null");
-    told_opt(w, "sourceTraceId", r->ran);
-    told_opt(w, "sourceObservationId", r->parent);
+    sdk_write_raw(w, "input", r->input, "null");
+    sdk_write_raw(w, "expectedOutput", r->output, "null");
+    sdk_write_raw(w, "metadata", r->meta, "null");
+    sdk_write_optional(w, "sourceTraceId", r->ran);
+    sdk_write_optional(w, "sourceObservationId", r->parent);
     jsonw_kslice(w, "datasetId", r->dataset);
     jsonw_kslice(w, "datasetName", r->name);
     row_json_time(w, "createdAt", r->at_us);
@@ -111,28 +111,28 @@ static void litem_write(struct jsonw *w, const struct row *r)
     jsonw_obj_end(w);
 }
 
-/* What it was before fills what is not said now; the row is whole by itself. */
-static enum step_next litem_store(struct told *t)
+/* Omitted fields take their previous values, so that each row is complete by itself. */
+static enum step_result litem_store(struct sdk_request *t)
 {
-    struct row *r = t->own;
-    struct req_keep *k;
+    struct row *r = t->state;
+    struct ingest *k;
     struct jsonw w;
 
-    if (t->look->n > 0 && !slice_eq(t->look->rows[0].code, SLICE(DATA_GONE))) {
-        row_fill(r, &t->look->rows[0]);
+    if (t->result->n > 0 && !slice_eq(t->result->rows[0].code, SLICE(DATA_GONE))) {
+        row_fill(r, &t->result->rows[0]);
     }
     r->at_us = r->at_us > 0 ? r->at_us : r->seen_us;
-    k = told_keep_new(t);
-    row_add(&k->keep.rows, r);
-    jsonw_init(&w, &k->answer);
+    k = sdk_ingest_new(t);
+    row_add(&k->write.rows, r);
+    jsonw_init(&w, &k->response);
     litem_write(&w, r);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-static enum step_next litem_place(struct told *t)
+static enum step_result litem_place(struct sdk_request *t)
 {
-    struct row *r = t->own;
-    enum step_next next;
+    struct row *r = t->state;
+    enum step_result next;
     struct data_set d;
     struct buf query;
 
@@ -143,14 +143,14 @@ static enum step_next litem_place(struct told *t)
     r->name = d.spec.title;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item");
-    told_escape(&query, "trace", d.name);
-    told_escape(&query, "id", r->id);
-    next = told_look(t, &query, 0, litem_store);
+    sdk_query_add(&query, "trace", d.name);
+    sdk_query_add(&query, "id", r->id);
+    next = sdk_query(t, &query, 0, litem_store);
     buf_deinit(&query);
     return next;
 }
 
-enum step_next langfuse_item_new(struct told *t)
+static enum step_result langfuse_item_new(struct sdk_request *t)
 {
     struct row *r = arena_zalloc(t->req->arena, sizeof *r);
     struct slice dataset;
@@ -158,20 +158,20 @@ enum step_next langfuse_item_new(struct told *t)
     yyjson_doc *doc;
     char id[25];
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    req_row_like(t->req, r);
+    ingest_row_template(t->req, r);
     r->kind = ROW_ITEM;
-    r->id = told_text(t, root, "id");
-    r->input = told_value(t, root, "input");
-    r->output = told_value(t, root, "expectedOutput");
-    r->meta = told_value(t, root, "metadata");
-    r->code = told_text(t, root, "status");
-    r->ran = told_text(t, root, "sourceTraceId");
-    r->parent = told_text(t, root, "sourceObservationId");
-    dataset = told_text(t, root, "datasetName");
+    r->id = sdk_text(t, root, "id");
+    r->input = sdk_value(t, root, "input");
+    r->output = sdk_value(t, root, "expectedOutput");
+    r->meta = sdk_value(t, root, "metadata");
+    r->code = sdk_text(t, root, "status");
+    r->ran = sdk_text(t, root, "sourceTraceId");
+    r->parent = sdk_text(t, root, "sourceObservationId");
+    dataset = sdk_text(t, root, "datasetName");
     yyjson_doc_free(doc);
     if (r->id.n == 0) {
         data_id(t, id);
@@ -180,36 +180,36 @@ enum step_next langfuse_item_new(struct told *t)
     if (r->id.n > 255) {
         return req_fail(t->req, 400, "invalid_request", "id: expected at most 255 bytes.");
     }
-    t->own = r;
+    t->state = r;
     return data_fits(t, r) ? data_find(t, dataset, SLICE(""), litem_place) : STEP_REFUSED;
 }
 
-static enum step_next litem_list(struct told *t)
+static enum step_result litem_list(struct sdk_request *t)
 {
-    uint64_t page = told_param_u64(t, "page", 1, UINT32_MAX);
-    uint64_t limit = told_param_u64(t, "limit", 50, 1000);
+    uint64_t page = sdk_param_u64(t, "page", 1, UINT32_MAX);
+    uint64_t limit = sdk_param_u64(t, "limit", 50, 1000);
     struct row *rows;
     size_t n = data_items_found(t, &rows);
     struct jsonw w;
     struct buf out;
 
-    told_list(&w, &out, "data");
+    sdk_list_begin(&w, &out, "data");
     for (size_t i = (page - 1) * limit; i < n && i < page * limit; i++) {
         litem_write(&w, &rows[i]);
     }
-    return told_list_end(t, &w, &out, page, limit, n);
+    return sdk_list_end(t, &w, &out, page, limit, n);
 }
 
-static enum step_next litem_of_set(struct told *t)
+static enum step_result litem_of_set(struct sdk_request *t)
 {
     struct data_set d;
 
     return data_found(t, &d) ? data_items(t, d.name, litem_list) : STEP_REFUSED;
 }
 
-enum step_next langfuse_items(struct told *t)
+static enum step_result langfuse_items(struct sdk_request *t)
 {
-    struct slice name = told_param(t, "datasetName");
+    struct slice name = sdk_param(t, "datasetName");
 
     if (name.n == 0) {
         return req_fail(t->req, 400, "invalid_request", "datasetName: say which dataset.");
@@ -217,30 +217,30 @@ enum step_next langfuse_items(struct told *t)
     return data_find(t, name, SLICE(""), litem_of_set);
 }
 
-static enum step_next litem_look(struct told *t, struct slice id, told_fn then)
+static enum step_result litem_look(struct sdk_request *t, struct slice id, sdk_fn then)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item");
-    told_escape(&query, "id", id);
-    next = told_look(t, &query, 0, then);
+    sdk_query_add(&query, "id", id);
+    next = sdk_query(t, &query, 0, then);
     buf_deinit(&query);
     return next;
 }
 
-/* NULL: refused. */
-static const struct row *litem_found(struct told *t)
+/* Returns NULL after req_fail(). */
+static const struct row *litem_found(struct sdk_request *t)
 {
-    if (t->look->n == 0 || slice_eq(t->look->rows[0].code, SLICE(DATA_GONE))) {
+    if (t->result->n == 0 || slice_eq(t->result->rows[0].code, SLICE(DATA_GONE))) {
         (void)req_fail(t->req, 404, "not_found", "There is no such dataset item.");
         return NULL;
     }
-    return &t->look->rows[0];
+    return &t->result->rows[0];
 }
 
-static enum step_next litem_answer(struct told *t)
+static enum step_result litem_answer(struct sdk_request *t)
 {
     const struct row *r = litem_found(t);
     struct jsonw w;
@@ -249,46 +249,47 @@ static enum step_next litem_answer(struct told *t)
     if (r == NULL) {
         return STEP_REFUSED;
     }
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     litem_write(&w, r);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-enum step_next langfuse_item(struct told *t)
+static enum step_result langfuse_item(struct sdk_request *t)
 {
-    return litem_look(t, t->part[0], litem_answer);
+    return litem_look(t, t->params[0], litem_answer);
 }
 
-static enum step_next litem_drop(struct told *t)
+static enum step_result litem_drop(struct sdk_request *t)
 {
     const struct row *r = litem_found(t);
-    struct req_keep *k;
+    struct ingest *k;
     struct row gone;
 
     if (r == NULL) {
         return STEP_REFUSED;
     }
-    req_row_like(t->req, &gone);
+    ingest_row_template(t->req, &gone);
     gone.kind = ROW_ITEM;
     gone.id = r->id;
     gone.trace = gone.dataset = r->dataset;
     gone.code = SLICE(DATA_GONE);
-    k = told_keep_new(t);
-    row_add(&k->keep.rows, &gone);
-    buf_add_str(&k->answer, "{\"message\":\"Dataset item successfully deleted\"}");
-    return told_keep(t, k);
+    k = sdk_ingest_new(t);
+    row_add(&k->write.rows, &gone);
+    buf_add_str(&k->response, "{\"message\":\"Dataset item successfully deleted\"}");
+    return sdk_ingest(t, k);
 }
 
-enum step_next langfuse_item_gone(struct told *t)
+static enum step_result langfuse_item_gone(struct sdk_request *t)
 {
-    return litem_look(t, t->part[0], litem_drop);
+    return litem_look(t, t->params[0], litem_drop);
 }
 
-/* --- runs: items that were tried, each in a trace --- */
+/* --- runs: items that were tried, each with a trace --- */
 
-/* Newer SDKs count it themselves, from the same words. */
-static struct slice lrun_id(struct told *t, struct slice team, struct slice set, struct slice name)
+/* Newer SDKs derive the same id from the same inputs. */
+static struct slice lrun_id(struct sdk_request *t, struct slice team, struct slice set,
+                            struct slice name)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t digest[SHA256_BYTES];
@@ -317,17 +318,17 @@ static void lrun_write_item(struct jsonw *w, const struct row *r)
     jsonw_kslice(w, "datasetRunName", r->name);
     jsonw_kslice(w, "datasetItemId", r->id);
     jsonw_kslice(w, "traceId", r->ran);
-    told_opt(w, "observationId", r->parent);
+    sdk_write_optional(w, "observationId", r->parent);
     row_json_time(w, "createdAt", r->at_us);
     row_json_time(w, "updatedAt", r->seen_us);
     jsonw_obj_end(w);
 }
 
-static enum step_next lrun_store(struct told *t)
+static enum step_result lrun_store(struct sdk_request *t)
 {
     const struct row *item = litem_found(t);
-    struct row *r = t->own;
-    struct req_keep *k;
+    struct row *r = t->state;
+    struct ingest *k;
     struct jsonw w;
 
     if (item == NULL) {
@@ -335,38 +336,38 @@ static enum step_next lrun_store(struct told *t)
     }
     r->dataset = item->dataset;
     r->trace = lrun_id(t, r->team, item->dataset, r->name);
-    k = told_keep_new(t);
-    row_add(&k->keep.rows, r);
-    jsonw_init(&w, &k->answer);
+    k = sdk_ingest_new(t);
+    row_add(&k->write.rows, r);
+    jsonw_init(&w, &k->response);
     lrun_write_item(&w, r);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-enum step_next langfuse_run_new(struct told *t)
+static enum step_result langfuse_run_new(struct sdk_request *t)
 {
     struct row *r = arena_zalloc(t->req->arena, sizeof *r);
     yyjson_val *root;
     yyjson_doc *doc;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    req_row_like(t->req, r);
+    ingest_row_template(t->req, r);
     r->kind = ROW_RUN;
     r->at_us = r->seen_us;
-    r->id = told_text(t, root, "datasetItemId");
-    r->name = told_text(t, root, "runName");
-    r->why = told_text(t, root, "runDescription");
-    r->meta = told_value(t, root, "metadata");
-    r->ran = told_text(t, root, "traceId");
-    r->parent = told_text(t, root, "observationId");
+    r->id = sdk_text(t, root, "datasetItemId");
+    r->name = sdk_text(t, root, "runName");
+    r->why = sdk_text(t, root, "runDescription");
+    r->meta = sdk_value(t, root, "metadata");
+    r->ran = sdk_text(t, root, "traceId");
+    r->parent = sdk_text(t, root, "observationId");
     yyjson_doc_free(doc);
     if (r->id.n == 0 || r->name.n == 0 || r->ran.n == 0) {
         return req_fail(t->req, 400, "invalid_request",
                         "Expected runName, datasetItemId and traceId.");
     }
-    t->own = r;
+    t->state = r;
     return data_fits(t, r) ? litem_look(t, r->id, lrun_store) : STEP_REFUSED;
 }
 
@@ -374,47 +375,47 @@ static void lrun_write(struct jsonw *w, const struct data_set *d, const struct r
 {
     jsonw_kslice(w, "id", r->trace);
     jsonw_kslice(w, "name", r->name);
-    told_opt(w, "description", r->why);
-    told_raw(w, "metadata", r->meta, "{}");
+    sdk_write_optional(w, "description", r->why);
+    sdk_write_raw(w, "metadata", r->meta, "{}");
     jsonw_kslice(w, "datasetId", d->name);
     jsonw_kslice(w, "datasetName", d->spec.title);
     row_json_time(w, "createdAt", r->at_us);
     row_json_time(w, "updatedAt", r->seen_us);
 }
 
-/* Each run once: rows of a run share its id. */
-static enum step_next lrun_list(struct told *t)
+/* Lists each run once; all rows of a run share its id. */
+static enum step_result lrun_list(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups runs;
     size_t n;
 
     groups_init(&runs, l->rows, l->n, GROUPS_BY(trace), GROUPS_ANY);
-    told_list(&w, &out, "data");
+    sdk_list_begin(&w, &out, "data");
     for (n = 0; n < runs.n; n++) {
         jsonw_obj(&w);
-        lrun_write(&w, t->own, runs.v[n].rows);
+        lrun_write(&w, t->state, runs.v[n].rows);
         jsonw_obj_end(&w);
     }
     groups_deinit(&runs);
-    return told_list_end(t, &w, &out, 1, n > 0 ? n : 1, n);
+    return sdk_list_end(t, &w, &out, 1, n > 0 ? n : 1, n);
 }
 
-static enum step_next lrun_one(struct told *t)
+static enum step_result lrun_one(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
 
     if (l->n == 0) {
         return req_fail(t->req, 404, "not_found", "There is no such run.");
     }
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
-    lrun_write(&w, t->own, &l->rows[l->n - 1]);
+    lrun_write(&w, t->state, &l->rows[l->n - 1]);
     jsonw_key(&w, "datasetRunItems");
     jsonw_arr(&w);
     for (size_t i = l->n; i > 0; i--) {
@@ -422,36 +423,47 @@ static enum step_next lrun_one(struct told *t)
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-static enum step_next lrun_look(struct told *t)
+static enum step_result lrun_look(struct sdk_request *t)
 {
     struct data_set *d = arena_zalloc(t->req->arena, sizeof *d);
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     if (!data_found(t, d)) {
         return STEP_REFUSED;
     }
-    t->own = d;
+    t->state = d;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=run");
-    told_escape(&query, "dataset", d->name);
-    if (t->part[1].n > 0) {
-        told_escape(&query, "name", t->part[1]);
+    sdk_query_add(&query, "dataset", d->name);
+    if (t->params[1].n > 0) {
+        sdk_query_add(&query, "name", t->params[1]);
     }
-    next = told_look(t, &query, 0, t->part[1].n > 0 ? lrun_one : lrun_list);
+    next = sdk_query(t, &query, 0, t->params[1].n > 0 ? lrun_one : lrun_list);
     buf_deinit(&query);
     return next;
 }
 
-enum step_next langfuse_runs(struct told *t)
+static enum step_result langfuse_runs(struct sdk_request *t)
 {
-    return data_find(t, t->part[0], SLICE(""), lrun_look);
+    return data_find(t, t->params[0], SLICE(""), lrun_look);
 }
 
-enum step_next langfuse_run(struct told *t)
+static enum step_result langfuse_run(struct sdk_request *t)
 {
-    return data_find(t, t->part[0], SLICE(""), lrun_look);
+    return data_find(t, t->params[0], SLICE(""), lrun_look);
 }
+
+SDK_HANDLER(langfuse_datasets, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_dataset_new, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_dataset, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_item_new, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_items, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_item, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_item_gone, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_run_new, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_runs, SDK_NEEDS_STORE);
+SDK_HANDLER(langfuse_run, SDK_NEEDS_STORE);

@@ -1,9 +1,9 @@
-/* Prompts of the cluster as Langfuse's SDKs read and write them. A prompt of one message by the
- * user is a text there, any other a chat. */
-#include "node/endpoints/observability/calls.h"
+/* Langfuse's prompt API. A prompt with a single user message is a "text" prompt there, and any
+ * other is a "chat" prompt. */
 #include "node/endpoints/observability/prompt.h"
+#include "node/endpoints/observability/sdk.h"
 
-/* What was sent; else the request's fields and the model that are kept with the text. */
+/* Writes the config that the SDK sent, or else the stored parameters and model. */
 static void lprompt_config(struct jsonw *w, const struct spec_prompt_text *t)
 {
     jsonw_key(w, "config");
@@ -45,8 +45,9 @@ static void lprompt_tags(struct jsonw *w, const struct spec_prompt *p)
     jsonw_arr_end(w);
 }
 
-static enum step_next lprompt_answer(struct told *t, int status, const struct prompt_found *p,
-                                     const struct spec_prompt_text *v)
+static enum step_result lprompt_answer(struct sdk_request *t, int status,
+                                       const struct prompt_found *p,
+                                       const struct spec_prompt_text *v)
 {
     struct slice text = SLICE("");
     bool is_text;
@@ -56,26 +57,26 @@ static enum step_next lprompt_answer(struct told *t, int status, const struct pr
     buf_init(&out, 4 * SPEC_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
-    jsonw_kslice(&w, "name", p->as); /* It may have several. */
+    jsonw_kslice(&w, "name", p->as); /* A prompt can have several names. */
     jsonw_ki64(&w, "version", v->no);
     is_text = prompt_is_text(v, t->req->arena, &text);
     jsonw_kstr(&w, "type", is_text ? "text" : "chat");
     if (is_text) {
         jsonw_kslice(&w, "prompt", text);
     } else {
-        told_raw(&w, "prompt", v->messages, "[]");
+        sdk_write_raw(&w, "prompt", v->messages, "[]");
     }
     lprompt_config(&w, v);
     lprompt_labels(&w, &p->spec, v->no);
     lprompt_tags(&w, &p->spec);
-    told_opt(&w, "commitMessage", v->note);
+    sdk_write_optional(&w, "commitMessage", v->note);
     jsonw_obj_end(&w);
-    return told_answer(t, status, &out);
+    return sdk_respond(t, status, &out);
 }
 
-static enum step_next lprompt_read(struct told *t)
+static enum step_result lprompt_read(struct sdk_request *t)
 {
-    struct slice version = told_param(t, "version"), label = told_param(t, "label");
+    struct slice version = sdk_param(t, "version"), label = sdk_param(t, "label");
     const struct spec_prompt_text *v;
     struct prompt_found p;
 
@@ -90,12 +91,12 @@ static enum step_next lprompt_read(struct told *t)
     return lprompt_answer(t, 200, &p, v);
 }
 
-enum step_next langfuse_prompt(struct told *t)
+static enum step_result langfuse_prompt(struct sdk_request *t)
 {
-    return prompt_find(t, t->part[0], lprompt_read);
+    return prompt_find(t, t->params[0], lprompt_read);
 }
 
-/* --- all of them --- */
+/* --- listing --- */
 
 static void lprompt_one(struct jsonw *w, const struct view_prompt *p)
 {
@@ -117,18 +118,18 @@ static void lprompt_one(struct jsonw *w, const struct view_prompt *p)
     jsonw_obj_end(w);
 }
 
-enum step_next langfuse_prompts(struct told *t)
+static enum step_result langfuse_prompts(struct sdk_request *t)
 {
-    uint64_t page = told_param_u64(t, "page", 1, UINT32_MAX);
-    uint64_t limit = told_param_u64(t, "limit", 50, 100), n = 0;
-    struct slice name = told_param(t, "name");
+    uint64_t page = sdk_param_u64(t, "page", 1, UINT32_MAX);
+    uint64_t limit = sdk_param_u64(t, "limit", 50, 100), n = 0;
+    struct slice name = sdk_param(t, "name");
     const struct view_prompt *p;
     struct jsonw w;
     struct buf out;
 
-    told_list(&w, &out, "data");
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
-        if (name.n > 0 && view_prompt_find(t->req->view, t->req->key, name) != p) {
+    sdk_list_begin(&w, &out, "data");
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->caller.key, &at)) != NULL;) {
+        if (name.n > 0 && view_prompt_find(t->req->view, t->req->caller.key, name) != p) {
             continue;
         }
         if (n >= (page - 1) * limit && n < page * limit) {
@@ -136,20 +137,21 @@ enum step_next langfuse_prompts(struct told *t)
         }
         n++;
     }
-    return told_list_end(t, &w, &out, page, limit, n);
+    return sdk_list_end(t, &w, &out, page, limit, n);
 }
 
 /* --- writing --- */
 
-/* A text is what the user says; a chat is a list of messages. False: refused. */
-static bool lprompt_messages(struct told *t, yyjson_val *body, struct prompt_said *p)
+/* A text becomes one user message, and a chat is a list of messages. Returns false after
+ * req_fail(). */
+static bool lprompt_messages(struct sdk_request *t, yyjson_val *body, struct prompt_draft *p)
 {
     yyjson_val *text = yyjson_obj_get(body, "prompt");
     struct jsonw w;
     struct buf b;
 
     if (yyjson_is_arr(text)) {
-        p->messages = told_value(t, body, "prompt");
+        p->messages = sdk_value(t, body, "prompt");
         p->chat = true;
         return true;
     }
@@ -171,37 +173,38 @@ static bool lprompt_messages(struct told *t, yyjson_val *body, struct prompt_sai
     return true;
 }
 
-static enum step_next lprompt_added(struct told *t)
+static enum step_result lprompt_added(struct sdk_request *t)
 {
     struct prompt_found p;
 
     return prompt_found(t, &p) ? lprompt_answer(t, 201, &p, &p.spec.newest) : STEP_REFUSED;
 }
 
-enum step_next langfuse_prompt_new(struct told *t)
+static enum step_result langfuse_prompt_new(struct sdk_request *t)
 {
-    struct prompt_said p = {.chat = false};
+    struct prompt_draft p = {.chat = false};
     yyjson_val *root;
     yyjson_doc *doc;
     bool good;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    p.name = told_text(t, root, "name");
-    p.config = told_value(t, root, "config");
-    p.params = told_value(t, root, "params"); /* Ours, for `quoratectl import`. */
-    p.model = told_text(t, yyjson_obj_get(root, "config"), "model");
-    p.note = told_text(t, root, "commitMessage");
-    p.labels = told_value(t, root, "labels");
-    p.tags = told_value(t, root, "tags");
+    p.name = sdk_text(t, root, "name");
+    p.config = sdk_value(t, root, "config");
+    /* This field is an extension for `quoratectl import`. */
+    p.params = sdk_value(t, root, "params");
+    p.model = sdk_text(t, yyjson_obj_get(root, "config"), "model");
+    p.note = sdk_text(t, root, "commitMessage");
+    p.labels = sdk_value(t, root, "labels");
+    p.tags = sdk_value(t, root, "tags");
     good = lprompt_messages(t, root, &p);
     yyjson_doc_free(doc);
     return good ? prompt_add(t, &p, lprompt_added) : STEP_REFUSED;
 }
 
-static enum step_next lprompt_marked(struct told *t)
+static enum step_result lprompt_marked(struct sdk_request *t)
 {
     const struct spec_prompt_text *v;
     struct prompt_found p;
@@ -209,24 +212,29 @@ static enum step_next lprompt_marked(struct told *t)
     if (!prompt_found(t, &p)) {
         return STEP_REFUSED;
     }
-    v = prompt_version(&p.spec, t->part[1]);
+    v = prompt_version(&p.spec, t->params[1]);
     return lprompt_answer(t, 200, &p, v != NULL ? v : &p.spec.newest);
 }
 
-enum step_next langfuse_prompt_label(struct told *t)
+static enum step_result langfuse_prompt_label(struct sdk_request *t)
 {
     struct slice labels;
     yyjson_doc *doc;
     uint64_t no;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
-    labels = told_value(t, yyjson_doc_get_root(doc), "newLabels");
+    labels = sdk_value(t, yyjson_doc_get_root(doc), "newLabels");
     yyjson_doc_free(doc);
-    if (labels.n == 0 || labels.p[0] != '[' || scan_u64(t->part[1], INT64_MAX, &no) != 0) {
+    if (labels.n == 0 || labels.p[0] != '[' || scan_u64(t->params[1], INT64_MAX, &no) != 0) {
         return req_fail(t->req, 400, "invalid_request",
                         "newLabels: expected a list of labels, for a version by its number.");
     }
-    return prompt_mark(t, t->part[0], no, labels, lprompt_marked);
+    return prompt_mark(t, t->params[0], no, labels, lprompt_marked);
 }
+
+SDK_HANDLER(langfuse_prompts, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_prompt, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_prompt_new, SDK_NEEDS_NOTHING);
+SDK_HANDLER(langfuse_prompt_label, SDK_NEEDS_NOTHING);

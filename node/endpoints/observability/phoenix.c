@@ -1,17 +1,18 @@
-/* Phoenix's client: spans of a project, and what people say of them. A project is a name that spans
- * have; "default" are all that have none. */
+/* Phoenix's projects, spans and annotations. A project is a name on spans, and "default" holds
+ * those without one. */
 #include "node/endpoints/observability/phoenix.h"
 
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "node/endpoints/observability/calls.h"
+#include "node/endpoints/observability/sdk.h"
 
-#define PHOENIX_VERSION "20.24.0" /* Whose API this is: older ones are not asked for all of it. */
+/* The client uses fewer endpoints if the server reports an older version. */
+#define PHOENIX_VERSION "20.24.0"
 #define PHOENIX_PAGE    100
 
-struct slice phoenix_id_of(struct told *t, struct slice id, const char *of)
+struct slice phoenix_id_of(struct sdk_request *t, struct slice id, const char *of)
 {
     struct slice found = id, kind = slice_str(of);
     struct buf b;
@@ -27,19 +28,19 @@ struct slice phoenix_id_of(struct told *t, struct slice id, const char *of)
 
 void phoenix_open_data(struct jsonw *w, struct buf *out)
 {
-    buf_init(out, TOLD_ANSWER_MAX);
+    buf_init(out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(w, out);
     jsonw_obj(w);
     jsonw_key(w, "data");
 }
 
-enum step_next phoenix_close_data(struct told *t, struct jsonw *w, int status)
+enum step_result phoenix_close_data(struct sdk_request *t, struct jsonw *w, int status)
 {
     jsonw_obj_end(w);
-    return told_answer(t, status, w->out);
+    return sdk_respond(t, status, w->out);
 }
 
-enum step_next phoenix_close_list(struct told *t, struct jsonw *w, const struct look *l)
+enum step_result phoenix_close_list(struct sdk_request *t, struct jsonw *w, const struct look *l)
 {
     jsonw_arr_end(w);
     jsonw_key(w, "next_cursor");
@@ -52,41 +53,42 @@ enum step_next phoenix_close_list(struct told *t, struct jsonw *w, const struct 
     return phoenix_close_data(t, w, 200);
 }
 
-enum step_next phoenix_version(struct told *t)
+static enum step_result phoenix_version(struct sdk_request *t)
 {
-    return told_say(t, 200, "text/plain", SLICE(PHOENIX_VERSION));
+    return sdk_respond_as(t, 200, "text/plain", SLICE(PHOENIX_VERSION));
 }
 
-/* A lookup takes one value; among several, spans_found() chooses. */
-static void phoenix_narrow(const struct told *t, const char *theirs, const char *ours,
+/* A query can filter by one value only; spans_found() filters by several. */
+static void phoenix_narrow(const struct sdk_request *t, const char *theirs, const char *ours,
                            struct buf *query)
 {
-    struct told_filter f = told_filter(t, theirs);
+    struct sdk_filter f = sdk_filter(t, theirs);
 
     if (f.n == 1) {
-        told_escape(query, ours, f.v[0]);
+        sdk_query_add(query, ours, f.v[0]);
     }
 }
 
-static enum step_next phoenix_look(struct told *t, struct slice project, size_t limit, told_fn then)
+static enum step_result phoenix_look(struct sdk_request *t, struct slice project, size_t limit,
+                                     sdk_fn then)
 {
     static const char *const names[][2] = {
         {"cursor", "after"}, {"start_time", "since"}, {"end_time", "until"}};
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
-    buf_add_str(&query, limit > 0 ? "" : "&content=0"); /* Sums need no texts. */
-    told_escape(&query, "project", slice_eq(project, SLICE("default")) ? SLICE("") : project);
+    buf_add_str(&query, limit > 0 ? "" : "&content=0"); /* Totals do not need the content. */
+    sdk_query_add(&query, "project", slice_eq(project, SLICE("default")) ? SLICE("") : project);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        struct slice v = told_param(t, names[i][0]);
+        struct slice v = sdk_param(t, names[i][0]);
         if (v.n > 0 && (limit > 0 || i > 0)) {
-            told_escape(&query, names[i][1], v);
+            sdk_query_add(&query, names[i][1], v);
         }
     }
     phoenix_narrow(t, "trace_id", "trace", &query);
     phoenix_narrow(t, "name", "name", &query);
-    next = told_look(t, &query, limit, then);
+    next = sdk_query(t, &query, limit, then);
     buf_deinit(&query);
     return next;
 }
@@ -103,20 +105,20 @@ static void project_write(struct jsonw *w, struct slice name)
     jsonw_obj_end(w);
 }
 
-enum step_next phoenix_project(struct told *t)
+static enum step_result phoenix_project(struct sdk_request *t)
 {
     struct jsonw w;
     struct buf out;
 
     phoenix_open_data(&w, &out);
-    project_write(&w, phoenix_id_of(t, t->part[0], "Project"));
+    project_write(&w, phoenix_id_of(t, t->params[0], "Project"));
     return phoenix_close_data(t, &w, 200);
 }
 
-/* Of what came last. */
-static enum step_next projects_found(struct told *t)
+/* Lists the projects of the most recent rows. */
+static enum step_result projects_found(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups projects;
@@ -132,43 +134,43 @@ static enum step_next projects_found(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_projects(struct told *t)
+static enum step_result phoenix_projects(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&content=0");
-    next = told_look(t, &query, QUERY_LIMIT_MAX, projects_found);
+    next = sdk_query(t, &query, QUERY_LIMIT_MAX, projects_found);
     buf_deinit(&query);
     return next;
 }
 
 /* --- spans --- */
 
-static enum step_next phoenix_none(struct told *t)
+static enum step_result phoenix_none(struct sdk_request *t)
 {
     return req_fail(t->req, 404, "not_found", "Project with name %.*s not found",
-                    SLICE_FMT(t->part[0]));
+                    SLICE_FMT(t->params[0]));
 }
 
 static const char *const spans_filters[] = {"trace_id", "span_id",   "parent_id",
                                             "name",     "span_kind", "status_code"};
 #define SPANS_FILTERS ARRAY_LEN(spans_filters)
 
-/* True: one of them is given. */
-static bool spans_filters_read(const struct told *t, struct told_filter ret[SPANS_FILTERS])
+/* Returns whether any filter is set. */
+static bool spans_filters_read(const struct sdk_request *t, struct sdk_filter ret[SPANS_FILTERS])
 {
     bool any = false;
 
     for (size_t i = 0; i < SPANS_FILTERS; i++) {
-        ret[i] = told_filter(t, spans_filters[i]);
+        ret[i] = sdk_filter(t, spans_filters[i]);
         any = any || ret[i].n > 0;
     }
     return any;
 }
 
-static bool spans_passes(const struct told_filter filters[SPANS_FILTERS], const struct row *r)
+static bool spans_passes(const struct sdk_filter filters[SPANS_FILTERS], const struct row *r)
 {
     const struct slice has[SPANS_FILTERS] = {r->trace,
                                              r->id,
@@ -179,21 +181,21 @@ static bool spans_passes(const struct told_filter filters[SPANS_FILTERS], const 
     bool passes = phoenix_is_span(r);
 
     for (size_t i = 0; i < SPANS_FILTERS; i++) {
-        passes = passes && told_passes(filters[i], has[i]);
+        passes = passes && sdk_filter_matches(filters[i], has[i]);
     }
     return passes;
 }
 
-static enum step_next spans_found(struct told *t)
+static enum step_result spans_found(struct sdk_request *t)
 {
-    uint64_t limit = told_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX), n = 0;
-    struct told_filter filters[SPANS_FILTERS];
+    uint64_t limit = sdk_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX), n = 0;
+    struct sdk_filter filters[SPANS_FILTERS];
     bool filtered = spans_filters_read(t, filters);
-    struct look *l = t->look;
+    struct look *l = t->result;
     struct jsonw w;
     struct buf out;
 
-    if (l->n == 0 && !filtered && told_param(t, "cursor").n == 0) {
+    if (l->n == 0 && !filtered && sdk_param(t, "cursor").n == 0) {
         return phoenix_none(t);
     }
     phoenix_open_data(&w, &out);
@@ -204,7 +206,7 @@ static enum step_next spans_found(struct told *t)
             continue;
         }
         phoenix_write_span(&w, r);
-        if (++n == limit && i + 1 < l->n) { /* The page ends before the lookup does. */
+        if (++n == limit && i + 1 < l->n) { /* The page is full before the result is. */
             l->next_us = r->seen_us;
             l->next_id = r->id;
         }
@@ -212,71 +214,72 @@ static enum step_next spans_found(struct told *t)
     return phoenix_close_list(t, &w, l);
 }
 
-/* Its client stops at an empty page, so a filter gets as many rows to choose from as it can. */
-enum step_next phoenix_spans(struct told *t)
+/* The client stops at an empty page, so a filtered query fetches as many rows as it can. */
+static enum step_result phoenix_spans(struct sdk_request *t)
 {
-    uint64_t limit = told_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX);
-    struct told_filter filters[SPANS_FILTERS];
+    uint64_t limit = sdk_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX);
+    struct sdk_filter filters[SPANS_FILTERS];
 
-    return phoenix_look(t, phoenix_id_of(t, t->part[0], "Project"),
+    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"),
                         spans_filters_read(t, filters) ? QUERY_LIMIT_MAX : limit, spans_found);
 }
 
-static enum step_next table_found(struct told *t)
+static enum step_result table_found(struct sdk_request *t)
 {
     static const char boundary[] = "quorate-spans";
-    enum step_next next;
+    enum step_result next;
     struct jsonw w;
     struct buf out;
 
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     buf_printf(&out, "--%s\r\nContent-Type: application/json\r\n\r\n", boundary);
     jsonw_init(&w, &out);
-    phoenix_write_table(&w, t->look->rows, t->look->n);
+    phoenix_write_table(&w, t->result->rows, t->result->n);
     buf_printf(&out, "\r\n--%s--\r\n", boundary);
-    next = told_say(t, 200, "multipart/mixed; boundary=quorate-spans", buf_slice(&out));
+    next = sdk_respond_as(t, 200, "multipart/mixed; boundary=quorate-spans", buf_slice(&out));
     buf_deinit(&out);
     return next;
 }
 
-enum step_next phoenix_table(struct told *t)
+static enum step_result phoenix_table(struct sdk_request *t)
 {
-    struct slice project = told_param(t, "project_name");
+    struct slice project = sdk_param(t, "project_name");
     uint64_t limit = QUERY_LIMIT_MAX;
     yyjson_doc *doc;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
-    (void)scan_u64(told_value(t, yyjson_doc_get_root(doc), "limit"), QUERY_LIMIT_MAX, &limit);
+    (void)scan_u64(sdk_value(t, yyjson_doc_get_root(doc), "limit"), QUERY_LIMIT_MAX, &limit);
     yyjson_doc_free(doc);
     return phoenix_look(t, project.n > 0 ? project : SLICE("default"), limit > 0 ? limit : 1,
                         table_found);
 }
 
-enum step_next phoenix_spans_new(struct told *t)
+static enum step_result phoenix_spans_new(struct sdk_request *t)
 {
-    struct req_keep *k = told_keep_new(t);
+    struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct spans s;
     struct row like;
     int rv;
 
-    req_row_like(t->req, &like);
-    spans_begin(&s, &k->keep.rows, &like);
-    rv = phoenix_read_spans(&s, t->body, phoenix_id_of(t, t->part[0], "Project"), &err);
+    ingest_row_template(t->req, &like);
+    spans_begin(&s, &k->write.rows, &like);
+    rv = phoenix_read_spans(&s, t->body, phoenix_id_of(t, t->params[0], "Project"), &err);
     k->http = 202;
-    buf_printf(&k->answer, "{\"total_received\":%zu,\"total_queued\":%zu}", s.n + s.n_refused, s.n);
+    buf_printf(&k->response, "{\"total_received\":%zu,\"total_queued\":%zu}", s.n + s.n_refused,
+               s.n);
     k->why = spans_problems(&s, t->req->arena);
     if (k->why != NULL) {
-        req_keep_tell(t->req, k->why);
+        ingest_report(t->req, k->why);
     }
     spans_end(&s);
     if (rv != 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 400, err.text);
+        ingest_free(k);
+        return ingest_refuse(t->req, 400, err.text);
     }
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
 /* --- traces and sessions: sums over spans --- */
@@ -302,16 +305,17 @@ static void psum_add(struct psum *to, const struct psum *p)
     to->output += p->output;
 }
 
-/* One a trace; those of a session stand together when @sessions, and what has none is left out. */
-static size_t psum_all(struct told *t, bool sessions, struct psum **ret)
+/* Computes one total for each trace. With @sessions they are grouped by session, and traces without
+ * one are left out. */
+static size_t psum_all(struct sdk_request *t, bool sessions, struct psum **ret)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct psum *v = arena_alloc(t->req->arena, (l->n + 1) * sizeof *v);
     size_t n = 0, kept = 0;
 
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[i];
-        bool counts = r->kind != ROW_AGENT; /* An agent repeats the tokens of its calls. */
+        bool counts = r->kind != ROW_AGENT; /* An agent span repeats the tokens of its calls. */
         if (phoenix_is_span(r) && r->trace.n > 0 && (!sessions || r->session.n > 0)) {
             v[n++] = (struct psum){sessions ? r->session : SLICE(""),
                                    r->trace,
@@ -335,9 +339,9 @@ static size_t psum_all(struct told *t, bool sessions, struct psum **ret)
     return kept;
 }
 
-static void psum_write(struct told *t, struct jsonw *w, const struct psum *p)
+static void psum_write(struct sdk_request *t, struct jsonw *w, const struct psum *p)
 {
-    phoenix_write_id(w, "project_id", "Project", t->part[0]);
+    phoenix_write_id(w, "project_id", "Project", t->params[0]);
     row_json_time(w, "start_time", p->begin_us);
     row_json_time(w, "end_time", p->end_us);
     jsonw_ku64(w, "token_count_prompt", p->input);
@@ -345,7 +349,7 @@ static void psum_write(struct told *t, struct jsonw *w, const struct psum *p)
     jsonw_ku64(w, "token_count_total", p->input + p->output);
 }
 
-static enum step_next traces_found(struct told *t)
+static enum step_result traces_found(struct sdk_request *t)
 {
     struct psum *v;
     size_t n = psum_all(t, false, &v);
@@ -369,12 +373,12 @@ static enum step_next traces_found(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_traces(struct told *t)
+static enum step_result phoenix_traces(struct sdk_request *t)
 {
-    return phoenix_look(t, phoenix_id_of(t, t->part[0], "Project"), 0, traces_found);
+    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"), 0, traces_found);
 }
 
-static void session_write(struct told *t, struct jsonw *w, const struct psum *v, size_t n)
+static void session_write(struct sdk_request *t, struct jsonw *w, const struct psum *v, size_t n)
 {
     struct psum all = v[0];
 
@@ -399,7 +403,7 @@ static void session_write(struct told *t, struct jsonw *w, const struct psum *v,
     jsonw_obj_end(w);
 }
 
-static enum step_next sessions_found(struct told *t)
+static enum step_result sessions_found(struct sdk_request *t)
 {
     struct psum *v;
     size_t n = psum_all(t, true, &v), begin = 0;
@@ -417,16 +421,16 @@ static enum step_next sessions_found(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_sessions(struct told *t)
+static enum step_result phoenix_sessions(struct sdk_request *t)
 {
-    return phoenix_look(t, phoenix_id_of(t, t->part[0], "Project"), 0, sessions_found);
+    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"), 0, sessions_found);
 }
 
 /* --- annotations --- */
 
-enum step_next phoenix_annotations_new(struct told *t)
+static enum step_result phoenix_annotations_new(struct sdk_request *t)
 {
-    struct req_keep *k = told_keep_new(t);
+    struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct slice rest, bytes;
     struct spans s;
@@ -435,8 +439,8 @@ enum step_next phoenix_annotations_new(struct told *t)
     bool list;
     int rv;
 
-    req_row_like(t->req, &r);
-    spans_begin(&s, &k->keep.rows, &r);
+    ingest_row_template(t->req, &r);
+    spans_begin(&s, &k->write.rows, &r);
     rv = phoenix_read_annotations(&s, t->body, &err);
     if (rv == 0 && s.n_refused > 0) {
         errmsg_set(&err, "%s", s.problems[0].why);
@@ -444,17 +448,17 @@ enum step_next phoenix_annotations_new(struct told *t)
     }
     spans_end(&s);
     if (rv != 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 422, err.text);
+        ingest_free(k);
+        return ingest_refuse(t->req, 422, err.text);
     }
     list = !slice_ends(exchange_request(t->req->exchange)->path, SLICE("_notes"));
-    jsonw_init(&w, &k->answer);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_key(&w, "data");
     if (list) {
         jsonw_arr(&w);
     }
-    rest = buf_slice(&k->keep.rows);
+    rest = buf_slice(&k->write.rows);
     while (row_next(&rest, &bytes) == 1 && row_read(bytes, &r) == 0) {
         jsonw_obj(&w);
         phoenix_write_id(&w, "id", "SpanAnnotation", r.id);
@@ -464,11 +468,11 @@ enum step_next phoenix_annotations_new(struct told *t)
         jsonw_arr_end(&w);
     }
     jsonw_obj_end(&w);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-/* ?span_ids=a&span_ids=b */
-static bool annotations_asked(const struct told *t, struct slice span, size_t *ret_n)
+/* Matches the repeated parameter, as in ?span_ids=a&span_ids=b. */
+static bool annotations_asked(const struct sdk_request *t, struct slice span, size_t *ret_n)
 {
     struct slice query = exchange_request(t->req->exchange)->query;
     bool found = false;
@@ -486,10 +490,10 @@ static bool annotations_asked(const struct told *t, struct slice span, size_t *r
     return found;
 }
 
-static enum step_next annotations_found(struct told *t)
+static enum step_result annotations_found(struct sdk_request *t)
 {
-    struct slice without = told_param(t, "exclude_annotation_names");
-    const struct look *l = t->look;
+    struct slice without = sdk_param(t, "exclude_annotation_names");
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
     size_t n;
@@ -505,9 +509,9 @@ static enum step_next annotations_found(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_annotations(struct told *t)
+static enum step_result phoenix_annotations(struct sdk_request *t)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
     size_t n;
 
@@ -515,9 +519,20 @@ enum step_next phoenix_annotations(struct told *t)
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=score");
     if (n == 1) {
-        told_escape(&query, "parent", told_param(t, "span_ids"));
+        sdk_query_add(&query, "parent", sdk_param(t, "span_ids"));
     }
-    next = told_look(t, &query, 0, annotations_found);
+    next = sdk_query(t, &query, 0, annotations_found);
     buf_deinit(&query);
     return next;
 }
+
+SDK_HANDLER(phoenix_version, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_projects, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_project, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_spans, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_spans_new, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_table, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_traces, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_sessions, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_annotations_new, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_annotations, SDK_NEEDS_STORE);

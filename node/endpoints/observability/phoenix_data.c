@@ -1,12 +1,13 @@
-/* Phoenix's datasets. An upload makes a version: the time of the newest item, in milliseconds. */
+/* Phoenix's datasets. Each upload creates a version, which is the time of its newest item in
+ * milliseconds. */
 #include <stdlib.h>
 
 #include "base/crypto.h"
 #include "base/http/form.h"
 #include "base/strmap.h"
-#include "node/endpoints/observability/calls.h"
 #include "node/endpoints/observability/data.h"
 #include "node/endpoints/observability/phoenix.h"
+#include "node/endpoints/observability/sdk.h"
 
 #define PDATA_HEX_CHARS 16
 
@@ -17,15 +18,15 @@ static void pset_write(struct jsonw *w, const struct data_set *d, size_t n)
     jsonw_obj(w);
     phoenix_write_id(w, "id", "Dataset", d->name);
     jsonw_kslice(w, "name", d->spec.title);
-    told_opt(w, "description", d->spec.description);
-    told_raw(w, "metadata", d->spec.metadata, "{}");
+    sdk_write_optional(w, "description", d->spec.description);
+    sdk_write_raw(w, "metadata", d->spec.metadata, "{}");
     row_json_time(w, "created_at", (uint64_t)d->spec.created_ms * 1000);
     row_json_time(w, "updated_at", d->changed_us);
     jsonw_ku64(w, "example_count", n);
     jsonw_obj_end(w);
 }
 
-static void pset_write_version(struct told *t, struct jsonw *w, const char *key,
+static void pset_write_version(struct sdk_request *t, struct jsonw *w, const char *key,
                                const struct row *rows, size_t n)
 {
     uint64_t newest = 0;
@@ -38,14 +39,14 @@ static void pset_write_version(struct told *t, struct jsonw *w, const char *key,
 
 /* --- reading --- */
 
-static enum step_next pset_counted(struct told *t)
+static enum step_result pset_counted(struct sdk_request *t)
 {
     struct row *rows;
     struct jsonw w;
     struct buf out;
 
     phoenix_open_data(&w, &out);
-    pset_write(&w, t->own, data_items_found(t, &rows));
+    pset_write(&w, t->state, data_items_found(t, &rows));
     return phoenix_close_data(t, &w, 200);
 }
 
@@ -54,18 +55,18 @@ static void pexample_write(struct jsonw *w, const struct row *r)
     jsonw_obj(w);
     phoenix_write_id(w, "id", "DatasetExample", r->id);
     phoenix_write_id(w, "node_id", "DatasetExample", r->id);
-    told_raw(w, "input", r->input, "{}");
-    told_raw(w, "output", r->output, "{}");
-    told_raw(w, "metadata", r->meta, "{}");
+    sdk_write_raw(w, "input", r->input, "{}");
+    sdk_write_raw(w, "output", r->output, "{}");
+    sdk_write_raw(w, "metadata", r->meta, "{}");
     row_json_time(w, "updated_at", r->seen_us);
     jsonw_key(w, "source");
     jsonw_null(w);
     jsonw_obj_end(w);
 }
 
-static enum step_next pexamples_found(struct told *t)
+static enum step_result pexamples_found(struct sdk_request *t)
 {
-    const struct data_set *d = t->own;
+    const struct data_set *d = t->state;
     struct row *rows;
     size_t n = data_items_found(t, &rows);
     struct jsonw w;
@@ -87,44 +88,44 @@ static enum step_next pexamples_found(struct told *t)
     return phoenix_close_data(t, &w, 200);
 }
 
-/* Items as they were at a version. */
-static enum step_next pset_items(struct told *t, told_fn then)
+/* Finds the items as they were at a version. */
+static enum step_result pset_items(struct sdk_request *t, sdk_fn then)
 {
-    struct slice version = phoenix_id_of(t, told_param(t, "version_id"), "DatasetVersion");
+    struct slice version = phoenix_id_of(t, sdk_param(t, "version_id"), "DatasetVersion");
     struct data_set *d = arena_zalloc(t->req->arena, sizeof *d);
-    enum step_next next;
+    enum step_result next;
     struct buf query;
     uint64_t ms;
 
     if (!data_found(t, d)) {
         return STEP_REFUSED;
     }
-    t->own = d;
+    t->state = d;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item");
-    told_escape(&query, "trace", d->name);
+    sdk_query_add(&query, "trace", d->name);
     if (scan_u64(version, UINT64_MAX / 2000, &ms) == 0 && ms > 0) {
         buf_printf(&query, "&until=%llu", (unsigned long long)ms + 1);
     }
-    next = told_look(t, &query, 0, then);
+    next = sdk_query(t, &query, 0, then);
     buf_deinit(&query);
     return next;
 }
 
-static enum step_next pset_count(struct told *t)
+static enum step_result pset_count(struct sdk_request *t)
 {
     return pset_items(t, pset_counted);
 }
 
-static enum step_next pset_examples(struct told *t)
+static enum step_result pset_examples(struct sdk_request *t)
 {
     return pset_items(t, pexamples_found);
 }
 
-/* One for each time at which items came, the newest first. */
-static enum step_next pversions_found(struct told *t)
+/* Lists a version for each time at which items were added, newest first. */
+static enum step_result pversions_found(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     uint64_t last_ms = 0;
     struct jsonw w;
     struct buf out;
@@ -148,24 +149,24 @@ static enum step_next pversions_found(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-static enum step_next pset_versions(struct told *t)
+static enum step_result pset_versions(struct sdk_request *t)
 {
     return pset_items(t, pversions_found);
 }
 
-enum step_next phoenix_versions(struct told *t)
+static enum step_result phoenix_versions(struct sdk_request *t)
 {
-    return data_find(t, SLICE(""), phoenix_id_of(t, t->part[0], "Dataset"), pset_versions);
+    return data_find(t, SLICE(""), phoenix_id_of(t, t->params[0], "Dataset"), pset_versions);
 }
 
-enum step_next phoenix_dataset(struct told *t)
+static enum step_result phoenix_dataset(struct sdk_request *t)
 {
-    return data_find(t, SLICE(""), phoenix_id_of(t, t->part[0], "Dataset"), pset_count);
+    return data_find(t, SLICE(""), phoenix_id_of(t, t->params[0], "Dataset"), pset_count);
 }
 
-enum step_next phoenix_examples(struct told *t)
+static enum step_result phoenix_examples(struct sdk_request *t)
 {
-    return data_find(t, SLICE(""), phoenix_id_of(t, t->part[0], "Dataset"), pset_examples);
+    return data_find(t, SLICE(""), phoenix_id_of(t, t->params[0], "Dataset"), pset_examples);
 }
 
 struct psets {
@@ -173,9 +174,9 @@ struct psets {
     size_t n;
 };
 
-static enum step_next psets_counted(struct told *t)
+static enum step_result psets_counted(struct sdk_request *t)
 {
-    const struct psets *s = t->own;
+    const struct psets *s = t->state;
     struct row *rows;
     size_t n = data_items_found(t, &rows);
     struct jsonw w;
@@ -192,37 +193,37 @@ static enum step_next psets_counted(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-static enum step_next psets_listed(struct told *t)
+static enum step_result psets_listed(struct sdk_request *t)
 {
     struct psets *s = arena_zalloc(t->req->arena, sizeof *s);
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
-    if (!told_changed(t)) {
+    if (!sdk_txn_ok(t)) {
         return STEP_REFUSED;
     }
     s->n = data_listed(t, &s->all);
-    t->own = s;
+    t->state = s;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item&content=0");
-    next = told_look(t, &query, 0, psets_counted);
+    next = sdk_query(t, &query, 0, psets_counted);
     buf_deinit(&query);
     return next;
 }
 
-enum step_next phoenix_datasets(struct told *t)
+static enum step_result phoenix_datasets(struct sdk_request *t)
 {
-    return data_list(t, told_param(t, "name"), psets_listed);
+    return data_list(t, sdk_param(t, "name"), psets_listed);
 }
 
-static enum step_next pset_dropped(struct told *t)
+static enum step_result pset_dropped(struct sdk_request *t)
 {
-    return told_changed(t) ? told_say(t, 204, "application/json", SLICE("")) : STEP_REFUSED;
+    return sdk_txn_ok(t) ? sdk_respond_as(t, 204, "application/json", SLICE("")) : STEP_REFUSED;
 }
 
-enum step_next phoenix_dataset_gone(struct told *t)
+static enum step_result phoenix_dataset_gone(struct sdk_request *t)
 {
-    return data_drop(t, phoenix_id_of(t, t->part[0], "Dataset"), pset_dropped);
+    return data_drop(t, phoenix_id_of(t, t->params[0], "Dataset"), pset_dropped);
 }
 
 /* --- an upload --- */
@@ -230,12 +231,12 @@ enum step_next phoenix_dataset_gone(struct told *t)
 struct pupload {
     struct row *rows;
     size_t n, n_created, n_updated, n_deleted;
-    bool syncs; /* "update": what is not in it goes. */
+    bool syncs; /* The action is "update", which deletes items that are not in the upload. */
     struct data_set set;
 };
 
-/* Two examples of one text are two. */
-static struct slice pupload_id(struct told *t, const struct row *r, size_t same)
+/* Two examples with the same text get different ids. */
+static struct slice pupload_id(struct sdk_request *t, const struct row *r, size_t same)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t digest[SHA256_BYTES];
@@ -254,7 +255,7 @@ static struct slice pupload_id(struct told *t, const struct row *r, size_t same)
     return arena_slice(t->req->arena, slice_of(hex, PDATA_HEX_CHARS));
 }
 
-static struct slice pupload_part(struct told *t, yyjson_val *list, size_t i)
+static struct slice pupload_part(struct sdk_request *t, yyjson_val *list, size_t i)
 {
     yyjson_val *v = yyjson_arr_get(list, i);
     struct slice json = SLICE("");
@@ -269,8 +270,8 @@ static struct slice pupload_part(struct told *t, yyjson_val *list, size_t i)
     return json;
 }
 
-/* False: refused. */
-static bool pupload_read(struct told *t, yyjson_val *root, struct pupload *u)
+/* Returns false after req_fail(). */
+static bool pupload_read(struct sdk_request *t, yyjson_val *root, struct pupload *u)
 {
     yyjson_val *ids = yyjson_obj_get(root, "example_ids"),
                *spans = yyjson_obj_get(root, "span_ids");
@@ -287,9 +288,9 @@ static bool pupload_read(struct told *t, yyjson_val *root, struct pupload *u)
     strmap_init(&seen);
     for (size_t i = 0; i < u->n && good; i++) {
         struct row *r = &u->rows[i];
-        req_row_like(t->req, r);
+        ingest_row_template(t->req, r);
         r->kind = ROW_ITEM;
-        r->at_us = r->seen_us + i; /* They stay in order. */
+        r->at_us = r->seen_us + i; /* This preserves their order. */
         r->input = pupload_part(t, lists[0], i);
         r->output = pupload_part(t, lists[1], i);
         r->meta = pupload_part(t, lists[2], i);
@@ -310,20 +311,20 @@ static bool pupload_read(struct told *t, yyjson_val *root, struct pupload *u)
     return good;
 }
 
-static enum step_next pupload_keep(struct told *t)
+static enum step_result pupload_keep(struct sdk_request *t)
 {
-    struct pupload *u = t->own;
-    struct req_keep *k = told_keep_new(t);
+    struct pupload *u = t->state;
+    struct ingest *k = sdk_ingest_new(t);
     struct jsonw w;
 
     for (size_t i = 0; i < u->n; i++) {
         u->rows[i].trace = u->rows[i].dataset = u->set.name;
         u->rows[i].name = u->set.spec.title;
         if (u->rows[i].id.n > 0) {
-            row_add(&k->keep.rows, &u->rows[i]);
+            row_add(&k->write.rows, &u->rows[i]);
         }
     }
-    jsonw_init(&w, &k->answer);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_key(&w, "data");
     jsonw_obj(&w);
@@ -334,7 +335,7 @@ static enum step_next pupload_keep(struct told *t)
     jsonw_ku64(&w, "num_deleted_examples", u->n_deleted);
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
 static bool pupload_same(const struct row *a, const struct row *b)
@@ -343,10 +344,10 @@ static bool pupload_same(const struct row *a, const struct row *b)
            slice_eq(a->meta, b->meta);
 }
 
-/* What is there already stays as it is; what is not in the upload goes. */
-static enum step_next pupload_compare(struct told *t)
+/* Leaves existing items alone, and deletes those that are not in the upload. */
+static enum step_result pupload_compare(struct sdk_request *t)
 {
-    struct pupload *u = t->own;
+    struct pupload *u = t->state;
     struct strmap now;
     struct row *old, *all;
     size_t n_old = data_items_found(t, &old), n = u->n;
@@ -365,7 +366,7 @@ static enum step_next pupload_compare(struct told *t)
             u->n_updated += !pupload_same(r, &old[i]);
             r->at_us = old[i].at_us;
         } else if (u->syncs) {
-            req_row_like(t->req, &all[n]);
+            ingest_row_template(t->req, &all[n]);
             all[n].kind = ROW_ITEM;
             all[n].code = SLICE(DATA_GONE);
             all[n++].id = arena_slice(t->req->arena, old[i].id);
@@ -378,15 +379,15 @@ static enum step_next pupload_compare(struct told *t)
     return pupload_keep(t);
 }
 
-static enum step_next pupload_put(struct told *t)
+static enum step_result pupload_put(struct sdk_request *t)
 {
-    struct pupload *u = t->own;
+    struct pupload *u = t->state;
 
     return data_found(t, &u->set) ? data_items(t, u->set.name, pupload_compare) : STEP_REFUSED;
 }
 
-/* A table becomes what lists are. False: refused. */
-static bool pupload_form(struct told *t, struct slice boundary)
+/* Converts an uploaded table to the JSON form. Returns false after req_fail(). */
+static bool pupload_form(struct sdk_request *t, struct slice boundary)
 {
     struct buf json;
     int rv;
@@ -394,7 +395,7 @@ static bool pupload_form(struct told *t, struct slice boundary)
     if (boundary.n == 0) {
         return true;
     }
-    buf_init(&json, TOLD_ANSWER_MAX);
+    buf_init(&json, SDK_RESPONSE_BYTES_MAX);
     rv = phoenix_read_table(t->body, boundary, &json);
     if (rv == 0) {
         t->body = arena_slice(t->req->arena, buf_slice(&json));
@@ -406,7 +407,7 @@ static bool pupload_form(struct told *t, struct slice boundary)
     return rv == 0;
 }
 
-enum step_next phoenix_upload(struct told *t)
+static enum step_result phoenix_upload(struct sdk_request *t)
 {
     struct slice type = headers_get(&exchange_request(t->req->exchange)->headers, "content-type");
     struct pupload *u = arena_zalloc(t->req->arena, sizeof *u);
@@ -415,15 +416,22 @@ enum step_next phoenix_upload(struct told *t)
     yyjson_doc *doc;
     bool good;
 
-    if (!pupload_form(t, form_boundary(type)) || !told_json(t, &doc)) {
+    if (!pupload_form(t, form_boundary(type)) || !sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    s.title = told_text(t, root, "name");
-    s.description = told_text(t, root, "description");
+    s.title = sdk_text(t, root, "name");
+    s.description = sdk_text(t, root, "description");
     u->syncs = !slice_eq(json_slice(yyjson_obj_get(root, "action")), SLICE("append"));
     good = pupload_read(t, root, u);
     yyjson_doc_free(doc);
-    t->own = u;
+    t->state = u;
     return good ? data_put(t, &s, pupload_put) : STEP_REFUSED;
 }
+
+SDK_HANDLER(phoenix_upload, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_datasets, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_dataset, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_dataset_gone, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_versions, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_examples, SDK_NEEDS_STORE);

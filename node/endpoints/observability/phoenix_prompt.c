@@ -1,11 +1,12 @@
-/* Prompts as Phoenix's client reads and writes them. A version's id has its number and its prompt:
- * base64("PromptVersion:2:greet"). What its template has beside the messages is in `config`. */
+/* Phoenix's prompt API. A version's id holds its number and its prompt:
+ * base64("PromptVersion:2:greet"). The parts of a template other than its messages are stored in
+ * `config`. */
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "node/endpoints/observability/calls.h"
 #include "node/endpoints/observability/phoenix.h"
 #include "node/endpoints/observability/prompt.h"
+#include "node/endpoints/observability/sdk.h"
 
 static const char *const pprompt_kept[] = {
     "model_provider",        "template_type",   "template_format", "tools",
@@ -32,7 +33,7 @@ static void pprompt_write_kept(struct jsonw *w, const struct spec_prompt_text *v
             jsonw_key(w, pprompt_kept[i]);
             jsonw_obj(w);
             jsonw_kstr(w, "type", "openai");
-            told_raw(w, "openai", v->params, "{}");
+            sdk_write_raw(w, "openai", v->params, "{}");
             jsonw_obj_end(w);
         }
         free(json);
@@ -40,7 +41,7 @@ static void pprompt_write_kept(struct jsonw *w, const struct spec_prompt_text *v
     yyjson_doc_free(doc);
 }
 
-static void pprompt_write(struct told *t, struct jsonw *w, const struct prompt_found *p,
+static void pprompt_write(struct sdk_request *t, struct jsonw *w, const struct prompt_found *p,
                           const struct spec_prompt_text *v)
 {
     jsonw_obj(w);
@@ -51,14 +52,14 @@ static void pprompt_write(struct told *t, struct jsonw *w, const struct prompt_f
     jsonw_key(w, "template");
     jsonw_obj(w);
     jsonw_kstr(w, "type", "chat");
-    told_raw(w, "messages", v->messages, "[]");
+    sdk_write_raw(w, "messages", v->messages, "[]");
     jsonw_obj_end(w);
     pprompt_write_kept(w, v);
     jsonw_obj_end(w);
 }
 
-static enum step_next pprompt_answer(struct told *t, const struct prompt_found *p,
-                                     const struct spec_prompt_text *v)
+static enum step_result pprompt_answer(struct sdk_request *t, const struct prompt_found *p,
+                                       const struct spec_prompt_text *v)
 {
     struct jsonw w;
     struct buf out;
@@ -73,23 +74,23 @@ static enum step_next pprompt_answer(struct told *t, const struct prompt_found *
 
 /* --- reading --- */
 
-static enum step_next pprompt_read(struct told *t)
+static enum step_result pprompt_read(struct sdk_request *t)
 {
     struct prompt_found p;
 
     if (!prompt_found(t, &p)) {
         return STEP_REFUSED;
     }
-    return pprompt_answer(t, &p,
-                          t->part[1].n > 0 ? prompt_version(&p.spec, t->part[1]) : &p.spec.newest);
+    return pprompt_answer(
+        t, &p, t->params[1].n > 0 ? prompt_version(&p.spec, t->params[1]) : &p.spec.newest);
 }
 
-enum step_next phoenix_prompt(struct told *t)
+static enum step_result phoenix_prompt(struct sdk_request *t)
 {
-    return prompt_find(t, phoenix_id_of(t, t->part[0], "Prompt"), pprompt_read);
+    return prompt_find(t, phoenix_id_of(t, t->params[0], "Prompt"), pprompt_read);
 }
 
-static enum step_next pprompt_read_all(struct told *t)
+static enum step_result pprompt_read_all(struct sdk_request *t)
 {
     struct prompt_found p;
     struct jsonw w;
@@ -107,19 +108,19 @@ static enum step_next pprompt_read_all(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_prompt_versions(struct told *t)
+static enum step_result phoenix_prompt_versions(struct sdk_request *t)
 {
-    return prompt_find(t, phoenix_id_of(t, t->part[0], "Prompt"), pprompt_read_all);
+    return prompt_find(t, phoenix_id_of(t, t->params[0], "Prompt"), pprompt_read_all);
 }
 
-/* "2:greet" */
-static bool pprompt_id(struct told *t, struct slice *ret_no, struct slice *ret_name)
+/* Parses an id such as "2:greet". */
+static bool pprompt_id(struct sdk_request *t, struct slice *ret_no, struct slice *ret_name)
 {
-    *ret_name = phoenix_id_of(t, t->part[0], "PromptVersion");
+    *ret_name = phoenix_id_of(t, t->params[0], "PromptVersion");
     return scan_token(ret_name, ':', 20, ret_no) == 0;
 }
 
-static enum step_next pprompt_read_id(struct told *t)
+static enum step_result pprompt_read_id(struct sdk_request *t)
 {
     struct slice no, name;
     struct prompt_found p;
@@ -130,7 +131,7 @@ static enum step_next pprompt_read_id(struct told *t)
     return pprompt_answer(t, &p, pprompt_id(t, &no, &name) ? prompt_version(&p.spec, no) : NULL);
 }
 
-enum step_next phoenix_prompt_by_id(struct told *t)
+static enum step_result phoenix_prompt_by_id(struct sdk_request *t)
 {
     struct slice no, name;
 
@@ -139,7 +140,7 @@ enum step_next phoenix_prompt_by_id(struct told *t)
                : req_fail(t->req, 404, "not_found", "There is no such version of a prompt.");
 }
 
-enum step_next phoenix_prompts(struct told *t)
+static enum step_result phoenix_prompts(struct sdk_request *t)
 {
     const struct view_prompt *p;
     struct jsonw w;
@@ -147,7 +148,7 @@ enum step_next phoenix_prompts(struct told *t)
 
     phoenix_open_data(&w, &out);
     jsonw_arr(&w);
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->caller.key, &at)) != NULL;) {
         jsonw_obj(&w);
         phoenix_write_id(&w, "id", "Prompt", p->name);
         jsonw_kslice(&w, "name", p->spec.n_aliases > 0 ? p->spec.aliases[0] : p->name);
@@ -162,14 +163,14 @@ enum step_next phoenix_prompts(struct told *t)
 
 /* --- writing --- */
 
-static enum step_next pprompt_added(struct told *t)
+static enum step_result pprompt_added(struct sdk_request *t)
 {
     struct prompt_found p;
 
     return prompt_found(t, &p) ? pprompt_answer(t, &p, &p.spec.newest) : STEP_REFUSED;
 }
 
-static struct slice pprompt_config(struct told *t, yyjson_val *version)
+static struct slice pprompt_config(struct sdk_request *t, yyjson_val *version)
 {
     struct slice config;
     struct jsonw w;
@@ -179,9 +180,9 @@ static struct slice pprompt_config(struct told *t, yyjson_val *version)
     jsonw_init(&w, &b);
     jsonw_obj(&w);
     for (size_t i = 0; i < ARRAY_LEN(pprompt_kept); i++) {
-        struct slice v = told_value(t, version, pprompt_kept[i]);
+        struct slice v = sdk_value(t, version, pprompt_kept[i]);
         if (v.n > 0) {
-            told_raw(&w, pprompt_kept[i], v, "null");
+            sdk_write_raw(&w, pprompt_kept[i], v, "null");
         }
     }
     jsonw_obj_end(&w);
@@ -190,49 +191,50 @@ static struct slice pprompt_config(struct told *t, yyjson_val *version)
     return config;
 }
 
-enum step_next phoenix_prompt_new(struct told *t)
+static enum step_result phoenix_prompt_new(struct sdk_request *t)
 {
-    struct prompt_said p = {.chat = true};
+    struct prompt_draft p = {.chat = true};
     yyjson_val *root, *version, *invocation;
     yyjson_doc *doc;
     char *type;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
     version = yyjson_obj_get(root, "version");
     invocation = yyjson_obj_get(version, "invocation_parameters");
     type = arena_strdup(t->req->arena, json_slice(yyjson_obj_get(invocation, "type")));
-    p.name = told_text(t, yyjson_obj_get(root, "prompt"), "name");
-    p.model = told_text(t, version, "model_name");
-    p.note = told_text(t, version, "description");
-    p.messages = told_value(t, yyjson_obj_get(version, "template"), "messages");
+    p.name = sdk_text(t, yyjson_obj_get(root, "prompt"), "name");
+    p.model = sdk_text(t, version, "model_name");
+    p.note = sdk_text(t, version, "description");
+    p.messages = sdk_value(t, yyjson_obj_get(version, "template"), "messages");
     p.params = yyjson_obj_size(yyjson_obj_get(invocation, type)) > 0
-                   ? told_value(t, invocation, type)
+                   ? sdk_value(t, invocation, type)
                    : SLICE("");
     p.config = pprompt_config(t, version);
     yyjson_doc_free(doc);
     return prompt_add(t, &p, pprompt_added);
 }
 
-static enum step_next pprompt_tagged(struct told *t)
+static enum step_result pprompt_tagged(struct sdk_request *t)
 {
     struct prompt_found p;
 
-    return prompt_found(t, &p) ? told_say(t, 204, "application/json", SLICE("")) : STEP_REFUSED;
+    return prompt_found(t, &p) ? sdk_respond_as(t, 204, "application/json", SLICE(""))
+                               : STEP_REFUSED;
 }
 
-enum step_next phoenix_prompt_tag(struct told *t)
+static enum step_result phoenix_prompt_tag(struct sdk_request *t)
 {
     struct slice no, name, label;
     yyjson_doc *doc;
     uint64_t number;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
-    label = told_value(t, yyjson_doc_get_root(doc), "name");
+    label = sdk_value(t, yyjson_doc_get_root(doc), "name");
     yyjson_doc_free(doc);
     if (!pprompt_id(t, &no, &name) || scan_u64(no, INT64_MAX, &number) != 0 || label.n == 0) {
         return req_fail(t->req, 404, "not_found", "There is no such version of a prompt.");
@@ -241,3 +243,10 @@ enum step_next phoenix_prompt_tag(struct told *t)
                        slice_str(arena_printf(t->req->arena, "[%.*s]", SLICE_FMT(label))),
                        pprompt_tagged);
 }
+
+SDK_HANDLER(phoenix_prompts, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_prompt_new, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_prompt, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_prompt_versions, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_prompt_by_id, SDK_NEEDS_NOTHING);
+SDK_HANDLER(phoenix_prompt_tag, SDK_NEEDS_NOTHING);

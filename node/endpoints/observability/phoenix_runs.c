@@ -1,18 +1,18 @@
-/* Phoenix's experiments: a dataset, what came out for each example, and what was judged of it. All
- * rows of one have its id as their trace. */
+/* Phoenix's experiments: a dataset, the output for each example, and its evaluations. All rows of
+ * an experiment have its id as their trace. */
 #include <stdio.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "node/endpoints/observability/calls.h"
 #include "node/endpoints/observability/data.h"
 #include "node/endpoints/observability/phoenix.h"
+#include "node/endpoints/observability/sdk.h"
 
 #define PRUN_HEX_CHARS 16
 
 struct pexp {
-    struct row row; /* Of kind EXPERIMENT. */
+    struct row row; /* Its kind is ROW_EXPERIMENT. */
     size_t n_runs, n_failed;
 };
 
@@ -27,7 +27,7 @@ static uint64_t prun_time(yyjson_val *v, const char *key)
                : 0;
 }
 
-static struct slice prun_hash(struct told *t, struct slice a, struct slice b)
+static struct slice prun_hash(struct sdk_request *t, struct slice a, struct slice b)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t digest[SHA256_BYTES];
@@ -49,10 +49,10 @@ static void pexp_write(struct jsonw *w, const struct pexp *e)
     phoenix_write_id(w, "id", "Experiment", r->id);
     phoenix_write_id(w, "dataset_id", "Dataset", r->dataset);
     phoenix_write_id(w, "dataset_version_id", "DatasetVersion", r->release);
-    told_opt(w, "name", r->name);
-    told_opt(w, "description", r->why);
+    sdk_write_optional(w, "name", r->name);
+    sdk_write_optional(w, "description", r->why);
     jsonw_ku64(w, "repetitions", r->attempts);
-    told_raw(w, "metadata", r->meta, "{}");
+    sdk_write_raw(w, "metadata", r->meta, "{}");
     jsonw_kslice(w, "project_name", r->project);
     row_json_time(w, "created_at", r->at_us);
     row_json_time(w, "updated_at", r->seen_us);
@@ -63,28 +63,28 @@ static void pexp_write(struct jsonw *w, const struct pexp *e)
     jsonw_obj_end(w);
 }
 
-/* How many examples there are is known now. */
-static enum step_next pexp_store(struct told *t)
+/* Continues once the number of examples is known. */
+static enum step_result pexp_store(struct sdk_request *t)
 {
-    struct pexp *e = t->own;
+    struct pexp *e = t->state;
     struct row *items;
-    struct req_keep *k;
+    struct ingest *k;
     struct jsonw w;
 
     e->row.input_tokens = data_items_found(t, &items);
-    k = told_keep_new(t);
-    row_add(&k->keep.rows, &e->row);
-    jsonw_init(&w, &k->answer);
+    k = sdk_ingest_new(t);
+    row_add(&k->write.rows, &e->row);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_key(&w, "data");
     pexp_write(&w, e);
     jsonw_obj_end(&w);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-static enum step_next pexp_place(struct told *t)
+static enum step_result pexp_place(struct sdk_request *t)
 {
-    struct pexp *e = t->own;
+    struct pexp *e = t->state;
     struct data_set d;
 
     if (!data_found(t, &d)) {
@@ -94,7 +94,7 @@ static enum step_next pexp_place(struct told *t)
     return data_items(t, d.name, pexp_store);
 }
 
-enum step_next phoenix_experiment_new(struct told *t)
+static enum step_result phoenix_experiment_new(struct sdk_request *t)
 {
     struct pexp *e = arena_zalloc(t->req->arena, sizeof *e);
     struct row *r = &e->row;
@@ -102,51 +102,52 @@ enum step_next phoenix_experiment_new(struct told *t)
     yyjson_doc *doc;
     char id[25];
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    req_row_like(t->req, r);
+    ingest_row_template(t->req, r);
     data_id(t, id);
     r->kind = ROW_EXPERIMENT;
     r->at_us = r->seen_us;
     r->id = r->trace = arena_slice(t->req->arena, slice_str(id));
-    r->name = told_text(t, root, "name");
-    r->why = told_text(t, root, "description");
-    r->meta = told_value(t, root, "metadata");
-    r->release = phoenix_id_of(t, told_text(t, root, "version_id"), "DatasetVersion");
+    r->name = sdk_text(t, root, "name");
+    r->why = sdk_text(t, root, "description");
+    r->meta = sdk_value(t, root, "metadata");
+    r->release = phoenix_id_of(t, sdk_text(t, root, "version_id"), "DatasetVersion");
     r->project = slice_str(arena_printf(t->req->arena, "Experiment-%s", id));
     r->attempts = 1;
-    (void)scan_u64(told_value(t, root, "repetitions"), 1000, &r->attempts);
+    (void)scan_u64(sdk_value(t, root, "repetitions"), 1000, &r->attempts);
     yyjson_doc_free(doc);
-    t->own = e;
+    t->state = e;
     return data_fits(t, r)
-               ? data_find(t, SLICE(""), phoenix_id_of(t, t->part[0], "Dataset"), pexp_place)
+               ? data_find(t, SLICE(""), phoenix_id_of(t, t->params[0], "Dataset"), pexp_place)
                : STEP_REFUSED;
 }
 
-static enum step_next pexp_look(struct told *t, const char *name, struct slice value, told_fn then)
+static enum step_result pexp_look(struct sdk_request *t, const char *name, struct slice value,
+                                  sdk_fn then)
 {
-    enum step_next next;
+    enum step_result next;
     struct buf query;
 
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&lasting=1");
-    told_escape(&query, name, value);
-    next = told_look(t, &query, 0, then);
+    sdk_query_add(&query, name, value);
+    next = sdk_query(t, &query, 0, then);
     buf_deinit(&query);
     return next;
 }
 
-/* The row of the experiment alone: with its runs, every new run would read all before it. */
-static enum step_next pexp_head(struct told *t, struct slice id, told_fn then)
+/* Finds only the experiment's own row. Otherwise each new run would read all earlier ones. */
+static enum step_result pexp_head(struct sdk_request *t, struct slice id, sdk_fn then)
 {
     return pexp_look(t, "id", id, then);
 }
 
-static enum step_next pexp_list(struct told *t)
+static enum step_result pexp_list(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups runs;
@@ -169,15 +170,15 @@ static enum step_next pexp_list(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_experiments(struct told *t)
+static enum step_result phoenix_experiments(struct sdk_request *t)
 {
-    return pexp_look(t, "dataset", phoenix_id_of(t, t->part[0], "Dataset"), pexp_list);
+    return pexp_look(t, "dataset", phoenix_id_of(t, t->params[0], "Dataset"), pexp_list);
 }
 
-/* The one whose rows were looked for; false: refused. */
-static bool pexp_found(struct told *t, struct pexp *ret)
+/* Reads the experiment from the query's result. Returns false after req_fail(). */
+static bool pexp_found(struct sdk_request *t, struct pexp *ret)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     bool found = false;
 
     *ret = (struct pexp){.n_runs = 0};
@@ -195,7 +196,7 @@ static bool pexp_found(struct told *t, struct pexp *ret)
     return found;
 }
 
-static enum step_next pexp_answer(struct told *t)
+static enum step_result pexp_answer(struct sdk_request *t)
 {
     struct pexp e;
     struct jsonw w;
@@ -209,28 +210,28 @@ static enum step_next pexp_answer(struct told *t)
     return phoenix_close_data(t, &w, 200);
 }
 
-static enum step_next pexp_of_path(struct told *t, told_fn then)
+static enum step_result pexp_of_path(struct sdk_request *t, sdk_fn then)
 {
-    return pexp_look(t, "trace", phoenix_id_of(t, t->part[0], "Experiment"), then);
+    return pexp_look(t, "trace", phoenix_id_of(t, t->params[0], "Experiment"), then);
 }
 
-enum step_next phoenix_experiment(struct told *t)
+static enum step_result phoenix_experiment(struct sdk_request *t)
 {
     return pexp_of_path(t, pexp_answer);
 }
 
-/* --- runs: their id has that of the experiment before it --- */
+/* --- runs, whose ids start with the experiment's --- */
 
-static struct slice prun_id(struct told *t, const struct row *r)
+static struct slice prun_id(struct sdk_request *t, const struct row *r)
 {
     return slice_str(
         arena_printf(t->req->arena, "%.*s:%.*s", SLICE_FMT(r->trace), SLICE_FMT(r->id)));
 }
 
-static enum step_next prun_store(struct told *t)
+static enum step_result prun_store(struct sdk_request *t)
 {
-    struct row *r = t->own;
-    struct req_keep *k;
+    struct row *r = t->state;
+    struct ingest *k;
     struct jsonw w;
     struct pexp e;
 
@@ -238,9 +239,9 @@ static enum step_next prun_store(struct told *t)
         return STEP_REFUSED;
     }
     r->dataset = e.row.dataset;
-    k = told_keep_new(t);
-    row_add(&k->keep.rows, r);
-    jsonw_init(&w, &k->answer);
+    k = sdk_ingest_new(t);
+    row_add(&k->write.rows, r);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_key(&w, "data");
     jsonw_obj(&w);
@@ -251,55 +252,55 @@ static enum step_next prun_store(struct told *t)
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
 
-enum step_next phoenix_run_new(struct told *t)
+static enum step_result phoenix_run_new(struct sdk_request *t)
 {
     struct row *r = arena_zalloc(t->req->arena, sizeof *r);
     yyjson_val *root;
     yyjson_doc *doc;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    req_row_like(t->req, r);
+    ingest_row_template(t->req, r);
     r->kind = ROW_RUN;
-    r->trace = phoenix_id_of(t, t->part[0], "Experiment");
-    r->parent = phoenix_id_of(t, told_text(t, root, "dataset_example_id"), "DatasetExample");
-    r->output = told_value(t, root, "output");
-    r->why = told_text(t, root, "error");
+    r->trace = phoenix_id_of(t, t->params[0], "Experiment");
+    r->parent = phoenix_id_of(t, sdk_text(t, root, "dataset_example_id"), "DatasetExample");
+    r->output = sdk_value(t, root, "output");
+    r->why = sdk_text(t, root, "error");
     r->code = r->why.n > 0 ? SLICE("error") : SLICE("");
-    r->ran = told_text(t, root, "trace_id");
+    r->ran = sdk_text(t, root, "trace_id");
     r->at_us = prun_time(root, "start_time");
     r->end_us = prun_time(root, "end_time");
     r->attempts = 1;
-    (void)scan_u64(told_value(t, root, "repetition_number"), UINT32_MAX, &r->attempts);
+    (void)scan_u64(sdk_value(t, root, "repetition_number"), UINT32_MAX, &r->attempts);
     r->id = prun_hash(t, r->parent, slice_str(arena_u64(t->req->arena, r->attempts)));
     yyjson_doc_free(doc);
-    t->own = r;
+    t->state = r;
     return data_fits(t, r) ? pexp_head(t, r->trace, prun_store) : STEP_REFUSED;
 }
 
-static void prun_write(struct told *t, struct jsonw *w, const struct row *r)
+static void prun_write(struct sdk_request *t, struct jsonw *w, const struct row *r)
 {
     jsonw_obj(w);
     phoenix_write_id(w, "id", "ExperimentRun", prun_id(t, r));
     phoenix_write_id(w, "experiment_id", "Experiment", r->trace);
     phoenix_write_id(w, "dataset_example_id", "DatasetExample", r->parent);
-    told_raw(w, "output", r->output, "null");
+    sdk_write_raw(w, "output", r->output, "null");
     jsonw_ku64(w, "repetition_number", r->attempts);
     row_json_time(w, "start_time", r->at_us);
     row_json_time(w, "end_time", r->end_us);
-    told_opt(w, "trace_id", r->ran);
-    told_opt(w, "error", r->why);
+    sdk_write_optional(w, "trace_id", r->ran);
+    sdk_write_optional(w, "error", r->why);
     jsonw_obj_end(w);
 }
 
-static enum step_next prun_list(struct told *t)
+static enum step_result prun_list(struct sdk_request *t)
 {
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
 
@@ -313,14 +314,14 @@ static enum step_next prun_list(struct told *t)
     return phoenix_close_list(t, &w, NULL);
 }
 
-enum step_next phoenix_runs(struct told *t)
+static enum step_result phoenix_runs(struct sdk_request *t)
 {
     return pexp_of_path(t, prun_list);
 }
 
-/* --- what was judged of a run --- */
+/* --- evaluations of a run --- */
 
-enum step_next phoenix_verdict_new(struct told *t)
+static enum step_result phoenix_verdict_new(struct sdk_request *t)
 {
     struct row *r = arena_zalloc(t->req->arena, sizeof *r);
     struct spans s;
@@ -330,11 +331,11 @@ enum step_next phoenix_verdict_new(struct told *t)
     yyjson_doc *doc;
     struct buf none;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
-    req_row_like(t->req, &like);
+    ingest_row_template(t->req, &like);
     buf_init(&none, 1);
     spans_begin(&s, &none, &like);
     *r = like;
@@ -345,12 +346,12 @@ enum step_next phoenix_verdict_new(struct told *t)
     spans_end(&s);
     buf_deinit(&none);
     r->kind = ROW_VERDICT;
-    run = phoenix_id_of(t, told_text(t, root, "experiment_run_id"), "ExperimentRun");
+    run = phoenix_id_of(t, sdk_text(t, root, "experiment_run_id"), "ExperimentRun");
     r->why = arena_slice(t->req->arena, r->why);
-    r->name = told_text(t, root, "name");
-    r->code = told_text(t, root, "error");
-    r->meta = told_value(t, root, "metadata");
-    r->ran = told_text(t, root, "trace_id");
+    r->name = sdk_text(t, root, "name");
+    r->code = sdk_text(t, root, "error");
+    r->meta = sdk_value(t, root, "metadata");
+    r->ran = sdk_text(t, root, "trace_id");
     r->at_us = prun_time(root, "start_time");
     r->end_us = prun_time(root, "end_time");
     yyjson_doc_free(doc);
@@ -359,7 +360,7 @@ enum step_next phoenix_verdict_new(struct told *t)
     }
     r->parent = run;
     r->id = prun_hash(t, r->parent, r->name);
-    t->own = r;
+    t->state = r;
     return data_fits(t, r) ? pexp_head(t, r->trace, prun_store) : STEP_REFUSED;
 }
 
@@ -369,15 +370,15 @@ static void pverdict_write(struct jsonw *w, const struct row *r)
     jsonw_kslice(w, "name", r->name);
     jsonw_kslice(w, "annotator_kind", r->source);
     phoenix_write_result(w, r);
-    told_opt(w, "trace_id", r->ran);
-    told_opt(w, "error", r->code);
-    told_raw(w, "metadata", r->meta, "{}");
+    sdk_write_optional(w, "trace_id", r->ran);
+    sdk_write_optional(w, "error", r->code);
+    sdk_write_raw(w, "metadata", r->meta, "{}");
     row_json_time(w, "start_time", r->at_us);
     row_json_time(w, "end_time", r->end_us);
     jsonw_obj_end(w);
 }
 
-/* --- all of it side by side --- */
+/* --- the whole experiment as one table --- */
 
 struct pjson {
     struct row *rows;
@@ -392,14 +393,14 @@ static void pjson_write(struct jsonw *w, struct group verdicts, const struct row
     jsonw_obj(w);
     phoenix_write_id(w, "example_id", "DatasetExample", run->parent);
     jsonw_ku64(w, "repetition_number", run->attempts);
-    told_raw(w, "input", item != NULL ? item->input : SLICE(""), "null");
-    told_raw(w, "reference_output", item != NULL ? item->output : SLICE(""), "null");
-    told_raw(w, "output", run->output, "null");
-    told_opt(w, "error", run->why);
+    sdk_write_raw(w, "input", item != NULL ? item->input : SLICE(""), "null");
+    sdk_write_raw(w, "reference_output", item != NULL ? item->output : SLICE(""), "null");
+    sdk_write_raw(w, "output", run->output, "null");
+    sdk_write_optional(w, "error", run->why);
     jsonw_ku64(w, "latency_ms", ms);
     row_json_time(w, "start_time", run->at_us);
     row_json_time(w, "end_time", run->end_us);
-    told_opt(w, "trace_id", run->ran);
+    sdk_write_optional(w, "trace_id", run->ran);
     jsonw_key(w, "prompt_token_count");
     jsonw_null(w);
     jsonw_key(w, "completion_token_count");
@@ -413,15 +414,15 @@ static void pjson_write(struct jsonw *w, struct group verdicts, const struct row
     jsonw_obj_end(w);
 }
 
-static enum step_next pjson_answer(struct told *t)
+static enum step_result pjson_answer(struct sdk_request *t)
 {
-    const struct pjson *all = t->own;
+    const struct pjson *all = t->state;
     struct groups items, verdicts;
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct jsonw w;
     struct buf out;
 
-    buf_init(&out, TOLD_ANSWER_MAX);
+    buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_arr(&w);
     groups_init(&items, l->rows, l->n, GROUPS_BY(id), GROUPS_ANY);
@@ -436,14 +437,14 @@ static enum step_next pjson_answer(struct told *t)
     groups_deinit(&items);
     groups_deinit(&verdicts);
     jsonw_arr_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-/* The rows outlive the search that found them. */
-static enum step_next pjson_items(struct told *t)
+/* The rows are copied, because they must outlive their query. */
+static enum step_result pjson_items(struct sdk_request *t)
 {
     struct pjson *all = arena_zalloc(t->req->arena, sizeof *all);
-    const struct look *l = t->look;
+    const struct look *l = t->result;
     struct slice rest, bytes;
     struct buf copy;
     struct pexp e;
@@ -461,11 +462,19 @@ static enum step_next pjson_items(struct told *t)
     while (row_next(&rest, &bytes) == 1 && row_read(bytes, &all->rows[all->n]) == 0) {
         all->n++;
     }
-    t->own = all;
+    t->state = all;
     return data_items(t, e.row.dataset, pjson_answer);
 }
 
-enum step_next phoenix_experiment_json(struct told *t)
+static enum step_result phoenix_experiment_json(struct sdk_request *t)
 {
     return pexp_of_path(t, pjson_items);
 }
+
+SDK_HANDLER(phoenix_experiment_new, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_experiments, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_experiment, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_run_new, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_runs, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_experiment_json, SDK_NEEDS_STORE);
+SDK_HANDLER(phoenix_verdict_new, SDK_NEEDS_STORE);

@@ -1,19 +1,18 @@
-/* Portkey's feedback on answers: a value for a trace, kept as a score. */
-#include "node/endpoints/observability/calls.h"
-#include "node/endpoints/observability/told.h"
+/* Portkey's feedback: a value for a trace, stored as a score. */
+#include "node/endpoints/observability/sdk.h"
 
-/* False: it does not say of what it is, or no number. */
-static bool feedback_add(struct told *t, struct req_keep *k, yyjson_val *one, const char *id)
+/* Returns false if the trace id or the numeric value is missing. */
+static bool feedback_add(struct sdk_request *t, struct ingest *k, yyjson_val *one, const char *id)
 {
     yyjson_val *value = yyjson_obj_get(one, "value");
     struct buf meta;
     struct jsonw w;
     struct row r;
 
-    req_row_like(t->req, &r);
+    ingest_row_template(t->req, &r);
     r.kind = ROW_SCORE;
     r.at_us = r.seen_us;
-    r.trace = told_text(t, one, "trace_id");
+    r.trace = sdk_text(t, one, "trace_id");
     r.name = SLICE("feedback");
     r.id = slice_str(id);
     r.model_asked = SLICE("NUMERIC");
@@ -22,36 +21,36 @@ static bool feedback_add(struct told *t, struct req_keep *k, yyjson_val *one, co
     if (r.trace.n == 0 || r.output.n == 0) {
         return false;
     }
-    buf_init(&meta, TOLD_ANSWER_MAX);
+    buf_init(&meta, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &meta);
     jsonw_obj(&w);
-    told_raw(&w, "weight", told_value(t, one, "weight"), "1");
-    told_raw(&w, "metadata", told_value(t, one, "metadata"), "{}");
+    sdk_write_raw(&w, "weight", sdk_value(t, one, "weight"), "1");
+    sdk_write_raw(&w, "metadata", sdk_value(t, one, "metadata"), "{}");
     jsonw_obj_end(&w);
     r.meta = buf_slice(&meta);
-    row_add(&k->keep.rows, &r);
+    row_add(&k->write.rows, &r);
     buf_deinit(&meta);
     return true;
 }
 
-/* One, or a list; each gets an id. */
-enum step_next portkey_feedback(struct told *t)
+/* Accepts one item or a list. Each gets an id. */
+static enum step_result portkey_feedback(struct sdk_request *t)
 {
     yyjson_val *root, *one;
-    struct req_keep *k;
+    struct ingest *k;
     struct jsonw w;
     yyjson_doc *doc;
     bool good = true;
     size_t n;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
-    k = told_keep_new(t);
+    k = sdk_ingest_new(t);
     root = yyjson_doc_get_root(doc);
     n = yyjson_is_arr(root) ? yyjson_arr_size(root) : 1;
     one = yyjson_is_arr(root) ? yyjson_arr_get_first(root) : root;
-    jsonw_init(&w, &k->answer);
+    jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_kstr(&w, "status", "success");
     jsonw_kstr(&w, "message", "The feedback is kept.");
@@ -67,8 +66,10 @@ enum step_next portkey_feedback(struct told *t)
     jsonw_obj_end(&w);
     yyjson_doc_free(doc);
     if (!good || n == 0) {
-        req_keep_free(k);
-        return req_keep_refuse(t->req, 400, "Feedback has a trace_id, and a number as its value.");
+        ingest_free(k);
+        return ingest_refuse(t->req, 400, "Feedback has a trace_id, and a number as its value.");
     }
-    return told_keep(t, k);
+    return sdk_ingest(t, k);
 }
+
+SDK_HANDLER(portkey_feedback, SDK_NEEDS_STORE);

@@ -1,21 +1,22 @@
-/* A new prompt belongs to the team of the key that writes it. If its name is another team's, or one
- * that no resource may have, such as "team/Greet", it gets another, and that one as its alias. */
+/* A new prompt belongs to the team of the key that writes it. If its name is taken by another team,
+ * or is not a valid resource name (such as "team/Greet"), the resource gets a derived name and the
+ * requested one becomes an alias. */
 #include "node/endpoints/observability/prompt.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "node/endpoints/change/prompts.h"
 #include "node/endpoints/observability/name.h"
+#include "node/resources/prompt_versions.h"
 
 #define PROMPT_SLUG_CHARS 60
 
-struct prompt_ask { /* In the change's arena: the request may leave. */
-    struct prompt_said said;
-    struct slice known; /* The resource that this node knows by that name; "" none. */
-    struct slice plain; /* That name, if a resource may have it; else "". */
-    struct slice apart; /* What stands for it in this team alone. */
+struct prompt_ask { /* It lives in the transaction's arena, because the request may end first. */
+    struct prompt_draft draft;
+    struct slice known;   /* The resource that this node knows by the name; empty if none. */
+    struct slice literal; /* The name itself if it is a valid resource name; otherwise empty. */
+    struct slice apart;   /* The derived name, which is unique to the team. */
     struct slice team;
     enum { PROMPT_FIND, PROMPT_ADD, PROMPT_MARK } what;
     uint64_t no;
@@ -43,10 +44,10 @@ static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_a
     return whose;
 }
 
-/* The team's own before a shared one. */
+/* The team's own prompt takes precedence over a shared one. */
 static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct resource *ret)
 {
-    const struct slice names[] = {q->plain, q->apart, q->known};
+    const struct slice names[] = {q->literal, q->apart, q->known};
     bool found = false;
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
@@ -63,15 +64,15 @@ static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct 
     return found;
 }
 
-/* "": both are taken. */
+/* Returns an empty name if both are taken. */
 static struct slice prompt_free_name(const struct fsm *f, const struct prompt_ask *q)
 {
-    return q->plain.n > 0 && !fsm_get(f, KIND_PROMPT, q->plain, NULL) ? q->plain
-           : !fsm_get(f, KIND_PROMPT, q->apart, NULL)                 ? q->apart
-                                                                      : SLICE("");
+    return q->literal.n > 0 && !fsm_get(f, KIND_PROMPT, q->literal, NULL) ? q->literal
+           : !fsm_get(f, KIND_PROMPT, q->apart, NULL)                     ? q->apart
+                                                                          : SLICE("");
 }
 
-/* --- the new spec: raft loop --- */
+/* --- the new spec, built on the raft loop --- */
 
 static void prompt_member(struct jsonw *w, const char *key, struct slice json)
 {
@@ -81,7 +82,7 @@ static void prompt_member(struct jsonw *w, const char *key, struct slice json)
     }
 }
 
-static void prompt_write_text(struct jsonw *w, const struct prompt_said *p)
+static void prompt_write_text(struct jsonw *w, const struct prompt_draft *p)
 {
     prompt_member(w, "messages", p->messages);
     if (p->model.n > 0) {
@@ -124,7 +125,7 @@ static bool prompt_has(yyjson_val *list, struct slice name)
     return false;
 }
 
-/* Those of before, less those that move. "latest" moves by itself. */
+/* Retains the old labels except those that move. "latest" always moves. */
 static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *labels, uint64_t no)
 {
     yyjson_val *key, *value, *one;
@@ -167,7 +168,7 @@ static void prompt_write_aliases(struct jsonw *w, yyjson_val *old, struct slice 
     jsonw_arr_end(w);
 }
 
-static uint64_t prompt_next(const struct prompt_said *p, yyjson_val *old)
+static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old)
 {
     yyjson_doc *doc;
     uint64_t no = 1;
@@ -180,7 +181,7 @@ static uint64_t prompt_next(const struct prompt_said *p, yyjson_val *old)
     prompt_write_text(&w, p);
     jsonw_obj_end(&w);
     if (json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0) {
-        no = prompts_number(yyjson_doc_get_root(doc), old);
+        no = prompt_versions_next(yyjson_doc_get_root(doc), old);
         yyjson_doc_free(doc);
     }
     buf_deinit(&text);
@@ -195,15 +196,15 @@ static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct sli
 
     jsonw_obj(w);
     if (adds) {
-        prompt_write_text(w, &q->said);
+        prompt_write_text(w, &q->draft);
     }
     for (size_t i = 0; i < 6 && !adds; i++) {
         prompt_copy(w, old, text[i]);
     }
-    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->said, old) : q->no);
-    prompt_write_aliases(w, old, own, q->said.name);
-    if (adds && q->said.tags.n > 0) {
-        prompt_member(w, "tags", q->said.tags);
+    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->draft, old) : q->no);
+    prompt_write_aliases(w, old, own, q->draft.name);
+    if (adds && q->draft.tags.n > 0) {
+        prompt_member(w, "tags", q->draft.tags);
     } else {
         prompt_copy(w, old, "tags");
     }
@@ -216,7 +217,7 @@ static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct sli
     jsonw_obj_end(w);
 }
 
-static int prompt_change(struct change *c, const struct prompt_ask *q, struct slice own,
+static int prompt_change(struct txn *c, const struct prompt_ask *q, struct slice own,
                          const struct resource *old)
 {
     yyjson_doc *was = NULL, *labels = NULL;
@@ -227,7 +228,7 @@ static int prompt_change(struct change *c, const struct prompt_ask *q, struct sl
     if (old != NULL && json_parse_raw_numbers(old->spec, &was, &c->err) != 0) {
         return Q_ECORRUPT;
     }
-    if (q->said.labels.n > 0 && json_parse(q->said.labels, &labels, &c->err) != 0) {
+    if (q->draft.labels.n > 0 && json_parse(q->draft.labels, &labels, &c->err) != 0) {
         yyjson_doc_free(was);
         return Q_EINVAL;
     }
@@ -248,7 +249,7 @@ static int prompt_change(struct change *c, const struct prompt_ask *q, struct sl
     return rv;
 }
 
-static int prompt_make(struct change *c, const struct fsm *f)
+static int prompt_make(struct txn *c, const struct fsm *f)
 {
     struct prompt_ask *q = c->arg;
     struct resource r;
@@ -256,11 +257,11 @@ static int prompt_make(struct change *c, const struct fsm *f)
     struct slice own = found ? r.name : prompt_free_name(f, q);
 
     if (!found && q->what != PROMPT_ADD) {
-        errmsg_set(&c->err, "There is no prompt %.*s.", SLICE_FMT(q->said.name));
+        errmsg_set(&c->err, "There is no prompt %.*s.", SLICE_FMT(q->draft.name));
         return Q_ENOTFOUND;
     }
     if (own.n == 0) {
-        errmsg_set(&c->err, "name: %.*s is taken; choose another.", SLICE_FMT(q->said.name));
+        errmsg_set(&c->err, "name: %.*s is taken; choose another.", SLICE_FMT(q->draft.name));
         return Q_EINVAL;
     }
     if (q->what != PROMPT_FIND) {
@@ -273,63 +274,67 @@ static int prompt_make(struct change *c, const struct fsm *f)
     return 0;
 }
 
-/* --- what calls use --- */
+/* --- for endpoints --- */
 
-static enum step_next prompt_begin(struct told *t, const struct prompt_ask *ask, told_fn then)
+static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_ask *ask,
+                                     sdk_fn then)
 {
-    const struct view_prompt *known = view_prompt_find(t->req->view, t->req->key, ask->said.name);
-    struct change *c = told_change_new(t);
+    const struct view_prompt *known =
+        view_prompt_find(t->req->view, t->req->caller.key, ask->draft.name);
+    struct txn *c = sdk_txn_new(t);
     struct prompt_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
-    struct slice *const texts[] = {&q->said.name,   &q->said.messages, &q->said.model,
-                                   &q->said.params, &q->said.config,   &q->said.note,
-                                   &q->said.labels, &q->said.tags};
+    struct slice *const texts[] = {&q->draft.name,   &q->draft.messages, &q->draft.model,
+                                   &q->draft.params, &q->draft.config,   &q->draft.note,
+                                   &q->draft.labels, &q->draft.tags};
     struct errmsg ignored;
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = arena_slice(&c->arena, *texts[i]);
     }
-    q->team = arena_slice(&c->arena, t->req->key->spec.team);
-    q->plain = spec_check_name(KIND_PROMPT, q->said.name, &ignored) == 0 ? q->said.name : SLICE("");
-    q->apart = told_name_apart(&c->arena, q->team, q->said.name, PROMPT_SLUG_CHARS);
+    q->team = arena_slice(&c->arena, t->req->caller.key->spec.team);
+    q->literal =
+        spec_check_name(KIND_PROMPT, q->draft.name, &ignored) == 0 ? q->draft.name : SLICE("");
+    q->apart = name_for_team(&c->arena, q->team, q->draft.name, PROMPT_SLUG_CHARS);
     q->known = known != NULL ? arena_slice(&c->arena, known->name) : SLICE("");
     q->changed_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
     c->arg = q;
     c->make = prompt_make;
-    return told_change(t, c, then);
+    return sdk_txn_run(t, c, then);
 }
 
-enum step_next prompt_find(struct told *t, struct slice name, told_fn then)
+enum step_result prompt_find(struct sdk_request *t, struct slice name, sdk_fn then)
 {
-    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_FIND, .said = {.name = name}}, then);
+    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_FIND, .draft = {.name = name}},
+                        then);
 }
 
-enum step_next prompt_add(struct told *t, const struct prompt_said *p, told_fn then)
+enum step_result prompt_add(struct sdk_request *t, const struct prompt_draft *p, sdk_fn then)
 {
     if (p->name.n == 0 || p->name.n > NAME_BYTES_MAX) {
         return req_fail(t->req, 400, "invalid_request", "name: expected 1 to %d bytes.",
                         NAME_BYTES_MAX);
     }
-    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_ADD, .said = *p}, then);
+    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_ADD, .draft = *p}, then);
 }
 
-enum step_next prompt_mark(struct told *t, struct slice name, uint64_t no, struct slice labels,
-                           told_fn then)
+enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t no,
+                             struct slice labels, sdk_fn then)
 {
     return prompt_begin(t,
                         &(struct prompt_ask){.what = PROMPT_MARK,
-                                             .said = {.name = name, .labels = labels},
+                                             .draft = {.name = name, .labels = labels},
                                              .no = no},
                         then);
 }
 
-bool prompt_found(struct told *t, struct prompt_found *ret)
+bool prompt_found(struct sdk_request *t, struct prompt_found *ret)
 {
-    const struct change *c = t->change;
+    const struct txn *c = t->txn;
     const struct prompt_ask *q = c->arg;
     struct errmsg err = {{0}};
     struct spec spec;
 
-    if (!told_changed(t)) {
+    if (!sdk_txn_ok(t)) {
         return false;
     }
     if (spec_parse(KIND_PROMPT, c->op.name, c->op.spec, t->req->arena, &spec, &err) != 0) {
@@ -337,7 +342,7 @@ bool prompt_found(struct told *t, struct prompt_found *ret)
         return false;
     }
     *ret = (struct prompt_found){.name = arena_slice(t->req->arena, c->op.name),
-                                 .as = arena_slice(t->req->arena, q->said.name),
+                                 .as = arena_slice(t->req->arena, q->draft.name),
                                  .spec = spec.prompt,
                                  .changed_us = q->changed_us};
     return true;

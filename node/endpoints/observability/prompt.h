@@ -1,30 +1,31 @@
-/* Prompts of the cluster, as SDKs read and write them: whatever name they give one, it has. */
+/* Reads and writes the cluster's prompts on behalf of SDKs, which may use any name for them. */
 #ifndef NODE_ENDPOINTS_OBSERVABILITY_PROMPT_H_
 #define NODE_ENDPOINTS_OBSERVABILITY_PROMPT_H_
 
-#include "node/endpoints/observability/told.h"
+#include "node/endpoints/observability/sdk.h"
 
-struct prompt_said { /* A new version; "" what it has none of. All in the request's arena. */
+/* A new version. Absent parts are empty, and all are in the request's arena. */
+struct prompt_draft {
     struct slice name, messages, model, params, config, note;
-    struct slice labels, tags; /* Lists as JSON. */
+    struct slice labels, tags; /* JSON arrays. */
     bool chat;
 };
 struct prompt_found {
-    struct slice name; /* Of the resource, */
-    struct slice as;   /* and as it was asked for. */
+    struct slice name; /* The resource's name. */
+    struct slice as;   /* The name that the client used. */
     struct spec_prompt spec;
     uint64_t changed_us;
 };
 
-/* All three: prompt_found() in `then`. */
-enum step_next prompt_find(struct told *t, struct slice name, told_fn then);
-enum step_next prompt_add(struct told *t, const struct prompt_said *p, told_fn then);
-/* @labels, a list as JSON, mean version @no from now on. */
-enum step_next prompt_mark(struct told *t, struct slice name, uint64_t no, struct slice labels,
-                           told_fn then);
-/* False: refused. */
-bool prompt_found(struct told *t, struct prompt_found *ret);
-/* The text of a prompt that is but one message of the user; NULL: it is a chat. */
+/* For the next three functions, @then calls prompt_found(). */
+enum step_result prompt_find(struct sdk_request *t, struct slice name, sdk_fn then);
+enum step_result prompt_add(struct sdk_request *t, const struct prompt_draft *p, sdk_fn then);
+/* Points @labels, a JSON array, at version @no. */
+enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t no,
+                             struct slice labels, sdk_fn then);
+/* Returns false after req_fail(). */
+bool prompt_found(struct sdk_request *t, struct prompt_found *ret);
+/* Whether the prompt is a single user message; if so, @ret is its text. */
 bool prompt_is_text(const struct spec_prompt_text *v, struct arena *a, struct slice *ret);
 
 #endif /* NODE_ENDPOINTS_OBSERVABILITY_PROMPT_H_ */

@@ -1,17 +1,17 @@
-/* Traceloop beside OpenTelemetry: each process asks for all prompts every few seconds, so they are
- * told from memory; and what users say of an answer. */
+/* Traceloop's prompts and annotations. Every process polls for all prompts every few seconds, so
+ * they are served from memory. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "node/endpoints/observability/calls.h"
+#include "node/endpoints/observability/sdk.h"
 
 /* --- prompts --- */
 
 static void tprompt_config(struct jsonw *w, const struct spec_prompt_text *v)
 {
     static const struct {
-        const char *name, *otherwise; /* NULL: left out. */
+        const char *name, *otherwise; /* Without a default, the field is omitted. */
     } params[] = {{"temperature", "1"},
                   {"top_p", "1"},
                   {"stop", "[]"},
@@ -94,10 +94,10 @@ static void tprompt_version(struct jsonw *w, const struct view_prompt *p,
     tprompt_number(w, "id", v->no);
     tprompt_number(w, "hash", v->no);
     jsonw_ki64(w, "version", v->no);
-    told_opt(w, "name", label);
+    sdk_write_optional(w, "name", label);
     row_json_time(w, "created_at", p->changed_us);
     jsonw_kstr(w, "provider", "openai");
-    jsonw_kstr(w, "templating_engine", "jinja2"); /* {{name}} is the same there. */
+    jsonw_kstr(w, "templating_engine", "jinja2"); /* Jinja2 also writes {{name}}. */
     tprompt_messages(w, v);
     tprompt_config(w, v);
     jsonw_obj_end(w);
@@ -129,46 +129,48 @@ static void tprompt_write(struct jsonw *w, const struct view_prompt *p, struct s
     jsonw_obj_end(w);
 }
 
-enum step_next traceloop_prompts(struct told *t)
+static enum step_result traceloop_prompts(struct sdk_request *t)
 {
     const struct view_prompt *p;
     struct jsonw w;
     struct buf out;
 
-    told_list(&w, &out, "prompts");
-    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->key, &at)) != NULL;) {
+    sdk_list_begin(&w, &out, "prompts");
+    for (size_t at = 0; (p = view_prompt_next(t->req->view, t->req->caller.key, &at)) != NULL;) {
         tprompt_write(&w, p, p->name);
-        for (size_t i = 0; i < p->spec.n_aliases; i++) { /* The SDK looks names up itself. */
+        /* The SDK resolves names itself, so list each alias. */
+        for (size_t i = 0; i < p->spec.n_aliases; i++) {
             tprompt_write(&w, p, p->spec.aliases[i]);
         }
     }
     jsonw_arr_end(&w);
     jsonw_kstr(&w, "environment", "production");
     jsonw_obj_end(&w);
-    return told_answer(t, 200, &out);
+    return sdk_respond(t, 200, &out);
 }
 
-/* Nothing is taken out of what spans say. */
-enum step_next traceloop_allowed(struct told *t)
+/* No content is removed from spans. */
+static enum step_result traceloop_allowed(struct sdk_request *t)
 {
-    return told_say(t, 200, "application/json", SLICE("{\"associationPropertyAllowList\":[]}"));
+    return sdk_respond_as(t, 200, "application/json",
+                          SLICE("{\"associationPropertyAllowList\":[]}"));
 }
 
 /* --- feedback: {"entity_instance_id", "tags": {"score": 5}} --- */
 
-static void tscore_add(struct told *t, struct req_keep *k, struct slice entity, struct slice tag,
-                       yyjson_val *v, bool only)
+static void tscore_add(struct sdk_request *t, struct ingest *k, struct slice entity,
+                       struct slice tag, yyjson_val *v, bool only)
 {
     struct row r;
     size_t n = 0;
     char *json = NULL;
 
-    req_row_like(t->req, &r);
+    ingest_row_template(t->req, &r);
     r.kind = ROW_SCORE;
     r.at_us = r.seen_us;
     r.session = entity;
-    r.name = only ? t->part[0]
-                  : slice_str(arena_printf(t->req->arena, "%.*s.%.*s", SLICE_FMT(t->part[0]),
+    r.name = only ? t->params[0]
+                  : slice_str(arena_printf(t->req->arena, "%.*s.%.*s", SLICE_FMT(t->params[0]),
                                            SLICE_FMT(tag)));
     r.id = slice_str(arena_printf(t->req->arena, "%s:%.*s", t->req->id, SLICE_FMT(tag)));
     if (yyjson_is_raw(v)) {
@@ -179,19 +181,19 @@ static void tscore_add(struct told *t, struct req_keep *k, struct slice entity, 
         r.model_asked = SLICE("CATEGORICAL");
         r.output = json != NULL ? slice_of(json, n) : json_slice(v);
     }
-    row_add(&k->keep.rows, &r);
+    row_add(&k->write.rows, &r);
     free(json);
 }
 
-enum step_next traceloop_annotation(struct told *t)
+static enum step_result traceloop_annotation(struct sdk_request *t)
 {
     yyjson_val *root, *tags, *key, *v;
     struct slice entity;
-    struct req_keep *k;
+    struct ingest *k;
     yyjson_doc *doc;
     size_t i, n;
 
-    if (!told_json(t, &doc)) {
+    if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
     root = yyjson_doc_get_root(doc);
@@ -199,14 +201,18 @@ enum step_next traceloop_annotation(struct told *t)
     entity = json_slice(yyjson_obj_get(root, "entity_instance_id"));
     if (entity.n == 0 || yyjson_obj_size(tags) == 0) {
         yyjson_doc_free(doc);
-        return req_keep_refuse(t->req, 400, "Expected entity_instance_id and tags.");
+        return ingest_refuse(t->req, 400, "Expected entity_instance_id and tags.");
     }
-    k = told_keep_new(t);
+    k = sdk_ingest_new(t);
     yyjson_obj_foreach(tags, i, n, key, v)
     {
         tscore_add(t, k, entity, json_slice(key), v, yyjson_obj_size(tags) == 1);
     }
     yyjson_doc_free(doc);
-    buf_printf(&k->answer, "{\"id\":\"%s\"}", t->req->id);
-    return told_keep(t, k);
+    buf_printf(&k->response, "{\"id\":\"%s\"}", t->req->id);
+    return sdk_ingest(t, k);
 }
+
+SDK_HANDLER(traceloop_prompts, SDK_NEEDS_NOTHING);
+SDK_HANDLER(traceloop_allowed, SDK_NEEDS_NOTHING);
+SDK_HANDLER(traceloop_annotation, SDK_NEEDS_STORE);

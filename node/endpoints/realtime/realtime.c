@@ -1,41 +1,17 @@
-/* A realtime session between a client's WebSocket and a provider's (README.md). Opening it and each
- * response are requests of the pipeline, called turns, whose attempts are answered from here.
- *
- *   connecting -> setting up -> open -> over      freed when the client and all turns have gone */
+#include "node/endpoints/realtime/realtime.h"
+
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "node/endpoints/realtime/voice.h"
 #include "node/http/client/websocket.h"
 #include "node/llm/provider/pass.h"
-#include "node/pipeline/request/attempt.h"
 
-#define REALTIME_WAIT_MS     30000 /* For the provider to open, or to take a response.create. */
-#define REALTIME_QUEUE_BYTES (1u << 20) /* Unsent either way; then the other side is not read. */
+/* For the provider to connect, or to accept a response.create. */
+#define REALTIME_WAIT_MS 30000
+/* With more than this unsent, the other side is not read. */
+#define REALTIME_QUEUE_BYTES (1u << 20)
 #define REALTIME_TURNS_MAX   32
 #define REALTIME_OWN_TOKENS  2048 /* The provider's default instructions and framing. */
-
-enum realtime_phase { REALTIME_CONNECTING, REALTIME_SETTING_UP, REALTIME_OPEN, REALTIME_OVER };
-
-struct realtime {
-    enum realtime_phase phase;
-    struct req_worker *worker;
-    struct ws_session *client; /* NULL before the switch, and when it has left. */
-    struct websocket *provider;
-    struct arena arena;
-    struct slice body; /* Of every turn: {"model": ...} */
-    struct slice provider_name, model;
-    bool own_key;
-    int64_t context;
-    struct voice voice;
-    bool spoke;                     /* The provider has heard a turn end. */
-    struct list events;             /* Of the client, in order. They wait for */
-    struct realtime_turn *starting; /* the turn that the provider has not taken yet. */
-    size_t event_bytes, n_turns;
-    struct list turns;
-    struct loop_task pump;
-    struct timer timer;
-};
 
 struct realtime_event {
     struct list link;
@@ -43,24 +19,12 @@ struct realtime_event {
     char text[];
 };
 
-struct realtime_turn {
-    struct list link;
-    struct realtime *session;
-    bool opens;
-    bool asked;              /* Its request is there; */
-    struct attempt *attempt; /* this one was sent, and may outlive it. */
-    struct voice_event event;
-    struct buf create;
-    char id[NAME_BYTES_MAX +
-            1]; /* Ours of the event, which no client can guess; then the response's. */
-};
-
 static void realtime_wake(struct realtime *s)
 {
     loop_at_turn_end(s->worker->loop, &s->pump);
 }
 
-static void realtime_say(struct realtime *s, struct slice text)
+static void realtime_to_client(struct realtime *s, struct slice text)
 {
     if (s->client != NULL && talk_say(s->client, text) > REALTIME_QUEUE_BYTES &&
         s->provider != NULL) {
@@ -68,12 +32,12 @@ static void realtime_say(struct realtime *s, struct slice text)
     }
 }
 
-/* @answer: {"error": {...}} */
-static void realtime_error(struct slice answer, const char *id, struct buf *out)
+/* Converts the body of an error response to an error event. */
+static void realtime_error(struct slice body, const char *id, struct buf *out)
 {
     yyjson_doc *doc = NULL;
 
-    (void)json_parse_loose(answer, &doc);
+    (void)json_parse_loose(body, &doc);
     voice_error(yyjson_obj_get(yyjson_doc_get_root(doc), "error"), id, out);
     yyjson_doc_free(doc);
 }
@@ -86,7 +50,7 @@ static void realtime_refuse(struct realtime *s, const char *id, const struct dia
     buf_init(&out, INT32_MAX);
     dialect_error_body(DIALECT_OPENAI, e, &body);
     realtime_error(buf_slice(&body), id, &out);
-    realtime_say(s, buf_slice(&out));
+    realtime_to_client(s, buf_slice(&out));
     buf_deinit(&body);
     buf_deinit(&out);
 }
@@ -130,8 +94,8 @@ static void realtime_turn_free(struct realtime_turn *t)
     mem_free(t);
 }
 
-/* As if the provider had answered by HTTP. The attempt may end at each step. */
-static void realtime_answer(struct realtime_turn *t, int status, struct slice json)
+/* Completes a turn as if the provider had responded over HTTP. The attempt can end at each step. */
+static void realtime_complete(struct realtime_turn *t, int status, struct slice json)
 {
     struct block *block = block_new(json.n);
     struct headers h;
@@ -159,7 +123,7 @@ static void realtime_cancel(const struct realtime_turn *t)
 
 /* --- the provider --- */
 
-/* While it connects, the pipeline may go on with another target. */
+/* While the session is connecting, the pipeline can still fail over to another target. */
 static void realtime_fail(struct realtime *s, int status, const char *why)
 {
     bool open = s->phase != REALTIME_CONNECTING;
@@ -202,10 +166,10 @@ static void realtime_on_head(void *owner, int status, const struct headers *h)
     s->phase = REALTIME_SETTING_UP;
     s->provider_name = arena_slice(&s->arena, a->candidate.provider->name);
     s->model = arena_slice(&s->arena, a->candidate.model);
-    s->own_key = a->own_key;
+    s->own_key = a->byok;
     s->context = a->price != NULL ? a->price->max_input_tokens : 0;
     websocket_send(s->provider, SLICE(VOICE_SETUP));
-    realtime_answer(s->starting, 200, SLICE("{\"object\":\"realtime.session\"}"));
+    realtime_complete(s->starting, 200, SLICE("{\"object\":\"realtime.session\"}"));
 }
 
 static void realtime_queue(struct realtime *s, struct slice text)
@@ -258,28 +222,29 @@ static void realtime_done(struct realtime *s, yyjson_val *response)
     struct realtime_turn *t = realtime_find(s, yyjson_obj_get(response, "id"));
     const struct spec_model *m = t != NULL ? t->attempt->price : NULL;
     struct buf usage;
-    uint64_t cached_sound;
+    uint64_t cached_audio;
 
     buf_init(&usage, INT32_MAX);
-    cached_sound = voice_usage(&s->voice, response, &usage);
+    cached_audio = voice_usage(&s->voice, response, &usage);
     if (m != NULL && m->price.cache_read_pusd >= 0 &&
         m->price.cache_read_audio_pusd > m->price.cache_read_pusd) {
-        /* No other API tells these tokens apart: what they cost more is a fee of this response. */
+        /* Only this API prices cached audio separately, so the surcharge is added as a fee. */
         struct spec_model *own = arena_dup(&t->attempt->arena, m, sizeof *m);
         own->request_pusd =
-            i128_to_i64_sat(m->request_pusd + (i128)cached_sound * (m->price.cache_read_audio_pusd -
+            i128_to_i64_sat(m->request_pusd + (i128)cached_audio * (m->price.cache_read_audio_pusd -
                                                                     m->price.cache_read_pusd));
         t->attempt->price = own;
     }
     if (t != NULL) {
-        realtime_answer(t, 200, buf_slice(&usage));
+        realtime_complete(t, 200, buf_slice(&usage));
     }
     buf_deinit(&usage);
 }
 
-/* False: the client does not get @text. */
-static bool realtime_hear(struct realtime *s, yyjson_doc *doc, struct slice text,
-                          struct buf *instead)
+/* Handles an event from the provider. Returns false if the client gets @instead rather than
+ * @text. */
+static bool realtime_read_event(struct realtime *s, yyjson_doc *doc, struct slice text,
+                                struct buf *instead)
 {
     yyjson_val *root = yyjson_doc_get_root(doc), *type = yyjson_obj_get(root, "type");
     yyjson_val *response = yyjson_obj_get(root, "response");
@@ -297,7 +262,8 @@ static bool realtime_hear(struct realtime *s, yyjson_doc *doc, struct slice text
     if (yyjson_equals_str(type, "error")) {
         struct realtime_turn *t =
             realtime_find(s, yyjson_obj_get(yyjson_obj_get(root, "error"), "event_id"));
-        if (s->phase == REALTIME_SETTING_UP) { /* Its words may show our credential. */
+        /* The provider's message could reveal the credential. */
+        if (s->phase == REALTIME_SETTING_UP) {
             realtime_refuse(
                 s, "",
                 &(struct dialect_error){
@@ -310,7 +276,7 @@ static bool realtime_hear(struct realtime *s, yyjson_doc *doc, struct slice text
         }
         if (t != NULL && t == s->starting) {
             timer_stop(&s->timer);
-            realtime_answer(t, 400, text);
+            realtime_complete(t, 400, text);
             return false;
         }
     } else if (yyjson_equals_str(type, "response.created")) {
@@ -318,9 +284,9 @@ static bool realtime_hear(struct realtime *s, yyjson_doc *doc, struct slice text
     } else if (yyjson_equals_str(type, "response.done")) {
         realtime_done(s, response);
     } else if (yyjson_equals_str(type, "input_audio_buffer.speech_stopped")) {
-        s->spoke = !s->voice.manual;
-    } else if (yyjson_equals_str(type, "input_audio_buffer.committed") && s->spoke) {
-        s->spoke = false;
+        s->speech_stopped = !s->voice.manual;
+    } else if (yyjson_equals_str(type, "input_audio_buffer.committed") && s->speech_stopped) {
+        s->speech_stopped = false;
         realtime_queue(s, SLICE("{\"type\":\"response.create\"}"));
     }
     return s->phase != REALTIME_OVER;
@@ -330,12 +296,12 @@ static void realtime_on_event(void *owner, struct slice text)
 {
     yyjson_doc *doc = NULL;
     struct buf instead;
-    bool passes;
+    bool forward;
 
     buf_init(&instead, INT32_MAX);
     (void)json_parse_loose(text, &doc);
-    passes = realtime_hear(owner, doc, text, &instead);
-    realtime_say(owner, passes ? text : buf_slice(&instead));
+    forward = realtime_read_event(owner, doc, text, &instead);
+    realtime_to_client(owner, forward ? text : buf_slice(&instead));
     buf_deinit(&instead);
     yyjson_doc_free(doc);
 }
@@ -347,7 +313,7 @@ static void realtime_on_sent(void *owner)
 
 /* --- the client --- */
 
-static void realtime_pass(struct realtime *s, struct slice text)
+static void realtime_to_provider(struct realtime *s, struct slice text)
 {
     struct voice_event e;
     struct buf out;
@@ -384,11 +350,11 @@ static void realtime_free(struct realtime *s)
     }
     arena_deinit(&s->arena);
     mem_free(s);
-    w->n_away--;
-    req_maybe_idle(w);
+    w->n_background--;
+    req_worker_check_idle(w);
 }
 
-/* Turns begin and are freed here alone, never inside a callback of either side. */
+/* Turns are started and freed only here, never inside a callback of either side. */
 static void realtime_pump(struct loop_task *task)
 {
     struct realtime *s = CONTAINER_OF(task, struct realtime, pump);
@@ -411,7 +377,7 @@ static void realtime_pump(struct loop_task *task)
         struct realtime_event *e = LIST_FIRST(&s->events, struct realtime_event, link);
         list_remove(&e->link);
         s->event_bytes -= sizeof *e + e->n;
-        realtime_pass(s, slice_of(e->text, e->n));
+        realtime_to_provider(s, slice_of(e->text, e->n));
         mem_free(e);
     }
     talk_pause(s->client, s->event_bytes > REALTIME_QUEUE_BYTES);
@@ -420,9 +386,9 @@ static void realtime_pump(struct loop_task *task)
     }
 }
 
-static void realtime_on_open(void *talk, struct ws_session *client)
+static void realtime_on_open(void *session, struct ws_session *client)
 {
-    struct realtime *s = talk;
+    struct realtime *s = session;
     struct realtime_turn *t = realtime_turn_new(s);
 
     s->client = client;
@@ -430,39 +396,40 @@ static void realtime_on_open(void *talk, struct ws_session *client)
     talk_ask(client, s->body, t);
 }
 
-static enum talk_next realtime_on_message(void *talk, struct slice text, struct buf *out,
+static enum talk_next realtime_on_message(void *session, struct slice text, struct buf *out,
                                           void **ret_turn)
 {
     (void)out;
     (void)ret_turn;
-    realtime_queue(talk, text);
+    realtime_queue(session, text);
     return TALK_SAY;
 }
 
-static void realtime_on_answer(void *talk, void *turn, int status, struct slice body,
+static void realtime_on_answer(void *session, void *turn, int status, struct slice body,
                                struct buf *out)
 {
-    struct realtime *s = talk;
+    struct realtime *s = session;
 
     if (status >= 400) {
         realtime_error(body, ((struct realtime_turn *)turn)->event.id, out);
     }
-    if (status == 401 || status == 403) { /* Its key has ended, or may do less now. */
+    /* The key has expired or lost rights, so end the session. */
+    if (status == 401 || status == 403) {
         timer_start(&s->timer, 1);
     }
 }
 
-/* Who hangs up in mid-sentence pays what was made by then, not the bound. */
-static void realtime_on_turn_end(void *talk, void *turn)
+/* Cancel the response, so that a client that hangs up pays for its usage rather than the bound. */
+static void realtime_on_turn_end(void *session, void *turn)
 {
     ((struct realtime_turn *)turn)->asked = false;
     realtime_cancel(turn);
-    realtime_wake(talk);
+    realtime_wake(session);
 }
 
-static void realtime_on_drain(void *talk)
+static void realtime_on_drain(void *session)
 {
-    struct realtime *s = talk;
+    struct realtime *s = session;
 
     if (s->provider != NULL && s->phase != REALTIME_CONNECTING) {
         websocket_pause(s->provider, false);
@@ -470,15 +437,15 @@ static void realtime_on_drain(void *talk)
     realtime_wake(s);
 }
 
-static void realtime_on_close(void *talk)
+static void realtime_on_close(void *session)
 {
-    ((struct realtime *)talk)->client = NULL;
-    realtime_on_drain(talk);
+    ((struct realtime *)session)->client = NULL;
+    realtime_on_drain(session);
 }
 
 /* --- in the pipeline --- */
 
-void realtime_switch(struct req *r, const struct headers *h)
+enum step_result realtime_upgrade(struct req *r)
 {
     static const struct talk_ops ops = {.on_open = realtime_on_open,
                                         .on_message = realtime_on_message,
@@ -490,11 +457,12 @@ void realtime_switch(struct req *r, const struct headers *h)
         slice_str(arena_join(r->arena, exchange_request(r->exchange)->query, SLICE("&")));
     struct realtime *s = mem_zalloc(sizeof *s);
     struct slice pair, name;
+    struct headers h;
     struct buf body;
     struct jsonw w;
 
     s->worker = r->worker;
-    s->worker->n_away++;
+    s->worker->n_background++;
     s->voice.tokens = REALTIME_OWN_TOKENS;
     arena_init(&s->arena, NULL);
     list_init(&s->events);
@@ -507,42 +475,44 @@ void realtime_switch(struct req *r, const struct headers *h)
     while (query.n > 0 && scan_token(&query, '&', query.n, &pair) == 0) {
         if (scan_token(&pair, '=', pair.n, &name) == 0 &&
             (slice_eq(name, SLICE("model")) || slice_eq(name, SLICE("deployment")))) {
-            jsonw_kslice(&w, "model", req_unescape(r->arena, pair));
+            jsonw_kslice(&w, "model", percent_decode(r->arena, pair));
         }
     }
     jsonw_obj_end(&w);
     s->body = arena_slice(&s->arena, buf_slice(&body));
     buf_deinit(&body);
-    exchange_talk(r->exchange, h, &ops, s);
+    req_begin_upgrade(r, &h);
+    exchange_talk(r->exchange, &h, &ops, s);
+    return STEP_RESPONDED;
 }
 
-enum step_next realtime_facts(struct req *r, struct chat_facts *f)
+/* The state of this response filter is a pointer to the turn. */
+static void realtime_on_attempt_end(void *state)
 {
-    struct realtime_turn *t = r->turn = exchange_turn(r->exchange);
-    const struct realtime *s;
-    struct candidate *c;
+    struct realtime_turn *t = *(struct realtime_turn **)state;
 
-    if (t == NULL) {
-        return req_fail(r, 400, "invalid_request", "The Realtime API needs a WebSocket.");
+    t->attempt = NULL;
+    if (t->session->phase == REALTIME_CONNECTING) {
+        realtime_hang_up(t->session);
     }
-    s = t->session;
-    f->max_output = t->opens ? 1 : t->event.max_output > 0 ? (int64_t)t->event.max_output : -1;
-    if (t->opens) {
-        return STEP_ON;
+    realtime_wake(t->session);
+}
+
+static void realtime_bind(struct realtime_turn *t, struct attempt *a)
+{
+    static const struct response_filter filter = {.end = realtime_on_attempt_end};
+
+    if (t->attempt != a) { /* An attempt is sent again when it changes credentials. */
+        *(struct realtime_turn **)response_filter_add(a, &filter, sizeof(struct realtime_turn *)) =
+            t;
     }
-    f->media = true;
-    f->hosted_tools = s->voice.extras;
-    f->body_bytes = s->voice.tokens;
-    f->refers = s->voice.refers ||
-                (s->context > 0 && (s->n_turns > 1 || s->voice.tokens > (uint64_t)s->context));
-    c = arena_alloc(r->arena, sizeof *c);
-    *c = (struct candidate){.provider = view_provider_find(r->view, s->provider_name),
-                            .model = s->model};
-    r->plan = (struct route_plan){.candidates = c, .n = 1, .n_all = 1};
-    r->own_key = s->own_key;
-    return c->provider != NULL
-               ? STEP_ON
-               : req_fail(r, 403, "model_not_allowed", "The provider of this session was removed.");
+    t->attempt = a;
+    t->session->voice.hard = a->reservation.hard;
+    a->must_drain = true;
+    a->reservation.billing = t->opens ? BILLING_FREE : BILLING_BOUND;
+    a->reservation.searches = false;
+    a->reservation.assumed_output =
+        a->reservation.output_bound > 0 ? (uint64_t)a->reservation.output_bound : 0;
 }
 
 void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h)
@@ -550,17 +520,11 @@ void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h
     static const struct websocket_ops ops = {realtime_on_head, realtime_on_event, realtime_on_sent,
                                              realtime_on_lost};
     const struct view_provider *p = a->candidate.provider;
-    struct realtime_turn *t = a->turn = a->req->turn;
+    struct realtime_turn *t = exchange_turn(a->req->exchange);
     struct realtime *s = t->session;
 
-    t->attempt = a;
-    s->voice.hard = a->hard_bounds;
-    a->keeps = t->opens;
-    a->searches = false;
-    a->pass_output = a->output_bound > 0 ? (uint64_t)a->output_bound : 0;
-    a->out = true;
-    a->sent_us = loop_now_us(a->worker->loop);
-    permit_hold_sent(&a->permits);
+    realtime_bind(t, a);
+    attempt_on_sent(a);
     if (t->opens) {
         headers_remove(h, "openai-beta");
         q->target =
@@ -569,25 +533,14 @@ void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h
                                    SLICE_FMT(provider_escape(&a->arena, a->candidate.model, ""))));
         s->provider = websocket_open(a->worker->upstream, q, &ops, s);
     } else if (s->provider != NULL) {
-        bool all = a->price != NULL && a->output_bound == a->price->max_output_tokens &&
+        bool all = a->price != NULL && a->reservation.output_bound == a->price->max_output_tokens &&
                    a->price->source.n > 0;
         struct buf out;
         buf_init(&out, INT32_MAX);
         base62_random(t->id, 24);
-        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->output_bound, &out);
+        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->reservation.output_bound, &out);
         websocket_send(s->provider, buf_slice(&out));
         buf_deinit(&out);
     }
     timer_start(&s->timer, s->provider != NULL ? REALTIME_WAIT_MS : 1);
-}
-
-void realtime_attempt_end(struct attempt *a)
-{
-    struct realtime *s = a->turn->session;
-
-    a->turn->attempt = NULL;
-    if (s->phase == REALTIME_CONNECTING) {
-        realtime_hang_up(s);
-    }
-    realtime_wake(s);
 }

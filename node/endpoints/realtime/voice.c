@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 
-/* A token is 100 ms of a user's sound: over 1,000 bytes of base64 in the smallest format. */
+/* A token is 100 ms of input audio, which is over 1,000 bytes of base64 in the smallest format. */
 #define VOICE_BYTES_PER_TOKEN 100
 #define VOICE_OUTPUT_MAX      4096 /* The largest max_output_tokens that is not "inf". */
 
@@ -23,7 +23,8 @@ static yyjson_mut_val *voice_input(yyjson_mut_val *session)
     return voice_get(voice_get(session, "audio"), "input");
 }
 
-/* Strictly, and written anew afterwards: the provider reads what was judged. */
+/* The event is parsed strictly and serialized again, so the provider sees exactly what was
+ * checked. */
 static yyjson_mut_doc *voice_parse(struct slice text)
 {
     yyjson_doc *doc = NULL;
@@ -119,7 +120,8 @@ void voice_read(struct voice *v, struct slice text, struct voice_event *ret, str
     } else if (!creates && settings != NULL) {
         ret->refused = voice_update(v, doc, settings);
     }
-    (void)yyjson_mut_obj_remove_key(settings, "model"); /* That of the connection holds. */
+    /* The connection's model cannot be changed. */
+    (void)yyjson_mut_obj_remove_key(settings, "model");
     voice_write(doc, out);
     if (ret->refused == NULL) {
         v->extras = v->extras || extras;
@@ -174,7 +176,7 @@ static unsigned long long voice_tokens(yyjson_val *obj, const char *name)
     return n < INT32_MAX ? n : INT32_MAX;
 }
 
-/* Here the tokens of sound and pictures include the cached ones. */
+/* In this API the audio and image token counts include the cached ones. */
 static unsigned long long voice_uncached(yyjson_val *details, const char *name)
 {
     unsigned long long all = voice_tokens(details, name);

@@ -1,18 +1,13 @@
-/* An attempt's life: reservation, the client's leaving, the end. */
-#include "node/pipeline/request/attempt.h"
+#include "node/pipeline/attempt/attempt.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/json.h"
-#include "base/log.h"
 #include "base/metrics.h"
-#include "node/llm/provider/cohere.h"
+#include "node/pipeline/attempt/failover.h"
 
-/* reserving -> sending -> peeking -> relaying -> done; draining once the client has left. Peeking
- * at a refusal it may send once more, with another credential. */
+/* Peeking returns to sending to retry with another credential, or to fetch another page. */
 #define TO(s) SM_BIT(ATTEMPT_##s)
 static const struct sm_state attempt_states[] = {
     [ATTEMPT_RESERVING] = {"reserving", TO(SENDING) | TO(DONE)},
@@ -23,16 +18,25 @@ static const struct sm_state attempt_states[] = {
     [ATTEMPT_DONE] = {"done", 0},
 };
 
+/* --- errors --- */
+
 static void attempt_error_set(struct attempt *a, int http, const char *code, char *message,
                               const char *why)
 {
+    struct call *call = a->call;
     struct req *r = a->req;
 
-    if (r->last.code != NULL && !r->last.useless) {
-        r->said = r->last;
+    if (call->last_error.code != NULL && !call->last_error.unusable) {
+        call->earlier_error = call->last_error;
+        /* If it becomes the final error, the record repeats it. */
+        call->earlier_error.logged = false;
     }
-    r->last = (struct req_error){
-        .http = http, .code = code, .message = message, .retry_after_s = -1, .should_retry = -1};
+    call->last_error = (struct req_error){.http = http,
+                                          .code = code,
+                                          .message = message,
+                                          .retry_after_s = -1,
+                                          .should_retry = -1,
+                                          .logged = true};
     record_why(r->record, "%.*s: %s", SLICE_FMT(a->candidate.provider->name), why);
 }
 
@@ -42,7 +46,7 @@ void attempt_error(struct attempt *a, int http, const char *code, const char *fm
     va_list ap;
 
     if (a->req == NULL) {
-        return; /* Nobody is listening. */
+        return; /* The client is gone. */
     }
     va_start(ap, fmt);
     (void)vsnprintf(text, sizeof text, fmt, ap);
@@ -67,66 +71,13 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
                       text);
 }
 
-/* --- reserving --- */
-
-static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)
-{
-    struct attempt *a = owner;
-    struct permit_refusal late;
-
-    a->pending = NULL;
-    if (res == NULL) { /* Clamped: once more with less. */
-        attempt_resume(a, attempt_refused(a, why) ? STEP_AGAIN : STEP_REFUSED);
-        return;
-    }
-    a->reservation = res;
-    if (!permit_hold_renew(&a->permits, &late)) {
-        (void)attempt_limited(a, &late);
-        attempt_resume(a, STEP_REFUSED);
-        return;
-    }
-    attempt_resume(a, STEP_ON);
-}
-
-static uint64_t attempt_park_ms(const struct attempt *a)
-{
-    uint64_t ms = a->clamps == 0 ? PARK_MS : PARK_MS / 5; /* It has waited already. */
-    uint64_t client_ms = a->req->timeout_ms;
-
-    return client_ms > 0 && client_ms < ms ? client_ms : ms;
-}
-
-enum step_next attempt_budgets(struct attempt *a)
-{
-    struct req *r = a->req;
-    struct gov_reserve q = {.view = a->view,
-                            .key = r->key,
-                            .provider = a->candidate.provider->name,
-                            .model = a->candidate.model,
-                            .user = r->facts_of.user,
-                            .tags = r->facts_of.tags,
-                            .n_tags = r->facts_of.n_tags,
-                            .park_ms = attempt_park_ms(a),
-                            .cb = attempt_reserved,
-                            .owner = a};
-
-    attempt_meter_begin(a);
-    q.path = r->path;
-    q.bound = a->bound;
-    a->reservation = gov_reserve(a->worker->gov, &q, &a->pending);
-    return a->reservation != NULL ? STEP_ON : STEP_WAIT; /* attempt_reserved() */
-}
-
-void attempt_budgets_leave(struct attempt *a)
-{
-    gov_cancel(a->worker->gov, a->pending);
-    a->pending = NULL;
-}
+/* --- start and end --- */
 
 static void attempt_drain_late(struct timer *t);
 
-static struct attempt *attempt_new(struct req *r, struct candidate c)
+static struct attempt *attempt_new(struct call *call, struct candidate c)
 {
+    struct req *r = call->req;
     struct arena arena;
     struct attempt *a;
 
@@ -135,37 +86,38 @@ static struct attempt *attempt_new(struct req *r, struct candidate c)
     a->arena = arena;
     a->worker = r->worker;
     a->req = r;
+    a->call = call;
+    a->api = call->api;
     list_init(&a->link);
     sm_init(&a->sm, "attempt", attempt_states, ATTEMPT_RESERVING);
-    a->step = attempt_steps;
+    a->step = r->worker->pipeline->attempt_steps;
     a->view = view_ref(r->view);
     a->candidate = c;
     a->candidate.model = arena_slice(&a->arena, c.model);
     a->dialect = c.dialect;
     a->provider =
         c.provider->spec.dialect == SPEC_DIALECT_SIM ? NULL : provider_by_dialect(c.dialect);
-    a->stream = r->facts->stream;
-    a->own_key = r->own_key;
-    a->scan = r->scan;
-    a->facts = r->facts;
-    a->body = &r->body;
-    a->long_cache = r->facts->long_cache;
-    a->searches = a->dialect == DIALECT_OPENAI && r->facts->hosted_tools;
-    a->hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
-                    !r->facts->include_usage && !r->include_cost;
+    a->stream = call->facts->stream;
+    a->byok = call->byok;
+    a->translation.scan = call->scan;
+    a->translation.facts = call->facts;
+    a->translation.body = &r->body.data;
+    a->reservation.long_cache = call->facts->long_cache;
+    a->reservation.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
+    a->relay.hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
+                          !call->facts->include_usage && !call->include_cost;
     a->price = view_model_find(a->view, c.provider->name, a->candidate.model,
                                loop_wall_ms(a->worker->loop));
-    if (!r->usual) {
-        a->passes = r->pass != NULL;
-        a->keeps = r->files != NULL && !req_files_costs(r);
-        a->pass_output = a->passes ? req_pass_output(r) : 0;
-        attempt_job_begin(a);
+    a->reservation.billing = call->billing;
+    if (call_is_passthrough(call) && call->facts->max_output > 0) {
+        a->reservation.assumed_output = (uint64_t)(call->facts->max_output * call->facts->n);
     }
-    chunkq_init(&a->hold);
-    chunkq_init(&a->own_body);
-    chunkq_init(&a->said);
-    chunkq_init(&a->late);
-    frames_init(&a->frames);
+    a->relay.hold_document = call->buffers_document;
+    chunkq_init(&a->relay.hold);
+    chunkq_init(&a->translation.own_body);
+    chunkq_init(&a->relay.last);
+    frames_init(&a->translation.frames);
+    timer_init(&a->upstream.timer, a->worker->loop, NULL);
     timer_init(&a->drain_timer, a->worker->loop, attempt_drain_late);
     return a;
 }
@@ -175,148 +127,95 @@ static void attempt_free(struct attempt *a)
     struct req_worker *w = a->worker;
     struct arena arena = a->arena;
 
-    ASSERT(a->reservation == NULL);
-    ASSERT(a->pending == NULL);
-    for (const struct attempt_step *s = attempt_steps; s->name != NULL; s++) {
-        if (s->end != NULL) {
-            s->end(a);
-        }
+    ASSERT(a->reservation.open == NULL);
+    ASSERT(a->reservation.pending == NULL);
+    attempt_translate_end(a);
+    permit_hold_end(&a->permits, NULL);
+    RESPONSE_FILTER_EACH (it, a, end) {
+        it->filter->end(it->state);
     }
+    attempt_upstream_end(a);
+    attempt_relay_end(a);
     sm_move(&a->sm, ATTEMPT_DONE);
     if (!list_empty(&a->link)) {
         list_remove(&a->link);
         w->n_drains--;
     }
     timer_stop(&a->drain_timer);
-    timer_stop(&a->sim_timer);
-    sim_free(a->sim);
-    chunkq_deinit(&a->hold);
-    if (a->passes) {
-        buf_deinit(&a->tail);
-        if (a->turn != NULL) {
-            realtime_attempt_end(a);
-        }
-    }
-    if (a->framed && a->job != NULL) {
-        attempt_job_end(a);
-    }
-    if (a->framed && a->cohere != NULL) {
-        cohere_deinit(a->cohere);
-    }
-    if (a->answer != NULL) {
-        chat_answer_over(a->answer);
-        if (w->answers[a->dialect] == NULL) {
-            w->answers[a->dialect] = a->answer;
-        } else {
-            chat_answer_free(a->answer);
-        }
-    }
     view_unref(a->view);
-    arena_deinit(&arena); /* a is gone. */
-    req_maybe_idle(w);
+    arena_deinit(&arena); /* This frees @a. */
+    req_worker_check_idle(w);
 }
 
-/* Only the operator can help: the client is not sent away to come back, and he is told. */
-static void attempt_too_many(struct attempt *a, const char *what, int max)
+void *response_filter_add(struct attempt *a, const struct response_filter *filter, size_t size)
 {
-    struct req_worker *w = a->worker;
-    uint64_t now_us = loop_now_us(w->loop);
+    struct response_filter_link *link = arena_zalloc(&a->arena, sizeof *link + size);
 
-    attempt_error(a, 400, "invalid_request",
-                  "More than %d %s match this request, which is more than can be held at once. The "
-                  "gateway's operator must merge some, or make their matches narrower.",
-                  max, what);
-    a->req->last.should_retry = 0;
-    a->req->last.elsewhere = true; /* Some may be of this provider or model only. */
-    if (w->too_many_us == 0 || now_us - w->too_many_us > REQ_TOO_MANY_LOG_US) {
-        w->too_many_us = now_us;
-        LOG_ERROR("requests are refused: too many budgets or rate limits match them; merge some, "
-                  "or make their matches narrower",
-                  LOG_STR("what", what), LOG_I64("at_most", max), LOG_SLICE("key", a->req->key->id),
-                  LOG_SLICE("provider", a->candidate.provider->name),
-                  LOG_SLICE("model", a->candidate.model));
-    }
+    link->filter = filter;
+    link->next = a->filters;
+    a->filters = link;
+    return link->state;
 }
 
-enum step_next attempt_match(struct attempt *a)
+void *response_filter_state(const struct attempt *a, const struct response_filter *filter)
 {
-    struct req *r = a->req;
-    bool whole = view_path_find(r->view, r->key, &r->facts_of, a->candidate.provider->name,
-                                a->candidate.model, &r->path);
-
-    if (!whole) {
-        attempt_too_many(a, "budgets", PATH_BUDGETS_MAX);
-        return STEP_REFUSED;
+    for (struct response_filter_link *it = a->filters; it != NULL; it = it->next) {
+        if (it->filter == filter) {
+            return it->state;
+        }
     }
-    whole = view_permits_find(r->view, r->key, &r->facts_of, a->candidate.provider->name,
-                              a->candidate.model, &r->limits);
-    if (!whole) {
-        attempt_too_many(a, "rates of limits", PERMIT_PATH_MAX);
-    }
-    if (r->own_key) {
-        req_byok_scope(r);
-    }
-    a->hard_bounds = r->path.hard_bounds;
-    return whole ? STEP_ON : STEP_REFUSED;
+    return NULL;
 }
 
-enum step_next attempt_measure(struct attempt *a)
-{
-    return (a->req->job != JOB_NONE ? attempt_job_bound(a) : attempt_bound(a)) ? STEP_ON
-                                                                               : STEP_REFUSED;
-}
-
-/* --- its steps --- */
-
-static enum step_next attempt_walk(struct attempt *a, enum step_next next)
+static enum step_result attempt_walk(struct attempt *a, enum step_result next)
 {
     while (next <= STEP_AGAIN) {
-        a->step += next == STEP_ON;
-        next = a->step->run != NULL ? a->step->run(a) : STEP_ON;
+        a->step += next == STEP_NEXT;
+        next = a->step->run(a);
     }
-    if (next != STEP_WAIT && a->reservation != NULL) { /* It is not sent. */
+    if (next != STEP_WAIT && a->reservation.open != NULL) { /* The request will not be sent. */
         attempt_settle(a, CHARGE_NOTHING, next == STEP_REFUSED);
     }
     return next;
 }
 
-void attempt_resume(struct attempt *a, enum step_next next)
+void attempt_resume(struct attempt *a, enum step_result next)
 {
     switch (attempt_walk(a, next)) {
     case STEP_REFUSED:
-        attempt_finish(a, a->req->last.elsewhere ? ATTEMPT_FAILED : ATTEMPT_REFUSED);
+        attempt_finish(a, a->call->last_error.try_next ? ATTEMPT_FAILED : ATTEMPT_REFUSED);
         break;
-    case STEP_ANSWERED:
+    case STEP_RESPONDED:
         attempt_finish(a, ATTEMPT_OK);
         break;
     case STEP_WAIT:
         break;
-    case STEP_ON:
+    case STEP_NEXT:
     case STEP_AGAIN:
     case STEP_DONE:
         UNREACHABLE();
     }
 }
 
-enum step_next attempt_start(struct req *r, struct candidate c)
+enum step_result attempt_start(struct call *call, struct candidate c)
 {
-    struct attempt *a = attempt_new(r, c);
-    enum step_next next;
+    struct req *r = call->req;
+    struct attempt *a = attempt_new(call, c);
+    enum step_result next;
 
-    if (r->attempts++ == 0) {
+    if (r->record->attempts++ == 0) {
         r->record->chosen = c.why;
     } else {
-        record_retry(r->record, r->arena, r->last.code, loop_wall_ms(r->worker->loop));
+        record_retry(r->record, r->arena, call->last_error.code, loop_wall_ms(r->worker->loop));
         record_why(r->record, "Then %.*s/%.*s (%s).", SLICE_FMT(c.provider->name),
                    SLICE_FMT(c.model), c.why);
     }
     (void)slice_copy_str(c.provider->name, r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(a->candidate.model, r->record->model, sizeof r->record->model);
-    r->attempt = a;
-    timer_init(&a->sim_timer, a->worker->loop, NULL);
+    call->attempt = a;
     next = attempt_walk(a, STEP_AGAIN);
     if (next != STEP_WAIT) {
-        r->attempt = NULL;
+        call->attempt = NULL;
         attempt_free(a);
     }
     return next;
@@ -324,32 +223,35 @@ enum step_next attempt_start(struct req *r, struct candidate c)
 
 void attempt_finish(struct attempt *a, enum attempt_end end)
 {
-    struct req *r = a->req;
+    struct call *call = a->call;
 
-    if (r != NULL && (a->sm.state == ATTEMPT_RESERVING || r->last.useless)) {
-        r->unasked++;
+    if (call != NULL && (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable)) {
+        call->skipped++;
     }
     attempt_free(a);
-    if (r != NULL) {
-        req_attempt_ended(r, end);
+    if (call != NULL) {
+        failover_on_attempt_end(call, end);
     }
 }
 
-/* --- the client has left --- */
+/* --- when the client is gone --- */
 
-static void attempt_stop_source(struct attempt *a)
+/* Returns whether a response filter, such as the cache, still needs the response. */
+static bool attempt_is_wanted(struct attempt *a)
 {
-    if (a->fetch != NULL) {
-        fetch_cancel(a->fetch);
-        a->fetch = NULL;
+    bool wanted = false;
+
+    RESPONSE_FILTER_EACH (it, a, on_client_gone) {
+        wanted = it->filter->on_client_gone(it->state) || wanted;
     }
-    timer_stop(&a->sim_timer);
+    return wanted;
 }
 
-/* Drained for long enough, or too many drain: the rest is charged without being seen. */
+/* The drain has taken too long, or too many attempts are draining: the unread rest is charged at
+ * its bound. */
 static void attempt_give_up(struct attempt *a)
 {
-    attempt_stop_source(a);
+    attempt_upstream_cancel(a);
     attempt_settle(a, CHARGE_BOUND, false);
     attempt_finish(a, ATTEMPT_CUT);
 }
@@ -358,8 +260,8 @@ static void attempt_drain_late(struct timer *t)
 {
     struct attempt *a = CONTAINER_OF(t, struct attempt, drain_timer);
 
-    if (attempt_cache_left(a)) {
-        timer_start(t, DRAIN_AFTER_CLIENT_MS); /* Others read along. */
+    if (attempt_is_wanted(a)) {
+        timer_start(t, DRAIN_AFTER_CLIENT_MS);
         return;
     }
     attempt_give_up(a);
@@ -374,38 +276,34 @@ static void attempt_drain(struct attempt *a)
     w->n_drains++;
     metric_inc(METRIC_upstream_drained_total);
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
-    chunkq_consume(&a->hold, a->hold.n_bytes);
-    if (a->paused && a->fetch != NULL) {
-        a->paused = false;
-        fetch_resume(a->fetch);
-    } else if (a->paused) {
-        a->paused = false;
-        timer_start(&a->sim_timer, 1);
-    }
+    chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
+    attempt_on_writable(a);
     if (w->n_drains > DRAIN_FETCHES_MAX) {
         attempt_give_up(LIST_FIRST(&w->drains, struct attempt, link));
     }
 }
 
-void attempt_leave(struct attempt *a)
+void attempt_detach(struct attempt *a)
 {
-    bool unsent = a->delayed || (a->fetch != NULL && fetch_sent_us(a->fetch) == 0);
+    bool unsent =
+        a->upstream.delayed || (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
 
     if (a->sm.state == ATTEMPT_RESERVING) {
-        if (a->step->leave != NULL) {
-            a->step->leave(a);
+        if (a->step->cancel != NULL) {
+            a->step->cancel(a);
         }
-        if (a->reservation != NULL) {
+        if (a->reservation.open != NULL) {
             attempt_settle(a, CHARGE_NOTHING, false);
         }
         attempt_free(a);
         return;
     }
-    if (a->outside != NULL) { /* The answer is whole: nobody will read it. */
-        attempt_outside_end(a);
-        (void)attempt_cache_left(a);
+    /* The response is complete, and only a filter was still waiting. */
+    if (a->relay.reviewer != NULL) {
+        (void)attempt_is_wanted(a);
         a->req = NULL;
-        if (a->reservation != NULL) {
+        a->call = NULL;
+        if (a->reservation.open != NULL) {
             attempt_settle(a, attempt_end_charge(a), false);
         }
         attempt_free(a);
@@ -413,48 +311,20 @@ void attempt_leave(struct attempt *a)
     }
     attempt_bound_late(a);
     a->req = NULL;
-    if (unsent || a->keeps || a->reservation == NULL) { /* Nothing more would be learnt. */
-        attempt_stop_source(a);
+    a->call = NULL;
+    /* Reading on would not change the cost. */
+    if (unsent || attempt_is_free(a) || a->reservation.open == NULL) {
+        attempt_upstream_cancel(a);
         attempt_settle(a, CHARGE_NOTHING, false);
         attempt_free(a);
         return;
     }
-    if (attempt_cache_left(a) || (a->job != NULL && attempt_job_lasts(a)) || a->turn != NULL ||
+    if (attempt_is_wanted(a) || a->must_drain ||
         a->candidate.provider->spec.cancel == SPEC_CANCEL_NONE) {
         attempt_drain(a);
         return;
     }
-    attempt_stop_source(a);
-    attempt_settle(a, CHARGE_USAGE, false); /* Observed, unless usage was seen already. */
+    attempt_upstream_cancel(a);
+    attempt_settle(a, CHARGE_USAGE, false); /* This is an estimate if no usage has arrived. */
     attempt_free(a);
-}
-
-void attempt_writable(struct attempt *a)
-{
-    if (!a->paused) {
-        return;
-    }
-    a->paused = false;
-    if (a->fetch != NULL) {
-        fetch_resume(a->fetch);
-    } else {
-        timer_start(&a->sim_timer, 1);
-    }
-}
-
-void attempt_break(struct attempt *a, int http, const char *code, const char *message)
-{
-    const struct dialect_error e = {.http = http,
-                                    .code = code,
-                                    .message = message,
-                                    .request_id = a->req->id,
-                                    .n_events = translate_events(a->translate)};
-
-    record_why(a->req->record, "%s", message);
-    (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
-    if (a->stream) {
-        req_break(a->req, &e, SLICE(""));
-    } else {
-        exchange_abort(a->req->exchange);
-    }
 }

@@ -1,32 +1,4 @@
 q_library(node_request
-  SOURCES
-    outside.c
-    price.c
-    req.c
-    req_admit.c
-    req_auth.c
-    req_close.c
-    req_each.c
-    req_facts.c
-    req_gemini.c
-    req_guard.c
-    req_habit.c
-    req_join.c
-    req_files.c
-    req_jwt.c
-    req_life.c
-    req_limits.c
-    req_memory.c
-    req_models.c
-    req_native.c
-    req_openai.c
-    req_prompt.c
-    req_quota.c
-    req_refers.c
-    req_route.c
-    req_say.c
-    req_stream.c
-    req_talk.c
-    steps.c
-  LINKS base base_net base_http node_http_server node_http_client node_dialect node_translate node_compat node_provider node_gov
-        node_routing node_recent node_store node_query node_observability node_attempt node_cache node_guardrails node_singleflight node_prompts node_auth)
+  SOURCES attribution.c auth.c auth_jwt.c body.c each.c endpoint.c filter.c limit_headers.c log.c req.c response.c worker.c
+  LINKS base base_net base_http node_http_server node_http_client node_dialect node_gov node_auth node_guardrails
+        node_recent node_store)

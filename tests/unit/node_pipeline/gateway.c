@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/endpoints/endpoints.h"
 #include "node/http/server/exchange.h"
+#include "node/pipeline/pipeline.h"
 
 /* --- the provider: /NAME/v1/chat/completions --- */
 
@@ -212,7 +214,7 @@ void gateway_learn(struct gateway *g)
     gateway_until(g, gateway_knows);
 }
 
-void gateway_init(struct gateway *g)
+void gateway_init(struct gateway *g, const struct filter *filter)
 {
     char spec[256];
 
@@ -223,7 +225,9 @@ void gateway_init(struct gateway *g)
     g->out = upstream_new(g->lone.loop);
     g->client = upstream_new(g->lone.loop);
     g->bodies.bytes_max = 1 << 30;
-    req_worker_init(&g->worker, g->lone.loop, g->lone.workers[0], g->out, 1 << 20);
+    g->filters[0] = filter;
+    pipeline_init(&g->pipeline, endpoints_table, g->filters);
+    req_worker_init(&g->worker, &g->pipeline, g->lone.loop, g->lone.workers[0], g->out, 1 << 20);
     g->worker.disk_low = &g->disk_low;
     g->worker.bodies = &g->bodies;
     g->front = gateway_listen(g, req_on_request, &g->worker);

@@ -15,6 +15,8 @@
 
 struct gateway {
     struct lone lone;
+    const struct filter *filters[2];
+    struct pipeline pipeline;
     struct req_worker worker;
     struct req_bodies bodies;
     _Atomic bool disk_low;
@@ -34,7 +36,8 @@ struct asked {
     struct buf body;
 };
 
-void gateway_init(struct gateway *g);
+/* The gateway serves the real endpoints. @filter is its only filter, or NULL. */
+void gateway_init(struct gateway *g, const struct filter *filter);
 void gateway_deinit(struct gateway *g);
 void gateway_put(struct gateway *g, enum kind kind, const char *name, const char *spec);
 /* After gateway_put(): until the workers know. */

@@ -10,7 +10,7 @@
 
 #include "base/json.h"
 #include "node/gov/view/view_i.h"
-#include "node/pipeline/request/price.h"
+#include "node/pipeline/attempt/price.h"
 
 struct bill {
     struct slice vendor, model, dialect, cost, from;
@@ -40,7 +40,7 @@ static void read_usage(struct chat_usage *u, const struct bill *b, yyjson_val *s
     }
 }
 
-/* As attempt_cost.c. */
+/* As node/pipeline/attempt/settle.c. */
 static i128 cost_of(const struct bill *b, const struct chat_usage *u, struct arena *arena)
 {
     struct spec_model m, other;

@@ -10,7 +10,7 @@ static void a_clamped_request_is_sent(void **state)
     struct asked q;
 
     (void)state;
-    gateway_init(&g);
+    gateway_init(&g, NULL);
     gateway_put(&g, KIND_MODEL, "good/m",
                 "{\"input_usd_per_mtok\":1,\"output_usd_per_mtok\":100000,"
                 "\"max_output_tokens\":100000}");

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/pipeline/request/price.h"
+#include "node/pipeline/attempt/price.h"
 
 #define ONE SPEC_TIMES_ONE
 

@@ -1,11 +1,10 @@
-/* Steps and observers on trial: the tables below take the place of those in
- * node/pipeline/request/steps.c. The
- * header x-trial says what they do. */
-#include "node/pipeline/request/steps.h"
+/* The hooks of a filter, each with every result that it can have. The header x-trial tells the
+ * filter under test what to do. */
+#include "node/pipeline/request/filter.h"
 
 #include <string.h>
 
-#include "node/pipeline/request/attempt.h"
+#include "node/pipeline/attempt/attempt.h"
 #include "tests/unit/node_pipeline/gateway.h"
 
 #define EACH_PROTOCOL(h2) for (int h2 = 0; h2 < 2; h2++)
@@ -17,13 +16,15 @@ static struct {
     struct attempt *attempt;
 } trial;
 
+static const struct filter trial_filter;
+
 static bool trial_says(struct req *r, const char *what)
 {
     return slice_eq(headers_get(&exchange_request(r->exchange)->headers, "x-trial"),
                     slice_str(what));
 }
 
-static enum step_next trial_answer(struct req *r)
+static enum step_result trial_answer(struct req *r)
 {
     static const char text[] = "from the shelf";
     struct headers h;
@@ -33,7 +34,7 @@ static enum step_next trial_answer(struct req *r)
     headers_add_str(&h, "content-type", "text/plain");
     chunkq_init(&q);
     chunkq_add_copy(&q, text, strlen(text));
-    return req_answer(r, 200, &h, &q);
+    return req_respond(r, 200, &h, &q);
 }
 
 /* --- before the route --- */
@@ -41,15 +42,16 @@ static enum step_next trial_answer(struct req *r)
 static void trial_on_timer(struct timer *t)
 {
     (void)t;
-    req_resume(trial.req, STEP_ON);
+    req_resume(trial.req, STEP_NEXT);
 }
 
-static enum step_next trial_run(struct req *r)
+static enum step_result trial_run(struct req *r)
 {
-    assert_non_null(r->facts);
+    assert_non_null(call_of(r)->facts);
     trial.n_runs++;
+    (void)filter_attach(r, &trial_filter, 0);
     if (trial_says(r, "refuse")) {
-        return req_fail(r, 403, "not_here", "No %s here.", r->facts->model);
+        return req_fail(r, 403, "not_here", "No %s here.", call_of(r)->facts->model);
     }
     if (trial_says(r, "answer")) {
         return trial_answer(r);
@@ -59,7 +61,7 @@ static enum step_next trial_run(struct req *r)
         timer_init(&trial.timer, r->worker->loop, trial_on_timer);
         timer_start(&trial.timer, 500);
     }
-    return trial_says(r, "wait") || trial_says(r, "hang") ? STEP_WAIT : STEP_ON;
+    return trial_says(r, "wait") || trial_says(r, "hang") ? STEP_WAIT : STEP_NEXT;
 }
 
 static void trial_leave(struct req *r)
@@ -68,9 +70,9 @@ static void trial_leave(struct req *r)
     trial.n_left++;
 }
 
-static void trial_end(struct req *r)
+static void trial_end(void *state)
 {
-    (void)r;
+    (void)state;
     trial.n_ended++;
 }
 
@@ -81,26 +83,26 @@ static void trial_on_attempt_timer(struct timer *t)
     struct req *r = trial.attempt->req;
 
     (void)t;
-    attempt_resume(trial.attempt, trial_says(r, "answer it later") ? trial_answer(r) : STEP_ON);
+    attempt_resume(trial.attempt, trial_says(r, "answer it later") ? trial_answer(r) : STEP_NEXT);
 }
 
 static void trial_on_late_refusal(struct timer *t)
 {
     (void)t;
     attempt_error(trial.attempt, 403, "not_there", "Not by this one.");
-    trial.attempt->req->last.elsewhere = true;
+    trial.attempt->call->last_error.try_next = true;
     attempt_resume(trial.attempt, STEP_REFUSED);
 }
 
-static enum step_next trial_attempt(struct attempt *a)
+static enum step_result trial_attempt(struct attempt *a)
 {
     struct req *r = a->req;
-    bool late = trial_says(r, "elsewhere later") && r->attempts == 1;
+    bool late = trial_says(r, "elsewhere later") && r->record->attempts == 1;
 
     trial.attempt = a;
-    if (trial_says(r, "elsewhere") && r->attempts == 1) {
+    if (trial_says(r, "elsewhere") && r->record->attempts == 1) {
         attempt_error(a, 403, "not_there", "Not by this one.");
-        r->last.elsewhere = true;
+        a->call->last_error.try_next = true;
         return STEP_REFUSED;
     }
     if (trial_says(r, "answer it")) {
@@ -112,7 +114,7 @@ static enum step_next trial_attempt(struct attempt *a)
         timer_start(&trial.timer, 500);
         return STEP_WAIT;
     }
-    return trial_says(r, "hang on it") ? STEP_WAIT : STEP_ON;
+    return trial_says(r, "hang on it") ? STEP_WAIT : STEP_NEXT;
 }
 
 static void trial_attempt_leave(struct attempt *a)
@@ -166,7 +168,7 @@ static int mask_on_event(struct chat_observer *o, struct chat_event *e)
         return mask_whole(e);
     }
     if (slice_eq(text, SLICE("damn"))) {
-        return attempt_end_answer(m->attempt, 403, "rude", "That is not said here.");
+        return attempt_stop_response(m->attempt, 403, "rude", "That is not said here.");
     }
     if (m->n > 0 && text.n == 0 && (e->found & (CHAT_FINISH | CHAT_END)) == 0) {
         chat_event_keep(e, o); /* A ping in the middle of the word. */
@@ -192,29 +194,13 @@ static void mask_answer(struct attempt *a)
     m->attempt = a;
     m->observer = (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE | CHAT_LONG,
                                          .on_event = mask_on_event};
-    chat_answer_observe(a->answer, &m->observer);
+    chat_answer_observe(a->relay.parser, &m->observer);
 }
 
-const struct req_step req_steps[] = {
-    {"auth", .run = req_auth},
-    {"admit", .run = req_admit},
-    {"trial", .run = trial_run, .leave = trial_leave, .end = trial_end},
-    {"route", .run = req_route},
-    {"stream", .run = req_stream, .leave = req_stream_leave},
-    {"record", .end = req_record},
-    {0},
-};
-
-const struct attempt_step attempt_steps[] = {
-    {"match", .run = attempt_match},
-    {"measure", .run = attempt_measure},
-    {"trial", .run = trial_attempt, .leave = trial_attempt_leave},
-    {"limits", .run = attempt_limits, .leave = attempt_limits_leave, .end = attempt_limits_end},
-    {"budgets", .run = attempt_budgets, .leave = attempt_budgets_leave, .answer = attempt_meter},
-    {"mask", .answer = mask_answer},
-    {"send", .run = attempt_send},
-    {0},
-};
+static const struct filter trial_filter = {
+    "trial", .access = {.run = trial_run, .cancel = trial_leave},
+    .target = {.run = trial_attempt, .cancel = trial_attempt_leave}, .send = mask_answer,
+    .end = trial_end};
 
 /* --- tests --- */
 
@@ -224,7 +210,7 @@ static int set_up(void **state)
 {
     (void)state;
     memset(&trial, 0, sizeof trial);
-    gateway_init(&gateway);
+    gateway_init(&gateway, &trial_filter);
     assert_int_equal(kit_delete(&gateway.lone.kit, KIND_BUDGET, "b"), 0);
     gateway_learn(&gateway);
     return 0;

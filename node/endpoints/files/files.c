@@ -1,0 +1,537 @@
+#include "node/endpoints/files/files.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/http/form.h"
+#include "base/json.h"
+#include "node/endpoints/jobs/tracker.h"
+#include "node/endpoints/llm/passthrough.h"
+#include "node/policy/filters/guardrails.h"
+#include "node/policy/guardrails/text.h"
+
+/* An object that was just created on another node may not be known here yet, so the lookup is
+ * repeated for a moment. */
+#define LOOKUP_POLL_MS 20
+#define LOOKUP_WAIT_MS 500
+
+#define SETTLE_WAIT_MS 15000 /* A finished job is billed within this time. */
+/* Pages of other teams' objects that one list request may skip. */
+#define SKIPPED_PAGES_MAX 500
+
+static const struct files_kind {
+    const char *name, *one;       /* The collection in the path, and the noun for errors. */
+    const char *content, *action; /* The paths for GET and POST below an id; "" if none. */
+} files_kinds[] = {
+    [JOB_NONE] = {"files", "file", "/content", ""},
+    [JOB_BATCH] = {"batches", "batch", "", "/cancel"},
+    [JOB_RESPONSE] = {"responses", "response", "/input_items", "/cancel"},
+    [JOB_VIDEO] = {"videos", "video", "/content", "/remix"},
+};
+
+struct files_call {
+    struct call *call;
+    enum job_kind kind;   /* The collection; JOB_NONE stands for files. */
+    enum job_kind starts; /* The job that the request starts, or JOB_NONE. */
+    bool lists, content, acts, creates, deletes;
+    struct slice id; /* From the path, or the input file of a new batch; empty if none. */
+    struct slice provider;
+    struct spec_object upload; /* What was counted in an uploaded file. */
+
+    struct gov_kept *lookup; /* The lookup of the owner, or NULL. */
+    struct timer timer;
+    uint64_t until_ms;
+
+    struct slice own;  /* For a list: the ids of the team's objects, one on each line. */
+    size_t pages;      /* How many pages were skipped. */
+    size_t page_items; /* The length of the first of them, which is the client's page size. */
+};
+
+/* --- the request --- */
+
+/* Parses a path such as "/v1/files/file-1/content". */
+static bool files_path(struct slice path, struct files_call *ret)
+{
+    struct slice tail;
+    size_t n;
+
+    if (!slice_starts(path, SLICE("/v1/"))) {
+        return false;
+    }
+    path = slice_of(path.p + 4, path.n - 4);
+    n = slice_find(path, '/');
+    while (!slice_eq(slice_of(path.p, n), slice_str(files_kinds[ret->kind].name))) {
+        if (ret->kind++ == JOB_VIDEO) {
+            return false;
+        }
+    }
+    tail = n < path.n ? slice_of(path.p + n + 1, path.n - n - 1) : SLICE("");
+    ret->id = slice_of(tail.p, slice_find(tail, '/'));
+    tail = slice_of(tail.p + ret->id.n, tail.n - ret->id.n);
+    ret->content = tail.n > 0 && slice_eq(tail, slice_str(files_kinds[ret->kind].content));
+    ret->acts = tail.n > 0 && slice_eq(tail, slice_str(files_kinds[ret->kind].action));
+    if (ret->kind == JOB_RESPONSE && (ret->id.n == 0 || slice_eq(ret->id, SLICE("input_tokens")) ||
+                                      slice_eq(ret->id, SLICE("compact")))) {
+        return false;
+    }
+    return (ret->id.n > 0 || n == path.n) && (tail.n == 0 || ret->content || ret->acts);
+}
+
+/* Copies the known query parameters, which never include a key. With @paged, `limit` and `after`
+ * are left out too. */
+static void files_add_query(struct slice query, bool paged, struct buf *out)
+{
+    static const char *const known[] = {"limit=",   "after=",  "order=",          "purpose=",
+                                        "variant=", "stream=", "starting_after=", "include"};
+
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&');
+        for (size_t i = paged ? 2 : 0; i < ARRAY_LEN(known); i++) {
+            if (slice_starts(query, slice_str(known[i]))) {
+                buf_printf(out, "%s%.*s", slice_find(buf_slice(out), '?') < out->n ? "&" : "?",
+                           (int)end, query.p);
+            }
+        }
+        end += end < query.n;
+        query = slice_of(query.p + end, query.n - end);
+    }
+}
+
+static bool files_accepts(const struct req_worker *w, const struct exchange_request *q)
+{
+    struct files_call k = {.kind = JOB_NONE};
+
+    (void)w;
+    return endpoint_infer_dialect(q) == DIALECT_OPENAI && files_path(q->path, &k);
+}
+
+static bool files_is_upload(const struct files_call *k)
+{
+    return k->creates && k->kind == JOB_NONE;
+}
+
+/* Whether the request concerns the result of a call that was checked when it was made. */
+static bool files_is_result(const struct files_call *k)
+{
+    return k->kind >= JOB_RESPONSE && k->starts == JOB_NONE;
+}
+
+static bool files_begin(struct call *call)
+{
+    struct req *r = call->req;
+    const struct exchange_request *q = exchange_request(r->exchange);
+    struct files_call *k = call->api_state = arena_zalloc(r->arena, sizeof *k);
+    bool post = slice_eq(q->method, SLICE("POST"));
+    struct buf operation;
+
+    (void)files_path(q->path, k);
+    k->call = call;
+    k->deletes = slice_eq(q->method, SLICE("DELETE"));
+    k->lists = k->id.n == 0 && !post;
+    k->creates = k->id.n == 0 && post;
+    k->starts = k->creates || (k->kind == JOB_VIDEO && k->acts) ? k->kind : JOB_NONE;
+
+    buf_init(&operation, HTTP_URL_BYTES_MAX);
+    buf_add(&operation, q->path.p + 4, q->path.n - 4);
+    files_add_query(q->query, false, &operation);
+    call->operation = arena_strdup(r->arena, buf_slice(&operation));
+    buf_deinit(&operation);
+    call->billing = k->starts != JOB_NONE ? BILLING_ESTIMATE : BILLING_FREE;
+    call->any_model = files_is_result(k);
+    call->raw_response = k->content;
+    call->buffers_document = call->first_account = call->object_account_only = true;
+    return true;
+}
+
+static enum step_result files_parse(struct call *call)
+{
+    struct req *r = call->req;
+    struct slice boundary =
+        form_boundary(headers_get(&exchange_request(r->exchange)->headers, "content-type"));
+    struct files_call *k = call->api_state;
+    yyjson_doc *doc = NULL;
+
+    call->forwards_type = boundary.n > 0;
+    passthrough_set_facts(call, files_kinds[k->kind].name);
+    if (files_is_upload(k)) {
+        tracker_count_upload(req_body_text(r), boundary, r->arena, &k->upload);
+        call->is_batch_upload = k->upload.work.requests != 0;
+    }
+    if (!k->creates || files_is_upload(k)) {
+        return STEP_NEXT;
+    }
+    if (json_parse(req_body_text(r), &doc, NULL) == 0) {
+        k->id = arena_slice(r->arena,
+                            json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "input_file_id")));
+    }
+    yyjson_doc_free(doc);
+    return k->id.n > 0 ? STEP_NEXT
+                       : req_fail(r, 400, "invalid_request",
+                                  "A batch needs the id of a file: input_file_id.");
+}
+
+static enum step_result files_check_guardrail(struct call *call, const struct spec_guardrail *g,
+                                              struct slice name)
+{
+    return files_is_result(call->api_state)
+               ? guardrails_filter_check_deferred(call->req, g, name)
+               : passthrough_refuse_guardrail(call, name, "files, batches and realtime sessions");
+}
+
+/* --- finding the owner and the provider --- */
+
+bool files_has_hard_budget(const struct req *r)
+{
+    struct view_path all;
+
+    return !view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all) || all.n_hard > 0;
+}
+
+enum step_result files_pin_provider(struct call *call, struct slice name, struct slice model,
+                                    bool openai_only)
+{
+    const struct view_provider *p = view_provider_find(call->req->view, name);
+
+    if (p == NULL || (openai_only && p->spec.dialect != SPEC_DIALECT_OPENAI)) {
+        return req_fail(call->req, 400, "invalid_request",
+                        "Files and batches need a provider with the dialect openai: name one in "
+                        "x-quorate-provider.");
+    }
+    call_pin_target(
+        call, (struct candidate){.provider = p, .model = model, .dialect = route_own_dialect(p)});
+    return STEP_NEXT;
+}
+
+/* A new job is billed as the model that its input names. */
+static enum step_result files_route(struct files_call *k, struct slice provider)
+{
+    struct call *call = k->call;
+    bool has_model = k->starts != JOB_NONE && call->object->model.n > 0;
+
+    return files_pin_provider(
+        call, provider, has_model ? call->object->model : slice_str(call->facts->model), true);
+}
+
+static enum step_result files_not_found(struct files_call *k)
+{
+    return req_fail(k->call->req, 404, "not_found", "There is no %s of that id.",
+                    files_kinds[k->creates ? JOB_NONE : k->kind].one);
+}
+
+/* The model is known only now. Its guardrails apply to a new job and to a fetched result, and its
+ * route's budgets and limits apply to a new job. */
+static bool files_check_guardrails(struct files_call *k)
+{
+    struct req *r = k->call->req;
+    struct call *call = call_of(r);
+    const struct spec_object *o = call->object;
+    struct guard_rules *found[GUARD_RULES_MAX];
+    struct view_facts facts = r->caller.attribution;
+    size_t n = 0;
+
+    if (k->starts == JOB_NONE && (!files_is_result(k) || k->deletes)) {
+        return true;
+    }
+    facts.asked = o->asked.n > 0
+                      ? o->asked
+                      : slice_str(arena_printf(r->arena, "%.*s/%.*s", SLICE_FMT(o->provider),
+                                               SLICE_FMT(o->model)));
+    if (k->starts != JOB_NONE && o->asked.n > 0) {
+        r->caller.attribution.asked = o->asked;
+    }
+    if (!view_guards_find(r->view, r->caller.key, &facts, found, GUARD_RULES_MAX, &n)) {
+        (void)req_fail(r, 403, "guardrail_blocked", "Too many guardrails match its model.");
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (files_check_guardrail(k->call, guard_rules_spec(found[i]),
+                                  guard_rules_name(found[i])) != STEP_NEXT) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A job cannot be deleted before it is billed, because its cost would be lost. */
+static void files_found(struct files_call *k, struct slice spec)
+{
+    struct req *r = k->call->req;
+    struct call *call = call_of(r);
+
+    call_set_object(call, k->id, spec);
+    if (k->starts != JOB_NONE && call->object->model.n == 0 && files_has_hard_budget(r)) {
+        /* Without a model, even the budgets that apply are unknown. */
+        req_resume(
+            r, req_fail(r, 400, "invalid_request", "This %s cannot run under a hard budget: %.*s.",
+                        files_kinds[k->kind].one,
+                        SLICE_FMT(call->object->work.unbounded.n > 0
+                                      ? call->object->work.unbounded
+                                      : SLICE("its input was not counted here; upload it again"))));
+    } else if (!files_check_guardrails(k)) {
+        req_resume(r, STEP_REFUSED);
+    } else if (!k->deletes || call->object->job.kind == JOB_NONE) {
+        req_resume(r, files_route(k, call->object->provider));
+    } else if (loop_now_ms(r->worker->loop) < k->until_ms + SETTLE_WAIT_MS) {
+        timer_start(&k->timer, LOOKUP_WAIT_MS);
+    } else {
+        req_resume(r, req_fail(r, 409, "invalid_request",
+                               "This %s is not settled yet; delete it when it has ended.",
+                               files_kinds[k->kind].one));
+    }
+}
+
+static void files_on_lookup(void *owner, int status, struct slice text)
+{
+    struct files_call *k = owner;
+    struct req *r = k->call->req;
+
+    k->lookup = NULL;
+    status = status == Q_EPERM ? Q_ENOTFOUND : status; /* Do not reveal that it exists. */
+    if (status == Q_ENOTFOUND && loop_now_ms(r->worker->loop) < k->until_ms) {
+        timer_start(&k->timer, LOOKUP_POLL_MS);
+        return;
+    }
+    text = arena_slice(r->arena, text);
+    if (status == Q_EVERSION) {
+        req_resume(r, req_fail(r, 503, "overloaded",
+                               "Files and batches are there once all nodes run this version."));
+    } else if (status != 0) {
+        req_resume(r, files_not_found(k));
+    } else if (k->lists) {
+        k->own = text;
+        req_resume(r, files_route(k, k->provider));
+    } else if (k->id.n > 0) {
+        files_found(k, text);
+    } else {
+        req_resume(r, files_route(k, k->provider));
+    }
+}
+
+static void files_lookup(struct files_call *k)
+{
+    struct req *r = k->call->req;
+    struct gov_kept_ask q = {.what = k->id.n > 0 ? GOV_KEPT_WHOSE : GOV_KEPT_LIST,
+                             .id = k->id,
+                             .team = req_owner(r),
+                             .provider = k->provider};
+
+    k->lookup = gov_kept(r->worker->gov, &q, files_on_lookup, k);
+}
+
+static void files_on_timer(struct timer *t)
+{
+    files_lookup(CONTAINER_OF(t, struct files_call, timer));
+}
+
+static enum step_result files_resolve(struct call *call)
+{
+    struct req *r = call->req;
+    struct slice named = headers_get(&exchange_request(r->exchange)->headers, "x-quorate-provider");
+    struct files_call *k = call->api_state;
+
+    k->provider = named.n > 0 ? named : SLICE("openai");
+    if (k->id.n > NAME_BYTES_MAX || k->provider.n > NAME_BYTES_MAX) {
+        return files_not_found(k);
+    }
+    timer_init(&k->timer, r->worker->loop, files_on_timer);
+    k->until_ms = loop_now_ms(r->worker->loop) + LOOKUP_WAIT_MS;
+    files_lookup(k);
+    return STEP_WAIT;
+}
+
+static void files_cancel_resolve(struct call *call)
+{
+    struct files_call *k = call->api_state;
+
+    if (k->lookup != NULL) {
+        gov_kept_cancel(k->lookup);
+        k->lookup = NULL;
+    }
+    timer_stop(&k->timer);
+}
+
+/* --- the attempt --- */
+
+static enum step_result files_prepare(struct attempt *a)
+{
+    const struct files_call *k = a->call->api_state;
+    enum step_result next = passthrough_prepare(a);
+
+    if (next == STEP_NEXT && files_is_upload(k)) {
+        tracker_begin_upload(a, &k->upload);
+    } else if (next == STEP_NEXT && k->starts != JOB_NONE) {
+        tracker_begin(a, k->starts, &a->call->object->work);
+    }
+    return next;
+}
+
+static bool files_bound(struct attempt *a)
+{
+    const struct files_call *k = a->call->api_state;
+
+    return k->starts != JOB_NONE ? tracker_bound(a) : attempt_bound(a);
+}
+
+/* --- the response --- */
+
+/* Records in the cluster that an object has been created or deleted. */
+static void files_record(const struct attempt *a, enum gov_kept_what what, struct slice id)
+{
+    struct files_call *k = a->call->api_state;
+    struct spec_object *o = &k->upload;
+    struct req *r = a->req;
+    const struct gov_kept_ask q = {what, id, req_owner(r), a->candidate.provider->name, o};
+
+    o->team = q.team;
+    o->provider = q.provider;
+    o->account =
+        a->credential.current != NULL ? slice_str(a->credential.current->account) : SLICE("");
+    if (id.n > 0 && id.n <= NAME_BYTES_MAX) {
+        (void)gov_kept(r->worker->gov, &q, NULL, NULL);
+    }
+}
+
+static bool files_is_own(struct slice own, struct slice id)
+{
+    while (own.n > 0) {
+        size_t n = slice_find(own, '\n');
+        if (slice_eq(slice_of(own.p, n), id)) {
+            return true;
+        }
+        own = slice_of(own.p + n + 1, own.n - n - 1);
+    }
+    return false;
+}
+
+/* SDKs stop at an empty page, so a page with none of the team's objects is replaced by the next
+ * one. */
+static bool files_next_page(struct attempt *a, const struct chunkq *page)
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
+    struct files_call *k = a->call->api_state;
+    struct slice id = SLICE("");
+    yyjson_val *root, *item;
+    yyjson_doc *doc = NULL;
+    struct buf text;
+    size_t i, n;
+    bool turns;
+
+    if (!k->lists || k->own.n == 0 || k->pages == SKIPPED_PAGES_MAX) {
+        return false;
+    }
+    buf_init(&text, INT32_MAX);
+    for (const struct chunk *c = page->first; c != NULL; c = c->next) {
+        buf_add(&text, c->p, c->n);
+    }
+    (void)json_parse_loose(buf_slice(&text), &doc);
+    root = yyjson_doc_get_root(doc);
+    turns = yyjson_is_true(yyjson_obj_get(root, "has_more"));
+    yyjson_arr_foreach(yyjson_obj_get(root, "data"), i, n, item)
+    {
+        id = json_slice(yyjson_obj_get(item, "id"));
+        turns = turns && !files_is_own(k->own, id);
+    }
+    turns = turns && spec_object_is_id(id);
+    if (turns) {
+        k->page_items = k->pages++ == 0 ? n : k->page_items;
+        buf_clear(&text);
+        buf_printf(&text, "%s?limit=100&after=%.*s", files_kinds[k->kind].name, SLICE_FMT(id));
+        files_add_query(exchange_request(r->exchange)->query, true, &text);
+        /* Stop if the provider ignores `after`. */
+        turns = !slice_eq(buf_slice(&text), slice_str(call->operation));
+        call->operation = arena_strdup(r->arena, buf_slice(&text));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&text);
+    return turns;
+}
+
+/* Removes other teams' objects from a list. */
+static void files_filter(const struct files_call *k, yyjson_doc *doc, struct chunkq *body)
+{
+    yyjson_mut_doc *mine = yyjson_doc_mut_copy(doc, NULL);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(mine), *data, *item;
+    yyjson_mut_val *first = NULL, *last = NULL, *left = yyjson_mut_arr(mine);
+    yyjson_mut_arr_iter it;
+    size_t n = 0, shown = 0;
+    char *text;
+
+    data = yyjson_mut_obj_get(root, "data");
+    yyjson_mut_arr_iter_init(data, &it);
+    while (data != NULL && (item = yyjson_mut_arr_iter_next(&it)) != NULL) {
+        yyjson_mut_val *id = yyjson_mut_obj_get(item, "id");
+        bool own = files_is_own(k->own, slice_of(yyjson_mut_get_str(id), yyjson_mut_get_len(id)));
+        if (own && k->pages > 0 && ++shown > k->page_items) {
+            (void)yyjson_mut_set_bool(yyjson_mut_obj_get(root, "has_more"), true);
+            own = false;
+        }
+        if (own) {
+            first = first != NULL ? first : id;
+            last = id;
+            (void)yyjson_mut_arr_append(left, yyjson_mut_val_mut_copy(mine, item));
+        }
+    }
+    (void)yyjson_mut_obj_replace(root, yyjson_mut_str(mine, "data"), left);
+    (void)yyjson_mut_obj_remove_key(root, "first_id");
+    (void)yyjson_mut_obj_remove_key(root, "last_id");
+    if (last != NULL) {
+        (void)yyjson_mut_obj_add_val(mine, root, "first_id", yyjson_mut_val_mut_copy(mine, first));
+        (void)yyjson_mut_obj_add_val(mine, root, "last_id", yyjson_mut_val_mut_copy(mine, last));
+    }
+    text = yyjson_mut_write(mine, 0, &n);
+    chunkq_consume(body, body->n_bytes);
+    chunkq_add_copy(body, text != NULL ? text : "{}", text != NULL ? n : 2);
+    free(text);
+    yyjson_mut_doc_free(mine);
+}
+
+static void files_finish_document(struct attempt *a, struct chunkq *body)
+{
+    static const char *const made[] = {"id", "output_file_id", "error_file_id"};
+    struct files_call *k = a->call->api_state;
+    size_t n = body->n_bytes;
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    char *text;
+
+    if (k->starts != JOB_NONE) {
+        return; /* The tracker records a new job. */
+    }
+    text = arena_alloc(&a->arena, n + 1);
+    n = chunkq_peek(body, 0, text, n);
+    if (json_parse_loose(slice_of(text, n), &doc) != 0) {
+        chunkq_consume(body, body->n_bytes); /* Its owner cannot be checked. */
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    if (k->lists) {
+        files_filter(k, doc, body);
+    } else if (yyjson_is_true(yyjson_obj_get(root, "deleted"))) {
+        files_record(a, GOV_KEPT_GONE, k->id);
+    } else {
+        for (size_t i = 0; i < (k->kind == JOB_BATCH ? ARRAY_LEN(made) : 1); i++) {
+            files_record(a, GOV_KEPT_NEW, json_slice(yyjson_obj_get(root, made[i])));
+        }
+    }
+    yyjson_doc_free(doc);
+}
+
+static const struct call_api files_api = {.input = CALL_INPUT_PASSTHROUGH,
+                                          .output = CALL_OUTPUT_OTHER,
+                                          .reserves_nothing = true,
+                                          .forwards_method = true,
+                                          .account_level = true,
+                                          .begin = files_begin,
+                                          .parse = files_parse,
+                                          .check_guardrail = files_check_guardrail,
+                                          .resolve = files_resolve,
+                                          .cancel_resolve = files_cancel_resolve,
+                                          .prepare = files_prepare,
+                                          .bound = files_bound,
+                                          .write_body = passthrough_write_body,
+                                          .next_page = files_next_page,
+                                          .finish_document = files_finish_document};
+
+const struct handler files_handler = {.accepts = files_accepts, CALL_HANDLER_MEMBERS(&files_api)};

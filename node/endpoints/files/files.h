@@ -1,0 +1,24 @@
+/* OpenAI's files, batches, stored responses and videos.
+ *
+ * They are stored at a provider, in an account that all teams share, and the cluster records who
+ * owns each (node/gov/lease/kept.c). A team can reach only its own; another team's object is
+ * reported as not found.
+ *
+ *   POST /v1/files        goes to the provider in x-quorate-provider, by default "openai"
+ *   GET, DELETE .../ID    goes to the provider that has the object
+ *   GET /v1/files         is the provider's list without other teams' objects
+ *
+ * Thread: worker. */
+#ifndef NODE_ENDPOINTS_FILES_FILES_H_
+#define NODE_ENDPOINTS_FILES_FILES_H_
+
+#include "node/pipeline/call/call.h"
+
+/* Whether a hard budget could apply to the request, at any provider or model. */
+bool files_has_hard_budget(const struct req *r);
+/* Makes the provider @name the only candidate, or refuses the request if there is no such provider.
+ * With @openai_only, it must also have OpenAI's dialect. */
+enum step_result files_pin_provider(struct call *call, struct slice name, struct slice model,
+                                    bool openai_only);
+
+#endif /* NODE_ENDPOINTS_FILES_FILES_H_ */

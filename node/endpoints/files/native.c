@@ -1,0 +1,120 @@
+/* Provider-native passthrough: /NAME/... goes unchanged to the provider NAME, if its `paths` allow
+ * it.
+ *
+ * The caller is authenticated and rate limited, but the request is not inspected. So it is refused
+ * wherever inspection is needed: under a list of allowed models, a guardrail or a hard budget. */
+#include "node/endpoints/files/files.h"
+#include "node/endpoints/llm/passthrough.h"
+
+/* Rejects "..", its encodings, and anything else that could escape the allowed paths. */
+static bool native_path_is_safe(struct slice path)
+{
+    for (size_t i = 0; i + 1 < path.n; i++) {
+        struct slice rest = slice_of(path.p + i, path.n - i);
+        if (slice_starts(rest, SLICE("..")) || slice_starts(rest, SLICE("//")) ||
+            slice_starts(rest, SLICE("/./")) || path.p[i] == '\\' ||
+            (rest.n > 2 && rest.p[0] == '%' &&
+             (slice_ieq(slice_of(rest.p, 3), SLICE("%2e")) ||
+              slice_ieq(slice_of(rest.p, 3), SLICE("%2f")) ||
+              slice_ieq(slice_of(rest.p, 3), SLICE("%5c"))))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool native_accepts(const struct req_worker *w, const struct exchange_request *q)
+{
+    const struct view *view = gov_view(w->gov);
+    struct slice name = slice_of(q->path.p + 1, q->path.n - 1), rest;
+    const struct view_provider *p;
+
+    name.n = slice_find(name, '/');
+    rest = slice_of(name.p + name.n, q->path.n - 1 - name.n);
+    p = view != NULL ? view_provider_find(view, name) : NULL;
+    for (size_t i = 0; p != NULL && i < p->spec.n_paths; i++) {
+        if (slice_glob(p->spec.paths[i], rest)) {
+            return native_path_is_safe(rest);
+        }
+    }
+    return false;
+}
+
+/* Copies the query without the gateway's key. */
+static void native_add_query(struct slice query, struct buf *out)
+{
+    char before = '?';
+
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&');
+        if (!slice_starts(query, SLICE("key="))) {
+            buf_printf(out, "%c%.*s", before, (int)end, query.p);
+            before = '&';
+        }
+        end += end < query.n;
+        query = slice_of(query.p + end, query.n - end);
+    }
+}
+
+static enum step_result native_parse(struct call *call)
+{
+    struct req *r = call->req;
+    const struct exchange_request *q = exchange_request(r->exchange);
+    struct buf target;
+
+    buf_init(&target, HTTP_URL_BYTES_MAX);
+    buf_add_u8(&target, '/');
+    buf_add_slice(&target, r->params[1]);
+    native_add_query(q->query, &target);
+    call->operation = arena_strdup(r->arena, buf_slice(&target));
+    buf_deinit(&target);
+    call->forwards_type = headers_get(&q->headers, "content-type").n > 0;
+    call->raw_response = true;
+    passthrough_set_facts(call, "native");
+    return STEP_NEXT;
+}
+
+static enum step_result native_check_guardrail(struct call *call, const struct spec_guardrail *g,
+                                               struct slice name)
+{
+    (void)g;
+    return passthrough_refuse_guardrail(call, name, "requests in a form of the provider's own");
+}
+
+static enum step_result native_resolve(struct call *call)
+{
+    struct req *r = call->req;
+
+    if (files_has_hard_budget(r)) {
+        return req_fail(r, 400, "invalid_request",
+                        "Under a hard budget no request passes whose cost has no bound.");
+    }
+    return files_pin_provider(call, r->params[0], slice_str(call->facts->model), false);
+}
+
+/* If the path already starts with that of the base URL, such as "/v1", it is not added twice. */
+static struct slice native_target(struct attempt *a)
+{
+    struct slice base = slice_str(a->candidate.provider->url.path);
+    struct slice path = slice_str(a->call->operation);
+
+    return slice_starts(path, base) && path.n > base.n && path.p[base.n] == '/'
+               ? path
+               : slice_str(arena_join(&a->arena, base, path));
+}
+
+static const struct call_api native_api = {.input = CALL_INPUT_PASSTHROUGH,
+                                           .output = CALL_OUTPUT_OTHER,
+                                           .reserves_nothing = true,
+                                           .forwards_method = true,
+                                           .parse = native_parse,
+                                           .check_guardrail = native_check_guardrail,
+                                           .resolve = native_resolve,
+                                           .write_body = passthrough_write_body,
+                                           .target = native_target};
+
+const struct handler native_handler = {.accepts = native_accepts,
+                                       .shares_path = true,
+                                       .has_dialect = true,
+                                       .dialect = DIALECT_OPENAI,
+                                       CALL_HANDLER_MEMBERS(&native_api)};

@@ -1,0 +1,264 @@
+#include "node/endpoints/jobs/tracker.h"
+
+#include "base/check.h"
+#include "base/http/form.h"
+#include "base/http/sse.h"
+#include "node/endpoints/jobs/batch.h"
+#include "node/endpoints/jobs/bill.h"
+
+struct tracker {
+    struct attempt *attempt;
+    struct spec_object object;
+    struct buf document;      /* The response, if it is not a stream. */
+    struct sse events;        /* Otherwise its events, until one has the object. */
+    bool named;               /* The provider's object has been read. */
+    bool synchronous;         /* The work was done while the client waited, so there is no job. */
+    struct gov_kept *writing; /* The object is being written to the log; NULL otherwise. */
+    bool delays_response;     /* The response is waiting for that write. */
+};
+
+void tracker_count_upload(struct slice form, struct slice boundary, struct arena *arena,
+                          struct spec_object *ret)
+{
+    struct slice file = SLICE("");
+    struct form_part part;
+    bool for_batch = false;
+    int rv = Q_EPROTO, files = 0;
+
+    while (boundary.n > 0 && (rv = form_parse(&form, boundary, &part)) == 0) {
+        if (part.is_file || slice_eq(part.name, SLICE("file"))) {
+            file = part.value;
+            files++;
+        } else if (slice_eq(part.name, SLICE("purpose"))) {
+            for_batch = slice_eq(part.value, SLICE("batch"));
+        }
+    }
+    if (rv == Q_ENOTFOUND && for_batch && files == 1) {
+        batch_read(file, arena, ret);
+    }
+}
+
+/* --- the response --- */
+
+static void tracker_on_written(void *owner, int status, struct slice text)
+{
+    struct tracker *j = owner;
+
+    (void)status; /* A failure has been logged, and the job runs regardless. */
+    (void)text;
+    j->writing = NULL;
+    if (j->delays_response) {
+        attempt_review_done(j->attempt);
+    }
+}
+
+/* Handles @made, the object that the provider has created. */
+static void tracker_on_object(struct tracker *j, yyjson_val *made)
+{
+    struct attempt *a = j->attempt;
+    const struct gov_kept_ask q = {.what = GOV_KEPT_NEW,
+                                   .id = json_slice(yyjson_obj_get(made, "id")),
+                                   .team = j->object.team,
+                                   .provider = j->object.provider,
+                                   .object = &j->object};
+    struct bound rate;
+
+    j->named = true;
+    j->synchronous = j->object.job.kind == JOB_NONE ||
+                     (j->object.job.kind == JOB_RESPONSE && bill_is_over(made));
+    if (j->synchronous && yyjson_is_false(yyjson_obj_get(made, "store"))) {
+        return;
+    }
+    if (!spec_object_is_id(q.id) || a->byok) { /* The gateway could never fetch it. */
+        return;
+    }
+    j->object.account =
+        a->credential.current != NULL ? slice_str(a->credential.current->account) : SLICE("");
+    if (j->object.job.kind == JOB_NONE && !attempt_is_free(a) &&
+        !a->candidate.provider->spec.track_responses) {
+        if (slice_starts(q.id, SLICE("resp"))) { /* Only such ids are ever expired. */
+            (void)gov_kept(a->worker->gov, &q, NULL, NULL);
+        }
+        return;
+    }
+    if (j->synchronous) {
+        j->object.job.kind = JOB_NONE;
+        a->must_drain = false;
+    } else {
+        attempt_bound_set(&rate, 0,
+                          a->reservation.prompt_bound > 0 ? a->reservation.prompt_bound : 0,
+                          a->reservation.output_bound > 0 ? a->reservation.output_bound : 0);
+        permit_hold_end(&a->permits, &rate);
+        gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, &j->object.job);
+        a->reservation.open = NULL;
+    }
+    j->writing = gov_kept(a->worker->gov, &q, tracker_on_written, j);
+}
+
+static void tracker_on_event(void *arg, const struct sse_event *e)
+{
+    struct tracker *j = arg;
+    yyjson_doc *doc = NULL;
+    yyjson_val *response;
+
+    if (j->named || e->is_comment || json_parse_loose(e->data, &doc) != 0) {
+        return;
+    }
+    response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
+    if (yyjson_is_true(yyjson_obj_get(response, "background")) ||
+        (response != NULL && j->object.job.kind == JOB_NONE)) {
+        tracker_on_object(j, response);
+    } else if (response != NULL) {
+        j->named = true;
+    }
+    yyjson_doc_free(doc);
+}
+
+static void tracker_on_upstream(void *state, const char *p, size_t n)
+{
+    struct tracker *j = state;
+
+    if (!j->attempt->stream) {
+        buf_add(&j->document, p, n);
+    } else if (!j->named) {
+        (void)sse_feed(&j->events, p, n, tracker_on_event, j);
+    }
+}
+
+static bool tracker_on_settle(void *state, enum attempt_charge *charge)
+{
+    struct tracker *j = state;
+    struct attempt *a = j->attempt;
+    yyjson_doc *doc = NULL;
+
+    if (!j->named && j->document.n > 0 && json_parse_loose(buf_slice(&j->document), &doc) == 0) {
+        tracker_on_object(j, yyjson_doc_get_root(doc));
+        yyjson_doc_free(doc);
+    }
+    if (*charge != CHARGE_NOTHING && j->object.job.kind != JOB_NONE &&
+        !((j->synchronous || a->stream) && chat_answer_usage(a->relay.parser)->known)) {
+        *charge = CHARGE_BOUND;
+    }
+    return a->reservation.open == NULL;
+}
+
+/* A JSON response waits until the cluster has the object, so that the client can use its id at
+ * once. */
+static bool tracker_review(void *state, struct chunkq *rest)
+{
+    struct tracker *j = state;
+
+    (void)rest;
+    j->delays_response = j->writing != NULL && attempt_holds_document(j->attempt);
+    return j->delays_response;
+}
+
+static void tracker_end(void *state)
+{
+    struct tracker *j = state;
+
+    if (j->writing != NULL) {
+        gov_kept_cancel(j->writing);
+    }
+    buf_deinit(&j->document);
+    sse_deinit(&j->events);
+}
+
+static const struct response_filter tracker_filter = {.on_upstream = tracker_on_upstream,
+                                                      .review = tracker_review,
+                                                      .on_settle = tracker_on_settle,
+                                                      .end = tracker_end};
+
+/* --- starting --- */
+
+static struct spec_object *tracker_add(struct attempt *a, const struct spec_work *work)
+{
+    struct tracker *j = response_filter_add(a, &tracker_filter, sizeof *j);
+
+    j->attempt = a;
+    buf_init(&j->document, UPSTREAM_JSON_BYTES_MAX);
+    sse_init(&j->events, SSE_EVENT_BYTES_MAX);
+    j->object.team = arena_slice(&a->arena, req_owner(a->req));
+    j->object.provider = a->candidate.provider->name;
+    if (work != NULL) {
+        j->object.work = *work;
+        j->object.work.unbounded = arena_slice(&a->arena, work->unbounded);
+    }
+    return &j->object;
+}
+
+void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work *work)
+{
+    struct spec_object *o = tracker_add(a, work);
+
+    o->model = a->candidate.model;
+    o->asked = arena_slice(&a->arena, a->req->caller.attribution.asked);
+    o->job.kind = kind;
+    a->must_drain = kind != JOB_NONE;
+}
+
+void tracker_begin_upload(struct attempt *a, const struct spec_object *file)
+{
+    struct spec_object *o = tracker_add(a, &file->work);
+
+    o->model = arena_slice(&a->arena, file->model);
+    o->asked = SLICE("");
+}
+
+/* --- the bound of a job --- */
+
+static const struct spec_object *tracker_object(struct attempt *a)
+{
+    const struct tracker *j = response_filter_state(a, &tracker_filter);
+
+    ASSERT(j != NULL);
+    return &j->object;
+}
+
+/* Computes the bound of a batch. Returns NULL, or the reason why it has none. */
+static const char *tracker_bound_batch(struct attempt *a)
+{
+    const struct spec_work *w = &tracker_object(a)->work;
+    const struct spec_model *m = a->price;
+    const char *why = w->unbounded.n > 0 ? arena_strdup(&a->arena, w->unbounded)
+                                         : batch_bound(w, m, &a->reservation.bound);
+
+    if (why != NULL || !a->reservation.hard) {
+        return why;
+    }
+    if (m != NULL) { /* Some models charge a search for every request. */
+        a->reservation.bound.amount[UNIT_USD] +=
+            w->requests * (attempt_fees(a, 0) - m->request_pusd);
+    }
+    if ((w->open_outputs > 0 || w->output_tokens > w->requests) &&
+        !a->candidate.provider->spec.reasoning_bounded && (m == NULL || !m->reasoning_bounded)) {
+        return "it is not known whether limits cover hidden reasoning (reasoning_bounded)";
+    }
+    return NULL;
+}
+
+bool tracker_bound(struct attempt *a)
+{
+    const struct spec_object *o = tracker_object(a);
+    bool priced = a->price != NULL;
+    const char *why = NULL;
+
+    /* A job counts no tokens toward rate limits and cannot be clamped. */
+    a->reservation.prompt_bound = a->reservation.output_bound = 0;
+    a->reservation.outputs = 1;
+    a->reservation.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
+    attempt_bound_set(&a->reservation.bound, 0, 0, 0);
+    if (o->job.kind == JOB_VIDEO) {
+        i128 usd = price_of_video(a->price, o->work.seconds, o->work.pixels);
+        priced = usd >= 0;
+        a->reservation.bound.amount[UNIT_USD] = i128_max(usd, 0);
+    } else {
+        why = tracker_bound_batch(a);
+    }
+    if (why != NULL && a->req->budgets.n_hard > 0) {
+        attempt_error(a, 400, "invalid_request", "This batch cannot run under a hard budget: %s.",
+                      why);
+        return false;
+    }
+    return priced || !a->req->budgets.hard_usd || attempt_bound_unpriced(a);
+}

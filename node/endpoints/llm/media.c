@@ -1,0 +1,369 @@
+#include "node/endpoints/llm/media.h"
+
+#include "base/http/form.h"
+#include "base/json.h"
+#include "node/endpoints/jobs/tracker.h"
+#include "node/policy/guardrails/doc.h"
+
+#define MEDIA_NUMBER_MAX 1024
+#define MEDIA_NAME_BYTES (6 * CHAT_MODEL_BYTES_MAX)
+
+/* OpenAI's images: the default size, and the pixels per output token for each quality. */
+#define MEDIA_PIXELS        (1536 * 1024)
+#define MEDIA_PIXELS_HIGH   252
+#define MEDIA_PIXELS_MEDIUM 993
+#define MEDIA_PIXELS_LOW    3855
+#define MEDIA_PARTIAL       100 /* The tokens of a partial image. */
+
+/* OpenAI's defaults for a video. */
+#define MEDIA_VIDEO_SECONDS 4
+#define MEDIA_VIDEO_PIXELS  (720 * 1280)
+
+/* The state of the call: what was read from its body. */
+struct media_call {
+    bool is_video, is_form, has_files, has_model;
+    struct slice model, size, quality;
+    size_t model_at, model_end; /* Where the model's name is in the body. */
+    bool insert;                /* The body names no model, so one is added. */
+    uint64_t n, partial, seconds;
+    struct spec_work video;
+    struct chat_facts facts;
+};
+
+/* --- reading the body --- */
+
+/* Reads one field. Returns false if it is invalid or repeated, since the gateway and the provider
+ * could then read different values. */
+static bool media_take(struct media_call *p, struct slice name, struct slice value, size_t at)
+{
+    if (slice_eq(name, SLICE("model"))) {
+        if (p->has_model) {
+            return false;
+        }
+        p->has_model = true;
+        p->model = value;
+        p->model_at = at;
+        p->model_end = at + value.n;
+    } else if (slice_eq(name, SLICE("size"))) {
+        if (p->size.n > 0) {
+            return false;
+        }
+        p->size = value;
+    } else if (p->is_video && slice_eq(name, SLICE("seconds"))) {
+        return p->seconds == 0 && scan_u64(value, MEDIA_NUMBER_MAX, &p->seconds) == 0 &&
+               p->seconds > 0;
+    } else if (slice_eq(name, SLICE("quality"))) {
+        p->quality = value;
+    } else if (slice_eq(name, SLICE("n"))) {
+        return scan_u64(value, MEDIA_NUMBER_MAX, &p->n) == 0 && p->n > 0;
+    } else if (slice_eq(name, SLICE("partial_images"))) {
+        return scan_u64(value, MEDIA_NUMBER_MAX, &p->partial) == 0;
+    }
+    return true;
+}
+
+static bool media_read_form(struct media_call *p, struct slice body, struct slice boundary)
+{
+    struct slice rest = body;
+    struct form_part part;
+    int rv;
+
+    while ((rv = form_parse(&rest, boundary, &part)) == 0) {
+        p->has_files = p->has_files || part.is_file;
+        if (!part.is_file &&
+            !media_take(p, part.name, part.value, (size_t)(part.value.p - body.p))) {
+            return false;
+        }
+    }
+    return rv == Q_ENOTFOUND;
+}
+
+/* Returns where the string at @at ends, in its escaped form: "openai\/gpt-image-1". */
+static size_t media_string_end(const struct chunkq *body, size_t at)
+{
+    char text[MEDIA_NAME_BYTES];
+    size_t n = chunkq_peek(body, at, text, sizeof text), i = 0;
+
+    while (i < n && text[i] != '"') {
+        i += text[i] == '\\' ? 2 : 1;
+    }
+    return at + i;
+}
+
+/* Parses @body in place, so it must have JSON_ROOM bytes of padding. */
+static bool media_read_json(struct req *r, struct media_call *p, char *body, size_t n)
+{
+    yyjson_val *key, *val;
+    yyjson_doc *doc = NULL;
+    size_t i, max;
+    bool good = json_parse_in_place(body, n, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+
+    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, max, key, val)
+    {
+        struct slice name = json_slice(key), text = doc_raw(val);
+        p->has_files = p->has_files || (slice_starts(name, SLICE("image")) && !yyjson_is_raw(val));
+        if (yyjson_is_str(val) || (yyjson_is_raw(val) && !slice_eq(name, SLICE("model")))) {
+            good = good && media_take(p, arena_slice(r->arena, name), arena_slice(r->arena, text),
+                                      (size_t)(text.p - body));
+        }
+    }
+    yyjson_doc_free(doc);
+    if (p->has_model) {
+        p->model_end = media_string_end(&r->body.data, p->model_at);
+    }
+    return good;
+}
+
+/* @fresh is the initial state. It can hold a default for the model. */
+static struct media_call *media_read(struct call *call, struct media_call fresh)
+{
+    struct req *r = call->req;
+    struct slice boundary =
+        form_boundary(headers_get(&exchange_request(r->exchange)->headers, "content-type"));
+    struct media_call *p = call->api_state = arena_dup(r->arena, &fresh, sizeof fresh);
+    size_t n = r->body.data.n_bytes;
+    char *body = arena_alloc(r->arena, n + JSON_ROOM);
+
+    call->forwards_type = p->is_form = boundary.n > 0;
+    n = chunkq_peek(&r->body.data, 0, body, n);
+    if (!(p->is_form ? media_read_form(p, slice_of(body, n), boundary)
+                     : media_read_json(r, p, body, n))) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "The request body is not valid: expected %s, with each field once.",
+                       p->is_form ? "a form (multipart/form-data)" : "a JSON object");
+        return NULL;
+    }
+    if (!p->has_model && p->model.n > 0 && !p->is_form) {
+        p->has_model = p->insert = true;
+    }
+    return p;
+}
+
+static struct chat_facts *media_parse(struct call *call, struct media_call fresh)
+{
+    struct req *r = call->req;
+    struct media_call *p = media_read(call, fresh);
+    struct chat_facts *f;
+
+    if (p == NULL) {
+        return NULL;
+    }
+    f = &p->facts;
+    *f = (struct chat_facts){.n = 1, .n_messages = 1, .max_output = -1};
+    if (!p->has_model || p->model.n == 0 || !slice_copy_str(p->model, f->model, sizeof f->model)) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "The request body is not valid: `model` must be a string of 1 to %d bytes.",
+                       CHAT_MODEL_BYTES_MAX);
+        r->error.param = "model";
+        return NULL;
+    }
+    for (const char *c = f->model; *c != 0; c++) {
+        if ((unsigned char)*c < ' ' || *c == 0x7f) {
+            (void)req_fail(r, 400, "invalid_request", "`model` has control characters.");
+            return NULL;
+        }
+    }
+    f->body_bytes = r->body.data.n_bytes;
+    f->refers = f->media = p->has_files;
+    call->facts = f;
+    return f;
+}
+
+struct chat_facts *media_parse_body(struct call *call)
+{
+    return media_parse(call, (struct media_call){.is_video = false});
+}
+
+bool media_write_body(struct attempt *a, struct chunkq *out)
+{
+    const struct media_call *p = a->call->api_state;
+    struct chunkq rest;
+    char first = 0;
+
+    chunkq_init(&rest);
+    chunkq_share(&rest, &a->req->body.data);
+    if (p->insert) {
+        const char *member =
+            arena_printf(&a->arena, "{\"model\":\"%.*s\",", SLICE_FMT(a->candidate.model));
+        while (rest.n_bytes > 0 && first != '{') {
+            (void)chunkq_peek(&rest, 0, &first, 1);
+            chunkq_consume(&rest, 1);
+        }
+        chunkq_add_copy(out, member, strlen(member));
+    } else {
+        struct buf name;
+        struct jsonw w;
+        buf_init(&name, MEDIA_NAME_BYTES);
+        jsonw_init(&w, &name);
+        jsonw_slice(&w, a->candidate.model);
+        chunkq_move_n(out, &rest, p->model_at);
+        if (p->is_form) {
+            chunkq_add_copy(out, a->candidate.model.p, a->candidate.model.n);
+        } else {
+            chunkq_add_copy(out, name.p + 1, name.n - 2); /* The body still has its quotes. */
+        }
+        chunkq_consume(&rest, p->model_end - p->model_at);
+        buf_deinit(&name);
+    }
+    chunkq_move(out, &rest);
+    chunkq_deinit(&rest);
+    return true;
+}
+
+/* --- guardrails --- */
+
+static enum step_result media_refuse_guardrail(struct call *call, struct slice name,
+                                               const char *what)
+{
+    return req_fail(call->req, 403, "guardrail_blocked",
+                    "The guardrail %.*s cannot judge %s: such requests do not pass where it holds.",
+                    SLICE_FMT(name), what);
+}
+
+/* No guardrail can read a form. */
+static enum step_result media_check_input(struct call *call, const struct spec_guardrail *g,
+                                          struct slice name)
+{
+    const struct media_call *p = call->api_state;
+
+    (void)g;
+    return p->is_form ? media_refuse_guardrail(call, name, "forms with files") : STEP_NEXT;
+}
+
+/* Nor can one read generated images, audio or video. */
+static enum step_result media_check_both(struct call *call, const struct spec_guardrail *g,
+                                         struct slice name)
+{
+    if (media_check_input(call, g, name) != STEP_NEXT) {
+        return STEP_REFUSED;
+    }
+    return (g->on & SPEC_ON_OUTPUT) != 0
+               ? media_refuse_guardrail(call, name, "pictures and sound in answers")
+               : STEP_NEXT;
+}
+
+/* --- the APIs --- */
+
+/* Returns the pixels of a size such as "1280x720". */
+static uint64_t media_pixels(struct slice size, uint64_t otherwise)
+{
+    size_t x = slice_find(size, 'x');
+    uint64_t w, h;
+
+    return x < size.n && scan_u64(slice_of(size.p, x), 65536, &w) == 0 &&
+                   scan_u64(slice_of(size.p + x + 1, size.n - x - 1), 65536, &h) == 0
+               ? w * h
+               : otherwise;
+}
+
+/* Returns an upper bound on the tokens of one image. */
+static int64_t media_image_tokens(const struct media_call *p)
+{
+    uint64_t pixels = media_pixels(p->size, MEDIA_PIXELS);
+    uint64_t per = slice_eq(p->quality, SLICE("low"))      ? MEDIA_PIXELS_LOW
+                   : slice_eq(p->quality, SLICE("medium")) ? MEDIA_PIXELS_MEDIUM
+                                                           : MEDIA_PIXELS_HIGH;
+
+    return (int64_t)(pixels / per + 1 + MEDIA_PARTIAL * p->partial);
+}
+
+static enum step_result media_parse_audio(struct call *call)
+{
+    return media_parse_body(call) != NULL ? STEP_NEXT : STEP_REFUSED;
+}
+
+static enum step_result media_parse_image(struct call *call)
+{
+    struct chat_facts *f = media_parse_body(call);
+    const struct media_call *p = call->api_state;
+
+    if (f == NULL) {
+        return STEP_REFUSED;
+    }
+    f->n = p->n > 0 ? (int64_t)p->n : 1;
+    f->max_output = media_image_tokens(p);
+    f->media = true;
+    return STEP_NEXT;
+}
+
+static enum step_result media_parse_image_edit(struct call *call)
+{
+    enum step_result next = media_parse_image(call);
+    struct media_call *p = call->api_state;
+
+    p->facts.files = true; /* It may reference stored files. */
+    return next;
+}
+
+/* These generate nothing, but a bound needs an output limit. */
+static enum step_result media_parse_scoring(struct call *call, struct slice default_model)
+{
+    struct chat_facts *f = media_parse(call, (struct media_call){.model = default_model});
+
+    if (f == NULL) {
+        return STEP_REFUSED;
+    }
+    f->max_output = 1;
+    return STEP_NEXT;
+}
+
+static enum step_result media_parse_moderation(struct call *call)
+{
+    return media_parse_scoring(call, SLICE("omni-moderation-latest"));
+}
+
+static enum step_result media_parse_rerank(struct call *call)
+{
+    return media_parse_scoring(call, SLICE(""));
+}
+
+static enum step_result media_parse_video(struct call *call)
+{
+    struct chat_facts *f = media_parse(call, (struct media_call){.is_video = true});
+    struct media_call *p = call->api_state;
+
+    if (f == NULL) {
+        return STEP_REFUSED;
+    }
+    f->files = true; /* It may reference stored files. */
+    p->video.seconds = p->seconds > 0 ? (int64_t)p->seconds : MEDIA_VIDEO_SECONDS;
+    p->video.pixels =
+        p->size.n > 0 ? (int64_t)media_pixels(p->size, INT32_MAX) : MEDIA_VIDEO_PIXELS;
+    call->first_account = true;
+    return STEP_NEXT;
+}
+
+static enum step_result media_prepare_video(struct attempt *a)
+{
+    const struct media_call *p = a->call->api_state;
+    enum step_result next = passthrough_prepare(a);
+
+    if (next == STEP_NEXT) {
+        tracker_begin(a, JOB_VIDEO, &p->video);
+    }
+    return next;
+}
+
+#define MEDIA_API(path, parse_, check_)                                                        \
+    .input = CALL_INPUT_PASSTHROUGH, .output = CALL_OUTPUT_OTHER, .billing = BILLING_ESTIMATE, \
+    .operation = (path), .parse = (parse_), .check_guardrail = (check_),                       \
+    .write_body = media_write_body
+#define MEDIA_HANDLER(name, path, parse_, check_)                               \
+    static const struct call_api name##_api = {MEDIA_API(path, parse_, check_), \
+                                               .prepare = passthrough_prepare}; \
+    const struct handler name##_handler = CALL_HANDLER(DIALECT_OPENAI, &name##_api)
+
+MEDIA_HANDLER(image_generations, "images/generations", media_parse_image, media_check_both);
+MEDIA_HANDLER(image_edits, "images/edits", media_parse_image_edit, media_check_both);
+MEDIA_HANDLER(image_variations, "images/variations", media_parse_image, media_check_both);
+MEDIA_HANDLER(speech, "audio/speech", media_parse_audio, media_check_both);
+MEDIA_HANDLER(transcriptions, "audio/transcriptions", media_parse_audio, media_check_input);
+MEDIA_HANDLER(audio_translations, "audio/translations", media_parse_audio, media_check_input);
+MEDIA_HANDLER(moderations, "moderations", media_parse_moderation, media_check_input);
+MEDIA_HANDLER(rerank, "rerank", media_parse_rerank, media_check_input);
+
+static const struct call_api videos_api = {MEDIA_API("videos", media_parse_video, media_check_both),
+                                           .account_level = true, .prepare = media_prepare_video,
+                                           .bound = tracker_bound};
+
+const struct handler videos_handler = CALL_HANDLER(DIALECT_OPENAI, &videos_api);

@@ -1,0 +1,436 @@
+#include "node/endpoints/llm/responses_websocket.h"
+
+#include <string.h>
+
+#include "base/crypto.h"
+#include "base/json.h"
+#include "base/mem.h"
+
+#define CONVERSATIONS_BYTES_MAX (4u << 20) /* For each connection. */
+#define LANE_BYTES_MAX          64
+
+struct responses_websocket {
+    struct req_worker *worker;
+    struct list conversations; /* Oldest first. */
+    size_t conversation_bytes;
+    struct list turns;
+};
+
+/* The input and output items up to and including one response. */
+struct ws_conversation {
+    struct list link;
+    struct slice id;    /* The id of that response. */
+    struct slice items; /* A JSON array without its brackets. */
+};
+
+/* A response in flight. */
+struct ws_turn {
+    struct list link;
+    char lane[LANE_BYTES_MAX + 1]; /* Its `stream_id`. Turns of one lane run one after another. */
+    bool remembers;                /* @items has the whole conversation. */
+    struct buf items;
+};
+
+/* --- conversations --- */
+
+static void ws_forget(struct responses_websocket *t, struct ws_conversation *k)
+{
+    t->conversation_bytes -= k->items.n;
+    list_remove(&k->link);
+    mem_free(k);
+}
+
+static void ws_remember(struct responses_websocket *t, struct slice id, struct slice items)
+{
+    struct ws_conversation *k;
+
+    if (items.n > CONVERSATIONS_BYTES_MAX || id.n == 0) {
+        return;
+    }
+    while (t->conversation_bytes + items.n > CONVERSATIONS_BYTES_MAX) {
+        ws_forget(t, LIST_FIRST(&t->conversations, struct ws_conversation, link));
+    }
+    k = mem_alloc(sizeof *k + id.n + items.n);
+    k->id = slice_of((char *)(k + 1), id.n);
+    k->items = slice_of(k->id.p + id.n, items.n);
+    memcpy(k + 1, id.p, id.n);
+    memcpy((char *)(k + 1) + id.n, items.p != NULL ? items.p : "", items.n);
+    t->conversation_bytes += items.n;
+    list_push_back(&t->conversations, &k->link);
+}
+
+static const struct ws_conversation *ws_find(const struct responses_websocket *t, struct slice id)
+{
+    LIST_EACH (it, &t->conversations) {
+        const struct ws_conversation *k = LIST_ENTRY(it, struct ws_conversation, link);
+        if (slice_eq(k->id, id)) {
+            return k;
+        }
+    }
+    return NULL;
+}
+
+static void ws_value(yyjson_val *v, struct buf *out)
+{
+    size_t n = 0;
+    char *text = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+
+    buf_add(out, text != NULL ? text : "null", text != NULL ? n : 4);
+    mem_free(text);
+}
+
+static void ws_member(struct jsonw *w, yyjson_val *key, yyjson_val *value)
+{
+    size_t n = 0;
+    char *text = yyjson_val_write(value, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+
+    jsonw_key_slice(w, json_slice(key));
+    jsonw_raw(w, text != NULL ? slice_of(text, n) : SLICE("null"));
+    mem_free(text);
+}
+
+/* Starts another item. */
+static struct buf *ws_comma(struct buf *items)
+{
+    if (items->n > 0) {
+        buf_add_u8(items, ',');
+    }
+    return items;
+}
+
+static void ws_add_input(struct buf *items, yyjson_val *input)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    if (yyjson_is_str(input)) {
+        buf_add_str(ws_comma(items), "{\"role\":\"user\",\"content\":");
+        ws_value(input, items);
+        buf_add_u8(items, '}');
+    }
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        ws_value(item, ws_comma(items));
+    }
+}
+
+/* Adds an output item in a form that is valid as later input. Ids are dropped, because only a
+ * provider that stores responses knows them, and so is reasoning that depends on them. */
+static void ws_add_output(struct buf *items, yyjson_val *item)
+{
+    bool is_reasoning = slice_eq(json_slice(yyjson_obj_get(item, "type")), SLICE("reasoning"));
+    yyjson_val *key, *value;
+    struct jsonw w;
+    size_t i, n;
+
+    if (!yyjson_is_obj(item) ||
+        (is_reasoning && !yyjson_is_str(yyjson_obj_get(item, "encrypted_content")))) {
+        return;
+    }
+    jsonw_init(&w, ws_comma(items));
+    jsonw_obj(&w);
+    yyjson_obj_foreach(item, i, n, key, value)
+    {
+        struct slice name = json_slice(key);
+        if (!slice_eq(name, SLICE("id")) && !slice_eq(name, SLICE("status"))) {
+            ws_member(&w, key, value);
+        }
+    }
+    jsonw_obj_end(&w);
+}
+
+/* --- messages --- */
+
+/* Writes the start of an event for @lane. */
+static void ws_open(struct buf *out, const char *lane)
+{
+    struct jsonw w;
+
+    buf_add_u8(out, '{');
+    if (lane[0] != 0) {
+        buf_add_str(out, "\"stream_id\":");
+        jsonw_init(&w, out);
+        jsonw_str(&w, lane);
+        buf_add_u8(out, ',');
+    }
+}
+
+static enum talk_next ws_refuse(struct buf *out, const char *lane, const char *code,
+                                const char *param, const char *message)
+{
+    struct jsonw w;
+
+    ws_open(out, lane);
+    buf_add_str(out, "\"type\":\"error\",\"status\":400,\"error\":");
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "type", "invalid_request_error");
+    jsonw_kstr(&w, "code", code);
+    jsonw_kstr(&w, "message", message);
+    jsonw_kstr(&w, "param", param);
+    jsonw_obj_end(&w);
+    buf_add_str(out, "}\n");
+    return TALK_SAY;
+}
+
+static void ws_empty_response(struct buf *out, const char *lane, const char *event, int no,
+                              const char *id, const char *status, int64_t at_s, struct slice model)
+{
+    struct jsonw w;
+
+    ws_open(out, lane);
+    buf_printf(out, "\"type\":\"%s\",\"sequence_number\":%d,\"response\":", event, no);
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "id", id);
+    jsonw_kstr(&w, "object", "response");
+    jsonw_ki64(&w, "created_at", at_s);
+    jsonw_kstr(&w, "status", status);
+    jsonw_kslice(&w, "model", model);
+    jsonw_key(&w, "output");
+    jsonw_raw(&w, SLICE("[]"));
+    jsonw_key(&w, "usage");
+    jsonw_raw(&w, SLICE("{\"input_tokens\":0,\"input_tokens_details\":{\"cached_tokens\":0},"
+                        "\"output_tokens\":0,\"output_tokens_details\":{\"reasoning_tokens\":0},"
+                        "\"total_tokens\":0}"));
+    jsonw_obj_end(&w);
+    buf_add_str(out, "}\n");
+}
+
+/* With `generate: false` no model is called. The input is only remembered for later messages. */
+static enum talk_next ws_warm_up(struct responses_websocket *t, yyjson_val *root, const char *lane,
+                                 const struct buf *items, struct buf *out)
+{
+    int64_t at_s = loop_wall_ms(t->worker->loop) / 1000;
+    struct slice model = json_slice(yyjson_obj_get(root, "model"));
+    char id[30] = "resp_";
+
+    base62_rng(&t->worker->rng, id + 5, 24);
+    ws_remember(t, slice_str(id), buf_slice(items));
+    ws_empty_response(out, lane, "response.created", 0, id, "in_progress", at_s, model);
+    ws_empty_response(out, lane, "response.completed", 1, id, "completed", at_s, model);
+    return TALK_SAY;
+}
+
+/* Writes the body of the POST, without the fields that only the WebSocket has. */
+static void ws_body(yyjson_val *root, const struct buf *items, bool continues, struct buf *out)
+{
+    static const char *const own[] = {"type",     "stream",     "stream_id",
+                                      "generate", "background", "client_metadata"};
+    yyjson_val *key, *value;
+    struct jsonw w;
+    size_t i, n;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_kbool(&w, "stream", true);
+    yyjson_obj_foreach(root, i, n, key, value)
+    {
+        struct slice name = json_slice(key);
+        bool skip = continues && (slice_eq(name, SLICE("previous_response_id")) ||
+                                  slice_eq(name, SLICE("input")));
+        for (size_t k = 0; k < ARRAY_LEN(own); k++) {
+            skip = skip || slice_eq(name, slice_str(own[k]));
+        }
+        if (!skip) {
+            ws_member(&w, key, value);
+        }
+    }
+    if (continues) {
+        jsonw_key(&w, "input");
+        jsonw_arr(&w);
+        buf_add_slice(out, buf_slice(items));
+        jsonw_arr_end(&w);
+    }
+    jsonw_obj_end(&w);
+}
+
+static bool ws_is_busy(const struct responses_websocket *t, const char *lane)
+{
+    LIST_EACH (it, &t->turns) {
+        if (strcmp(LIST_ENTRY(it, struct ws_turn, link)->lane, lane) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum talk_next ws_create(struct responses_websocket *t, yyjson_val *root, const char *lane,
+                                struct buf *out, void **ret_turn)
+{
+    yyjson_val *before = yyjson_obj_get(root, "previous_response_id");
+    bool names_one = before != NULL && !yyjson_is_null(before);
+    const struct ws_conversation *from = names_one ? ws_find(t, json_slice(before)) : NULL;
+    struct ws_turn *turn;
+    struct buf items;
+
+    buf_init(&items, 2 * (size_t)t->worker->body_bytes_max);
+    if (from != NULL) {
+        buf_add_slice(&items, from->items);
+    }
+    ws_add_input(&items, yyjson_obj_get(root, "input"));
+    if (yyjson_is_false(yyjson_obj_get(root, "generate"))) {
+        enum talk_next next =
+            names_one && from == NULL
+                ? ws_refuse(out, lane, "previous_response_not_found", "previous_response_id",
+                            "This connection does not know that response; send all of the input.")
+                : ws_warm_up(t, root, lane, &items, out);
+        buf_deinit(&items);
+        return next;
+    }
+    ws_body(root, &items, from != NULL, out);
+    turn = mem_zalloc(sizeof *turn);
+    (void)slice_copy_str(slice_str(lane), turn->lane, sizeof turn->lane);
+    turn->remembers = (!names_one || from != NULL) && yyjson_obj_get(root, "conversation") == NULL;
+    turn->items = items;
+    list_push_back(&t->turns, &turn->link);
+    *ret_turn = turn;
+    return TALK_ASK;
+}
+
+static enum talk_next ws_on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
+{
+    struct responses_websocket *t = arg;
+    char lane[LANE_BYTES_MAX + 1] = "";
+    enum talk_next next;
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    struct slice id;
+
+    (void)json_parse_loose_raw(text, &doc);
+    root = yyjson_doc_get_root(doc);
+    id = json_slice(yyjson_obj_get(root, "stream_id"));
+    if (!slice_eq(json_slice(yyjson_obj_get(root, "type")), SLICE("response.create"))) {
+        next = ws_refuse(out, lane, "invalid_request", "type",
+                         "A message must be a JSON object with the type response.create.");
+    } else if (id.n > LANE_BYTES_MAX) {
+        next = ws_refuse(out, lane, "invalid_request", "stream_id", "It is over 64 bytes.");
+    } else {
+        (void)slice_copy_str(id, lane, sizeof lane);
+        next = ws_is_busy(t, lane) ? TALK_LATER : ws_create(t, root, lane, out, ret_turn);
+    }
+    yyjson_doc_free(doc);
+    return next;
+}
+
+/* --- responses --- */
+
+/* Some providers do not name their events, so the type is also looked for at the start of the
+ * data. */
+static bool ws_event_is(struct slice name, struct slice data, const char *want)
+{
+    struct slice head = slice_of(data.p, data.n < 200 ? data.n : 200);
+
+    return name.n > 0 ? slice_eq(name, slice_str(want))
+                      : memmem(head.p, head.n, want, strlen(want)) != NULL;
+}
+
+static void ws_learn(struct responses_websocket *t, struct ws_turn *turn, struct slice data,
+                     bool ended)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+
+    (void)json_parse_loose_raw(data, &doc);
+    root = yyjson_doc_get_root(doc);
+    if (ended) {
+        ws_remember(t, json_slice(yyjson_obj_get(yyjson_obj_get(root, "response"), "id")),
+                    buf_slice(&turn->items));
+    } else {
+        ws_add_output(&turn->items, yyjson_obj_get(root, "item"));
+    }
+    yyjson_doc_free(doc);
+}
+
+static void ws_on_event(void *arg, void *turn_, struct slice name, struct slice data,
+                        struct buf *out)
+{
+    struct ws_turn *turn = turn_;
+    bool ended = ws_event_is(name, data, "response.completed") ||
+                 ws_event_is(name, data, "response.incomplete");
+
+    if (turn->remembers && (ended || ws_event_is(name, data, "response.output_item.done"))) {
+        ws_learn(arg, turn, data, ended);
+    }
+    if (turn->lane[0] == 0 || data.n < 2 || data.p[0] != '{') {
+        buf_add_slice(out, data);
+        return;
+    }
+    ws_open(out, turn->lane);
+    buf_add_slice(out, slice_of(data.p + 1, data.n - 1));
+}
+
+static void ws_on_response(void *arg, void *turn_, int status, struct slice body, struct buf *out)
+{
+    struct ws_turn *turn = turn_;
+
+    (void)arg;
+    ws_open(out, turn->lane);
+    if (status < 400) {
+        buf_add_str(out, "\"type\":\"response.completed\",\"response\":");
+        buf_add_slice(out, body);
+        buf_add_u8(out, '}');
+    } else {
+        buf_printf(out, "\"type\":\"error\",\"status\":%d,", status);
+        buf_add_slice(out, body.n > 1 ? slice_of(body.p + 1, body.n - 1) : SLICE("\"error\":{}}"));
+    }
+}
+
+static void ws_on_turn_end(void *arg, void *turn_)
+{
+    struct ws_turn *turn = turn_;
+
+    (void)arg;
+    list_remove(&turn->link);
+    buf_deinit(&turn->items);
+    mem_free(turn);
+}
+
+static void ws_on_close(void *arg)
+{
+    struct responses_websocket *t = arg;
+
+    while (!list_empty(&t->conversations)) {
+        ws_forget(t, LIST_FIRST(&t->conversations, struct ws_conversation, link));
+    }
+    mem_free(t);
+}
+
+const struct talk_ops responses_websocket_ops = {.on_message = ws_on_message,
+                                                 .on_event = ws_on_event,
+                                                 .on_answer = ws_on_response,
+                                                 .on_turn_end = ws_on_turn_end,
+                                                 .on_close = ws_on_close};
+
+void *responses_websocket_new(struct req_worker *w)
+{
+    struct responses_websocket *t = mem_zalloc(sizeof *t);
+
+    t->worker = w;
+    list_init(&t->conversations);
+    list_init(&t->turns);
+    return t;
+}
+
+/* --- the upgrade --- */
+
+bool responses_websocket_is_upgrade(const struct req_worker *w, const struct exchange_request *q)
+{
+    (void)w;
+    return exchange_may_talk(q);
+}
+
+static enum step_result ws_upgrade(struct req *r)
+{
+    struct headers h;
+
+    req_begin_upgrade(r, &h);
+    exchange_talk(r->exchange, &h, &responses_websocket_ops, responses_websocket_new(r->worker));
+    return STEP_RESPONDED;
+}
+
+const struct handler responses_websocket_handler = {.accepts = responses_websocket_is_upgrade,
+                                                    .shares_path = true,
+                                                    .has_dialect = true,
+                                                    .dialect = DIALECT_RESPONSES,
+                                                    .run = ws_upgrade};

@@ -1,0 +1,67 @@
+#include "node/endpoints/observability/otlp_grpc.h"
+
+#include <stdio.h>
+
+#include "node/telemetry/formats/grpc.h"
+
+#define GRPC_MESSAGE_BYTES 1024
+
+bool otlp_is_grpc(const struct req *r)
+{
+    return slice_starts(headers_get(&exchange_request(r->exchange)->headers, "content-type"),
+                        SLICE("application/grpc"));
+}
+
+/* Percent-encodes @text for grpc-message. */
+static void otlp_grpc_escape(const char *text, char *out, size_t cap)
+{
+    size_t n = 0;
+
+    for (; *text != 0 && n + 4 < cap; text++) {
+        if (*text >= ' ' && *text <= '~' && *text != '%') {
+            out[n++] = *text;
+        } else {
+            n += (size_t)snprintf(out + n, 4, "%%%02X", (unsigned)(unsigned char)*text);
+        }
+    }
+    out[n] = 0;
+}
+
+void otlp_grpc_respond(struct req *r, int http, const char *why, struct slice message)
+{
+    char text[GRPC_MESSAGE_BYTES];
+    struct headers h, trailers;
+    struct chunkq body;
+    struct buf b;
+
+    r->responded = true;
+    r->record->status = http;
+    headers_init(&h, r->arena);
+    headers_init(&trailers, r->arena);
+    headers_add_static(&h, SLICE("content-type"), SLICE("application/grpc"));
+    headers_add_str(&trailers, "grpc-status", arena_u64(r->arena, grpc_status(http)));
+    if (why != NULL) {
+        otlp_grpc_escape(why, text, sizeof text);
+        headers_add_str(&trailers, "grpc-message", text);
+    }
+    chunkq_init(&body);
+    if (http == 200) {
+        buf_init(&b, message.n + 16);
+        grpc_write(message, &b);
+        chunkq_add_copy(&body, b.p, b.n);
+        buf_deinit(&b);
+    }
+    exchange_respond(r->exchange, 200, &h, -1);
+    (void)exchange_send(r->exchange, &body);
+    exchange_end(r->exchange, &trailers);
+    chunkq_deinit(&body);
+}
+
+bool otlp_grpc_send_error(struct req *r)
+{
+    if (!otlp_is_grpc(r)) {
+        return false;
+    }
+    otlp_grpc_respond(r, r->error.http, r->error.message, SLICE(""));
+    return true;
+}

@@ -1,0 +1,395 @@
+#include "node/endpoints/observability/sdk.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/mem.h"
+#include "node/telemetry/merge/fold.h"
+
+/* --- the handler --- */
+
+enum step_result sdk_check(struct req *r)
+{
+    const struct sdk_endpoint *e = r->endpoint->handler->data;
+
+    if (e->needs == SDK_NEEDS_STORE && r->worker->rows.to == NULL) {
+        return req_fail(r, 404, "invalid_request", "This node keeps no records.");
+    }
+    return STEP_NEXT;
+}
+
+enum step_result sdk_run(struct req *r)
+{
+    const struct sdk_endpoint *e = r->endpoint->handler->data;
+    struct sdk_request *t = r->state = arena_zalloc(r->arena, sizeof *t);
+    struct buf body;
+
+    t->req = r;
+    for (size_t i = 0; i < ENDPOINT_PARAMS_MAX; i++) {
+        t->params[i] = r->params[i].n > 0 ? percent_decode(r->arena, r->params[i]) : SLICE("");
+    }
+    if (r->endpoint->body == ENDPOINT_BODY_BUFFER) {
+        req_body_copy(r, &body);
+        if (body.n > 0 && (body.p[0] == '{' || body.p[0] == '[')) {
+            json_mend_surrogates(body.p, body.n);
+        }
+        t->body = arena_slice(r->arena, buf_slice(&body));
+        buf_deinit(&body);
+    }
+    return e->run(t);
+}
+
+/* --- the request --- */
+
+struct slice sdk_param(const struct sdk_request *t, const char *name)
+{
+    struct slice query = exchange_request(t->req->exchange)->query;
+
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&'), eq = slice_find(slice_of(query.p, end), '=');
+        if (slice_eq(slice_of(query.p, eq), slice_str(name)) && eq < end) {
+            return percent_decode(t->req->arena, slice_of(query.p + eq + 1, end - eq - 1));
+        }
+        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
+    }
+    return SLICE("");
+}
+
+uint64_t sdk_param_u64(const struct sdk_request *t, const char *name, uint64_t otherwise,
+                       uint64_t max)
+{
+    struct slice text = sdk_param(t, name);
+    uint64_t v;
+
+    return text.n > 0 && scan_u64(text, UINT32_MAX, &v) == 0 && v > 0 ? (v < max ? v : max)
+                                                                      : otherwise;
+}
+
+struct sdk_filter sdk_filter(const struct sdk_request *t, const char *name)
+{
+    struct slice query = exchange_request(t->req->exchange)->query;
+    struct sdk_filter f = {
+        arena_alloc(t->req->arena, (query.n / (strlen(name) + 2) + 1) * sizeof *f.v), 0};
+
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&'), eq = slice_find(slice_of(query.p, end), '=');
+        if (slice_eq(slice_of(query.p, eq), slice_str(name)) && eq + 1 < end) {
+            char *text = arena_dup(t->req->arena, query.p + eq + 1, end - eq - 1);
+            for (size_t i = 0; i < end - eq - 1; i++) {
+                text[i] = text[i] == '+' ? ' ' : text[i]; /* Forms encode a space as '+'. */
+            }
+            f.v[f.n++] = percent_decode(t->req->arena, slice_of(text, end - eq - 1));
+        }
+        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
+    }
+    return f;
+}
+
+bool sdk_filter_matches(struct sdk_filter f, struct slice value)
+{
+    for (size_t i = 0; i < f.n; i++) {
+        if (slice_eq(f.v[i], value)) {
+            return true;
+        }
+    }
+    return f.n == 0;
+}
+
+bool sdk_json(struct sdk_request *t, yyjson_doc **ret)
+{
+    struct errmsg err = {{0}};
+
+    if (json_parse_raw_numbers(t->body, ret, &err) != 0) {
+        (void)req_fail(t->req, 400, "invalid_request", "%s", err.text);
+        return false;
+    }
+    return true;
+}
+
+struct slice sdk_value(const struct sdk_request *t, yyjson_val *obj, const char *key)
+{
+    yyjson_val *v = yyjson_obj_get(obj, key);
+    struct slice json = SLICE("");
+    char *text;
+    size_t n = 0;
+
+    if (v != NULL && !yyjson_is_null(v)) {
+        text = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+        json = text != NULL ? arena_slice(t->req->arena, slice_of(text, n)) : json;
+        free(text);
+    }
+    return json;
+}
+
+struct slice sdk_text(const struct sdk_request *t, yyjson_val *obj, const char *key)
+{
+    return arena_slice(t->req->arena, json_slice(yyjson_obj_get(obj, key)));
+}
+
+/* --- queries and transactions, which run to their end even if the client disconnects --- */
+
+struct sdk_wait {
+    struct req *req; /* NULL once the client has disconnected. */
+    struct req_worker *worker;
+    struct sdk_request *sdk;
+    sdk_fn then;
+    struct look look;
+    struct fold fold;
+    struct txn txn;
+};
+
+static struct sdk_wait *sdk_wait_new(struct sdk_request *t)
+{
+    struct sdk_wait *w = mem_zalloc(sizeof *w);
+
+    w->req = t->req;
+    w->worker = t->req->worker;
+    w->sdk = t;
+    return w;
+}
+
+static enum step_result sdk_wait_begin(struct sdk_wait *w, sdk_fn then)
+{
+    w->then = then;
+    w->worker->n_background++;
+    w->sdk->wait = w;
+    return STEP_WAIT;
+}
+
+void sdk_cancel(struct req *r)
+{
+    struct sdk_request *t = r->state;
+
+    ingest_cancel(t->ingest);
+    if (t->wait != NULL) {
+        t->wait->req = NULL;
+        t->wait = NULL;
+    }
+}
+
+static enum step_result sdk_wait_continue(struct sdk_wait *w)
+{
+    if (w->req == NULL) {
+        return STEP_REFUSED;
+    }
+    w->sdk->wait = NULL;
+    return w->then(w->sdk);
+}
+
+static void sdk_wait_end(struct req_worker *worker, struct req *r, enum step_result next)
+{
+    worker->n_background--;
+    if (r != NULL) {
+        req_resume(r, next);
+    }
+    req_worker_check_idle(worker);
+}
+
+static void sdk_on_merged(struct fold *j)
+{
+    struct sdk_wait *w = CONTAINER_OF(j, struct sdk_wait, fold);
+    struct look *l = &w->look;
+    struct req_worker *worker = w->worker;
+    struct req *r = w->req;
+    enum step_result next;
+
+    if (r != NULL) { /* Otherwise w->sdk has been freed with the request. */
+        l->rows = j->rows;
+        l->n = j->n;
+        w->sdk->result = l;
+    }
+    next = sdk_wait_continue(w);
+    fold_end(j);
+    look_end(l);
+    mem_free(w);
+    sdk_wait_end(worker, r, next);
+}
+
+static void sdk_on_rows(struct look *l)
+{
+    struct sdk_wait *w = CONTAINER_OF(l, struct sdk_wait, look);
+
+    w->fold = (struct fold){.by = w->worker->finder,
+                            .reply = w->worker->mailbox,
+                            .done = sdk_on_merged,
+                            .as_span = true,
+                            .rows = l->rows,
+                            .n = l->n};
+    fold_begin(&w->fold, l->query);
+}
+
+void sdk_query_add(struct buf *out, const char *name, struct slice value)
+{
+    buf_printf(out, "&%s=", name);
+    for (size_t i = 0; i < value.n; i++) {
+        buf_printf(out, "%%%02x", (unsigned)(uint8_t)value.p[i]);
+    }
+}
+
+enum step_result sdk_query(struct sdk_request *t, const struct buf *query, size_t limit,
+                           sdk_fn then)
+{
+    struct sdk_wait *w;
+    struct errmsg err = {{0}};
+    struct query parsed;
+    struct buf text;
+
+    buf_init(&text, QUERY_BYTES_MAX - 256);
+    buf_printf(&text, "content=1&team=%s", t->req->record->team);
+    buf_add_slice(&text, buf_slice(query));
+    if (text.full || query->full ||
+        query_read(buf_slice(&text), t->req->arena, &parsed, &err) != 0) {
+        buf_deinit(&text);
+        return req_fail(t->req, 400, "invalid_request", "%s",
+                        err.text[0] ? err.text : "The query is too long.");
+    }
+    w = sdk_wait_new(t);
+    look_begin(&w->look, t->req->worker->finder, buf_slice(&text), limit, t->req->worker->mailbox,
+               sdk_on_rows);
+    buf_deinit(&text);
+    return sdk_wait_begin(w, then);
+}
+
+struct txn *sdk_txn_new(struct sdk_request *t)
+{
+    struct sdk_wait *w = sdk_wait_new(t);
+
+    txn_init(&w->txn);
+    w->txn.who = slice_str(arena_printf(&w->txn.arena, "key %s", t->req->record->key));
+    return &w->txn;
+}
+
+static void sdk_on_txn(struct txn *c)
+{
+    struct sdk_wait *w = CONTAINER_OF(c, struct sdk_wait, txn);
+    struct req_worker *worker = w->worker;
+    struct req *r = w->req;
+    enum step_result next;
+
+    if (r != NULL) {
+        w->sdk->txn = c;
+        if (c->unconfirmed.n > 0) {
+            w->sdk->unconfirmed = arena_slice(r->arena, c->unconfirmed);
+        }
+    }
+    next = sdk_wait_continue(w);
+    txn_end(c);
+    mem_free(w);
+    sdk_wait_end(worker, r, next);
+}
+
+enum step_result sdk_txn_run(struct sdk_request *t, struct txn *c, sdk_fn then)
+{
+    struct sdk_wait *w = CONTAINER_OF(c, struct sdk_wait, txn);
+
+    c->done = sdk_on_txn;
+    txn_begin(c, t->req->worker->finder, t->req->worker->mailbox);
+    return sdk_wait_begin(w, then);
+}
+
+bool sdk_txn_ok(struct sdk_request *t)
+{
+    const struct txn *c = t->txn;
+
+    if (c->status == Q_ENOTFOUND) {
+        (void)req_fail(t->req, 404, "not_found", "%s", c->err.text);
+    } else if (c->status == Q_EINVAL || c->status == Q_EPROTO || c->status == Q_ETOOBIG) {
+        (void)req_fail(t->req, 400, "invalid_request", "%s", c->err.text);
+    } else if (c->status != 0) {
+        (void)req_fail(t->req, 503, "no_quorum", "The cluster cannot change anything just now: %s.",
+                       err_str(c->status));
+    }
+    return c->status == 0;
+}
+
+/* --- the response --- */
+
+static void sdk_headers(const struct sdk_request *t, struct headers *h)
+{
+    headers_init(h, t->req->arena);
+    if (t->unconfirmed.n > 0) {
+        headers_add_static(h, SLICE("x-quorate-unconfirmed"), t->unconfirmed);
+    }
+}
+
+enum step_result sdk_respond(struct sdk_request *t, int status, struct buf *json)
+{
+    struct headers h;
+
+    sdk_headers(t, &h);
+    return req_respond_json(t->req, status, &h, json);
+}
+
+enum step_result sdk_respond_as(struct sdk_request *t, int status, const char *type,
+                                struct slice body)
+{
+    struct headers h;
+    struct chunkq q;
+
+    sdk_headers(t, &h);
+    headers_add_str(&h, "content-type", type);
+    chunkq_init(&q);
+    chunkq_add_copy(&q, body.p, body.n);
+    (void)req_respond(t->req, status, &h, &q);
+    chunkq_deinit(&q);
+    return STEP_RESPONDED;
+}
+
+static enum step_result sdk_on_stored(struct req *r, struct ingest *k)
+{
+    struct headers h;
+
+    headers_init(&h, r->arena);
+    return req_respond_json(r, k->http, &h, &k->response);
+}
+
+struct ingest *sdk_ingest_new(struct sdk_request *t)
+{
+    return ingest_new(t->req, sdk_on_stored);
+}
+
+enum step_result sdk_ingest(struct sdk_request *t, struct ingest *k)
+{
+    return ingest_submit(t->req, k, &t->ingest);
+}
+
+void sdk_write_raw(struct jsonw *w, const char *key, struct slice json, const char *otherwise)
+{
+    jsonw_key(w, key);
+    jsonw_raw(w, json.n > 0 ? json : slice_str(otherwise));
+}
+
+void sdk_write_optional(struct jsonw *w, const char *key, struct slice text)
+{
+    jsonw_key(w, key);
+    if (text.n > 0) {
+        jsonw_slice(w, text);
+    } else {
+        jsonw_null(w);
+    }
+}
+
+void sdk_list_begin(struct jsonw *w, struct buf *out, const char *key)
+{
+    buf_init(out, SDK_RESPONSE_BYTES_MAX);
+    jsonw_init(w, out);
+    jsonw_obj(w);
+    jsonw_key(w, key);
+    jsonw_arr(w);
+}
+
+enum step_result sdk_list_end(struct sdk_request *t, struct jsonw *w, struct buf *out,
+                              uint64_t page, uint64_t limit, uint64_t n)
+{
+    jsonw_arr_end(w);
+    jsonw_key(w, "meta");
+    jsonw_obj(w);
+    jsonw_ku64(w, "page", page);
+    jsonw_ku64(w, "limit", limit);
+    jsonw_ku64(w, "totalItems", n);
+    jsonw_ku64(w, "totalPages", (n + limit - 1) / limit);
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+    return sdk_respond(t, 200, out);
+}

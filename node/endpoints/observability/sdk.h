@@ -1,0 +1,114 @@
+/* The common ground of the APIs that observability SDKs call: Langfuse, Phoenix, Traceloop,
+ * Helicone and Portkey.
+ *
+ * An endpoint is a function of a struct sdk_request, which SDK_HANDLER() turns into a handler. It
+ * either responds, or starts a query, a transaction or a write and names the function that
+ * continues afterwards.
+ * Thread: worker. */
+#ifndef NODE_ENDPOINTS_OBSERVABILITY_SDK_H_
+#define NODE_ENDPOINTS_OBSERVABILITY_SDK_H_
+
+#include "base/json.h"
+#include "node/endpoints/observability/ingest.h"
+#include "node/endpoints/observability/otlp_grpc.h"
+#include "node/resources/txn.h"
+#include "node/telemetry/formats/groups.h"
+#include "node/telemetry/query/look.h"
+
+#define SDK_RESPONSE_BYTES_MAX (64u << 20)
+
+/* The handler's state. It lives in the request's arena. */
+struct sdk_request {
+    struct req *req;
+    struct slice params[ENDPOINT_PARAMS_MAX]; /* The captures of the path, decoded. */
+    struct slice body;
+    void *state; /* Belongs to the endpoint's functions. */
+    /* The outcome of sdk_query() or sdk_txn_run(). It is valid only inside the continuation. */
+    struct look *result;
+    struct txn *txn;
+    struct slice unconfirmed; /* The nodes that may not have the latest transaction yet. */
+    struct sdk_wait *wait;    /* A query or transaction in flight, or NULL. */
+    struct ingest *ingest;    /* A write in flight, or NULL. */
+};
+
+typedef enum step_result (*sdk_fn)(struct sdk_request *t);
+
+/* --- defining a handler --- */
+
+enum sdk_needs {
+    SDK_NEEDS_NOTHING,
+    SDK_NEEDS_STORE /* A node without a telemetry store responds with 404. */
+};
+
+struct sdk_endpoint {
+    sdk_fn run;
+    enum sdk_needs needs;
+};
+
+#define SDK_HANDLER_MEMBERS(fn, needs)                                                   \
+    .shares_path = true, .basic_auth = true, .unlogged = true,                           \
+    .data = &(const struct sdk_endpoint){fn, needs}, .check = sdk_check, .run = sdk_run, \
+    .refuse_body = ingest_refuse_body, .send_error = otlp_grpc_send_error, .cancel = sdk_cancel
+/* Defines the handler that a row of endpoints.def names as @fn. */
+#define SDK_HANDLER(fn, needs) const struct handler fn##_handler = {SDK_HANDLER_MEMBERS(fn, needs)}
+
+enum step_result sdk_check(struct req *r);
+enum step_result sdk_run(struct req *r);
+void sdk_cancel(struct req *r);
+
+/* --- the request --- */
+
+/* Returns a decoded query parameter; empty if it is absent. */
+struct slice sdk_param(const struct sdk_request *t, const char *name);
+uint64_t sdk_param_u64(const struct sdk_request *t, const char *name, uint64_t otherwise,
+                       uint64_t max);
+/* All values of a repeatable query parameter, for filters that the store cannot apply. */
+struct sdk_filter {
+    struct slice *v;
+    size_t n;
+};
+struct sdk_filter sdk_filter(const struct sdk_request *t, const char *name);
+/* A filter without values matches everything. */
+bool sdk_filter_matches(struct sdk_filter f, struct slice value);
+/* Parses the body; the caller frees @ret. Returns false after req_fail(). */
+bool sdk_json(struct sdk_request *t, yyjson_doc **ret);
+/* Returns a member as JSON, in the request's arena; empty if it is absent or null. */
+struct slice sdk_value(const struct sdk_request *t, yyjson_val *obj, const char *key);
+/* Returns a member that is a string, in the request's arena. */
+struct slice sdk_text(const struct sdk_request *t, yyjson_val *obj, const char *key);
+
+/* --- queries and transactions --- */
+
+/* Finds up to @limit rows of the caller's team, or all if it is 0, and continues with @then. @query
+ * is in the format of query_read(). */
+enum step_result sdk_query(struct sdk_request *t, const struct buf *query, size_t limit,
+                           sdk_fn then);
+/* Appends an escaped parameter to such a query. */
+void sdk_query_add(struct buf *out, const char *name, struct slice value);
+/* Returns a transaction on a cluster resource. The caller sets its make() and passes it to
+ * sdk_txn_run(). */
+struct txn *sdk_txn_new(struct sdk_request *t);
+enum step_result sdk_txn_run(struct sdk_request *t, struct txn *c, sdk_fn then);
+/* In the continuation: returns false after req_fail() if the transaction failed. */
+bool sdk_txn_ok(struct sdk_request *t);
+
+/* --- the response --- */
+
+/* Responds with @json, and frees it. */
+enum step_result sdk_respond(struct sdk_request *t, int status, struct buf *json);
+enum step_result sdk_respond_as(struct sdk_request *t, int status, const char *type,
+                                struct slice body);
+struct ingest *sdk_ingest_new(struct sdk_request *t);
+/* Stores the rows of @k, and then responds with k->http and k->response. */
+enum step_result sdk_ingest(struct sdk_request *t, struct ingest *k);
+/* Writes the member @key as @json, or as @otherwise if that is empty. */
+void sdk_write_raw(struct jsonw *w, const char *key, struct slice json, const char *otherwise);
+/* Writes the member @key as a string, or as null if @text is empty. */
+void sdk_write_optional(struct jsonw *w, const char *key, struct slice text);
+/* Starts a response that is a list under @key. */
+void sdk_list_begin(struct jsonw *w, struct buf *out, const char *key);
+/* Ends it with the pagination "meta" for @n items in total, and sends it. */
+enum step_result sdk_list_end(struct sdk_request *t, struct jsonw *w, struct buf *out,
+                              uint64_t page, uint64_t limit, uint64_t n);
+
+#endif /* NODE_ENDPOINTS_OBSERVABILITY_SDK_H_ */

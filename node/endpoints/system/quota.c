@@ -1,0 +1,156 @@
+/* GET /v1/quorate/quota reports what the calling key may use, and what is left of each budget that
+ * applies to it.
+ *
+ * Amounts are shown for budgets that name the key, its team or the user that it is bound to. Wider
+ * budgets (an org, a model, a user named only in a header) reveal what others spend, so their
+ * amounts need `see_amounts`. */
+#include "base/clock.h"
+#include "base/json.h"
+#include "node/pipeline/request/req.h"
+
+#define QUOTA_BYTES_MAX (1u << 20)
+
+struct quota_request {
+    struct gov_quota *pending; /* The lookup on the raft loop, or NULL. */
+    bool truncated;            /* More budgets apply than can be listed. */
+};
+
+static bool quota_is_own(const struct view_key *k, const struct spec_match *m)
+{
+    struct slice user = k->user.n > 0 ? k->user : k->spec.pin_user;
+
+    return k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
+           (m->user.n > 0 && slice_eq(m->user, user));
+}
+
+static void quota_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    jsonw_kstr(w, key, amount_text(v, unit_decimals(u), text));
+}
+
+static void quota_time(struct jsonw *w, const char *key, int64_t at_ms)
+{
+    char text[CIVIL_TEXT_BYTES];
+
+    jsonw_key(w, key);
+    if (at_ms > 0) {
+        civil_text(at_ms, text);
+        jsonw_str(w, text);
+    } else {
+        jsonw_null(w);
+    }
+}
+
+static void quota_budget(struct jsonw *w, const struct view_key *k, const struct gov_quota_line *l)
+{
+    const struct spec_budget *b = &l->budget->spec;
+    char window[WINDOW_TEXT_BYTES];
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", l->budget->name);
+    jsonw_kstr(w, "scope", l->scope);
+    jsonw_kstr(w, "unit", unit_name(b->unit));
+    jsonw_kstr(w, "mode", spec_mode_name(b->mode));
+    jsonw_kstr(w, "window", window_text(b->window.every, b->window.rolling_ms, window));
+    if (l->known && quota_is_own(k, &b->match)) {
+        quota_amount(w, "limit", l->limit, b->unit);
+        quota_amount(w, "remaining", i128_max(0, l->left), b->unit);
+    } else {
+        jsonw_key(w, "limit");
+        jsonw_null(w);
+        jsonw_key(w, "remaining");
+        jsonw_null(w);
+    }
+    jsonw_kbool(w, "exhausted", l->known && l->left <= 0);
+    quota_time(w, "resets_at", l->resets_at_ms);
+    jsonw_obj_end(w);
+}
+
+/* --- the response --- */
+
+static void quota_key(struct jsonw *w, const struct view *v, const struct view_key *k)
+{
+    const struct view_team *team = view_team_find(v, k);
+
+    jsonw_key(w, "key");
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", k->id);
+    if (team != NULL) {
+        jsonw_kslice(w, "team", team->name);
+    }
+    if (team != NULL && team->org.n > 0) {
+        jsonw_kslice(w, "org", team->org);
+    }
+    if (k->user.n > 0) {
+        jsonw_kslice(w, "user", k->user);
+    }
+    jsonw_key(w, "models"); /* null means all models. */
+    if (k->spec.n_models == 0) {
+        jsonw_null(w);
+    } else {
+        jsonw_arr(w);
+        for (size_t i = 0; i < k->spec.n_models; i++) {
+            jsonw_slice(w, k->spec.models[i]);
+        }
+        jsonw_arr_end(w);
+    }
+    if (k->spec.max_output_tokens > 0) {
+        jsonw_ki64(w, "max_output_tokens", k->spec.max_output_tokens);
+    }
+    quota_time(w, "expires_at", k->spec.expires_ms);
+    jsonw_obj_end(w);
+}
+
+static void quota_on_lines(void *owner, const struct gov_quota_line *lines, size_t n)
+{
+    struct req *r = owner;
+    struct quota_request *q = r->state;
+    struct headers h;
+    struct jsonw w;
+    struct buf out;
+
+    q->pending = NULL;
+    buf_init(&out, QUOTA_BYTES_MAX);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "object", "quota");
+    quota_key(&w, r->view, r->caller.key);
+    jsonw_key(&w, "budgets");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < n; i++) {
+        quota_budget(&w, r->caller.key, &lines[i]);
+    }
+    jsonw_arr_end(&w);
+    if (q->truncated) {
+        jsonw_kbool(&w, "more", true);
+    }
+    jsonw_obj_end(&w);
+    headers_init(&h, r->arena);
+    headers_add_static(&h, SLICE("cache-control"), SLICE("no-store"));
+    req_resume(r, req_respond_json(r, 200, &h, &out));
+}
+
+static enum step_result quota_run(struct req *r)
+{
+    struct quota_request *q;
+    struct view_path all;
+
+    if (!req_attribution_read(r)) {
+        return STEP_REFUSED;
+    }
+    q = r->state = arena_zalloc(r->arena, sizeof *q);
+    q->truncated = !view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all);
+    q->pending = gov_quota(r->worker->gov, r->view, &all, quota_on_lines, r);
+    return STEP_WAIT;
+}
+
+static void quota_cancel(struct req *r)
+{
+    struct quota_request *q = r->state;
+
+    gov_quota_cancel(q->pending);
+}
+
+const struct handler quota_handler = {.run = quota_run, .cancel = quota_cancel};

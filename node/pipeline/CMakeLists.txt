@@ -1,0 +1,1 @@
+q_library(node_pipeline SOURCES pipeline.c LINKS base node_request node_call node_attempt)

@@ -1,0 +1,101 @@
+/* An attempt: one try of a model call at one provider and model.
+ *
+ *   reserving -> sending -> peeking -> relaying -> done
+ *                                  \-> draining -> done
+ *
+ * Before the commit point (the first content event) a failure goes back to failover.c, which may
+ * try the next target. After it the client gets an error event and an aborted stream.
+ *
+ * An attempt settles its own cost exactly once, on every path. It outlives its request when the
+ * client disconnects and the provider keeps billing ("draining"), so it has its own arena and view.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_ATTEMPT_H_
+#define NODE_PIPELINE_ATTEMPT_ATTEMPT_H_
+
+#include "base/sm.h"
+#include "node/pipeline/attempt/credential.h"
+#include "node/pipeline/attempt/relay.h"
+#include "node/pipeline/attempt/reservation.h"
+#include "node/pipeline/attempt/response_filter.h"
+#include "node/pipeline/attempt/translation.h"
+#include "node/pipeline/attempt/upstream.h"
+#include "node/pipeline/call/call.h"
+
+enum attempt_state {
+    ATTEMPT_RESERVING, /* Its steps are running; nothing has been sent. */
+    ATTEMPT_SENDING,   /* It is waiting for the head of the response. */
+    ATTEMPT_PEEKING,   /* The response is held back, so failover is still possible. */
+    ATTEMPT_RELAYING,  /* The response goes to the client as it arrives. */
+    ATTEMPT_DRAINING,  /* The client is gone; the response is read for its usage. */
+    ATTEMPT_DONE
+};
+
+enum attempt_end {
+    ATTEMPT_OK,     /* The client has a complete response. */
+    ATTEMPT_CUT,    /* It failed after the commit point, and the stream was aborted. */
+    ATTEMPT_FAILED, /* It failed before the commit point; another target may be tried. */
+    ATTEMPT_REFUSED /* The gateway refused it, and call->last_error is final. */
+};
+
+struct attempt {
+    struct sm sm;
+    const struct attempt_step *step; /* The current step, until the request is sent. */
+    struct req_worker *worker;
+    struct req *req;   /* NULL once the client is gone. */
+    struct call *call; /* NULL once the client is gone. */
+    const struct call_api *api;
+    struct arena arena; /* Holds this struct too. */
+    struct view *view;
+
+    struct candidate candidate;
+    const struct provider *provider; /* NULL for the built-in simulator. */
+    const struct spec_model *price;  /* NULL if the model has no price. */
+    enum dialect dialect;            /* The dialect in which the provider is called. */
+    bool stream;
+    bool byok; /* The client's own key is used, so the provider bills the client. */
+
+    struct attempt_translation translation;
+    struct attempt_secret credential;
+    struct permit_hold permits; /* What it holds of rate limits; see rate_limit.h. */
+    struct attempt_reservation reservation;
+    struct attempt_upstream upstream;
+    struct attempt_relay relay;
+    struct response_filter_link *filters; /* The most recently added comes first. */
+
+    bool must_drain;  /* Closing the connection would not stop the provider's work. */
+    struct list link; /* In worker->drains while it is draining. */
+    struct timer drain_timer;
+};
+
+static inline bool attempt_is_passthrough(const struct attempt *a)
+{
+    return a->api->input == CALL_INPUT_PASSTHROUGH;
+}
+
+static inline bool attempt_is_free(const struct attempt *a)
+{
+    return a->reservation.billing == BILLING_FREE;
+}
+
+/* Starts an attempt at @c. After STEP_WAIT, failover_on_attempt_end() follows once, never from
+ * inside this call, unless attempt_detach() comes first. After STEP_REFUSED, call->last_error is
+ * set. */
+enum step_result attempt_start(struct call *call, struct candidate c);
+/* Continues after a step has waited. @a may be freed, so this must be the callback's last use of
+ * it. */
+void attempt_resume(struct attempt *a, enum step_result next);
+/* Frees @a and reports the outcome to its call, if it still has one. */
+void attempt_finish(struct attempt *a, enum attempt_end end);
+/* The client has disconnected or its deadline has passed. The attempt lets go of the request, and
+ * either cancels the provider's request or drains it. */
+void attempt_detach(struct attempt *a);
+
+/* Sets call->last_error to a refusal by the gateway. The message is a complete sentence. */
+void attempt_error(struct attempt *a, int http, const char *code, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Sets call->last_error to a failure of the provider. The message is a clause that completes "The
+ * provider NAME failed: ". */
+void attempt_upstream_error(struct attempt *a, int http, const char *code, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+#endif /* NODE_PIPELINE_ATTEMPT_ATTEMPT_H_ */

@@ -1,0 +1,250 @@
+/* The most that an attempt can cost, assuming the most expensive choice wherever the request leaves
+ * one open. A request whose cost has no bound is refused under a hard budget. */
+#include "base/check.h"
+#include "node/pipeline/attempt/attempt.h"
+
+void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
+{
+    b->amount[UNIT_USD] = usd;
+    b->amount[UNIT_INPUT_TOKENS] = input;
+    b->amount[UNIT_OUTPUT_TOKENS] = output;
+    b->amount[UNIT_TOKENS] = (i128)input + output;
+    b->amount[UNIT_REQUESTS] = 1;
+}
+
+static int64_t bound_least(int64_t a, int64_t b)
+{
+    return a < 0 ? b : b < 0 ? a : a < b ? a : b;
+}
+
+static int64_t bound_known(int64_t v)
+{
+    return v > 0 ? v : -1;
+}
+
+/* Content that the request only references can fill the model's context. Images have a smaller
+ * known bound. */
+static int64_t bound_pictures(const struct attempt *a, int64_t context)
+{
+    return bound_least(
+        prompt_bound_of_media(a->translation.scan, a->translation.body, a->candidate.model),
+        context);
+}
+
+static int64_t bound_prompt(const struct attempt *a, const struct spec_model *m)
+{
+    const struct chat_facts *f = a->translation.facts;
+    int64_t context = m != NULL ? bound_known(m->max_input_tokens) : -1;
+
+    if (!f->refers) {
+        return chat_prompt_bound(f);
+    }
+    return a->reservation.hard && !attempt_is_passthrough(a) ? bound_pictures(a, context) : context;
+}
+
+void attempt_bound_late(struct attempt *a)
+{
+    if (a->req != NULL && !a->reservation.hard && a->translation.facts->refers &&
+        !attempt_is_passthrough(a)) {
+        a->reservation.prompt_bound = bound_pictures(a, a->reservation.prompt_bound);
+    }
+}
+
+static void bound_measure(struct attempt *a)
+{
+    const struct chat_facts *f = a->translation.facts;
+    const struct spec_model *m = a->price;
+    int64_t out = f->max_output;
+
+    out = bound_least(out, bound_known(a->req->caller.key->spec.max_output_tokens));
+    if (m != NULL) {
+        out = bound_least(out, bound_known(m->max_output_tokens));
+    }
+    a->reservation.output_bound = out;
+    a->reservation.prompt_bound = bound_prompt(a, m);
+}
+
+static struct price_terms bound_terms(const struct attempt *a, const struct spec_model *m)
+{
+    const struct chat_facts *f = a->translation.facts;
+    int64_t times = price_times(m, f->tier, f->may_be_us);
+
+    return (struct price_terms){.times = times > SPEC_TIMES_ONE ? times : SPEC_TIMES_ONE,
+                                .media = f->media,
+                                .brief = a->dialect == DIALECT_ANTHROPIC && !f->long_cache};
+}
+
+void attempt_bound_of(struct attempt *a, int64_t output)
+{
+    attempt_bound_set(&a->reservation.bound,
+                      a->price != NULL ? price_max(a->price, &a->reservation.terms,
+                                                   a->reservation.prompt_bound, output)
+                                       : 0,
+                      a->reservation.prompt_bound, output);
+    for (int u = 0; u < UNIT_N_; u++) {
+        a->reservation.bound.amount[u] += a->reservation.extra.amount[u];
+    }
+}
+
+int64_t attempt_bound_affordable(const struct attempt *a, i128 amount)
+{
+    return a->price == NULL
+               ? -1
+               : price_affordable(a->price, &a->reservation.terms, a->reservation.prompt_bound,
+                                  amount - a->reservation.extra.amount[UNIT_USD]);
+}
+
+/* --- requests without a bound --- */
+
+static bool bound_refuse(struct attempt *a, const char *why)
+{
+    attempt_error(a, 400, "unpriced_model",
+                  "%.*s/%.*s cannot be used under a hard budget: %s. Ask your operator.",
+                  SLICE_FMT(a->candidate.provider->name), SLICE_FMT(a->candidate.model), why);
+    a->call->last_error.try_next = true;
+    a->call->last_error.unusable = true;
+    return false;
+}
+
+bool attempt_bound_unpriced(struct attempt *a)
+{
+    return bound_refuse(a, "it has no price for this");
+}
+
+/* Refuses a part of the request that the client could leave out. */
+static bool bound_refuse_part(struct attempt *a, const char *what)
+{
+    attempt_error(a, 400, "invalid_request",
+                  "%s cannot be used under a hard budget: the cost has no bound.", what);
+    return false;
+}
+
+/* Refuses the attempt if the model or provider is not described well enough for a bound. */
+static bool bound_is_known(struct attempt *a)
+{
+    if (a->req->budgets.hard_usd && a->price == NULL) {
+        return bound_refuse(a, "it has no price");
+    }
+    if (a->reservation.prompt_bound < 0) {
+        return bound_refuse(a, "the request refers to content outside of it and the model's "
+                               "max_input_tokens is not known");
+    }
+    if (a->translation.facts->max_output == 0) { /* Some servers read 0 as unlimited. */
+        attempt_error(a, 400, "invalid_request", "The output's bound must be at least 1 token.");
+        return false;
+    }
+    if (a->reservation.output_bound < 0) {
+        return bound_refuse(a, "no limit of its output is known; send max_tokens");
+    }
+    if (a->provider != NULL && a->api->output == CALL_OUTPUT_TEXT &&
+        !a->candidate.provider->spec.reasoning_bounded &&
+        !(a->price != NULL && a->price->reasoning_bounded)) {
+        return bound_refuse(a, "it is not known whether its output bound covers hidden "
+                               "reasoning (reasoning_bounded)");
+    }
+    return true;
+}
+
+/* --- further model runs --- */
+
+static void bound_add_run(struct attempt *a, const struct spec_model *m, int64_t output)
+{
+    struct price_terms terms = a->reservation.terms;
+    struct bound more;
+
+    if (m != NULL) {
+        terms = bound_terms(a, m);
+    }
+    attempt_bound_set(&more,
+                      m != NULL ? price_max(m, &terms, a->reservation.prompt_bound, output) : 0,
+                      a->reservation.prompt_bound, output);
+    more.amount[UNIT_REQUESTS] = 0;
+    for (int u = 0; u < UNIT_N_; u++) {
+        a->reservation.extra.amount[u] += more.amount[u];
+    }
+}
+
+/* Compaction and provider-side fallbacks each read the whole prompt again. */
+static bool bound_further_runs(struct attempt *a)
+{
+    const struct chat_facts *f = a->translation.facts;
+    const struct spec_model *m = a->price;
+    char model[CHAT_MODEL_BYTES_MAX + 1];
+    int64_t max;
+
+    if (f->compacts) { /* The output limit is not documented to cover the summary. */
+        if (m == NULL || m->max_output_tokens == 0) {
+            return bound_refuse_part(a, "Compaction with a model whose max_output_tokens is "
+                                        "not known");
+        }
+        bound_add_run(a, m, m->max_output_tokens);
+    }
+    for (size_t i = 0; i < f->n_fallbacks; i++) {
+        const struct spec_model *other =
+            chat_fallback(a->translation.scan, i, model, &max)
+                ? view_model_find(a->view, a->candidate.provider->name, slice_str(model),
+                                  loop_wall_ms(a->worker->loop))
+                : NULL;
+        if (other == NULL) {
+            return bound_refuse_part(a, "A fallback without a price");
+        }
+        bound_add_run(a, other, max >= 0 ? max : a->reservation.output_bound);
+    }
+    return true;
+}
+
+bool attempt_is_bounded(const struct attempt *a)
+{
+    return a->reservation.output_bound >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
+           (a->reservation.hard || a->req->caller.key->spec.max_output_tokens > 0);
+}
+
+bool attempt_bound(struct attempt *a)
+{
+    const struct chat_facts *f = a->translation.facts;
+    const struct spec_model *m = a->price;
+
+    bound_measure(a);
+    if (f->thinking > 0 && attempt_is_bounded(a) && a->reservation.output_bound <= f->thinking) {
+        attempt_error(
+            a, 400, "invalid_request",
+            "At most %lld output tokens are allowed here, and %lld are to be for thinking "
+            "(budget_tokens): ask for fewer.",
+            (long long)a->reservation.output_bound, (long long)f->thinking);
+        a->call->last_error.try_next = true; /* Another model may allow longer output. */
+        return false;
+    }
+    /* Only the request itself is counted. */
+    if (!a->reservation.hard || a->api->reserves_nothing) {
+        attempt_bound_set(&a->reservation.bound, 0, 0, 0);
+        return true;
+    }
+    if (a->req->budgets.hard_usd && m == NULL) {
+        return bound_refuse(a, "it has no price");
+    }
+    a->reservation.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
+    if (m != NULL) {
+        a->reservation.terms = bound_terms(a, m);
+    }
+    if (f->tier_odd || (f->tier_asked && a->reservation.terms.times == SPEC_TIMES_ONE)) {
+        return bound_refuse_part(a, "This service tier");
+    }
+    if (f->hosted_tools || (!attempt_is_passthrough(a) &&
+                            chat_tools_hosted(a->translation.scan, a->translation.body))) {
+        return bound_refuse_part(a, "Tools that the provider hosts");
+    }
+    if (!bound_is_known(a)) {
+        return false;
+    }
+    a->reservation.outputs = f->n > 1 ? f->n : 1;
+    if (a->reservation.outputs > 1024 || a->reservation.output_bound > (1ll << 40)) {
+        attempt_error(a, 400, "invalid_request", "`n` or the output bound is too large.");
+        return false;
+    }
+    a->reservation.extra.amount[UNIT_USD] = attempt_fees(a, 0);
+    if (!bound_further_runs(a)) {
+        return false;
+    }
+    attempt_bound_of(a, a->reservation.outputs * a->reservation.output_bound);
+    return true;
+}

@@ -1,0 +1,214 @@
+#include "node/pipeline/attempt/credential.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/http/date.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define TOKEN_WAIT_MS           5000 /* For the first token after a start or a configuration change. */
+#define TOKEN_POLL_MS           20
+#define RATE_LIMITED_COOLDOWN_S 5 /* For a 429 without Retry-After. */
+#define CLOCK_SKEW_MS           120000
+
+static void credential_pick(struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+    uint64_t now_us = loop_now_us(a->worker->loop);
+    /* Stored objects stay in one account for as long as it works, so that lists are complete. */
+    size_t from = attempt_is_free(a) || a->call->first_account ? 0 : a->worker->credential_turn++,
+           best = p->n_passes;
+
+    a->credential.current = NULL;
+    /* Other credentials may not see it. */
+    if (a->call->object != NULL && a->credential.tried == 0) {
+        a->credential.current = pass_of_account(p->passes, p->n_passes, a->call->object->account);
+        a->credential.tried = UINT32_MAX;
+        for (size_t i = 0; i < p->n_passes && !a->call->object_account_only; i++) {
+            if (p->passes[i] == a->credential.current) { /* Allow the others as fallbacks. */
+                a->credential.tried = 1u << i;
+            }
+        }
+        return;
+    }
+    for (size_t i = 0; i < p->n_passes; i++) {
+        size_t at = (from + i) % p->n_passes;
+        struct pass *q = p->passes[at];
+        if ((a->credential.tried >> at & 1) != 0 || q->broken != NULL) {
+            continue;
+        }
+        if (!pass_rests(q, now_us)) {
+            best = at;
+            break;
+        }
+        /* If all are cooling down, use the one that recovers first, but try no other after it. */
+        if (a->credential.tried == 0 &&
+            (best == p->n_passes ||
+             atomic_load(&q->rest_us) < atomic_load(&p->passes[best]->rest_us))) {
+            best = at;
+        }
+    }
+    if (best < p->n_passes) {
+        a->credential.tried |= 1u << best;
+        a->credential.current = p->passes[best];
+    }
+}
+
+static bool credential_wait_is_over(const struct attempt *a)
+{
+    char why[PASS_WHY_BYTES];
+
+    pass_why(a->credential.current, why);
+    return why[0] != 0 || loop_now_ms(a->worker->loop) >= a->credential.until_ms;
+}
+
+static void credential_on_timer(struct timer *t)
+{
+    struct attempt *a = CONTAINER_OF(t, struct attempt, credential.timer);
+
+    if (atomic_load(&a->credential.current->ready) || credential_wait_is_over(a)) {
+        attempt_resume(a, STEP_NEXT);
+    } else {
+        timer_start(t, TOKEN_POLL_MS);
+    }
+}
+
+static enum step_result credential_choose(struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+
+    if (a->byok) {
+        return STEP_NEXT;
+    }
+    if (p->n_passes == 1) {
+        a->credential.current = p->passes[0];
+    } else if (p->n_passes > 1) {
+        credential_pick(a);
+    }
+    if (!p->waits || p->trouble != NULL || a->credential.current == NULL ||
+        atomic_load(&a->credential.current->ready)) {
+        return STEP_NEXT;
+    }
+    a->credential.until_ms = loop_now_ms(a->worker->loop) + TOKEN_WAIT_MS;
+    timer_init(&a->credential.timer, a->worker->loop, credential_on_timer);
+    timer_start(&a->credential.timer, TOKEN_POLL_MS);
+    return STEP_WAIT;
+}
+
+static void credential_cancel(struct attempt *a)
+{
+    timer_stop(&a->credential.timer);
+}
+
+const struct attempt_step attempt_credential_step = {"credential", .run = credential_choose,
+                                                     .cancel = credential_cancel};
+
+bool attempt_credential_load(struct attempt *a)
+{
+    char why[PASS_WHY_BYTES];
+
+    if (pass_take(a->credential.current, loop_wall_ms(a->worker->loop), &a->arena,
+                  &a->credential.grant)) {
+        a->credential.secret = a->credential.current->kind == PASS_AWS
+                                   ? a->credential.grant.aws.session
+                                   : a->credential.grant.token;
+        return true;
+    }
+    pass_why(a->credential.current, why);
+    attempt_upstream_error(a, 502, "upstream_auth", "%s",
+                           why[0] != 0 ? why : "its identity service has not answered yet");
+    a->call->last_error.try_next = true;
+    return false;
+}
+
+struct slice attempt_secret(const struct attempt *a)
+{
+    return a->byok ? a->req->caller.vendor_key : a->credential.secret;
+}
+
+/* --- when the provider rejects it --- */
+
+void attempt_credential_on_head(struct attempt *a)
+{
+    if (a->upstream.verdict != PROVIDER_OK) {
+        return;
+    }
+    if (a->credential.suspect != NULL) {
+        pass_refuse(a->credential.suspect, 403, loop_now_us(a->worker->loop), PASS_REST_US);
+    }
+    if (a->credential.current != NULL &&
+        atomic_load_explicit(&a->credential.current->refused, memory_order_relaxed) != 0) {
+        atomic_store(&a->credential.current->refused, 0);
+    }
+}
+
+/* An AWS signature is valid for a few minutes only. Returns true if the clocks differ, in which
+ * case the next signature uses the provider's time. */
+static bool credential_fix_skew(struct attempt *a)
+{
+    int64_t now_ms = loop_wall_ms(a->worker->loop), there_ms, skew_ms;
+
+    if (a->credential.signed_again || a->credential.current->kind != PASS_AWS ||
+        a->upstream.verdict != PROVIDER_FORBIDDEN ||
+        http_date_parse(slice_trim(headers_get(&a->upstream.headers, "date")), now_ms, &there_ms) !=
+            0) {
+        return false;
+    }
+    skew_ms = there_ms - now_ms;
+    if (llabs(skew_ms - atomic_load(&a->credential.current->skew_ms)) < CLOCK_SKEW_MS) {
+        return false;
+    }
+    a->credential.signed_again = true;
+    atomic_store(&a->credential.current->skew_ms, skew_ms);
+    return true;
+}
+
+static void credential_on_rejected(struct attempt *a)
+{
+    int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    uint64_t rest_us = PASS_REST_US;
+
+    if (pass_is_renewed(a->credential.current) &&
+        (a->upstream.verdict == PROVIDER_AUTH || a->credential.current->kind == PASS_AWS)) {
+        atomic_store(&a->credential.current->stale, true);
+    }
+    if (a->upstream.verdict == PROVIDER_FORBIDDEN) {
+        a->credential.suspect = a->credential.current;
+        return;
+    }
+    if (a->upstream.verdict == PROVIDER_RATE_LIMITED) {
+        rest_us = (uint64_t)(s > 0 ? s : RATE_LIMITED_COOLDOWN_S) * 1000000;
+    }
+    pass_refuse(a->credential.current, a->upstream.status, loop_now_us(a->worker->loop), rest_us);
+}
+
+bool attempt_credential_retry(struct attempt *a)
+{
+    struct pass *refused = a->credential.current;
+
+    if (a->candidate.provider->spec.drill.until_ms > loop_wall_ms(a->worker->loop)) {
+        return false; /* A drill says nothing about credentials. */
+    }
+    if (refused == NULL || a->sm.state != ATTEMPT_PEEKING || a->req == NULL ||
+        (a->upstream.verdict != PROVIDER_AUTH && a->upstream.verdict != PROVIDER_FORBIDDEN &&
+         a->upstream.verdict != PROVIDER_QUOTA && a->upstream.verdict != PROVIDER_RATE_LIMITED)) {
+        return false;
+    }
+    if (!credential_fix_skew(a)) {
+        credential_on_rejected(a);
+        if (a->candidate.provider->n_passes == 1) {
+            return false;
+        }
+        credential_pick(a);
+    }
+    if (a->credential.current == NULL || !attempt_credential_load(a)) {
+        a->credential.current = refused;
+        return false;
+    }
+    chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
+    a->relay.truncated = false;
+    a->upstream.status = 0;
+    sm_move(&a->sm, ATTEMPT_SENDING);
+    attempt_send_now(a);
+    return true;
+}

@@ -1,0 +1,40 @@
+/* The provider credential that an attempt uses.
+ *
+ * Requests rotate through a provider's credentials. One that gets a 401, is out of credit or is
+ * rate limited cools down while the others serve. A 403 is blamed on the credential only if another
+ * one then succeeds. Until the client has seen anything, the same attempt retries with the next
+ * credential.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_
+#define NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_
+
+#include "base/net/loop.h"
+#include "node/llm/credentials/pass.h"
+#include "node/pipeline/request/step.h"
+
+struct attempt_secret {
+    struct pass *current;    /* Owned by the view; NULL if the provider needs none. */
+    struct cred_grant grant; /* The token or signing key obtained for it. */
+    /* The part that is sent. A response that echoes it is not forwarded. */
+    struct slice secret;
+    struct pass *suspect; /* It got a 403, which may have been about the request instead. */
+    uint32_t tried;       /* One bit for each of the provider's credentials. */
+    bool signed_again;    /* The request was signed again using the provider's clock. */
+    uint64_t until_ms;    /* When to stop waiting for a token. */
+    struct timer timer;
+};
+
+/* Chooses a credential, and waits if its first token is still being fetched. */
+extern const struct attempt_step attempt_credential_step;
+
+/* Obtains the grant for the chosen credential. Returns false after attempt_upstream_error(). */
+bool attempt_credential_load(struct attempt *a);
+/* Updates the state of the credentials from the head of a response. */
+void attempt_credential_on_head(struct attempt *a);
+/* After an error that may be the credential's fault: returns true if the request has been sent
+ * again with another one. */
+bool attempt_credential_retry(struct attempt *a);
+/* Returns the secret that the provider receives. The request must still exist. */
+struct slice attempt_secret(const struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_ */

@@ -1,0 +1,20 @@
+/* Failover: the last step of a model call tries one candidate after another until an attempt
+ * commits. This is where fallbacks and retries are decided. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_FAILOVER_H_
+#define NODE_PIPELINE_ATTEMPT_FAILOVER_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+extern const struct req_step failover_step;
+
+void failover_on_attempt_end(struct call *call, enum attempt_end end);
+/* After an error response: whether another target may be tried. For a prompt that is too long, it
+ * also skips the candidates whose context is no larger. */
+bool failover_after_error(struct attempt *a);
+/* Whether the held response is a content filter's refusal, and the route wants another target to be
+ * tried. */
+bool failover_after_content_filter(struct attempt *a);
+/* The call ends with an error. Records it if only the retry budget prevented another attempt. */
+void failover_give_up(struct call *call);
+
+#endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_H_ */

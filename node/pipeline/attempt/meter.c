@@ -1,0 +1,137 @@
+/* Metered reservation. If the provider stops billing when the connection closes, a stream need not
+ * reserve all of its output at once. It reserves its prompt and a piece of output, raises the
+ * reservation from the node's credit as output arrives, and is cut when the credit runs out.
+ *
+ * The invariant is: seen + margin <= metered_durable <= metered_output. */
+#include "base/check.h"
+#include "base/metrics.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define METER_AHEAD     1024 /* Output bytes, each counted as a token; about 256 real tokens. */
+#define METER_AHEAD_MAX 16384
+#define METER_LEAST     128
+
+void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
+{
+    if (a->req != NULL) {
+        gov_output_was(a->worker->gov, a->req->caller.key->id, a->candidate.model, output_tokens);
+    }
+}
+
+static int64_t meter_total(const struct attempt *a)
+{
+    return a->reservation.outputs * a->reservation.output_bound;
+}
+
+/* The first piece covers the usual response of this key and model, at four bytes per token.
+ * Correctness does not depend on this guess. */
+static int64_t meter_first(const struct attempt *a)
+{
+    int64_t usual =
+        4 * (int64_t)gov_output_usual(a->worker->gov, a->req->caller.key->id, a->candidate.model);
+
+    usual = usual < METER_AHEAD ? METER_AHEAD : usual;
+    return usual < METER_AHEAD_MAX ? usual : METER_AHEAD_MAX;
+}
+
+static void meter_set(struct attempt *a, int64_t output)
+{
+    a->reservation.metered_output = output;
+    attempt_bound_of(a, output);
+}
+
+/* Whether closing the connection stops the billing, so that counting output is worthwhile. */
+static bool attempt_counts_output(const struct attempt *a)
+{
+    return a->stream && a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
+}
+
+void attempt_meter_begin(struct attempt *a)
+{
+    int64_t first;
+
+    a->reservation.metered = a->reservation.hard && attempt_counts_output(a) && !a->must_drain;
+    if (!a->reservation.metered) {
+        return;
+    }
+    first = meter_first(a) + CANCEL_MARGIN_TOKENS;
+    /* Otherwise everything is reserved at once. */
+    a->reservation.metered = first < meter_total(a);
+    meter_set(a, a->reservation.metered ? first : meter_total(a));
+}
+
+uint64_t attempt_output_seen(const struct attempt *a)
+{
+    if (attempt_is_passthrough(a)) {
+        return a->reservation.assumed_output;
+    }
+    return attempt_counts_output(a) ? chat_answer_output_bytes(a->relay.parser)
+                                    : chat_answer_text_bytes(a->relay.parser);
+}
+
+/* A nearly exhausted budget may still have room for a smaller piece. */
+static void meter_raise(struct attempt *a, int64_t seen)
+{
+    int64_t total = meter_total(a), held = a->reservation.metered_output;
+
+    for (int64_t ahead = METER_AHEAD; ahead >= METER_LEAST && seen + ahead > held; ahead /= 2) {
+        const struct bound was = a->reservation.bound;
+        meter_set(a, seen + ahead < total ? seen + ahead : total);
+        if (gov_raise(a->worker->gov, a->reservation.open, &a->reservation.bound)) {
+            return;
+        }
+        a->reservation.bound = was;
+        a->reservation.metered_output = held;
+    }
+}
+
+/* Returns the HTTP status of the most specific hard budget that sets one. It is not known which
+ * budget ran out. */
+static int meter_status(const struct attempt *a)
+{
+    const struct view_path *path = a->req != NULL ? &a->req->budgets : NULL;
+
+    for (size_t i = path != NULL ? path->n : 0; i > 0; i--) {
+        const struct spec_budget *b = &path->budgets[i - 1]->spec;
+        if (b->mode == SPEC_MODE_HARD && b->status > 0) {
+            return (int)b->status;
+        }
+    }
+    return SPEC_BUDGET_STATUS;
+}
+
+/* Runs for every output event. */
+static int meter_on_event(struct chat_observer *o, struct chat_event *e)
+{
+    struct attempt *a = CONTAINER_OF(o, struct attempt, reservation.meter);
+    int64_t seen, total = meter_total(a), held = a->reservation.metered_output;
+
+    (void)e;
+    if (a->reservation.open == NULL) {
+        return 0;
+    }
+    seen = (int64_t)attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
+    if (held < total && seen + METER_AHEAD / 2 > held) {
+        meter_raise(a, seen);
+    }
+    if (gov_is_raised(a->reservation.open)) {
+        a->reservation.metered_durable = a->reservation.metered_output;
+    }
+    /* Once the whole bound is reserved, the provider enforces the limit itself. */
+    if (seen <= a->reservation.metered_durable || a->reservation.metered_durable == total) {
+        return 0;
+    }
+    metric_inc(METRIC_budget_cut_total);
+    return attempt_stop_response(a, meter_status(a), "budget_exceeded",
+                                 "The budget is used up: the answer ends here.");
+}
+
+void attempt_meter_observe(struct attempt *a)
+{
+    a->reservation.metered_durable = a->reservation.metered_output;
+    if (a->reservation.metered) {
+        a->reservation.meter =
+            (struct chat_observer){.wants = CHAT_OUTPUT, .on_event = meter_on_event};
+        chat_answer_observe(a->relay.parser, &a->reservation.meter);
+    }
+}

@@ -1,0 +1,206 @@
+#include "node/pipeline/attempt/price.h"
+
+#include "base/check.h"
+
+#define PRICE_VIDEO_PIXELS    (1280 * 720)
+#define PRICE_VIDEO_HD_PIXELS (1792 * 1024)
+
+static int64_t price_or(int64_t own, int64_t otherwise)
+{
+    return own > 0 ? own : otherwise;
+}
+
+static int64_t price_greater(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* Returns the price of one token in a bucket. A bucket without its own price uses that of its
+ * general kind. */
+static int64_t price_bucket(const struct spec_price *p, enum usage_bucket b)
+{
+    int64_t write = p->cache_write_pusd >= 0 ? p->cache_write_pusd : p->input_pusd;
+
+    switch (b) {
+    case BUCKET_INPUT:
+        return p->input_pusd;
+    case BUCKET_CACHE_READ:
+        return p->cache_read_pusd >= 0 ? p->cache_read_pusd : p->input_pusd;
+    case BUCKET_CACHE_WRITE:
+        return write;
+    case BUCKET_CACHE_WRITE_LONG:
+        return price_or(p->cache_write_long_pusd, write);
+    case BUCKET_INPUT_AUDIO:
+        return price_or(p->input_audio_pusd, p->input_pusd);
+    case BUCKET_INPUT_IMAGE:
+        return price_or(p->input_image_pusd, p->input_pusd);
+    case BUCKET_OUTPUT:
+        return p->output_pusd;
+    case BUCKET_REASONING:
+        return price_or(p->reasoning_pusd, p->output_pusd);
+    case BUCKET_OUTPUT_AUDIO:
+        return price_or(p->output_audio_pusd, p->output_pusd);
+    case BUCKET_OUTPUT_IMAGE:
+        return price_or(p->output_image_pusd, p->output_pusd);
+    case BUCKET_N_:
+        break;
+    }
+    UNREACHABLE();
+}
+
+/* Rounds up, and works in two steps to avoid overflow. */
+static i128 price_multiply(i128 amount, int64_t times)
+{
+    return amount / SPEC_TIMES_ONE * times +
+           (amount % SPEC_TIMES_ONE * times + SPEC_TIMES_ONE - 1) / SPEC_TIMES_ONE;
+}
+
+int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us)
+{
+    int64_t times = SPEC_TIMES_ONE;
+
+    switch (tier) {
+    case USAGE_TIER_STANDARD:
+        break;
+    case USAGE_TIER_FLEX:
+        times = price_or(m->flex_times, times);
+        break;
+    case USAGE_TIER_PRIORITY:
+        times = price_or(m->priority_times, times);
+        break;
+    case USAGE_TIER_FAST:
+        times = price_or(m->fast_times, times);
+        break;
+    case USAGE_TIER_BATCH:
+        times = price_or(m->batch_times, times);
+        break;
+    }
+    times = m->region_times > 0 ? (int64_t)price_multiply(times, m->region_times) : times;
+    return in_us && m->us_times > 0 ? (int64_t)price_multiply(times, m->us_times) : times;
+}
+
+/* Returns the next context-length tier that a prompt of @input tokens reaches, or NULL. */
+static const struct spec_price *price_longer(const struct spec_model **m, uint64_t input)
+{
+    const struct spec_model *at = *m;
+
+    if (at == NULL || at->long_above <= 0 || input <= (uint64_t)at->long_above) {
+        return NULL;
+    }
+    *m = at->longer;
+    return &at->long_price;
+}
+
+i128 price_of(const struct spec_model *m, const uint64_t tokens[BUCKET_N_], int64_t times)
+{
+    const struct spec_price *p = &m->price, *longer;
+    uint64_t input = 0;
+    i128 sum = 0;
+
+    for (int b = 0; b < BUCKET_OUTPUT; b++) {
+        input += tokens[b];
+    }
+    while ((longer = price_longer(&m, input)) != NULL) {
+        p = longer;
+    }
+    for (int b = 0; b < BUCKET_N_; b++) {
+        sum += (i128)tokens[b] * price_bucket(p, (enum usage_bucket)b);
+    }
+    return price_multiply(sum, times);
+}
+
+i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
+                   const struct usage_part *part, bool lasting)
+{
+    uint64_t tokens[BUCKET_N_];
+
+    for (int b = 0; b < BUCKET_N_; b++) {
+        tokens[b] = part->tokens[b];
+    }
+    if (lasting && !u->write_told) {
+        tokens[BUCKET_CACHE_WRITE_LONG] += tokens[BUCKET_CACHE_WRITE];
+        tokens[BUCKET_CACHE_WRITE] = 0;
+    }
+    return price_of(m, tokens, price_times(m, u->tier, u->in_us));
+}
+
+/* Returns the highest price among the buckets [from, to). */
+static int64_t price_dearest(const struct spec_price *p, const struct price_terms *t, int from,
+                             int to)
+{
+    int64_t max = 0;
+
+    for (int b = from; b < to; b++) {
+        bool media = b == BUCKET_INPUT_AUDIO || b == BUCKET_INPUT_IMAGE ||
+                     b == BUCKET_OUTPUT_AUDIO || b == BUCKET_OUTPUT_IMAGE;
+        bool lasting = b == BUCKET_CACHE_WRITE_LONG;
+        if ((t->media || !media) && !(t->brief && lasting)) {
+            max = price_greater(max, price_bucket(p, (enum usage_bucket)b));
+        }
+    }
+    return max;
+}
+
+/* Finds the highest input and output prices among the tiers that @input tokens can reach. */
+static void price_worst(const struct spec_model *m, const struct price_terms *t, int64_t input,
+                        int64_t *ret_in, int64_t *ret_out)
+{
+    const struct spec_price *p = &m->price;
+
+    *ret_in = *ret_out = 0;
+    for (; p != NULL; p = price_longer(&m, input > 0 ? (uint64_t)input : 0)) {
+        *ret_in = price_greater(*ret_in, price_dearest(p, t, 0, BUCKET_OUTPUT));
+        *ret_out = price_greater(*ret_out, price_dearest(p, t, BUCKET_OUTPUT, BUCKET_N_));
+    }
+}
+
+i128 price_max(const struct spec_model *m, const struct price_terms *t, int64_t input,
+               int64_t output)
+{
+    return price_max_many(m, t, input, input, output);
+}
+
+i128 price_max_many(const struct spec_model *m, const struct price_terms *t, int64_t longest,
+                    int64_t input, int64_t output)
+{
+    int64_t in, out;
+
+    price_worst(m, t, longest, &in, &out);
+    return price_multiply((i128)input * in + (i128)output * out, t->times);
+}
+
+int64_t price_affordable(const struct spec_model *m, const struct price_terms *t, int64_t input,
+                         i128 amount)
+{
+    int64_t in, out;
+    i128 left;
+
+    ASSERT(t->times >= SPEC_TIMES_ONE);
+    if (amount < 0) {
+        return -1;
+    }
+    price_worst(m, t, input, &in, &out);
+    /* This is the largest value that price_multiply() maps to at most @amount. */
+    left = amount / t->times * SPEC_TIMES_ONE + amount % t->times * SPEC_TIMES_ONE / t->times;
+    left -= (i128)input * in;
+    if (left < 0) {
+        return -1;
+    }
+    return out == 0 ? INT64_MAX : i128_to_i64_sat(left / out);
+}
+
+i128 price_of_video(const struct spec_model *m, int64_t seconds, int64_t pixels)
+{
+    int64_t second;
+
+    if (m == NULL || seconds <= 0) {
+        return -1;
+    }
+    if (m->video_pusd == 0 && m->request_pusd > 0) {
+        return m->request_pusd; /* The price is per video. */
+    }
+    second = pixels <= PRICE_VIDEO_PIXELS      ? m->video_pusd
+             : pixels <= PRICE_VIDEO_HD_PIXELS ? m->video_hd_pusd
+                                               : 0;
+    return second > 0 ? (i128)seconds * second + m->request_pusd : -1;
+}

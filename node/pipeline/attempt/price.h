@@ -1,0 +1,41 @@
+/* Token prices, in integer picodollars. For the same or smaller counts and the same or cheaper
+ * terms, price_of() never exceeds price_max(), whatever the rounding and the tier. Per-request fees
+ * are not included. The functions are pure. */
+#ifndef NODE_PIPELINE_ATTEMPT_PRICE_H_
+#define NODE_PIPELINE_ATTEMPT_PRICE_H_
+
+#include "base/money.h"
+#include "node/llm/dialect/usage.h"
+#include "raft/state/spec.h"
+
+/* Returns the price multiplier of a service tier and region, in units of SPEC_TIMES_ONE. */
+int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us);
+/* Returns the cost of one run of a model. */
+i128 price_of(const struct spec_model *m, const uint64_t tokens[BUCKET_N_], int64_t times);
+
+/* Returns the cost of the part of @u that the model @m produced. @lasting: the request asked for
+ * prompt caching of an hour or more; this decides if the usage does not. */
+i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
+                   const struct usage_part *part, bool lasting);
+
+/* The most expensive terms under which a request may be served. */
+struct price_terms {
+    int64_t times; /* The multiplier; at least SPEC_TIMES_ONE. */
+    bool media;    /* The tokens may include audio and images. */
+    bool brief;    /* The request asks for no prompt caching of an hour or more. */
+};
+/* Returns the most that @input prompt tokens and @output tokens can cost, over all kinds of tokens
+ * and all context-length tiers that the prompt can reach. */
+i128 price_max(const struct spec_model *m, const struct price_terms *t, int64_t input,
+               int64_t output);
+/* The same for the sum of many requests, none of whose prompts is longer than @longest. */
+i128 price_max_many(const struct spec_model *m, const struct price_terms *t, int64_t longest,
+                    int64_t input, int64_t output);
+/* Returns the full cost of a video, or -1 if it is not known. @m may be NULL. */
+i128 price_of_video(const struct spec_model *m, int64_t seconds, int64_t pixels);
+/* Returns the most output tokens for which price_max() stays within @amount: -1 if the prompt alone
+ * exceeds it, and INT64_MAX if output is free. */
+int64_t price_affordable(const struct spec_model *m, const struct price_terms *t, int64_t input,
+                         i128 amount);
+
+#endif /* NODE_PIPELINE_ATTEMPT_PRICE_H_ */

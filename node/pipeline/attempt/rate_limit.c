@@ -1,0 +1,164 @@
+#include "node/pipeline/attempt/rate_limit.h"
+
+#include <assert.h>
+
+#include "base/check.h"
+#include "base/json.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define LIMIT_OUTPUT_GUESS 1024 /* Assumed for unlimited output, and corrected at settlement. */
+
+static int64_t attempt_known(int64_t bound, int64_t guess)
+{
+    return bound >= 0 ? bound : guess;
+}
+
+static void attempt_permitted(void *owner, const struct permit_refusal *why)
+{
+    struct attempt *a = owner;
+
+    if (why != NULL) {
+        attempt_limits_refuse(a, why);
+    }
+    attempt_resume(a, why != NULL ? STEP_REFUSED : STEP_NEXT);
+}
+
+/* Only the last candidate queues, and only if its provider is configured to. */
+static void attempt_limits_queue(struct attempt *a)
+{
+    struct call *call = a->call;
+    const struct req *r = a->req;
+    struct slice team = r->caller.key->spec.team;
+
+    if (a->candidate.provider->spec.queue_ms > 0 && call->candidate_index + 1 >= call->plan.n) {
+        a->permits.queue_ms = a->candidate.provider->spec.queue_ms;
+        a->permits.team = slice_hash(team.n > 0 ? team : r->caller.key->id, 0);
+    }
+}
+
+static enum step_result attempt_limits(struct attempt *a)
+{
+    struct req *r = a->req;
+    int64_t outputs = a->translation.facts->n > 1
+                          ? (a->translation.facts->n > 1024 ? 1024 : a->translation.facts->n)
+                          : 1;
+    int64_t output = attempt_known(a->reservation.output_bound, LIMIT_OUTPUT_GUESS);
+    uint64_t park_ms =
+        r->timeout_ms > 0 && r->timeout_ms < PERMIT_PARK_MS ? r->timeout_ms : PERMIT_PARK_MS;
+    struct permit_refusal why;
+    struct bound bound;
+
+    if (r->limits.n == 0) {
+        return STEP_NEXT;
+    }
+    attempt_bound_set(&bound, 0, attempt_known(a->reservation.prompt_bound, 0),
+                      outputs * (output < (1ll << 40) ? output : 1ll << 40));
+    a->permits.cb = attempt_permitted;
+    a->permits.owner = a;
+    attempt_limits_queue(a);
+    switch (permit_hold_take(gov_permits(a->worker->gov), &a->permits, &r->limits, &bound, park_ms,
+                             &why)) {
+    case PERMIT_TAKEN:
+        return STEP_NEXT;
+    case PERMIT_PARKED:
+        return STEP_WAIT;
+    case PERMIT_REFUSED:
+        attempt_limits_refuse(a, &why);
+        return STEP_REFUSED;
+    }
+    UNREACHABLE();
+}
+
+static void attempt_limits_cancel(struct attempt *a)
+{
+    permit_hold_cancel(&a->permits);
+}
+
+const struct attempt_step attempt_limits_step = {"limits", .run = attempt_limits,
+                                                 .cancel = attempt_limits_cancel};
+
+static void attempt_limit_extra(struct req *r, const struct permit_refusal *why)
+{
+    struct call *call = call_of(r);
+    struct jsonw w;
+    struct buf b;
+
+    buf_init(&b, 2048);
+    jsonw_init(&w, &b);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "name", why->name);
+    jsonw_kstr(&w, "rate", permit_meter_name(why->meter));
+    jsonw_ki64(&w, "limit", why->limit);
+    jsonw_obj_end(&w);
+    /* Strip the braces. */
+    call->last_error.extra = arena_strdup(r->arena, slice_of(b.p + 1, b.n - 2));
+    buf_deinit(&b);
+}
+
+/* Adds jitter, so that refused clients do not all come back at once. */
+static int64_t attempt_retry_s(struct attempt *a, const struct permit_refusal *why)
+{
+    uint64_t ms = why->retry_ms + rng_below(&a->worker->rng, why->retry_ms / 10 + 1);
+
+    return (int64_t)(ms / 1000) + 1;
+}
+
+void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
+{
+    bool busy = why->meter == METER_CONCURRENCY, provider = why->owner != KIND_LIMIT;
+    const char *rate = permit_meter_name(why->meter);
+
+    if (a->req == NULL) {
+        return;
+    }
+    if (provider) {
+        attempt_error(a, 429, "upstream_rate_limited",
+                      "The provider %s takes no more now (%s: %lld).", why->name, rate,
+                      (long long)why->limit);
+    } else if (why->limit == 0) {
+        attempt_error(a, 429, "rate_limit_exceeded", "The limit %s admits nothing (%s: 0).",
+                      why->name, rate);
+    } else if (why->too_large) {
+        attempt_error(a, 429, "rate_limit_exceeded",
+                      "The limit %s admits %lld %s, and this request may use %lld; lower its "
+                      "output bound or its length.",
+                      why->name, (long long)why->limit, rate, (long long)why->asked);
+    } else if (busy) {
+        attempt_error(a, 429, "concurrency_exceeded",
+                      "The limit %s admits %lld requests at once, and they are under way.",
+                      why->name, (long long)why->limit);
+    } else {
+        attempt_error(a, 429, "rate_limit_exceeded", "The limit %s is reached (%s: %lld)%s.",
+                      why->name, rate, (long long)why->limit,
+                      why->unconnected ? "; this node has no contact with a quorum and admits its "
+                                         "own part only"
+                                       : "");
+    }
+    a->call->last_error.try_next = provider;
+    a->call->last_error.should_retry = !why->too_large;
+    if (!why->too_large) {
+        a->call->last_error.retry_after_s = attempt_retry_s(a, why);
+    }
+    attempt_limit_extra(a->req, why);
+}
+
+void attempt_limits_learn(struct attempt *a)
+{
+    static_assert(METER_TOKENS_SECOND == 4 * PROVIDER_TOKENS &&
+                      METER_OUTPUT_DAY == 4 * PROVIDER_OUTPUT + PROVIDER_DAY,
+                  "the meters are units by windows in the same order");
+    struct provider_limit limits[PROVIDER_LIMITS_MAX];
+    const struct view_provider *p = a->candidate.provider;
+    size_t n;
+
+    if (!p->spec.learn_limits || a->byok || a->upstream.verdict != PROVIDER_OK ||
+        a->upstream.fetch == NULL) {
+        return;
+    }
+    n = provider_limits(&a->upstream.headers, limits);
+    for (size_t i = 0; i < n; i++) {
+        gov_limit_told(a->worker->gov, a->view, p, a->candidate.model,
+                       (enum meter)(4 * (int)limits[i].of + (int)limits[i].window),
+                       limits[i].limit);
+    }
+}

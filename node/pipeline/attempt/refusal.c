@@ -1,0 +1,170 @@
+/* Turns a budget's refusal into an error for the client. If the budget allows clamping, a request
+ * that does not fit is instead retried with a lower output limit. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/json.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define CLAMP_USEFUL_TOKENS  256 /* Clamping stops here, unless the request asked for fewer. */
+#define CLAMPS_MAX           4
+#define RESERVED_RETRY_S_MAX 5 /* Reservations are rarely held for longer. */
+
+static const char *attempt_window_name(const struct gov_refusal *why, char *text)
+{
+    return window_text(why->every, why->rolling_ms, text);
+}
+
+/* Returns the output tokens for each choice that the remaining budget pays for, or -1 if it does
+ * not cover the prompt. */
+static int64_t attempt_affordable(const struct attempt *a, const struct gov_refusal *why)
+{
+    int64_t output = -1;
+    i128 left = why->left;
+
+    if (attempt_is_passthrough(a)) { /* An output limit cannot be added to such a request. */
+        return -1;
+    }
+    switch (why->unit) {
+    case UNIT_USD:
+        output = attempt_bound_affordable(a, left);
+        break;
+    case UNIT_TOKENS:
+        output = i128_to_i64_sat(left - a->reservation.prompt_bound -
+                                 a->reservation.extra.amount[UNIT_TOKENS]);
+        break;
+    case UNIT_OUTPUT_TOKENS:
+        output = i128_to_i64_sat(left - a->reservation.extra.amount[UNIT_OUTPUT_TOKENS]);
+        break;
+    case UNIT_INPUT_TOKENS:
+    case UNIT_REQUESTS:
+    case UNIT_N_:
+        break;
+    }
+    return output < 0 ? -1 : output / a->reservation.outputs;
+}
+
+/* Lowers the output limit to what is affordable. If other requests hold the remaining budget, the
+ * limit is halved on each try. */
+static bool attempt_clamp(struct attempt *a, const struct gov_refusal *why)
+{
+    int64_t useful = a->reservation.output_bound < CLAMP_USEFUL_TOKENS ? a->reservation.output_bound
+                                                                       : CLAMP_USEFUL_TOKENS;
+    int64_t thinking = a->translation.facts->thinking;
+    int64_t output = attempt_affordable(a, why);
+
+    if (why->code == GOV_RESERVED && output > a->reservation.output_bound / 2) {
+        output = a->reservation.output_bound / 2;
+    }
+    useful = useful > thinking ? useful : thinking + 1; /* Leave room for text after reasoning. */
+    if (!why->clamp || why->code == GOV_UNAVAILABLE || a->reservation.clamps == CLAMPS_MAX ||
+        output < useful || output >= a->reservation.output_bound) {
+        return false;
+    }
+    a->reservation.clamps++;
+    a->reservation.output_bound = output;
+    attempt_bound_of(a, a->reservation.outputs * output);
+    record_why(a->req->record, "The output bound was lowered to %lld tokens: the budget %s.",
+               (long long)output, why->budget);
+    return true;
+}
+
+static void attempt_extra(struct attempt *a, const struct gov_refusal *why)
+{
+    struct call *call = a->call;
+    char text[CIVIL_TEXT_BYTES], amount[AMOUNT_TEXT_BYTES], window[WINDOW_TEXT_BYTES];
+    struct req *r = a->req;
+    struct jsonw w;
+    struct buf b;
+
+    buf_init(&b, 2048);
+    jsonw_init(&w, &b);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "name", why->budget);
+    jsonw_kstr(&w, "scope", why->scope);
+    jsonw_kstr(&w, "window", attempt_window_name(why, window));
+    if (why->resets_at_ms > 0) {
+        civil_text(why->resets_at_ms, text);
+        jsonw_kstr(&w, "resets_at", text);
+    }
+    if (r->caller.key->spec.see_amounts) {
+        int decimals = unit_decimals(why->unit);
+        jsonw_kstr(&w, "limit", amount_text(why->limit, decimals, amount));
+        jsonw_kstr(&w, "left", amount_text(why->left, decimals, amount));
+    }
+    if (why->code == GOV_EXCEEDED && attempt_affordable(a, why) > 0) {
+        jsonw_ki64(&w, "affordable_output_tokens", attempt_affordable(a, why));
+    }
+    jsonw_obj_end(&w);
+    /* Strip the braces. */
+    call->last_error.extra = arena_strdup(r->arena, slice_of(b.p + 1, b.n - 2));
+    buf_deinit(&b);
+}
+
+/* Estimates when reserved budget will be free again, from the rate of recent settlements on this
+ * node, with a second of jitter. */
+static int64_t attempt_reserved_s(struct attempt *a, const struct gov_refusal *why)
+{
+    int64_t s = why->back_s > 0 ? why->back_s : RESERVED_RETRY_S_MAX;
+
+    s += (int64_t)rng_below(&a->worker->rng, 2);
+    return s < RESERVED_RETRY_S_MAX ? s : RESERVED_RETRY_S_MAX;
+}
+
+bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why)
+{
+    struct call *call = a->call;
+    int64_t now_ms = loop_wall_ms(a->worker->loop);
+    char window[WINDOW_TEXT_BYTES];
+    struct req *r = a->req;
+    int64_t affordable = attempt_affordable(a, why);
+    const char *would;
+
+    if (attempt_clamp(a, why)) {
+        return true;
+    }
+    switch (why->code) {
+    case GOV_EXCEEDED:
+        would = affordable <= 0
+                    ? ""
+                    : arena_printf(r->arena, "; it would pay for max_tokens %lld%s",
+                                   (long long)affordable,
+                                   affordable <= a->translation.facts->thinking
+                                       ? ", and thinking alone may take more (budget_tokens)"
+                                       : "");
+        if (why->too_large) {
+            attempt_error(a, why->status, "budget_exceeded",
+                          "This request may cost more than the budget %s (%s) lets one request "
+                          "hold (max_request_share)%s.",
+                          why->budget, why->scope, would);
+        } else {
+            attempt_error(
+                a, why->status, "budget_exceeded",
+                "The budget %s (%s) has too little left for this request in this window (%s)%s.",
+                why->budget, why->scope, attempt_window_name(why, window), would);
+        }
+        call->last_error.should_retry = 0;
+        if (!why->too_large && why->resets_at_ms > now_ms &&
+            why->resets_at_ms - now_ms <= RETRY_AFTER_S_MAX * 1000) {
+            call->last_error.retry_after_s = (why->resets_at_ms - now_ms + 999) / 1000;
+        }
+        break;
+    case GOV_RESERVED:
+        attempt_error(a, 429, "budget_reserved",
+                      "What is left of the budget %s (%s) is held by requests in flight; retry.",
+                      why->budget, why->scope);
+        call->last_error.should_retry = 1;
+        call->last_error.retry_after_s = attempt_reserved_s(a, why);
+        break;
+    case GOV_UNAVAILABLE:
+        attempt_error(
+            a, 503, "budget_unavailable",
+            "The budget %s (%s) cannot be checked: this node has no contact with a quorum.",
+            why->budget, why->scope);
+        call->last_error.should_retry = 1;
+        call->last_error.retry_after_s = 1;
+        break;
+    }
+    attempt_extra(a, why);
+    return false;
+}

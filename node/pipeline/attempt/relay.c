@@ -1,0 +1,578 @@
+#include "node/pipeline/attempt/relay.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/metrics.h"
+#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/rate_limit.h"
+
+#define ERROR_BODY_BYTES_MAX (64u << 10)
+/* A JSON response up to this size is sent in one piece, with its cost in a header. */
+#define DOCUMENT_HOLD_BYTES (256u << 10)
+#define HOLD_BYTES_MAX      (32u << 20)
+
+/* --- toward the client --- */
+
+/* Providers label their event streams inconsistently, or not at all. */
+static void attempt_stream_headers(const struct call *call, struct headers *h)
+{
+    if (call->api->stream_type != NULL ||
+        !slice_starts(headers_get(h, "content-type"), SLICE("text/event-stream"))) {
+        headers_set(h, "content-type", call_stream_type(call));
+    }
+    call_stream_headers(h);
+}
+
+static void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
+{
+    struct req *r = a->req;
+    struct headers h;
+
+    ASSERT(!r->responded);
+    headers_init(&h, r->arena);
+    provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
+    if (a->stream && a->upstream.status < 300) {
+        attempt_stream_headers(a->call, &h);
+    } else if (!headers_has(&h, "content-type")) {
+        headers_add_static(&h, SLICE("content-type"), SLICE("application/json"));
+    }
+    if (a->upstream.fetch != NULL &&
+        fetch_first_us(a->upstream.fetch) > fetch_sent_us(a->upstream.fetch)) {
+        r->log.upstream_us += fetch_first_us(a->upstream.fetch) - fetch_sent_us(a->upstream.fetch);
+    } else if (a->upstream.sim != NULL) {
+        r->log.upstream_us += loop_now_us(a->worker->loop) - a->upstream.sent_us;
+    }
+    req_response_headers(r, &h);
+    if (a->translation.translator != NULL && translate_ignored(a->translation.translator)[0] != 0) {
+        headers_add_str(&h, "x-quorate-ignored", translate_ignored(a->translation.translator));
+    }
+    if (with_cost) {
+        req_cost_headers(r, &h);
+    }
+    r->responded = true;
+    r->record->status = a->upstream.status;
+    r->record->first_byte_us = loop_now_us(a->worker->loop) - exchange_started_us(r->exchange);
+    if (!r->head_sent) {
+        exchange_respond(r->exchange, a->upstream.status, &h, length);
+    }
+}
+
+static void attempt_show_output(struct attempt *a, const struct chunkq *q)
+{
+    RESPONSE_FILTER_EACH (it, a, on_output) {
+        it->filter->on_output(it->state, q);
+    }
+}
+
+static void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
+{
+    attempt_show_output(a, q);
+    RESPONSE_FILTER_EACH (it, a, on_complete) {
+        it->filter->on_complete(it->state);
+    }
+}
+
+static void attempt_relay(struct attempt *a, struct chunkq *out)
+{
+    struct call *call = a->call;
+
+    attempt_show_output(a, out);
+    call_filter_output(call, out, OUTPUT_PART);
+    call->keepalive.saw_output = call->keepalive.saw_output || out->n_bytes > 0;
+    if (out->n_bytes > 0 && !exchange_send(a->req->exchange, out) && !a->relay.paused) {
+        a->relay.paused = true;
+        if (a->upstream.fetch != NULL) {
+            fetch_pause(a->upstream.fetch);
+        }
+    }
+}
+
+void attempt_on_writable(struct attempt *a)
+{
+    if (!a->relay.paused) {
+        return;
+    }
+    a->relay.paused = false;
+    if (a->upstream.fetch != NULL) {
+        fetch_resume(a->upstream.fetch);
+    } else {
+        timer_start(&a->upstream.timer, 1);
+    }
+}
+
+void attempt_abort(struct attempt *a, int http, const char *code, const char *message)
+{
+    const struct dialect_error e = {.http = http,
+                                    .code = code,
+                                    .message = message,
+                                    .request_id = a->req->id,
+                                    .n_events = translate_events(a->translation.translator)};
+
+    record_why(a->req->record, "%s", message);
+    (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
+    if (a->stream) {
+        call_abort_stream(a->call, &e, SLICE(""));
+    } else {
+        exchange_abort(a->req->exchange);
+    }
+}
+
+static void attempt_commit(struct attempt *a)
+{
+    sm_move(&a->sm, ATTEMPT_RELAYING);
+    attempt_health_success(a);
+    attempt_health_first_token(a);
+    attempt_respond(a, -1, false);
+    attempt_relay(a, &a->relay.hold);
+}
+
+static void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_end end)
+{
+    if (a->upstream.sim_alive != NULL) {
+        *a->upstream.sim_alive = false;
+    }
+    if (a->reservation.open != NULL) {
+        attempt_settle(a, charge, end != ATTEMPT_OK);
+    }
+    if (end != ATTEMPT_OK) {
+        metric_inc(METRIC_upstream_failures_total);
+    }
+    attempt_finish(a, end);
+}
+
+/* --- the head and the body --- */
+
+void attempt_on_head(struct attempt *a, int status, const struct headers *h)
+{
+    const struct provider *p = a->provider != NULL ? a->provider : provider_by_dialect(a->dialect);
+
+    a->upstream.status = status;
+    headers_init(&a->upstream.headers, &a->arena);
+    for (size_t i = 0; i < h->n; i++) {
+        headers_add(&a->upstream.headers, h->v[i].name, h->v[i].value);
+    }
+    a->upstream.verdict = provider_classify(p, status, h, SLICE(""));
+    if (a->upstream.verdict == PROVIDER_OK && !provider_content_ok(h)) {
+        a->upstream.verdict = PROVIDER_BAD;
+    }
+    attempt_credential_on_head(a);
+    a->relay.raw = attempt_is_passthrough(a) && a->upstream.verdict == PROVIDER_OK &&
+                   (!slice_starts(headers_get(h, "content-type"), SLICE("application/json")) ||
+                    (a->req != NULL && a->call->raw_response));
+    a->translation.framed = a->translation.framed || (a->stream && a->dialect == DIALECT_BEDROCK);
+    attempt_limits_learn(a);
+    if (a->sm.state == ATTEMPT_SENDING) {
+        sm_move(&a->sm, ATTEMPT_PEEKING);
+    }
+}
+
+/* Whether a 2xx response holds an error instead of content. That is treated like an error
+ * status. */
+static bool attempt_error_first(const struct attempt *a)
+{
+    return chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a) &&
+           (a->stream ? !chat_answer_content_sent(a->relay.parser)
+                      : chat_answer_is_empty(a->relay.parser));
+}
+
+/* Whether the commit point has been reached. */
+static bool attempt_is_due(const struct attempt *a)
+{
+    if (a->stream || a->relay.raw) {
+        return !a->relay.hold_stream &&
+               (a->relay.raw || chat_answer_content_sent(a->relay.parser) ||
+                chat_answer_terminal_seen(a->relay.parser));
+    }
+    return a->relay.hold.n_bytes > DOCUMENT_HOLD_BYTES && a->translation.translator == NULL &&
+           !a->relay.hold_document && !chat_answer_is_wanted(a->relay.parser, CHAT_WHOLE);
+}
+
+static void attempt_on_filtered(struct attempt *a)
+{
+    attempt_upstream_cancel(a);
+    attempt_health_success(a);
+    attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter refused");
+    attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
+}
+
+static void attempt_peek(struct attempt *a)
+{
+    if (attempt_error_first(a)) {
+        attempt_health_failure(a);
+        attempt_upstream_error(a, 502, "no_healthy_upstream", "it answered with an error event");
+        attempt_upstream_cancel(a);
+        attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
+        return;
+    }
+    if (attempt_is_due(a)) {
+        if (failover_after_content_filter(a)) {
+            attempt_on_filtered(a);
+            return;
+        }
+        attempt_commit(a);
+    } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
+        (void)attempt_stop_response(a, 502, "upstream_bad_response", "The answer is too long.");
+        attempt_on_stopped(a);
+    }
+}
+
+static void attempt_bad_body(struct attempt *a)
+{
+    attempt_upstream_cancel(a);
+    attempt_health_failure(a);
+    if (a->sm.state == ATTEMPT_RELAYING) {
+        enum attempt_charge charge = attempt_cut_charge(a);
+        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream is malformed.");
+        attempt_done(a, charge, ATTEMPT_CUT);
+        return;
+    }
+    a->relay.truncated = true; /* The body was not empty, even if nothing is held. */
+    attempt_upstream_error(a, 502, "upstream_bad_response", "its answer is malformed");
+    attempt_done(a, attempt_unread_charge(a), ATTEMPT_FAILED);
+}
+
+int attempt_stop_response(struct attempt *a, int http, const char *code, const char *message)
+{
+    a->relay.stop = (struct req_error){.http = http, .code = code, .message = message};
+    return Q_EPERM;
+}
+
+/* The piece that caused the stop is not forwarded. */
+void attempt_on_stopped(struct attempt *a)
+{
+    enum attempt_charge charge = a->reservation.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
+    enum attempt_end end = ATTEMPT_CUT;
+
+    attempt_upstream_cancel(a);
+    attempt_health_success(a);
+    if (a->sm.state == ATTEMPT_RELAYING) {
+        attempt_abort(a, a->relay.stop.http, a->relay.stop.code, a->relay.stop.message);
+    } else if (a->sm.state != ATTEMPT_DRAINING) {
+        attempt_error(a, a->relay.stop.http, a->relay.stop.code, "%s", a->relay.stop.message);
+        end = ATTEMPT_REFUSED;
+    }
+    attempt_done(a, charge, end);
+}
+
+void attempt_on_body(struct attempt *a, struct block *block, const char *p, size_t n)
+{
+    struct chunkq out;
+    int rv;
+
+    if (a->upstream.verdict != PROVIDER_OK) {
+        a->relay.truncated = a->relay.truncated || a->relay.hold.n_bytes + n > ERROR_BODY_BYTES_MAX;
+        if (!a->relay.truncated && a->req != NULL) {
+            chunkq_add(&a->relay.hold, block, p, n);
+        }
+        return;
+    }
+    chunkq_init(&out);
+    rv = attempt_parse(a, block, p, n, &out);
+    if (rv != 0) {
+        chunkq_deinit(&out);
+        if (rv == Q_EPERM) {
+            attempt_on_stopped(a);
+        } else {
+            attempt_bad_body(a);
+        }
+        return;
+    }
+    switch ((enum attempt_state)a->sm.state) {
+    case ATTEMPT_PEEKING:
+        chunkq_move(&a->relay.hold, &out);
+        attempt_peek(a);
+        break;
+    case ATTEMPT_RELAYING:
+        attempt_relay(a, &out);
+        break;
+    case ATTEMPT_DRAINING:
+        attempt_show_output(a, &out);
+        break;
+    case ATTEMPT_RESERVING:
+    case ATTEMPT_SENDING:
+    case ATTEMPT_DONE:
+        break;
+    }
+    chunkq_deinit(&out);
+}
+
+/* --- error responses --- */
+
+/* Sends the provider's own error to the client, translated if necessary. */
+static void attempt_forward_error(struct attempt *a, struct slice body)
+{
+    char code[32];
+
+    record_why(a->req->record, "%.*s answered %d.", SLICE_FMT(a->candidate.provider->name),
+               a->upstream.status);
+    (void)snprintf(code, sizeof code, "upstream_%d", a->upstream.status);
+    (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
+    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR && a->upstream.verdict != PROVIDER_TOO_LONG &&
+        a->upstream.verdict != PROVIDER_FILTERED) {
+        failover_give_up(a->call);
+    }
+    attempt_settle(a, attempt_error_charge(a), true);
+    if (a->translation.translator != NULL) {
+        attempt_translate_error(a, body, &a->relay.hold);
+        body = slice_of(arena_alloc(&a->arena, a->relay.hold.n_bytes), a->relay.hold.n_bytes);
+        (void)chunkq_peek(&a->relay.hold, 0, (char *)(uintptr_t)body.p, body.n);
+    }
+    attempt_respond(a, (int64_t)a->relay.hold.n_bytes, true);
+    if (a->req->head_sent) {
+        call_abort_stream(a->call, NULL, body);
+    } else {
+        (void)exchange_send(a->req->exchange, &a->relay.hold);
+        exchange_end(a->req->exchange, NULL);
+    }
+    attempt_done(a, CHARGE_NOTHING, ATTEMPT_OK);
+}
+
+static void attempt_on_error_end(struct attempt *a)
+{
+    char head[1024];
+    size_t n = chunkq_peek(&a->relay.hold, 0, head, sizeof head);
+    enum attempt_charge charge;
+    struct slice body;
+    bool may_forward;
+
+    if (a->upstream.status >= 300 &&
+        a->upstream.verdict != PROVIDER_BAD) { /* The body can refine the verdict. */
+        a->upstream.verdict =
+            provider_classify(a->provider != NULL ? a->provider : provider_by_dialect(a->dialect),
+                              a->upstream.status, &a->upstream.headers, slice_of(head, n));
+    }
+    if (attempt_credential_retry(a)) {
+        return;
+    }
+    attempt_health_error(a);
+    may_forward =
+        (a->upstream.verdict == PROVIDER_CLIENT_ERROR || a->upstream.verdict == PROVIDER_TOO_LONG ||
+         a->upstream.verdict == PROVIDER_FILTERED || a->upstream.verdict == PROVIDER_FAILED ||
+         a->upstream.verdict == PROVIDER_OVERLOADED || a->upstream.verdict == PROVIDER_FORBIDDEN ||
+         a->upstream.verdict == PROVIDER_NO_MODEL ||
+         (a->byok && a->upstream.verdict != PROVIDER_BAD)) &&
+        !failover_after_error(a);
+    if (a->req != NULL && may_forward && attempt_error_is_forwardable(a, &body)) {
+        attempt_forward_error(a, body);
+        return;
+    }
+    charge = a->upstream.verdict == PROVIDER_BAD && a->upstream.status < 300
+                 ? attempt_unread_charge(a)
+                 : attempt_error_charge(a);
+    attempt_verdict_error(a);
+    attempt_done(a, charge, ATTEMPT_FAILED);
+}
+
+static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const char *why)
+{
+    attempt_health_failure(a);
+    if (a->sm.state == ATTEMPT_RELAYING) {
+        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut.");
+        attempt_done(a, charge, ATTEMPT_CUT);
+        return;
+    }
+    attempt_upstream_error(a, 502, "upstream_bad_response", "%s", why);
+    attempt_done(a, charge, ATTEMPT_FAILED);
+}
+
+/* Describes why the response is unusable; @rv is from attempt_parse_end(). */
+static const char *attempt_end_fault(const struct attempt *a, int rv)
+{
+    return chat_answer_error(a->relay.parser).n > 0 ? "it answered with an error"
+           : rv == Q_EPROTO                         ? "it answered in one piece, not with a stream"
+                                                    : "its answer ended too early";
+}
+
+/* --- successful responses --- */
+
+bool attempt_holds_document(const struct attempt *a)
+{
+    return a->sm.state == ATTEMPT_PEEKING && !a->stream && !a->relay.raw;
+}
+
+static void attempt_send_document(struct attempt *a)
+{
+    if (a->api->finish_document != NULL) {
+        a->api->finish_document(a, &a->relay.hold);
+    }
+    attempt_show_last_output(a, &a->relay.hold);
+    call_filter_output(a->call, &a->relay.hold, OUTPUT_DOCUMENT);
+    attempt_respond(a, (int64_t)a->relay.hold.n_bytes, true);
+    (void)exchange_send(a->req->exchange, &a->relay.hold);
+    exchange_end(a->req->exchange, NULL);
+    attempt_done(a, CHARGE_NOTHING, ATTEMPT_OK); /* It has already been settled. */
+}
+
+static void attempt_end_stream(struct attempt *a)
+{
+    bool failed = chat_answer_error(a->relay.parser).n > 0;
+    struct headers trailers;
+
+    attempt_settle(a, attempt_end_charge(a), failed);
+    call_filter_output(a->call, &a->relay.last, OUTPUT_LAST);
+    (void)exchange_send(a->req->exchange, &a->relay.last);
+    /* The provider's error event has been relayed. Only in the Responses API is that a proper end
+     * of a stream. */
+    if (failed && a->req->dialect != DIALECT_RESPONSES) {
+        exchange_abort(a->req->exchange);
+        return;
+    }
+    headers_init(&trailers, a->req->arena);
+    call_trailers(a->call, &trailers);
+    exchange_end(a->req->exchange, &trailers);
+}
+
+static void attempt_send_rest(struct attempt *a)
+{
+    if (a->sm.state == ATTEMPT_PEEKING) {
+        attempt_commit(a);
+    }
+    attempt_show_last_output(a, &a->relay.last);
+    if (a->sm.state == ATTEMPT_RELAYING) {
+        attempt_end_stream(a);
+    }
+    attempt_done(a, attempt_end_charge(a), ATTEMPT_OK);
+}
+
+/* Lets the filters from @link on review the complete response, and then sends what is left of
+ * it. */
+static void attempt_review(struct attempt *a, struct response_filter_link *link)
+{
+    bool document = attempt_holds_document(a);
+
+    for (; link != NULL; link = link->next) {
+        a->relay.reviewer = link;
+        if (link->filter->review != NULL &&
+            link->filter->review(link->state, document || a->relay.hold_stream ? &a->relay.hold
+                                                                               : &a->relay.last)) {
+            return;
+        }
+    }
+    a->relay.reviewer = NULL;
+    if (document) {
+        attempt_send_document(a);
+    } else {
+        attempt_send_rest(a);
+    }
+}
+
+void attempt_review_done(struct attempt *a)
+{
+    attempt_review(a, a->relay.reviewer->next);
+}
+
+static void attempt_add_cost(struct attempt *a)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (a->call->include_cost) {
+        chat_answer_add_cost(a->relay.parser,
+                             slice_str(amount_text(a->req->record->cost_pusd, 12, text)),
+                             &a->relay.hold);
+    }
+}
+
+/* A JSON response is settled before it is sent, so that its cost can go into a header. */
+static void attempt_end_document(struct attempt *a)
+{
+    if (a->api->next_page != NULL && a->api->next_page(a, &a->relay.hold)) {
+        chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
+        chat_answer_over(a->relay.parser);
+        chat_answer_begin(a->relay.parser, false, false, 1);
+        a->upstream.status = 0;
+        sm_move(&a->sm, ATTEMPT_SENDING);
+        attempt_send_now(a);
+        return;
+    }
+    attempt_settle(a, attempt_end_charge(a), false);
+    attempt_add_cost(a);
+    if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
+        attempt_on_stopped(a);
+        return;
+    }
+    if (a->translation.translator != NULL &&
+        translate_whole(a->translation.translator, &a->relay.hold) != 0) {
+        attempt_upstream_error(a, 502, "upstream_bad_response", "its answer is malformed");
+        attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED);
+        return;
+    }
+    RESPONSE_FILTER_EACH (it, a, on_document) {
+        if (it->filter->on_document(it->state, &a->relay.hold) != 0) {
+            attempt_on_stopped(a);
+            return;
+        }
+    }
+    attempt_review(a, a->filters);
+}
+
+void attempt_on_end(struct attempt *a)
+{
+    struct chunkq out;
+    int rv;
+
+    if (a->upstream.verdict != PROVIDER_OK) {
+        attempt_on_error_end(a);
+        return;
+    }
+    chunkq_init(&out);
+    rv = attempt_parse_end(a, &out);
+    if (rv == Q_EPERM) {
+        chunkq_deinit(&out);
+        attempt_on_stopped(a);
+        return;
+    }
+    if (rv != 0 || (a->sm.state == ATTEMPT_PEEKING && attempt_error_first(a))) {
+        chunkq_deinit(&out);
+        attempt_on_cut(
+            a, chat_answer_is_empty(a->relay.parser) ? CHARGE_NOTHING : attempt_cut_charge(a),
+            attempt_end_fault(a, rv));
+        return;
+    }
+    if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a)) {
+        attempt_health_failure(a);
+    } else {
+        attempt_health_success(a); /* This counts even if the client is gone. */
+        attempt_health_complete(a);
+    }
+    if (a->sm.state == ATTEMPT_PEEKING && failover_after_content_filter(a)) {
+        chunkq_deinit(&out);
+        attempt_on_filtered(a);
+        return;
+    }
+    if (attempt_holds_document(a)) {
+        chunkq_move(&a->relay.hold, &out);
+        attempt_end_document(a);
+        return;
+    }
+    chunkq_move(a->relay.hold_stream && a->sm.state == ATTEMPT_PEEKING ? &a->relay.hold
+                                                                       : &a->relay.last,
+                &out);
+    attempt_review(a, a->filters);
+}
+
+void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
+{
+    enum attempt_charge charge = why->maybe_processed ? attempt_cut_charge(a) : CHARGE_NOTHING;
+
+    if (a->sm.state == ATTEMPT_RELAYING && chat_answer_terminal_seen(a->relay.parser)) {
+        attempt_on_end(a); /* An unclean close after the final event is a success. */
+        return;
+    }
+    /* An error response was cut short. */
+    if (a->upstream.verdict != PROVIDER_OK && a->upstream.status != 0) {
+        a->relay.truncated = true;
+        attempt_on_error_end(a);
+        return;
+    }
+    if (a->sm.state == ATTEMPT_RELAYING) {
+        attempt_on_cut(a, attempt_cut_charge(a), why->why);
+        return;
+    }
+    if (why->status != Q_EBUSY) { /* Q_EBUSY is this node's limit, not the provider's fault. */
+        attempt_health_failure(a);
+    }
+    attempt_failure_error(a, why);
+    attempt_done(a, charge, ATTEMPT_FAILED);
+}

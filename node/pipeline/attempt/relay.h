@@ -1,0 +1,70 @@
+/* The relay takes the provider's response through the parser, the translator and the response
+ * filters to the client.
+ *
+ * The response is held back until the commit point, so that a failure before it can still fail
+ * over. For a stream that is the first content event. A JSON response is normally held until it is
+ * complete.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_RELAY_H_
+#define NODE_PIPELINE_ATTEMPT_RELAY_H_
+
+#include "base/buf.h"
+#include "base/chunkq.h"
+#include "node/http/client/fetch.h"
+#include "node/pipeline/request/req.h"
+
+struct response_filter_link;
+
+struct attempt_relay {
+    struct chat_answer *parser; /* Finds events, usage and errors in the provider's dialect. */
+    bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
+    bool raw;                   /* A passthrough response that is relayed without parsing. */
+    struct buf tail;            /* The last bytes of a raw response, where its usage may be. */
+    struct chunkq hold;         /* The response before the commit point, or an error body. */
+    bool truncated;             /* @hold lacks some of the body. */
+    struct chunkq last;         /* The end of a relayed response, while filters review it. */
+    bool paused;                /* The client is slow, so the provider is not being read. */
+
+    /* Response filters may set these two before the response arrives. */
+    bool hold_document; /* A JSON response is held until it is complete, however large. */
+    bool hold_stream;   /* A stream is held until it is complete and has been reviewed. */
+
+    struct response_filter_link *reviewer; /* The filter whose review() is pending, or NULL. */
+    struct req_error stop;                 /* Set by attempt_stop_response(). */
+};
+
+void attempt_relay_begin(struct attempt *a);
+void attempt_relay_end(struct attempt *a);
+
+/* The source of the response calls these. All but the first may free the attempt. */
+void attempt_on_head(struct attempt *a, int status, const struct headers *h);
+void attempt_on_body(struct attempt *a, struct block *block, const char *p, size_t n);
+void attempt_on_end(struct attempt *a);
+void attempt_on_fail(struct attempt *a, const struct fetch_failure *why);
+/* The client can take more, so reading from the provider resumes. */
+void attempt_on_writable(struct attempt *a);
+
+/* Ends the response from a chat observer or response filter, which must return the result. The
+ * client gets this error as a status, or as an event if the response has begun. @message is static
+ * or in the attempt's arena. */
+int attempt_stop_response(struct attempt *a, int http, const char *code, const char *message);
+/* Carries out attempt_stop_response() and frees the attempt. Only a filter's review needs to call
+ * it. */
+void attempt_on_stopped(struct attempt *a);
+/* Whether the response is being held, to be sent as one JSON document. */
+bool attempt_holds_document(const struct attempt *a);
+/* A filter's review() has approved the response. This may free the attempt. */
+void attempt_review_done(struct attempt *a);
+/* Aborts a response that has begun, after an error event if it is a stream. */
+void attempt_abort(struct attempt *a, int http, const char *code, const char *message);
+
+/* --- relay_parse.c --- */
+
+/* Takes a piece of a successful response, or its end, through the parser, the translator and the
+ * response filters. What the client may see is added to @out. Returns Q_EPERM after
+ * attempt_stop_response(), and another error if the response is malformed. */
+int attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n,
+                  struct chunkq *out);
+int attempt_parse_end(struct attempt *a, struct chunkq *out);
+
+#endif /* NODE_PIPELINE_ATTEMPT_RELAY_H_ */

@@ -1,0 +1,152 @@
+/* Finds the budgets that apply to an attempt, and reserves its bound from them. */
+#include "base/log.h"
+#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/rate_limit.h"
+
+#define TOO_MANY_LOG_US 60000000
+
+/* --- which budgets and limits apply --- */
+
+/* Only the operator can fix this, so it is logged and the client is told not to retry. */
+static void attempt_too_many(struct attempt *a, const char *what, int max)
+{
+    struct req_worker *w = a->worker;
+    uint64_t now_us = loop_now_us(w->loop);
+
+    attempt_error(a, 400, "invalid_request",
+                  "More than %d %s match this request, which is more than can be held at once. The "
+                  "gateway's operator must merge some, or make their matches narrower.",
+                  max, what);
+    a->call->last_error.should_retry = 0;
+    a->call->last_error.try_next = true; /* Some of them may match only this provider or model. */
+    if (w->too_many_us == 0 || now_us - w->too_many_us > TOO_MANY_LOG_US) {
+        w->too_many_us = now_us;
+        LOG_ERROR("requests are refused: too many budgets or rate limits match them; merge some, "
+                  "or make their matches narrower",
+                  LOG_STR("what", what), LOG_I64("at_most", max),
+                  LOG_SLICE("key", a->req->caller.key->id),
+                  LOG_SLICE("provider", a->candidate.provider->name),
+                  LOG_SLICE("model", a->candidate.model));
+    }
+}
+
+static bool attempt_limit_is_callers(const struct permit *p)
+{
+    struct slice name;
+
+    /* The other permits belong to the operator's account. */
+    return permit_owner(p, &name) == KIND_LIMIT;
+}
+
+/* With the client's own key, dollar budgets and the provider account's limits do not apply. */
+static void attempt_scope_byok(struct req *r)
+{
+    struct view_path *p = &r->budgets;
+    size_t n = 0;
+
+    p->n_hard = 0;
+    p->hard_usd = p->hard_bounds = false;
+    for (size_t i = 0; i < p->n; i++) {
+        const struct view_budget *b = p->budgets[i];
+        if (b->spec.unit != UNIT_USD) {
+            p->budgets[n++] = b;
+            p->n_hard += b->spec.mode == SPEC_MODE_HARD;
+            p->hard_bounds =
+                p->hard_bounds || (b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS);
+        }
+    }
+    p->n = n;
+    n = 0;
+    for (size_t i = 0; i < r->limits.n; i++) {
+        if (attempt_limit_is_callers(r->limits.permits[i])) {
+            r->limits.permits[n++] = r->limits.permits[i];
+        }
+    }
+    r->limits.n = n;
+}
+
+static enum step_result attempt_match(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
+    bool whole = view_path_find(r->view, r->caller.key, &r->caller.attribution,
+                                a->candidate.provider->name, a->candidate.model, &r->budgets);
+
+    if (!whole) {
+        attempt_too_many(a, "budgets", PATH_BUDGETS_MAX);
+        return STEP_REFUSED;
+    }
+    whole = view_permits_find(r->view, r->caller.key, &r->caller.attribution,
+                              a->candidate.provider->name, a->candidate.model, &r->limits);
+    if (!whole) {
+        attempt_too_many(a, "rates of limits", PERMIT_PATH_MAX);
+    }
+    if (call->byok) {
+        attempt_scope_byok(r);
+    }
+    a->reservation.hard = r->budgets.hard_bounds;
+    return whole && (a->api->bound != NULL ? a->api->bound(a) : attempt_bound(a)) ? STEP_NEXT
+                                                                                  : STEP_REFUSED;
+}
+
+const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};
+
+/* --- reserving --- */
+
+static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)
+{
+    struct attempt *a = owner;
+    struct permit_refusal late;
+
+    a->reservation.pending = NULL;
+    if (res == NULL) {
+        attempt_resume(a, attempt_budget_refused(a, why) ? STEP_AGAIN : STEP_REFUSED);
+        return;
+    }
+    a->reservation.open = res;
+    if (!permit_hold_renew(&a->permits, &late)) {
+        (void)attempt_limits_refuse(a, &late);
+        attempt_resume(a, STEP_REFUSED);
+        return;
+    }
+    attempt_resume(a, STEP_NEXT);
+}
+
+static uint64_t attempt_park_ms(const struct attempt *a)
+{
+    /* A clamped attempt has already waited. */
+    uint64_t ms = a->reservation.clamps == 0 ? PARK_MS : PARK_MS / 5;
+    uint64_t client_ms = a->req->timeout_ms;
+
+    return client_ms > 0 && client_ms < ms ? client_ms : ms;
+}
+
+static enum step_result attempt_reserve(struct attempt *a)
+{
+    struct req *r = a->req;
+    struct gov_reserve q = {.view = a->view,
+                            .key = r->caller.key,
+                            .provider = a->candidate.provider->name,
+                            .model = a->candidate.model,
+                            .user = r->caller.attribution.user,
+                            .tags = r->caller.attribution.tags,
+                            .n_tags = r->caller.attribution.n_tags,
+                            .park_ms = attempt_park_ms(a),
+                            .cb = attempt_reserved,
+                            .owner = a};
+
+    attempt_meter_begin(a);
+    q.path = r->budgets;
+    q.bound = a->reservation.bound;
+    a->reservation.open = gov_reserve(a->worker->gov, &q, &a->reservation.pending);
+    return a->reservation.open != NULL ? STEP_NEXT : STEP_WAIT;
+}
+
+static void attempt_reserve_cancel(struct attempt *a)
+{
+    gov_cancel(a->worker->gov, a->reservation.pending);
+    a->reservation.pending = NULL;
+}
+
+const struct attempt_step attempt_reserve_step = {"reserve", .run = attempt_reserve,
+                                                  .cancel = attempt_reserve_cancel};

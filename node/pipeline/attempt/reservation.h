@@ -1,0 +1,105 @@
+/* An attempt's money: the most that it can cost (its bound), the reservation of that amount from
+ * budgets, and the settlement of what it did cost.
+ *
+ *   bound.c -> reservation.c -> meter.c (while a stream runs) -> settle.c
+ *
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_RESERVATION_H_
+#define NODE_PIPELINE_ATTEMPT_RESERVATION_H_
+
+#include "node/gov/gov.h"
+#include "node/llm/dialect/observe.h"
+#include "node/pipeline/attempt/price.h"
+#include "node/pipeline/call/api.h"
+
+/* Tokens that a provider may still generate after the connection is closed. */
+#define CANCEL_MARGIN_TOKENS 64
+
+enum attempt_charge {
+    CHARGE_NOTHING,
+    CHARGE_USAGE,    /* The usage that the response reports. */
+    CHARGE_OBSERVED, /* An upper estimate from what was seen; marked as unconfirmed. */
+    CHARGE_BOUND     /* Everything that was reserved; marked as unconfirmed. */
+};
+
+struct attempt_reservation {
+    struct reservation *pending; /* Waiting for credit. */
+    struct reservation *open;    /* Granted and not yet settled. */
+
+    bool hard; /* A hard budget counts dollars or tokens, so every cost must have a bound. */
+    int64_t prompt_bound;     /* In tokens; -1 if unknown. */
+    int64_t output_bound;     /* In tokens for each choice; -1 if unknown. */
+    int64_t outputs;          /* The number of choices. */
+    struct price_terms terms; /* The most expensive terms under which it may be served. */
+    struct bound extra;       /* Fees, and further model runs such as compaction. */
+    struct bound bound;       /* What is reserved, including @extra. */
+    unsigned clamps;          /* How often @output_bound was lowered to fit a budget. */
+
+    enum call_billing billing;
+    uint64_t assumed_output; /* Output tokens of a passthrough response that reports no usage. */
+    bool long_cache;         /* The request asks for prompt caching of an hour or more. */
+    bool searches;           /* It asks for a web search, which the usage will not report. */
+
+    bool metered;            /* Output is reserved piecewise, ahead of what has been seen. */
+    int64_t metered_output;  /* The output tokens reserved so far. */
+    int64_t metered_durable; /* The part of them that is already on disk. */
+    struct chat_observer meter;
+};
+
+/* --- bound.c --- */
+
+void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output);
+/* Computes the bounds. Returns false after attempt_error() if a hard budget needs one and there is
+ * none. */
+bool attempt_bound(struct attempt *a);
+/* Recomputes the reserved amount for @output tokens in total. */
+void attempt_bound_of(struct attempt *a, int64_t output);
+/* Returns how many output tokens @amount pays for, or -1 if it does not cover the prompt. */
+int64_t attempt_bound_affordable(const struct attempt *a, i128 amount);
+/* Refuses the attempt for lack of a price, and returns false. */
+bool attempt_bound_unpriced(struct attempt *a);
+/* Whether the output limit must be sent to the provider, because the reservation or the key depends
+ * on it. */
+bool attempt_is_bounded(const struct attempt *a);
+/* Without a hard budget, media in the prompt is measured only when an estimate is needed. This must
+ * happen before the request is gone. */
+void attempt_bound_late(struct attempt *a);
+
+/* --- reservation.c, refusal.c --- */
+
+/* Finds the budgets and rate limits for the target, and computes the bound. */
+extern const struct attempt_step attempt_bound_step;
+extern const struct attempt_step attempt_reserve_step;
+/* Handles a budget's refusal. Returns true if the output limit was lowered and the attempt should
+ * try again, and false after attempt_error(). */
+bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why);
+
+/* --- meter.c --- */
+
+/* Decides whether the output is metered, and if so lowers the bound to the first piece. */
+void attempt_meter_begin(struct attempt *a);
+/* Starts to raise the reservation as output arrives. */
+void attempt_meter_observe(struct attempt *a);
+/* Returns an upper bound on the output tokens seen so far. */
+uint64_t attempt_output_seen(const struct attempt *a);
+/* Records the length of a response, to size the first piece of later ones. */
+void attempt_meter_learn(struct attempt *a, uint64_t output_tokens);
+
+/* --- settle.c --- */
+
+/* What to charge for a response that ended normally. */
+enum attempt_charge attempt_end_charge(const struct attempt *a);
+/* What to charge for a response that broke off. */
+enum attempt_charge attempt_cut_charge(const struct attempt *a);
+/* What to charge for a 2xx response that is not a model's response. */
+enum attempt_charge attempt_unread_charge(const struct attempt *a);
+/* What to charge for an error response. */
+enum attempt_charge attempt_error_charge(const struct attempt *a);
+/* Returns the fees for the request itself and for @searches web searches. */
+i128 attempt_fees(const struct attempt *a, uint64_t searches);
+/* If the client has asked for it, adds the cost to every usage event that could be the last. */
+void attempt_cost_observe(struct attempt *a);
+/* Charges the budgets and rate limits, and closes the reservation. */
+void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error);
+
+#endif /* NODE_PIPELINE_ATTEMPT_RESERVATION_H_ */

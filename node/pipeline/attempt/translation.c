@@ -1,0 +1,281 @@
+#include "node/pipeline/attempt/translation.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "node/llm/provider/cohere.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define TRANSLATED_BYTES_MAX (256u << 20)
+
+/* --- the request --- */
+
+/* Returns the output limit for dialects that require one when the client has set none. */
+static int64_t translate_bound(const struct attempt *a)
+{
+    int64_t key = a->req->caller.key->spec.max_output_tokens;
+    int64_t model = a->price != NULL ? a->price->max_output_tokens : 0;
+
+    return key > 0 && (model <= 0 || key < model) ? key : model > 0 ? model : -1;
+}
+
+static enum step_result translate_refuse(struct attempt *a, const struct translate_error *err)
+{
+    /* This code tells clients to send the whole conversation again. */
+    bool lost = err->param != NULL && strcmp(err->param, "previous_response_id") == 0;
+
+    attempt_error(a, 400,
+                  lost               ? "previous_response_not_found"
+                  : err->unsupported ? "unsupported_parameter"
+                                     : "invalid_request",
+                  "%s", err->text.text);
+    a->call->last_error.param = err->param;
+    a->call->last_error.try_next = err->unsupported; /* Another provider may support it. */
+    return STEP_REFUSED;
+}
+
+/* The translation is scanned like a client's body, so that the bound covers what is sent. */
+static enum step_result translate_scan(struct attempt *a, struct buf *out)
+{
+    chunkq_add_copy(&a->translation.own_body, out->p, out->n);
+    a->translation.own_scan = call_scan_take(a->worker, a->dialect);
+    a->translation.scan = a->translation.own_scan;
+    a->translation.body = &a->translation.own_body;
+    (void)chat_scan_path(a->translation.own_scan, a->candidate.model, a->call->facts->stream);
+    if (a->api->output == CALL_OUTPUT_EMBEDDINGS ||
+        (a->api->output == CALL_OUTPUT_TOKEN_COUNT && a->provider->target != NULL)) {
+        chat_scan_plain(a->translation.own_scan);
+    }
+    if (chat_scan_feed(a->translation.own_scan, out->p, out->n) != 0 ||
+        chat_scan_end(a->translation.own_scan, &a->translation.facts) != 0) {
+        attempt_error(a, 400, "invalid_request", "The request cannot be translated: %s.",
+                      chat_scan_error(a->translation.own_scan));
+        return STEP_REFUSED;
+    }
+    return STEP_NEXT;
+}
+
+struct slice attempt_body(struct attempt *a)
+{
+    size_t n = a->translation.body->n_bytes;
+    char *flat = arena_alloc(&a->arena, n + 1);
+
+    return slice_of(flat, chunkq_peek(a->translation.body, 0, flat, n));
+}
+
+/* Whether Google's tool call signatures must be removed. A vendor that never serves Gemini may
+ * reject them, but an unknown server could serve Gemini under any name. */
+static bool translate_refuses_signs(const struct attempt *a)
+{
+    const struct vendor *v = a->candidate.provider != NULL ? a->candidate.provider->vendor : NULL;
+
+    return v != NULL && v->gemini_url == NULL && !v->shares_thoughts &&
+           slice_search(a->candidate.model, SLICE("gemini")) == a->candidate.model.n;
+}
+
+/* Even within one dialect, a conversation may hold reasoning signed by another vendor's model. */
+static enum step_result translate_strip_body(struct attempt *a)
+{
+    const struct vendor *v = a->candidate.provider->vendor;
+    enum step_result next = STEP_NEXT;
+    struct buf out;
+
+    if (a->provider == NULL || (a->dialect == DIALECT_OPENAI && v != NULL && v->shares_thoughts)) {
+        return STEP_NEXT;
+    }
+    buf_init(&out, TRANSLATED_BYTES_MAX);
+    if (translate_strip(a->dialect, attempt_body(a), translate_refuses_signs(a), &out)) {
+        next = translate_scan(a, &out);
+    }
+    buf_deinit(&out);
+    return next;
+}
+
+/* Replaces the role `developer` with `system` for vendors that lack it. The length of the body
+ * stays the same. */
+static void translate_roles(struct attempt *a)
+{
+    const struct vendor *v = a->candidate.provider->vendor;
+    struct slice flat;
+
+    if (v == NULL || v->developer || a->dialect != DIALECT_OPENAI) {
+        return;
+    }
+    flat = attempt_body(a);
+    if (roles_plain(a->translation.scan, (char *)(uintptr_t)flat.p, flat.n)) {
+        chunkq_consume(&a->translation.own_body, a->translation.own_body.n_bytes);
+        chunkq_add_copy(&a->translation.own_body, flat.p, flat.n);
+        a->translation.body = &a->translation.own_body;
+    }
+}
+
+/* Whether the request continues a conversation that Anthropic stores, and this target is not
+ * Anthropic. */
+static bool translate_lacks_thread(const struct attempt *a)
+{
+    const struct vendor *v = a->candidate.provider != NULL ? a->candidate.provider->vendor : NULL;
+
+    return a->call->facts->thread && (a->provider == NULL || a->dialect != DIALECT_ANTHROPIC ||
+                                      (v != NULL && strcmp(v->name, "anthropic") != 0));
+}
+
+static enum step_result translate_body(struct attempt *a)
+{
+    struct call *call = a->call;
+    const struct vendor *v = a->candidate.provider != NULL ? a->candidate.provider->vendor : NULL;
+    struct req *r = a->req;
+    struct translate_to to = {
+        .dialect = a->dialect, .model = a->candidate.model, .stream = a->call->facts->stream};
+    bool counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
+    struct translate_error err = {0};
+    enum step_result next;
+    struct buf out;
+
+    if (!call_has_prompt(call) &&
+        (a->dialect == r->dialect || a->provider == NULL || call_is_passthrough(call))) {
+        return STEP_NEXT;
+    }
+    if (translate_lacks_thread(a)) {
+        attempt_error(a, 404, "thread_not_found",
+                      "%.*s does not keep conversations: send the whole of it.",
+                      SLICE_FMT(a->candidate.provider->name));
+        call->last_error.try_next = true;
+        return STEP_REFUSED;
+    }
+    if (a->dialect == r->dialect) {
+        return call->facts->thoughts ? translate_strip_body(a) : STEP_NEXT;
+    }
+    if (counts && (a->provider == NULL || a->provider->count_path == NULL)) {
+        return STEP_NEXT; /* The count is estimated locally. */
+    }
+    to.counts = counts;
+    to.max_output = translate_bound(a);
+    to.lenient = a->candidate.lenient;
+    to.replays = v != NULL && v->replays_thoughts;
+    to.no_signs = translate_refuses_signs(a);
+    to.tools_max = v != NULL ? v->tools_max : 0;
+    to.top_k = v != NULL && v->top_k;
+    buf_init(&out, TRANSLATED_BYTES_MAX);
+    a->translation.translator =
+        (a->api->output == CALL_OUTPUT_EMBEDDINGS ? translate_embed : translate_request)(
+            &a->arena, r->dialect, attempt_body(a), &to, &out, &err);
+    next = a->translation.translator != NULL ? translate_scan(a, &out) : translate_refuse(a, &err);
+    buf_deinit(&out);
+    a->reservation.long_cache = a->translation.facts->long_cache;
+    a->reservation.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
+    return next;
+}
+static enum step_result attempt_translate(struct attempt *a)
+{
+    enum step_result next = a->api->prepare != NULL ? a->api->prepare(a) : STEP_NEXT;
+
+    if (next == STEP_NEXT) {
+        next = translate_body(a);
+    }
+    if (next != STEP_NEXT) {
+        return next;
+    }
+    if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT) {
+        translate_roles(a);
+    }
+    return a->api->respond_locally != NULL ? a->api->respond_locally(a) : STEP_NEXT;
+}
+
+const struct attempt_step attempt_translate_step = {"translate", .run = attempt_translate};
+
+/* --- the response --- */
+
+/* Feeds the unpacked @text to the response parser, unless @rv is an error, and frees it. */
+static int translate_unpacked(struct attempt *a, int rv, struct buf *text, struct chunkq *out)
+{
+    if (rv == 0 && text->n > 0) {
+        struct block *block = block_new(text->n);
+        memcpy(block->data, text->p, text->n);
+        rv = chat_answer_feed(a->relay.parser, block, block->data, text->n, out);
+        block_unref(block);
+    }
+    buf_deinit(text);
+    return rv;
+}
+
+int attempt_unpack(struct attempt *a, const char *p, size_t n, struct chunkq *out)
+{
+    struct buf text;
+    int rv;
+
+    buf_init(&text, TRANSLATED_BYTES_MAX);
+    rv = a->translation.cohere != NULL
+             ? cohere_feed(a->translation.cohere, slice_of(p, n), &text)
+             : provider_bedrock_events(&a->translation.frames, slice_of(p, n), &text);
+    return translate_unpacked(a, rv, &text, out);
+}
+
+int attempt_unpack_end(struct attempt *a, struct chunkq *out)
+{
+    struct buf text;
+    int rv = 0;
+
+    if (a->translation.cohere != NULL) {
+        buf_init(&text, TRANSLATED_BYTES_MAX);
+        if (cohere_end(a->translation.cohere, &text) != 0 && a->translation.cohere->whole.n > 0) {
+            buf_add_u8(&text, '{'); /* Make it parse, and be charged, as a truncated response. */
+        }
+        rv = translate_unpacked(a, 0, &text, out);
+    }
+    return rv != 0 ? rv : chat_answer_end(a->relay.parser, out);
+}
+
+void attempt_translate_begin(struct attempt *a)
+{
+    if (a->translation.translator != NULL) {
+        translate_answer(a->translation.translator, arena_strdup(&a->arena, slice_str(a->req->id)),
+                         chat_answer_usage(a->relay.parser), loop_wall_ms(a->worker->loop) / 1000);
+    }
+}
+
+int attempt_translate_stream(struct attempt *a, struct chunkq *out, bool end)
+{
+    struct chunkq mine;
+    int rv;
+
+    if (a->translation.translator == NULL || !a->stream) {
+        return 0;
+    }
+    chunkq_init(&mine);
+    rv = translate_feed(a->translation.translator, out, &mine);
+    if (rv == 0 && end) {
+        rv = translate_end(a->translation.translator, &mine);
+    }
+    chunkq_move(out, &mine);
+    return rv;
+}
+
+void attempt_translate_error(struct attempt *a, struct slice body, struct chunkq *ret)
+{
+    struct slice text = translate_error_text(&a->arena, body);
+    const struct dialect_error e = {.http = a->upstream.status,
+                                    .code = "upstream_error",
+                                    .message = text.n > 0 ? arena_strdup(&a->arena, text)
+                                                          : "The provider gave no reason.",
+                                    .request_id = a->req->id};
+    struct buf b;
+
+    buf_init(&b, 256u << 10);
+    dialect_error_body(a->req->dialect, &e, &b);
+    chunkq_consume(ret, ret->n_bytes);
+    chunkq_add_copy(ret, b.p, b.n);
+    buf_deinit(&b);
+}
+
+void attempt_translate_end(struct attempt *a)
+{
+    translate_free(a->translation.translator);
+    frames_deinit(&a->translation.frames);
+    chunkq_deinit(&a->translation.own_body);
+    if (a->translation.cohere != NULL) {
+        cohere_deinit(a->translation.cohere);
+    }
+    if (a->translation.own_scan != NULL) {
+        call_scan_release(a->worker, a->dialect, a->translation.own_scan);
+    }
+}

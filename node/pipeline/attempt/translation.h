@@ -1,0 +1,45 @@
+/* The request as the provider receives it, and the way back for its response.
+ *
+ * If the provider speaks another dialect than the client, the body is translated and scanned again,
+ * so that all later steps see what is really sent. The response is metered as the provider sent it,
+ * and translated afterwards.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_TRANSLATION_H_
+#define NODE_PIPELINE_ATTEMPT_TRANSLATION_H_
+
+#include "base/chunkq.h"
+#include "node/llm/provider/provider.h"
+#include "node/llm/translate/translate.h"
+#include "node/pipeline/request/step.h"
+
+struct attempt_translation {
+    /* The body, its scan and its facts: the client's own, or those of the translation. */
+    const struct chunkq *body;
+    const struct chat_scan *scan;
+    const struct chat_facts *facts;
+    struct translate *translator; /* NULL if both sides speak the same dialect. */
+    struct chunkq own_body;       /* Storage for a body that differs from the client's. */
+    struct chat_scan *own_scan;
+
+    bool framed;           /* The response must be unpacked before it can be parsed. */
+    struct cohere *cohere; /* Unpacks Cohere's format; NULL for other providers. */
+    struct frames frames;  /* Unpacks Bedrock's binary event stream. */
+};
+
+/* Runs the API's prepare(), translates the request, and runs the API's respond_locally(). */
+extern const struct attempt_step attempt_translate_step;
+
+/* Returns the provider's request body in one piece, in the attempt's arena. */
+struct slice attempt_body(struct attempt *a);
+/* Prepares for the response, just before the request is sent. */
+void attempt_translate_begin(struct attempt *a);
+/* Feeds a piece of a framed response, or its end, to the response parser. */
+int attempt_unpack(struct attempt *a, const char *p, size_t n, struct chunkq *out);
+int attempt_unpack_end(struct attempt *a, struct chunkq *out);
+/* Converts events of a stream to the client's dialect, in place. */
+int attempt_translate_stream(struct attempt *a, struct chunkq *out, bool end);
+/* Replaces @ret with the provider's error @body in the client's dialect. */
+void attempt_translate_error(struct attempt *a, struct slice body, struct chunkq *ret);
+void attempt_translate_end(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_TRANSLATION_H_ */

@@ -1,0 +1,324 @@
+#include "node/pipeline/attempt/upstream.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/metrics.h"
+#include "node/pipeline/attempt/attempt.h"
+
+/* --- events of the fetch --- */
+
+static void attempt_fetch_head(struct fetch *f, int status, const struct headers *h)
+{
+    attempt_on_head(fetch_owner(f), status, h);
+}
+static void attempt_fetch_body(struct fetch *f, struct block *block, const char *p, size_t n)
+{
+    attempt_on_body(fetch_owner(f), block, p, n);
+}
+static void attempt_fetch_end(struct fetch *f)
+{
+    struct attempt *a = fetch_owner(f);
+
+    a->upstream.fetch = NULL;
+    attempt_on_end(a);
+}
+static void attempt_fetch_fail(struct fetch *f, const struct fetch_failure *why)
+{
+    struct attempt *a = fetch_owner(f);
+
+    a->upstream.fetch = NULL;
+    attempt_on_fail(a, why);
+}
+
+void attempt_on_sent(struct attempt *a)
+{
+    a->upstream.sent = true;
+    a->upstream.sent_us = loop_now_us(a->worker->loop) - a->upstream.delay_us;
+    permit_hold_sent(&a->permits);
+}
+
+static void attempt_fetch_sent(struct fetch *f)
+{
+    attempt_on_sent(fetch_owner(f));
+}
+
+static const struct fetch_ops attempt_fetch_ops = {
+    .on_sent = attempt_fetch_sent,
+    .on_head = attempt_fetch_head,
+    .on_body = attempt_fetch_body,
+    .on_end = attempt_fetch_end,
+    .on_fail = attempt_fetch_fail,
+};
+
+/* --- the built-in simulator --- */
+
+static void attempt_sim_step(struct timer *t)
+{
+    struct attempt *a = CONTAINER_OF(t, struct attempt, upstream.timer);
+    const struct fetch_failure cut = {.status = Q_ERESET,
+                                      .stage = FETCH_STREAMING,
+                                      .maybe_processed = true,
+                                      .why = "the stream was cut"};
+    enum sim_step step;
+    struct block *block;
+    struct buf piece;
+
+    if (a->upstream.status == 0) {
+        struct headers h;
+        headers_init(&h, &a->arena);
+        headers_add_str(&h, "content-type", sim_content_type(a->upstream.sim));
+        attempt_on_head(a, sim_status(a->upstream.sim), &h);
+    }
+    if (a->relay.paused) {
+        return; /* attempt_on_writable() restarts the timer. */
+    }
+    buf_init(&piece, UPSTREAM_JSON_BYTES_MAX);
+    step = sim_next(a->upstream.sim, &piece);
+    if (step == SIM_MORE) { /* This comes first, because delivering may free the attempt. */
+        timer_start(&a->upstream.timer, sim_delay_ms(a->upstream.sim));
+    }
+    block = block_new(piece.n > 0 ? piece.n : 1);
+    memcpy(block->data, piece.p != NULL ? piece.p : "", piece.n);
+    if (piece.n > 0) {
+        bool alive = true;
+        a->upstream.sim_alive = &alive;
+        attempt_on_body(a, block, block->data, piece.n);
+        if (alive) {
+            a->upstream.sim_alive = NULL;
+        } else {
+            step = SIM_MORE; /* The attempt has been freed. */
+        }
+    }
+    block_unref(block);
+    buf_deinit(&piece);
+    if (step == SIM_END) {
+        attempt_on_end(a);
+    } else if (step == SIM_CUT) {
+        attempt_on_fail(a, &cut);
+    }
+}
+
+static void attempt_send_sim(struct attempt *a)
+{
+    struct req *r = a->req;
+    struct slice metadata = req_own_header(r, "x-quorate-metadata");
+
+    a->upstream.sim = sim_new(a->dialect, attempt_body(a), a->candidate.model, metadata,
+                              attempt_is_bounded(a) ? a->reservation.output_bound : -1,
+                              loop_wall_ms(a->worker->loop) / 1000);
+    timer_init(&a->upstream.timer, a->worker->loop, attempt_sim_step);
+    timer_start(&a->upstream.timer, sim_delay_ms(a->upstream.sim));
+    a->upstream.sent_us = loop_now_us(a->worker->loop);
+    permit_hold_sent(&a->permits);
+}
+
+/* --- the provider's request --- */
+
+static void attempt_rewrite_bound(const struct attempt *a, int64_t bound, struct chat_change *c)
+{
+    struct slice field = a->candidate.provider->spec.max_tokens_field;
+
+    c->max_output = bound;
+    c->max_output_field = a->provider->max_output_field;
+    if (a->dialect == DIALECT_RESPONSES) {
+        return; /* This dialect has only one such field. */
+    }
+    c->max_output_field_only = field.n > 0;
+    if (a->translation.facts->predicts || a->api->input == CALL_INPUT_PROMPT) {
+        c->max_output_field = "max_tokens";
+    }
+    if (field.n > 0) {
+        c->max_output_field =
+            slice_eq(field, SLICE("max_tokens")) ? "max_tokens" : "max_completion_tokens";
+    }
+}
+
+static void attempt_rewrite(struct attempt *a, struct chunkq *out)
+{
+    const struct vendor *v = a->candidate.provider->vendor;
+    struct chat_change c = {.max_output = -1};
+
+    if (a->translation.facts->named ||
+        !slice_eq(slice_str(a->translation.facts->model), a->candidate.model)) {
+        c.model = a->candidate.model;
+    }
+    c.include_usage =
+        a->dialect == DIALECT_OPENAI && a->stream && a->candidate.provider->spec.stream_usage;
+    if (attempt_is_bounded(a)) {
+        attempt_rewrite_bound(a, a->reservation.output_bound, &c);
+    } else if (a->candidate.provider->spec.max_tokens_field.n > 0) { /* Rename the field. */
+        attempt_rewrite_bound(a, a->translation.facts->max_output, &c);
+    }
+    if (v != NULL) {
+        c.drop_store = vendor_refuses(v, SLICE("store"));
+        c.drop_stream_options = vendor_refuses(v, SLICE("stream_options"));
+        c.seed_field = v->seed_field;
+    }
+    attempt_platform_rewrite(a, &c);
+    chat_rewrite(a->translation.scan, &c, a->translation.body, out);
+}
+
+/* Returns the path and query. Some platforms also need @body in another format. */
+static struct slice attempt_target(struct attempt *a, struct chunkq *body)
+{
+    struct slice base = slice_str(a->candidate.provider->url.path);
+    const char *operation = a->call->operation, *path;
+
+    if (a->api->target != NULL) {
+        return a->api->target(a);
+    }
+    if (a->api->output == CALL_OUTPUT_TOKEN_COUNT) {
+        path = operation = a->provider->count_path;
+    } else if (a->api->output == CALL_OUTPUT_EMBEDDINGS && a->translation.translator != NULL) {
+        path = operation = a->provider->embed_path;
+    } else {
+        path = operation != NULL ? arena_join(&a->arena, SLICE("/"), slice_str(operation))
+                                 : a->provider->chat_path;
+    }
+    if (a->candidate.provider->form != VIEW_FORM_OWN) {
+        attempt_platform_body(a, body);
+        return attempt_platform_target(a, slice_str(path));
+    }
+    if (a->provider->target != NULL) {
+        return slice_str(
+            a->provider->target(&a->arena, base, a->candidate.model, a->stream, operation));
+    }
+    return slice_str(arena_join(&a->arena, base, slice_str(path)));
+}
+
+static void attempt_passthrough_headers(const struct attempt *a, struct headers *h)
+{
+    const struct headers *client = &exchange_request(a->req->exchange)->headers;
+    struct slice type = headers_get(client, "content-type"), accept = headers_get(client, "accept");
+
+    if (a->call->forwards_type) {
+        headers_set(h, "content-type", type); /* A form's type includes its boundary. */
+    }
+    headers_set(h, "accept", accept.n > 0 ? accept : SLICE("*/*"));
+}
+
+static void attempt_provider_headers(struct attempt *a, struct headers *h, struct slice target,
+                                     const struct chunkq *body)
+{
+    const struct view_provider *p = a->candidate.provider;
+    bool as_is =
+        a->byok ? view_key_is_plain(p)
+                : a->credential.current != NULL && view_pass_is_plain(p, a->credential.current);
+
+    headers_init(h, &a->arena);
+    a->provider->headers(h, as_is ? attempt_secret(a) : SLICE(""),
+                         &exchange_request(a->req->exchange)->headers, a->stream);
+    if (attempt_is_passthrough(a)) {
+        attempt_passthrough_headers(a, h);
+    }
+    /* The configured headers belong to the operator's account. */
+    for (size_t i = 0; i < p->spec.n_headers && !a->byok; i++) {
+        headers_add(h, p->spec.headers[i].key, p->spec.headers[i].value);
+    }
+    attempt_platform_headers(a, h);
+    if (a->byok && !as_is) {
+        view_key_show(p, attempt_secret(a), h);
+        /* This comes last, because it may sign the other headers. */
+    } else if (a->credential.current != NULL && !as_is) {
+        view_pass_show(p, a->credential.current, &a->credential.grant,
+                       loop_wall_ms(a->worker->loop), target, body, h);
+    }
+}
+
+void attempt_send_now(struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+    struct fetch_request q = {.method = SLICE("POST")};
+    struct headers headers;
+    struct chunkq body;
+
+    if (a->provider == NULL) {
+        attempt_send_sim(a);
+        return;
+    }
+    chunkq_init(&body);
+    if (a->api->write_body == NULL || !a->api->write_body(a, &body)) {
+        attempt_rewrite(a, &body);
+    }
+    q.target = attempt_target(a, &body);
+    attempt_provider_headers(a, &headers, q.target, &body);
+    /* The client's deadline is enforced by the request, not here. */
+    q.timeouts = route_timeouts(&a->call->plan, &a->candidate);
+    q.origin = (struct origin){.https = p->url.https,
+                               .host = p->url.host,
+                               .port = p->url.port,
+                               .tls = p->tls,
+                               .allow_private = p->spec.allow_private};
+    if (a->api->forwards_method) {
+        q.method = exchange_request(a->req->exchange)->method;
+    }
+    q.headers = &headers;
+    q.body = &body;
+    if (a->api->send != NULL) {
+        a->api->send(a, &q, &headers);
+    } else {
+        a->upstream.fetch = fetch_start(a->worker->upstream, &q, &attempt_fetch_ops, a);
+    }
+    chunkq_deinit(&body);
+}
+
+/* Observers see each event in the order in which they are added. The cost comes last, so that the
+ * others see the provider's own events. */
+static void attempt_prepare_response(struct attempt *a)
+{
+    const struct pipeline *p = a->worker->pipeline;
+
+    attempt_relay_begin(a);
+    attempt_translate_begin(a);
+    attempt_meter_observe(a);
+    for (size_t i = 0; i < p->n_filters; i++) {
+        if (p->filters[i]->send != NULL) {
+            p->filters[i]->send(a);
+        }
+    }
+    attempt_cost_observe(a);
+}
+
+static enum step_result attempt_send(struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+
+    metric_inc(METRIC_upstream_attempts_total);
+    if (p->trouble != NULL) {
+        attempt_upstream_error(a, 502, p->trouble_code, "%s", p->trouble);
+        a->call->last_error.try_next = true;
+        a->call->last_error.unusable = true;
+        return STEP_REFUSED;
+    }
+    if (a->credential.current != NULL && !attempt_credential_load(a)) {
+        return STEP_REFUSED;
+    }
+    attempt_prepare_response(a);
+    sm_move(&a->sm, ATTEMPT_SENDING);
+    attempt_health_begin(a);
+    if (p->spec.drill.until_ms == 0 || !attempt_drill(a)) {
+        attempt_send_now(a);
+    }
+    return STEP_WAIT;
+}
+
+const struct attempt_step attempt_send_step = {"send", .run = attempt_send};
+
+void attempt_upstream_cancel(struct attempt *a)
+{
+    struct fetch *f = a->upstream.fetch;
+
+    a->upstream.fetch = NULL;
+    if (f != NULL) {
+        fetch_cancel(f);
+    }
+    timer_stop(&a->upstream.timer);
+}
+
+void attempt_upstream_end(struct attempt *a)
+{
+    attempt_health_end(a);
+    timer_stop(&a->upstream.timer);
+    sim_free(a->upstream.sim);
+}

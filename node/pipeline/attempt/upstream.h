@@ -1,0 +1,84 @@
+/* An attempt's call to the provider: the request that is sent, and what the outcome says about the
+ * provider.
+ *
+ * The response comes from an HTTP fetch, the built-in simulator, a drill or the API's own send().
+ * All four report it through attempt_on_head() and its siblings (relay.h).
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_UPSTREAM_H_
+#define NODE_PIPELINE_ATTEMPT_UPSTREAM_H_
+
+#include "node/http/client/fetch.h"
+#include "node/llm/provider/provider.h"
+#include "node/llm/provider/sim.h"
+#include "node/pipeline/request/step.h"
+
+struct attempt_upstream {
+    struct fetch *fetch;
+    struct sim *sim;
+    struct timer timer; /* Drives the simulator or a drill. */
+    /* Set while the simulator delivers a piece; cleared if that ends the attempt. */
+    bool *sim_alive;
+    bool delayed;      /* A drill is delaying the request, so nothing has been sent. */
+    uint64_t delay_us; /* That delay, which counts as the provider's latency. */
+
+    bool sent;
+    uint64_t sent_us;  /* When the request was sent; 0 until then. */
+    uint64_t first_us; /* When the first content of a stream arrived; 0 until then. */
+    int status;        /* The provider's HTTP status; 0 until the head arrives. */
+    enum provider_verdict verdict;
+    struct headers headers; /* A copy, because they are needed after the fetch has ended. */
+
+    bool in_flight;  /* It counts toward the target's number of open requests. */
+    bool reported;   /* An outcome has been reported to the target's health record. */
+    uint32_t streak; /* What health_good() returned, so that a later failure can revoke it. */
+};
+
+/* --- upstream.c --- */
+
+/* Sets up the response parser and the response filters, and sends the request. */
+extern const struct attempt_step attempt_send_step;
+/* Sends the request, for the first time or again. */
+void attempt_send_now(struct attempt *a);
+/* Records that the request has left. An API's own send() must call this. */
+void attempt_on_sent(struct attempt *a);
+/* Stops the source of the response. */
+void attempt_upstream_cancel(struct attempt *a);
+void attempt_upstream_end(struct attempt *a);
+
+/* --- upstream_drill.c --- */
+
+/* Returns true if a configured drill simulates a fault in place of this request. */
+bool attempt_drill(struct attempt *a);
+
+/* --- upstream_platform.c: dialects that are hosted on another platform (enum view_form) --- */
+
+void attempt_platform_body(struct attempt *a, struct chunkq *body);
+/* @path is the dialect's usual path. */
+struct slice attempt_platform_target(struct attempt *a, struct slice path);
+void attempt_platform_rewrite(struct attempt *a, struct chat_change *c);
+void attempt_platform_headers(struct attempt *a, struct headers *h);
+
+/* --- upstream_error.c --- */
+
+/* Whether the error body is a complete JSON object that does not reveal the credential. If so, @ret
+ * is the body. */
+bool attempt_error_is_forwardable(struct attempt *a, struct slice *ret);
+/* Sets call->last_error from the verdict on an error response. */
+void attempt_verdict_error(struct attempt *a);
+/* Sets call->last_error from a transport failure. */
+void attempt_failure_error(struct attempt *a, const struct fetch_failure *why);
+
+/* --- upstream_health.c: input for circuit breakers and latency-based routing --- */
+
+void attempt_health_begin(struct attempt *a);   /* The request is about to be sent. */
+void attempt_health_success(struct attempt *a); /* Content has arrived. */
+void attempt_health_failure(struct attempt *a); /* This may follow a success. */
+/* Goes by the verdict on an error response. */
+void attempt_health_error(struct attempt *a);
+void attempt_health_first_token(struct attempt *a); /* Records the time to the first token. */
+void attempt_health_complete(struct attempt *a);    /* Records the speed of the output. */
+void attempt_health_end(struct attempt *a);
+/* Logs, once for each model, that it is used without a price. */
+void attempt_warn_unpriced(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_UPSTREAM_H_ */

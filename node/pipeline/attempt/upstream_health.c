@@ -1,0 +1,156 @@
+/* Reports an attempt's outcome to its target's health record (node/gov/health/health.h). The
+ * simulator is exempt, because clients control its responses, and so are errors that the request
+ * itself caused. */
+#include "base/log.h"
+#include "node/pipeline/attempt/attempt.h"
+
+static struct health_record *attempt_health_record(struct attempt *a)
+{
+    struct health *h = gov_health(a->worker->gov);
+    struct candidate *c = &a->candidate;
+
+    if (c->provider->spec.dialect == SPEC_DIALECT_SIM) {
+        return NULL;
+    }
+    if (c->health == NULL) {
+        c->health = health_find(h, c->provider->name, c->model,
+                                c->route != NULL || a->price != NULL || health_has_room(h));
+    }
+    return c->health;
+}
+
+static void attempt_health_reported(struct attempt *a)
+{
+    a->upstream.reported = true;
+    a->candidate.token = 0;
+    if (health_take_news(a->candidate.health)) {
+        gov_health_news(a->worker->gov);
+    }
+}
+
+void attempt_health_success(struct attempt *a)
+{
+    struct health_record *r = a->upstream.reported ? NULL : attempt_health_record(a);
+
+    if (r != NULL) {
+        a->upstream.streak = health_good(gov_health(a->worker->gov), r, a->candidate.way,
+                                         a->candidate.token, loop_now_us(a->worker->loop));
+        attempt_health_reported(a);
+    }
+}
+
+void attempt_health_failure(struct attempt *a)
+{
+    struct health_record *r = attempt_health_record(a);
+
+    if (r != NULL) {
+        if (a->upstream.reported) {
+            health_cut(r, a->upstream.streak);
+        }
+        health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
+        attempt_health_reported(a);
+    }
+}
+
+void attempt_health_error(struct attempt *a)
+{
+    int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    struct health_record *r;
+
+    if (a->byok && a->upstream.status > 0 && a->upstream.status < 500) {
+        return; /* The error concerns the client's own account. */
+    }
+    switch (a->upstream.verdict) {
+    case PROVIDER_OK:
+    case PROVIDER_CLIENT_ERROR:
+    case PROVIDER_TOO_LONG:
+    case PROVIDER_FILTERED:
+    case PROVIDER_NO_MODEL:  /* Clients can send any name. */
+    case PROVIDER_FORBIDDEN: /* Other requests may still be allowed. */
+        return;
+    case PROVIDER_AUTH:
+        break;
+    case PROVIDER_RATE_LIMITED:
+        r = s > 0 ? attempt_health_record(a) : NULL;
+        if (r != NULL) {
+            health_cool(r, a->candidate.token, (uint64_t)s * 1000, loop_now_us(a->worker->loop));
+            attempt_health_reported(a);
+            return;
+        }
+        break;
+    case PROVIDER_QUOTA:
+    case PROVIDER_OVERLOADED:
+    case PROVIDER_FAILED:
+    case PROVIDER_BAD:
+        break;
+    }
+    attempt_health_failure(a);
+}
+
+void attempt_health_begin(struct attempt *a)
+{
+    struct health_record *r =
+        a->candidate.route != NULL ? attempt_health_record(a) : a->candidate.health;
+
+    a->upstream.in_flight = r != NULL;
+    if (r != NULL) {
+        atomic_fetch_add_explicit(&r->open, 1, memory_order_relaxed);
+    }
+}
+
+void attempt_health_first_token(struct attempt *a)
+{
+    uint64_t now_us = loop_now_us(a->worker->loop);
+
+    a->upstream.first_us = now_us;
+    if (a->upstream.in_flight && now_us > a->upstream.sent_us) {
+        health_quick(a->candidate.health, now_us - a->upstream.sent_us, 0, 0, now_us);
+    }
+}
+
+/* For a response that is not streamed, the time to the first token is estimated by subtracting the
+ * usual time for its output. */
+void attempt_health_complete(struct attempt *a)
+{
+    uint64_t tokens = chat_answer_usage(a->relay.parser)->output_tokens;
+    uint64_t now_us = loop_now_us(a->worker->loop), us, flow_us;
+    struct health_record *r = a->candidate.health;
+
+    if (!a->upstream.in_flight || tokens == 0) {
+        return;
+    }
+    if (a->upstream.first_us > 0) {
+        health_quick(r, 0, now_us - a->upstream.first_us, tokens, now_us);
+        return;
+    }
+    us = now_us > a->upstream.sent_us ? now_us - a->upstream.sent_us : 1;
+    flow_us = tokens * atomic_load_explicit(&r->token_us, memory_order_relaxed);
+    health_quick(r, flow_us < us / 2 ? us - flow_us : us / 2, 0, 0, now_us);
+}
+
+/* A probe that was never sent is released for another request. */
+void attempt_health_end(struct attempt *a)
+{
+    struct candidate *c = &a->candidate;
+
+    if (a->upstream.in_flight) {
+        atomic_fetch_sub_explicit(&c->health->open, 1, memory_order_relaxed);
+    }
+    if ((c->way == HEALTH_PROBE || c->way == HEALTH_COOLING) && !a->upstream.reported &&
+        !a->upstream.sent) {
+        health_unclaim(c->health, c->way, c->token);
+    }
+}
+
+void attempt_warn_unpriced(struct attempt *a)
+{
+    struct health_record *r = attempt_health_record(a);
+
+    if (r != NULL && !atomic_exchange_explicit(&r->unpriced, true, memory_order_relaxed)) {
+        LOG_WARN(
+            "a model without a price is used: its cost counts as 0 in usage and in budgets that "
+            "refuse nothing; give it a `model` resource",
+            LOG_SLICE("provider", a->candidate.provider->name),
+            LOG_SLICE("model", a->candidate.model));
+    }
+}

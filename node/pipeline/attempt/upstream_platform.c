@@ -1,0 +1,146 @@
+/* Dialects that are hosted on another platform: Claude on Vertex AI and Bedrock, and OpenAI's
+ * models on Azure's dated API. The model moves into the path and a few fields differ. Cohere's API
+ * is close enough to OpenAI's to be handled the same way. */
+#include "base/check.h"
+#include "node/llm/provider/cohere.h"
+#include "node/llm/provider/pass.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define VERTEX_VERSION          "vertex-2023-10-16"
+#define BEDROCK_VERSION         "bedrock-2023-05-31"
+#define ANTHROPIC_FIRST_VERSION "2023-06-01"
+
+static char *platform_vertex(struct attempt *a, struct slice base)
+{
+    if (a->api->output == CALL_OUTPUT_TOKEN_COUNT) {
+        return arena_printf(&a->arena, "%.*s/models/count-tokens:rawPredict", SLICE_FMT(base));
+    }
+    return arena_printf(&a->arena, "%.*s/models/%.*s:%s", SLICE_FMT(base),
+                        SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "@")),
+                        a->stream ? "streamRawPredict" : "rawPredict");
+}
+
+/* Model calls address a deployment, but Responses, files and jobs address the account. A base_url
+ * that already names a deployment is used as it is. */
+static char *platform_azure(struct attempt *a, struct slice base, struct slice path)
+{
+    struct slice version = a->candidate.provider->spec.api_version;
+    bool named = slice_search(base, SLICE("/deployments/")) < base.n;
+
+    if (named || a->dialect == DIALECT_RESPONSES || a->api->account_level) {
+        return arena_printf(&a->arena, "%.*s%.*s%capi-version=%.*s", SLICE_FMT(base),
+                            SLICE_FMT(path), slice_find(path, '?') < path.n ? '&' : '?',
+                            SLICE_FMT(version));
+    }
+    return arena_printf(&a->arena, "%.*s/deployments/%.*s%.*s?api-version=%.*s", SLICE_FMT(base),
+                        SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "")),
+                        SLICE_FMT(path), SLICE_FMT(version));
+}
+
+/* Cohere serves OpenAI-style embeddings under a separate path. */
+static char *platform_cohere(struct attempt *a, struct slice base, struct slice path)
+{
+    if (a->translation.cohere != NULL) {
+        return arena_join(&a->arena, base, SLICE("/chat"));
+    }
+    return slice_eq(path, SLICE("/embeddings"))
+               ? arena_join(&a->arena, slice_of(base.p, base.n - 2),
+                            SLICE("compatibility/v1/embeddings"))
+               : arena_join(&a->arena, base, path);
+}
+
+void attempt_platform_body(struct attempt *a, struct chunkq *body)
+{
+    enum view_form form = a->candidate.provider->form;
+    size_t n = body->n_bytes;
+    struct buf theirs;
+    char *ours;
+
+    a->translation.framed = a->translation.framed || (form == VIEW_FORM_INVOKE && a->stream);
+    if (form != VIEW_FORM_COHERE || a->dialect != DIALECT_OPENAI ||
+        a->api->input != CALL_INPUT_CHAT) {
+        return;
+    }
+    a->translation.framed = true;
+    a->translation.cohere = arena_alloc(&a->arena, sizeof *a->translation.cohere);
+    cohere_init(a->translation.cohere, a->stream, a->candidate.model,
+                loop_wall_ms(a->worker->loop) / 1000);
+    ours = arena_alloc(&a->arena, n + 1);
+    buf_init(&theirs, INT32_MAX);
+    cohere_request(slice_of(ours, chunkq_peek(body, 0, ours, n)), &theirs);
+    chunkq_consume(body, n);
+    chunkq_add_copy(body, theirs.p, theirs.n);
+    buf_deinit(&theirs);
+}
+
+struct slice attempt_platform_target(struct attempt *a, struct slice path)
+{
+    struct slice base = slice_str(a->candidate.provider->url.path);
+
+    switch (a->candidate.provider->form) {
+    case VIEW_FORM_VERTEX:
+        return slice_str(platform_vertex(a, base));
+    case VIEW_FORM_INVOKE:
+        return slice_str(arena_printf(&a->arena, "%.*s/%.*s/%s", SLICE_FMT(base),
+                                      SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "")),
+                                      a->stream ? "invoke-with-response-stream" : "invoke"));
+    case VIEW_FORM_DEPLOYMENT:
+        return slice_str(platform_azure(a, base, path));
+    case VIEW_FORM_COHERE:
+        return slice_str(platform_cohere(a, base, path));
+    case VIEW_FORM_OWN:
+        break;
+    }
+    UNREACHABLE();
+}
+
+/* Whether @s looks like "2026-10-21". */
+static bool platform_is_date(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if (!((s.p[i] >= '0' && s.p[i] <= '9') || s.p[i] == '-')) {
+            return false;
+        }
+    }
+    return s.n == 10;
+}
+
+void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
+{
+    enum view_form form = a->candidate.provider->form;
+    const struct headers *client;
+    struct slice version;
+
+    if (form != VIEW_FORM_VERTEX && form != VIEW_FORM_INVOKE) {
+        return;
+    }
+    client = &exchange_request(a->req->exchange)->headers;
+    version = headers_get(client, "anthropic-version");
+    c->version = form == VIEW_FORM_VERTEX ? VERTEX_VERSION : BEDROCK_VERSION;
+    if (a->req->dialect == DIALECT_ANTHROPIC && platform_is_date(version) &&
+        !slice_eq(version, SLICE(ANTHROPIC_FIRST_VERSION))) {
+        /* Later versions are the same everywhere. */
+        c->version = arena_strdup(&a->arena, version);
+    }
+    c->keep_model = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
+    if (form == VIEW_FORM_INVOKE) {
+        c->drop_stream = true;
+        c->beta = headers_get(client, "anthropic-beta");
+    }
+}
+
+void attempt_platform_headers(struct attempt *a, struct headers *h)
+{
+    enum view_form form = a->candidate.provider->form;
+
+    if (form != VIEW_FORM_VERTEX && form != VIEW_FORM_INVOKE) {
+        return;
+    }
+    headers_remove(h, "anthropic-version");
+    if (form == VIEW_FORM_INVOKE) {
+        headers_remove(h, "anthropic-beta");
+        if (a->stream) {
+            headers_set(h, "accept", SLICE("application/vnd.amazon.eventstream"));
+        }
+    }
+}

@@ -1,0 +1,291 @@
+/* Admission of a model call: its headers are checked, its body is scanned as it arrives, and the
+ * key must be allowed to use the model. */
+#include "node/pipeline/call/call.h"
+
+#include "base/check.h"
+#include "base/json.h"
+#include "node/http/server/inner.h"
+#include "node/policy/prompts/transform.h"
+
+#define TIMEOUT_MS_MAX   86400000
+#define DISK_LOW_RETRY_S 5
+
+struct chat_scan *call_scan_take(struct req_worker *w, enum dialect d)
+{
+    struct chat_scan *scan = w->scans[d];
+
+    w->scans[d] = NULL;
+    return scan != NULL ? scan : chat_scan_new(d);
+}
+
+void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *scan)
+{
+    if (scan != NULL && w->scans[d] == NULL) {
+        chat_scan_reset(scan);
+        w->scans[d] = scan;
+    } else {
+        chat_scan_free(scan);
+    }
+}
+
+/* --- start and end --- */
+
+/* Metadata is either absent or a JSON object of strings. */
+static bool call_metadata_ok(struct slice text)
+{
+    yyjson_val *key, *val;
+    bool ok;
+    yyjson_doc *doc;
+    size_t i, n;
+
+    if (text.n == 0) {
+        return true;
+    }
+    if (json_parse(text, &doc, NULL) != 0) {
+        return false;
+    }
+    ok = yyjson_is_obj(yyjson_doc_get_root(doc));
+    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
+    {
+        ok = ok && yyjson_is_str(val);
+    }
+    yyjson_doc_free(doc);
+    return ok;
+}
+
+/* Reads the x-quorate-* options. An invalid value is refused rather than ignored. */
+static bool call_read_headers(struct call *call)
+{
+    struct req *r = call->req;
+    const struct headers *h = &exchange_request(r->exchange)->headers;
+    struct slice coding = headers_get(h, "content-encoding");
+    struct slice timeout = req_own_header(r, "x-quorate-timeout-ms");
+    struct slice cost = req_own_header(r, "x-quorate-include-cost");
+    struct slice cache = req_own_header(r, "x-quorate-cache");
+    uint64_t timeout_ms = 0;
+
+    if (coding.n > 0 && !slice_ieq(coding, SLICE("identity"))) {
+        (void)req_fail(r, 415, "invalid_request",
+                       "The request body must not be compressed (content-encoding: identity).");
+        return false;
+    }
+    if (!call_metadata_ok(req_own_header(r, "x-quorate-metadata"))) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "x-quorate-metadata: expected a JSON object of strings.");
+        return false;
+    }
+    if (timeout.p != NULL &&
+        (scan_u64(timeout, TIMEOUT_MS_MAX, &timeout_ms) != 0 || timeout_ms == 0)) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "x-quorate-timeout-ms: expected a whole number from 1 to %d.",
+                       TIMEOUT_MS_MAX);
+        return false;
+    }
+    if (cost.p != NULL && !slice_eq(cost, SLICE("1")) && !slice_eq(cost, SLICE("0"))) {
+        (void)req_fail(r, 400, "invalid_request", "x-quorate-include-cost: expected 1 or 0.");
+        return false;
+    }
+    if (cache.p != NULL && !slice_eq(cache, SLICE("refresh")) && !slice_eq(cache, SLICE("off"))) {
+        (void)req_fail(r, 400, "invalid_request", "x-quorate-cache: expected refresh or off.");
+        return false;
+    }
+    call->include_cost = slice_eq(cost, SLICE("1"));
+    if (timeout_ms > 0) {
+        req_set_timeout(r, timeout_ms);
+    }
+    return true;
+}
+
+static bool call_begin_api(struct call *call)
+{
+    return call->api->begin == NULL || call->api->begin(call);
+}
+
+static bool call_on_body(struct req *r, const char *p, size_t n)
+{
+    struct call *call = call_of(r);
+
+    return call_is_passthrough(call) || chat_scan_feed(call->scan, p, n) == 0;
+}
+
+enum step_result call_start(struct req *r)
+{
+    int64_t announced = exchange_request(r->exchange)->content_length;
+    struct call *call = r->state = arena_zalloc(r->arena, sizeof *call);
+
+    call->req = r;
+    call->api = r->endpoint->handler->data;
+    call->operation = call->api->operation;
+    call->billing = call->api->billing;
+    call->retry_after_min_s = -1;
+    if (atomic_load(r->worker->disk_low)) {
+        (void)req_fail(r, 503, "disk_low", "The disk of this node is nearly full; try another.");
+        r->error.retry_after_s = DISK_LOW_RETRY_S;
+        return STEP_REFUSED;
+    }
+    if (!call_read_headers(call)) {
+        return STEP_REFUSED;
+    }
+    if (announced > 0 && (uint64_t)announced <= r->worker->body_bytes_max &&
+        !req_body_reserve(r, (uint64_t)announced, &r->error)) {
+        return STEP_REFUSED;
+    }
+    call->scan = call_scan_take(r->worker, r->dialect);
+    if (!call_begin_api(call)) {
+        return STEP_REFUSED;
+    }
+    /* Some of the body may have arrived while an earlier step was waiting. */
+    for (const struct chunk *c = r->body.data.first; c != NULL && !r->body.discard; c = c->next) {
+        r->body.discard = !call_on_body(r, c->p, c->n);
+    }
+    return req_continue_with(r, r->worker->pipeline->call_steps);
+}
+
+void call_end(struct req *r)
+{
+    struct call *call = call_of(r);
+
+    ASSERT(call->attempt == NULL);
+    if (call->keepalive.started) {
+        timer_stop(&call->keepalive.timer);
+    }
+    call_scan_release(r->worker, r->dialect, call->scan);
+}
+
+/* --- the body --- */
+
+enum step_result call_refuse_body(struct call *call)
+{
+    struct req *r = call->req;
+
+    if (r->body.too_large) {
+        return req_body_too_large(r, r->worker->body_bytes_max);
+    }
+    (void)req_fail(r, 400, "invalid_request", "The request body is not valid: %s.",
+                   chat_scan_error(call->scan));
+    r->error.param = chat_scan_param(call->scan);
+    return STEP_REFUSED;
+}
+
+bool call_refuse_model_name(struct call *call)
+{
+    (void)req_fail(call->req, 400, "invalid_request",
+                   "The model's name must be 1 to %d bytes without control characters.",
+                   CHAT_MODEL_BYTES_MAX);
+    return false;
+}
+
+static enum step_result call_parse(struct req *r)
+{
+    struct call *call = call_of(r);
+
+    if (r->body.discard) {
+        return call_refuse_body(call);
+    }
+    if (!r->body.done) {
+        return STEP_WAIT;
+    }
+    if (call->api->parse != NULL) {
+        return call->api->parse(call);
+    }
+    return chat_scan_end(call->scan, &call->facts) == 0 ? STEP_NEXT : call_refuse_body(call);
+}
+
+const struct req_step call_parse_step = {"parse", .run = call_parse, .on_body = call_on_body};
+
+bool call_set_body(struct call *call, struct slice body)
+{
+    struct req *r = call->req;
+    struct slice model = SLICE("");
+    bool stream = false; /* Gemini has this in the path, not in the body. */
+
+    if (call->facts != NULL && call->facts->named) {
+        stream = r->dialect == DIALECT_GEMINI && call->facts->stream;
+        model = arena_slice(r->arena, slice_str(call->facts->model));
+    }
+    req_body_replace(r, body);
+    if (call_is_passthrough(call)) {
+        return call->api->parse(call) == STEP_NEXT;
+    }
+    chat_scan_reset(call->scan);
+    if (!call_begin_api(call)) {
+        return false;
+    }
+    if (model.n > 0) {
+        (void)chat_scan_named(call->scan, model);
+        (void)chat_scan_path(call->scan, model, stream);
+    }
+    if (chat_scan_feed(call->scan, body.p, body.n) != 0 ||
+        chat_scan_end(call->scan, &call->facts) != 0) {
+        (void)call_refuse_body(call);
+        return false;
+    }
+    return true;
+}
+
+/* --- authorize and resolve --- */
+
+/* Applies the route's changes to the request, such as a system prompt. */
+static bool call_transform(struct call *call, const struct spec_transform *t)
+{
+    struct req *r = call->req;
+    struct buf out;
+    bool ok;
+
+    if (t == NULL || !call_has_prompt(call)) {
+        return true;
+    }
+    buf_init(&out, r->body.data.n_bytes + SPEC_BYTES_MAX);
+    transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT, req_body_text(r), &out);
+    ok = call_set_body(call, buf_slice(&out));
+    buf_deinit(&out);
+    return ok;
+}
+
+static enum step_result call_authorize(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct slice model = slice_str(call->facts->model);
+
+    (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
+    r->record->stream = call->facts->stream;
+    r->caller.attribution.asked = model;
+    if (!req_attribute(r)) {
+        return STEP_REFUSED;
+    }
+    if (!exchange_is_inner(r->exchange) && !view_key_allows_model(r->caller.key, model) &&
+        !call->any_model) {
+        return req_fail(r, 403, "model_not_allowed", "This key may not use the model %.*s.",
+                        SLICE_FMT(model));
+    }
+    return call_transform(call, view_transform_find(r->view, model)) ? STEP_NEXT : STEP_REFUSED;
+}
+
+const struct req_step call_authorize_step = {"authorize", .run = call_authorize};
+
+static enum step_result call_resolve(struct req *r)
+{
+    struct call *call = call_of(r);
+
+    return call->api->resolve != NULL ? call->api->resolve(call) : STEP_NEXT;
+}
+
+static void call_cancel_resolve(struct req *r)
+{
+    struct call *call = call_of(r);
+
+    call->api->cancel_resolve(call);
+}
+
+const struct req_step call_resolve_step = {"resolve", .run = call_resolve,
+                                           .cancel = call_cancel_resolve};
+
+void call_set_object(struct call *call, struct slice id, struct slice spec)
+{
+    struct req *r = call->req;
+    struct spec s;
+    int rv = spec_parse(KIND_OBJECT, id, spec, r->arena, &s, NULL);
+
+    ASSERT(rv == 0); /* It was parsed when it entered the replicated state. */
+    call->object = arena_dup(r->arena, &s.object, sizeof s.object);
+}

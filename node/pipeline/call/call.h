@@ -1,0 +1,151 @@
+/* A model call: a request that is routed to a provider and charged to budgets.
+ *
+ *   parse -> rewrite filters -> authorize -> access filters -> each -> resolve -> route -> failover
+ *
+ * It is the handler state of every endpoint that CALL_HANDLER() defines, and lives in the request's
+ * arena.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_CALL_CALL_H_
+#define NODE_PIPELINE_CALL_CALL_H_
+
+#include "node/pipeline/call/api.h"
+#include "node/pipeline/request/req.h"
+#include "node/policy/routing/route.h"
+
+/* See keepalive.c. */
+struct call_keepalive {
+    bool started;
+    bool saw_output; /* The client has received something since the timer last fired. */
+    struct timer timer;
+};
+
+struct call {
+    struct req *req;
+    const struct call_api *api;
+    void *api_state; /* Belongs to the API's operations. */
+
+    struct chat_scan *scan;         /* Parses the body as it arrives. */
+    const struct chat_facts *facts; /* What is known about the body; NULL until it is parsed. */
+    bool include_cost;              /* The client wants the cost in the response's usage. */
+
+    /* The API and the filters may set the following fields until the call is routed. */
+    const char *operation; /* The path below the provider's base URL; NULL means chat. */
+    enum call_billing billing;
+    bool any_model;        /* The key's list of allowed models does not apply. */
+    bool is_batch_upload;  /* The body is a form whose file holds one request per line. */
+    bool forwards_type;    /* The provider gets the client's Content-Type. */
+    bool raw_response;     /* A passthrough response is relayed unparsed, even if it is JSON. */
+    bool buffers_document; /* A JSON response is held until it is complete, however large. */
+    /* The provider's first working credential is used, not round-robin. */
+    bool first_account;
+    /* A stored file, batch or response that the request names, or NULL. The account that holds it
+     * is tried first. */
+    const struct spec_object *object;
+    bool object_account_only; /* No other account may be tried. */
+
+    struct route_plan plan;  /* The candidates, in the order in which they are tried. */
+    const char *route_trace; /* The x-quorate-route-trace header; NULL unless requested. */
+    bool byok; /* The client's own key goes to the provider, which bills the client directly. */
+
+    /* The state of failover.c. */
+    struct attempt *attempt; /* The attempt in flight, or NULL. */
+    unsigned candidate_index;
+    /* Attempts that sent nothing; they do not count as retries. */
+    unsigned skipped;
+    struct req_error last_error;    /* Why the latest attempt failed. */
+    struct req_error earlier_error; /* The latest error before that one from a usable target. */
+    int64_t retry_after_min_s;      /* The shortest Retry-After of all attempts; -1 if none. */
+
+    struct call_keepalive keepalive;
+};
+
+/* The members of a struct handler that serves @api_, a pointer to a struct call_api. */
+#define CALL_HANDLER_MEMBERS(api_)                                    \
+    .data = (api_), .run = call_start, .send_error = call_send_error, \
+    .on_wait = call_keepalive_start, .headers = call_headers, .end = call_end
+/* A handler that serves @api_ to clients that use @dialect_. */
+#define CALL_HANDLER(dialect_, api_)                                           \
+    {                                                                          \
+        .has_dialect = true, .dialect = (dialect_), CALL_HANDLER_MEMBERS(api_) \
+    }
+
+enum step_result call_start(struct req *r);
+bool call_send_error(struct req *r);
+void call_keepalive_start(struct req *r);
+void call_headers(struct req *r, struct headers *h);
+void call_end(struct req *r);
+
+/* Only valid in the phases of a model call. */
+static inline struct call *call_of(const struct req *r)
+{
+    return r->state;
+}
+
+static inline bool call_is_passthrough(const struct call *call)
+{
+    return call->api->input == CALL_INPUT_PASSTHROUGH;
+}
+
+/* Whether the body is a conversation or a prompt. */
+static inline bool call_has_prompt(const struct call *call)
+{
+    return call->api->input == CALL_INPUT_CHAT || call->api->input == CALL_INPUT_PROMPT;
+}
+
+static inline bool call_generates_text(const struct call *call)
+{
+    return call->api->output == CALL_OUTPUT_TEXT;
+}
+
+/* Whether the response is the next turn of a conversation. */
+static inline bool call_is_chat(const struct call *call)
+{
+    return call->api->input == CALL_INPUT_CHAT && call_generates_text(call);
+}
+
+/* --- the request (call.c) --- */
+
+/* Waits for the body and sets call->facts. */
+extern const struct req_step call_parse_step;
+/* Reads the attribution, checks that the key may use the model, and applies the route's
+ * transform. */
+extern const struct req_step call_authorize_step;
+/* Runs the API's resolve(). */
+extern const struct req_step call_resolve_step;
+
+/* Replaces the body and parses it again. A model name that did not come from the body is retained.
+ * Returns false after req_fail(). */
+bool call_set_body(struct call *call, struct slice body);
+/* Sets the error for a body that the scanner has rejected. */
+enum step_result call_refuse_body(struct call *call);
+/* Sets the error for a model name in the path that the scanner has rejected, and returns false. */
+bool call_refuse_model_name(struct call *call);
+/* Sets call->object from what gov_kept() has returned for @id. */
+void call_set_object(struct call *call, struct slice id, struct slice spec);
+/* Takes the worker's spare request parser for @d, or makes one; and gives one back. */
+struct chat_scan *call_scan_take(struct req_worker *w, enum dialect d);
+void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *scan);
+
+/* --- routing (route.c) --- */
+
+/* Fills call->plan from the model's name, unless a target is pinned. */
+extern const struct req_step call_route_step;
+/* Makes @c the only candidate. */
+void call_pin_target(struct call *call, struct candidate c);
+
+/* --- the response (output.c) --- */
+
+/* Runs the filters' output() hooks and the API's stream encoding on bytes for the client. */
+void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part);
+/* Runs only the API's stream encoding. */
+void call_encode_stream(struct call *call, struct chunkq *piece, bool end);
+struct slice call_stream_type(const struct call *call);
+/* Adds the headers that every stream needs, apart from its content type. */
+void call_stream_headers(struct headers *h);
+/* Adds the trailers that end a relayed response. */
+void call_trailers(struct call *call, struct headers *trailers);
+/* Sends an error event and aborts the stream, so that no client mistakes it for a complete one.
+ * @event is the provider's own error; if it is empty, @e is used. */
+void call_abort_stream(struct call *call, const struct dialect_error *e, struct slice event);
+
+#endif /* NODE_PIPELINE_CALL_CALL_H_ */

@@ -1,0 +1,64 @@
+/* Keep-alives for a client that is waiting for a stream.
+ *
+ * After a period of silence the client gets the head of the response, and then a comment or a ping
+ * after each further period. This is not the commit point: other targets can still be tried. But
+ * from then on a failure is reported as an error event instead of a status. */
+#include "node/pipeline/call/call.h"
+
+static struct slice keepalive_bytes(enum dialect d)
+{
+    return d == DIALECT_ANTHROPIC ? SLICE("event: ping\ndata: {\"type\": \"ping\"}\n\n")
+           : d == DIALECT_GEMINI  ? SLICE("\r\n") /* Google's SDKs cannot parse comments. */
+                                  : SLICE(": waiting\n\n");
+}
+
+static void keepalive_send_head(struct call *call)
+{
+    struct req *r = call->req;
+    struct headers h;
+
+    headers_init(&h, r->arena);
+    headers_add_static(&h, SLICE("content-type"), call_stream_type(call));
+    headers_add_static(&h, SLICE("cache-control"), SLICE("no-cache"));
+    call_stream_headers(&h);
+    req_response_headers(r, &h);
+    r->head_sent = true;
+    r->record->status = 200;
+    exchange_respond(r->exchange, 200, &h, -1);
+}
+
+static void keepalive_on_timer(struct timer *t)
+{
+    struct call *call = CONTAINER_OF(t, struct call, keepalive.timer);
+    struct req *r = call->req;
+    struct slice bytes = keepalive_bytes(r->dialect);
+    struct chunkq q;
+
+    if (r->exchange == NULL || r->error.http != 0) {
+        return;
+    }
+    if (!r->head_sent && !r->responded) {
+        keepalive_send_head(call);
+    }
+    if (!call->keepalive.saw_output &&
+        (!r->responded || (r->step->is_between_events != NULL && r->step->is_between_events(r)))) {
+        chunkq_init(&q);
+        chunkq_add_copy(&q, bytes.p, bytes.n);
+        (void)exchange_send(r->exchange, &q);
+        chunkq_deinit(&q);
+    }
+    call->keepalive.saw_output = false;
+    timer_start(t, r->worker->quiet_ms);
+}
+
+void call_keepalive_start(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct call_keepalive *k = &call->keepalive;
+
+    if (call->facts != NULL && call->facts->stream && r->worker->quiet_ms > 0 && !k->started) {
+        k->started = true;
+        timer_init(&k->timer, r->worker->loop, keepalive_on_timer);
+        timer_start(&k->timer, r->worker->quiet_ms);
+    }
+}

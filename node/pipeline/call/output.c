@@ -1,0 +1,86 @@
+/* What a model call sends to its client, whether it comes from a provider, the cache or the gateway
+ * itself. */
+#include "node/pipeline/call/call.h"
+
+void call_headers(struct req *r, struct headers *h)
+{
+    struct call *call = call_of(r);
+
+    if (call->route_trace != NULL) {
+        headers_add_static(h, SLICE("x-quorate-route-trace"), slice_str(call->route_trace));
+    }
+}
+
+struct slice call_stream_type(const struct call *call)
+{
+    return call->api->stream_type != NULL ? slice_str(call->api->stream_type)
+                                          : SLICE("text/event-stream; charset=utf-8");
+}
+
+void call_stream_headers(struct headers *h)
+{
+    headers_set(h, "x-accel-buffering", SLICE("no")); /* Otherwise nginx buffers the stream. */
+}
+
+void call_trailers(struct call *call, struct headers *trailers)
+{
+    struct req *r = call->req;
+
+    req_cost_headers(r, trailers);
+    if (r->head_sent) { /* These were not known when the head was sent. */
+        headers_add_str(trailers, "x-quorate-attempts", arena_u64(r->arena, r->record->attempts));
+        headers_add_str(trailers, "x-quorate-provider", r->record->provider);
+        headers_add_str(trailers, "x-quorate-model", r->record->model);
+    }
+}
+
+void call_encode_stream(struct call *call, struct chunkq *piece, bool end)
+{
+    if (call->api->encode_stream != NULL) {
+        call->api->encode_stream(call, piece, end);
+    }
+}
+
+void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part)
+{
+    FILTER_EACH (it, call->req, output) {
+        it->filter->output(it->state, q, part);
+    }
+    if (part != OUTPUT_DOCUMENT) {
+        call_encode_stream(call, q, part == OUTPUT_LAST);
+    }
+}
+
+void call_abort_stream(struct call *call, const struct dialect_error *e, struct slice event)
+{
+    struct req *r = call->req;
+    struct chunkq q;
+    struct buf b;
+
+    buf_init(&b, 256u << 10);
+    chunkq_init(&q);
+    if (event.n > 0) {
+        dialect_own_error_event(r->dialect, event, &b);
+    } else {
+        dialect_error_event(r->dialect, e, &b);
+    }
+    chunkq_add_copy(&q, b.p, b.n);
+    call_encode_stream(call, &q, true);
+    (void)exchange_send(r->exchange, &q);
+    chunkq_deinit(&q);
+    buf_deinit(&b);
+    exchange_abort(r->exchange);
+}
+
+/* Once the head of a stream has been sent, an error can only be an event. */
+bool call_send_error(struct req *r)
+{
+    struct dialect_error e;
+
+    if (!r->head_sent) {
+        return false;
+    }
+    e = req_dialect_error(r);
+    call_abort_stream(call_of(r), &e, SLICE(""));
+    return true;
+}

@@ -1,0 +1,194 @@
+/* The route step turns the model's name into an ordered list of candidates. The strategies
+ * themselves are in node/policy/routing. */
+#include "base/metrics.h"
+#include "node/pipeline/call/call.h"
+
+#define ROUTE_TRACE_BYTES_MAX 4096
+
+void call_pin_target(struct call *call, struct candidate c)
+{
+    call->plan = (struct route_plan){
+        .candidates = arena_dup(call->req->arena, &c, sizeof c), .n = 1, .n_all = 1};
+}
+
+/* Explains the routing decision in one line. */
+static const char *route_trace_line(struct req *r, struct route_notes *n)
+{
+    struct call *call = call_of(r);
+    struct buf line;
+    char *text;
+
+    route_tell(&call->plan, n);
+    buf_init(&line, ROUTE_TRACE_BYTES_MAX);
+    for (size_t i = 0; i < n->n; i++) {
+        buf_printf(&line, "%s%s %s", i > 0 ? "; " : "", n->of[i].name, n->of[i].why);
+    }
+    text = arena_strdup(r->arena, buf_slice(&line));
+    buf_deinit(&line);
+    return text;
+}
+
+static enum step_result route_nobody(struct req *r, struct slice model)
+{
+    struct call *call = call_of(r);
+
+    if (call->plan.unmet.n > 0) {
+        return req_fail(r, 403, "model_not_allowed",
+                        "Nobody who may answer as %.*s has the label %.*s, which is required of "
+                        "all who answer this key.",
+                        SLICE_FMT(model), SLICE_FMT(call->plan.unmet));
+    }
+    return req_fail(r, 400, "invalid_request",
+                    "No target of the route %.*s is for this request; x-quorate-route-trace: 1 "
+                    "tells why.",
+                    SLICE_FMT(model));
+}
+
+static enum step_result route_paused(struct req *r, struct slice model)
+{
+    struct call *call = call_of(r);
+
+    metric_inc(METRIC_pause_refused_total);
+    (void)req_fail(r, 429, "upstream_rate_limited", "Every provider of %.*s has asked for a pause.",
+                   SLICE_FMT(model));
+    r->error.retry_after_s = (int64_t)((call->plan.cool_us + 999999) / 1000000);
+    r->error.should_retry = 1;
+    return STEP_REFUSED;
+}
+
+/* --- bring your own key --- */
+
+/* With `byok: allow`, a client may send its own key for the provider that it names. The key goes
+ * only to that provider's configured address and is never stored, so all other candidates are
+ * removed. */
+static bool route_apply_byok(struct call *call)
+{
+    struct req *r = call->req;
+    struct route_plan *p = &call->plan;
+    const struct candidate *first = &p->candidates[0];
+    size_t n = 0;
+
+    if (p->n == 0 || first->route != NULL || first->provider->spec.dialect == SPEC_DIALECT_SIM) {
+        return true; /* A route always uses the operator's credentials. */
+    }
+    if (r->caller.several_vendor_keys) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "Several keys of vendors were sent; send that of %.*s alone.",
+                       SLICE_FMT(first->provider->name));
+        return false;
+    }
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->candidates[i].route == NULL && p->candidates[i].provider == first->provider) {
+            p->candidates[n++] = p->candidates[i];
+        }
+    }
+    p->n = n;
+    call->byok = true;
+    record_why(r->record, "The client's own key goes to %.*s.", SLICE_FMT(first->provider->name));
+    return true;
+}
+
+/* --- planning --- */
+
+static int route_make_plan(struct req *r, const struct route_ask *q, bool near_end)
+{
+    struct call *call = call_of(r);
+
+    FILTER_EACH (it, r, plan) {
+        return it->filter->plan(it->state, q, near_end);
+    }
+    return route_plan(q, r->arena, &call->plan);
+}
+
+/* Whether the client may end up paying the provider directly. */
+static bool route_is_own(const struct req *r, struct slice model)
+{
+    return r->caller.vendor_key.n > 0 && view_route_find(r->view, model) == NULL;
+}
+
+/* When a budget is nearly exhausted, its cheaper route serves the request if it can. */
+static bool route_near_end(struct req *r, const struct route_ask *q)
+{
+    struct call *call = call_of(r);
+    const struct view_budget *b = call_generates_text(call) && !route_is_own(r, q->model)
+                                      ? gov_near_end(r->worker->gov, &r->budgets)
+                                      : NULL;
+    struct route_ask cheaper = *q;
+    int rv;
+
+    if (b == NULL) {
+        return false;
+    }
+    cheaper.model = b->spec.near_end.route;
+    cheaper.notes = NULL;
+    rv = route_make_plan(r, &cheaper, true);
+    if (rv != 0 || call->plan.n == 0) {
+        return false;
+    }
+    record_why(r->record, "The budget %.*s is near its end: the route %.*s.", SLICE_FMT(b->name),
+               SLICE_FMT(cheaper.model));
+    return true;
+}
+
+static enum step_result call_route(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct route_ask q = {
+        .view = r->view,
+        .model = slice_str(call->facts->model),
+        /* OpenAI counts tokens only in its Responses API. */
+        .dialect = call->api->output == CALL_OUTPUT_TOKEN_COUNT ? DIALECT_RESPONSES : r->dialect,
+        .key = r->caller.key,
+        .facts = &r->caller.attribution,
+        .chat = call->facts,
+        .body = &r->body.data,
+        .region = r->worker->region,
+        .gov = r->worker->gov,
+        .wall_ms = loop_wall_ms(r->worker->loop),
+        .now_us = loop_now_us(r->worker->loop),
+        .rng = &r->worker->rng};
+    bool found;
+    int rv;
+
+    if (call->plan.n > 0) {
+        return STEP_NEXT; /* The target is pinned. */
+    }
+    if (slice_eq(req_own_header(r, "x-quorate-route-trace"), SLICE("1"))) {
+        q.notes = arena_zalloc(r->arena, sizeof *q.notes);
+        q.notes->arena = r->arena;
+    }
+    rv = route_near_end(r, &q) ? 0 : route_make_plan(r, &q, false);
+    if (rv == Q_EPERM) {
+        return STEP_REFUSED;
+    }
+    if (rv != 0) {
+        return req_fail(r, 404, "model_not_found",
+                        "There is no model %.*s; use a route's name or provider/model.",
+                        SLICE_FMT(q.model));
+    }
+    if (r->caller.vendor_key.n > 0 && !route_apply_byok(call)) {
+        return STEP_REFUSED;
+    }
+    FILTER_EACH (it, r, restrict_plan) {
+        if (it->filter->restrict_plan(it->state) != STEP_NEXT) {
+            return STEP_REFUSED;
+        }
+    }
+    found = call->plan.n > 0;
+    if (call->byok) {
+        call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
+    } else {
+        route_by_health(&call->plan, gov_health(r->worker->gov), q.now_us, q.rng);
+    }
+    if (q.notes != NULL) {
+        call->route_trace = route_trace_line(r, q.notes);
+    }
+    if (call->plan.n == 0) {
+        return found ? route_paused(r, q.model) : route_nobody(r, q.model);
+    }
+    /* Each routed request pays back a little of the retry budget; see failover.c. */
+    r->worker->retry_debt -= r->worker->retry_debt > 0;
+    return STEP_NEXT;
+}
+
+const struct req_step call_route_step = {"route", .run = call_route};

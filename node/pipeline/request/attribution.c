@@ -1,0 +1,169 @@
+/* Attribution: the user, session and tags that budgets, rate limits and the log go by. They come
+ * from headers, unless the key pins them. A key can also require them. */
+#include <string.h>
+
+#include "base/json.h"
+#include "base/limits.h"
+#include "node/pipeline/request/req.h"
+
+static bool facts_refuse(struct req *r, const char *what, const char *why)
+{
+    (void)req_fail(r, 400, "invalid_request", "%s %s.", what, why);
+    return false;
+}
+
+/* Returns the pinned value if there is one, and otherwise the header's. */
+static bool facts_text(struct req *r, const char *header, struct slice pinned, struct slice *ret)
+{
+    *ret = pinned.n > 0 ? pinned : req_own_header(r, header);
+    return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is over 128 bytes");
+}
+
+static const struct spec_kv *facts_tag(const struct spec_kv *tags, size_t n, struct slice key)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (slice_eq(tags[i].key, key)) {
+            return &tags[i];
+        }
+    }
+    return NULL;
+}
+
+static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tags, size_t *n)
+{
+    static const char header[] = "x-quorate-metadata";
+    yyjson_val *key, *value;
+    size_t i, size;
+
+    if (!yyjson_is_obj(root)) {
+        return facts_refuse(r, header, "is not a JSON object");
+    }
+    yyjson_obj_foreach(root, i, size, key, value)
+    {
+        struct slice k = json_slice(key), text = json_slice(value);
+        if (!yyjson_is_str(value)) {
+            return facts_refuse(r, header, "has a value that is not a string");
+        }
+        if (k.n > NAME_BYTES_MAX || text.n > NAME_BYTES_MAX || *n == TAGS_MAX) {
+            return facts_refuse(r, header, "has over 32 members, or one of over 128 bytes");
+        }
+        if (facts_tag(tags, *n, k) == NULL) { /* A pinned or earlier tag wins. */
+            tags[*n].key = arena_slice(r->arena, k);
+            tags[(*n)++].value = arena_slice(r->arena, text);
+        }
+    }
+    return true;
+}
+
+static bool facts_tags(struct req *r)
+{
+    struct slice text = req_own_header(r, "x-quorate-metadata");
+    const struct spec_key *k = &r->caller.key->spec;
+    struct spec_kv *tags;
+    yyjson_doc *doc;
+    size_t n = k->n_pin_tags;
+    bool ok;
+
+    r->caller.attribution.tags = k->pin_tags;
+    r->caller.attribution.n_tags = n;
+    if (text.n == 0) {
+        return true;
+    }
+    if (json_parse(text, &doc, NULL) != 0) {
+        return facts_refuse(r, "x-quorate-metadata", "is not JSON");
+    }
+    tags = arena_zalloc(r->arena, TAGS_MAX * sizeof *tags);
+    if (n > 0) {
+        memcpy(tags, k->pin_tags, n * sizeof *tags);
+    }
+    ok = facts_read_tags(r, yyjson_doc_get_root(doc), tags, &n);
+    yyjson_doc_free(doc);
+    r->caller.attribution.tags = tags;
+    r->caller.attribution.n_tags = n;
+    return ok;
+}
+
+static bool facts_required(struct req *r)
+{
+    const struct spec_key *k = &r->caller.key->spec;
+    const struct view_facts *f = &r->caller.attribution;
+
+    if (k->require_user && f->user.n == 0) {
+        return facts_refuse(r, "x-quorate-user", "is required by this key");
+    }
+    if (k->require_session && f->session.n == 0) {
+        return facts_refuse(r, "x-quorate-session", "is required by this key");
+    }
+    for (size_t i = 0; i < k->n_require_tags; i++) {
+        const struct spec_kv *tag = facts_tag(f->tags, f->n_tags, k->require_tags[i]);
+        if (tag == NULL || tag->value.n == 0) {
+            const char *what = arena_printf(r->arena, "The member %.*s of x-quorate-metadata",
+                                            SLICE_FMT(k->require_tags[i]));
+            return facts_refuse(r, what, "is required by this key");
+        }
+    }
+    return true;
+}
+
+bool req_attribution_read(struct req *r)
+{
+    const struct spec_key *k = &r->caller.key->spec;
+    struct slice user = req_bound_user(r);
+
+    if (!facts_text(r, "x-quorate-user", user, &r->caller.attribution.user) ||
+        !facts_text(r, "x-quorate-session", k->pin_session, &r->caller.attribution.session) ||
+        !facts_tags(r)) {
+        return false;
+    }
+    (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
+                         &r->budgets);
+    r->budgets_found = true;
+    return true;
+}
+
+bool req_attribute(struct req *r)
+{
+    return req_attribution_read(r) && facts_required(r);
+}
+
+struct slice req_owner(const struct req *r)
+{
+    return r->caller.key->spec.team.n > 0
+               ? r->caller.key->spec.team
+               : slice_str(arena_join(r->arena, SLICE("key:"), r->caller.key->id));
+}
+
+void req_subrequest_headers(const struct req *r, struct arena *a, const char *tag,
+                            struct slice value, struct headers *ret)
+{
+    static const char *const names[] = {
+        "authorization",     "x-api-key",         "x-goog-api-key",       "api-key",
+        "x-portkey-api-key", "helicone-auth",     "cf-aig-authorization", "x-litellm-api-key",
+        "x-quorate-user",    "x-quorate-session", "x-quorate-team"};
+    const struct headers *from = &exchange_request(r->exchange)->headers;
+    struct jsonw w;
+    struct buf tags;
+
+    headers_init(ret, a);
+    for (size_t i = 0; i < from->n; i++) {
+        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
+            if (slice_eq(from->v[i].name, slice_str(names[k]))) {
+                headers_add(ret, from->v[i].name, from->v[i].value);
+            }
+        }
+    }
+    buf_init(&tags, 64u << 10);
+    jsonw_init(&w, &tags);
+    jsonw_obj(&w);
+    for (size_t i = 0; i < r->caller.attribution.n_tags && i + 1 < TAGS_MAX; i++) {
+        if (!slice_eq(r->caller.attribution.tags[i].key, slice_str(tag))) {
+            jsonw_key_slice(&w, r->caller.attribution.tags[i].key);
+            jsonw_slice(&w, r->caller.attribution.tags[i].value);
+        }
+    }
+    jsonw_kslice(&w, tag, value);
+    jsonw_obj_end(&w);
+    headers_add(ret, SLICE("x-quorate-metadata"), buf_slice(&tags));
+    headers_add_static(ret, SLICE("content-type"), SLICE("application/json"));
+    buf_deinit(&tags);
+}

@@ -1,0 +1,262 @@
+/* The auth step finds the caller's key. Format and checksum are verified before any lookup, and the
+ * reason for a refusal is revealed only to a caller who presents the right secret. */
+#include "node/pipeline/request/auth.h"
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/auth/jwt.h"
+#include "node/http/server/inner.h"
+
+#define OTHERS_MAX 4
+
+/* The credentials in a request. Clients of other gateways often send two: the gateway's and the
+ * provider's. The provider's is dropped unless the key has `byok: allow`. Quorate keys begin with
+ * "qk-", or were imported and are recognized by their hash. */
+struct presented {
+    struct slice key; /* The first credential that begins with "qk-"; empty if none. */
+    bool differ;      /* There is a second, different one. */
+    struct slice others[OTHERS_MAX];
+    bool vendors[OTHERS_MAX]; /* It was sent where providers expect their keys. */
+    size_t n_others;
+};
+
+static void req_key_add(struct presented *p, struct slice key, bool vendors)
+{
+    key = slice_trim(key);
+    if (key.n > 7 && slice_ieq(slice_of(key.p, 7), SLICE("bearer "))) {
+        key = slice_trim(slice_of(key.p + 7, key.n - 7));
+    }
+    if (slice_starts(key, SLICE("qk-"))) {
+        p->differ = p->differ || (p->key.n > 0 && !slice_eq(p->key, key));
+        p->key = p->key.n > 0 ? p->key : key;
+    } else if (key.n > 0 && p->n_others < OTHERS_MAX) {
+        p->vendors[p->n_others] = vendors;
+        p->others[p->n_others++] = key;
+    }
+}
+
+/* Basic authentication: SDKs that use a key pair may send the key as either part. */
+static void req_key_add_pair(struct req *r, struct presented *p, struct slice text)
+{
+    struct buf b;
+    struct slice pair, user;
+
+    buf_init(&b, 1024);
+    if (base64_decode(slice_trim(text), &b) == 0) {
+        pair = arena_slice(r->arena, buf_slice(&b));
+        if (scan_token(&pair, ':', 512, &user) == 0) {
+            req_key_add(p, slice_starts(user, SLICE("qk-")) ? user : pair, false);
+        }
+    }
+    mem_wipe(b.p, b.n);
+    buf_deinit(&b);
+}
+
+static void req_key_add_header(struct req *r, struct presented *p, const struct header *h)
+{
+    struct slice name = h->name, value = h->value;
+
+    if (slice_eq(name, SLICE("authorization"))) {
+        if (value.n > 7 && slice_ieq(slice_of(value.p, 7), SLICE("bearer "))) {
+            req_key_add(p, value, true);
+        } else if (r->endpoint->handler->basic_auth && value.n > 6 &&
+                   slice_ieq(slice_of(value.p, 6), SLICE("basic "))) {
+            req_key_add_pair(r, p, slice_of(value.p + 6, value.n - 6));
+        }
+    } else if (slice_eq(name, SLICE("x-api-key")) || slice_eq(name, SLICE("x-goog-api-key")) ||
+               slice_eq(name, SLICE("api-key"))) {
+        req_key_add(p, value, true);
+    } else if (slice_eq(name, SLICE("x-portkey-api-key")) ||
+               slice_eq(name, SLICE("helicone-auth")) ||
+               slice_eq(name, SLICE("cf-aig-authorization")) ||
+               slice_eq(name, SLICE("x-litellm-api-key"))) {
+        req_key_add(p, value, false);
+    }
+}
+
+/* Collects credentials from all headers, including repeated ones, and from the query. The same loop
+ * notes the other headers that every request is checked for. */
+static void req_keys_presented(struct req *r, struct presented *p)
+{
+    const struct exchange_request *q = exchange_request(r->exchange);
+    struct slice query = q->query;
+
+    for (size_t i = 0; i < q->headers.n; i++) {
+        const struct header *h = &q->headers.v[i];
+        req_key_add_header(r, p, h);
+        if (h->name.n == 11 && h->name.p[0] == 't' && slice_eq(h->name, SLICE("traceparent"))) {
+            r->log.traceparent = h->value;
+        }
+        r->has_own_headers =
+            r->has_own_headers || (h->name.n > 10 && h->name.p[0] == 'x' && h->name.p[2] == 'q');
+    }
+    while (query.n > 0) {
+        size_t end = slice_find(query, '&');
+        if (slice_starts(query, SLICE("key="))) {
+            req_key_add(p, slice_of(query.p + 4, end - 4), true);
+        }
+        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
+    }
+}
+
+/* Returns the verdict on the first credential that is a known key. That one is never forwarded to a
+ * provider. */
+static enum key_verdict req_key_check(struct req *r, struct presented *p)
+{
+    int64_t now_ms = loop_wall_ms(r->worker->loop);
+    enum key_verdict v = KEY_UNKNOWN;
+
+    if (p->key.n > 0) {
+        return view_key_check(r->view, r->worker->key_memo, p->key, now_ms, &r->caller.key);
+    }
+    if (p->n_others == 0) { /* The node itself sent the request. */
+        return view_key_of_id(r->view, inner_key(r->exchange), now_ms, &r->caller.key);
+    }
+    for (size_t i = 0; i < p->n_others && (v == KEY_UNKNOWN || v == KEY_MALFORMED); i++) {
+        v = view_key_check(r->view, r->worker->key_memo, p->others[i], now_ms, &r->caller.key);
+        p->vendors[i] = p->vendors[i] && (v == KEY_UNKNOWN || v == KEY_MALFORMED);
+    }
+    return v;
+}
+
+/* Recognizes the placeholder that an SDK sends when it was given no key. */
+static bool req_is_no_key(struct slice key)
+{
+    return slice_eq(key, SLICE("OPENAI_API_KEY"));
+}
+
+/* Takes the client's own provider key from the remaining credentials. */
+static void req_vendor_key(struct req *r, const struct presented *p)
+{
+    for (size_t i = 0; i < p->n_others; i++) {
+        if (p->vendors[i] && !req_is_no_key(p->others[i]) &&
+            !slice_eq(p->others[i], r->caller.vendor_key)) {
+            r->caller.several_vendor_keys =
+                r->caller.several_vendor_keys || r->caller.vendor_key.n > 0;
+            r->caller.vendor_key = p->others[i];
+        }
+    }
+}
+
+static enum step_result req_auth_refused(struct req *r, enum key_verdict v)
+{
+    metric_inc(METRIC_auth_refused_total);
+    switch (v) {
+    case KEY_EXPIRED:
+        return req_fail(r, 401, "key_expired", "This key has expired.");
+    case KEY_REVOKED:
+        return req_fail(r, 401, "key_revoked", "This key has been revoked.");
+    case KEY_DISABLED:
+        return req_fail(r, 401, "key_revoked", "This key is disabled.");
+    case KEY_TEAM_BLOCKED:
+        return req_fail(r, 401, "key_revoked", "The team of this key is blocked.");
+    case KEY_OK:
+    case KEY_MALFORMED:
+    case KEY_UNKNOWN:
+        break;
+    }
+    return req_fail(r, 401, "invalid_api_key",
+                    "The API key is not valid. Send a Quorate key (qk-...) as a bearer token.");
+}
+
+/* No key was accepted, for the reason @v. A JWT may stand in for one. */
+static enum step_result req_auth_other(struct req *r, struct presented *p, enum key_verdict v)
+{
+    struct slice token = SLICE("");
+    enum step_result next;
+
+    for (size_t i = 0; i < p->n_others; i++) {
+        if (jwt_has_form(p->others[i])) {
+            token = token.n > 0 ? token : p->others[i];
+            p->vendors[i] = false; /* A JWT is never forwarded to a provider. */
+        }
+    }
+    if (token.n == 0 || p->key.n > 0 || r->worker->oidc == NULL || !view_has_groups(r->view)) {
+        return req_auth_refused(r, v);
+    }
+    next = auth_jwt(r, token, &v);
+    return next == STEP_NEXT && v != KEY_OK ? req_auth_refused(r, v) : next;
+}
+
+/* Requests wait while a starting node joins its cluster, because load balancers that ignore /readyz
+ * send some as soon as the port is open. */
+static enum step_result req_join_wait(struct req *r)
+{
+    struct req_worker *w = r->worker;
+    uint64_t now_ms = loop_now_ms(w->loop);
+
+    if (now_ms < w->join_until_ms) {
+        timer_start(&r->deadline, w->join_until_ms - now_ms);
+        return STEP_WAIT;
+    }
+    (void)req_fail(r, 503, "overloaded", "This node has not joined its cluster yet.");
+    r->error.retry_after_s = 1;
+    r->error.should_retry = 1;
+    return STEP_REFUSED;
+}
+
+static enum step_result req_auth(struct req *r)
+{
+    struct presented p = {.key = {"", 0}};
+    struct view *view = gov_view(r->worker->gov);
+    enum key_verdict v;
+
+    if (view == NULL) {
+        return req_join_wait(r);
+    }
+    if (auth_jwt_is_waiting(r)) {
+        return STEP_WAIT;
+    }
+    timer_stop(&r->deadline);
+    r->view = view_ref(view);
+    req_keys_presented(r, &p);
+    if (p.key.n == 0) { /* Kong's clients use this header. */
+        req_key_add(&p, headers_get(&exchange_request(r->exchange)->headers, "apikey"), false);
+    }
+    if (p.key.n == 0 && p.n_others == 0 && inner_key(r->exchange).n == 0) {
+        metric_inc(METRIC_auth_refused_total);
+        return req_fail(r, 401, "invalid_api_key",
+                        "No API key was sent. Send a Quorate key (qk-...) as a bearer token.");
+    }
+    if (p.differ) {
+        metric_inc(METRIC_auth_refused_total);
+        return req_fail(r, 401, "invalid_api_key", "Two different API keys were sent; send one.");
+    }
+    v = req_key_check(r, &p);
+    if (v != KEY_OK) {
+        enum step_result next = req_auth_other(r, &p, v);
+        if (next != STEP_NEXT) {
+            return next;
+        }
+    }
+    if (r->caller.key->spec.byok == SPEC_BYOK_ALLOW && p.n_others > 0) {
+        req_vendor_key(r, &p);
+    }
+    (void)slice_copy_str(r->caller.key->id, r->record->key, sizeof r->record->key);
+    (void)slice_copy_str(r->caller.key->spec.team, r->record->team, sizeof r->record->team);
+    return STEP_NEXT;
+}
+
+/* During this step the timer only limits the wait for the cluster. */
+static bool req_auth_on_deadline(struct req *r, const struct req_error *e)
+{
+    (void)e;
+    req_resume(r, STEP_AGAIN);
+    return true;
+}
+
+const struct req_step req_auth_step = {"auth", .run = req_auth, .cancel = auth_jwt_cancel,
+                                       .on_deadline = req_auth_on_deadline};
+
+void req_worker_joined(struct req_worker *w)
+{
+    LIST_EACH_SAFE (it, &w->open) {
+        struct req *r = LIST_ENTRY(it, struct req, link);
+        if (r->step->run == req_auth) {
+            req_resume(r, STEP_AGAIN);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+/* A budget or limit with `each` has a separate instance for every value, such as every user. The
+ * first request with a new value waits until the cluster has created the instance, so that it is
+ * limited like all later ones. */
+#include "base/limits.h"
+#include "node/pipeline/request/req.h"
+
+#define EACH_POLL_MS 2 /* The view follows the commit after one turn of the raft loop. */
+
+struct each_wait {
+    struct req *req;
+    struct gov_each *pending; /* The request to the cluster, or NULL. */
+    enum kind kind;           /* Whether a budget or a limit is missing. */
+    bool created;             /* The instance exists, but r->view does not have it yet. */
+    uint64_t until_ms;
+    struct timer timer;
+};
+
+static enum step_result each_fail(struct req *r, int status, const char *why)
+{
+    const struct each_wait *w = r->step_state;
+
+    if (status == Q_ETOOBIG) {
+        (void)req_fail(r, 429, w->kind == KIND_LIMIT ? "rate_limit_exceeded" : "budget_exceeded",
+                       "%s. Ask your operator.", why);
+        r->error.should_retry = 0;
+        return STEP_REFUSED;
+    }
+    (void)req_fail(r, 503, "budget_unavailable",
+                   "The gateway has no leader that could begin a budget for this request.");
+    r->error.retry_after_s = 1;
+    r->error.should_retry = 1;
+    return STEP_REFUSED;
+}
+
+static void each_on_created(void *owner, int status, const char *why)
+{
+    struct each_wait *w = owner;
+
+    w->pending = NULL;
+    timer_stop(&w->timer);
+    if (status != 0) {
+        req_resume(w->req, each_fail(w->req, status, why));
+    } else {
+        w->created = true;
+        timer_start(&w->timer, EACH_POLL_MS);
+    }
+}
+
+/* Either the cluster has not responded in time, or it is time to look for a newer view. */
+static void each_on_timer(struct timer *t)
+{
+    struct each_wait *w = CONTAINER_OF(t, struct each_wait, timer);
+
+    if (w->pending != NULL) {
+        gov_each_cancel(w->pending);
+        w->pending = NULL;
+        req_resume(w->req, each_fail(w->req, Q_ENOQUORUM, ""));
+    } else {
+        req_resume(w->req, STEP_AGAIN);
+    }
+}
+
+/* Switches the request to the newest view, and looks up its key and budgets there. */
+static bool each_renew(struct req *r)
+{
+    struct view *view = gov_view(r->worker->gov), *old = r->view;
+    struct each_wait *w = r->step_state;
+    const struct view_key *key;
+
+    if (view == old) {
+        return true;
+    }
+    key = view_key_find(view, arena_slice(r->arena, r->caller.key->id));
+    if (key == NULL) {
+        (void)req_fail(r, 401, "key_revoked", "This key has been revoked.");
+        return false;
+    }
+    if (w != NULL) {
+        w->created = false;
+    }
+    r->view = view_ref(view);
+    r->caller.key = key;
+    view_unref(old);
+    return req_attribute(r);
+}
+
+static enum step_result each_run(struct req *r)
+{
+    struct view_each lacking[VIEW_EACH_MAX];
+    uint64_t now_ms = loop_now_ms(r->worker->loop);
+    struct each_wait *w = r->step_state;
+
+    if (view_each_lacking(r->view, r->caller.key, &r->caller.attribution, lacking) == 0) {
+        return STEP_NEXT;
+    }
+    if (!each_renew(r)) {
+        return STEP_REFUSED;
+    }
+    if (view_each_lacking(r->view, r->caller.key, &r->caller.attribution, lacking) == 0) {
+        return STEP_NEXT;
+    }
+    if (w == NULL) {
+        w = r->step_state = arena_zalloc(r->arena, sizeof *w);
+        w->req = r;
+        w->until_ms = now_ms + PARK_MS;
+        timer_init(&w->timer, r->worker->loop, each_on_timer);
+    }
+    if (now_ms >= w->until_ms) {
+        return each_fail(r, Q_ENOQUORUM, "");
+    }
+    if (w->created) {
+        timer_start(&w->timer, EACH_POLL_MS);
+        return STEP_WAIT;
+    }
+    w->kind = lacking[0].kind;
+    w->pending = gov_each(r->worker->gov, &lacking[0], each_on_created, w);
+    timer_start(&w->timer, w->until_ms - now_ms);
+    return STEP_WAIT;
+}
+
+static void each_cancel(struct req *r)
+{
+    struct each_wait *w = r->step_state;
+
+    if (w->pending != NULL) {
+        gov_each_cancel(w->pending);
+        w->pending = NULL;
+    }
+    timer_stop(&w->timer);
+}
+
+const struct req_step req_each_step = {"each", .run = each_run, .cancel = each_cancel};

@@ -1,0 +1,141 @@
+/* The request log. Every request leaves a record in the worker's ring, and a row in the telemetry
+ * store if the node has one. */
+#include <string.h>
+
+#include "base/json.h"
+#include "base/log.h"
+#include "node/pipeline/request/req.h"
+#include "node/telemetry/formats/export.h"
+
+#define TRACEPARENT_CHARS 55 /* "00-" trace "-" span "-" flags (W3C Trace Context). */
+#define TRACE_BYTES_MAX   64
+#define META_BYTES        (16u << 10)
+
+/* The request becomes a child of the client's current span. */
+static void row_trace(const struct req *r, struct row *row)
+{
+    struct slice v = r->log.traceparent;
+
+    if (v.n >= TRACEPARENT_CHARS && v.p[2] == '-' && v.p[35] == '-') {
+        row->trace = slice_of(v.p + 3, 32);
+        row->parent = slice_of(v.p + 36, 16);
+    } else if (r->log.trace.n <= TRACE_BYTES_MAX) {
+        row->trace = r->log.trace; /* Later feedback refers to this id. */
+    }
+}
+
+/* The body is stored as guardrails left it, so redacted values stay redacted. */
+static void row_content(const struct req *r, struct row *row)
+{
+    size_t n = r->body.data.n_bytes < ROW_TEXT_BYTES_MAX + 1 ? r->body.data.n_bytes
+                                                             : ROW_TEXT_BYTES_MAX + 1;
+    char *text;
+
+    if (r->log.with_content) {
+        text = arena_alloc(r->arena, n + 1);
+        row->input = slice_of(text, chunkq_peek(&r->body.data, 0, text, n));
+        row->output = r->log.output;
+        row->name = r->record->internal ? SLICE(RECORD_INTERNAL) : SLICE("");
+    }
+}
+
+static void row_attempts(struct jsonw *w, const struct record_attempt *a)
+{
+    jsonw_key(w, EXPORT_ATTEMPTS);
+    jsonw_arr(w);
+    for (; a != NULL; a = a->next) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "provider", a->provider);
+        jsonw_kstr(w, "model", a->model);
+        jsonw_kstr(w, "error", a->code);
+        jsonw_ku64(w, "end_us", a->end_us);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+static void row_meta(const struct req *r, struct buf *out)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    if (r->record->earlier != NULL) {
+        row_attempts(&w, r->record->earlier);
+    }
+    for (size_t i = 0; i < r->caller.attribution.n_tags; i++) {
+        jsonw_key_slice(&w, r->caller.attribution.tags[i].key);
+        jsonw_slice(&w, r->caller.attribution.tags[i].value);
+    }
+    jsonw_obj_end(&w);
+}
+
+static void row_write(const struct req *r)
+{
+    const struct record *rec = r->record;
+    struct row row = {.id = slice_str(rec->id),
+                      .seen_us = (uint64_t)loop_wall_ms(r->worker->loop) * 1000,
+                      .at_us = (uint64_t)rec->at_ms * 1000,
+                      .node = r->worker->node,
+                      .team = slice_str(rec->team),
+                      .key = slice_str(rec->key),
+                      .user = r->caller.attribution.user,
+                      .session = r->caller.attribution.session,
+                      .model_asked = slice_str(rec->model_asked),
+                      .provider = slice_str(rec->provider),
+                      .model = slice_str(rec->model),
+                      .code = slice_str(rec->code),
+                      .why = slice_str(rec->why),
+                      .status = (uint64_t)rec->status,
+                      .attempts = rec->attempts,
+                      .flags =
+                          (rec->stream ? ROW_STREAM : 0) | (rec->client_left ? ROW_CLIENT_LEFT : 0),
+                      .input_tokens = rec->input_tokens,
+                      .output_tokens = rec->output_tokens,
+                      .cached_tokens = r->log.cached_tokens,
+                      .prompt = r->log.prompt,
+                      .prompt_version = r->log.prompt_version,
+                      .chosen = rec->chosen != NULL ? slice_str(rec->chosen) : SLICE(""),
+                      .cost_pusd = (uint64_t)i128_to_i64_sat(rec->cost_pusd),
+                      .total_us = rec->total_us,
+                      .first_byte_us = rec->first_byte_us,
+                      .overhead_us = rec->overhead_us};
+    struct buf meta;
+
+    row_trace(r, &row);
+    row_content(r, &row);
+    if (r->caller.attribution.n_tags == 0 && rec->earlier == NULL) {
+        records_out_add(&r->worker->rows, &row);
+        return;
+    }
+    buf_init(&meta, META_BYTES);
+    row_meta(r, &meta);
+    row.meta = buf_slice(&meta);
+    records_out_add(&r->worker->rows, &row);
+    buf_deinit(&meta);
+}
+
+void req_write_log(struct req *r)
+{
+    struct record *rec = r->record;
+
+    rec->total_us = (uint64_t)(loop_wall_ms(r->worker->loop) - rec->at_ms) * 1000;
+    if (r->error.http != 0) {
+        rec->status = r->error.http;
+        (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);
+        if (!r->error.logged) {
+            record_why(rec, "%s", r->error.message);
+        }
+    }
+    if (r->error.http >= 500) {
+        LOG_WARN("request failed", LOG_STR("id", r->id), LOG_STR("code", r->error.code),
+                 LOG_STR("why", rec->why), LOG_STR("provider", rec->provider));
+    }
+    if (r->endpoint->handler->unlogged) {
+        return;
+    }
+    *record_ring_next(&r->worker->records) = *rec;
+    if (r->worker->rows.to != NULL) {
+        row_write(r);
+    }
+}

@@ -1,0 +1,157 @@
+/* Responses that the gateway writes itself, errors, and the headers that every response has. */
+#include "base/check.h"
+#include "node/pipeline/request/req.h"
+
+/* Reports what is left of the tightest hard dollar budget, rounded down to a millionth. A request
+ * that failed before attribution reports on the budgets of its key. */
+static void req_budget_header(struct req *r, struct headers *h)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    i128 left;
+
+    if (!r->budgets_found && r->caller.key != NULL) {
+        (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
+                             &r->budgets);
+        r->budgets_found = true;
+    }
+    if (gov_usd_left(r->worker->gov, &r->budgets, &left)) {
+        left = left < 0 ? 0 : left / 1000000 * 1000000;
+        headers_add_str(h, "x-quorate-budget-remaining-usd", amount_text(left, 12, text));
+    }
+}
+
+void req_response_headers(struct req *r, struct headers *h)
+{
+    headers_add_static(h, SLICE("x-request-id"), slice_str(r->id));
+    if (r->dialect == DIALECT_ANTHROPIC) {
+        headers_add_static(h, SLICE("request-id"), slice_str(r->id));
+    }
+    if (r->record->attempts > 0) {
+        headers_add_str(h, "x-quorate-attempts", arena_u64(r->arena, r->record->attempts));
+        headers_add_static(h, SLICE("x-quorate-provider"),
+                           arena_slice(r->arena, slice_str(r->record->provider)));
+        headers_add_static(h, SLICE("x-quorate-model"),
+                           arena_slice(r->arena, slice_str(r->record->model)));
+    }
+    if (r->state != NULL && r->endpoint->handler->headers != NULL) {
+        r->endpoint->handler->headers(r, h);
+    }
+    FILTER_EACH (it, r, headers) {
+        it->filter->headers(it->state, h);
+    }
+    req_budget_header(r, h);
+    req_limit_headers(r, h);
+    if (r->exchange != NULL) {
+        uint64_t total_us = loop_now_us(r->worker->loop) - exchange_started_us(r->exchange);
+        uint64_t own_us = total_us > r->log.upstream_us ? total_us - r->log.upstream_us : 0;
+        r->record->overhead_us = own_us;
+        headers_add_str(h, "x-quorate-overhead-us", arena_u64(r->arena, own_us));
+    }
+}
+
+void req_cost_headers(struct req *r, struct headers *h)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    headers_add_str(h, "x-quorate-cost-usd", amount_text(r->record->cost_pusd, 12, text));
+    FILTER_EACH (it, r, cost_headers) {
+        it->filter->cost_headers(it->state, text, h);
+    }
+}
+
+enum step_result req_respond(struct req *r, int status, struct headers *h, struct chunkq *body)
+{
+    ASSERT(!r->responded);
+    r->responded = true;
+    r->record->status = status;
+    if (!r->head_sent) {
+        req_response_headers(r, h);
+        exchange_respond(r->exchange, status, h, (int64_t)body->n_bytes);
+    }
+    (void)exchange_send(r->exchange, body);
+    exchange_end(r->exchange, NULL);
+    return STEP_RESPONDED;
+}
+
+enum step_result req_respond_json(struct req *r, int status, struct headers *h, struct buf *json)
+{
+    struct chunkq body;
+
+    headers_add_static(h, SLICE("content-type"), SLICE("application/json"));
+    chunkq_init(&body);
+    chunkq_add_copy(&body, json->p, json->n);
+    buf_deinit(json);
+    (void)req_respond(r, status, h, &body);
+    chunkq_deinit(&body);
+    return STEP_RESPONDED;
+}
+
+void req_begin_upgrade(struct req *r, struct headers *h)
+{
+    r->responded = true;
+    r->record->status = 101;
+    headers_init(h, r->arena);
+    req_response_headers(r, h);
+}
+
+/* --- errors --- */
+
+struct dialect_error req_dialect_error(const struct req *r)
+{
+    struct slice agent = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
+    const struct req_error *e = &r->error;
+
+    return (struct dialect_error){.http = e->http,
+                                  .code = e->code,
+                                  .message = e->message,
+                                  .param = e->param,
+                                  .request_id = r->id,
+                                  .extra = slice_str(e->extra != NULL ? e->extra : ""),
+                                  /* OpenRouter's SDK accepts only a number as the code. */
+                                  .numbered = slice_ends(agent, SLICE("@openrouter/sdk"))};
+}
+
+static void req_error_body(struct req *r, struct buf *out)
+{
+    const struct dialect_error d = req_dialect_error(r);
+
+    FILTER_EACH (it, r, error_body) {
+        if (it->filter->error_body(it->state, out)) {
+            return;
+        }
+    }
+    dialect_error_body(r->dialect, &d, out);
+}
+
+void req_send_error(struct req *r)
+{
+    const struct req_error *e = &r->error;
+    const struct handler *handler = r->endpoint->handler;
+    struct headers h;
+    struct buf body;
+
+    if (handler->send_error != NULL && handler->send_error(r)) {
+        return;
+    }
+    headers_init(&h, r->arena);
+    buf_init(&body, 16384);
+    req_response_headers(r, &h);
+    req_cost_headers(r, &h);
+    if (e->retry_after_s >= 0 || e->http == 503) { /* A 503 is always worth a retry. */
+        uint64_t s = e->retry_after_s >= 0 ? (uint64_t)e->retry_after_s : 1;
+        headers_add_str(&h, "retry-after",
+                        arena_u64(r->arena, s < RETRY_AFTER_S_MAX ? s : RETRY_AFTER_S_MAX));
+    }
+    if (e->http == 401) {
+        headers_add_static(&h, SLICE("www-authenticate"), SLICE("Bearer realm=\"quorate\""));
+    }
+    if (e->allow != NULL) {
+        headers_add_str(&h, "allow", e->allow);
+    }
+    if (e->should_retry >= 0) {
+        headers_add_str(&h, "x-should-retry", e->should_retry ? "true" : "false");
+    }
+    req_error_body(r, &body);
+    exchange_reply(r->exchange, e->http, "application/json", buf_slice(&body), &h);
+    buf_deinit(&body);
+}

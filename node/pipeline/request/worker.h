@@ -1,0 +1,92 @@
+/* What the requests of one worker thread share: the pipeline's tables, connections, the node's
+ * services and counters for draining.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_REQUEST_WORKER_H_
+#define NODE_PIPELINE_REQUEST_WORKER_H_
+
+#include "base/net/mailbox.h"
+#include "base/rng.h"
+#include "node/gov/gov.h"
+#include "node/http/client/fetch.h"
+#include "node/pipeline/request/endpoint.h"
+#include "node/pipeline/request/filter.h"
+#include "node/policy/singleflight/flight.h"
+#include "node/telemetry/query/find.h"
+#include "node/telemetry/recent/record.h"
+#include "node/telemetry/store/records.h"
+
+#define PIPELINE_STEPS_MAX 48
+
+/* The endpoints, the filters and the resulting lists of steps. pipeline_init() fills it; after that
+ * it is constant and shared by all workers. */
+struct pipeline {
+    const struct endpoint *endpoints;
+    const struct filter *const *filters;
+    size_t n_filters;
+    struct req_step request_steps[PIPELINE_STEPS_MAX];
+    struct req_step call_steps[PIPELINE_STEPS_MAX];
+    struct attempt_step attempt_steps[PIPELINE_STEPS_MAX];
+};
+
+/* The memory that large request bodies occupy, summed over all workers. Thread: any. */
+struct req_bodies {
+    uint64_t bytes_max;
+    _Atomic uint64_t bytes, freed_bytes;
+};
+
+struct req_worker {
+    const struct pipeline *pipeline;
+    struct loop *loop;
+    struct mailbox *mailbox; /* Other threads deliver their results here. */
+    struct gov_worker *gov;
+    struct upstream *upstream;
+    struct rng rng;
+
+    /* The node's configuration and state. */
+    struct slice node, region; /* The node's name and region. */
+    uint64_t quiet_ms; /* A stream gets a keep-alive after this much silence; 0 means never. */
+    uint64_t body_bytes_max;
+    const _Atomic bool *disk_low;
+    /* Until then requests wait for a starting node to join its cluster. */
+    uint64_t join_until_ms;
+    bool leaving; /* The node reports that it is not ready. */
+
+    /* Services. Those that the configuration turns off are NULL. */
+    struct key_memo *key_memo;
+    struct oidc *oidc;           /* Verifies JWTs. */
+    struct record_ring records;  /* The most recent requests, in memory. */
+    struct records_out rows;     /* Rows on their way to the telemetry store. */
+    const struct finder *finder; /* Queries the telemetry stores of all nodes. */
+    struct cache *cache;         /* The node's response cache. */
+    struct nearby *nearby;       /* The index of the semantic cache. */
+    struct flights flights;      /* Cache lookups at other nodes. */
+    struct guard_seen *seen;     /* Texts that have already passed a guardrail. */
+    struct hs_scratch *scratch;  /* Work space for matching guardrail patterns. */
+    struct req_bodies *bodies;
+    struct timer trim_timer; /* Returns the memory of large bodies to the system. */
+
+    /* State that model calls share. */
+    struct chat_scan *scans[DIALECT_N_];     /* A spare request parser for each dialect. */
+    struct chat_answer *answers[DIALECT_N_]; /* A spare response parser for each dialect. */
+    size_t credential_turn; /* Round-robin position for providers with several credentials. */
+    unsigned retry_debt;    /* The spent part of the retry budget; see failover.c. */
+    uint64_t too_many_us;   /* When "too many budgets" was last logged; 0 if never. */
+
+    /* Work that a drain waits for. */
+    struct list open;   /* Requests. */
+    struct list drains; /* Attempts whose client has disconnected, oldest first. */
+    size_t n_open, n_drains;
+    size_t n_background; /* Sessions and calls to other threads, which can outlive a request. */
+    void (*idle_cb)(void *arg);
+    void *idle_arg;
+};
+
+void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, struct loop *l,
+                     struct gov_worker *gov, struct upstream *u, uint64_t body_bytes_max);
+void req_worker_deinit(struct req_worker *w);
+/* Calls @idle once no work is left. The caller limits the time with serve_drain(). */
+void req_worker_drain(struct req_worker *w, void (*idle)(void *arg), void *arg);
+/* Must be called after one of the counters that a drain waits for has been decremented. */
+void req_worker_check_idle(struct req_worker *w);
+
+#endif /* NODE_PIPELINE_REQUEST_WORKER_H_ */

@@ -1,0 +1,296 @@
+/* The response cache filter looks up each attempt after the rate limits, which count cache hits,
+ * and before the budgets, which do not.
+ *
+ *   hit    the stored bytes are sent again; a response that is still arriving is shared as it arrives
+ *   miss   similar questions and other nodes are tried, and then this attempt fills the entry */
+#include "base/check.h"
+#include "base/metrics.h"
+#include "node/policy/filters/cache_i.h"
+#include "node/policy/filters/filters.h"
+
+static struct cache_state *cache_state_of(const struct attempt *a)
+{
+    return filter_state(a->req, &cache_filter);
+}
+
+/* --- serving a hit --- */
+
+static void cache_stop_reading(struct cache_state *c)
+{
+    timer_stop(&c->timer);
+    cache_close(c->reader);
+    c->reader = NULL;
+}
+
+static void cache_record_hit(struct cache_state *c, const struct cache_source *s, bool stored)
+{
+    struct req *r = c->req;
+    int64_t now_ms = loop_wall_ms(r->worker->loop);
+
+    c->status = c->semantic_hit ? "similar" : stored ? "hit" : "shared";
+    c->age_s = now_ms > s->at_ms ? (now_ms - s->at_ms) / 1000 : 0;
+    (void)slice_copy_str(slice_str(s->provider), r->record->provider, sizeof r->record->provider);
+    (void)slice_copy_str(slice_str(s->model), r->record->model, sizeof r->record->model);
+    record_why(r->record, "answered by the cache");
+    if (stored) {
+        metric_inc(METRIC_cache_hits_total);
+    } else {
+        metric_inc(METRIC_cache_shared_total);
+    }
+}
+
+static void cache_count_permits(struct attempt *a)
+{
+    struct bound one = {.amount = {0}};
+
+    one.amount[UNIT_REQUESTS] = 1;
+    permit_hold_sent(&a->permits);
+    permit_hold_end(&a->permits, &one);
+}
+
+static void cache_respond(struct cache_state *c, int64_t length)
+{
+    struct req *r = c->req;
+    struct call *call = call_of(r);
+    struct headers h;
+
+    cache_record_hit(c, cache_source(c->reader), cache_was_kept(c->reader));
+    headers_init(&h, r->arena);
+    if (call->facts->stream) {
+        headers_add_static(&h, SLICE("content-type"), SLICE("text/event-stream; charset=utf-8"));
+        call_stream_headers(&h);
+    } else {
+        headers_add_static(&h, SLICE("content-type"), SLICE("application/json"));
+    }
+    req_response_headers(r, &h);
+    req_cost_headers(r, &h);
+    r->responded = true;
+    r->record->status = 200;
+    r->record->first_byte_us = loop_now_us(r->worker->loop) - exchange_started_us(r->exchange);
+    if (!r->head_sent) {
+        exchange_respond(r->exchange, 200, &h, length);
+    }
+}
+
+static enum step_result cache_send_last(struct cache_state *c, struct chunkq *q)
+{
+    struct attempt *a = c->attempt;
+
+    call_filter_output(a->call, q, a->stream ? OUTPUT_LAST : OUTPUT_DOCUMENT);
+    if (!a->req->responded) {
+        cache_respond(c, (int64_t)q->n_bytes);
+    }
+    (void)exchange_send(a->req->exchange, q);
+    exchange_end(a->req->exchange, NULL);
+    cache_count_permits(a);
+    return STEP_RESPONDED;
+}
+
+/* Part of a shared stream has been sent, and the rest will never arrive. */
+static enum step_result cache_broken(struct attempt *a)
+{
+    attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut.");
+    cache_count_permits(a);
+    return STEP_RESPONDED;
+}
+
+static enum step_result cache_read_on(struct cache_state *c)
+{
+    struct req *r = c->req;
+    struct call *call = call_of(r);
+    enum step_result next = STEP_WAIT;
+    enum cache_news news;
+    struct chunkq q;
+
+    chunkq_init(&q);
+    news = cache_read(c->reader, !call->facts->stream, &q);
+    if (news == CACHE_WHOLE) {
+        next = cache_send_last(c, &q);
+    } else if (news != CACHE_MORE) {
+        c->off = c->off || news == CACHE_BROKEN;
+        next = r->responded ? cache_broken(c->attempt) : STEP_AGAIN;
+    } else if (q.n_bytes > 0) {
+        if (!r->responded) {
+            cache_respond(c, -1);
+        }
+        call->keepalive.saw_output = true;
+        call_filter_output(call, &q, OUTPUT_PART);
+        (void)exchange_send(r->exchange, &q);
+    }
+    chunkq_deinit(&q);
+    if (next != STEP_WAIT) {
+        cache_stop_reading(c);
+    }
+    return next;
+}
+
+static void cache_on_news(void *owner)
+{
+    struct cache_state *c = owner;
+    enum step_result next;
+
+    timer_stop(&c->timer);
+    next = cache_read_on(c);
+    if (next != STEP_WAIT) {
+        attempt_resume(c->attempt, next);
+    }
+}
+
+/* A disk that is too slow counts as a miss. */
+static void cache_on_timer(struct timer *t)
+{
+    struct cache_state *c = CONTAINER_OF(t, struct cache_state, timer);
+
+    if (!cache_is_loaded(c->reader)) {
+        return; /* The read has finished, and cache_on_news() follows. */
+    }
+    cache_waited(c->reader);
+    cache_stop_reading(c);
+    attempt_resume(c->attempt, STEP_AGAIN);
+}
+
+/* --- after a local miss --- */
+
+static void cache_on_decided(void *owner, bool mine)
+{
+    struct cache_state *c = owner;
+
+    c->flight = NULL;
+    if (!mine) {
+        c->fill = NULL; /* Another node's response is filling the entry, so read that. */
+    }
+    attempt_resume(c->attempt, mine ? STEP_NEXT : STEP_AGAIN);
+}
+
+static enum step_result cache_try_other_nodes(struct cache_state *c)
+{
+    if (!c->refresh) {
+        c->flight = flight_start(&c->req->worker->flights, c->attempt->view, c->key, c->fill,
+                                 cache_on_decided, c);
+    }
+    return c->flight != NULL ? STEP_WAIT : STEP_NEXT;
+}
+
+static void cache_on_semantic(struct attempt *a, bool found)
+{
+    struct cache_state *c = cache_state_of(a);
+    enum step_result next;
+    int64_t until_ms;
+
+    c->semantic_pending = false;
+    if (found && !c->spec->shadow) {
+        c->reader = cache_join(a->worker->cache, cache_semantic_key(c->semantic),
+                               loop_wall_ms(a->worker->loop), true, a->worker->mailbox,
+                               cache_on_news, c, &until_ms);
+    }
+    if (c->reader != NULL) {
+        c->semantic_hit = true;
+        cache_drop(a->worker->cache, c->fill, false);
+        c->fill = NULL;
+        return; /* cache_on_news() follows. */
+    }
+    next = cache_try_other_nodes(c);
+    if (next != STEP_WAIT) {
+        attempt_resume(a, next);
+    }
+}
+
+static enum step_result cache_on_miss(struct cache_state *c)
+{
+    c->status = c->refresh ? "refresh" : "miss";
+    if (c->spec->embeddings.n > 0 && c->semantic == NULL && !c->refresh) {
+        c->semantic = cache_semantic_start(c->attempt, c->spec, req_body_text(c->req), c->key,
+                                           cache_on_semantic);
+        c->semantic_pending = c->semantic != NULL;
+    }
+    return c->semantic_pending ? STEP_WAIT : cache_try_other_nodes(c);
+}
+
+/* --- the filter --- */
+
+static struct cache_state *cache_attach(struct attempt *a, const struct spec_cache *spec)
+{
+    struct req *r = a->req;
+    struct slice option = headers_get(&exchange_request(r->exchange)->headers, "x-quorate-cache");
+    struct cache_state *c = filter_attach(r, &cache_filter, sizeof *c);
+
+    c->req = r;
+    c->spec = spec;
+    timer_init(&c->timer, r->worker->loop, cache_on_timer);
+    c->refresh = slice_eq(option, SLICE("refresh"));
+    c->off = slice_eq(option, SLICE("off")) || !cache_request_is_cacheable(a->call) ||
+             !cache_request_key(a, req_body_text(r), SLICE(""), c->key);
+    c->status = c->off ? "bypass" : c->refresh ? "refresh" : "miss";
+    if (!c->off) {
+        metric_inc(METRIC_cache_asked_total);
+    }
+    return c;
+}
+
+static enum step_result cache_lookup(struct attempt *a)
+{
+    struct req_worker *w = a->worker;
+    struct cache_state *c;
+
+    if (a->candidate.route == NULL || w->cache == NULL || !a->call->plan.route->spec.cache.on) {
+        return STEP_NEXT;
+    }
+    c = cache_state_of(a);
+    if (c == NULL) {
+        c = cache_attach(a, &a->call->plan.route->spec.cache);
+    }
+    if (c->off || c->fill != NULL) {
+        return STEP_NEXT;
+    }
+    c->attempt = a;
+    if (cache_get(w->cache, c->key, loop_wall_ms(w->loop), c->refresh, w->mailbox, cache_on_news, c,
+                  &c->fill, &c->reader) == CACHE_FILL) {
+        return cache_on_miss(c);
+    }
+    if (cache_was_kept(c->reader)) {
+        return cache_read_on(c);
+    }
+    c->status = "shared"; /* A keep-alive may send the head before any data arrives. */
+    if (cache_is_loaded(c->reader)) {
+        timer_start(&c->timer, CACHE_DISK_MS);
+    }
+    return STEP_WAIT;
+}
+
+static void cache_cancel(struct attempt *a)
+{
+    struct cache_state *c = cache_state_of(a);
+
+    if (c->semantic_pending) {
+        cache_semantic_cancel(c->semantic);
+        c->semantic_pending = false;
+    }
+    if (c->flight != NULL) {
+        flight_leave(c->flight);
+        c->flight = NULL;
+    }
+    cache_stop_reading(c);
+}
+
+static void cache_response_headers(void *state, struct headers *h)
+{
+    const struct cache_state *c = state;
+
+    headers_add_str(h, "x-quorate-cache", c->status);
+    if (c->age_s > 0) {
+        headers_add_str(h, "age", arena_u64(c->req->arena, (uint64_t)c->age_s));
+    }
+}
+
+static void cache_on_end(void *state)
+{
+    struct cache_state *c = state;
+
+    if (c->fill != NULL) {
+        cache_drop(c->req->worker->cache, c->fill, c->req->error.http != 0);
+    }
+}
+
+const struct filter cache_filter = {
+    "cache", .permitted = {.run = cache_lookup, .cancel = cache_cancel}, .send = cache_fill_begin,
+    .headers = cache_response_headers, .end = cache_on_end};

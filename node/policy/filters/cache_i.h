@@ -1,0 +1,61 @@
+/* What the files of the cache filter share. The cache itself is in node/policy/cache. */
+#ifndef NODE_POLICY_FILTERS_CACHE_I_H_
+#define NODE_POLICY_FILTERS_CACHE_I_H_
+
+#include "node/pipeline/attempt/attempt.h"
+#include "node/policy/cache/cache.h"
+#include "node/policy/cache/nearby.h"
+
+/* The filter's state. It is attached by the first attempt of a request whose route has a cache. */
+struct cache_state {
+    struct attempt *attempt;       /* The attempt that is looking up the cache. */
+    const struct spec_cache *spec; /* Owned by the request's view. */
+    uint8_t key[CACHE_KEY_BYTES];
+    bool refresh; /* The client wants a new response, even if one is cached. */
+    bool off;     /* The request neither reads nor fills the cache. */
+
+    struct cache_reader *reader; /* A response that is being read, or NULL. */
+    struct timer timer;          /* Limits the wait for the disk. */
+    struct flight *flight;       /* A lookup at other nodes, or NULL. */
+    /* The entry that this request must fill. NULL while an attempt is filling it. */
+    struct cache_answer *fill;
+
+    struct cache_semantic *semantic; /* NULL if no semantic lookup was made. */
+    bool semantic_pending, semantic_hit;
+
+    struct req *req;
+    const char *status; /* The x-quorate-cache header. */
+    int64_t age_s;      /* The Age header. */
+};
+
+/* --- cache_request.c --- */
+
+/* Whether the response depends on nothing but the request. */
+bool cache_request_is_cacheable(const struct call *call);
+/* Computes the key of the attempt's request with @body; @extra separates keys for other purposes.
+ * Returns false if the body is too large or cannot be normalized. */
+bool cache_request_key(struct attempt *a, struct slice body, struct slice extra,
+                       uint8_t key[CACHE_KEY_BYTES]);
+
+/* --- cache_fill.c --- */
+
+/* The filter's send() hook: the attempt takes over the entry that the request must fill. */
+void cache_fill_begin(struct attempt *a);
+
+/* --- cache_semantic.c --- */
+
+/* Looks for a cached response to a similar question. Returns NULL if the request has no question to
+ * compare. Otherwise @done is called once, never from inside this call. */
+struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec_cache *spec,
+                                            struct slice body, const uint8_t key[CACHE_KEY_BYTES],
+                                            void (*done)(struct attempt *a, bool found));
+void cache_semantic_cancel(struct cache_semantic *s);
+/* Returns the key of the response that was found. */
+const uint8_t *cache_semantic_key(const struct cache_semantic *s);
+/* Copies a finished lookup into the attempt's arena. */
+struct cache_semantic *cache_semantic_copy(struct attempt *a, const struct cache_semantic *s);
+/* Adds the question to the index, now that its @response is cached until @until_ms. */
+void cache_semantic_add(struct attempt *a, struct cache_semantic *s, const struct chunkq *response,
+                        int64_t until_ms);
+
+#endif /* NODE_POLICY_FILTERS_CACHE_I_H_ */

@@ -1,0 +1,26 @@
+/* Compatibility with other gateways. Their clients keep their paths, headers and body fields, which
+ * node/policy/compat parses into options. compat_detect.c attaches the filter, compat.c applies the
+ * options, and compat_routing.c builds the plan that they ask for. Other clients pay nothing for
+ * this. */
+#ifndef NODE_POLICY_FILTERS_COMPAT_H_
+#define NODE_POLICY_FILTERS_COMPAT_H_
+
+#include "node/pipeline/call/call.h"
+#include "node/policy/compat/habit.h"
+
+/* Returns the options that the request sets in another gateway's terms, or NULL if it has none. */
+const struct habits *compat_filter_options(const struct req *r);
+
+/* --- between the three files --- */
+
+struct compat_state {
+    struct req *req;
+    struct habits *options;
+};
+
+/* Attaches the filter, and returns empty options for a client of the gateway @of. */
+struct habits *compat_filter_attach(struct req *r, enum habit_of of);
+/* The filter's plan() hook. */
+int compat_filter_plan(void *state, const struct route_ask *q, bool near_end);
+
+#endif /* NODE_POLICY_FILTERS_COMPAT_H_ */

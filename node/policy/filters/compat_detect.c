@@ -1,0 +1,82 @@
+/* Recognizes a client of another gateway by its path, its headers or its body. */
+#include "node/policy/filters/compat.h"
+#include "node/policy/filters/filters.h"
+
+static bool detect_alias(struct slice path, struct arena *a, struct slice *ret)
+{
+    struct slice provider;
+    enum habit_of of;
+
+    return habit_door(path, a, ret, &provider, &of);
+}
+
+/* Most headers are ruled out by their first three letters. */
+static bool detect_is_foreign(struct slice name)
+{
+    char a = name.p[0], b = name.p[1], c = name.p[2];
+
+    return (a == 'x'   ? c == 'p' || c == 'l' || c == 'o' || c == 't'
+            : a == 'h' ? b != 'o'
+                       : a == 'c' && b == 'f') &&
+           habit_is_header(name);
+}
+
+static enum step_result detect_in_head(struct req *r)
+{
+    const struct headers *from = &exchange_request(r->exchange)->headers;
+    struct slice provider = SLICE(""), path;
+    enum habit_of of = HABIT_NOBODY;
+    bool foreign = r->alias.n > 0 && habit_door(r->alias, r->arena, &path, &provider, &of);
+    struct habits *h;
+
+    for (size_t i = 0; i < from->n && !foreign; i++) {
+        foreign = from->v[i].name.n >= 7 && detect_is_foreign(from->v[i].name);
+    }
+    if (!foreign) {
+        return STEP_NEXT;
+    }
+    h = compat_filter_attach(r, of);
+    h->provider = provider;
+    for (size_t i = 0; i < from->n; i++) {
+        habit_header(h, from->v[i].name, from->v[i].value);
+    }
+    return STEP_NEXT;
+}
+
+/* Providers use LiteLLM's field names too. The fields are meant for the gateway if they name a
+ * prompt or guardrail that exists here. */
+static bool detect_names_resource(const struct req *r, yyjson_val *body)
+{
+    yyjson_val *one, *guards = yyjson_obj_get(body, "guardrails");
+    bool ours = view_prompt_find(r->view, r->caller.key,
+                                 json_slice(yyjson_obj_get(body, "prompt_id"))) != NULL;
+    size_t i, n;
+
+    yyjson_arr_foreach(guards, i, n, one)
+    {
+        yyjson_obj_iter it = yyjson_obj_iter_with(one); /* An item is "name" or {"name": ...}. */
+        yyjson_val *name = yyjson_is_obj(one) ? yyjson_obj_iter_next(&it) : one;
+        ours = ours || view_guard_exists(r->view, json_slice(name));
+    }
+    return ours;
+}
+
+static enum step_result detect_in_body(struct req *r)
+{
+    yyjson_doc *doc = NULL;
+
+    /* A body that was expanded from a stored prompt is not the client's own. */
+    if (!call_of(r)->facts->litellm || compat_filter_options(r) != NULL || r->log.prompt.n > 0) {
+        return STEP_NEXT;
+    }
+    if (json_parse_loose_raw(req_body_text(r), &doc) == 0 &&
+        detect_names_resource(r, yyjson_doc_get_root(doc))) {
+        (void)compat_filter_attach(r, HABIT_LITELLM);
+    }
+    yyjson_doc_free(doc);
+    return STEP_NEXT;
+}
+
+const struct filter compat_detect_filter = {"compat_detect", .alias = detect_alias,
+                                            .request.run = detect_in_head,
+                                            .rewrite.run = detect_in_body};

@@ -1,0 +1,369 @@
+#include "node/policy/filters/guardrails.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/json.h"
+#include "base/metrics.h"
+#include "node/http/server/inner.h"
+#include "node/policy/filters/compat.h"
+#include "node/policy/filters/filters.h"
+#include "node/policy/filters/guardrails_i.h"
+
+#define GUARD_BODY_BYTES_MAX (512u << 20)
+#define GUARD_POLL_MS        5
+#define GUARD_WAIT_MS        15000 /* How long a request waits for patterns to be compiled. */
+
+/* --- refusals --- */
+
+void guardrails_note_refusal(struct guardrails_state *g, const struct guard_case *c,
+                             bool in_response)
+{
+    if (c->by != NULL) {
+        g->by = arena_strdup(g->call->req->arena, guard_rules_name(c->by));
+        g->what = arena_strdup(g->call->req->arena, slice_str(c->what));
+        g->in_response = in_response;
+    }
+}
+
+/* @where is the field that holds the finding, or "" if that is not known. */
+static enum step_result guard_refuse(struct guardrails_state *g, const char *where)
+{
+    struct req *r = g->call->req;
+    const struct guard_case *c = &g->c;
+    struct slice reply = c->by != NULL ? guard_rules_spec(c->by)->answer : SLICE("");
+
+    metric_inc(METRIC_guard_blocked_total);
+    guardrails_note_refusal(g, c, false);
+    if (c->by == NULL) {
+        return req_fail(r, 403, "guardrail_blocked",
+                        "The request cannot be checked: it is too deep, or no good JSON.");
+    }
+    if (reply.n > 0 && call_is_chat(g->call)) {
+        record_why(r->record, "guardrail %.*s: %s", SLICE_FMT(guard_rules_name(c->by)), c->what);
+        return guardrails_reply(g->call, reply);
+    }
+    (void)req_fail(
+        r, 403, "guardrail_blocked",
+        "The guardrail %.*s does not let this request pass: %s in %s. Take it out there: "
+        "it would be sent again with every turn.",
+        SLICE_FMT(guard_rules_name(c->by)), c->what, where[0] != 0 ? where : "the request");
+    r->error.param = where[0] != 0 ? arena_strdup(r->arena, slice_str(where)) : NULL;
+    r->error.should_retry = 0;
+    return STEP_REFUSED;
+}
+
+enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
+                                                  struct slice name)
+{
+    return (g->on & SPEC_ON_OUTPUT) == 0
+               ? STEP_NEXT
+               : req_fail(r, 403, "guardrail_blocked",
+                          "The guardrail %.*s cannot judge answers that are fetched later.",
+                          SLICE_FMT(name));
+}
+
+/* Portkey's clients recognize a refusal by the status 446 and by `hook_results`. */
+static bool guard_error_body(void *state, struct buf *out)
+{
+    const struct guardrails_state *g = state;
+    struct req *r = g->call->req;
+    const struct habits *compat = compat_filter_options(r);
+    struct jsonw w;
+
+    if (g->by == NULL || compat == NULL || compat->of != HABIT_PORTKEY ||
+        r->dialect != DIALECT_OPENAI || strcmp(r->error.code, "guardrail_blocked") != 0) {
+        return false;
+    }
+    r->error.http = 446;
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "error");
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "message", r->error.message);
+    jsonw_kstr(&w, "type", "hooks_failed");
+    jsonw_key(&w, "param");
+    jsonw_null(&w);
+    jsonw_kstr(&w, "code", r->error.code);
+    jsonw_obj_end(&w);
+    jsonw_key(&w, "hook_results");
+    jsonw_obj(&w);
+    jsonw_key(&w, g->in_response ? "before_request_hooks" : "after_request_hooks");
+    jsonw_raw(&w, SLICE("[]"));
+    jsonw_key(&w, g->in_response ? "after_request_hooks" : "before_request_hooks");
+    jsonw_arr(&w);
+    jsonw_obj(&w);
+    jsonw_kbool(&w, "verdict", false);
+    jsonw_kstr(&w, "id", g->by);
+    jsonw_kstr(&w, "type", "guardrail");
+    jsonw_kbool(&w, "transformed", false);
+    jsonw_kbool(&w, "async", false);
+    jsonw_key(&w, "checks");
+    jsonw_arr(&w);
+    jsonw_obj(&w);
+    jsonw_kbool(&w, "verdict", false);
+    jsonw_kstr(&w, "id", g->what);
+    jsonw_obj_end(&w);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    return true;
+}
+
+/* --- which guardrails apply --- */
+
+/* Reads the guardrails that the client asks for in addition, in x-quorate-guardrails or in another
+ * gateway's terms. */
+static bool guard_read_names(struct req *r)
+{
+    struct slice list = req_own_header(r, "x-quorate-guardrails");
+    const struct habits *compat = compat_filter_options(r);
+    const struct habit_names *more = compat != NULL ? &compat->guards : NULL;
+    struct slice *names;
+    size_t n = 0;
+
+    if (list.n == 0 && (more == NULL || more->n == 0)) {
+        return true;
+    }
+    names = arena_zalloc(r->arena, 2 * GUARD_RULES_MAX * sizeof *names);
+    for (size_t i = 0; more != NULL && i < more->n; i++) {
+        names[n++] = more->v[i];
+    }
+    while (list.n > 0 && n < 2 * GUARD_RULES_MAX) {
+        size_t end = slice_find(list, ',');
+        struct slice one = slice_trim(slice_of(list.p, end));
+        names[n] = one;
+        n += one.n > 0;
+        list = end < list.n ? slice_of(list.p + end + 1, list.n - end - 1) : SLICE("");
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (!view_guard_exists(r->view, names[i])) {
+            (void)req_fail(r, 400, "invalid_request", "There is no guardrail %.*s.",
+                           SLICE_FMT(names[i]));
+            r->error.param =
+                more != NULL && i < more->n ? compat->guards_param : "x-quorate-guardrails";
+            return false;
+        }
+    }
+    r->caller.attribution.guards = names;
+    r->caller.attribution.n_guards = n;
+    return list.n == 0;
+}
+
+static void guard_on_timer(struct timer *t)
+{
+    req_resume(CONTAINER_OF(t, struct guardrails_state, timer)->call->req, STEP_AGAIN);
+}
+
+/* Attaches the filter if any guardrail applies. Returns false after req_fail(). */
+static bool guard_begin(struct req *r, struct guardrails_state **ret)
+{
+    struct guard_rules *found[GUARD_RULES_MAX];
+    struct guardrails_state *g;
+    size_t n;
+
+    if (exchange_is_inner(r->exchange)) { /* Checking a judge's own call would recurse. */
+        return true;
+    }
+    if (!guard_read_names(r)) {
+        return false;
+    }
+    if (!view_guards_find(r->view, r->caller.key, &r->caller.attribution, found, GUARD_RULES_MAX,
+                          &n)) {
+        (void)req_fail(r, 400, "invalid_request", "More than %d guardrails match this request.",
+                       GUARD_RULES_MAX);
+        return false;
+    }
+    if (n > 0) {
+        g = *ret = filter_attach(r, &guardrails_filter, sizeof *g);
+        g->call = call_of(r);
+        g->c.arena = r->arena;
+        g->c.scratch = &r->worker->scratch;
+        g->c.seen = r->worker->seen;
+        g->c.n_rules = n;
+        memcpy(g->c.rules, found, n * sizeof *found);
+        view_mark_key(r->view, r->caller.key, g->c.key);
+        g->until_ms = loop_now_ms(r->worker->loop) + GUARD_WAIT_MS;
+        timer_init(&g->timer, r->worker->loop, guard_on_timer);
+    }
+    return true;
+}
+
+void guardrails_filter_cache_key(const struct req *r, struct buf *b)
+{
+    const struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    for (size_t i = 0; g != NULL && i < g->c.n_rules; i++) {
+        buf_add_slice(b, guard_rules_name(g->c.rules[i]));
+        buf_add_u64le(b, guard_rules_revision(g->c.rules[i]));
+    }
+}
+
+/* --- local checks of the request --- */
+
+/* Refuses a call that the guardrail could not inspect, rather than letting it through unchecked. */
+static enum step_result guard_check_api(struct call *call, const struct guard_rules *rules)
+{
+    if (call->api->check_guardrail != NULL) {
+        return call->api->check_guardrail(call, guard_rules_spec(rules), guard_rules_name(rules));
+    }
+    return call->facts->background
+               ? guardrails_filter_check_deferred(call->req, guard_rules_spec(rules),
+                                                  guard_rules_name(rules))
+               : STEP_NEXT;
+}
+
+static enum step_result guard_check_body(struct guardrails_state *g)
+{
+    enum step_result next = STEP_NEXT;
+    char where[64] = "";
+    struct buf out;
+
+    buf_init(&out, GUARD_BODY_BYTES_MAX);
+    if (guard_request(&g->c, req_body_text(g->call->req), &out, where) != 0) {
+        next = guard_refuse(g, where);
+    } else if (out.n > 0) {
+        next = call_set_body(g->call, buf_slice(&out)) ? STEP_NEXT : STEP_REFUSED;
+    }
+    buf_deinit(&out);
+    if (g->c.n_found > 0) {
+        metric_inc(METRIC_guard_found_total);
+    }
+    /* Placeholders can only be restored in a complete document. */
+    g->call->buffers_document = g->call->buffers_document || g->c.marks != NULL;
+    return next;
+}
+
+static enum step_result guard_run(struct req *r)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    if (g == NULL && !guard_begin(r, &g)) {
+        return STEP_REFUSED;
+    }
+    if (g == NULL) {
+        return STEP_NEXT;
+    }
+    for (size_t i = 0; i < g->c.n_rules; i++) {
+        enum guard_ready ready = guard_rules_ready(g->c.rules[i]);
+        if (guard_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {
+            return STEP_REFUSED;
+        }
+        if (ready == GUARD_COMING && loop_now_ms(r->worker->loop) < g->until_ms) {
+            timer_start(&g->timer, GUARD_POLL_MS);
+            return STEP_WAIT;
+        }
+        if (ready != GUARD_READY) {
+            return req_fail(r, 503, "guardrail_unavailable",
+                            "The guardrail %.*s cannot be used on this node now.",
+                            SLICE_FMT(guard_rules_name(g->c.rules[i])));
+        }
+    }
+    return guard_check_body(g);
+}
+
+static void guard_cancel(struct req *r)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    timer_stop(&g->timer);
+}
+
+/* --- restoring redacted values --- */
+
+static void guard_restore(void *state, struct chunkq *q, enum filter_output part)
+{
+    struct guardrails_state *g = state;
+
+    if (g->c.marks == NULL) {
+        return;
+    }
+    if (g->restore == NULL) {
+        g->restore = guard_flow_new(&g->c, g->call->req->dialect, true);
+    }
+    if (g->call->facts->stream) {
+        (void)guard_flow_feed(g->restore, q, part != OUTPUT_PART);
+    } else {
+        (void)guard_flow_whole(g->restore, q);
+    }
+}
+
+static void guard_end(void *state)
+{
+    guard_flow_free(((struct guardrails_state *)state)->restore);
+}
+
+const struct filter guardrails_filter = {"guardrails",
+                                         .access = {.run = guard_run, .cancel = guard_cancel},
+                                         .send = guardrails_check_response,
+                                         .output = guard_restore,
+                                         .error_body = guard_error_body,
+                                         .end = guard_end};
+
+/* --- external checks of the request: a filter of their own, which shares the state --- */
+
+static enum step_result guard_external_result(struct guardrails_state *g)
+{
+    struct req *r = g->call->req;
+    struct guard_case *c = &g->c;
+    enum step_result next = STEP_NEXT;
+    enum external_verdict is;
+    struct buf out;
+
+    buf_init(&out, GUARD_BODY_BYTES_MAX);
+    is = guardrails_external_end(g->external, &out);
+    g->external = NULL;
+    if (is == EXTERNAL_FAILED) {
+        next = req_fail(r, 503, "guardrail_unavailable",
+                        "The guardrail %.*s gets no answer now, and lets nothing pass without.",
+                        SLICE_FMT(guard_rules_name(c->by)));
+        r->error.retry_after_s = 1;
+    } else if (is == EXTERNAL_REFUSED) {
+        next = guard_refuse(g, "");
+    } else if (is == EXTERNAL_REWRITTEN) {
+        next = call_set_body(g->call, buf_slice(&out)) ? STEP_NEXT : STEP_REFUSED;
+    }
+    buf_deinit(&out);
+    return next;
+}
+
+static void guard_on_external(void *owner)
+{
+    struct guardrails_state *g = owner;
+
+    req_resume(g->call->req, guard_external_result(g));
+}
+
+static enum step_result guard_external_run(struct req *r)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    if (g == NULL || !guardrails_external_needed(&g->c, SPEC_ON_INPUT)) {
+        return STEP_NEXT;
+    }
+    g->external = guardrails_external_start(&(struct external_query){.req = r,
+                                                                     .arena = r->arena,
+                                                                     .guard = &g->c,
+                                                                     .side = SPEC_ON_INPUT,
+                                                                     .kind = DOC_REQUEST,
+                                                                     .doc = req_body_text(r),
+                                                                     .done = guard_on_external,
+                                                                     .owner = g});
+    if (g->external != NULL) {
+        return STEP_WAIT;
+    }
+    return g->c.by != NULL ? guard_refuse(g, "") : STEP_NEXT;
+}
+
+static void guard_external_cancel(struct req *r)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    guardrails_external_cancel(g->external);
+    g->external = NULL;
+}
+
+const struct filter guardrails_external_filter = {
+    "guardrails_external", .access = {.run = guard_external_run, .cancel = guard_external_cancel}};

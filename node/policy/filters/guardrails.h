@@ -1,0 +1,17 @@
+/* Guardrails in the pipeline. The checks themselves are in node/policy/guardrails.
+ *
+ * The request is checked before it is routed, and the response after it is translated. A cached
+ * response has passed the checks but still holds placeholders, so each client gets its own redacted
+ * values back. */
+#ifndef NODE_POLICY_FILTERS_GUARDRAILS_H_
+#define NODE_POLICY_FILTERS_GUARDRAILS_H_
+
+#include "node/pipeline/call/call.h"
+
+/* Adds the guardrails that apply to @r, with their revisions, to a cache key. */
+void guardrails_filter_cache_key(const struct req *r, struct buf *b);
+/* For a response that the client fetches later: refuses the request if @g checks output. */
+enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
+                                                  struct slice name);
+
+#endif /* NODE_POLICY_FILTERS_GUARDRAILS_H_ */

@@ -1,0 +1,56 @@
+/* What the files of the guardrails filter share. */
+#ifndef NODE_POLICY_FILTERS_GUARDRAILS_I_H_
+#define NODE_POLICY_FILTERS_GUARDRAILS_I_H_
+
+#include "node/pipeline/attempt/attempt.h"
+#include "node/policy/guardrails/flow.h"
+#include "node/policy/guardrails/text.h"
+#include "node/policy/guardrails/texts.h"
+
+/* The filter's state. It is attached only if a guardrail applies to the request. */
+struct guardrails_state {
+    struct call *call;
+    struct guard_case c;
+    struct guard_flow *restore;           /* Puts redacted values back into the response. */
+    struct guardrails_external *external; /* Checks of the request that are in flight, or NULL. */
+    struct timer timer;                   /* Polls while patterns are being compiled. */
+    uint64_t until_ms;
+    const char *by, *what; /* The guardrail that refused, and what it found. */
+    bool in_response;      /* It refused the response, not the request. */
+};
+
+/* Remembers which guardrail of @c has refused, for the error body. */
+void guardrails_note_refusal(struct guardrails_state *g, const struct guard_case *c,
+                             bool in_response);
+/* guardrails_response.c: the filter's send() hook. */
+void guardrails_check_response(struct attempt *a);
+/* guardrails_reply.c: responds with @text as if a model had generated it. */
+enum step_result guardrails_reply(struct call *call, struct slice text);
+
+/* --- guardrails_external.c --- */
+
+struct external_query {
+    struct req *req; /* It must outlive the checks, or cancel them. */
+    struct arena *arena;
+    struct guard_case *guard;
+    unsigned side; /* SPEC_ON_INPUT or SPEC_ON_OUTPUT. */
+    enum doc_kind kind;
+    struct slice doc;          /* The request or response to check. */
+    void (*done)(void *owner); /* Called once, never from inside guardrails_external_start(). */
+    void *owner;
+};
+
+enum external_verdict { EXTERNAL_ALLOWED, EXTERNAL_REWRITTEN, EXTERNAL_REFUSED, EXTERNAL_FAILED };
+
+/* Whether any guardrail of @c has an external check for @side. */
+bool guardrails_external_needed(const struct guard_case *c, unsigned side);
+/* Starts all checks at once. Returns NULL if there is no new text, or if the checks cannot be made;
+ * then q->guard->by is set. */
+struct guardrails_external *guardrails_external_start(const struct external_query *q);
+/* Frees @o, which may be NULL. */
+void guardrails_external_cancel(struct guardrails_external *o);
+/* After done(): returns the verdict and frees @o. A rewritten document goes to @out. For a refusal,
+ * or a failure of a check that fails closed, guard->by and guard->what are set. */
+enum external_verdict guardrails_external_end(struct guardrails_external *o, struct buf *out);
+
+#endif /* NODE_POLICY_FILTERS_GUARDRAILS_I_H_ */

@@ -1,0 +1,190 @@
+/* Guardrails on the response of one attempt.
+ *
+ * Local checks run on each event. External checks run once the response is complete. If one of them
+ * can refuse, the whole response is held until then, even a stream. If they only log, a stream is
+ * relayed and only its end waits. */
+#include "base/metrics.h"
+#include "node/policy/filters/filters.h"
+#include "node/policy/filters/guardrails_i.h"
+#include "node/policy/guardrails/mark.h"
+
+#define REVIEW_BYTES_MAX (32u << 20)
+
+struct guard_response {
+    struct attempt *attempt;
+    struct guard_case c;     /* A copy, because the attempt can outlive the request. */
+    struct guard_flow *flow; /* NULL if no local check applies to output. */
+    bool has_external;
+    struct guardrails_external *external; /* Checks in flight, or NULL. */
+    struct chunkq relayed;   /* What the client has already received, for external checks. */
+    struct chunkq *editable; /* The response under review; NULL if it has been relayed. */
+};
+
+/* Turns Q_EPERM from a check into a refusal of the response. */
+static int guard_stop(struct guard_response *g, int rv)
+{
+    struct attempt *a = g->attempt;
+    const struct guard_case *c = &g->c;
+
+    if (rv != Q_EPERM) {
+        return rv;
+    }
+    metric_inc(METRIC_guard_blocked_total);
+    if (a->req != NULL) {
+        guardrails_note_refusal(filter_state(a->req, &guardrails_filter), c, true);
+    }
+    return attempt_stop_response(
+        a, 403, "guardrail_blocked",
+        c->by == NULL
+            ? "The answer cannot be checked: it is too deep, or too long."
+            : arena_printf(&a->arena, "The guardrail %.*s does not let the answer pass: %s.",
+                           SLICE_FMT(guard_rules_name(c->by)), c->what));
+}
+
+static int guard_on_events(void *state, struct chunkq *events, bool end)
+{
+    struct guard_response *g = state;
+
+    return g->flow != NULL ? guard_stop(g, guard_flow_feed(g->flow, events, end)) : 0;
+}
+
+static int guard_on_document(void *state, struct chunkq *doc)
+{
+    struct guard_response *g = state;
+
+    return g->flow != NULL ? guard_stop(g, guard_flow_whole(g->flow, doc)) : 0;
+}
+
+/* --- external checks --- */
+
+static bool guard_external_may_refuse(const struct guard_case *c)
+{
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        for (size_t k = 0; (g->on & SPEC_ON_OUTPUT) != 0 && k < g->n_checks; k++) {
+            if (spec_check_is_outside(&g->checks[k]) && g->checks[k].action != SPEC_GUARD_LOG) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void guard_on_output(void *state, const struct chunkq *q)
+{
+    struct guard_response *g = state;
+    const struct attempt *a = g->attempt;
+
+    if (g->has_external && a->req != NULL && !a->relay.hold_stream &&
+        g->relayed.n_bytes < REVIEW_BYTES_MAX) {
+        chunkq_share(&g->relayed, q);
+    }
+}
+
+static void guard_on_reviewed(void *owner)
+{
+    struct guard_response *g = owner;
+    struct attempt *a = g->attempt;
+    enum external_verdict verdict;
+    struct buf out;
+
+    buf_init(&out, REVIEW_BYTES_MAX);
+    verdict = guardrails_external_end(g->external, &out);
+    g->external = NULL;
+    if (verdict == EXTERNAL_REWRITTEN && g->editable != NULL) {
+        chunkq_consume(g->editable, g->editable->n_bytes);
+        chunkq_add_copy(g->editable, out.p, out.n);
+    }
+    buf_deinit(&out);
+    if (verdict == EXTERNAL_REFUSED) {
+        (void)guard_stop(g, Q_EPERM);
+        attempt_on_stopped(a);
+    } else if (verdict == EXTERNAL_FAILED) {
+        (void)attempt_stop_response(
+            a, 503, "guardrail_unavailable",
+            "A guardrail gets no answer now, and lets nothing pass without.");
+        attempt_on_stopped(a);
+    } else {
+        attempt_review_done(a);
+    }
+}
+
+static struct slice guard_whole_response(struct guard_response *g, const struct chunkq *rest)
+{
+    size_t first = g->relayed.n_bytes, n = first + rest->n_bytes;
+    char *text = arena_alloc(&g->attempt->arena, n + 1);
+
+    (void)chunkq_peek(&g->relayed, 0, text, first);
+    (void)chunkq_peek(rest, 0, text + first, rest->n_bytes);
+    return slice_of(text, n);
+}
+
+static bool guard_review(void *state, struct chunkq *rest)
+{
+    struct guard_response *g = state;
+    struct attempt *a = g->attempt;
+
+    if (!g->has_external || a->req == NULL) {
+        return false;
+    }
+    g->editable = a->stream && !a->relay.hold_stream ? NULL : rest;
+    g->external = guardrails_external_start(
+        &(struct external_query){.req = a->req,
+                                 .arena = &a->arena,
+                                 .guard = &g->c,
+                                 .side = SPEC_ON_OUTPUT,
+                                 .kind = a->stream ? DOC_EVENT : DOC_ANSWER,
+                                 .doc = guard_whole_response(g, rest),
+                                 .done = guard_on_reviewed,
+                                 .owner = g});
+    if (g->external == NULL && g->c.by != NULL && a->relay.hold_stream) {
+        (void)guard_stop(g, Q_EPERM);
+        attempt_on_stopped(a);
+        return true;
+    }
+    return g->external != NULL;
+}
+
+/* --- the filter --- */
+
+static void guard_response_end(void *state)
+{
+    struct guard_response *g = state;
+
+    guardrails_external_cancel(g->external);
+    chunkq_deinit(&g->relayed);
+    if (g->flow != NULL) {
+        if (g->c.n_found > 0) {
+            metric_inc(METRIC_guard_found_total);
+        }
+        guard_flow_free(g->flow);
+    }
+}
+
+static const struct response_filter guard_response_filter = {.on_events = guard_on_events,
+                                                             .on_document = guard_on_document,
+                                                             .review = guard_review,
+                                                             .on_output = guard_on_output,
+                                                             .end = guard_response_end};
+
+void guardrails_check_response(struct attempt *a)
+{
+    const struct guardrails_state *request = filter_state(a->req, &guardrails_filter);
+    struct guard_response *g;
+
+    if (request == NULL || !call_generates_text(a->call)) {
+        return;
+    }
+    g = response_filter_add(a, &guard_response_filter, sizeof *g);
+    g->attempt = a;
+    g->c = request->c;
+    g->c.arena = &a->arena;
+    g->c.known = mark_copy(g->c.marks, &a->arena);
+    g->c.marks = NULL;
+    g->c.n_found = 0;
+    chunkq_init(&g->relayed);
+    g->flow = guard_flow_new(&g->c, a->req->dialect, false);
+    g->has_external = guardrails_external_needed(&g->c, SPEC_ON_OUTPUT);
+    a->relay.hold_document = a->relay.hold_document || g->flow != NULL;
+    a->relay.hold_stream = g->has_external && guard_external_may_refuse(&g->c);
+}

@@ -1,0 +1,20 @@
+/* Expands a prompt that the cluster stores into an ordinary request. Clients name one in several
+ * ways:
+ *
+ *   OpenAI      "prompt": {"id": .., "version": .., "variables": {..}} in the Responses API
+ *   OpenRouter  "model": "@preset/NAME"
+ *   LiteLLM     "prompt_id", "prompt_variables", "prompt_version"
+ *   Portkey     in the path; see node/endpoints/llm/prompt_completions.c
+ *
+ * The client's own fields override the prompt's, and its messages follow the prompt's. In the
+ * Responses API an unknown id is left for the provider to resolve. */
+#ifndef NODE_POLICY_FILTERS_PROMPTS_H_
+#define NODE_POLICY_FILTERS_PROMPTS_H_
+
+#include "node/pipeline/call/call.h"
+
+/* Expands the prompt @name, "NAME" or "NAME@VERSION", with the variables and other fields of the
+ * request's body. Initializes @ret with the resulting body. Returns false after req_fail(). */
+bool prompts_filter_expand(struct req *r, struct slice name, struct buf *ret);
+
+#endif /* NODE_POLICY_FILTERS_PROMPTS_H_ */

@@ -1,0 +1,201 @@
+/* A write carries the newest text. If that differs from the stored text, the stored one becomes an
+ * older version and the number goes up. All versions are one resource, so a version and the label
+ * that points to it appear together. */
+#include "node/resources/prompt_versions.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/json.h"
+#include "base/limits.h"
+
+#define PROMPTS_FIELDS 6
+static const char *const prompt_versions_text[PROMPTS_FIELDS] = {"messages", "model", "params",
+                                                                 "config",   "note",  "chat"};
+
+static bool prompt_versions_is_text(struct slice key)
+{
+    for (size_t i = 0; i < PROMPTS_FIELDS; i++) {
+        if (slice_eq(key, slice_str(prompt_versions_text[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool prompt_versions_same(yyjson_val *a, yyjson_val *b)
+{
+    for (size_t i = 0; i < PROMPTS_FIELDS; i++) {
+        yyjson_val *x = yyjson_obj_get(a, prompt_versions_text[i]),
+                   *y = yyjson_obj_get(b, prompt_versions_text[i]);
+        if (x != y && !yyjson_equals(x, y)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t prompt_versions_no(yyjson_val *spec, uint64_t otherwise)
+{
+    uint64_t no;
+
+    return scan_u64(field_text(yyjson_obj_get(spec, "version")), INT64_MAX, &no) == 0 && no > 0
+               ? no
+               : otherwise;
+}
+
+/* Older versions that the client sends along must equal the stored ones. */
+static int prompt_versions_check(yyjson_val *now, yyjson_val *old, struct errmsg *err)
+{
+    yyjson_val *versions = yyjson_obj_get(old, "versions"), *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(yyjson_obj_get(now, "versions"), i, n, key, value)
+    {
+        yyjson_val *stored = yyjson_obj_getn(versions, yyjson_get_str(key), yyjson_get_len(key));
+        if (stored == NULL || !prompt_versions_same(value, stored)) {
+            errmsg_set(err,
+                       "spec.versions.%.*s: is not what is stored, and versions never change; "
+                       "leave versions out",
+                       SLICE_FMT(json_slice(key)));
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
+static bool prompt_versions_has_label(yyjson_val *spec, struct slice no)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(yyjson_obj_get(spec, "labels"), i, n, key, value)
+    {
+        if (slice_eq(field_text(value), no)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void prompt_versions_copy(struct jsonw *w, yyjson_val *v)
+{
+    size_t n = 0;
+    char *text = yyjson_val_write(v, 0, &n);
+
+    jsonw_raw(w, text != NULL ? slice_of(text, n) : SLICE("null"));
+    free(text);
+}
+
+static void prompt_versions_write_text(struct jsonw *w, yyjson_val *spec)
+{
+    jsonw_obj(w);
+    for (size_t i = 0; i < PROMPTS_FIELDS; i++) {
+        yyjson_val *v = yyjson_obj_get(spec, prompt_versions_text[i]);
+        if (v != NULL) {
+            jsonw_key(w, prompt_versions_text[i]);
+            prompt_versions_copy(w, v);
+        }
+    }
+    jsonw_obj_end(w);
+}
+
+/* Writes the older versions of @old, and its current text if @now has a different one. */
+static void prompt_versions_write_older(struct jsonw *w, yyjson_val *now, yyjson_val *old,
+                                        uint64_t newest)
+{
+    yyjson_val *key, *value;
+    uint64_t keep, no = 0;
+    char text[24];
+    size_t i, n;
+
+    if (scan_u64(field_text(yyjson_obj_get(now, "keep")), PROMPT_KEEP_MAX, &keep) != 0) {
+        keep = 100;
+    }
+    jsonw_key(w, "versions");
+    jsonw_obj(w);
+    yyjson_obj_foreach(yyjson_obj_get(old, "versions"), i, n, key, value)
+    {
+        if (scan_u64(json_slice(key), INT64_MAX, &no) == 0 &&
+            (no + keep >= newest || prompt_versions_has_label(now, json_slice(key)))) {
+            jsonw_key_slice(w, json_slice(key));
+            prompt_versions_write_text(w, value);
+        }
+    }
+    no = prompt_versions_no(old, 1);
+    if (old != NULL && no < newest) {
+        (void)snprintf(text, sizeof text, "%" PRIu64, no);
+        jsonw_key(w, text);
+        prompt_versions_write_text(w, old);
+    }
+    jsonw_obj_end(w);
+}
+
+uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old)
+{
+    return old == NULL                      ? prompt_versions_no(now, 1)
+           : prompt_versions_same(now, old) ? prompt_versions_no(old, 1)
+                                            : prompt_versions_no(old, 1) + 1;
+}
+
+static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *old)
+{
+    uint64_t no = prompt_versions_next(now, old);
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    jsonw_obj(w);
+    yyjson_obj_foreach(now, i, n, key, value)
+    {
+        struct slice name = json_slice(key);
+        if (prompt_versions_is_text(name) ||
+            (!slice_eq(name, SLICE("version")) &&
+             (old == NULL || !slice_eq(name, SLICE("versions"))))) {
+            jsonw_key_slice(w, name);
+            prompt_versions_copy(w, value);
+        }
+    }
+    jsonw_ku64(w, "version", no);
+    if (old != NULL) {
+        prompt_versions_write_older(w, now, old, no);
+    }
+    jsonw_obj_end(w);
+}
+
+int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const struct resource *old,
+                           struct errmsg *err)
+{
+    yyjson_doc *now = NULL, *was = NULL;
+    struct jsonw w;
+    struct buf out;
+    int rv;
+
+    if (op->expect_revision < 0) { /* A concurrent write would get the same number. */
+        op->expect_revision = old != NULL ? (int64_t)old->revision : 0;
+    }
+    rv = json_parse_raw_numbers(op->spec, &now, err);
+    if (rv == 0 && old != NULL) {
+        rv = json_parse_raw_numbers(old->spec, &was, err);
+    }
+    if (rv == 0 && was != NULL) {
+        rv = prompt_versions_check(yyjson_doc_get_root(now), yyjson_doc_get_root(was), err);
+    }
+    if (rv == 0 && yyjson_is_obj(yyjson_doc_get_root(now))) {
+        buf_init(&out, SPEC_BYTES_MAX);
+        jsonw_init(&w, &out);
+        prompt_versions_write(&w, yyjson_doc_get_root(now), yyjson_doc_get_root(was));
+        if (out.full) {
+            errmsg_set(err,
+                       "spec: all versions are over %u KiB; a smaller `keep` lets go of old ones",
+                       SPEC_BYTES_MAX >> 10);
+            rv = Q_EINVAL;
+        } else {
+            op->spec = arena_slice(a, buf_slice(&out));
+        }
+        buf_deinit(&out);
+    }
+    yyjson_doc_free(now);
+    yyjson_doc_free(was);
+    return rv;
+}

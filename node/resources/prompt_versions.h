@@ -1,0 +1,16 @@
+/* Numbers the versions of a prompt, for the admin API and for SDKs alike. Thread: raft. */
+#ifndef NODE_RESOURCES_PROMPT_VERSIONS_H_
+#define NODE_RESOURCES_PROMPT_VERSIONS_H_
+
+#include "base/arena.h"
+#include "base/json.h"
+#include "raft/state/fsm.h"
+
+/* Adds the version number and the older versions to the spec in @op. @old is the stored resource,
+ * or NULL. */
+int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const struct resource *old,
+                           struct errmsg *err);
+/* Returns the version number that the text of @now gets. @old is the stored spec, or NULL. */
+uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old);
+
+#endif /* NODE_RESOURCES_PROMPT_VERSIONS_H_ */

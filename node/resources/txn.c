@@ -1,0 +1,163 @@
+#include "node/resources/txn.h"
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "node/resources/prompt_versions.h"
+
+#define TXN_TRIES_MAX 20
+
+void txn_init(struct txn *c)
+{
+    *c = (struct txn){.status = 0};
+    arena_init(&c->arena, NULL);
+    buf_init(&c->cmd, CMD_BYTES_MAX);
+}
+
+void txn_end(struct txn *c)
+{
+    buf_deinit(&c->cmd);
+    arena_deinit(&c->arena);
+}
+
+static void txn_deliver(struct letter *l)
+{
+    struct txn *c = CONTAINER_OF(l, struct txn, letter);
+
+    c->done(c);
+}
+
+static void txn_answer(struct txn *c, int status)
+{
+    c->status = status;
+    c->letter.deliver = txn_deliver;
+    mailbox_send(c->reply, &c->letter);
+}
+
+/* Prepares the write as the admin API does: versioned, canonical, and supported by every member. */
+static int txn_prepare(struct txn *c, const struct fsm *f)
+{
+    static const uint8_t no_key[32]; /* These kinds have no credentials. */
+    struct cmd_resource_op *op = &c->op;
+    struct resource found;
+    const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
+    struct spec spec;
+    struct buf out;
+    int rv = 0;
+
+    op->expect_revision = old != NULL ? (int64_t)old->revision : 0;
+    if (op->is_delete) {
+        return 0;
+    }
+    if (op->kind == KIND_PROMPT) {
+        rv = prompt_versions_update(&c->arena, op, old, &c->err);
+    }
+    buf_init(&out, SPEC_BYTES_MAX);
+    rv = rv != 0 ? rv
+                 : spec_seal(op->kind, op->name, op->spec, old != NULL ? old->spec : SLICE(""),
+                             no_key, &out, &c->err);
+    if (rv == 0) {
+        op->spec = arena_slice(&c->arena, buf_slice(&out));
+        rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &c->err);
+        rv = rv != 0 ? rv
+                     : spec_check_level(op->kind, op->name, op->spec, (int)fsm_level(f), &c->err);
+    }
+    buf_deinit(&out);
+    return rv;
+}
+
+static void txn_confirmed(struct confirm *k)
+{
+    struct txn *c = CONTAINER_OF(k, struct txn, confirm);
+
+    for (size_t i = 0; i < k->n_missing; i++) {
+        c->unconfirmed =
+            i == 0 ? k->missing[0]
+                   : slice_str(arena_printf(&c->arena, "%.*s, %.*s", SLICE_FMT(c->unconfirmed),
+                                            SLICE_FMT(k->missing[i])));
+    }
+    txn_answer(c, 0);
+}
+
+static void txn_run(struct txn *c);
+
+static void txn_submitted(struct submit *s)
+{
+    struct txn *c = CONTAINER_OF(s, struct txn, submit);
+
+    if (s->result.status == Q_ECONFLICT && ++c->tries < TXN_TRIES_MAX) {
+        txn_run(c); /* The competing write has been applied here by now. */
+        return;
+    }
+    if (s->result.status != 0) {
+        c->err = s->result.err;
+    } else if (confirm_is_needed(consensus_fsm(c->by->consensus), &c->op, 1)) {
+        confirm_begin(&c->confirm, c->by->confirmer, s->result.revision, &c->arena, txn_confirmed);
+        return;
+    }
+    txn_answer(c, s->result.status);
+}
+
+static void txn_on_level(struct level_wait *w)
+{
+    txn_run(CONTAINER_OF(w, struct txn, level));
+}
+
+static void txn_run(struct txn *c)
+{
+    struct consensus *k = c->by->consensus;
+    const struct fsm *f = consensus_fsm(k);
+    struct cmd cmd = {.type = CMD_RESOURCES};
+    int rv;
+
+    c->writes = false;
+    rv = c->make(c, f);
+    if (rv != 0 || !c->writes) {
+        txn_answer(c, rv);
+        return;
+    }
+    if (level_is_lacking(f, &c->op, 1) &&
+        level_wait(&c->level, c->by->confirmer->gov, txn_on_level)) {
+        return;
+    }
+    rv = txn_prepare(c, f);
+    if (rv != 0) {
+        txn_answer(c, rv);
+        return;
+    }
+    cmd.resources.ops = &c->op;
+    cmd.resources.n = 1;
+    cmd.who = fsm_level(f) >= CMD_LEVEL_AUDIT ? c->who : SLICE("");
+    consensus_origin(k, &cmd.origin, &cmd.origin_inc);
+    cmd.reqno = consensus_reqno(k);
+    buf_clear(&c->cmd);
+    if (cmd_encode(&cmd, &c->cmd) != 0) {
+        errmsg_set(&c->err, "it is too large");
+        txn_answer(c, Q_EINVAL);
+        return;
+    }
+    c->submit =
+        (struct submit){.cmd = buf_slice(&c->cmd), .needs_leader = true, .cb = txn_submitted};
+    consensus_submit(k, &c->submit);
+}
+
+static void txn_ready(struct barrier *b, int status)
+{
+    (void)status; /* A write needs the leader anyway, and a read can use this node's state. */
+    txn_run(CONTAINER_OF(b, struct txn, barrier));
+}
+
+static void txn_on_raft(struct letter *l)
+{
+    struct txn *c = CONTAINER_OF(l, struct txn, letter);
+
+    c->barrier = (struct barrier){.cb = txn_ready};
+    consensus_barrier(c->by->consensus, &c->barrier);
+}
+
+void txn_begin(struct txn *c, const struct finder *by, struct mailbox *reply)
+{
+    c->by = by;
+    c->reply = reply;
+    c->letter.deliver = txn_on_raft;
+    mailbox_send(by->raft_mailbox, &c->letter);
+}

@@ -1,0 +1,44 @@
+/* A transaction reads or updates one cluster resource on behalf of a gateway client.
+ *
+ *   worker -> raft loop: wait for committed state -> make() -> append to the log -> done()
+ *
+ * make() runs again after a lost race. Without a quorum, reads see this node's state and writes are
+ * refused. */
+#ifndef NODE_RESOURCES_TXN_H_
+#define NODE_RESOURCES_TXN_H_
+
+#include "base/arena.h"
+#include "node/gov/confirm.h"
+#include "node/gov/level.h"
+#include "node/telemetry/query/find.h"
+
+struct txn {
+    /* Runs on the raft loop, possibly several times. It reads @f, and sets @op and @writes to
+     * update a resource. Returns 0, or an error code with @err. It must touch nothing but the
+     * transaction. */
+    int (*make)(struct txn *c, const struct fsm *f);
+    void (*done)(struct txn *c); /* Runs on the caller's loop. */
+    struct arena arena;          /* Holds the input and output of make(). */
+    void *arg;                   /* The argument of make(), in the arena. */
+    struct slice who;            /* The author, for the audit log. */
+    bool writes;
+    struct cmd_resource_op op;
+    int status;
+    struct errmsg err;
+    struct slice unconfirmed; /* The nodes that may not serve the update yet: "n2, n3". */
+    /* The remaining fields are private. */
+    struct confirm confirm;
+    struct level_wait level;
+    struct letter letter;
+    const struct finder *by;
+    struct mailbox *reply;
+    struct barrier barrier;
+    struct submit submit;
+    struct buf cmd;
+    unsigned tries;
+};
+void txn_init(struct txn *c);
+void txn_begin(struct txn *c, const struct finder *by, struct mailbox *reply);
+void txn_end(struct txn *c);
+
+#endif /* NODE_RESOURCES_TXN_H_ */

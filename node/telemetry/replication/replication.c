@@ -1,0 +1,248 @@
+#include "node/telemetry/replication/replication.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "node/telemetry/store/ask.h"
+#include "node/telemetry/store/retention.h"
+
+/* --- copies to other nodes, which are tried in turn --- */
+
+struct replication_out {
+    struct letter letter;
+    struct replication *owner;
+    struct records_copy *copy;
+    struct consensus_call call;
+    uint64_t others[MEMBERS_MAX];
+    size_t n, at;
+};
+
+static void replication_next(struct replication_out *s);
+
+static void replication_done(struct replication_out *s, int status)
+{
+    records_copied(s->copy, status);
+    mem_free(s);
+}
+
+static void replication_on_reply(struct consensus_call *k, int status, struct slice answer)
+{
+    struct replication_out *s = CONTAINER_OF(k, struct replication_out, call);
+
+    (void)answer;
+    if (status == 0 || status == Q_ECANCELED) {
+        replication_done(s, status);
+    } else {
+        replication_next(s);
+    }
+}
+
+static void replication_next(struct replication_out *s)
+{
+    if (s->at == s->n) {
+        replication_done(s, Q_ENOQUORUM);
+        return;
+    }
+    s->call = (struct consensus_call){.to = s->others[s->at++],
+                                      .what = s->copy->is_block ? ASK_BLOCK : ASK_KEEP,
+                                      .body = buf_slice(&s->copy->rows),
+                                      .cb = replication_on_reply};
+    consensus_call(s->owner->consensus, &s->call);
+}
+
+static bool replication_is_alone(struct fsm *f)
+{
+    const struct member *first = fsm_member_next(f, NULL);
+
+    return first == NULL || fsm_member_next(f, first) == NULL;
+}
+
+/* Starts with the node after this one, so that the copies spread evenly. */
+static void replication_order(struct replication_out *s, uint64_t own)
+{
+    uint64_t turned[MEMBERS_MAX];
+    size_t first = 0;
+
+    for (size_t i = 1; i < s->n; i++) { /* An insertion sort by id. */
+        uint64_t v = s->others[i];
+        size_t at = i;
+        for (; at > 0 && s->others[at - 1] > v; at--) {
+            s->others[at] = s->others[at - 1];
+        }
+        s->others[at] = v;
+    }
+    while (first < s->n && s->others[first] < own) {
+        first++;
+    }
+    for (size_t i = 0; i < s->n; i++) {
+        turned[i] = s->others[(first + i) % s->n];
+    }
+    memcpy(s->others, turned, s->n * sizeof *turned);
+}
+
+static void replication_begin(struct letter *l)
+{
+    struct replication_out *s = CONTAINER_OF(l, struct replication_out, letter);
+    struct consensus *c = s->owner->consensus;
+    struct consensus_status status;
+
+    consensus_status(c, &status);
+    if (replication_is_alone(consensus_fsm(c))) {
+        replication_done(s, 0);
+        return;
+    }
+    s->n = consensus_others(c, s->others, MEMBERS_MAX);
+    replication_order(s, status.raft_id);
+    replication_next(s);
+}
+
+void replication_copy(void *arg, struct records_copy *c)
+{
+    struct replication_out *s = mem_zalloc(sizeof *s);
+
+    s->owner = arg;
+    s->copy = c;
+    s->letter.deliver = replication_begin;
+    mailbox_send(s->owner->mailbox, &s->letter);
+}
+
+/* --- datasets --- */
+
+void replication_on_applied(struct replication *n)
+{
+    const struct fsm *f;
+    struct buf names;
+
+    if (n->records == NULL || n->closing) {
+        return;
+    }
+    f = consensus_fsm(n->consensus);
+    if (fsm_kind_revision(f, KIND_DATASET) == n->datasets_revision) {
+        return;
+    }
+    n->datasets_revision = fsm_kind_revision(f, KIND_DATASET);
+    buf_init(&names, 64u << 20);
+    for (struct resource r = {0}; fsm_next(f, KIND_DATASET, &r);) {
+        buf_add_slice(&names, r.name);
+        buf_add_u8(&names, '\n');
+    }
+    if (!names.full) {
+        records_datasets(n->records, buf_slice(&names));
+    }
+    buf_deinit(&names);
+}
+
+/* --- the teams' retention rules --- */
+
+struct replication_letter {
+    struct letter letter;
+    struct replication *owner;
+};
+
+static void replication_add_rule(struct retention *rules, const struct resource *r)
+{
+    struct errmsg err;
+    struct spec spec;
+    struct arena a;
+
+    arena_init(&a, NULL);
+    if (spec_parse(KIND_TEAM, r->name, r->spec, &a, &spec, &err) == 0) {
+        const struct retention_rule rule = {.keep_ms = spec.team.record_keep_ms,
+                                            .content_ms = spec.team.record_content_keep_ms,
+                                            .bytes_max = spec.team.record_bytes_max};
+        retention_add(rules, r->name, &rule);
+    }
+    arena_deinit(&a);
+}
+
+static void replication_rules(struct letter *l)
+{
+    struct replication_letter *m = CONTAINER_OF(l, struct replication_letter, letter);
+    struct replication *n = m->owner;
+    struct consensus_status status;
+    struct retention *rules;
+    const struct fsm *f;
+
+    mem_free(m);
+    if (n->closing) {
+        return;
+    }
+    f = consensus_fsm(n->consensus);
+    consensus_status(n->consensus, &status);
+    /* A node that is catching up must not delete by rules that have since been lifted. */
+    if (n->rules_revision > fsm_kind_revision(f, KIND_TEAM) || status.leader[0] == 0 ||
+        status.applied_index < status.commit_index) {
+        return;
+    }
+    n->rules_revision = fsm_kind_revision(f, KIND_TEAM) + 1;
+    rules = retention_new();
+    for (struct resource r = {0}; fsm_next(f, KIND_TEAM, &r);) {
+        if (slice_search(r.spec, SLICE("\"record_")) < r.spec.n) { /* Most teams have no rules. */
+            replication_add_rule(rules, &r);
+        }
+    }
+    records_retain(n->records, rules);
+}
+
+void replication_tick(void *arg)
+{
+    struct replication_letter *m = mem_zalloc(sizeof *m);
+
+    *m = (struct replication_letter){.letter.deliver = replication_rules, .owner = arg};
+    mailbox_send(m->owner->mailbox, &m->letter);
+}
+
+/* --- calls from other nodes --- */
+
+struct replication_in {
+    struct replication *owner;
+    struct consensus_called from;
+    struct records_keep keep;
+    struct records_ask ask;
+};
+
+static void replication_on_stored(struct records_keep *k)
+{
+    struct replication_in *s = CONTAINER_OF(k, struct replication_in, keep);
+
+    consensus_answer(s->owner->consensus, &s->from, k->status, SLICE(""));
+    buf_deinit(&k->rows);
+    mem_free(s);
+}
+
+static void replication_found(struct records_ask *a)
+{
+    struct replication_in *s = CONTAINER_OF(a, struct replication_in, ask);
+
+    consensus_answer(s->owner->consensus, &s->from, a->status,
+                     a->status == 0 ? buf_slice(&a->answer) : SLICE(""));
+    buf_deinit(&a->query);
+    buf_deinit(&a->answer);
+    mem_free(s);
+}
+
+void replication_on_called(struct replication *n, const struct consensus_called *q)
+{
+    bool keeps = q->what == ASK_KEEP || q->what == ASK_BLOCK;
+    struct replication_in *s;
+
+    if (n->records == NULL || n->closing || (!keeps && q->what != ASK_FIND && q->what != ASK_SUM)) {
+        return;
+    }
+    s = mem_zalloc(sizeof *s);
+    s->owner = n;
+    s->from = *q;
+    if (keeps) {
+        buf_init(&s->keep.rows, q->body.n + 1);
+        buf_add_slice(&s->keep.rows, q->body);
+        s->keep.is_copy = true;
+        s->keep.is_block = q->what == ASK_BLOCK;
+        s->keep.reply = n->mailbox;
+        s->keep.done = replication_on_stored;
+        records_keep(n->records, &s->keep);
+        return;
+    }
+    records_ask_init(&s->ask, q->body, n->mailbox, replication_found);
+    s->ask.sums = q->what == ASK_SUM;
+    records_ask(n->records, &s->ask);
+}
