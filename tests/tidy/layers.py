@@ -16,7 +16,9 @@ class Layers:
         self.allowed = {}
         self.broken = []
         table = list(rows(text))
-        for _, row in table:
+        for line, row in table:
+            if row[0] in self.numbers:
+                self.broken.append(Problem(name, line, "layer-table", f"{row[0]} has two rows: merge them"))
             self.numbers[row[0]] = int(row[1])
         for line, (directory, number, *names) in table:
             allowed = {directory}
@@ -33,6 +35,16 @@ class Layers:
             return {pattern}
         below = self.numbers[directory]
         return {d for d, n in self.numbers.items() if fnmatch(d, pattern) and n < below}
+
+    def reachable(self, directory):
+        """The directories that @directory may use, directly or through their headers."""
+        found, todo = set(), [directory]
+        while todo:
+            one = todo.pop()
+            if one not in found:
+                found.add(one)
+                todo += self.allowed.get(one, ())
+        return found
 
     def owns(self, path):
         """Whether @path is product code: in a top folder that the table names."""
@@ -54,7 +66,7 @@ def check(source, layers, homes):
     if not layers.owns(source.path):
         return
     if source.directory not in layers.numbers:
-        advice = f"add {source.directory} to tests/tidy/layers.txt (and DESIGN.md), or move the file"
+        advice = f"add {source.directory} to tests/tidy/layers.txt, or move the file"
         yield Problem(source.path, 1, "layer", advice)
         return
     for line, quoted, path in source.includes():

@@ -39,10 +39,12 @@ class Allow:
                 return True
         return False
 
-    def problems(self, paths):
-        """Broken entries, and those whose file is there but no longer needs them."""
+    def problems(self, paths, rules=None):
+        """Broken entries, and those of @rules (default: all) whose file no longer needs them."""
         found = list(self.broken)
         for number, path, rule in self.entries:
+            if rules is not None and rule not in rules:
+                continue
             if number not in self.used and any(fnmatch(p, path) for p in paths):
                 advice = f"{path} no longer breaks the rule '{rule}': delete this line"
                 found.append(Problem(self.name, number, "allow", advice))

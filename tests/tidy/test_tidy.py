@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Each rule fires on a bad sample, and stays silent on its good neighbour."""
+import json
 import os
 import subprocess
 import sys
@@ -60,7 +61,21 @@ class Layers(Tree):
         self.fires("layer", "base/buf.c", '#include "base/http/h1.h"\n')
         self.fires("layer", "client/main.c", '#include "raft/state/fsm.h"\n')
         self.silent("node/gov/lease/slot.c", '#include "raft/state/fsm.h"\n#include "node/gov/lease/slot.h"\n')
-        self.silent("node/pipeline/request/req.c", '#include "node/policy/routing/route.h"\n')
+        self.silent("node/pipeline/call/route.c", '#include "node/policy/routing/route.h"\n')
+
+    def test_the_pipeline_knows_no_endpoint_and_no_filter(self):
+        self.fires("layer", "node/pipeline/attempt/relay.c", '#include "node/endpoints/llm/llm.h"\n')
+        self.fires("layer", "node/pipeline/pipeline.c", '#include "node/policy/filters/filters.h"\n')
+
+    def test_a_directory_has_one_row(self):
+        self.write("tests/tidy/layers.txt", "base 0\nraft 3\nraft 3 base\n")
+        self.assertEqual([(p.rule, p.line) for p in self.problems()], [("layer-table", 3)])
+
+    def test_a_header_declares_only_its_own_directorys_functions(self):
+        self.write("storage/db.c", "int db_open(void)\n{\n}\n")
+        self.silent("storage/db.h", "int db_open(void);\n")
+        self.silent("base/ops.h", "struct ops {\n    int (*db_open)(void);\n};\n")
+        self.fires("declaration", "base/buf.h", "struct buf {\n    int n;\n};\nint db_open(void);\n", line=4)
 
     def test_two_of_the_same_number_do_not_know_each_other(self):
         self.fires("layer", "node/pipeline/request/req.c", '#include "node/admin/api/api.h"\n')
@@ -251,6 +266,63 @@ class Exceptions(Tree):
         self.assertEqual(run.returncode, 1)
         self.assertTrue(lines[0].startswith("base/buf.c:1: prefix: take() is exported"))
         self.assertEqual(lines[-1], f"{len(tidy.RULES) - 1} passed, 1 failed")
+
+
+class Symbols(Tree):
+    """symbols.py on real objects."""
+
+    def run_on(self, files, unbuilt=(), options=()):
+        build, commands = os.path.join(self.root, "build"), []
+        for path, text in files.items():
+            self.write(path, text)
+            os.makedirs(os.path.join(build, os.path.dirname(path)), exist_ok=True)
+            source = os.path.join(self.root, path)
+            command = ["gcc", "-o", path + ".o", "-c", source]
+            commands.append({"directory": build, "command": " ".join(command), "file": source})
+            if path not in unbuilt:
+                subprocess.run(command, cwd=build, check=True)
+        self.write("build/compile_commands.json", json.dumps(commands))
+        run = subprocess.run([sys.executable, os.path.join(HERE, "symbols.py"), "--root", self.root, *options, build],
+                             capture_output=True, text=True)
+        return run.returncode, run.stdout
+
+    def test_a_call_down_passes(self):
+        self.assertEqual(self.run_on({
+            "base/buf.c": "int buf_n(void) { return 0; }\n",
+            "storage/db.c": "int buf_n(void);\nint db_n(void) { return buf_n(); }\n",
+        }), (0, "symbols: 2 objects, 0 problems\n"))
+
+    def test_a_call_up_fails_without_any_include(self):
+        code, output = self.run_on({
+            "base/buf.c": "int db_n(void);\nint buf_n(void) { return db_n(); }\n",
+            "storage/db.c": "int db_n(void) { return 0; }\n",
+        })
+        self.assertEqual(code, 1)
+        self.assertIn("base/buf.c:1: layer-call: base may not use db_n of storage", output)
+
+    def test_data_of_a_sibling_fails(self):
+        code, output = self.run_on({
+            "base/http/h1.c": "extern int loop_n;\nint h1_n(void) { return loop_n; }\n",
+            "base/net/loop.c": "int loop_n = 1;\n",
+        })
+        self.assertEqual(code, 1)
+        self.assertIn("base/http may not use loop_n of base/net", output)
+
+    def test_an_exception_is_granted_until_it_is_not_needed(self):
+        self.write("tests/tidy/tidy.allow", "base/buf.c layer-call a reason\n")
+        files = {"base/buf.c": "int db_n(void);\nint buf_n(void) { return db_n(); }\n",
+                 "storage/db.c": "int db_n(void) { return 0; }\n"}
+        self.assertEqual(self.run_on(files)[0], 0)
+        code, output = self.run_on({"base/buf.c": "int buf_n;\n"})
+        self.assertEqual(code, 1)
+        self.assertIn("delete this line", output)
+
+    def test_an_incomplete_build_is_not_a_pass(self):
+        files = {"base/buf.c": "int buf_n;\n", "base/rng.c": "int rng_n;\n"}
+        code, output = self.run_on(files, unbuilt=["base/rng.c"])
+        self.assertEqual(code, 1)
+        self.assertIn("only 1 of 2 sources are built", output)
+        self.assertEqual(self.run_on(files, unbuilt=["base/rng.c"], options=["--partial"])[0], 0)
 
 
 class Reading(unittest.TestCase):

@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 
 import calls
 import comments
+import declarations
 import flow
 import headers
 import layers
@@ -28,7 +29,7 @@ from source import Source
 TOPS = ["base", "storage", "raft", "node", "client", "tests"]
 SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
-    "layer-table", "layer", "include", "third-party", "self-contained", "file-size", "folder-size",
+    "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix",
     "dead-code", "todo", "parser", "allow",
 ]
@@ -73,6 +74,7 @@ def check_all(root, with_headers=True):
         if product:
             nouns = {s.stem for s in sources if s.path.endswith(".h") and s.directory == source.directory}
             problems += names.check(source, header.code if header else None, nouns)
+    problems += declarations.check([s for s in sources if table.owns(s.path)])
     problems += sizes.check_folders(sources)
     problems += parsers.check(sources, read(root, "tests/tidy/parsers.txt", ""))
     if with_headers:
@@ -82,7 +84,7 @@ def check_all(root, with_headers=True):
     granted = [p for p in problems if allow.covers(p)]
     problems = [p for p in problems if p not in set(granted)]
     if with_headers:
-        problems += allow.problems(list(by_path))
+        problems += allow.problems(list(by_path), RULES)
     return sorted(set(problems)), sorted(set(granted)), len(sources)
 
 

@@ -177,7 +177,7 @@ static void hprompt_url(struct jsonw *w, const struct spec_prompt_text *v)
 
 static enum step_result hprompt_found(struct sdk_request *t)
 {
-    struct slice *wanted = t->state;
+    struct slice *wanted = t->ctx;
     const struct spec_prompt_text *v;
     struct prompt_found p;
     struct jsonw w;
@@ -232,7 +232,7 @@ static enum step_result helicone_prompt(struct sdk_request *t)
         id = slice_of(version.p, at);
         *wanted = at < version.n ? slice_of(version.p + at + 1, version.n - at - 1) : SLICE("");
     }
-    t->state = wanted;
+    t->ctx = wanted;
     return prompt_find(t, id, hprompt_found);
 }
 

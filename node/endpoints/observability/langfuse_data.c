@@ -114,7 +114,7 @@ static void litem_write(struct jsonw *w, const struct row *r)
 /* Omitted fields take their previous values, so that each row is complete by itself. */
 static enum step_result litem_store(struct sdk_request *t)
 {
-    struct row *r = t->state;
+    struct row *r = t->ctx;
     struct ingest *k;
     struct jsonw w;
 
@@ -131,7 +131,7 @@ static enum step_result litem_store(struct sdk_request *t)
 
 static enum step_result litem_place(struct sdk_request *t)
 {
-    struct row *r = t->state;
+    struct row *r = t->ctx;
     enum step_result next;
     struct data_set d;
     struct buf query;
@@ -180,7 +180,7 @@ static enum step_result langfuse_item_new(struct sdk_request *t)
     if (r->id.n > 255) {
         return req_fail(t->req, 400, "invalid_request", "id: expected at most 255 bytes.");
     }
-    t->state = r;
+    t->ctx = r;
     return data_fits(t, r) ? data_find(t, dataset, SLICE(""), litem_place) : STEP_REFUSED;
 }
 
@@ -327,7 +327,7 @@ static void lrun_write_item(struct jsonw *w, const struct row *r)
 static enum step_result lrun_store(struct sdk_request *t)
 {
     const struct row *item = litem_found(t);
-    struct row *r = t->state;
+    struct row *r = t->ctx;
     struct ingest *k;
     struct jsonw w;
 
@@ -367,7 +367,7 @@ static enum step_result langfuse_run_new(struct sdk_request *t)
         return req_fail(t->req, 400, "invalid_request",
                         "Expected runName, datasetItemId and traceId.");
     }
-    t->state = r;
+    t->ctx = r;
     return data_fits(t, r) ? litem_look(t, r->id, lrun_store) : STEP_REFUSED;
 }
 
@@ -396,7 +396,7 @@ static enum step_result lrun_list(struct sdk_request *t)
     sdk_list_begin(&w, &out, "data");
     for (n = 0; n < runs.n; n++) {
         jsonw_obj(&w);
-        lrun_write(&w, t->state, runs.v[n].rows);
+        lrun_write(&w, t->ctx, runs.v[n].rows);
         jsonw_obj_end(&w);
     }
     groups_deinit(&runs);
@@ -415,7 +415,7 @@ static enum step_result lrun_one(struct sdk_request *t)
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
-    lrun_write(&w, t->state, &l->rows[l->n - 1]);
+    lrun_write(&w, t->ctx, &l->rows[l->n - 1]);
     jsonw_key(&w, "datasetRunItems");
     jsonw_arr(&w);
     for (size_t i = l->n; i > 0; i--) {
@@ -435,7 +435,7 @@ static enum step_result lrun_look(struct sdk_request *t)
     if (!data_found(t, d)) {
         return STEP_REFUSED;
     }
-    t->state = d;
+    t->ctx = d;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=run");
     sdk_query_add(&query, "dataset", d->name);

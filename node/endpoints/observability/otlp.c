@@ -98,7 +98,7 @@ static enum step_result otlp_on_stored(struct req *r, struct ingest *k)
 static enum step_result otlp_ingest(struct req *r, struct slice body, bool is_json)
 {
     struct ingest *k = ingest_new(r, otlp_on_stored);
-    struct otlp_request *q = r->state = arena_zalloc(r->arena, sizeof *q);
+    struct otlp_request *q = r->ctx = arena_zalloc(r->arena, sizeof *q);
     struct errmsg err = {{0}};
     struct spans spans;
     struct row like;
@@ -180,7 +180,7 @@ static enum step_result otlp_run(struct req *r)
 
 static void otlp_cancel(struct req *r)
 {
-    ingest_cancel(((struct otlp_request *)r->state)->pending);
+    ingest_cancel(((struct otlp_request *)r->ctx)->pending);
 }
 
 #define OTLP_HANDLER(item)                                                                      \

@@ -46,7 +46,7 @@ static enum step_result pset_counted(struct sdk_request *t)
     struct buf out;
 
     phoenix_open_data(&w, &out);
-    pset_write(&w, t->state, data_items_found(t, &rows));
+    pset_write(&w, t->ctx, data_items_found(t, &rows));
     return phoenix_close_data(t, &w, 200);
 }
 
@@ -66,7 +66,7 @@ static void pexample_write(struct jsonw *w, const struct row *r)
 
 static enum step_result pexamples_found(struct sdk_request *t)
 {
-    const struct data_set *d = t->state;
+    const struct data_set *d = t->ctx;
     struct row *rows;
     size_t n = data_items_found(t, &rows);
     struct jsonw w;
@@ -100,7 +100,7 @@ static enum step_result pset_items(struct sdk_request *t, sdk_fn then)
     if (!data_found(t, d)) {
         return STEP_REFUSED;
     }
-    t->state = d;
+    t->ctx = d;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item");
     sdk_query_add(&query, "trace", d->name);
@@ -176,7 +176,7 @@ struct psets {
 
 static enum step_result psets_counted(struct sdk_request *t)
 {
-    const struct psets *s = t->state;
+    const struct psets *s = t->ctx;
     struct row *rows;
     size_t n = data_items_found(t, &rows);
     struct jsonw w;
@@ -203,7 +203,7 @@ static enum step_result psets_listed(struct sdk_request *t)
         return STEP_REFUSED;
     }
     s->n = data_listed(t, &s->all);
-    t->state = s;
+    t->ctx = s;
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=item&content=0");
     next = sdk_query(t, &query, 0, psets_counted);
@@ -313,7 +313,7 @@ static bool pupload_read(struct sdk_request *t, yyjson_val *root, struct pupload
 
 static enum step_result pupload_keep(struct sdk_request *t)
 {
-    struct pupload *u = t->state;
+    struct pupload *u = t->ctx;
     struct ingest *k = sdk_ingest_new(t);
     struct jsonw w;
 
@@ -347,7 +347,7 @@ static bool pupload_same(const struct row *a, const struct row *b)
 /* Leaves existing items alone, and deletes those that are not in the upload. */
 static enum step_result pupload_compare(struct sdk_request *t)
 {
-    struct pupload *u = t->state;
+    struct pupload *u = t->ctx;
     struct strmap now;
     struct row *old, *all;
     size_t n_old = data_items_found(t, &old), n = u->n;
@@ -381,7 +381,7 @@ static enum step_result pupload_compare(struct sdk_request *t)
 
 static enum step_result pupload_put(struct sdk_request *t)
 {
-    struct pupload *u = t->state;
+    struct pupload *u = t->ctx;
 
     return data_found(t, &u->set) ? data_items(t, u->set.name, pupload_compare) : STEP_REFUSED;
 }
@@ -425,7 +425,7 @@ static enum step_result phoenix_upload(struct sdk_request *t)
     u->syncs = !slice_eq(json_slice(yyjson_obj_get(root, "action")), SLICE("append"));
     good = pupload_read(t, root, u);
     yyjson_doc_free(doc);
-    t->state = u;
+    t->ctx = u;
     return good ? data_put(t, &s, pupload_put) : STEP_REFUSED;
 }
 

@@ -66,7 +66,7 @@ static void pexp_write(struct jsonw *w, const struct pexp *e)
 /* Continues once the number of examples is known. */
 static enum step_result pexp_store(struct sdk_request *t)
 {
-    struct pexp *e = t->state;
+    struct pexp *e = t->ctx;
     struct row *items;
     struct ingest *k;
     struct jsonw w;
@@ -84,7 +84,7 @@ static enum step_result pexp_store(struct sdk_request *t)
 
 static enum step_result pexp_place(struct sdk_request *t)
 {
-    struct pexp *e = t->state;
+    struct pexp *e = t->ctx;
     struct data_set d;
 
     if (!data_found(t, &d)) {
@@ -119,7 +119,7 @@ static enum step_result phoenix_experiment_new(struct sdk_request *t)
     r->attempts = 1;
     (void)scan_u64(sdk_value(t, root, "repetitions"), 1000, &r->attempts);
     yyjson_doc_free(doc);
-    t->state = e;
+    t->ctx = e;
     return data_fits(t, r)
                ? data_find(t, SLICE(""), phoenix_id_of(t, t->params[0], "Dataset"), pexp_place)
                : STEP_REFUSED;
@@ -230,7 +230,7 @@ static struct slice prun_id(struct sdk_request *t, const struct row *r)
 
 static enum step_result prun_store(struct sdk_request *t)
 {
-    struct row *r = t->state;
+    struct row *r = t->ctx;
     struct ingest *k;
     struct jsonw w;
     struct pexp e;
@@ -279,7 +279,7 @@ static enum step_result phoenix_run_new(struct sdk_request *t)
     (void)scan_u64(sdk_value(t, root, "repetition_number"), UINT32_MAX, &r->attempts);
     r->id = prun_hash(t, r->parent, slice_str(arena_u64(t->req->arena, r->attempts)));
     yyjson_doc_free(doc);
-    t->state = r;
+    t->ctx = r;
     return data_fits(t, r) ? pexp_head(t, r->trace, prun_store) : STEP_REFUSED;
 }
 
@@ -360,7 +360,7 @@ static enum step_result phoenix_verdict_new(struct sdk_request *t)
     }
     r->parent = run;
     r->id = prun_hash(t, r->parent, r->name);
-    t->state = r;
+    t->ctx = r;
     return data_fits(t, r) ? pexp_head(t, r->trace, prun_store) : STEP_REFUSED;
 }
 
@@ -416,7 +416,7 @@ static void pjson_write(struct jsonw *w, struct group verdicts, const struct row
 
 static enum step_result pjson_answer(struct sdk_request *t)
 {
-    const struct pjson *all = t->state;
+    const struct pjson *all = t->ctx;
     struct groups items, verdicts;
     const struct look *l = t->result;
     struct jsonw w;
@@ -462,7 +462,7 @@ static enum step_result pjson_items(struct sdk_request *t)
     while (row_next(&rest, &bytes) == 1 && row_read(bytes, &all->rows[all->n]) == 0) {
         all->n++;
     }
-    t->state = all;
+    t->ctx = all;
     return data_items(t, e.row.dataset, pjson_answer);
 }
 

@@ -22,7 +22,7 @@ enum step_result sdk_check(struct req *r)
 enum step_result sdk_run(struct req *r)
 {
     const struct sdk_endpoint *e = r->endpoint->handler->data;
-    struct sdk_request *t = r->state = arena_zalloc(r->arena, sizeof *t);
+    struct sdk_request *t = r->ctx = arena_zalloc(r->arena, sizeof *t);
     struct buf body;
 
     t->req = r;
@@ -159,7 +159,7 @@ static enum step_result sdk_wait_begin(struct sdk_wait *w, sdk_fn then)
 
 void sdk_cancel(struct req *r)
 {
-    struct sdk_request *t = r->state;
+    struct sdk_request *t = r->ctx;
 
     ingest_cancel(t->ingest);
     if (t->wait != NULL) {

@@ -22,7 +22,7 @@ struct sdk_request {
     struct req *req;
     struct slice params[ENDPOINT_PARAMS_MAX]; /* The captures of the path, decoded. */
     struct slice body;
-    void *state; /* Belongs to the endpoint's functions. */
+    void *ctx; /* Belongs to the endpoint's functions. */
     /* The outcome of sdk_query() or sdk_txn_run(). It is valid only inside the continuation. */
     struct look *result;
     struct txn *txn;

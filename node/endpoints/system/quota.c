@@ -106,7 +106,7 @@ static void quota_key(struct jsonw *w, const struct view *v, const struct view_k
 static void quota_on_lines(void *owner, const struct gov_quota_line *lines, size_t n)
 {
     struct req *r = owner;
-    struct quota_request *q = r->state;
+    struct quota_request *q = r->ctx;
     struct headers h;
     struct jsonw w;
     struct buf out;
@@ -140,7 +140,7 @@ static enum step_result quota_run(struct req *r)
     if (!req_attribution_read(r)) {
         return STEP_REFUSED;
     }
-    q = r->state = arena_zalloc(r->arena, sizeof *q);
+    q = r->ctx = arena_zalloc(r->arena, sizeof *q);
     q->truncated = !view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all);
     q->pending = gov_quota(r->worker->gov, r->view, &all, quota_on_lines, r);
     return STEP_WAIT;
@@ -148,7 +148,7 @@ static enum step_result quota_run(struct req *r)
 
 static void quota_cancel(struct req *r)
 {
-    struct quota_request *q = r->state;
+    struct quota_request *q = r->ctx;
 
     gov_quota_cancel(q->pending);
 }

@@ -6,7 +6,7 @@
 #include "base/http/date.h"
 #include "node/pipeline/attempt/attempt.h"
 
-#define TOKEN_WAIT_MS           5000 /* For the first token after a start or a configuration change. */
+#define TOKEN_WAIT_MS           5000 /* For the first token of a new credential. */
 #define TOKEN_POLL_MS           20
 #define RATE_LIMITED_COOLDOWN_S 5 /* For a 429 without Retry-After. */
 #define CLOCK_SKEW_MS           120000

@@ -111,7 +111,7 @@ static bool call_on_body(struct req *r, const char *p, size_t n)
 enum step_result call_start(struct req *r)
 {
     int64_t announced = exchange_request(r->exchange)->content_length;
-    struct call *call = r->state = arena_zalloc(r->arena, sizeof *call);
+    struct call *call = r->ctx = arena_zalloc(r->arena, sizeof *call);
 
     call->req = r;
     call->api = r->endpoint->handler->data;

@@ -78,7 +78,7 @@ void call_end(struct req *r);
 /* Only valid in the phases of a model call. */
 static inline struct call *call_of(const struct req *r)
 {
-    return r->state;
+    return r->ctx;
 }
 
 static inline bool call_is_passthrough(const struct call *call)

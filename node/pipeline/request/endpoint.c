@@ -147,7 +147,7 @@ static enum step_result endpoint_run(struct req *r)
 
 static void endpoint_cancel(struct req *r)
 {
-    if (r->state != NULL && r->endpoint->handler->cancel != NULL) {
+    if (r->ctx != NULL && r->endpoint->handler->cancel != NULL) {
         r->endpoint->handler->cancel(r);
     }
 }

@@ -65,18 +65,18 @@ struct handler {
     /* May refuse the request after the permission check, before the body is read. */
     enum step_result (*check)(struct req *r);
     /* Handles the request: it responds, fails or waits, but never returns STEP_NEXT. State that
-     * must survive a wait goes into r->state. */
+     * must survive a wait goes into r->ctx. */
     enum step_result (*run)(struct req *r);
     /* Sets the error for a buffered body that is over @bytes_max, in place of the default error. */
     enum step_result (*refuse_body)(struct req *r, uint64_t bytes_max);
     /* Sends r->error in the endpoint's own format. Returns false to get the default JSON error. */
     bool (*send_error)(struct req *r);
 
-    /* The remaining callbacks are invoked only once r->state is set. */
+    /* The remaining callbacks are invoked only once r->ctx is set. */
     void (*cancel)(struct req *r);  /* Stops what run() is waiting for; see struct req_step. */
     void (*on_wait)(struct req *r); /* A step has begun to wait. */
     void (*headers)(struct req *r, struct headers *h); /* Adds headers to every response. */
-    void (*end)(struct req *r);                        /* Releases r->state. */
+    void (*end)(struct req *r);                        /* Releases r->ctx. */
 };
 
 struct endpoint {

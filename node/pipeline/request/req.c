@@ -42,7 +42,7 @@ static void req_finish(struct req *r)
         it->filter->end(it->state);
     }
     req_write_log(r);
-    if (r->state != NULL && r->endpoint->handler->end != NULL) {
+    if (r->ctx != NULL && r->endpoint->handler->end != NULL) {
         r->endpoint->handler->end(r);
     }
     timer_stop(&r->deadline);
@@ -71,7 +71,7 @@ void req_resume(struct req *r, enum step_result next)
 
     if (next == STEP_DONE) {
         req_finish(r);
-    } else if (r->step != &req_close_step && r->state != NULL &&
+    } else if (r->step != &req_close_step && r->ctx != NULL &&
                r->endpoint->handler->on_wait != NULL) {
         r->endpoint->handler->on_wait(r);
     }

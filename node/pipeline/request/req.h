@@ -3,7 +3,7 @@
  *   match an endpoint -> auth -> filters -> permission -> body -> handler -> close
  *
  * Every failure also goes to close, so each request gets one response and one log entry. An
- * endpoint's own state is in r->state and a filter's in r->filters; neither adds fields here.
+ * endpoint's own state is in r->ctx and a filter's in r->filters; neither adds fields here.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_REQUEST_REQ_H_
 #define NODE_PIPELINE_REQUEST_REQ_H_
@@ -74,7 +74,7 @@ struct req {
     struct slice params[ENDPOINT_PARAMS_MAX]; /* Captures of the path, still percent-encoded. */
     struct slice alias;   /* The path as the client sent it if a filter replaced it; else empty. */
     enum dialect dialect; /* The client's API format, in which errors are written. */
-    void *state;          /* Belongs to the endpoint's handler. */
+    void *ctx;            /* The state of the endpoint's handler. */
     struct filter_link *filters; /* The attached filters with their state. */
 
     const struct req_step *step; /* The current step. */

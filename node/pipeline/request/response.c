@@ -33,7 +33,7 @@ void req_response_headers(struct req *r, struct headers *h)
         headers_add_static(h, SLICE("x-quorate-model"),
                            arena_slice(r->arena, slice_str(r->record->model)));
     }
-    if (r->state != NULL && r->endpoint->handler->headers != NULL) {
+    if (r->ctx != NULL && r->endpoint->handler->headers != NULL) {
         r->endpoint->handler->headers(r, h);
     }
     FILTER_EACH (it, r, headers) {

@@ -1,7 +1,7 @@
 /* The response cache filter looks up each attempt after the rate limits, which count cache hits,
  * and before the budgets, which do not.
  *
- *   hit    the stored bytes are sent again; a response that is still arriving is shared as it arrives
+ *   hit    the stored bytes are sent again; an incomplete entry is shared as it is filled
  *   miss   similar questions and other nodes are tried, and then this attempt fills the entry */
 #include "base/check.h"
 #include "base/metrics.h"

@@ -1,7 +1,7 @@
 /* The semantic cache serves the response to a similar question. In shadow mode it only logs what it
  * would have served.
  *
- *   miss -> embed the question -> find the nearest question -> optionally have a model verify it -> hit
+ *   miss -> embed the question -> find the nearest one -> optionally verify it with a model -> hit
  *
  * After any failure or timeout the request continues as a miss. */
 #include <stdio.h>

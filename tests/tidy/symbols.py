@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""Checks that calls, not only includes, follow the layer table (layers.txt).
+
+    tests/tidy/symbols.py [--root DIR] [--partial] BUILD_DIR
+
+An `extern` declaration can hide an upward call from the include check. So this reads the symbols of the built objects
+with nm: a directory may use only those of the directories that the table lets it reach. --partial skips sources that
+have not been built. Exceptions are in tidy.allow, under the rule `layer-call`.
+"""
+import argparse
+import json
+import os
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+sys.dont_write_bytecode = True
+
+from layers import Layers
+from problem import Allow, Problem
+from tidy import read
+
+
+def find_objects(root: str, build: str, table: Layers) -> dict[str, str]:
+    """Maps the object file of each product source to that source, relative to the root."""
+    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
+        commands = json.load(f)
+    objects = {}
+    for entry in commands:
+        source = os.path.relpath(os.path.realpath(entry["file"]), root)
+        words = shlex.split(entry["command"])
+        path = os.path.realpath(os.path.join(entry["directory"], words[words.index("-o") + 1]))
+        # A test may compile a product source again, but that copy is not part of the product.
+        if table.owns(source) and table.owns(os.path.relpath(path, build)):
+            objects[path] = source
+    return objects
+
+
+def read_symbols(objects: list[str]) -> Iterator[tuple[str, str, bool]]:
+    """Yields (object, symbol, whether the object defines it) for each external symbol."""
+    output = subprocess.run(["nm", "-A", "-P", "-g", *objects], capture_output=True, text=True, check=True).stdout
+    for line in output.splitlines():
+        path, _, rest = line.rpartition(": ")
+        name, kind = rest.split()[:2]
+        yield path, name, kind not in "Uwv"
+
+
+def check(objects: dict[str, str], table: Layers) -> list[Problem]:
+    homes: dict[str, set[str]] = {}
+    uses = []
+    for path, name, defined in read_symbols(sorted(objects)):
+        if defined:
+            homes.setdefault(name, set()).add(os.path.dirname(objects[path]))
+        else:
+            uses.append((objects[path], name))
+    reach = {directory: table.reachable(directory) for directory in table.numbers}
+    problems = []
+    for source, name in uses:
+        directory = os.path.dirname(source)
+        if name in homes and not homes[name] & reach.get(directory, {directory}):
+            home = " or ".join(sorted(homes[name]))
+            advice = f"{directory} may not use {name} of {home}: move it down, or pass it in as a callback"
+            problems.append(Problem(source, 1, "layer-call", advice))
+    return sorted(problems)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description="checks that calls follow the layer table")
+    parser.add_argument("--root", default=os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
+    parser.add_argument("--partial", action="store_true", help="skip sources that have not been built")
+    parser.add_argument("build", metavar="BUILD_DIR")
+    args = parser.parse_args()
+
+    root, build = os.path.realpath(args.root), os.path.realpath(args.build)
+    table = Layers(read(root, "tests/tidy/layers.txt"))
+    allow = Allow(read(root, "tests/tidy/tidy.allow", ""))
+    objects = find_objects(root, build, table)
+    built = {path: source for path, source in objects.items() if os.path.exists(path)}
+    if not built or (len(built) < len(objects) and not args.partial):
+        print(f"symbols: only {len(built)} of {len(objects)} sources are built in {build}; build it first")
+        return 1
+    problems = [p for p in check(built, table) if not allow.covers(p)]
+    problems += allow.problems(list(built.values()), ["layer-call"])
+    for problem in problems:
+        print(problem)
+    print(f"symbols: {len(built)} objects, {len(problems)} problems")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
