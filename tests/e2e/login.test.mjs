@@ -177,7 +177,7 @@ test("the gateway accepts a JWT whose group a key names, under that key's routes
 
 test('the gateway refuses the JWTs of a login that has ended', async () => {
   const of = (name, ago) => sign({ email: `${name}@corp.example`, groups: ['blues', 'staff'], iat: ago && now() - ago, exp: now() + 600 });
-  const ends = (token) => cluster.until('it is refused', async () => /^401.*session has ended/.test(await chat(token)));
+  const ends = (token) => cluster.until('it is refused', async () => /^401.*has been ended/.test(await chat(token)));
   const [older, newer] = await Promise.all([of('dora', 10), of('dora', 5)]);
   assert.match(await chat(older), /^200/);
   await ask(older, 'logout', 'POST');
@@ -205,7 +205,7 @@ test("requests wait for the issuer's keys, and may disconnect while waiting", as
   slow.resolve();
   assert.match(await stays, /^200/);
   assert.equal(asked - known, 2, 'its addresses and its keys, once');
-  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /session has ended/, 'also after the restart');
+  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /has been ended/, 'also after the restart');
 });
 
 test("an unknown key ID refreshes the issuer's keys at a limited rate", async () => {
