@@ -26,7 +26,7 @@ static void txn_deliver(struct letter *l)
     c->done(c);
 }
 
-static void txn_answer(struct txn *c, int status)
+static void txn_finish(struct txn *c, int status)
 {
     c->status = status;
     c->letter.deliver = txn_deliver;
@@ -75,7 +75,7 @@ static void txn_confirmed(struct confirm *k)
                    : slice_str(arena_printf(&c->arena, "%.*s, %.*s", SLICE_FMT(c->unconfirmed),
                                             SLICE_FMT(k->missing[i])));
     }
-    txn_answer(c, 0);
+    txn_finish(c, 0);
 }
 
 static void txn_run(struct txn *c);
@@ -94,7 +94,7 @@ static void txn_submitted(struct submit *s)
         confirm_begin(&c->confirm, c->by->confirmer, s->result.revision, &c->arena, txn_confirmed);
         return;
     }
-    txn_answer(c, s->result.status);
+    txn_finish(c, s->result.status);
 }
 
 static void txn_on_level(struct level_wait *w)
@@ -112,7 +112,7 @@ static void txn_run(struct txn *c)
     c->writes = false;
     rv = c->make(c, f);
     if (rv != 0 || !c->writes) {
-        txn_answer(c, rv);
+        txn_finish(c, rv);
         return;
     }
     if (level_is_lacking(f, &c->op, 1) &&
@@ -121,7 +121,7 @@ static void txn_run(struct txn *c)
     }
     rv = txn_prepare(c, f);
     if (rv != 0) {
-        txn_answer(c, rv);
+        txn_finish(c, rv);
         return;
     }
     cmd.resources.ops = &c->op;
@@ -132,7 +132,7 @@ static void txn_run(struct txn *c)
     buf_clear(&c->cmd);
     if (cmd_encode(&cmd, &c->cmd) != 0) {
         errmsg_set(&c->err, "it is too large");
-        txn_answer(c, Q_EINVAL);
+        txn_finish(c, Q_EINVAL);
         return;
     }
     c->submit =

@@ -319,7 +319,7 @@ static void client_on_each(void *owner, int status, const char *why)
     }
 }
 
-/* As node/pipeline/request/req_each.c does: the budget or limit of a new value comes first. */
+/* As node/pipeline/request/each.c does: the budget or limit of a new value comes first. */
 static void client_look(struct client_request *q)
 {
     struct gov_worker *w = q->client->node->workers[q->client->worker];

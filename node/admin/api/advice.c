@@ -106,7 +106,7 @@ static void advice_lacks(struct buf *out, const char *what)
     buf_printf(out, "%s%s", out->n > 0 ? ", " : "", what);
 }
 
-/* What node/pipeline/request/attempt_bound.c would ask for, one request after the other. @m:
+/* What node/pipeline/attempt/bound.c would ask for, one request after the other. @m:
  * NULL: unknown. */
 static void advice_gaps(const struct advice *a, const struct spec_model *m, bool bounded,
                         struct buf *out)

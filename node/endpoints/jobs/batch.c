@@ -153,9 +153,9 @@ void batch_read(struct slice file, struct arena *a, struct spec_object *ret)
 const char *batch_bound(const struct spec_work *w, const struct spec_model *m, struct bound *ret)
 {
     int64_t context = m != NULL ? m->max_input_tokens : 0;
-    int64_t answer = m != NULL ? m->max_output_tokens : 0;
+    int64_t max_output = m != NULL ? m->max_output_tokens : 0;
     i128 input = w->input_tokens + (i128)w->open_inputs * context;
-    i128 output = w->output_tokens + (i128)w->open_outputs * answer;
+    i128 output = w->output_tokens + (i128)w->open_outputs * max_output;
     i128 usd = 0;
 
     if (w->requests == 0) {
@@ -164,7 +164,7 @@ const char *batch_bound(const struct spec_work *w, const struct spec_model *m, s
     if (w->open_inputs > 0 && context == 0) {
         return "requests refer to content outside the file, and max_input_tokens is not known";
     }
-    if (w->open_outputs > 0 && answer == 0) {
+    if (w->open_outputs > 0 && max_output == 0) {
         return "the model's output has no known limit; give each request max_completion_tokens";
     }
     if (input + output > OBJECT_COUNT_MAX) {

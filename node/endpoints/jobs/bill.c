@@ -19,27 +19,27 @@ static void bill_add(int64_t *to, i128 more)
     *to = (int64_t)i128_min(*to + more, OBJECT_COUNT_MAX);
 }
 
-static int64_t bill_searches(yyjson_val *answer)
+static int64_t bill_searches(yyjson_val *response)
 {
     yyjson_val *item;
     int64_t searches = 0;
     size_t i, n;
 
-    yyjson_arr_foreach(yyjson_obj_get(answer, "output"), i, n, item)
+    yyjson_arr_foreach(yyjson_obj_get(response, "output"), i, n, item)
     {
         searches += yyjson_equals_str(yyjson_obj_get(item, "type"), "web_search_call");
     }
     return searches;
 }
 
-/* Adds the usage in @answer, which covers @requests requests. */
-static void bill_usage(struct bill *b, yyjson_val *answer, uint64_t requests)
+/* Adds the usage in @response, which covers @requests requests. */
+static void bill_usage(struct bill *b, yyjson_val *response, uint64_t requests)
 {
     struct chat_usage u = {.tier = USAGE_TIER_STANDARD};
     const struct spec_model *m = b->price;
 
-    usage_read_openai(&u, yyjson_obj_get(answer, "usage"));
-    usage_read_tier(&u, json_slice(yyjson_obj_get(answer, "service_tier")));
+    usage_read_openai(&u, yyjson_obj_get(response, "usage"));
+    usage_read_tier(&u, json_slice(yyjson_obj_get(response, "service_tier")));
     b->unreadable = b->unreadable || !u.known || u.odd;
     bill_add(&b->sum.requests, requests);
     bill_add(&b->sum.input_tokens, u.input_tokens);
@@ -50,7 +50,7 @@ static void bill_usage(struct bill *b, yyjson_val *answer, uint64_t requests)
         b->list_pusd = i128_min(b->list_pusd + price_of(m, u.parts[0].tokens, SPEC_TIMES_ONE),
                                 OBJECT_COUNT_MAX);
         bill_add(&b->sum.pusd,
-                 (i128)requests * m->request_pusd + (i128)bill_searches(answer) * m->search_pusd);
+                 (i128)requests * m->request_pusd + (i128)bill_searches(response) * m->search_pusd);
     }
 }
 

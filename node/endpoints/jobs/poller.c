@@ -13,14 +13,14 @@
 
 #define POLLER_TICK_MS 500
 /* The longest interval between polls. A younger job is polled after a twentieth of its age. */
-#define POLLER_PAUSE_MS     5000
-#define POLLER_BATCH_MS     60000
-#define POLLER_GIVE_UP_MS   (8ll * 86400000) /* Some vendors allow a batch a week. */
-#define POLLER_MISSES_MAX   10
-#define POLLER_BUSY_MAX     32
-#define POLLER_ANSWER_BYTES (32u << 20)
-#define POLLER_DOWNLOAD_MS  3600000
-#define POLLER_RETAIN_MS    (30ll * 86400000) /* OpenAI stores responses this long. */
+#define POLLER_PAUSE_MS       5000
+#define POLLER_BATCH_MS       60000
+#define POLLER_GIVE_UP_MS     (8ll * 86400000) /* Some vendors allow a batch a week. */
+#define POLLER_MISSES_MAX     10
+#define POLLER_BUSY_MAX       32
+#define POLLER_RESPONSE_BYTES (32u << 20)
+#define POLLER_DOWNLOAD_MS    3600000
+#define POLLER_RETAIN_MS      (30ll * 86400000) /* OpenAI stores responses this long. */
 /* Beyond this number, the oldest are forgotten early. */
 #define POLLER_RESPONSES_MAX 50000
 #define POLLER_FORGET_MAX    5000 /* The most that one command forgets. */
@@ -156,15 +156,15 @@ static struct post *poller_get(struct polled *j, const char *what, struct slice 
     struct cred_grant grant;
     struct headers none;
     struct chunkq body;
-    struct pass *pass;
+    struct pass *credential;
     struct post *p;
 
     if (v == NULL || v->trouble != NULL || j->poller->stopped) {
         return NULL;
     }
-    pass = pass_of_account(v->passes, v->n_passes, j->object.account);
+    credential = pass_of_account(v->passes, v->n_passes, j->object.account);
     p = post_new(j->poller->cfg.poster, done, j);
-    if (pass != NULL && !pass_take(pass, now_ms, &p->arena, &grant)) {
+    if (credential != NULL && !pass_take(credential, now_ms, &p->arena, &grant)) {
         post_free(p);
         return NULL;
     }
@@ -180,9 +180,9 @@ static struct post *poller_get(struct polled *j, const char *what, struct slice 
     for (size_t i = 0; i < v->spec.n_headers; i++) {
         headers_add(&p->headers, v->spec.headers[i].key, v->spec.headers[i].value);
     }
-    if (pass != NULL) {
+    if (credential != NULL) {
         chunkq_init(&body);
-        view_pass_show(v, pass, &grant, now_ms, slice_str(p->rest), &body, &p->headers);
+        view_pass_show(v, credential, &grant, now_ms, slice_str(p->rest), &body, &p->headers);
     }
     return p;
 }
@@ -260,7 +260,7 @@ static void poller_heard(struct post *p)
     }
 }
 
-static void poller_ask(struct polled *j, const struct view *view)
+static void poller_poll(struct polled *j, const struct view *view)
 {
     static const char *const paths[] = {
         [JOB_BATCH] = "batches", [JOB_RESPONSE] = "responses", [JOB_VIDEO] = "videos"};
@@ -276,7 +276,7 @@ static void poller_ask(struct polled *j, const struct view *view)
         poller_wait(j, 0);
     } else {
         p->keeps = true;
-        p->answer_max = POLLER_ANSWER_BYTES;
+        p->answer_max = POLLER_RESPONSE_BYTES;
         post_send(p, j->poller->cfg.worker);
     }
 }
@@ -311,9 +311,9 @@ static void poller_add(struct poller *p, const struct resource *r)
 
 static void poller_turn(struct poller *p, const struct fsm *f, const struct view *view)
 {
-    struct list asked;
+    struct list polled_now;
 
-    list_init(&asked);
+    list_init(&polled_now);
     LIST_EACH_SAFE (it, &p->jobs) {
         struct polled *j = LIST_ENTRY(it, struct polled, link);
         struct resource r;
@@ -324,11 +324,11 @@ static void poller_turn(struct poller *p, const struct fsm *f, const struct view
             poller_drop(j);
         } else if (p->n_busy < POLLER_BUSY_MAX) {
             list_remove(&j->link);
-            list_push_back(&asked, &j->link);
-            poller_ask(j, view);
+            list_push_back(&polled_now, &j->link);
+            poller_poll(j, view);
         }
     }
-    list_splice_back(&p->jobs, &asked);
+    list_splice_back(&p->jobs, &polled_now);
 }
 
 static void poller_forgot(struct submit *s)
@@ -341,7 +341,7 @@ static void poller_scan(struct poller *p, const struct fsm *f)
 {
     struct cmd_resource_op *old = mem_alloc(POLLER_FORGET_MAX * sizeof *old);
     int64_t now_ms = fsm_now_ms(f), oldest_ms = now_ms;
-    size_t n = 0, n_old = 0, n_kept = 0;
+    size_t n = 0, n_old = 0, n_retained = 0;
 
     for (struct resource r = {0}; fsm_next(f, KIND_OBJECT, &r); n++) {
         bool open = slice_search(r.spec, SLICE("\"job\":")) < r.spec.n;
@@ -355,12 +355,13 @@ static void poller_scan(struct poller *p, const struct fsm *f)
             old[n_old++] = (struct cmd_resource_op){true, KIND_OBJECT, r.name, SLICE(""), -1};
         } else {
             oldest_ms = r.changed_ms < oldest_ms ? r.changed_ms : oldest_ms;
-            n_kept++;
+            n_retained++;
         }
     }
     p->forget_ms =
-        n_kept > POLLER_RESPONSES_MAX
-            ? now_ms + 1 - (now_ms - oldest_ms) * (POLLER_RESPONSES_MAX * 9 / 10) / (int64_t)n_kept
+        n_retained > POLLER_RESPONSES_MAX
+            ? now_ms + 1 -
+                  (now_ms - oldest_ms) * (POLLER_RESPONSES_MAX * 9 / 10) / (int64_t)n_retained
             : now_ms - POLLER_RETAIN_MS;
     p->scan_ms = n_old == POLLER_FORGET_MAX ? 0 : loop_now_ms(p->cfg.loop) + n / POLLER_SCAN_PER_MS;
     if (n_old > 0 && p->forget.cb == NULL) {

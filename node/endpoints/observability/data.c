@@ -10,7 +10,7 @@
 #define DATA_SLUG_CHARS 40
 #define DATA_LIST_MAX   10000
 
-struct data_ask { /* It lives in the transaction's arena. */
+struct data_txn { /* It lives in the transaction's arena. */
     enum { DATA_FIND, DATA_PUT, DATA_DROP, DATA_LIST } what;
     struct slice id, team;
     struct spec_dataset spec;
@@ -21,7 +21,7 @@ struct data_ask { /* It lives in the transaction's arena. */
 
 /* --- on the raft loop --- */
 
-static void data_write(struct jsonw *w, const struct spec_dataset *s, const struct data_ask *q)
+static void data_write(struct jsonw *w, const struct spec_dataset *s, const struct data_txn *q)
 {
     char created[CIVIL_TEXT_BYTES];
 
@@ -45,7 +45,7 @@ static void data_write(struct jsonw *w, const struct spec_dataset *s, const stru
     jsonw_obj_end(w);
 }
 
-static void data_change(struct txn *c, const struct data_ask *q, const struct spec_dataset *old)
+static void data_update(struct txn *c, const struct data_txn *q, const struct spec_dataset *old)
 {
     struct jsonw w;
     struct buf out;
@@ -62,7 +62,7 @@ static void data_change(struct txn *c, const struct data_ask *q, const struct sp
     }
 }
 
-static bool data_is_ours(struct txn *c, const struct data_ask *q, const struct resource *r,
+static bool data_is_ours(struct txn *c, const struct data_txn *q, const struct resource *r,
                          struct spec *ret)
 {
     return spec_parse(KIND_DATASET, r->name, r->spec, &c->arena, ret, NULL) == 0 &&
@@ -70,8 +70,8 @@ static bool data_is_ours(struct txn *c, const struct data_ask *q, const struct r
 }
 
 /* Also finds a dataset that was applied under another name, and then sets q->id to that. */
-static bool data_look(struct txn *c, struct data_ask *q, const struct fsm *f, struct resource *ret,
-                      struct spec *ret_spec)
+static bool data_lookup(struct txn *c, struct data_txn *q, const struct fsm *f,
+                        struct resource *ret, struct spec *ret_spec)
 {
     if (fsm_get(f, KIND_DATASET, q->id, ret)) {
         return data_is_ours(c, q, ret, ret_spec);
@@ -87,7 +87,7 @@ static bool data_look(struct txn *c, struct data_ask *q, const struct fsm *f, st
     return false;
 }
 
-static int data_make_list(struct txn *c, struct data_ask *q, const struct fsm *f)
+static int data_make_list(struct txn *c, struct data_txn *q, const struct fsm *f)
 {
     struct spec s;
 
@@ -106,7 +106,7 @@ static int data_make_list(struct txn *c, struct data_ask *q, const struct fsm *f
 
 static int data_make(struct txn *c, const struct fsm *f)
 {
-    struct data_ask *q = c->arg;
+    struct data_txn *q = c->arg;
     struct spec s = {.dataset = {.created_ms = 0}};
     struct resource r;
     bool found;
@@ -114,9 +114,9 @@ static int data_make(struct txn *c, const struct fsm *f)
     if (q->what == DATA_LIST) {
         return data_make_list(c, q, f);
     }
-    found = data_look(c, q, f, &r, &s);
+    found = data_lookup(c, q, f, &r, &s);
     if (q->what == DATA_PUT) {
-        data_change(c, q, &s.dataset);
+        data_update(c, q, &s.dataset);
         return 0;
     }
     if (!found) {
@@ -125,7 +125,7 @@ static int data_make(struct txn *c, const struct fsm *f)
         return Q_ENOTFOUND;
     }
     if (q->what == DATA_DROP) {
-        data_change(c, q, &s.dataset);
+        data_update(c, q, &s.dataset);
         return 0;
     }
     c->op = (struct cmd_resource_op){.name = arena_slice(&c->arena, r.name),
@@ -136,10 +136,10 @@ static int data_make(struct txn *c, const struct fsm *f)
 
 /* --- for endpoints --- */
 
-static enum step_result data_begin(struct sdk_request *t, const struct data_ask *ask, sdk_fn then)
+static enum step_result data_begin(struct sdk_request *t, const struct data_txn *args, sdk_fn then)
 {
     struct txn *c = sdk_txn_new(t);
-    struct data_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
+    struct data_txn *q = arena_dup(&c->arena, args, sizeof *args);
     struct slice *const texts[] = {&q->spec.title, &q->spec.description, &q->spec.metadata,
                                    &q->spec.input_schema, &q->spec.output_schema};
 
@@ -157,23 +157,23 @@ static enum step_result data_begin(struct sdk_request *t, const struct data_ask 
 
 enum step_result data_find(struct sdk_request *t, struct slice title, struct slice id, sdk_fn then)
 {
-    return data_begin(t, &(struct data_ask){.what = DATA_FIND, .id = id, .spec = {.title = title}},
+    return data_begin(t, &(struct data_txn){.what = DATA_FIND, .id = id, .spec = {.title = title}},
                       then);
 }
 
 enum step_result data_put(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then)
 {
-    return data_begin(t, &(struct data_ask){.what = DATA_PUT, .spec = *spec}, then);
+    return data_begin(t, &(struct data_txn){.what = DATA_PUT, .spec = *spec}, then);
 }
 
 enum step_result data_drop(struct sdk_request *t, struct slice id, sdk_fn then)
 {
-    return data_begin(t, &(struct data_ask){.what = DATA_DROP, .id = id}, then);
+    return data_begin(t, &(struct data_txn){.what = DATA_DROP, .id = id}, then);
 }
 
 enum step_result data_list(struct sdk_request *t, struct slice title, sdk_fn then)
 {
-    return data_begin(t, &(struct data_ask){.what = DATA_LIST, .spec = {.title = title}}, then);
+    return data_begin(t, &(struct data_txn){.what = DATA_LIST, .spec = {.title = title}}, then);
 }
 
 static bool data_read(struct sdk_request *t, struct slice name, struct slice json,
@@ -191,7 +191,7 @@ static bool data_read(struct sdk_request *t, struct slice name, struct slice jso
 bool data_found(struct sdk_request *t, struct data_set *ret)
 {
     const struct txn *c = t->txn;
-    const struct data_ask *q = c->arg;
+    const struct data_txn *q = c->arg;
 
     if (!sdk_txn_ok(t)) {
         return false;
@@ -205,7 +205,7 @@ bool data_found(struct sdk_request *t, struct data_set *ret)
 
 size_t data_listed(struct sdk_request *t, struct data_set **ret)
 {
-    const struct data_ask *q = t->txn->arg;
+    const struct data_txn *q = t->txn->arg;
     size_t n = 0;
 
     *ret = arena_alloc(t->req->arena, (q->n + 1) * sizeof **ret);

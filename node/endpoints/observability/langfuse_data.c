@@ -25,7 +25,7 @@ static void lset_write(struct jsonw *w, const struct data_set *d)
     jsonw_obj_end(w);
 }
 
-static enum step_result lset_answer(struct sdk_request *t)
+static enum step_result lset_respond(struct sdk_request *t)
 {
     struct data_set d;
     struct jsonw w;
@@ -42,7 +42,7 @@ static enum step_result lset_answer(struct sdk_request *t)
 
 static enum step_result langfuse_dataset(struct sdk_request *t)
 {
-    return data_find(t, t->params[0], SLICE(""), lset_answer);
+    return data_find(t, t->params[0], SLICE(""), lset_respond);
 }
 
 static enum step_result langfuse_dataset_new(struct sdk_request *t)
@@ -61,7 +61,7 @@ static enum step_result langfuse_dataset_new(struct sdk_request *t)
     s.input_schema = sdk_value(t, root, "inputSchema");
     s.output_schema = sdk_value(t, root, "expectedOutputSchema");
     yyjson_doc_free(doc);
-    return data_put(t, &s, lset_answer);
+    return data_put(t, &s, lset_respond);
 }
 
 static enum step_result lset_list(struct sdk_request *t)
@@ -217,7 +217,7 @@ static enum step_result langfuse_items(struct sdk_request *t)
     return data_find(t, name, SLICE(""), litem_of_set);
 }
 
-static enum step_result litem_look(struct sdk_request *t, struct slice id, sdk_fn then)
+static enum step_result litem_query(struct sdk_request *t, struct slice id, sdk_fn then)
 {
     enum step_result next;
     struct buf query;
@@ -240,7 +240,7 @@ static const struct row *litem_found(struct sdk_request *t)
     return &t->result->rows[0];
 }
 
-static enum step_result litem_answer(struct sdk_request *t)
+static enum step_result litem_respond(struct sdk_request *t)
 {
     const struct row *r = litem_found(t);
     struct jsonw w;
@@ -257,7 +257,7 @@ static enum step_result litem_answer(struct sdk_request *t)
 
 static enum step_result langfuse_item(struct sdk_request *t)
 {
-    return litem_look(t, t->params[0], litem_answer);
+    return litem_query(t, t->params[0], litem_respond);
 }
 
 static enum step_result litem_drop(struct sdk_request *t)
@@ -282,7 +282,7 @@ static enum step_result litem_drop(struct sdk_request *t)
 
 static enum step_result langfuse_item_gone(struct sdk_request *t)
 {
-    return litem_look(t, t->params[0], litem_drop);
+    return litem_query(t, t->params[0], litem_drop);
 }
 
 /* --- runs: items that were tried, each with a trace --- */
@@ -368,7 +368,7 @@ static enum step_result langfuse_run_new(struct sdk_request *t)
                         "Expected runName, datasetItemId and traceId.");
     }
     t->ctx = r;
-    return data_fits(t, r) ? litem_look(t, r->id, lrun_store) : STEP_REFUSED;
+    return data_fits(t, r) ? litem_query(t, r->id, lrun_store) : STEP_REFUSED;
 }
 
 static void lrun_write(struct jsonw *w, const struct data_set *d, const struct row *r)
@@ -426,7 +426,7 @@ static enum step_result lrun_one(struct sdk_request *t)
     return sdk_respond(t, 200, &out);
 }
 
-static enum step_result lrun_look(struct sdk_request *t)
+static enum step_result lrun_query(struct sdk_request *t)
 {
     struct data_set *d = arena_zalloc(t->req->arena, sizeof *d);
     enum step_result next;
@@ -449,12 +449,12 @@ static enum step_result lrun_look(struct sdk_request *t)
 
 static enum step_result langfuse_runs(struct sdk_request *t)
 {
-    return data_find(t, t->params[0], SLICE(""), lrun_look);
+    return data_find(t, t->params[0], SLICE(""), lrun_query);
 }
 
 static enum step_result langfuse_run(struct sdk_request *t)
 {
-    return data_find(t, t->params[0], SLICE(""), lrun_look);
+    return data_find(t, t->params[0], SLICE(""), lrun_query);
 }
 
 SDK_HANDLER(langfuse_datasets, SDK_NEEDS_NOTHING);

@@ -45,9 +45,9 @@ static void lprompt_tags(struct jsonw *w, const struct spec_prompt *p)
     jsonw_arr_end(w);
 }
 
-static enum step_result lprompt_answer(struct sdk_request *t, int status,
-                                       const struct prompt_found *p,
-                                       const struct spec_prompt_text *v)
+static enum step_result lprompt_respond(struct sdk_request *t, int status,
+                                        const struct prompt_found *p,
+                                        const struct spec_prompt_text *v)
 {
     struct slice text = SLICE("");
     bool is_text;
@@ -88,7 +88,7 @@ static enum step_result lprompt_read(struct sdk_request *t)
         return req_fail(t->req, 404, "not_found",
                         "There is no prompt %.*s of that version or label.", SLICE_FMT(p.as));
     }
-    return lprompt_answer(t, 200, &p, v);
+    return lprompt_respond(t, 200, &p, v);
 }
 
 static enum step_result langfuse_prompt(struct sdk_request *t)
@@ -177,7 +177,7 @@ static enum step_result lprompt_added(struct sdk_request *t)
 {
     struct prompt_found p;
 
-    return prompt_found(t, &p) ? lprompt_answer(t, 201, &p, &p.spec.newest) : STEP_REFUSED;
+    return prompt_found(t, &p) ? lprompt_respond(t, 201, &p, &p.spec.newest) : STEP_REFUSED;
 }
 
 static enum step_result langfuse_prompt_new(struct sdk_request *t)
@@ -213,7 +213,7 @@ static enum step_result lprompt_marked(struct sdk_request *t)
         return STEP_REFUSED;
     }
     v = prompt_version(&p.spec, t->params[1]);
-    return lprompt_answer(t, 200, &p, v != NULL ? v : &p.spec.newest);
+    return lprompt_respond(t, 200, &p, v != NULL ? v : &p.spec.newest);
 }
 
 static enum step_result langfuse_prompt_label(struct sdk_request *t)

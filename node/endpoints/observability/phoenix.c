@@ -69,8 +69,8 @@ static void phoenix_narrow(const struct sdk_request *t, const char *theirs, cons
     }
 }
 
-static enum step_result phoenix_look(struct sdk_request *t, struct slice project, size_t limit,
-                                     sdk_fn then)
+static enum step_result phoenix_query(struct sdk_request *t, struct slice project, size_t limit,
+                                      sdk_fn then)
 {
     static const char *const names[][2] = {
         {"cursor", "after"}, {"start_time", "since"}, {"end_time", "until"}};
@@ -170,7 +170,7 @@ static bool spans_filters_read(const struct sdk_request *t, struct sdk_filter re
     return any;
 }
 
-static bool spans_passes(const struct sdk_filter filters[SPANS_FILTERS], const struct row *r)
+static bool spans_match(const struct sdk_filter filters[SPANS_FILTERS], const struct row *r)
 {
     const struct slice has[SPANS_FILTERS] = {r->trace,
                                              r->id,
@@ -202,7 +202,7 @@ static enum step_result spans_found(struct sdk_request *t)
     jsonw_arr(&w);
     for (size_t i = 0; i < l->n && n < limit; i++) {
         const struct row *r = &l->rows[i];
-        if (!spans_passes(filters, r)) {
+        if (!spans_match(filters, r)) {
             continue;
         }
         phoenix_write_span(&w, r);
@@ -220,8 +220,8 @@ static enum step_result phoenix_spans(struct sdk_request *t)
     uint64_t limit = sdk_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX);
     struct sdk_filter filters[SPANS_FILTERS];
 
-    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"),
-                        spans_filters_read(t, filters) ? QUERY_LIMIT_MAX : limit, spans_found);
+    return phoenix_query(t, phoenix_id_of(t, t->params[0], "Project"),
+                         spans_filters_read(t, filters) ? QUERY_LIMIT_MAX : limit, spans_found);
 }
 
 static enum step_result table_found(struct sdk_request *t)
@@ -252,8 +252,8 @@ static enum step_result phoenix_table(struct sdk_request *t)
     }
     (void)scan_u64(sdk_value(t, yyjson_doc_get_root(doc), "limit"), QUERY_LIMIT_MAX, &limit);
     yyjson_doc_free(doc);
-    return phoenix_look(t, project.n > 0 ? project : SLICE("default"), limit > 0 ? limit : 1,
-                        table_found);
+    return phoenix_query(t, project.n > 0 ? project : SLICE("default"), limit > 0 ? limit : 1,
+                         table_found);
 }
 
 static enum step_result phoenix_spans_new(struct sdk_request *t)
@@ -311,7 +311,7 @@ static size_t psum_all(struct sdk_request *t, bool sessions, struct psum **ret)
 {
     const struct look *l = t->result;
     struct psum *v = arena_alloc(t->req->arena, (l->n + 1) * sizeof *v);
-    size_t n = 0, kept = 0;
+    size_t n = 0, merged = 0;
 
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[i];
@@ -329,14 +329,14 @@ static size_t psum_all(struct sdk_request *t, bool sessions, struct psum **ret)
         qsort(v, n, sizeof *v, psum_cmp);
     }
     for (size_t i = 0; i < n; i++) {
-        if (kept > 0 && psum_cmp(&v[kept - 1], &v[i]) == 0) {
-            psum_add(&v[kept - 1], &v[i]);
+        if (merged > 0 && psum_cmp(&v[merged - 1], &v[i]) == 0) {
+            psum_add(&v[merged - 1], &v[i]);
         } else {
-            v[kept++] = v[i];
+            v[merged++] = v[i];
         }
     }
     *ret = v;
-    return kept;
+    return merged;
 }
 
 static void psum_write(struct sdk_request *t, struct jsonw *w, const struct psum *p)
@@ -375,7 +375,7 @@ static enum step_result traces_found(struct sdk_request *t)
 
 static enum step_result phoenix_traces(struct sdk_request *t)
 {
-    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"), 0, traces_found);
+    return phoenix_query(t, phoenix_id_of(t, t->params[0], "Project"), 0, traces_found);
 }
 
 static void session_write(struct sdk_request *t, struct jsonw *w, const struct psum *v, size_t n)
@@ -423,7 +423,7 @@ static enum step_result sessions_found(struct sdk_request *t)
 
 static enum step_result phoenix_sessions(struct sdk_request *t)
 {
-    return phoenix_look(t, phoenix_id_of(t, t->params[0], "Project"), 0, sessions_found);
+    return phoenix_query(t, phoenix_id_of(t, t->params[0], "Project"), 0, sessions_found);
 }
 
 /* --- annotations --- */
@@ -472,7 +472,7 @@ static enum step_result phoenix_annotations_new(struct sdk_request *t)
 }
 
 /* Matches the repeated parameter, as in ?span_ids=a&span_ids=b. */
-static bool annotations_asked(const struct sdk_request *t, struct slice span, size_t *ret_n)
+static bool annotations_selected(const struct sdk_request *t, struct slice span, size_t *ret_n)
 {
     struct slice query = exchange_request(t->req->exchange)->query;
     bool found = false;
@@ -502,7 +502,7 @@ static enum step_result annotations_found(struct sdk_request *t)
     jsonw_arr(&w);
     for (size_t i = 0; i < l->n; i++) {
         const struct row *r = &l->rows[i];
-        if (annotations_asked(t, r->parent, &n) && !slice_eq(r->name, without)) {
+        if (annotations_selected(t, r->parent, &n) && !slice_eq(r->name, without)) {
             phoenix_write_annotation(&w, r);
         }
     }
@@ -515,7 +515,7 @@ static enum step_result phoenix_annotations(struct sdk_request *t)
     struct buf query;
     size_t n;
 
-    (void)annotations_asked(t, SLICE(""), &n);
+    (void)annotations_selected(t, SLICE(""), &n);
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=score");
     if (n == 1) {

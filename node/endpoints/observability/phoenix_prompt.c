@@ -8,11 +8,11 @@
 #include "node/endpoints/observability/prompt.h"
 #include "node/endpoints/observability/sdk.h"
 
-static const char *const pprompt_kept[] = {
+static const char *const pprompt_config_keys[] = {
     "model_provider",        "template_type",   "template_format", "tools",
     "invocation_parameters", "response_format", "description"};
 
-static void pprompt_write_kept(struct jsonw *w, const struct spec_prompt_text *v)
+static void pprompt_write_config(struct jsonw *w, const struct spec_prompt_text *v)
 {
     static const char *const otherwise[] = {"\"OPENAI\"", "\"CHAT\"", "\"MUSTACHE\""};
     yyjson_doc *doc = NULL;
@@ -22,15 +22,15 @@ static void pprompt_write_kept(struct jsonw *w, const struct spec_prompt_text *v
         (void)json_parse_raw_numbers(v->config, &doc, NULL);
     }
     config = yyjson_doc_get_root(doc);
-    for (size_t i = 0; i < ARRAY_LEN(pprompt_kept); i++) {
-        yyjson_val *of = yyjson_obj_get(config, pprompt_kept[i]);
+    for (size_t i = 0; i < ARRAY_LEN(pprompt_config_keys); i++) {
+        yyjson_val *of = yyjson_obj_get(config, pprompt_config_keys[i]);
         size_t n = 0;
         char *json = of != NULL ? yyjson_val_write(of, 0, &n) : NULL;
         if (json != NULL || i < ARRAY_LEN(otherwise)) {
-            jsonw_key(w, pprompt_kept[i]);
+            jsonw_key(w, pprompt_config_keys[i]);
             jsonw_raw(w, json != NULL ? slice_of(json, n) : slice_str(otherwise[i]));
         } else if (i == 4) {
-            jsonw_key(w, pprompt_kept[i]);
+            jsonw_key(w, pprompt_config_keys[i]);
             jsonw_obj(w);
             jsonw_kstr(w, "type", "openai");
             sdk_write_raw(w, "openai", v->params, "{}");
@@ -54,12 +54,12 @@ static void pprompt_write(struct sdk_request *t, struct jsonw *w, const struct p
     jsonw_kstr(w, "type", "chat");
     sdk_write_raw(w, "messages", v->messages, "[]");
     jsonw_obj_end(w);
-    pprompt_write_kept(w, v);
+    pprompt_write_config(w, v);
     jsonw_obj_end(w);
 }
 
-static enum step_result pprompt_answer(struct sdk_request *t, const struct prompt_found *p,
-                                       const struct spec_prompt_text *v)
+static enum step_result pprompt_respond(struct sdk_request *t, const struct prompt_found *p,
+                                        const struct spec_prompt_text *v)
 {
     struct jsonw w;
     struct buf out;
@@ -81,7 +81,7 @@ static enum step_result pprompt_read(struct sdk_request *t)
     if (!prompt_found(t, &p)) {
         return STEP_REFUSED;
     }
-    return pprompt_answer(
+    return pprompt_respond(
         t, &p, t->params[1].n > 0 ? prompt_version(&p.spec, t->params[1]) : &p.spec.newest);
 }
 
@@ -128,7 +128,7 @@ static enum step_result pprompt_read_id(struct sdk_request *t)
     if (!prompt_found(t, &p)) {
         return STEP_REFUSED;
     }
-    return pprompt_answer(t, &p, pprompt_id(t, &no, &name) ? prompt_version(&p.spec, no) : NULL);
+    return pprompt_respond(t, &p, pprompt_id(t, &no, &name) ? prompt_version(&p.spec, no) : NULL);
 }
 
 static enum step_result phoenix_prompt_by_id(struct sdk_request *t)
@@ -167,7 +167,7 @@ static enum step_result pprompt_added(struct sdk_request *t)
 {
     struct prompt_found p;
 
-    return prompt_found(t, &p) ? pprompt_answer(t, &p, &p.spec.newest) : STEP_REFUSED;
+    return prompt_found(t, &p) ? pprompt_respond(t, &p, &p.spec.newest) : STEP_REFUSED;
 }
 
 static struct slice pprompt_config(struct sdk_request *t, yyjson_val *version)
@@ -179,10 +179,10 @@ static struct slice pprompt_config(struct sdk_request *t, yyjson_val *version)
     buf_init(&b, 2 * SPEC_BYTES_MAX);
     jsonw_init(&w, &b);
     jsonw_obj(&w);
-    for (size_t i = 0; i < ARRAY_LEN(pprompt_kept); i++) {
-        struct slice v = sdk_value(t, version, pprompt_kept[i]);
+    for (size_t i = 0; i < ARRAY_LEN(pprompt_config_keys); i++) {
+        struct slice v = sdk_value(t, version, pprompt_config_keys[i]);
         if (v.n > 0) {
-            sdk_write_raw(&w, pprompt_kept[i], v, "null");
+            sdk_write_raw(&w, pprompt_config_keys[i], v, "null");
         }
     }
     jsonw_obj_end(&w);

@@ -125,8 +125,8 @@ static enum step_result phoenix_experiment_new(struct sdk_request *t)
                : STEP_REFUSED;
 }
 
-static enum step_result pexp_look(struct sdk_request *t, const char *name, struct slice value,
-                                  sdk_fn then)
+static enum step_result pexp_query(struct sdk_request *t, const char *name, struct slice value,
+                                   sdk_fn then)
 {
     enum step_result next;
     struct buf query;
@@ -142,7 +142,7 @@ static enum step_result pexp_look(struct sdk_request *t, const char *name, struc
 /* Finds only the experiment's own row. Otherwise each new run would read all earlier ones. */
 static enum step_result pexp_head(struct sdk_request *t, struct slice id, sdk_fn then)
 {
-    return pexp_look(t, "id", id, then);
+    return pexp_query(t, "id", id, then);
 }
 
 static enum step_result pexp_list(struct sdk_request *t)
@@ -172,7 +172,7 @@ static enum step_result pexp_list(struct sdk_request *t)
 
 static enum step_result phoenix_experiments(struct sdk_request *t)
 {
-    return pexp_look(t, "dataset", phoenix_id_of(t, t->params[0], "Dataset"), pexp_list);
+    return pexp_query(t, "dataset", phoenix_id_of(t, t->params[0], "Dataset"), pexp_list);
 }
 
 /* Reads the experiment from the query's result. Returns false after req_fail(). */
@@ -196,7 +196,7 @@ static bool pexp_found(struct sdk_request *t, struct pexp *ret)
     return found;
 }
 
-static enum step_result pexp_answer(struct sdk_request *t)
+static enum step_result pexp_respond(struct sdk_request *t)
 {
     struct pexp e;
     struct jsonw w;
@@ -212,12 +212,12 @@ static enum step_result pexp_answer(struct sdk_request *t)
 
 static enum step_result pexp_of_path(struct sdk_request *t, sdk_fn then)
 {
-    return pexp_look(t, "trace", phoenix_id_of(t, t->params[0], "Experiment"), then);
+    return pexp_query(t, "trace", phoenix_id_of(t, t->params[0], "Experiment"), then);
 }
 
 static enum step_result phoenix_experiment(struct sdk_request *t)
 {
-    return pexp_of_path(t, pexp_answer);
+    return pexp_of_path(t, pexp_respond);
 }
 
 /* --- runs, whose ids start with the experiment's --- */
@@ -414,7 +414,7 @@ static void pjson_write(struct jsonw *w, struct group verdicts, const struct row
     jsonw_obj_end(w);
 }
 
-static enum step_result pjson_answer(struct sdk_request *t)
+static enum step_result pjson_respond(struct sdk_request *t)
 {
     const struct pjson *all = t->ctx;
     struct groups items, verdicts;
@@ -463,7 +463,7 @@ static enum step_result pjson_items(struct sdk_request *t)
         all->n++;
     }
     t->ctx = all;
-    return data_items(t, e.row.dataset, pjson_answer);
+    return data_items(t, e.row.dataset, pjson_respond);
 }
 
 static enum step_result phoenix_experiment_json(struct sdk_request *t)

@@ -12,7 +12,7 @@
 
 #define PROMPT_SLUG_CHARS 60
 
-struct prompt_ask { /* It lives in the transaction's arena, because the request may end first. */
+struct prompt_txn { /* It lives in the transaction's arena, because the request may end first. */
     struct prompt_draft draft;
     struct slice known;   /* The resource that this node knows by the name; empty if none. */
     struct slice literal; /* The name itself if it is a valid resource name; otherwise empty. */
@@ -27,7 +27,7 @@ struct prompt_ask { /* It lives in the transaction's arena, because the request 
 
 enum prompt_whose { PROMPT_NONE, PROMPT_OURS, PROMPT_SHARED, PROMPT_THEIRS };
 
-static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_ask *q,
+static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_txn *q,
                                       struct slice name, struct resource *ret)
 {
     enum prompt_whose whose = PROMPT_THEIRS;
@@ -45,7 +45,7 @@ static enum prompt_whose prompt_whose(const struct fsm *f, const struct prompt_a
 }
 
 /* The team's own prompt takes precedence over a shared one. */
-static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct resource *ret)
+static bool prompt_lookup(const struct fsm *f, const struct prompt_txn *q, struct resource *ret)
 {
     const struct slice names[] = {q->literal, q->apart, q->known};
     bool found = false;
@@ -65,7 +65,7 @@ static bool prompt_look(const struct fsm *f, const struct prompt_ask *q, struct 
 }
 
 /* Returns an empty name if both are taken. */
-static struct slice prompt_free_name(const struct fsm *f, const struct prompt_ask *q)
+static struct slice prompt_free_name(const struct fsm *f, const struct prompt_txn *q)
 {
     return q->literal.n > 0 && !fsm_get(f, KIND_PROMPT, q->literal, NULL) ? q->literal
            : !fsm_get(f, KIND_PROMPT, q->apart, NULL)                     ? q->apart
@@ -188,7 +188,7 @@ static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old)
     return no;
 }
 
-static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct slice own,
+static void prompt_write(struct jsonw *w, const struct prompt_txn *q, struct slice own,
                          yyjson_val *old, yyjson_val *labels)
 {
     static const char *const text[] = {"messages", "model", "params", "config", "note", "chat"};
@@ -217,7 +217,7 @@ static void prompt_write(struct jsonw *w, const struct prompt_ask *q, struct sli
     jsonw_obj_end(w);
 }
 
-static int prompt_change(struct txn *c, const struct prompt_ask *q, struct slice own,
+static int prompt_update(struct txn *c, const struct prompt_txn *q, struct slice own,
                          const struct resource *old)
 {
     yyjson_doc *was = NULL, *labels = NULL;
@@ -251,9 +251,9 @@ static int prompt_change(struct txn *c, const struct prompt_ask *q, struct slice
 
 static int prompt_make(struct txn *c, const struct fsm *f)
 {
-    struct prompt_ask *q = c->arg;
+    struct prompt_txn *q = c->arg;
     struct resource r;
-    bool found = prompt_look(f, q, &r);
+    bool found = prompt_lookup(f, q, &r);
     struct slice own = found ? r.name : prompt_free_name(f, q);
 
     if (!found && q->what != PROMPT_ADD) {
@@ -265,7 +265,7 @@ static int prompt_make(struct txn *c, const struct fsm *f)
         return Q_EINVAL;
     }
     if (q->what != PROMPT_FIND) {
-        return prompt_change(c, q, own, found ? &r : NULL);
+        return prompt_update(c, q, own, found ? &r : NULL);
     }
     c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
                                      .name = arena_slice(&c->arena, r.name),
@@ -276,13 +276,13 @@ static int prompt_make(struct txn *c, const struct fsm *f)
 
 /* --- for endpoints --- */
 
-static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_ask *ask,
+static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_txn *args,
                                      sdk_fn then)
 {
     const struct view_prompt *known =
-        view_prompt_find(t->req->view, t->req->caller.key, ask->draft.name);
+        view_prompt_find(t->req->view, t->req->caller.key, args->draft.name);
     struct txn *c = sdk_txn_new(t);
-    struct prompt_ask *q = arena_dup(&c->arena, ask, sizeof *ask);
+    struct prompt_txn *q = arena_dup(&c->arena, args, sizeof *args);
     struct slice *const texts[] = {&q->draft.name,   &q->draft.messages, &q->draft.model,
                                    &q->draft.params, &q->draft.config,   &q->draft.note,
                                    &q->draft.labels, &q->draft.tags};
@@ -304,7 +304,7 @@ static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_
 
 enum step_result prompt_find(struct sdk_request *t, struct slice name, sdk_fn then)
 {
-    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_FIND, .draft = {.name = name}},
+    return prompt_begin(t, &(struct prompt_txn){.what = PROMPT_FIND, .draft = {.name = name}},
                         then);
 }
 
@@ -314,14 +314,14 @@ enum step_result prompt_add(struct sdk_request *t, const struct prompt_draft *p,
         return req_fail(t->req, 400, "invalid_request", "name: expected 1 to %d bytes.",
                         NAME_BYTES_MAX);
     }
-    return prompt_begin(t, &(struct prompt_ask){.what = PROMPT_ADD, .draft = *p}, then);
+    return prompt_begin(t, &(struct prompt_txn){.what = PROMPT_ADD, .draft = *p}, then);
 }
 
 enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t no,
                              struct slice labels, sdk_fn then)
 {
     return prompt_begin(t,
-                        &(struct prompt_ask){.what = PROMPT_MARK,
+                        &(struct prompt_txn){.what = PROMPT_MARK,
                                              .draft = {.name = name, .labels = labels},
                                              .no = no},
                         then);
@@ -330,7 +330,7 @@ enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t 
 bool prompt_found(struct sdk_request *t, struct prompt_found *ret)
 {
     const struct txn *c = t->txn;
-    const struct prompt_ask *q = c->arg;
+    const struct prompt_txn *q = c->arg;
     struct errmsg err = {{0}};
     struct spec spec;
 

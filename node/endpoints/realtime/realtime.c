@@ -71,7 +71,7 @@ static struct realtime_turn *realtime_turn_new(struct realtime *s)
     struct realtime_turn *t = mem_zalloc(sizeof *t);
 
     t->session = s;
-    t->asked = true;
+    t->has_request = true;
     list_push_back(&s->turns, &t->link);
     s->n_turns++;
     s->starting = t;
@@ -211,7 +211,7 @@ static void realtime_created(struct realtime *s, struct slice id)
     (void)slice_copy_str(id, t->id, sizeof t->id);
     s->starting = NULL;
     timer_stop(&s->timer);
-    if (!t->asked) {
+    if (!t->has_request) {
         realtime_cancel(t);
     }
     realtime_wake(s);
@@ -361,7 +361,7 @@ static void realtime_pump(struct loop_task *task)
 
     LIST_EACH_SAFE (it, &s->turns) {
         struct realtime_turn *t = LIST_ENTRY(it, struct realtime_turn, link);
-        if (!t->asked && t->attempt == NULL) {
+        if (!t->has_request && t->attempt == NULL) {
             realtime_turn_free(t);
         }
     }
@@ -405,8 +405,8 @@ static enum talk_next realtime_on_message(void *session, struct slice text, stru
     return TALK_SAY;
 }
 
-static void realtime_on_answer(void *session, void *turn, int status, struct slice body,
-                               struct buf *out)
+static void realtime_on_response(void *session, void *turn, int status, struct slice body,
+                                 struct buf *out)
 {
     struct realtime *s = session;
 
@@ -422,7 +422,7 @@ static void realtime_on_answer(void *session, void *turn, int status, struct sli
 /* Cancel the response, so that a client that hangs up pays for its usage rather than the bound. */
 static void realtime_on_turn_end(void *session, void *turn)
 {
-    ((struct realtime_turn *)turn)->asked = false;
+    ((struct realtime_turn *)turn)->has_request = false;
     realtime_cancel(turn);
     realtime_wake(session);
 }
@@ -449,7 +449,7 @@ enum step_result realtime_upgrade(struct req *r)
 {
     static const struct talk_ops ops = {.on_open = realtime_on_open,
                                         .on_message = realtime_on_message,
-                                        .on_answer = realtime_on_answer,
+                                        .on_answer = realtime_on_response,
                                         .on_turn_end = realtime_on_turn_end,
                                         .on_drain = realtime_on_drain,
                                         .on_close = realtime_on_close};

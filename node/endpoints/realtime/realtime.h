@@ -41,7 +41,7 @@ struct realtime_turn {
     struct list link;
     struct realtime *session;
     bool opens;              /* This is the turn that opens the session. */
-    bool asked;              /* Its request still exists. */
+    bool has_request;        /* Its request still exists. */
     struct attempt *attempt; /* The attempt that was sent, which can outlive the request. */
     struct voice_event event;
     struct buf create; /* The client's response.create. */

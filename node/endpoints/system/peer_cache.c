@@ -7,7 +7,7 @@ static void peer_cache_serve(struct exchange *e, struct req_worker *w)
 {
     bool served = flight_serve(e, &w->flights);
 
-    ASSERT(served); /* The row has the path that it serves. */
+    ASSERT(served); /* The row matches only the prefix that it serves. */
 }
 
 const struct handler peer_cache_handler = {.serve = peer_cache_serve};

@@ -7,7 +7,7 @@
 
 /* --- which budgets and limits apply --- */
 
-/* Only the operator can fix this, so it is logged and the client is told not to retry. */
+/* Only the operator can fix this, so it is logged and the client gets x-should-retry: false. */
 static void attempt_too_many(struct attempt *a, const char *what, int max)
 {
     struct req_worker *w = a->worker;

@@ -63,7 +63,7 @@ static enum step_result req_jwt_refuse(struct req *r, const char *why)
 
 enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *ret)
 {
-    struct view_groups asked = {.team = req_own_header(r, "x-quorate-team")};
+    struct view_groups groups = {.team = req_own_header(r, "x-quorate-team")};
     struct errmsg err = {{0}};
     struct oidc_person who;
     int rv = oidc_person(r->worker->oidc, token, OIDC_CLIENT, r->arena, &who, &err);
@@ -79,10 +79,10 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
     if (who.issued_ms + LOGIN_MS_MAX <= view_logout_ms(r->view, who.name)) {
         return req_jwt_refuse(r, "its login has been ended; log in again");
     }
-    asked.groups = who.groups;
-    asked.n = who.n_groups;
-    *ret = view_key_of_groups(r->view, &asked, loop_wall_ms(r->worker->loop), &r->caller.key);
-    if (asked.several) {
+    groups.groups = who.groups;
+    groups.n = who.n_groups;
+    *ret = view_key_of_groups(r->view, &groups, loop_wall_ms(r->worker->loop), &r->caller.key);
+    if (groups.several) {
         return req_jwt_refuse(r, "its groups lead to several teams; name one in x-quorate-team");
     }
     if (*ret == KEY_UNKNOWN) {

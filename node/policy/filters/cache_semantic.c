@@ -21,7 +21,7 @@
 struct cache_semantic {
     struct attempt *attempt;
     const struct spec_cache *spec;
-    struct nearby_question asked, found;
+    struct nearby_question question, found;
     int64_t similarity; /* Of @found, in ten-thousandths; 0 if nothing was found. */
     struct inner *inner;
     struct timer timer;
@@ -108,8 +108,8 @@ static void semantic_on_timer(struct timer *t)
     semantic_end(s, false);
 }
 
-static void semantic_ask(struct cache_semantic *s, const char *path, const struct buf *body,
-                         inner_cb cb)
+static void semantic_call(struct cache_semantic *s, const char *path, const struct buf *body,
+                          inner_cb cb)
 {
     struct req *r = s->attempt->req;
     struct headers h;
@@ -118,7 +118,7 @@ static void semantic_ask(struct cache_semantic *s, const char *path, const struc
     s->inner = inner_ask(r->exchange, slice_str(path), &h, buf_slice(body), cb, s);
 }
 
-static void semantic_on_verdict(void *owner, int status, struct slice answer)
+static void semantic_on_verdict(void *owner, int status, struct slice response)
 {
     struct cache_semantic *s = owner;
     yyjson_doc *doc = NULL;
@@ -126,7 +126,7 @@ static void semantic_on_verdict(void *owner, int status, struct slice answer)
     bool same;
 
     s->inner = NULL;
-    (void)json_parse_loose(answer, &doc);
+    (void)json_parse_loose(response, &doc);
     reply = slice_trim(json_slice(yyjson_obj_get(
         yyjson_obj_get(yyjson_arr_get_first(yyjson_obj_get(yyjson_doc_get_root(doc), "choices")),
                        "message"),
@@ -145,7 +145,7 @@ static void semantic_verify(struct cache_semantic *s)
 
     buf_init(&body, SEMANTIC_BODY_BYTES);
     buf_init(&texts, SEMANTIC_BODY_BYTES);
-    buf_printf(&texts, "First: %s\nSecond: %s", s->found.text, s->asked.text);
+    buf_printf(&texts, "First: %s\nSecond: %s", s->found.text, s->question.text);
     jsonw_init(&w, &body);
     jsonw_obj(&w);
     jsonw_kslice(&w, "model", s->spec->verify);
@@ -163,12 +163,12 @@ static void semantic_verify(struct cache_semantic *s)
     jsonw_obj_end(&w);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    semantic_ask(s, "/v1/chat/completions", &body, semantic_on_verdict);
+    semantic_call(s, "/v1/chat/completions", &body, semantic_on_verdict);
     buf_deinit(&texts);
     buf_deinit(&body);
 }
 
-static bool semantic_read(struct slice answer, struct nearby_vector *ret)
+static bool semantic_read(struct slice response, struct nearby_vector *ret)
 {
     double *v = NULL;
     yyjson_val *list, *one;
@@ -176,7 +176,7 @@ static bool semantic_read(struct slice answer, struct nearby_vector *ret)
     size_t i, n;
     bool good;
 
-    if (json_parse_loose(answer, &doc) != 0) {
+    if (json_parse_loose(response, &doc) != 0) {
         return false;
     }
     list = yyjson_obj_get(yyjson_arr_get_first(yyjson_obj_get(yyjson_doc_get_root(doc), "data")),
@@ -195,18 +195,18 @@ static bool semantic_read(struct slice answer, struct nearby_vector *ret)
     return good;
 }
 
-static void semantic_on_embedding(void *owner, int status, struct slice answer)
+static void semantic_on_embedding(void *owner, int status, struct slice response)
 {
     struct cache_semantic *s = owner;
     struct attempt *a = s->attempt;
 
     s->inner = NULL;
-    if (status != 200 || !semantic_read(answer, &s->asked.vector)) {
-        s->asked.vector.n = 0;
+    if (status != 200 || !semantic_read(response, &s->question.vector)) {
+        s->question.vector.n = 0;
         semantic_end(s, false);
         return;
     }
-    s->similarity = nearby_find(a->worker->nearby, &s->asked, loop_wall_ms(a->worker->loop),
+    s->similarity = nearby_find(a->worker->nearby, &s->question, loop_wall_ms(a->worker->loop),
                                 s->spec->min_similarity, &s->found);
     if (s->similarity > 0 && s->spec->verify.n > 0) {
         semantic_verify(s);
@@ -233,9 +233,9 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     s->attempt = a;
     s->spec = spec;
     s->done = done;
-    memcpy(s->asked.key, key, sizeof s->asked.key);
-    if (!semantic_cut(a, body, s->asked.text, &rest) ||
-        !cache_request_key(a, rest, spec->embeddings, s->asked.part)) {
+    memcpy(s->question.key, key, sizeof s->question.key);
+    if (!semantic_cut(a, body, s->question.text, &rest) ||
+        !cache_request_key(a, rest, spec->embeddings, s->question.part)) {
         return NULL;
     }
     timer_init(&s->timer, a->worker->loop, semantic_on_timer);
@@ -244,10 +244,10 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     jsonw_init(&w, &b);
     jsonw_obj(&w);
     jsonw_kslice(&w, "model", spec->embeddings);
-    jsonw_kstr(&w, "input", s->asked.text);
+    jsonw_kstr(&w, "input", s->question.text);
     jsonw_kstr(&w, "encoding_format", "float");
     jsonw_obj_end(&w);
-    semantic_ask(s, "/v1/embeddings", &b, semantic_on_embedding);
+    semantic_call(s, "/v1/embeddings", &b, semantic_on_embedding);
     buf_deinit(&b);
     return s;
 }
@@ -316,7 +316,7 @@ static void semantic_log_shadow(struct attempt *a, const struct cache_semantic *
     now = semantic_response_text(a, response);
     LOG_INFO("a question is like one that was answered; its answer was not given: shadow",
              LOG_SLICE("route", a->candidate.route->name), LOG_STR("similarity", alike),
-             LOG_STR("asked", s->asked.text), LOG_STR("before", s->found.text),
+             LOG_STR("asked", s->question.text), LOG_STR("before", s->found.text),
              LOG_SLICE("answer", now), LOG_SLICE("answer_before", was),
              LOG_BOOL("same", slice_eq(was, now)));
     chunkq_deinit(&q);
@@ -325,12 +325,12 @@ static void semantic_log_shadow(struct attempt *a, const struct cache_semantic *
 void cache_semantic_add(struct attempt *a, struct cache_semantic *s, const struct chunkq *response,
                         int64_t until_ms)
 {
-    if (s->asked.vector.n == 0) {
+    if (s->question.vector.n == 0) {
         return;
     }
     if (s->similarity > 0 && s->spec->shadow) {
         semantic_log_shadow(a, s, response);
     }
-    s->asked.until_ms = until_ms;
-    nearby_add(a->worker->nearby, &s->asked);
+    s->question.until_ms = until_ms;
+    nearby_add(a->worker->nearby, &s->question);
 }

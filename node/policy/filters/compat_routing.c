@@ -60,15 +60,15 @@ static void routing_add(struct req *r, struct habits *h, const struct route_ask 
 {
 
     const struct spec_labels wants = {.of = h->wants, .n = h->n_wants};
-    struct route_ask ask = *q;
+    struct route_ask query = *q;
     struct route_plan one;
 
-    ask.model = model;
-    ask.sort = h->sort == HABIT_UNSORTED   ? ROUTE_AS_SET
-               : h->sort == HABIT_BY_PRICE ? ROUTE_BY_COST
-                                           : ROUTE_BY_LATENCY;
-    ask.wants = &wants;
-    if (!view_key_allows_model(r->caller.key, model) || route_plan(&ask, r->arena, &one) != 0) {
+    query.model = model;
+    query.sort = h->sort == HABIT_UNSORTED   ? ROUTE_AS_SET
+                 : h->sort == HABIT_BY_PRICE ? ROUTE_BY_COST
+                                             : ROUTE_BY_LATENCY;
+    query.wants = &wants;
+    if (!view_key_allows_model(r->caller.key, model) || route_plan(&query, r->arena, &one) != 0) {
         return;
     }
     all->unmet = all->unmet.n > 0 ? all->unmet : one.unmet;
@@ -186,13 +186,13 @@ static int routing_plan_near_end(struct req *r, struct habits *h, const struct r
     struct call *call = call_of(r);
 
     const struct spec_labels wants = {.of = h->wants, .n = h->n_wants};
-    struct route_ask ask = *q;
+    struct route_ask query = *q;
     struct route_plan one;
     size_t n = 0;
     int rv;
 
-    ask.wants = &wants;
-    rv = h->exact ? Q_ENOTFOUND : route_plan(&ask, r->arena, &one);
+    query.wants = &wants;
+    rv = h->exact ? Q_ENOTFOUND : route_plan(&query, r->arena, &one);
     if (rv != 0) {
         return rv;
     }

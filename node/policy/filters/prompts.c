@@ -11,7 +11,7 @@
 static const struct slice prompt_preset = {"@preset/", 8};
 
 /* A request's reference to a prompt. Slices are empty when absent. */
-struct prompt_ask {
+struct prompt_ref {
     struct slice id, version;
     struct slice model; /* Overrides the prompt's model. */
     yyjson_val *variables;
@@ -21,7 +21,7 @@ struct prompt_ask {
 
 /* --- finding the reference --- */
 
-static void prompt_cut_version(struct prompt_ask *q)
+static void prompt_cut_version(struct prompt_ref *q)
 {
     size_t at = slice_find(q->id, '@');
 
@@ -32,7 +32,7 @@ static void prompt_cut_version(struct prompt_ask *q)
 }
 
 /* Parses "openai/gpt-5@preset/hello". */
-static void prompt_of_model(struct slice model, struct prompt_ask *q)
+static void prompt_of_model(struct slice model, struct prompt_ref *q)
 {
     size_t at = slice_search(model, prompt_preset);
 
@@ -49,7 +49,7 @@ static struct slice prompt_number(yyjson_val *v)
     return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
 }
 
-static void prompt_of_body(const struct req *r, yyjson_val *body, struct prompt_ask *q)
+static void prompt_of_body(const struct req *r, yyjson_val *body, struct prompt_ref *q)
 {
     yyjson_val *prompt = yyjson_obj_get(body, "prompt");
 
@@ -77,7 +77,7 @@ static void prompt_of_body(const struct req *r, yyjson_val *body, struct prompt_
 
 /* --- expanding it --- */
 
-static bool prompt_refuse(struct req *r, const struct prompt_ask *q, int http, const char *what)
+static bool prompt_refuse(struct req *r, const struct prompt_ref *q, int http, const char *what)
 {
     (void)req_fail(r, http, "invalid_request", "%s", what);
     r->error.param = q->param;
@@ -85,7 +85,7 @@ static bool prompt_refuse(struct req *r, const struct prompt_ask *q, int http, c
 }
 
 /* Prompts are stored as chat completions, so the Responses API needs a translation. */
-static bool prompt_translate(struct req *r, const struct prompt_ask *q, struct buf *base)
+static bool prompt_translate(struct req *r, const struct prompt_ref *q, struct buf *base)
 {
     const struct translate_to to = {.dialect = DIALECT_RESPONSES, .model = SLICE("-")};
     struct translate_error err = {0};
@@ -109,7 +109,7 @@ static bool prompt_translate(struct req *r, const struct prompt_ask *q, struct b
     return true;
 }
 
-static bool prompt_write(struct req *r, struct prompt_ask *q, yyjson_val *body,
+static bool prompt_write(struct req *r, struct prompt_ref *q, yyjson_val *body,
                          const struct spec_prompt_text *text, struct buf *out)
 {
     const char *list = r->dialect == DIALECT_RESPONSES ? "input" : "messages";
@@ -136,7 +136,7 @@ static bool prompt_write(struct req *r, struct prompt_ask *q, yyjson_val *body,
     return good;
 }
 
-static const struct spec_prompt_text *prompt_find(struct req *r, const struct prompt_ask *q)
+static const struct spec_prompt_text *prompt_find(struct req *r, const struct prompt_ref *q)
 {
     const struct view_prompt *p = view_prompt_find(r->view, r->caller.key, q->id);
     const struct spec_prompt_text *text = p != NULL ? prompt_version(&p->spec, q->version) : NULL;
@@ -156,7 +156,7 @@ static const struct spec_prompt_text *prompt_find(struct req *r, const struct pr
     return text;
 }
 
-static bool prompt_expand(struct req *r, struct prompt_ask *q, yyjson_val *body, struct buf *out)
+static bool prompt_expand(struct req *r, struct prompt_ref *q, yyjson_val *body, struct buf *out)
 {
     const struct spec_prompt_text *text = prompt_find(r, q);
 
@@ -181,7 +181,7 @@ static bool prompt_refuse_unnamed(struct req *r, struct slice id)
 
 bool prompts_filter_expand(struct req *r, struct slice name, struct buf *ret)
 {
-    struct prompt_ask q = {.id = name, .param = "prompt_id"};
+    struct prompt_ref q = {.id = name, .param = "prompt_id"};
     yyjson_doc *doc = NULL;
     bool ok = prompt_parse_body(r, req_body_text(r), &doc);
     yyjson_val *body = yyjson_doc_get_root(doc);
@@ -213,7 +213,7 @@ static enum step_result prompts_rewrite_body(struct call *call)
 {
     struct req *r = call->req;
     struct slice text = req_body_text(r);
-    struct prompt_ask q = {.param = NULL};
+    struct prompt_ref q = {.param = NULL};
     yyjson_doc *doc = NULL;
     struct buf out;
     bool ok;
