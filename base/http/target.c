@@ -95,7 +95,10 @@ bool target_host_ok(struct slice host)
     static const char marks[] = "-._~!$&'()*+,;=%"; /* RFC 3986, reg-name */
     size_t end;
 
-    if (host.n > 0 && host.p[0] == '[') {
+    if (host.n == 0) {
+        return true;
+    }
+    if (host.p[0] == '[') {
         end = slice_find(host, ']');
         for (size_t i = 1; i < end; i++) {
             if (target_hex(host.p[i]) < 0 && host.p[i] != ':' && host.p[i] != '.') {

@@ -271,8 +271,8 @@ const char *field_url_fault(struct slice url)
 {
     size_t scheme = slice_starts(url, SLICE("https://"))  ? 8
                     : slice_starts(url, SLICE("http://")) ? 7
-                                                          : url.n;
-    struct slice rest = slice_of(url.p + scheme, url.n - scheme);
+                                                          : 0;
+    struct slice rest = scheme > 0 ? slice_of(url.p + scheme, url.n - scheme) : SLICE("");
 
     for (size_t i = 0; i < rest.n; i++) {
         unsigned char c = (unsigned char)rest.p[i];
