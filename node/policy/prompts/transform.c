@@ -156,7 +156,7 @@ static void transform_list(const struct spec_transform *t, enum dialect d, bool 
     transform_items(&t->prepend, d, system, from, out);
     if (inner.n > 0) {
         buf_add_str(out, out->n > from ? "," : "");
-        if (inner.p[0] == '"') { /* Wrap a bare string. */
+        if (inner.p[0] == '"' && transform_string_end(inner, 0) == inner.n) { /* A bare string. */
             buf_add_str(out, system ? "{\"type\":\"text\",\"text\":"
                                     : "{\"role\":\"user\",\"content\":");
             buf_add_slice(out, inner);
@@ -173,12 +173,13 @@ static void transform_list(const struct spec_transform *t, enum dialect d, bool 
 static void transform_instruction(const struct spec_transform *t, struct slice original,
                                   struct buf *out)
 {
-    struct slice parts = SLICE("");
+    bool is_object = original.n > 0 && original.p[0] == '{';
+    struct slice parts = is_object ? SLICE("") : original;
     struct transform_member m;
     size_t at = 1;
 
     buf_add_u8(out, '{');
-    while (original.n > 0 && transform_next(original, &at, &m)) {
+    while (is_object && transform_next(original, &at, &m)) {
         if (transform_key_is(m.key, SLICE("parts"))) {
             parts = m.value;
             continue;
