@@ -29,7 +29,7 @@ int cmd_prices_import(struct cli *cli)
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         (void)printf("imported %u prices of %u vendors, as of %s; skipped %u entries without a "
-                     "token price\n",
+                     "valid token price\n",
                      count.models, count.vendors, today, count.skipped);
     }
     buf_deinit(&json);

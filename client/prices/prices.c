@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/spec/pricelist.h"
+#include "base/spec/spec.h"
 #include "client/prices/row.h"
 
 #define PRICES_ROW_BYTES_MAX 4096
@@ -20,12 +21,26 @@ static bool prices_is_name(struct slice s)
     return s.n > 0 && s.n <= NAME_BYTES_MAX;
 }
 
+/* The cluster refuses a vendor's whole list if one of its rows is invalid. */
+static bool prices_is_valid(struct prices *p, const struct row *r)
+{
+    struct spec_model ignored;
+    struct buf text;
+    bool valid;
+
+    buf_init(&text, PRICES_ROW_BYTES_MAX);
+    row_write(r, &text);
+    valid = !text.full && pricelist_read(buf_slice(&text), true, &p->arena, &ignored) == 0;
+    buf_deinit(&text);
+    return valid;
+}
+
 void prices_add(struct prices *p, struct slice vendor, struct slice model, const struct row *r)
 {
     struct strmap *models = strmap_get(&p->vendors, vendor);
     struct buf text;
 
-    if (!prices_is_name(model) || !row_is_priced(r)) {
+    if (!prices_is_name(model) || !row_is_priced(r) || !prices_is_valid(p, r)) {
         p->skipped++;
         return;
     }
