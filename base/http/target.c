@@ -36,6 +36,15 @@ static bool target_is_plain(struct slice path)
     return path.n <= 1 || !slash;
 }
 
+/* Whether appending @c to @out would continue an escape that a stray '%' began. "%%32e" must not
+ * become "%2e", which the next reader would decode a second time. */
+static bool target_continues_escape(struct slice out, char c)
+{
+    size_t n = out.n > 0 && target_hex(out.p[out.n - 1]) >= 0 ? out.n - 1 : out.n;
+
+    return target_hex(c) >= 0 && n > 0 && out.p[n - 1] == '%';
+}
+
 static struct slice target_path(struct slice path, struct arena *arena)
 {
     char *out;
@@ -50,7 +59,7 @@ static struct slice target_path(struct slice path, struct arena *arena)
     out = arena_alloc(arena, path.n);
     for (size_t i = 0; i < path.n; i++) {
         char c = path.p[i] == '%' ? target_escaped(slice_of(path.p + i, path.n - i)) : 0;
-        if (c != 0) {
+        if (c != 0 && !target_continues_escape(slice_of(out, n), c)) {
             out[n++] = c;
             i += 2;
         } else if (path.p[i] != '/' || n == 0 || out[n - 1] != '/') {

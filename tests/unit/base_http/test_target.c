@@ -33,6 +33,7 @@ static void test_one_spelling(void **state)
     check_target("//v1///models/", "/v1/models", "");
     check_target("/v1/%6dodel%73/a%3Ab%2Fc%2fd", "/v1/models/a:b%2Fc%2fd", "");
     check_target("/%25%32%35%0a%00%7f%80%3f%23%20%zz%4", "/%2525%0a%00%7f%80%3f%23%20%zz%4", "");
+    check_target("/%%32e/%2%65/%z%41", "/%%32e/%2%65/%zA", ""); /* No new escape may arise. */
     check_target("/", "/", "");
     check_target("*", "*", "");
     check_target("/?", "/", "");
