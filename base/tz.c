@@ -13,6 +13,8 @@
 #define TZ_HEAD_BYTES   44
 #define TZ_DAY_S        86400
 #define TZ_OFFSET_MAX_S (26 * 3600)
+#define TZ_TIME_MAX_S   (1ll << 60) /* Zone files mark the beginning of time with -2^59. */
+#define TZ_RULE_END_S   (1ll << 37) /* After TZ_YEAR_MAX, and still a valid civil time. */
 
 bool tz_name_ok(struct slice name)
 {
@@ -205,7 +207,7 @@ static void tz_apply_rule(struct tz_list *l, const struct tz_rule *r)
     int64_t last_s = l->n > 0 ? l->of[l->n - 1].at_s : 0;
     struct civil c;
 
-    if (!r->has_dst) {
+    if (!r->has_dst || last_s > TZ_RULE_END_S) {
         return;
     }
     civil_from_ms(last_s > 0 ? last_s * 1000 : 0, &c);
@@ -297,7 +299,7 @@ static void tz_read_block(struct tz_cursor *c, const struct tz_head *h, struct t
     for (size_t i = 0; i < h->time && !c->bad; i++) {
         struct tz_cursor one = type;
         int64_t at_s = tz_be(&at, 8);
-        if (index[i] >= h->type) {
+        if (index[i] >= h->type || at_s < -TZ_TIME_MAX_S || at_s > TZ_TIME_MAX_S) {
             c->bad = true;
             return;
         }
@@ -337,12 +339,12 @@ int tz_parse(struct slice file, struct arena *arena, struct tz *ret, struct errm
         tz_apply_rule(&l, &rule);
     }
     for (size_t i = 0; i < l.n; i++) {
-        if (abs(l.of[i].offset_s) > TZ_OFFSET_MAX_S) {
+        if (llabs(l.of[i].offset_s) > TZ_OFFSET_MAX_S) {
             errmsg_set(err, "a zone file with an offset of more than a day");
             return Q_EPROTO;
         }
     }
-    ret->first_offset_s = abs(ret->first_offset_s) > TZ_OFFSET_MAX_S ? 0 : ret->first_offset_s;
+    ret->first_offset_s = llabs(ret->first_offset_s) > TZ_OFFSET_MAX_S ? 0 : ret->first_offset_s;
     ret->changes = l.of;
     ret->n = l.n;
     return 0;
