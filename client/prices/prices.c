@@ -10,11 +10,12 @@
 
 #define PRICES_ROW_BYTES_MAX 4096
 
-/* A row is split at spaces, so a name must not contain spaces or control characters. */
+/* A name must be printable ASCII without spaces: a row is split at spaces, and invalid UTF-8 would
+ * change when the list is written as JSON. */
 static bool prices_is_name(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++) {
-        if ((unsigned char)s.p[i] <= ' ' || s.p[i] == 0x7f) {
+        if ((unsigned char)s.p[i] <= ' ' || (unsigned char)s.p[i] >= 0x7f) {
             return false;
         }
     }
