@@ -145,7 +145,7 @@ test('invalid routing configuration is refused with the field and the reason', {
   const { cluster } = await gateway(t, {});
   const refused = (message, ...resources) => assert.rejects(cluster.apply(...resources), (e) => { assert.match(e.message, message); return true; });
   const to = (name, ...targets) => ({ kind: 'route', name, spec: { targets } });
-  await refused(/route x: spec\.targets\.0\.route: a circle: y leads back to x/, to('x', { route: 'y' }), to('y', { route: 'x' }));
+  await refused(/route x: spec\.targets\.0\.route: routes form a cycle: y leads back to x/, to('x', { route: 'y' }), to('y', { route: 'x' }));
   await refused(/route x: spec\.targets\.0\.when\.colour: unknown field/, to('x', { provider: 'sim', model: 'echo', when: { colour: 'red' } }));
   await refused(/team z: spec\.require_targets: no provider and no target has zdr/, { kind: 'team', name: 'z', spec: { require_targets: ['zdr'] } });
   await refused(/budget b: it refers to route nowhere, which does not exist/,

@@ -472,7 +472,7 @@ test('presumed credit of a node that is gone is resolved by its real figure, for
   for (let i = 0; i < 5; i++) assert.equal((await ask(c, secret, {}, {}, gone)).status, 200);
   await c.until('it is settled', async () => (await c.admin('GET', 'budgets/b/status', undefined, leader)).spent === '0.005');
   const args = (...more) => ['budget', 'resolve', 'b', '--node', gone.name, '--reason', 'records', ...more];
-  assert.match((await c.ctl(...args('--i-know'))).err, /nothing is presumed/);
+  assert.match((await c.ctl(...args('--i-know'))).err, /has no presumed spending to resolve/);
   await c.kill(gone);
   const before = await c.until('it is fenced', async () => {
     const s = await c.admin('GET', 'budgets/other/status', undefined, leader);
@@ -483,7 +483,7 @@ test('presumed credit of a node that is gone is resolved by its real figure, for
     assert.equal(r.code, 2, r.err);
     assert.match(r.err, why);
   }
-  assert.match((await c.ctl(...args('--i-know', '--actual', '2usd'))).err, /less than that is presumed/);
+  assert.match((await c.ctl(...args('--i-know', '--actual', '2usd'))).err, /the actual amount exceeds the presumed spending/);
   assert.match((await c.ctl('budget', 'resolve', 'none', '--node', gone.name, '--reason', 'r', '--i-know')).err, /Budget none not found/);
   for (let i = 0; i < 2; i++) { // The same key: once.
     const r = await c.ctl(...args('--i-know', '--actual', '0.001usd', '--key', 'ticket-1'));

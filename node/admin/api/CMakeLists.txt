@@ -27,6 +27,7 @@ q_library(node_admin
     providers.c
     requests.c
     resources.c
+    reword.c
     routes.c
     subtree.c
     tokens.c

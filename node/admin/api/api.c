@@ -1,5 +1,6 @@
 /* The admin API: who asks, what for, and the answer. */
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/reword.h"
 #include "node/telemetry/store/tally.h"
 
 #include <stdarg.h>
@@ -148,8 +149,10 @@ void call_refuse(struct call *c, int status, const char *code, const char *fmt, 
 
 void call_result(struct call *c, const struct fsm_result *r)
 {
-    const char *why = r->err.text[0] != 0 ? r->err.text : err_str(r->status);
+    struct errmsg clear = {{0}};
+    const char *why = clear.text;
 
+    reword_error(r->err.text[0] != 0 ? r->err.text : err_str(r->status), &clear);
     switch (r->status) {
     case Q_EINVAL:
     case Q_EPROTO:

@@ -1,0 +1,52 @@
+/* The admin API rewords the unclear errors of replicated commands, and keeps their values. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/admin/api/reword.h"
+
+static void expect(const char *stored, const char *clear)
+{
+    struct errmsg err = {{0}};
+
+    reword_error(stored, &err);
+    assert_string_equal(err.text, clear);
+}
+
+static void test_values_are_kept(void **state)
+{
+    (void)state;
+    expect("budget per-user/$1 %s *: nothing is presumed of n2",
+           "budget per-user/$1 %s *: node n2 has no presumed spending to resolve");
+    expect("route a: spec.fallbacks.0.route: a circle: b leads back to a",
+           "route a: spec.fallbacks.0.route: routes form a cycle: b leads back to a");
+    expect("key k is of team u, and its user ann of team t",
+           "key k belongs to team u, but its user ann belongs to team t; use the same team for "
+           "both");
+    expect("There are 1000 tokens already.",
+           "The limit of 1000 admin tokens is reached. Delete one first.");
+}
+
+static void test_other_messages_are_unchanged(void **state)
+{
+    static const char *const others[] = {"", "budget ", "budget b does not exist",
+                                         "budget b: all that was spent is confirmed twice", NULL};
+
+    (void)state;
+    for (const char *const *text = others; *text != NULL; text++) {
+        expect(*text, *text);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_values_are_kept),
+        cmocka_unit_test(test_other_messages_are_unchanged),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
