@@ -140,11 +140,13 @@ int cli_fail_reply(struct cli *cli, const struct http_call *c)
         error = yyjson_obj_get(yyjson_doc_get_root(doc), "error");
         if (c->status == 401 && cli_text(error, "code", NULL) &&
             strcmp(cli_text(error, "code", ""), "token_expired") != 0) {
+            (void)cli_fail(exit_code,
+                           "the token in %s was rejected by %s: %s\nUse a token from 'token "
+                           "create', an OIDC ID token, or the node's admin_token_file.",
+                           cli_opt(cli, OPT_TOKEN_FILE), cli->http.endpoints[cli->http.at],
+                           cli_text(error, "message", "no reason was given"));
             yyjson_doc_free(doc);
-            return cli_fail(exit_code,
-                            "the token in %s was rejected by %s; use a token from 'token create', "
-                            "or the node's admin_token_file",
-                            cli_opt(cli, OPT_TOKEN_FILE), cli->http.endpoints[cli->http.at]);
+            return exit_code;
         }
         if (cli_text(error, "message", NULL) && cli_text(error, "code", NULL)) {
             if (cli->place) {

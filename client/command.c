@@ -17,9 +17,12 @@ const struct command_flag command_global_flags[] = {
      "the URLs in QUORATE_ENDPOINT, separated by spaces."},
     {OPT_TOKEN_FILE, "FILE", "File that holds the admin token. Default: QUORATE_TOKEN_FILE."},
     {OPT_CACERT, "FILE", "CA certificate for verifying the nodes. Default: QUORATE_CACERT."},
-    {OPT_PROXY, "URL", "Proxy for reaching the nodes. The http_proxy variable is ignored."},
+    {OPT_PROXY, "URL",
+     "Proxy for all connections, including imports. The http_proxy variable is ignored."},
     {OPT_OUTPUT, "FORMAT",
-     "Output format: table (default), json or yaml; also csv for usage and requests export."},
+     "Output format: table (default), json or yaml; also csv for usage and requests export. "
+     "Commands that only confirm a change, such as team create, delete and budget adjust, print "
+     "plain text in every format."},
     {OPT_HELP, "", "Show the help for a command. Short form: -h."},
     {0},
 };

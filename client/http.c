@@ -101,13 +101,13 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
     return http_open(h, a->value[OPT_CACERT], a->value[OPT_PROXY], err);
 }
 
-int http_init_at(struct http *h, const char *const *endpoint, const char *cacert,
+int http_init_at(struct http *h, const char *const *endpoint, const char *cacert, const char *proxy,
                  const char *authorization, struct errmsg *err)
 {
     *h = (struct http){.endpoints = endpoint, .n_endpoints = 1};
     h->headers = curl_slist_append(NULL, authorization);
     h->headers = curl_slist_append(h->headers, "Expect:");
-    if (http_open(h, cacert, NULL, err) != 0) {
+    if (http_open(h, cacert, proxy, err) != 0) {
         return Q_EIO;
     }
     (void)curl_easy_setopt(h->curl, CURLOPT_ACCEPT_ENCODING, ""); /* Stored bodies come packed. */

@@ -64,10 +64,12 @@ static size_t recover_count(const struct fsm *f)
 static void recover_say_next(const struct config *c)
 {
     (void)printf("Start %s now; it is the only member of a cluster with a new identity. The other "
-                 "nodes join it with `cluster.join`\nand EMPTY data folders; with their old ones "
-                 "they are refused. What old members held of budgets counts as spent until\n"
-                 "its window ends, or `quoratectl budget resolve` says better.\n",
-                 c->name);
+                 "nodes join it with `cluster.join`\nand EMPTY data directories; with their old "
+                 "ones they are rejected.\nBudget credit that the old nodes held counts as spent "
+                 "until its window ends. If they spent none of it, release it\nfor each old node, "
+                 "including an earlier %s:\n"
+                 "  quoratectl budget resolve --node NAME --actual 0 --reason restore --i-know\n",
+                 c->name, c->name);
 }
 
 static int recover_end(struct revive *r, int rv, const struct errmsg *err)
@@ -104,8 +106,8 @@ int recover_from_file(const struct config *c, const char *file)
     if (rv == 0) {
         char at[CIVIL_TEXT_BYTES];
         civil_text(fsm_now_ms(r.fsm), at);
-        (void)printf("%s: %zu resources as of %s are restored into %s. What was written and spent "
-                     "after that is not in it.\n",
+        (void)printf("%s: %zu resources as of %s are restored into %s. Later changes and "
+                     "spending are not included.\n",
                      file, recover_count(r.fsm), at, c->data_dir);
         recover_say_next(c);
     }

@@ -211,9 +211,10 @@ int cmd_budget_resolve(struct cli *cli)
     }
     if (node && !cli_opt(cli, OPT_I_KNOW)) {
         return cli_fail(CLI_USAGE,
-                        "%s, and this cannot be undone. Add --i-know only if node %s is "
-                        "permanently stopped and the provider's records are complete: if it "
-                        "restarts, its journal reports what it really spent.",
+                        "%s, and this cannot be undone. Add --i-know only if the old data "
+                        "directory of node %s will never be used again and the provider's records "
+                        "are complete: if it restarts with that directory, its journal reports "
+                        "what it really spent.",
                         actual ? "the refunded amount can be spent again"
                                : "the whole presumed amount will count as spent",
                         node);

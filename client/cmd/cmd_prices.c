@@ -27,6 +27,13 @@ int cmd_prices_import(struct cli *cli)
         rc = rc ? rc : cmd_apply_file(cli, &f);
         file_deinit(cli, &f);
     }
+    if (rc == CLI_OK && count.omitted > 0) {
+        (void)cli_fail(CLI_OK,
+                       "warning: %u prices were not imported, starting with %s: a vendor's price "
+                       "list is limited to %u KiB. Remove unused models from the file and import "
+                       "it again",
+                       count.omitted, count.first_omitted, SPEC_BYTES_MAX >> 10);
+    }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         (void)printf("imported %u prices of %u vendors, as of %s; skipped %u entries without a "
                      "valid token price\n",

@@ -73,7 +73,7 @@ static int helicone_query_by(struct import *l, const char *path, const char *key
 
 /* Downloads a body from a signed object store URL. No API key is sent there, and the signature is
  * kept out of error messages. */
-static int helicone_download(const char *url, yyjson_doc **ret)
+static int helicone_download(const struct import *l, const char *url, yyjson_doc **ret)
 {
     char base_url[CLI_PATH_BYTES_MAX];
     const char *endpoint = base_url;
@@ -87,7 +87,7 @@ static int helicone_download(const char *url, yyjson_doc **ret)
         !slice_copy_str(slice_of(url, n), base_url, sizeof base_url)) {
         return cli_fail(CLI_REFUSED, "Helicone returned no HTTP(S) URL for a stored body");
     }
-    rc = http_init_at(&h, &endpoint, NULL, "Authorization:", &err);
+    rc = http_init_at(&h, &endpoint, NULL, l->proxy, "Authorization:", &err);
     rc = rc != 0 ? cli_fail_err(rc, &err) : import_call(&h, "GET", url + n, NULL, &status, ret);
     http_deinit(&h);
     return rc == CLI_OK && (status != 200 || *ret == NULL)
@@ -225,7 +225,8 @@ static int helicone_version(struct import *l, yyjson_val *prompt, yyjson_val *ve
     yyjson_doc *doc, *text = NULL;
     int rc = helicone_query_by(l, "/v1/prompt-2025/query/version", "promptVersionId", id, &doc);
 
-    rc = rc != CLI_OK ? rc : helicone_download(cli_text(helicone_data(doc), "s3_url", ""), &text);
+    rc =
+        rc != CLI_OK ? rc : helicone_download(l, cli_text(helicone_data(doc), "s3_url", ""), &text);
     if (rc == CLI_OK && !yyjson_is_arr(yyjson_obj_get(yyjson_doc_get_root(text), "messages"))) {
         rc = cli_fail(CLI_REFUSED, "prompt version %s has no messages", id);
     }
@@ -300,7 +301,7 @@ static int helicone_item(struct import *l, yyjson_val *row, const char *dataset)
     yyjson_doc *doc = NULL;
     struct buf body;
     struct jsonw w;
-    int rc = helicone_download(cli_text(yyjson_obj_get(row, "signed_url"), "data", ""), &doc);
+    int rc = helicone_download(l, cli_text(yyjson_obj_get(row, "signed_url"), "data", ""), &doc);
 
     if (rc == CLI_OK) {
         helicone_begin(&w, &body);

@@ -10,7 +10,7 @@
 #define IMPORT_TRIES    30 /* Attempts while a server returns 429 or 503. */
 
 static int import_open(struct http *h, const char *const *endpoint, const char *cacert,
-                       struct slice user, struct slice secret)
+                       const char *proxy, struct slice user, struct slice secret)
 {
     struct buf pair, line;
     struct errmsg err = {{0}};
@@ -26,7 +26,7 @@ static int import_open(struct http *h, const char *const *endpoint, const char *
         buf_printf(&line, "Authorization: Bearer %.*s", SLICE_FMT(secret));
     }
     buf_add_u8(&line, 0);
-    rc = http_init_at(h, endpoint, cacert, line.p, &err);
+    rc = http_init_at(h, endpoint, cacert, proxy, line.p, &err);
     mem_wipe(pair.p, pair.n);
     mem_wipe(line.p, line.n);
     buf_deinit(&pair);
@@ -154,11 +154,12 @@ int import_begin(struct import *l, const struct cli *cli, const char *user, cons
 {
     int rc;
 
-    *l = (struct import){.prompts = 0};
-    rc = import_open(&l->from, &cli->args.words[0], NULL, slice_str(user), slice_str(secret));
+    *l = (struct import){.proxy = cli_opt(cli, OPT_PROXY)};
+    rc = import_open(&l->from, &cli->args.words[0], NULL, l->proxy, slice_str(user),
+                     slice_str(secret));
     return rc != CLI_OK ? rc
                         : import_open(&l->to, &cli->args.words[1], cli_opt(cli, OPT_CACERT),
-                                      SLICE(""), slice_str(key));
+                                      l->proxy, SLICE(""), slice_str(key));
 }
 
 void import_end(struct import *l)

@@ -7,6 +7,7 @@
 
 struct import {
     struct http from, to;
+    const char *proxy; /* The --proxy for every connection, or NULL. */
     unsigned prompts, versions, datasets, items, scores, existing, too_large;
 };
 

@@ -1,5 +1,6 @@
 #include "client/prices/prices.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/limits.h"
@@ -67,12 +68,13 @@ static int prices_by_name(const void *a, const void *b)
     return slice_cmp(slice_of(x->key, x->key_n), slice_of(y->key, y->key_n));
 }
 
-/* Appends as many of a vendor's rows as fit into one resource, and returns their number. */
-static unsigned prices_rows(const struct strmap *models, struct buf *out)
+/* Appends as many of a vendor's rows as fit into one resource, and counts them and the rest. */
+static void prices_rows(struct slice vendor, const struct strmap *models, struct buf *out,
+                        struct prices_count *count)
 {
     struct strmap_entry **sorted = mem_alloc((models->n_live + 1) * sizeof(struct strmap_entry *));
     struct strmap_entry *e;
-    unsigned n = 0, written = 0;
+    unsigned n = 0;
 
     for (size_t i = 0; (e = strmap_next(models, &i)) != NULL;) {
         sorted[n++] = e;
@@ -81,13 +83,16 @@ static unsigned prices_rows(const struct strmap *models, struct buf *out)
     for (unsigned i = 0; i < n; i++) {
         const char *text = sorted[i]->value;
         if (out->n + sorted[i]->key_n + strlen(text) + 2 > out->cap) {
+            if (count->omitted++ == 0) {
+                (void)snprintf(count->first_omitted, sizeof count->first_omitted, "%.*s/%.*s",
+                               SLICE_FMT(vendor), (int)sorted[i]->key_n, sorted[i]->key);
+            }
             continue;
         }
         buf_printf(out, "%.*s %s\n", (int)sorted[i]->key_n, sorted[i]->key, text);
-        written++;
+        count->models++;
     }
     mem_free((void *)sorted);
-    return written;
 }
 
 static void prices_write(struct prices *p, const char *source, const char *today, struct buf *out,
@@ -102,7 +107,7 @@ static void prices_write(struct prices *p, const char *source, const char *today
     buf_init(&rows, SPEC_BYTES_MAX - 4096); /* Leave room for the other fields and for escaping. */
     for (size_t i = 0; (e = strmap_next(&p->vendors, &i)) != NULL;) {
         buf_clear(&rows);
-        ret->models += prices_rows(e->value, &rows);
+        prices_rows(slice_of(e->key, e->key_n), e->value, &rows, ret);
         ret->vendors++;
         jsonw_obj(&w);
         jsonw_kstr(&w, "kind", "pricelist");

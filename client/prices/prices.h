@@ -12,10 +12,13 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/limits.h"
 #include "base/slice.h"
 
 struct prices_count {
     unsigned vendors, models, skipped; /* Entries without a usable price or name are skipped. */
+    unsigned omitted;                  /* Prices that do not fit into their vendor's resource. */
+    char first_omitted[2 * NAME_BYTES_MAX + 2]; /* As "vendor/model". */
 };
 
 /* Appends a JSON array of resources to @out. @today is a date such as "2026-12-18". Returns
