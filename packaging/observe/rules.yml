@@ -7,39 +7,39 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The cluster has no leader. Budgets hold on what each node has; nothing can be changed.
+          summary: The cluster has no leader. Changes are blocked, and nodes can spend only the budget credit they hold.
       - alert: QuorateErrors
         expr: sum(rate(quorate_responses_5xx_total[5m])) > 0.05 * sum(rate(quorate_requests_total[5m]))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: More than 5 % of all requests end with a 5xx. `quoratectl health` says at which provider.
+          summary: More than 5 % of requests fail with a 5xx status. Run `quoratectl health` to find the provider.
       - alert: QuorateProviderDown
         expr: max(quorate_breakers_open) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The cluster asks at least one model no more, because its provider fails.
+          summary: At least one circuit breaker is open because a provider is failing.
       - alert: QuorateSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(quorate_overhead_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The gateway itself takes over 100 ms of one request in a hundred.
+          summary: The p99 gateway overhead is above 100 ms.
       - alert: QuorateDiskLow
         expr: max(quorate_disk_low) > 0
         labels: {severity: critical}
         annotations:
-          summary: The disk of a node is nearly full, and it refuses new requests.
+          summary: A node's disk is nearly full, so the node rejects new requests.
       - alert: QuorateRecordsDropped
         expr: sum(rate(quorate_records_dropped_total[10m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Requests are served and not recorded. The disk is full, or cannot follow.
+          summary: Request records are being dropped because a disk is full or too slow.
       - alert: QuorateRecordsUncopied
         expr: sum(rate(quorate_records_uncopied_total[10m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Records are on one node only. The other nodes are away, or their disks are full.
+          summary: Records are not being replicated. Other nodes are unreachable, or their disks are full.

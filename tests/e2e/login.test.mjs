@@ -49,14 +49,14 @@ test('a user logs in at the identity provider, returns to the same view, and is 
   await alice.tab.getByRole('heading', { name: 'Teams and keys' }).waitFor();
   assert.equal(alice.tab.url(), `${url}/ui/#/teams`);
   await alice.sees('alice@corp.example');
-  await alice.press('Make a team');
+  await alice.press('Create a team');
   await alice.tab.getByLabel('Name').fill('research');
-  await alice.press('Make it');
+  await alice.press('Create');
   await alice.tab.getByRole('heading', { name: 'research' }).waitFor();
   assert.equal((await cluster.admin('GET', 'audit')).changes.at(-1).who, 'alice@corp.example');
 
   const bob = await visit('bob');
-  await bob.sees('bob@corp.example (may only read)');
+  await bob.sees('bob@corp.example (read-only)');
   const dana = await visit('dana');
   await dana.tab.getByLabel('Team', { exact: true }).selectOption('research');
   await dana.row('research').waitFor();

@@ -64,7 +64,7 @@ test('a token login shows the overview and lasts only for this tab', { skip }, a
   await p.shot('overview');
 
   await p.tab.reload();
-  await p.sees('Needs you now');
+  await p.sees('Needs attention');
   assert.ok(!p.tab.url().includes(cluster.token));
   const other = await p.tab.context().newPage();
   await other.goto(`${url}/ui/#/budgets`);
@@ -88,13 +88,13 @@ test('budgets can be filtered, linked to, and overridden with a reason', { skip 
   await p.shot('budgets');
 
   await p.tab.getByRole('link', { name: 'research-month' }).click();
-  await p.sees('Who holds what');
-  await p.press('Set another limit');
+  await p.sees('Credit by node');
+  await p.press('Override limit');
   await p.tab.getByLabel('Limit in USD').fill('800');
-  await p.tab.getByLabel('Until, by your clock').fill('2099-01-01T00:00');
+  await p.tab.getByLabel('Until (local time)').fill('2099-01-01T00:00');
   await p.tab.getByLabel('Reason').fill('launch <b>now</b>');
   await p.isUsable('a dialog');
-  await p.press('Set the limit');
+  await p.press('Override');
   await p.sees('800.00 USD');
   await p.press('Adjust');
   await p.tab.getByLabel('Amount in USD').fill('much');
@@ -136,40 +136,40 @@ test('usage can be grouped by any dimension and filtered by a value', { skip }, 
 test('a team and a key can be created, and the key rotated and revoked after confirmation', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('teams');
-  await p.press('Make a team');
+  await p.press('Create a team');
   await p.tab.getByLabel('Name').fill('research');
-  await p.press('Make it');
-  await p.sees('There is a team research already.');
+  await p.press('Create');
+  await p.sees('Team research already exists.');
   p.wrong.length = 0;
   await p.tab.getByLabel('Name').fill('support');
-  await p.press('Make it');
+  await p.press('Create');
   await p.tab.getByRole('heading', { name: 'support' }).waitFor();
-  await p.press('Make a key');
+  await p.press('Create a key');
   await p.tab.getByLabel('Name').fill('desk');
-  await p.press('Make it');
-  const first = await p.tab.getByLabel('The secret of the key').textContent();
+  await p.press('Create');
+  const first = await p.tab.getByLabel('Key secret').textContent();
   await p.isUsable('a new key');
   await p.press('Done');
   await cluster.until('the key works', async () => (await chat(first)).status === 200);
 
-  await p.press('Rights of desk');
-  await p.tab.getByLabel('May').selectOption('read');
-  await p.press('Set them');
-  await p.row('desk').getByText('ask, read records').waitFor();
+  await p.press('Permissions of desk');
+  await p.tab.getByLabel('Access').selectOption('read');
+  await p.press('Save');
+  await p.row('desk').getByText('call models, read records').waitFor();
 
   await p.press('New secret for desk');
-  await p.tab.getByLabel('The old one stays valid for').fill('0s');
-  await p.tab.getByLabel(/to go on/).fill('desk');
-  await p.press('Make it');
-  const second = await p.tab.getByLabel('The secret of the key').textContent();
+  await p.tab.getByLabel('Old secret stays valid for').fill('0s');
+  await p.tab.getByLabel(/to confirm/).fill('desk');
+  await p.press('Create');
+  const second = await p.tab.getByLabel('Key secret').textContent();
   assert.notEqual(second, first);
   await p.press('Done');
   await cluster.until('the new secret works', async () => (await chat(second)).status === 200);
 
   await p.press('Revoke desk');
-  const revoke = p.tab.getByRole('dialog').getByRole('button', { name: 'Revoke it' });
+  const revoke = p.tab.getByRole('dialog').getByRole('button', { name: 'Revoke key' });
   assert.ok(await revoke.isDisabled());
-  await p.tab.getByLabel(/to go on/).fill('desk');
+  await p.tab.getByLabel(/to confirm/).fill('desk');
   await revoke.click();
   await p.sees('revoked');
   await cluster.until('it is refused', async () => (await chat(second)).status === 401);
@@ -191,7 +191,7 @@ test('requests can be searched and inspected, and routes are drawn as diagrams',
   await p.tab.waitForResponse(/requests\?/); // Typed text must survive a live refresh.
   await p.settled();
   await p.tab.keyboard.press('Enter');
-  await p.sees('Nothing like this was asked');
+  await p.sees('No matching requests');
   await p.tab.getByLabel('Filter requests').fill(`team=research ms>0 ${id}`);
   await p.tab.keyboard.press('Enter');
   await p.settled();
@@ -203,7 +203,7 @@ test('requests can be searched and inspected, and routes are drawn as diagrams',
   await p.isUsable('a request');
   await p.go('routes');
   await p.sees('75 % of requests');
-  await p.sees(/answered [1-9]\d* of the last/);
+  await p.sees(/served [1-9]\d* of the last/);
   await p.isUsable('routes');
   await p.shot('routes');
   for (const screen of ['limits', 'providers', 'tokens', 'nowhere']) {
@@ -232,7 +232,7 @@ test("a trace is shown as a span tree that includes the gateway's request", { sk
   assert.equal(await p.tab.locator('.tree li li li').count(), 1, 'the request stands below the step that sent it');
   await p.isUsable('a trace');
   await p.shot('trace');
-  await p.press('What is below ask');
+  await p.press('Children of ask');
   await p.tab.locator('.tree li li li').waitFor({ state: 'detached' });
   await p.go('traces?q=session%3Ds-1');
   await p.isUsable('traces');
@@ -247,7 +247,7 @@ test('a read-only user is offered no actions, and user input is not rendered as 
   await cluster.until('usage is known', async () => (await cluster.admin('GET', 'usage?by=user')).rows.some((r) => r.user === markup));
   await p.go('usage?by=user');
   await p.row(markup).waitFor();
-  for (const [screen, button] of [['teams/research', 'Make a key'], ['budgets/research-month', 'Adjust'], ['tokens', 'Make a token']]) {
+  for (const [screen, button] of [['teams/research', 'Create a key'], ['budgets/research-month', 'Adjust'], ['tokens', 'Create a token']]) {
     await p.go(screen);
     assert.equal(await p.tab.getByRole('button', { name: button }).count(), 0, screen);
     await p.isUsable(`${screen}, narrow and dark`);
@@ -287,7 +287,7 @@ test('a user links to their sessions, and a session shows its scores', { skip },
   await p.isUsable('users');
   await p.shot('users');
   await p.tab.getByRole('row', { name: /alice research/ }).getByRole('link').click();
-  await p.tab.getByRole('link', { name: 'Their sessions' }).click();
+  await p.tab.getByRole('link', { name: 'View sessions' }).click();
   await p.shot('sessions');
   await p.tab.getByRole('row', { name: /chat-7 research/ }).getByRole('link').click();
   await p.row('helpful').getByText('0.75').waitFor();
@@ -328,12 +328,12 @@ test('experiments are compared side by side for each item', { skip }, async (t) 
 test('a team admin sees only permitted screens and can create a key', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: cluster.token });
   await p.go('tokens');
-  await p.press('Make a token');
+  await p.press('Create a token');
   await p.tab.getByLabel('Name').fill('lead');
-  await p.tab.getByLabel('May').selectOption('team');
+  await p.tab.getByLabel('Role').selectOption('team');
   await p.tab.getByLabel('Team').fill('research');
-  await p.press('Make it');
-  const secret = await p.tab.getByLabel('The token').textContent();
+  await p.press('Create');
+  const secret = await p.tab.getByLabel('New token').textContent();
   await p.press('Done');
   await p.shot('tokens');
   await p.press('Log out');
@@ -346,9 +346,9 @@ test('a team admin sees only permitted screens and can create a key', { skip }, 
     await p.go(screen);
     assert.doesNotMatch(await p.tab.locator('main').textContent(), /support|may only/, screen);
   }
-  await p.press('Make a key');
-  await p.press('Make it');
-  await p.tab.getByLabel('The secret of the key').waitFor();
+  await p.press('Create a key');
+  await p.press('Create');
+  await p.tab.getByLabel('Key secret').waitFor();
   await p.isUsable('the screens of a team admin');
 });
 
@@ -420,7 +420,7 @@ test('sessions with the same name in two teams stay separate', { skip }, async (
   await p.go('sessions?q=session%3Ddefault');
   assert.equal(await p.tab.getByRole('rowheader').count(), 2);
   await p.tab.getByRole('row', { name: /sales bob/ }).getByRole('link').click();
-  await p.tab.getByRole('heading', { name: '1 step', exact: true }).waitFor();
+  await p.tab.getByRole('heading', { name: '1 span', exact: true }).waitFor();
   await p.go('sessions/default');
   await p.sees('research, sales');
 });
@@ -428,13 +428,13 @@ test('sessions with the same name in two teams stay separate', { skip }, async (
 test('a displayed secret is cleared when the login ends', { skip }, async (t) => {
   const p = await Page.open(t, url, { token: (await cluster.admin('POST', 'tokens', { name: 'brief', role: 'admin' })).secret });
   await p.go('teams/research');
-  await p.press('Make a key');
-  await p.press('Make it');
-  await p.tab.getByLabel('The secret of the key').waitFor();
+  await p.press('Create a key');
+  await p.press('Create');
+  await p.tab.getByLabel('Key secret').waitFor();
   await cluster.admin('DELETE', 'tokens/brief');
   await p.sees(/does not exist or has been revoked/);
   await p.logIn((await cluster.admin('POST', 'tokens', { name: 'next', role: 'read' })).secret);
-  assert.equal(await p.tab.getByLabel('The secret of the key').count(), 0);
+  assert.equal(await p.tab.getByLabel('Key secret').count(), 0);
 });
 
 test('a late response does not appear in the next dialog', { skip }, async (t) => {
@@ -442,8 +442,8 @@ test('a late response does not appear in the next dialog', { skip }, async (t) =
   const held = Promise.withResolvers();
   await p.tab.route('**/admin/v1/keys', (r) => (r.request().method() === 'POST' ? held.resolve(r) : r.continue()));
   await p.go('teams/research');
-  await p.press('Make a key');
-  await p.press('Make it');
+  await p.press('Create a key');
+  await p.press('Create');
   const late = await held.promise;
   await p.tab.keyboard.press('Escape');
   await p.press('Revoke app');
@@ -452,7 +452,7 @@ test('a late response does not appear in the next dialog', { skip }, async (t) =
   await (await answer).finished();
   await p.tab.waitForResponse(/teams\/research/);
   await p.settled();
-  assert.equal(await p.tab.getByRole('button', { name: 'Revoke it' }).count(), 1);
+  assert.equal(await p.tab.getByRole('button', { name: 'Revoke key' }).count(), 1);
 });
 
 test('quoted, long and right-to-left names do not break the dashboard', { skip }, async (t) => {
@@ -460,7 +460,7 @@ test('quoted, long and right-to-left names do not break the dashboard', { skip }
   await t.test('links work for a name with quotes', async () => {
     await sendInSession(key, 'Ann "Red" Lee', 'quotes');
     await p.go(`users/${encodeURIComponent('Ann "Red" Lee')}`);
-    await p.tab.getByRole('link', { name: 'Their sessions' }).click();
+    await p.tab.getByRole('link', { name: 'View sessions' }).click();
     await p.settled();
     assert.equal(await p.tab.getByRole('row', { name: /quotes/ }).count(), 1);
   });

@@ -17,15 +17,15 @@ test('a prompt gets a new version and a label, and can be tried on a model', { s
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
   await p.go('prompts');
   await p.tab.getByRole('link', { name: 'hello' }).click();
-  await p.press('Write another version');
+  await p.press('New version');
   await p.tab.getByLabel('system').fill('Be brief.\nBe <b>kind</b>.');
   await p.isUsable('another version');
-  await p.press('Make version 2');
+  await p.press('Create version 2');
   await p.tab.locator('ins', { hasText: 'Be <b>kind</b>.' }).waitFor();
   assert.equal(await p.tab.locator('del').textContent(), 'Never shout.');
   await p.press('Set a label');
   await p.tab.getByLabel('Version').selectOption('2');
-  await p.press('Set it');
+  await p.press('Save');
   await p.tab.getByText('version 2', { exact: true }).and(p.tab.locator(':not(option)')).waitFor();
   await p.sees('shared by all teams');
   await p.isUsable('a prompt');

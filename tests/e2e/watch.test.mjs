@@ -70,14 +70,14 @@ test('the dashboard transfers leadership and reports a lost node', { skip }, asy
   await p.go('cluster');
   await p.isUsable('the cluster');
   await p.shot('cluster');
-  await p.press(`Let it lead ${next.name}`);
-  await p.tab.getByRole('dialog').getByRole('button', { name: `Let ${next.name} lead` }).click();
-  await p.row(`${next.name} leads`).waitFor();
+  await p.press(`Make leader ${next.name}`);
+  await p.tab.getByRole('dialog').getByRole('button', { name: `Transfer leadership to ${next.name}` }).click();
+  await p.row(`${next.name} leader`).waitFor();
   assert.equal((await cluster.leader()).name, next.name);
 
   await cluster.kill(lost);
   await p.go('overview');
-  await p.sees(`Node ${lost.name} does not answer.`);
+  await p.sees(`Node ${lost.name} is unreachable.`);
   await p.isUsable('the overview of a cluster in need');
   await p.shot('overview-need');
   assert.match((await cluster.ctl('top')).out, new RegExp(`${lost.name} .*away`));
@@ -90,7 +90,7 @@ test('the dashboard drains a node after its name is typed', { skip }, async (t) 
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes.find((n) => n !== lost).admin}`, { token: cluster.token });
   await p.go('cluster');
   await p.press(`Drain and remove ${lost.name}`);
-  await p.tab.getByLabel(/to go on/).fill(lost.name);
+  await p.tab.getByLabel(/to confirm/).fill(lost.name);
   await p.press(`Remove ${lost.name}`);
   await cluster.until('it has stopped', async () => lost.process === null);
   assert.equal((await lost.gone).code, 0);
@@ -106,10 +106,10 @@ test("without a quorum, the dashboard and top show one node's view and the unrea
   await three.admin('GET', 'budgets/grant', undefined, left);
   for (const n of three.nodes) if (n !== left) await three.kill(n);
   const p = await Page.open(t, `http://127.0.0.1:${left.admin}`, { token: three.token });
-  await p.sees(`Node ${leader.name} does not answer.`);
+  await p.sees(`Node ${leader.name} is unreachable.`);
   await p.go('budgets');
   await p.row('grant').waitFor();
-  await p.sees('No leader has a quorum.');
+  await p.sees('The cluster has no quorum.');
   for (const screen of ['traces', 'sessions', 'traces/ab', 'sessions/ab']) {
     await p.go(screen);
     assert.match(await p.tab.locator('main').textContent(), /Records may be missing/, screen);

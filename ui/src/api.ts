@@ -24,7 +24,7 @@ export const logoutReason = (): string => why;
 export const hasToken = (): boolean => token !== '';
 
 export async function logIn(text: string): Promise<void> {
-  if (!/^[\x21-\x7e]+$/.test(text)) throw new Failure(0, 'form', 'A token has no spaces and no letters beyond ASCII.');
+  if (!/^[\x21-\x7e]+$/.test(text)) throw new Failure(0, 'form', 'A token cannot contain spaces or non-ASCII characters.');
   token = text;
   await resume();
   sessionStorage.setItem(TOKEN, text);
@@ -70,7 +70,7 @@ function failure(status: number, text: string): Failure {
     const { error } = JSON.parse(text) as { error: { code: string; message: string } };
     return new Failure(status, error.code, error.message);
   } catch {
-    return new Failure(status, 'unknown', `The node has answered ${status}.`);
+    return new Failure(status, 'unknown', `The node returned HTTP ${status}.`);
   }
 }
 
@@ -87,7 +87,7 @@ export async function call<T>(method: string, path: string, body?: unknown, head
     answer = await fetch(`/admin/v1/${path}`, request);
     text = await answer.text();
   } catch {
-    throw new Failure(0, 'unreachable', 'This node does not answer. It may be stopping, or the network is gone.');
+    throw new Failure(0, 'unreachable', 'This node is not responding. It may be shutting down, or the network may be down.');
   }
   if (!answer.ok) {
     const f = failure(answer.status, text);

@@ -15,7 +15,7 @@ const random = (): string => text(crypto.getRandomValues(new Uint8Array(32)));
 const here = (): string => `${location.origin}/ui/`;
 
 export async function startLogin(i: Issuer): Promise<void> {
-  if (!crypto.subtle) throw new Failure(0, 'insecure', 'The browser allows this over https, or on this machine, only.');
+  if (!crypto.subtle) throw new Failure(0, 'insecure', 'Single sign-on requires HTTPS or localhost.');
   const verifier = random();
   const state = random();
   const challenge = text(new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(verifier))));
@@ -34,9 +34,9 @@ export async function finishLogin(): Promise<string | null> {
   const saved = JSON.parse(sessionStorage.getItem(LOGIN_STATE) ?? 'null') as { verifier: string; state: string; hash: string } | null;
   sessionStorage.removeItem(LOGIN_STATE);
   history.replaceState(null, '', `/ui/${saved?.hash ?? ''}`);
-  if (!saved || saved.state !== query.get('state')) throw new Failure(0, 'state', 'This login was not begun here. Begin anew.');
+  if (!saved || saved.state !== query.get('state')) throw new Failure(0, 'state', 'This login was not started in this tab. Log in again.');
   const error = query.get('error');
-  if (error !== null) throw new Failure(0, 'issuer', `The issuer refuses: ${query.get('error_description') ?? error}.`);
+  if (error !== null) throw new Failure(0, 'issuer', `The identity provider rejected the login: ${query.get('error_description') ?? error}.`);
   const { token } = await call<{ token: string }>('POST', 'oidc', { code: query.get('code'), verifier: saved.verifier, redirect_uri: here() });
   return token;
 }

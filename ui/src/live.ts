@@ -77,7 +77,7 @@ export class Live<T> {
     }
     return [
       this.error ? m('p.note.warn', { role: 'status' }, `As of ${clock(this.at)}: `, this.error.message) : null,
-      this.stale && !this.error ? m('p.note.warn', { role: 'status' }, 'No leader has a quorum. This is the copy of this node, which may be behind.') : null,
+      this.stale && !this.error ? m('p.note.warn', { role: 'status' }, 'The cluster has no quorum. This is the node’s local copy, which may be out of date.') : null,
       view(this.value),
     ];
   }

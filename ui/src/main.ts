@@ -69,7 +69,7 @@ const Nav: Component = {
 };
 
 function who({ name, role, team = '', teams = [] }: Self): Children {
-  const may = role === 'admin' ? '' : role === 'operator' ? ' (operator)' : team === '' ? ' (may only read)' : ` (manages ${team})`;
+  const may = role === 'admin' ? '' : role === 'operator' ? ' (operator)' : team === '' ? ' (read-only)' : ` (manages ${team})`;
   return [m('span.who', name, may), role !== 'admin' && teams.length > 1 ? choice('team', 'Team', team, teams.map((t) => [t, t]), actFor) : null];
 }
 
@@ -78,7 +78,7 @@ const Head: Component = {
     m('a.brand', { href: link(['overview']) }, 'Quorate'),
     m('button.menu', { type: 'button', 'aria-expanded': String(menu), onclick: () => { menu = !menu; } }, 'Menu'),
     who(whoami() as Self),
-    m('label.hidden', { for: 'theme' }, 'Colours'),
+    m('label.hidden', { for: 'theme' }, 'Theme'),
     m('select', { id: 'theme', value: theme, onchange: (e: Event) => { theme = (e.target as HTMLSelectElement).value; localStorage.setItem('quorate.theme', theme); paint(); } },
       THEMES.map((value) => m('option', { value }, `${value === 'auto' ? 'Auto' : value === 'dark' ? 'Dark' : 'Light'}`))),
     m('button', { type: 'button', onclick: () => void endLogin() }, 'Log out'),
@@ -101,7 +101,7 @@ function content(): { title: string; view: Children } {
   const screen = screens().find((s) => s.path === (path[0] ?? 'overview'));
   const part = path[1] !== undefined ? screen?.one : screen?.all;
   if (!screen || !part) {
-    return { title: 'Nothing here', view: [m('h1', { tabindex: -1 }, 'Nothing here'), m('p', 'This address leads nowhere, or not for your role. Go to the ', m('a', { href: link(['overview']) }, 'overview'), '.')] };
+    return { title: 'Page not found', view: [m('h1', { tabindex: -1 }, 'Page not found'), m('p', 'This page does not exist, or your role cannot view it. Go to the ', m('a', { href: link(['overview']) }, 'overview'), '.')] };
   }
   const title = path[1] ?? screen.title;
   return { title, view: [path[1] === undefined ? null : m('p.up', m('a', { href: link([screen.path]) }, `← ${screen.title}`)), m('h1', { tabindex: -1 }, title), m('div', [m(part, { key: path.join('/') })])] };
@@ -117,10 +117,10 @@ const App: Component = {
     const { title, view } = content();
     document.title = `${title} · Quorate`;
     return [
-      m('a.skip', { href: '#main', onclick: (e: Event) => { e.preventDefault(); document.querySelector('h1')?.focus(); } }, 'To the content'),
+      m('a.skip', { href: '#main', onclick: (e: Event) => { e.preventDefault(); document.querySelector('h1')?.focus(); } }, 'Skip to content'),
       m(Head, {}),
       m(Nav, {}),
-      m('main', { id: 'main' }, view, m('footer.quiet', `Times by your clock, ${zone}`)),
+      m('main', { id: 'main' }, view, m('footer.quiet', `Times are local (${zone})`)),
       m(Dialogs, {}),
     ];
   },

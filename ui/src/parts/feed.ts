@@ -24,8 +24,8 @@ const Edge: Closure<{ text: string; near(): void; press(): void }> = ({ attrs })
 
 export function gap(missing: string[] = []): Children {
   if (missing.length === 0) return null;
-  return m(`p.note.${missing.length > 1 ? 'bad' : 'warn'}`, { role: 'status' }, `${missing.join(', ')} did not answer. `,
-    missing.length > 1 ? 'Records may be missing.' : 'Another node has a copy, but for its last second.');
+  return m(`p.note.${missing.length > 1 ? 'bad' : 'warn'}`, { role: 'status' }, `${missing.join(', ')} did not respond. `,
+    missing.length > 1 ? 'Records may be missing.' : 'Another node has a copy of all but its last second of records.');
 }
 
 interface Page extends RequestPage { after: string }
@@ -105,7 +105,7 @@ export const Feed: Closure<{ what: string; query: string; columns: Column<Reques
         return [
           gap([...new Set(all.flatMap((p) => p.missing ?? []))]),
           pages.length === 0 && param('after') === '' ? null : m('div.line',
-            button('Follow the newest', () => { restart(); setParams({ after: '' }); }), above.length > 0 ? edge('Newer', false) : null),
+            button('Follow new records', () => { restart(); setParams({ after: '' }); }), above.length > 0 ? edge('Newer', false) : null),
           m(Table, { id: what, what, columns: a.columns, rows: parts.flat(), pages: parts, empty: a.empty }),
           trouble === '' ? null : m('p.note.bad', { role: 'alert' }, trouble),
           all[all.length - 1]?.next === undefined ? null : edge('Older', true),

@@ -72,7 +72,7 @@ export const Form: Closure<FormAttrs> = (first) => {
         ]);
       }),
       a.typed === undefined ? null : m('div.field', [
-        m('label', { for: `${a.id}-typed` }, 'Type ', m('code', a.typed), ' to go on'),
+        m('label', { for: `${a.id}-typed` }, 'Type ', m('code', a.typed), ' to confirm'),
         control(`${a.id}-typed`, { name: 'typed', label: '' }, values),
       ]),
       error === '' ? null : m('p.note.bad', { role: 'alert' }, error),

@@ -74,11 +74,11 @@ export const Table: Closure<TableAttrs<any>> = () => {
       if (a.rows.length === 0) return m('div.empty', a.empty);
       return [
         a.filtered ? FilterLine(`${a.id}-filter`, a.what, a.columns, found.length === a.rows.length ? plural(found.length, 'row') : `${count(found.length)} of ${count(a.rows.length)}`) : null,
-        found.length === 0 ? m('div.empty', 'None fits the filter. ', m('button', { type: 'button', onclick: () => setParams({ q: '' }) }, 'Show all'))
+        found.length === 0 ? m('div.empty', 'No rows match the filter. ', m('button', { type: 'button', onclick: () => setParams({ q: '' }) }, 'Show all'))
           : m('div.scrolls', m('table', { role: 'table', 'aria-label': a.what }, [
               m('thead', { role: 'rowgroup' }, m('tr', { role: 'row' }, [
                 a.columns.map((c) => head(c, by, key)),
-                a.actions ? m('th', { role: 'columnheader' }, m('span.hidden', 'What can be done')) : null,
+                a.actions ? m('th', { role: 'columnheader' }, m('span.hidden', 'Actions')) : null,
               ])),
               a.pages && by === '' ? a.pages.map((of) => m(Memo, { of, draw: () => body(a, of) })) : body(a, sorted(found, a.columns, by)),
             ])),

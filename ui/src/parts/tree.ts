@@ -14,7 +14,7 @@ const Tree: Closure<{ branches: Branch[]; label: string }> = () => {
   function fold(place: string, b: Branch): Children {
     const open = !folded.has(place);
     return m('button.fold', {
-      'type': 'button', 'aria-expanded': String(open), 'aria-label': `What is below ${b.name ?? 'it'}`,
+      'type': 'button', 'aria-expanded': String(open), 'aria-label': `Children of ${b.name ?? 'this item'}`,
       'onclick': () => { if (!folded.delete(place)) folded.add(place); },
     }, open ? '▾' : '▸');
   }

@@ -17,10 +17,10 @@ function what(c: Change): Children {
 
 const COLUMNS: Column<Change>[] = [
   { name: 'no', label: 'No.', number: true, value: (c) => c.no },
-  { name: 'at', label: 'When', value: (c) => c.at, view: (c) => when(c.at) },
-  { name: 'who', label: 'Who', value: (c) => c.who || '–' },
-  { name: 'what', label: 'Did', value: (c) => c.what.replace(/_/g, ' ') },
-  { name: 'kind', label: 'To a', value: (c) => c.kind },
+  { name: 'at', label: 'Time', value: (c) => c.at, view: (c) => when(c.at) },
+  { name: 'who', label: 'Actor', value: (c) => c.who || '–' },
+  { name: 'what', label: 'Action', value: (c) => c.what.replace(/_/g, ' ') },
+  { name: 'kind', label: 'Kind', value: (c) => c.kind },
   { name: 'name', label: 'Name', long: true, value: (c) => c.name },
   { name: 'change', label: 'Before and after', long: true, value: (c) => `${text(c.before)} ${text(c.after)}`, view: what },
   { name: 'reason', label: 'Reason', long: true, value: (c) => c.reason ?? '', view: (c) => c.reason || '–' },
@@ -34,9 +34,9 @@ export const Audit: Closure = () => {
       const size = before > 0 ? Math.min(PAGE, before - 1) : PAGE;
       changes.want(before > 0 ? `audit?after=${Math.max(0, before - 1 - PAGE)}&limit=${Math.max(1, size)}` : `audit?newest=${PAGE}&limit=${PAGE}`);
       return [
-        m('p.quiet', 'Every change through the admin API. ', command('quoratectl audit verify'), ' proves that none was altered or taken out.'),
+        m('p.quiet', 'Every change through the admin API. ', command('quoratectl audit verify'), ' verifies that no entry was altered or removed.'),
         changes.show(({ changes: rows }) => [
-          m(Table, { id: 'audit', what: 'changes', columns: COLUMNS, rows, filtered: true, sort: '-no', empty: 'Nobody has changed anything yet.' }),
+          m(Table, { id: 'audit', what: 'changes', columns: COLUMNS, rows, filtered: true, sort: '-no', empty: 'No changes yet.' }),
           m('div.buttons', [
             before > 0 ? button('Newest', () => setParams({ before: '' })) : null,
             (rows[0]?.no ?? 1) > 1 ? button('Older', () => setParams({ before: String(rows[0]?.no ?? '') })) : null,

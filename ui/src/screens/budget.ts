@@ -64,28 +64,28 @@ function burnDown(b: Budget, from: number, rows: Usage[]): Children {
   const burn = Number(b.burn_per_hour);
   const empty = burn > 0 ? now + (left / burn) * HOUR : Infinity;
   const ahead = [{ x: now, y: left }, empty < to ? { x: empty, y: 0 } : { x: to, y: left - (burn * (to - now)) / HOUR }];
-  const series: Series[] = [{ label: 'Left', points: past }, { label: 'If it goes on like this', dashed: true, points: ahead }];
-  const forecast = left <= 0 ? 'nothing is left' : b.exhausted_at ? `it runs out ${relativeTime(b.exhausted_at)}` : 'it lasts until the window ends';
+  const series: Series[] = [{ label: 'Left', points: past }, { label: 'Forecast', dashed: true, points: ahead }];
+  const forecast = left <= 0 ? 'nothing is left' : b.exhausted_at ? `it will run out ${relativeTime(b.exhausted_at)}` : 'it lasts until the window ends';
   return m(Chart, { label: `${amountText(b.left, b.unit)} of ${amountText(b.limit, b.unit)} are left; ${forecast}.`, unit: unitName(b.unit), from, to, series });
 }
 
 const path = (b: Budget): string => `budgets/${encodeURIComponent(b.name)}`;
-const REASON = { name: 'reason', label: 'Reason', hint: 'Goes into the audit log.' };
+const REASON = { name: 'reason', label: 'Reason', hint: 'Recorded in the audit log.' };
 
 function adjust(b: Budget): void {
   openDialog({
-    title: `Adjust ${b.name}`, button: 'Adjust', text: `Corrects what counts as spent in this window. +20 gives 20 ${unitName(b.unit)} back, -20 takes them away.`,
-    fields: [{ name: 'amount', label: `Amount in ${unitName(b.unit)}`, hint: 'Such as +20 or -0.5.' }, REASON],
+    title: `Adjust ${b.name}`, button: 'Adjust', text: `Corrects what counts as spent in this window. +20 refunds 20 ${unitName(b.unit)}, and -20 charges them.`,
+    fields: [{ name: 'amount', label: `Amount in ${unitName(b.unit)}`, hint: 'For example, +20 or -0.5.' }, REASON],
     run: async (v) => { await call('POST', `${path(b)}/adjust`, { amount: v.amount, reason: v.reason }); },
   });
 }
 
 function override(b: Budget): void {
   openDialog({
-    title: `Another limit for ${b.name}`, button: 'Set the limit', text: 'For a while: then the stated limit holds again.',
+    title: `Override the limit of ${b.name}`, button: 'Override', text: 'The override is temporary. When it ends, the configured limit applies again.',
     fields: [
       { name: 'limit', label: `Limit in ${unitName(b.unit)}`, value: b.limit },
-      { name: 'until', label: 'Until, by your clock', type: 'datetime-local' }, REASON,
+      { name: 'until', label: 'Until (local time)', type: 'datetime-local' }, REASON,
     ],
     run: async (v) => { await call('POST', `${path(b)}/override`, { limit: v.limit, until: new Date(v.until ?? '').toISOString().replace(/\.\d+/, ''), reason: v.reason }); },
   });
@@ -93,16 +93,16 @@ function override(b: Budget): void {
 
 function clear(b: Budget): void {
   openDialog({
-    title: `End the other limit of ${b.name}`, button: 'End it', text: `The limit is ${amountText(b.stated_limit ?? '0', b.unit)} again at once.`, fields: [REASON],
+    title: `Clear the override of ${b.name}`, button: 'Clear', text: `The limit returns to ${amountText(b.stated_limit ?? '0', b.unit)} immediately.`, fields: [REASON],
     run: async (v) => { await call('POST', `${path(b)}/override`, { reason: v.reason }); },
   });
 }
 
 function resolve(b: Budget, n: BudgetNode): void {
   openDialog({
-    title: `What ${n.node} has spent`, button: 'Say so', danger: true, typed: n.node,
-    text: `${amountText(n.presumed, b.unit)} count as spent, because ${n.node} is gone with its journal. What you give back here can be spent a second time: be sure that the node has ended, and take the figure from the provider's records.`,
-    fields: [{ name: 'actual', label: `Really spent, in ${unitName(b.unit)}` }, REASON],
+    title: `Resolve presumed spending of ${n.node}`, button: 'Resolve', danger: true, typed: n.node,
+    text: `${amountText(n.presumed, b.unit)} count as spent, because ${n.node} was lost with its journal. The amount that you release can be spent again, so make sure that the node is permanently stopped, and take the amount from the provider's records.`,
+    fields: [{ name: 'actual', label: `Actual spending in ${unitName(b.unit)}` }, REASON],
     run: async (v) => { await call('POST', `${path(b)}/resolve`, { node: n.node, actual: v.actual, reason: v.reason }); },
   });
 }
@@ -110,14 +110,14 @@ function resolve(b: Budget, n: BudgetNode): void {
 function nodes(b: Budget): Children {
   const sum = (name: string, label: string, get: (n: BudgetNode) => string): Column<BudgetNode> => ({ name, label, number: true, value: (n) => Number(get(n)), view: (n) => amount(get(n), b.unit) });
   return m(Table, {
-    id: 'nodes', what: 'nodes and what they hold', rows: b.nodes, sort: 'node',
+    id: 'nodes', what: 'credit by node', rows: b.nodes, sort: 'node',
     columns: [
-      { name: 'node', label: 'Node', value: (n: BudgetNode) => n.node }, sum('granted', 'Given', (n) => n.granted), sum('settled', 'Spent', (n) => n.settled),
-      sum('returned', 'Given back', (n) => n.returned), sum('held', 'Held now', (n) => n.held), sum('presumed', 'Presumed spent', (n) => n.presumed),
+      { name: 'node', label: 'Node', value: (n: BudgetNode) => n.node }, sum('granted', 'Granted', (n) => n.granted), sum('settled', 'Spent', (n) => n.settled),
+      sum('returned', 'Returned', (n) => n.returned), sum('held', 'Held', (n) => n.held), sum('presumed', 'Presumed spent', (n) => n.presumed),
     ],
     ...(mayOperate() && b.nodes.some((n) => Number(n.presumed) > 0)
-      ? { actions: (n: BudgetNode) => (Number(n.presumed) > 0 ? button('Say what was spent', () => resolve(b, n), `by ${n.node}`) : null) } : {}),
-    empty: 'No node holds any of it: nobody has spent from it yet.',
+      ? { actions: (n: BudgetNode) => (Number(n.presumed) > 0 ? button('Resolve', () => resolve(b, n), `spending of ${n.node}`) : null) } : {}),
+    empty: 'No node holds credit of this budget yet.',
   });
 }
 
@@ -128,7 +128,7 @@ export const BudgetOne: Closure = () => {
 
   function history(b: Budget): Children {
     const from = beginning(b);
-    if (from === null) return m('p.quiet', `Its window (${b.window}) does not begin anew at one moment, so there is no burn-down.`);
+    if (from === null) return m('p.quiet', `This window (${b.window}) has no reset time, so there is no burn-down chart.`);
     const filter = resource.value ? filterOf(b, resource.value.spec) : null;
     if (resource.value && filter === null) return burnDown(b, from, []);
     if (!resource.value) return resource.show(() => null);
@@ -141,23 +141,23 @@ export const BudgetOne: Closure = () => {
       status.want(`budgets/${encodeURIComponent(name)}/status`);
       resource.want(`budgets/${encodeURIComponent(name.split('/')[0] ?? '')}`);
       return status.show((b) => [
-        panel('Now', facts([
+        panel('Status', facts([
           ['Left', [m('strong', exactly(b.left, b.unit)), ' ', badge(`${b.used_percent} % used`, severityOf(b))]],
           ['Spent', exactly(b.spent, b.unit)],
           ['Held by nodes', exactly(b.held, b.unit)],
           ['Limit', [amount(b.limit, b.unit), ` ${per(b.window)}, ${b.mode}`]],
-          ...(b.override_until ? [['Stated limit', [amount(b.stated_limit ?? '0', b.unit), ' again ', when(b.override_until)]] as [string, Children]] : []),
-          ['Burn', [amount(b.burn_per_hour, b.unit), ' an hour']],
+          ...(b.override_until ? [['Configured limit', [amount(b.stated_limit ?? '0', b.unit), ' from ', when(b.override_until)]] as [string, Children]] : []),
+          ['Burn rate', [amount(b.burn_per_hour, b.unit), ' per hour']],
           ['Runs out', b.exhausted_at ? [when(b.exhausted_at), ` (${relativeTime(b.exhausted_at)})`] : Number(b.left) <= 0 ? 'now' : 'not in this window'],
-          ['Begins anew', when(b.resets_at)],
+          ['Resets', when(b.resets_at)],
           ['Applies to', resource.value ? appliesTo(b, resource.value.spec) : '–'],
           ...(Number(b.unconfirmed) > 0 ? [['Unconfirmed', amount(b.unconfirmed, b.unit)] as [string, Children]] : []),
-          ...(Number(b.overrun) > 0 ? [['Beyond the limit', amount(b.overrun, b.unit)] as [string, Children]] : []),
+          ...(Number(b.overrun) > 0 ? [['Overrun', amount(b.overrun, b.unit)] as [string, Children]] : []),
         ]), mayOperate() ? m('div.buttons', [
-          button('Adjust', () => adjust(b)), button('Set another limit', () => override(b)), b.override_until ? button('End the other limit', () => clear(b)) : null,
+          button('Adjust', () => adjust(b)), button('Override limit', () => override(b)), b.override_until ? button('Clear override', () => clear(b)) : null,
         ]) : null),
-        panel('How it goes down', history(b)),
-        panel('Who holds what', m('p.quiet', 'Each node reserves a part of what is left, spends from it, and gives back what it does not use.'), nodes(b)),
+        panel('Burn-down', history(b)),
+        panel('Credit by node', m('p.quiet', 'Each node leases part of the remaining budget and returns what it does not spend.'), nodes(b)),
       ]);
     },
   };

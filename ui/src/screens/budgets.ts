@@ -14,7 +14,7 @@ export function severityOf(b: Budget): Severity {
 }
 
 function end(b: Budget): Children {
-  if (Number(b.left) <= 0) return badge(b.mode === 'hard' ? 'used up' : 'passed', severityOf(b));
+  if (Number(b.left) <= 0) return badge(b.mode === 'hard' ? 'exhausted' : 'passed', severityOf(b));
   return b.exhausted_at ? m('span', { title: b.exhausted_at }, relativeTime(b.exhausted_at)) : 'not in this window';
 }
 
@@ -27,7 +27,7 @@ const COLUMNS: Column<Budget>[] = [
   { name: 'limit', label: 'Limit', number: true, value: (b) => Number(b.limit), view: (b) => [amount(b.limit, b.unit), m('span.quiet', ` ${per(b.window)}`)] },
   { name: 'mode', label: 'Mode', value: (b) => b.mode },
   { name: 'end', label: 'Runs out', value: (b) => (Number(b.left) <= 0 ? '' : b.exhausted_at ?? '~'), view: end },
-  { name: 'resets', label: 'Begins anew', value: (b) => b.resets_at ?? '~', view: (b) => when(b.resets_at) },
+  { name: 'resets', label: 'Resets', value: (b) => b.resets_at ?? '~', view: (b) => when(b.resets_at) },
 ];
 
 export const Budgets: Closure = () => {
@@ -35,7 +35,7 @@ export const Budgets: Closure = () => {
   return {
     view: () => budgets.want('status/budgets').show(({ items }) => m(Table, {
       id: 'budgets', what: 'budgets', columns: COLUMNS, rows: items, filtered: true, sort: '-used',
-      empty: !seesAll() ? noneOfTeam('budget') : ['No budget yet: nothing limits what is spent. Make the first one with ', command('quoratectl team create research --budget 500usd/month'), '.'],
+      empty: !seesAll() ? noneOfTeam('budget') : ['No budgets yet, so spending is unlimited. Create one with ', command('quoratectl team create research --budget 500usd/month'), '.'],
     })),
   };
 };

@@ -18,22 +18,22 @@ function move(verb: string, n: Member, title: string, text: string, danger = fal
 function actions(c: Status, n: Member): ReturnType<typeof button>[] {
   const about = n.name;
   return [
-    ...(n.role === 'voter' && n.name !== c.leader ? [button('Let it lead', () => move('transfer', n, `Let ${n.name} lead`, `${c.leader} hands over; requests go on.`), about)] : []),
-    ...(n.role === 'voter' ? [button('Standby', () => move('demote', n, `Make ${n.name} a standby`, 'It serves requests and has no vote.'), about)]
-      : [button('Voter', () => move('promote', n, `Make ${n.name} a voter`, 'It counts for the majority.'), about)]),
-    button('Drain and remove', () => move('remove', n, `Remove ${n.name}`, 'If it runs it finishes its requests, gives back its credit and stops. Its name joins again only after it was added anew.', true), about),
+    ...(n.role === 'voter' && n.name !== c.leader ? [button('Make leader', () => move('transfer', n, `Transfer leadership to ${n.name}`, `${c.leader} steps down. Requests are not interrupted.`), about)] : []),
+    ...(n.role === 'voter' ? [button('Demote', () => move('demote', n, `Make ${n.name} a standby`, 'A standby serves requests but does not vote.'), about)]
+      : [button('Promote', () => move('promote', n, `Make ${n.name} a voter`, 'A voter counts towards the quorum.'), about)]),
+    button('Drain and remove', () => move('remove', n, `Remove ${n.name}`, 'A running node finishes its requests, returns its credit and stops. It cannot rejoin until you add it again.', true), about),
   ];
 }
 
 const columns = (c: Status): Column<Member>[] => [
-  { name: 'name', label: 'Node', value: (n) => n.name, view: (n) => [n.name, n.name === c.leader ? [' ', badge('leads', 'good')] : null] },
-  { name: 'state', label: 'State', value: (n) => (n.connected ? 'answers' : 'away'), view: (n) => [badge(n.connected ? 'answers' : 'away', n.connected ? 'good' : 'bad'), n.fenced ? badge('shut out', 'bad') : null] },
+  { name: 'name', label: 'Node', value: (n) => n.name, view: (n) => [n.name, n.name === c.leader ? [' ', badge('leader', 'good')] : null] },
+  { name: 'state', label: 'State', value: (n) => (n.connected ? 'connected' : 'unreachable'), view: (n) => [badge(n.connected ? 'connected' : 'unreachable', n.connected ? 'good' : 'bad'), n.fenced ? badge('fenced', 'bad') : null] },
   { name: 'role', label: 'Role', value: (n) => n.role },
   { name: 'region', label: 'Region', value: (n) => n.region ?? '–' },
   { name: 'gateway', label: 'Gateway', value: (n) => n.gateway ?? '–' },
   { name: 'version', label: 'Version', value: (n) => n.version ?? '–' },
-  { name: 'behind', label: 'Behind by', number: true, value: (n) => (n.match_index === null ? -1 : c.last_index - n.match_index), view: (n) => (n.name === c.leader ? '–' : n.match_index === null ? 'the leader knows' : plural(Math.max(0, c.last_index - n.match_index), 'entry', 'entries')) },
-  { name: 'heard', label: 'Heard', number: true, value: (n) => n.heard_ms, view: (n) => (n.heard_ms < 0 ? 'never' : `${duration(n.heard_ms)} ago`) },
+  { name: 'behind', label: 'Lag', number: true, value: (n) => (n.match_index === null ? -1 : c.last_index - n.match_index), view: (n) => (n.name === c.leader ? '–' : n.match_index === null ? 'unknown' : plural(Math.max(0, c.last_index - n.match_index), 'entry', 'entries')) },
+  { name: 'heard', label: 'Last contact', number: true, value: (n) => n.heard_ms, view: (n) => (n.heard_ms < 0 ? 'never' : `${duration(n.heard_ms)} ago`) },
 ];
 
 export const Cluster: Closure = () => {
@@ -41,12 +41,12 @@ export const Cluster: Closure = () => {
   return {
     view: () => cluster.want('cluster').show((c) => [
       c.warnings.map((w) => m('p.note.warn', w)),
-      panel('Now', facts([
-        ['Leader', c.leader || 'none'], ['Term', count(c.term)], ['You ask', c.node],
-        ['Entries agreed on', count(c.commit_index)], ['Feature level', `${c.feature_level} of ${c.feature_level_known}`],
+      panel('Status', facts([
+        ['Leader', c.leader || 'none'], ['Term', count(c.term)], ['This node', c.node],
+        ['Commit index', count(c.commit_index)], ['Feature level', `${c.feature_level} of ${c.feature_level_known}`],
       ])),
       panel('Members', m(Table, {
-        id: 'members', what: 'members', columns: columns(c), rows: c.members, sort: 'name', empty: 'This node knows of no member yet.',
+        id: 'members', what: 'members', columns: columns(c), rows: c.members, sort: 'name', empty: 'This node has not discovered any members yet.',
         ...(mayOperate() && c.members.length > 1 ? { actions: (n: Member) => actions(c, n) } : {}),
       })),
     ]),

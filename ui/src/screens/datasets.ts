@@ -22,7 +22,7 @@ const SIDES_MAX = 4;
 const DATASETS: Column<Dataset>[] = [
   { name: 'title', label: 'Dataset', value: (d) => d.spec.title, view: (d) => m('a', { href: link(['datasets', d.name]) }, d.spec.title) },
   { name: 'team', label: 'Team', value: (d) => d.spec.team, view: (d) => linkTo('teams', d.spec.team) },
-  { name: 'description', label: 'What it is for', long: true, value: (d) => d.spec.description || '–' },
+  { name: 'description', label: 'Description', long: true, value: (d) => d.spec.description || '–' },
 ];
 
 export const Datasets: Closure = () => {
@@ -30,7 +30,7 @@ export const Datasets: Closure = () => {
   return {
     view: () => datasets.want('datasets').show(({ items }) => m(Table, {
       id: 'datasets', what: 'datasets', columns: DATASETS, rows: items, filtered: true, sort: 'title',
-      empty: ['No dataset yet. Make one with the SDK of Langfuse or Phoenix, or apply a file with ', command('kind: dataset'), '.'],
+      empty: ['No datasets yet. Create one with the Langfuse or Phoenix SDK, or apply a file with ', command('kind: dataset'), '.'],
     })),
   };
 };
@@ -41,13 +41,13 @@ function experimentColumns(all: Experiment[]): Column<Experiment>[] {
   const mean = (e: Experiment, name: string): number | null => e.scores.find((s) => s.name === name)?.mean ?? null;
   return [
     { name: 'name', label: 'Experiment', value: titleOf, view: (e) => [titleOf(e), m('div.hint', [e.prompt, e.model].filter((x) => x !== '').join(' on '))] },
-    { name: 'at', label: 'Began', value: (e) => e.at, view: (e) => when(e.at) },
+    { name: 'at', label: 'Started', value: (e) => e.at, view: (e) => when(e.at) },
     { name: 'runs', label: 'Runs', value: (e) => e.runs, view: (e) => [`${count(e.runs)} of ${count(e.items)} `,
       e.state === 'done' ? null : badge(e.state, 'warn'), e.failed > 0 ? badge(`${count(e.failed)} failed`, 'bad') : null] },
     ...[...new Set(all.flatMap((e) => e.scores.map((s) => s.name)))].map((name): Column<Experiment> => ({
       name: `score.${name}`, label: `Mean ${name}`, number: true, value: (e) => mean(e, name) ?? 0, view: (e) => mean(e, name)?.toFixed(2) ?? '–',
     })),
-    { name: 'took', label: 'Mean time', number: true, value: (e) => e.mean_ms, view: (e) => duration(e.mean_ms) },
+    { name: 'took', label: 'Mean duration', number: true, value: (e) => e.mean_ms, view: (e) => duration(e.mean_ms) },
     { name: 'cost', label: 'Cost', number: true, value: (e) => Number(e.cost_usd), view: (e) => amount(e.cost_usd, 'usd') },
   ];
 }
@@ -57,7 +57,7 @@ const text = (v: unknown): Children => (v === null ? '–' : m('pre', { tabindex
 const run = (r: Run | null | undefined): Children => (!r ? m('span.quiet', 'not run') : [
   r.error === '' ? text(r.output) : m('p.note.bad', r.error),
   r.scores.map((s) => m('div', badge(`${s.name}: ${asText(s.value ?? '–')}`, 'plain'), ' ', m('span.quiet', s.reason))),
-  r.trace === '' ? null : m('div', m('a', { href: link(['traces', r.trace]) }, 'its trace')),
+  r.trace === '' ? null : m('div', m('a', { href: link(['traces', r.trace]) }, 'trace')),
 ]);
 
 function itemTable({ experiments, items, total, next, incomplete }: Items): Children {
@@ -68,7 +68,7 @@ function itemTable({ experiments, items, total, next, incomplete }: Items): Chil
   ];
   return panel(plural(total, 'item'),
     incomplete ? m('p.note.warn', 'This dataset has more records than can be read at once: some are missing here.') : null,
-    m(Table, { id: 'items', what: 'items', columns, rows: items, empty: ['No item yet. ', command('quoratectl dataset fill'), ' makes them from recorded requests.'] }),
+    m(Table, { id: 'items', what: 'items', columns, rows: items, empty: ['No items yet. ', command('quoratectl dataset fill'), ' creates them from recorded requests.'] }),
     m('div.buttons', param('after') === '' ? null : button('First', () => setParams({ after: '' })), next === undefined ? null : button('Next', () => setParams({ after: next }))));
 }
 
@@ -88,9 +88,9 @@ export const DatasetOne: Closure = () => {
           'onclick': () => setParams({ compare: ids.filter((id) => chosen.includes(id) !== (id === e.id)).join(',') || 'none' }),
         }, chosen.includes(e.id) ? '✓ Compare' : 'Compare');
         return [
-          dataset.want(path).show(({ spec }) => panel(spec.title, facts([['Team', linkTo('teams', spec.team)], ['What it is for', spec.description || '–']]))),
+          dataset.want(path).show(({ spec }) => panel(spec.title, facts([['Team', linkTo('teams', spec.team)], ['Description', spec.description || '–']]))),
           panel('Experiments', m(Table, { id: 'experiments', what: 'experiments', columns: experimentColumns(all), rows: all, actions: toggle,
-            empty: 'No experiment yet. Run one over this dataset with quoratectl, or with the SDK of Langfuse or Phoenix.' })),
+            empty: 'No experiments yet. Run one on this dataset with quoratectl, or with the Langfuse or Phoenix SDK.' })),
           items.want(`${path}/items?${new URLSearchParams({ limit: '50', after: param('after') })}&experiments=${encodeURIComponent(chosen.join(','))}`).show(itemTable),
         ];
       });

@@ -11,12 +11,12 @@ const unit = (l: Limit): string => l.rate.replace(/_/g, ' ');
 
 const COLUMNS: Column<Limit>[] = [
   { name: 'name', label: 'Limit', value: (l) => l.name },
-  { name: 'of', label: 'Of a', value: (l) => l.of },
-  { name: 'limit', label: 'At most', number: true, value: (l) => l.limit, view: (l) => `${count(l.limit)} ${unit(l)}` },
+  { name: 'of', label: 'Kind', value: (l) => l.of },
+  { name: 'limit', label: 'Maximum', number: true, value: (l) => l.limit, view: (l) => `${count(l.limit)} ${unit(l)}` },
   { name: 'held', label: 'Held by nodes', number: true, value: (l) => l.held, view: (l) => [bar(l.limit > 0 ? l.held / l.limit : 0, l.free === 0 ? 'warn' : 'plain'), count(l.held)] },
   { name: 'free', label: 'Free', number: true, value: (l) => l.free, view: (l) => count(l.free) },
-  { name: 'nodes', label: 'Who holds it', value: (l) => l.nodes.map((n) => n.node).join(' '), view: (l) => l.nodes.map((n) => `${n.node}: ${count(n.held)}${n.closing ? ' (of a life that is over)' : ''}`).join(', ') || '–' },
-  { name: 'back', label: 'Free again after', number: true, value: (l) => l.resets_after_ms ?? 0, view: (l) => (l.resets_after_ms === null ? 'the request' : duration(l.resets_after_ms)) },
+  { name: 'nodes', label: 'Share by node', value: (l) => l.nodes.map((n) => n.node).join(' '), view: (l) => l.nodes.map((n) => `${n.node}: ${count(n.held)}${n.closing ? ' (closing)' : ''}`).join(', ') || '–' },
+  { name: 'back', label: 'Resets after', number: true, value: (l) => l.resets_after_ms ?? 0, view: (l) => (l.resets_after_ms === null ? 'request ends' : duration(l.resets_after_ms)) },
 ];
 
 export const Limits: Closure = () => {
@@ -24,7 +24,7 @@ export const Limits: Closure = () => {
   return {
     view: () => limits.want('status/limits').show(({ items }) => m(Table, {
       id: 'limits', what: 'limits', columns: COLUMNS, rows: items, filtered: true, sort: 'name',
-      empty: !seesAll() ? noneOfTeam('limit') : ['No rate limit yet: every key may ask as often as it likes. ', command('quoratectl team create support --rpm 600'), ' makes a team with one.'],
+      empty: !seesAll() ? noneOfTeam('limit') : ['No rate limits yet. ', command('quoratectl team create support --rpm 600'), ' creates a team with one.'],
     })),
   };
 };

@@ -26,10 +26,10 @@ export const LogIn: Closure = () => {
       logoutReason() === '' ? null : m('p.note.warn', { role: 'status' }, logoutReason()),
       issuer === null ? null : byIssuer(issuer),
       m(Form, {
-        id: 'login', button: 'Log in', fields: [{ name: 'token', label: 'Admin token', type: 'password' as const, hint: 'It stays in this tab, until you log out or close it.' }],
+        id: 'login', button: 'Log in', fields: [{ name: 'token', label: 'Admin token', type: 'password' as const, hint: 'The token is kept in this tab until you log out or close it.' }],
         run: async (v) => { await logIn((v.token ?? '').trim()); },
       }),
-      m('p.quiet', 'Each person should have one of their own: ', command('quoratectl token create NAME --role read'), ' (or ', command('admin'), '). The first one is in the file that the node’s ', command('admin_token_file'), ' names.'),
+      m('p.quiet', 'Give each person their own token: ', command('quoratectl token create NAME --role read'), ' (or ', command('admin'), '). The first one is in the file that the node’s ', command('admin_token_file'), ' names.'),
     ]),
   };
 };

@@ -17,13 +17,13 @@ function needsOfBudgets(budgets: Budget[]): Need[] {
     const list: Need[] = [];
     if (Number(b.left) <= 0 && Number(b.limit) > 0) {
       list.push(b.mode === 'hard'
-        ? { severity: 'bad', word: 'Used up', text: `Budget ${b.name} refuses requests${b.resets_at ? ` until it begins anew ${relativeTime(b.resets_at)}` : ''}.`, where }
-        : { severity: 'warn', word: 'Passed', text: `Budget ${b.name} is at ${b.used_percent} % of its limit.`, where });
+        ? { severity: 'bad', word: 'Exhausted', text: `Budget ${b.name} rejects requests${b.resets_at ? ` until it resets ${relativeTime(b.resets_at)}` : ''}.`, where }
+        : { severity: 'warn', word: 'Exceeded', text: `Budget ${b.name} is at ${b.used_percent} % of its limit.`, where });
     } else if (b.exhausted_at) {
-      list.push({ severity: 'warn', word: 'Runs out', text: `Budget ${b.name} is used up ${relativeTime(b.exhausted_at)} if it goes on like this.`, where });
+      list.push({ severity: 'warn', word: 'Running out', text: `Budget ${b.name} will run out ${relativeTime(b.exhausted_at)} at the current rate.`, where });
     }
     if (Number(b.presumed) > 0) {
-      list.push({ severity: 'warn', word: 'Presumed', text: `${amountText(b.presumed, b.unit)} of ${b.name} count as spent by a node that is gone.`, where });
+      list.push({ severity: 'warn', word: 'Presumed', text: `${amountText(b.presumed, b.unit)} of ${b.name} count as spent by a lost node.`, where });
     }
     return list;
   });
@@ -32,21 +32,21 @@ function needsOfBudgets(budgets: Budget[]): Need[] {
 function needsOfCluster(c: Cluster): Need[] {
   const where = link(['cluster']);
   return [
-    ...(c.leader === '' ? [{ severity: 'bad' as Severity, word: 'No leader', text: 'Without one nothing can be changed, and credit runs out.', where }] : []),
+    ...(c.leader === '' ? [{ severity: 'bad' as Severity, word: 'No leader', text: 'Changes are blocked, and nodes cannot get more budget credit.', where }] : []),
     ...c.warnings.map((text) => ({ severity: 'warn' as Severity, word: 'Cluster', text, where })),
-    ...c.members.filter((x) => !x.connected).map((x) => ({ severity: 'bad' as Severity, word: 'Away', text: `Node ${x.name} does not answer.`, where })),
+    ...c.members.filter((x) => !x.connected).map((x) => ({ severity: 'bad' as Severity, word: 'Down', text: `Node ${x.name} is unreachable.`, where })),
   ];
 }
 
 function needsOfHealth(all: Health[]): Need[] {
   return all.filter((h) => h.state !== 'ok').map((h) => ({
     severity: h.state === 'open' ? 'bad' : 'warn', word: h.state === 'open' ? 'Failing' : h.state,
-    text: `${h.name}: ${h.state === 'open' ? 'requests go elsewhere' : h.state}.`, where: link(['providers'], { q: h.name }),
+    text: `${h.name}: ${h.state === 'open' ? 'circuit breaker open' : h.state}.`, where: link(['providers'], { q: h.name }),
   }));
 }
 
 function needsList(needs: Need[]): Children {
-  if (needs.length === 0) return m('p', badge('All well', 'good'), ' Nothing needs you now.');
+  if (needs.length === 0) return m('p', badge('Healthy', 'good'), ' Nothing needs attention.');
   const rank: Record<Severity, number> = { bad: 0, warn: 1, plain: 2, good: 3 };
   return m('ul.needs', [...needs].sort((a, b) => rank[a.severity] - rank[b.severity]).slice(0, 20)
     .map((n) => m('li', badge(n.word, n.severity), ' ', m('a', { href: n.where }, n.text))));
@@ -87,7 +87,7 @@ function speed(all: Request[], time: (r: Request) => number): [string, string] |
 function speeds(page: RequestPage | undefined): Children {
   const total = speed(page?.items ?? [], (r) => Math.max(r.total_us, r.first_byte_us));
   const first = speed(page?.items ?? [], (r) => r.first_byte_us);
-  return total === null || first === null ? null : tile('Answers take', total[0], `first byte after ${first[0]}; 1 in 20 over ${total[1]}`);
+  return total === null || first === null ? null : tile('Latency (p50)', total[0], `p95 ${total[1]}; first byte ${first[0]} (p50)`);
 }
 
 export const Overview: Closure = () => {
@@ -111,7 +111,7 @@ export const Overview: Closure = () => {
         speeds(lately.value),
       ]),
       all.requests === 0
-        ? m('div.empty', 'No request yet in this time. Make a key under ', m('a', { href: link(['teams']) }, 'Teams and keys'), ' and send one.')
+        ? m('div.empty', 'No requests in this period. Create a key under ', m('a', { href: link(['teams']) }, 'Teams and keys'), ' and send one.')
         : m(Chart, {
             label: `${plural(all.requests, 'request')} and ${amountText(all.cost, 'usd')} by ${s.by}, ${s.text.toLowerCase()}`, unit: `requests per ${s.by}`, secondUnit: 'USD', from, to, step: s.by === 'day' ? 24 * HOUR : HOUR,
             series: [
@@ -128,7 +128,7 @@ export const Overview: Closure = () => {
       lately.want('requests?kind=request&limit=1000&since=1h');
       usage.want(`usage?by=${span().by}&since=${span().name}&limit=1000`);
       const trafficPanel = panel('Traffic', m('div.line', chooseSpan()), usage.show(({ rows }) => traffic(rows, span())));
-      if (!seesAll()) return [panel('Needs you now', budgets.show(({ items }) => needsList(needsOfBudgets(items)))), trafficPanel];
+      if (!seesAll()) return [panel('Needs attention', budgets.show(({ items }) => needsList(needsOfBudgets(items)))), trafficPanel];
       cluster.want('cluster');
       health.want('health');
       const needs = [
@@ -136,13 +136,13 @@ export const Overview: Closure = () => {
         ...needsOfBudgets(budgets.value?.items ?? []), ...needsOfHealth(health.value?.items ?? []),
       ];
       return [
-        panel('Needs you now', cluster.show(() => budgets.show(() => health.show(() => needsList(needs))))),
+        panel('Needs attention', cluster.show(() => budgets.show(() => health.show(() => needsList(needs))))),
         trafficPanel,
-        panel('Lately', events.want('events?follow=false').show(({ items }) => happened(items))),
+        panel('Recent events', events.want('events?follow=false').show(({ items }) => happened(items))),
         panel('Cluster', cluster.show((c) => m('dl.tiles', [
           tile('Leader', c.leader === '' ? 'none' : c.leader, `term ${count(c.term)}`),
-          tile('Nodes', m('a', { href: link(['cluster']) }, `${c.members.filter((x) => x.connected).length} of ${c.members.length} answer`), `you ask ${c.node}`),
-          budgets.value ? tile('Held by nodes', heldText(budgets.value.items), 'credit for requests under way and to come') : null,
+          tile('Nodes', m('a', { href: link(['cluster']) }, `${c.members.filter((x) => x.connected).length} of ${c.members.length} connected`), `viewed from ${c.node}`),
+          budgets.value ? tile('Held by nodes', heldText(budgets.value.items), 'budget credit leased and not yet spent') : null,
         ]))),
       ];
     },
@@ -151,7 +151,7 @@ export const Overview: Closure = () => {
 
 // Lists recent cluster events, which webhooks also receive.
 function happened(all: ClusterEvent[]): Children {
-  if (all.length === 0) return m('p.quiet', 'Nothing of late: no alert, no budget that ran out.');
+  if (all.length === 0) return m('p.quiet', 'No recent events.');
   return m('ul.needs', all.slice(-8).reverse().map((e) => m('li', when(e.at), ' ', badge(e.type.replace(/^budget\./, '').replace(/_/g, ' '), e.type === 'budget.alert' ? 'warn' : 'bad'), ' ',
     e.budget === undefined ? null : m('a', { href: link(['budgets', e.budget]) }, e.budget), e.spent === undefined ? null : `: ${amountText(e.spent, e.unit ?? '')} spent of ${amountText(e.limit ?? '0', e.unit ?? '')}`)));
 }

@@ -28,10 +28,10 @@ function written(t: PromptText): string {
 const COLUMNS: Column<One>[] = [
   { name: 'name', label: 'Prompt', value: (p) => p.name, view: (p) => m('a', { href: link(['prompts', p.name]) }, p.name) },
   { name: 'team', label: 'Team', value: (p) => p.spec.team ?? 'shared' },
-  { name: 'version', label: 'Newest version', number: true, value: newest },
+  { name: 'version', label: 'Latest version', number: true, value: newest },
   { name: 'labels', label: 'Labels', value: (p) => Object.entries(p.spec.labels ?? {}).map(([name, no]) => `${name}: ${no}`).join(', ') || '–' },
-  { name: 'model', label: 'Model', value: (p) => p.spec.model ?? 'as the request says' },
-  { name: 'aliases', label: 'Other names', long: true, value: (p) => (p.spec.aliases ?? []).join(', ') || '–' },
+  { name: 'model', label: 'Model', value: (p) => p.spec.model ?? 'set by the request' },
+  { name: 'aliases', label: 'Aliases', long: true, value: (p) => (p.spec.aliases ?? []).join(', ') || '–' },
 ];
 
 export const Prompts: Closure = () => {
@@ -39,14 +39,14 @@ export const Prompts: Closure = () => {
   return {
     view: () => prompts.want('prompts').show(({ items }) => m(Table, {
       id: 'prompts', what: 'prompts', columns: COLUMNS, rows: items, filtered: true, sort: 'name',
-      empty: ['No prompt yet. Write ', command('kind: prompt'), ' with its messages into a file, and ', command('quoratectl apply -f'), ' it; applications then ask for it by name.'],
+      empty: ['No prompts yet. Write ', command('kind: prompt'), ' with its messages into a file, and ', command('quoratectl apply -f'), ' it; applications then request it by name.'],
     })),
   };
 };
 
 function moveLabel(p: One): void {
   openDialog({
-    title: `A label of ${p.name}`, button: 'Set it', text: 'Who asks for the label gets this version from now on, on all nodes at once.',
+    title: `Set a label on ${p.name}`, button: 'Save', text: 'Requests for this label get this version immediately, on all nodes.',
     fields: [
       { name: 'label', label: 'Label', value: 'production', suggest: ['production', 'staging', ...Object.keys(p.spec.labels ?? {})] },
       { name: 'version', label: 'Version', type: 'select', options: numbers(p).map((no) => [String(no), [`${no}`, ...labelsOf(p, no)].join(', ')]) },
@@ -58,7 +58,7 @@ function moveLabel(p: One): void {
 function write(p: One): void {
   const messages = p.spec.messages ?? [];
   openDialog({
-    title: `Another version of ${p.name}`, button: `Make version ${newest(p) + 1}`, text: 'The versions there are stay as they are. Labels stay where they are, too.',
+    title: `New version of ${p.name}`, button: `Create version ${newest(p) + 1}`, text: 'Existing versions and labels do not change.',
     fields: messages.map((x, i) => ({ name: String(i), label: x.role, type: 'textarea' as const, value: typeof x.content === 'string' ? x.content : JSON.stringify(x.content) })),
     run: async (v) => {
       await call('PATCH', path(p), { messages: messages.map((x, i) => ({ ...x, content: typeof x.content === 'string' ? v[String(i)] : JSON.parse(v[String(i)] ?? 'null') as unknown })) });
@@ -78,7 +78,7 @@ function tryOut(p: One, no: number, last: Values): void {
   const fields: Field[] = [
     ...names.map((name) => ({ name: `var-${name}`, label: `{{${name}}}` })),
     { name: 'model', label: 'Model', hint: 'A route, or provider/model.', value: t.model ?? '' },
-    { name: 'key', label: 'Key', type: 'password', hint: `${p.spec.team ? `One of the team ${p.spec.team}. ` : ''}It pays; its budgets and guardrails hold.` },
+    { name: 'key', label: 'Key', type: 'password', hint: `${p.spec.team ? `One of the team ${p.spec.team}. ` : ''}The request is charged to this key, and its budgets and guardrails apply.` },
   ];
   openDialog({
     title: `Try version ${no} of ${p.name}`, button: 'Send', fields: fields.map((f) => ({ ...f, value: last[f.name] ?? f.value ?? '' })),
@@ -102,10 +102,10 @@ export const PromptOne: Closure = () => {
       const right = all.includes(Number(param('b'))) ? Number(param('b')) : newest(p);
       const left = all.includes(Number(param('a'))) ? Number(param('a')) : all.find((no) => no < right) ?? right;
       return [
-        panel('Prompt', facts([['Team', p.spec.team ?? 'shared by all teams'], ['Other names', (p.spec.aliases ?? []).join(', ') || '–']])),
+        panel('Prompt', facts([['Team', p.spec.team ?? 'shared by all teams'], ['Aliases', (p.spec.aliases ?? []).join(', ') || '–']])),
         panel('Labels', facts(Object.entries(p.spec.labels ?? {}).map(([name, no]) => [name, badge(`version ${no}`, name === 'production' ? 'good' : 'plain')])),
-          Object.keys(p.spec.labels ?? {}).length === 0 ? m('p.quiet', 'None: who asks gets the newest version.') : null,
-          m('div.buttons', mayChange() ? [button('Set a label', () => moveLabel(p)), button('Write another version', () => write(p))] : null,
+          Object.keys(p.spec.labels ?? {}).length === 0 ? m('p.quiet', 'No labels. Requests get the latest version.') : null,
+          m('div.buttons', mayChange() ? [button('Set a label', () => moveLabel(p)), button('New version', () => write(p))] : null,
             mayOperate() || whoami()?.team ? button(`Try version ${right}`, () => tryOut(p, right, tried)) : null)),
         sides({ title: choose(p, 'a', 'Before', left), text: written(version(p, left)) }, { title: choose(p, 'b', 'After', right), text: written(version(p, right)) }),
       ];

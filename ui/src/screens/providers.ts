@@ -11,25 +11,25 @@ import { count, duration, percent, plural } from '../words';
 import { points } from './overview';
 
 const WORDS: Record<string, [string, Severity]> = {
-  'ok': ['well', 'good'], 'open': ['failing: requests go elsewhere', 'bad'], 'probing': ['being tried again', 'warn'],
-  'recovering': ['recovering', 'warn'], 'paused': ['wants a pause', 'warn'], 'failing here': ['failing for this node', 'warn'],
+  'ok': ['healthy', 'good'], 'open': ['circuit breaker open', 'bad'], 'probing': ['probing', 'warn'],
+  'recovering': ['recovering', 'warn'], 'paused': ['cooling down', 'warn'], 'failing here': ['failing on this node', 'warn'],
 };
 export const healthBadge = (state: string): ReturnType<typeof badge> => badge(...(WORDS[state] ?? [state, 'plain']));
 
 const HEALTH: Column<Health>[] = [
-  { name: 'name', label: 'Model at a provider', value: (h) => h.name },
+  { name: 'name', label: 'Provider and model', value: (h) => h.name },
   { name: 'state', label: 'State', value: (h) => h.state, view: (h) => healthBadge(h.state) },
-  { name: 'good', label: 'Good answers', number: true, value: (h) => h.good, view: (h) => count(h.good) },
+  { name: 'good', label: 'Successes', number: true, value: (h) => h.good, view: (h) => count(h.good) },
   { name: 'bad', label: 'Failures', number: true, value: (h) => h.bad, view: (h) => [count(h.bad), m('span.quiet', ` (${percent(h.bad, h.good + h.bad)})`)] },
-  { name: 'pause', label: 'Pause', number: true, value: (h) => h.pause_ms, view: (h) => (h.pause_ms > 0 ? duration(h.pause_ms) : '–') },
-  { name: 'regions', label: 'Kept away from in', value: (h) => h.regions, view: (h) => (h.open_in.length === 0 ? '–'
-    : h.open_in.map((o) => `${o.region || 'all regions'}${o.next_ms > 0 ? `, tried again in ${duration(o.next_ms)}` : ''}`).join('; ')) },
+  { name: 'pause', label: 'Cooldown', number: true, value: (h) => h.pause_ms, view: (h) => (h.pause_ms > 0 ? duration(h.pause_ms) : '–') },
+  { name: 'regions', label: 'Breaker open in', value: (h) => h.regions, view: (h) => (h.open_in.length === 0 ? '–'
+    : h.open_in.map((o) => `${o.region || 'all regions'}${o.next_ms > 0 ? `, next probe in ${duration(o.next_ms)}` : ''}`).join('; ')) },
 ];
 
 const PROVIDERS: Column<Resource<ProviderSpec>>[] = [
   { name: 'name', label: 'Provider', value: (p) => p.name },
   { name: 'vendor', label: 'Vendor', value: (p) => p.spec.vendor ?? p.spec.dialect ?? '' },
-  { name: 'url', label: 'Where', long: true, value: (p) => p.spec.base_url ?? 'as the vendor has it' },
+  { name: 'url', label: 'Base URL', long: true, value: (p) => p.spec.base_url ?? 'vendor default' },
   { name: 'region', label: 'Region', value: (p) => p.spec.region ?? '–' },
   { name: 'labels', label: 'Labels', value: (p) => (p.spec.labels ?? []).join(', ') || '–' },
 ];
@@ -37,7 +37,7 @@ const PROVIDERS: Column<Resource<ProviderSpec>>[] = [
 function history(all: Usage[]): Children {
   const names = [...new Set(all.map((r) => String(r.provider)).filter((name) => name !== ''))];
   const name = names.includes(param('of')) ? param('of') : names[0];
-  if (name === undefined) return [m('div.line', chooseSpan()), m('div.empty', 'No provider was asked in this time. Choose a longer one.')];
+  if (name === undefined) return [m('div.line', chooseSpan()), m('div.empty', 'No provider was called in this period. Choose a longer one.')];
   const { by, ms } = span();
   const rows = all.filter((r) => r.provider === name);
   const to = Math.ceil(Date.now() / HOUR) * HOUR;
@@ -60,13 +60,13 @@ export const Providers: Closure = () => {
   const providers = new Live<Paged<Resource<ProviderSpec>>>(30000);
   return {
     view: () => [
-      panel('How they answer', m('p.quiet', 'In the last ten seconds, from all nodes.'), health.want('health').show(({ items }) => m(Table, {
-        id: 'health', what: 'models', columns: HEALTH, rows: items, filtered: true, sort: '-bad', empty: 'No provider was asked yet. The built-in sim is always well and not listed.',
+      panel('Health', m('p.quiet', 'In the last ten seconds, from all nodes.'), health.want('health').show(({ items }) => m(Table, {
+        id: 'health', what: 'models', columns: HEALTH, rows: items, filtered: true, sort: '-bad', empty: 'No provider has been called yet. The built-in sim provider is not listed.',
       }))),
       panel('History', usage.want(`usage?by=provider,${span().by}&since=${span().name}&limit=10000`).show(({ rows }) => history(rows))),
       panel('Providers', providers.want('providers').show(({ items }) => m(Table, {
         id: 'providers', what: 'providers', columns: PROVIDERS, rows: items, sort: 'name',
-        empty: ['Only the built-in sim answers. Write ', command('kind: provider'), ' with a vendor and a key into a file, and ', command('quoratectl apply -f'), ' it.'],
+        empty: ['Only the built-in sim provider is available. Write ', command('kind: provider'), ' with a vendor and a key into a file, and ', command('quoratectl apply -f'), ' it.'],
       }))),
     ],
   };

@@ -12,8 +12,8 @@ import { ScoresOf } from './scores';
 import { steps } from './trace';
 
 // Splits the record's `why` text, which has one sentence per attempt or refusal, into a list.
-const story = (r: Request): Children => (r.why === '' ? m('p', 'It went well at once.')
-  : tree(r.why.split(/(?<=[.!?]) (?=[A-Z])| (?=Then )/).map((text) => ({ text })), 'What happened'));
+const story = (r: Request): Children => (r.why === '' ? m('p', 'The first attempt succeeded.')
+  : tree(r.why.split(/(?<=[.!?]) (?=[A-Z])| (?=Then )/).map((text) => ({ text })), 'Attempts'));
 
 export const RequestOne: Closure = () => {
   const request = new Live<Request>(60000);
@@ -26,24 +26,24 @@ export const RequestOne: Closure = () => {
     .show((r) => view(r.kind ? r : { ...r, ...stored.want(`requests?limit=1&content=1&id=${id}`).value?.items[0] }));
   return {
     view: () => show((r) => [
-      panel('What became of it', facts([
-        ['Answer', [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), ' ', r.code]],
-        ['At', when(r.at)],
+      panel('Summary', facts([
+        ['Status', [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), ' ', r.code]],
+        ['Time', when(r.at)],
         ['Team', linkTo('teams', r.team)],
         ['Key', r.key || '–'],
         ...(r.user ? [['User', linkTo('users', r.user)] as [string, Children]] : []),
         ...(r.session ? [['Session', linkToSession(r)] as [string, Children]] : []),
-        ['Asked for', nameOf(r)],
-        ['Answered by', answeredBy(r) || 'nobody'],
+        ['Requested model', nameOf(r)],
+        ['Served by', answeredBy(r) || '–'],
         ['Cost', amount(r.cost_usd, 'usd')],
         ['Tokens', `${count(r.input_tokens)} in${r.cached_tokens ? ` (${count(r.cached_tokens)} cached)` : ''}, ${count(r.output_tokens)} out`],
-        ['Took', duration(Math.max(r.total_us, r.first_byte_us) / 1000)],
-        ['First byte after', duration(r.first_byte_us / 1000)],
-        ['Of this in the gateway', duration(r.overhead_us / 1000)],
-        ['Stream', `${r.stream ? 'yes' : 'no'}${r.client_left ? '; the client left before its end' : ''}`],
+        ['Duration', duration(Math.max(r.total_us, r.first_byte_us) / 1000)],
+        ['Time to first byte', duration(r.first_byte_us / 1000)],
+        ['Gateway overhead', duration(r.overhead_us / 1000)],
+        ['Stream', `${r.stream ? 'yes' : 'no'}${r.client_left ? '; the client disconnected early' : ''}`],
       ])),
       r.attempts === 0 && r.why === '' ? null : panel(plural(r.attempts, 'attempt'), story(r)),
-      r.trace ? panel('Its trace', m('p', m('a', { href: link(['traces', r.trace]) }, r.trace)), trace.want(`requests?limit=1000&trace=${encodeURIComponent(r.trace)}`).show(({ items, missing }) => [gap(missing), steps(items.length > 0 ? items : [r], r.id)])) : null,
+      r.trace ? panel('Trace', m('p', m('a', { href: link(['traces', r.trace]) }, r.trace)), trace.want(`requests?limit=1000&trace=${encodeURIComponent(r.trace)}`).show(({ items, missing }) => [gap(missing), steps(items.length > 0 ? items : [r], r.id)])) : null,
       m(ScoresOf, { field: 'parent', value: r.id }),
       r.input === undefined && r.output === undefined ? null : m('div.sides', panel('Input', m('pre', { tabindex: 0 }, asText(r.input))), panel('Output', m('pre', { tabindex: 0 }, asText(r.output)))),
     ]),

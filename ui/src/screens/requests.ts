@@ -34,16 +34,16 @@ export function toApiQuery(line: string): string {
 }
 
 const COLUMNS: Column<Request>[] = [
-  { name: 'at', label: `When (${here})`, value: (r) => r.at_us ?? 0, view: (r) => m('a.amount', { href: link(['requests', r.id]), title: r.id }, second((r.at_us ?? 0) / 1000)) },
-  { name: 'status', label: 'Answer', value: (r) => r.status, view: (r) => [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), r.code === '' ? null : ` ${r.code.replace(/_/g, ' ')}`] },
+  { name: 'at', label: `Time (${here})`, value: (r) => r.at_us ?? 0, view: (r) => m('a.amount', { href: link(['requests', r.id]), title: r.id }, second((r.at_us ?? 0) / 1000)) },
+  { name: 'status', label: 'Status', value: (r) => r.status, view: (r) => [badge(String(r.status || r.kind), r.code === '' ? 'good' : severityOfStatus(r.status)), r.code === '' ? null : ` ${r.code.replace(/_/g, ' ')}`] },
   { name: 'team', label: 'Team', value: (r) => r.team || '–' },
   { name: 'user', label: 'User', long: true, value: (r) => r.user ?? '–' },
-  { name: 'asked', label: 'Asked for', long: true, value: nameOf },
-  { name: 'by', label: 'Answered by', long: true, value: (r) => answeredBy(r) || '–' },
+  { name: 'asked', label: 'Requested model', long: true, value: nameOf },
+  { name: 'by', label: 'Served by', long: true, value: (r) => answeredBy(r) || '–' },
   { name: 'in', label: 'Tokens in', number: true, value: (r) => r.input_tokens, view: (r) => count(r.input_tokens) },
-  { name: 'out', label: 'Out', number: true, value: (r) => r.output_tokens, view: (r) => count(r.output_tokens) },
+  { name: 'out', label: 'Tokens out', number: true, value: (r) => r.output_tokens, view: (r) => count(r.output_tokens) },
   { name: 'cost', label: 'Cost', number: true, value: (r) => Number(r.cost_usd), view: (r) => amount(r.cost_usd, 'usd') },
-  { name: 'took', label: 'Took', number: true, value: (r) => r.total_us, view: (r) => m('span.amount', duration(r.total_us / 1000)) },
+  { name: 'took', label: 'Duration', number: true, value: (r) => r.total_us, view: (r) => m('span.amount', duration(r.total_us / 1000)) },
 ];
 
 export const requestFeed = (query: string, empty: Children): Children => m(Feed, { what: 'requests', query, columns: COLUMNS, empty });
@@ -52,9 +52,9 @@ export const Requests: Closure = () => ({
   view: () => {
     const asked = toApiQuery(param('q'));
     return [
-      SearchLine('requests-filter', 'requests', 'Press Enter. Such as: errors, status=429, team=search, user=alice, model=gpt-5, ms>2000, cost>0.05, since=1h, or any text.'),
+      SearchLine('requests-filter', 'requests', 'Press Enter. Examples: errors, status=429, team=search, user=alice, model=gpt-5, ms>2000, cost>0.05, since=1h, or any text.'),
       requestFeed(asked.includes('kind=') ? asked : `kind=request&${asked}`, asked === '' && param('after') === '' // Steps of applications are under Traces.
-        ? ['No request yet. Make a key under ', m('a', { href: link(['teams']) }, 'Teams and keys'), ' and send one.'] : 'Nothing like this was asked, as far back as records are kept.'),
+        ? ['No requests yet. Create a key under ', m('a', { href: link(['teams']) }, 'Teams and keys'), ' and send one.'] : 'No matching requests within the retention period.'),
     ];
   },
 });

@@ -10,8 +10,8 @@ import { healthBadge } from './providers';
 
 type Route = Resource<RouteSpec>;
 const HOW: Record<string, string> = {
-  weighted: 'by shares', priority: 'the first that is well', latency: 'who answers soonest', cost: 'who is cheapest', least_busy: 'who is least busy',
-  headroom: 'whose limits are the furthest',
+  weighted: 'weighted', priority: 'first healthy target', latency: 'lowest latency', cost: 'lowest cost', least_busy: 'least busy',
+  headroom: 'most rate limit headroom',
 };
 const SLOT = 100; // Height per target in SVG units.
 
@@ -43,10 +43,10 @@ function end(l: Line, lately: Request[], health: Health[]): Children {
   return m('li', { class: l.fallback ? 'fallback' : '' }, [
     m('strong', t.route ? ['route ', t.route] : name), ' ', state && state !== 'ok' ? healthBadge(state) : null,
     m('div.quiet', [
-      l.fallback ? 'when no target can answer' : l.share === null ? 'in its turn' : `set to ${percent(l.share, 1)} of requests`,
+      l.fallback ? 'fallback' : l.share === null ? 'chosen by the strategy' : `set to ${percent(l.share, 1)} of requests`,
       t.when ? `, when ${Object.entries(t.when).map(([k, v]) => `${k.replace(/_/g, ' ')}: ${typeof v === 'object' ? JSON.stringify(v) : String(v)}`).join(', ')}` : '',
     ]),
-    t.route || lately.length === 0 ? null : [bar(answered / lately.length), `answered ${count(answered)} of the last ${count(lately.length)}`],
+    t.route || lately.length === 0 ? null : [bar(answered / lately.length), `served ${count(answered)} of the last ${count(lately.length)}`],
   ]);
 }
 
@@ -61,7 +61,7 @@ export const Routes: Closure = () => {
       health.want('health');
       return routes.want('routes').show(({ items }) => {
         if (items.length === 0) {
-          return m('div.empty', 'No route yet: clients ask for models as ', command('provider/model'), '. A route is a name of your own, with whom to ask and who steps in: write ', command('kind: route'), ' into a file, and ', command('quoratectl apply -f'), ' it.');
+          return m('div.empty', 'No routes yet, so clients request models as ', command('provider/model'), '. A route is a model name that you define, with targets and fallbacks. Write ', command('kind: route'), ' into a file, and ', command('quoratectl apply -f'), ' it.');
         }
         const found = filter(items, columns, param('q'));
         return [
@@ -70,7 +70,7 @@ export const Routes: Closure = () => {
             const all = lines(r);
             const lately = (requests.value?.items ?? []).filter((x) => x.model_asked === r.name);
             return m('section.panel.route', { 'aria-label': `Route ${r.name}` }, [
-              m('div.from', m('h2', r.name), m('div.quiet', HOW[r.spec.strategy ?? 'weighted'] ?? r.spec.strategy), r.spec.cache ? badge('answers are kept', 'plain') : null),
+              m('div.from', m('h2', r.name), m('div.quiet', HOW[r.spec.strategy ?? 'weighted'] ?? r.spec.strategy), r.spec.cache ? badge('cached', 'plain') : null),
               wires(all),
               m('ul', all.map((l) => end(l, lately, health.value?.items ?? []))),
             ]);

@@ -14,7 +14,7 @@ import { toApiQuery } from './requests';
 const SCORES = 'kind=score&content=1';
 
 function subject(r: Request): Children {
-  const [screen, id = '', text] = r.parent ? ['requests', r.parent, 'a step'] : r.trace ? ['traces', r.trace, 'a trace'] : ['sessions', r.session, 'a session'];
+  const [screen, id = '', text] = r.parent ? ['requests', r.parent, 'span'] : r.trace ? ['traces', r.trace, 'trace'] : ['sessions', r.session, 'session'];
   return m('a', { href: link([screen, id], screen === 'sessions' ? { team: r.team } : {}), title: id }, text);
 }
 
@@ -22,16 +22,16 @@ const COLUMNS: Column<Request>[] = [
   { name: 'name', label: 'Score', value: (r) => r.name ?? '' },
   { name: 'value', label: 'Value', long: true, value: (r) => (typeof r.output === 'number' ? r.output : asText(r.output)) },
   { name: 'comment', label: 'Comment', long: true, value: (r) => r.why || '–' },
-  { name: 'of', label: 'Of', value: (r) => r.parent ?? r.trace ?? '', view: subject },
+  { name: 'of', label: 'Subject', value: (r) => r.parent ?? r.trace ?? '', view: subject },
   { name: 'team', label: 'Team', value: (r) => r.team },
-  { name: 'at', label: `When (${here})`, value: (r) => r.at_us ?? 0, view: (r) => second((r.at_us ?? 0) / 1000) },
+  { name: 'at', label: `Time (${here})`, value: (r) => r.at_us ?? 0, view: (r) => second((r.at_us ?? 0) / 1000) },
 ];
 
 export const Scores: Closure = () => ({
   view: () => [
-    SearchLine('scores-filter', 'scores', 'Press Enter. Such as: name=helpful, team=search, since=7d, or any text.'),
+    SearchLine('scores-filter', 'scores', 'Press Enter. Examples: name=helpful, team=search, since=7d, or any text.'),
     m(Feed, { what: 'scores', query: `${toApiQuery(param('q'))}&${SCORES}`, columns: COLUMNS,
-      empty: param('q') === '' ? 'No score yet. Send scores or feedback to the gateway with the SDK of Langfuse, Phoenix, Traceloop or Helicone.' : 'No score like this.' }),
+      empty: param('q') === '' ? 'No scores yet. Send scores or feedback to the gateway with the Langfuse, Phoenix, Traceloop or Helicone SDK.' : 'No matching scores.' }),
   ],
 });
 

@@ -8,9 +8,9 @@ import { groupOne, Groups } from './trace';
 
 export const Sessions: Closure = () => ({
   view: () => [
-    SearchLine('sessions-filter', 'sessions', 'Press Enter. Such as: user=alice, team=search, errors, since=1h, or any text.'),
+    SearchLine('sessions-filter', 'sessions', 'Press Enter. Examples: user=alice, team=search, errors, since=1h, or any text.'),
     m(Groups, { field: 'session' as const, query: toApiQuery(param('q')),
-      empty: ['No session yet. Send ', command('x-quorate-session'), ' with requests, or ', command('session.id'), ' with spans.'] }),
+      empty: ['No sessions yet. Send ', command('x-quorate-session'), ' with requests, or ', command('session.id'), ' with spans.'] }),
   ],
 });
 

@@ -13,27 +13,27 @@ import { count, when } from '../words';
 type Team = Resource<TeamSpec>;
 type Key = Resource<KeySpec>;
 
-const secret = (text: string): Children => [m('p', 'Copy it now: it is not shown again.'), m(Secret, { text, label: 'The secret of the key' })];
+const secret = (text: string): Children => [m('p', 'Copy the secret now. It is shown only once.'), m(Secret, { text, label: 'Key secret' })];
 
 function makeTeam(): void {
   openDialog({
-    title: 'Make a team', button: 'Make it',
-    fields: [{ name: 'name', label: 'Name' }, { name: 'org', label: 'Organisation', hint: 'One that exists.', optional: true }],
+    title: 'Create a team', button: 'Create',
+    fields: [{ name: 'name', label: 'Name' }, { name: 'org', label: 'Organisation', hint: 'An existing organisation.', optional: true }],
     run: async (v) => {
       await call('PUT', `teams/${encodeURIComponent(v.name ?? '')}`, v.org ? { org: v.org } : {}, { 'if-match': '0' }).catch((e: Failure) => {
-        throw e.status === 409 ? new Failure(e.status, e.code, `There is a team ${v.name} already.`) : e;
+        throw e.status === 409 ? new Failure(e.status, e.code, `Team ${v.name} already exists.`) : e;
       });
       go(['teams', v.name ?? '']);
     },
   });
 }
 
-const CAN: [string, string][] = [['', 'ask'], ['read', 'ask, read records'], ['prompts', 'ask, read records, change prompts']];
+const CAN: [string, string][] = [['', 'call models'], ['read', 'call models, read records'], ['prompts', 'call models, read records, change prompts']];
 const canOf = (k: KeySpec): string => ['prompts', 'read'].find((right) => k.can?.includes(right)) ?? '';
 
 const rightsFields = (k: KeySpec): Field[] => [
-  { name: 'models', label: 'Models', value: (k.models ?? []).join(', '), hint: 'With commas, such as openai/*, smart. Without them all.', optional: true },
-  { name: 'can', label: 'May', type: 'select', value: canOf(k), options: mayChange() ? CAN : CAN.slice(0, 2) },
+  { name: 'models', label: 'Models', value: (k.models ?? []).join(', '), hint: 'Comma-separated, such as openai/*, smart. Leave empty to allow all models.', optional: true },
+  { name: 'can', label: 'Access', type: 'select', value: canOf(k), options: mayChange() ? CAN : CAN.slice(0, 2) },
 ];
 
 // Returns the permissions as a JSON merge patch, where null removes a field.
@@ -44,19 +44,19 @@ function rights(v: Values): { models: string[] | null; can: string[] | null } {
 
 function changeRights(k: Key): void {
   openDialog({
-    title: `Rights of ${k.name}`, button: 'Set them', fields: rightsFields(k.spec),
+    title: `Permissions of ${k.name}`, button: 'Save', fields: rightsFields(k.spec),
     run: async (v) => { await call('PATCH', `keys/${encodeURIComponent(k.name)}`, rights(v)); },
   });
 }
 
 function makeKey(team: string): void {
   openDialog({
-    title: `Make a key for ${team}`, button: 'Make it',
+    title: `Create a key for ${team}`, button: 'Create',
     fields: [
-      { name: 'name', label: 'Name', hint: 'It is public: logs and usage have it.', optional: true },
-      { name: 'user', label: 'User', hint: 'Whose it is, if that person is known here.', optional: true },
+      { name: 'name', label: 'Name', hint: 'Not secret: it appears in logs and usage reports.', optional: true },
+      { name: 'user', label: 'User', hint: 'An existing user to bind the key to.', optional: true },
       ...rightsFields({}),
-      { name: 'expires', label: 'Ends after', hint: 'Such as 90d. Without it never.', optional: true },
+      { name: 'expires', label: 'Expires after', hint: 'For example, 90d. Leave empty for no expiry.', optional: true },
     ],
     run: async (v) => {
       const given = Object.entries({ ...v, ...rights(v), team }).filter(([, value]) => value !== null && value !== '');
@@ -68,15 +68,15 @@ function makeKey(team: string): void {
 
 function rotate(k: Key): void {
   openDialog({
-    title: `A new secret for ${k.name}`, button: 'Make it', typed: k.name,
-    fields: [{ name: 'overlap', label: 'The old one stays valid for', value: '24h', hint: 'Such as 24h; 0s ends it at once.' }],
+    title: `Rotate the secret of ${k.name}`, button: 'Create', typed: k.name,
+    fields: [{ name: 'overlap', label: 'Old secret stays valid for', value: '24h', hint: 'For example, 24h. Use 0s to invalidate it immediately.' }],
     run: async (v) => secret((await call<{ secret: string }>('POST', `keys/${encodeURIComponent(k.name)}/rotate`, { overlap: v.overlap })).secret),
   });
 }
 
 function revoke(k: Key): void {
   openDialog({
-    title: `Revoke ${k.name}`, button: 'Revoke it', danger: true, typed: k.name, text: 'Who uses it is refused from now on. It cannot be taken back.',
+    title: `Revoke ${k.name}`, button: 'Revoke key', danger: true, typed: k.name, text: 'Requests with this key will be rejected. This cannot be undone.',
     run: async () => { await call('POST', `keys/${encodeURIComponent(k.name)}/revoke`, {}); },
   });
 }
@@ -84,14 +84,14 @@ function revoke(k: Key): void {
 function block(t: Team): void {
   const blocked = t.spec.blocked === true;
   openDialog({
-    title: blocked ? `Let ${t.name} in again` : `Block ${t.name}`, button: blocked ? 'Let it in' : 'Block it', danger: !blocked, ...(blocked ? {} : { typed: t.name }),
-    text: blocked ? 'Its keys work again.' : 'Every request of its keys is refused until you let it in again.',
+    title: blocked ? `Unblock ${t.name}` : `Block ${t.name}`, button: blocked ? 'Unblock' : 'Block', danger: !blocked, ...(blocked ? {} : { typed: t.name }),
+    text: blocked ? 'The team’s keys will work again.' : 'All requests with the team’s keys are rejected until you unblock it.',
     run: async () => { await call('PATCH', `teams/${encodeURIComponent(t.name)}`, { blocked: blocked ? null : true }); },
   });
 }
 
 const ended = (k: Key): boolean => k.spec.expires !== undefined && Date.parse(k.spec.expires) <= Date.now();
-const stateOf = (k: Key): string => (k.spec.revoked ? 'revoked' : ended(k) ? 'ended' : k.spec.disabled ? 'disabled' : 'valid');
+const stateOf = (k: Key): string => (k.spec.revoked ? 'revoked' : ended(k) ? 'expired' : k.spec.disabled ? 'disabled' : 'valid');
 // Only an admin may edit a key whose permissions go beyond what a team admin can grant.
 const mayEdit = (k: KeySpec): boolean => (canOf(k) === 'prompts' || k.see_amounts || k.byok === 'allow' || k.oidc_group ? mayChange() : mayManage(k.team ?? ''));
 
@@ -99,13 +99,13 @@ const KEYS: Column<Key>[] = [
   { name: 'name', label: 'Key', value: (k) => k.name },
   { name: 'state', label: 'State', value: stateOf, view: (k) => badge(stateOf(k), stateOf(k) === 'valid' ? 'good' : 'plain') },
   { name: 'user', label: 'User', value: (k) => k.spec.user ?? (k.spec.oidc_group ? `group ${k.spec.oidc_group}` : '–') },
-  { name: 'can', label: 'May', value: (k) => CAN.find(([right]) => right === canOf(k.spec))?.[1] ?? '' },
+  { name: 'can', label: 'Access', value: (k) => CAN.find(([right]) => right === canOf(k.spec))?.[1] ?? '' },
   { name: 'models', label: 'Models', value: (k) => (k.spec.models ?? ['all']).join(', ') },
-  { name: 'expires', label: 'Ends', value: (k) => k.spec.expires ?? '~', view: (k) => (k.spec.expires ? when(k.spec.expires) : 'never') },
+  { name: 'expires', label: 'Expires', value: (k) => k.spec.expires ?? '~', view: (k) => (k.spec.expires ? when(k.spec.expires) : 'never') },
 ];
 
 const actions = (k: Key): Children => (k.spec.revoked ? null : [
-  mayEdit(k.spec) ? [button('Rights', () => changeRights(k), `of ${k.name}`), button('New secret', () => rotate(k), `for ${k.name}`)] : null,
+  mayEdit(k.spec) ? [button('Permissions', () => changeRights(k), `of ${k.name}`), button('New secret', () => rotate(k), `for ${k.name}`)] : null,
   button('Revoke', () => revoke(k), k.name),
 ]);
 
@@ -117,7 +117,7 @@ export const Teams: Closure = () => {
       teams.want('teams');
       keys.want('keys');
       return [
-        mayChange() ? m('div.line', button('Make a team', makeTeam)) : null,
+        mayChange() ? m('div.line', button('Create a team', makeTeam)) : null,
         teams.show(({ items }) => keys.show((all) => {
           const held = new Map<string, number>();
           for (const k of all.items) if (stateOf(k) === 'valid') held.set(k.spec.team ?? '', (held.get(k.spec.team ?? '') ?? 0) + 1);
@@ -125,9 +125,9 @@ export const Teams: Closure = () => {
             { name: 'name', label: 'Team', value: (t) => t.name, view: (t) => m('a', { href: link(['teams', t.name]) }, t.name) },
             { name: 'org', label: 'Organisation', value: (t) => t.spec.org ?? '–' },
             { name: 'keys', label: 'Valid keys', number: true, value: (t) => held.get(t.name) ?? 0, view: (t) => count(held.get(t.name) ?? 0) },
-            { name: 'state', label: 'State', value: (t) => (t.spec.blocked ? 'blocked' : 'open'), view: (t) => badge(t.spec.blocked ? 'blocked' : 'open', t.spec.blocked ? 'bad' : 'good') },
+            { name: 'state', label: 'State', value: (t) => (t.spec.blocked ? 'blocked' : 'active'), view: (t) => badge(t.spec.blocked ? 'blocked' : 'active', t.spec.blocked ? 'bad' : 'good') },
           ];
-          return m(Table, { id: 'teams', what: 'teams', columns, rows: items, filtered: true, sort: 'name', empty: 'No team yet. Make one: it has keys, and budgets hold for it.' });
+          return m(Table, { id: 'teams', what: 'teams', columns, rows: items, filtered: true, sort: 'name', empty: 'No teams yet. Create one to issue keys and set budgets.' });
         })),
       ];
     },
@@ -144,12 +144,12 @@ export const TeamOne: Closure = () => {
       return team.show((t) => [
         panel('Team', facts([
           ['Organisation', t.spec.org ?? '–'],
-          ['State', badge(t.spec.blocked ? 'blocked' : 'open', t.spec.blocked ? 'bad' : 'good')],
-          ['Who may answer it', (t.spec.require_targets ?? []).join(', ') || 'all'],
+          ['State', badge(t.spec.blocked ? 'blocked' : 'active', t.spec.blocked ? 'bad' : 'good')],
+          ['Allowed targets', (t.spec.require_targets ?? []).join(', ') || 'all'],
           ['Usage', /[,=]/.test(name) ? '–' : m('a', { href: link(['usage'], { by: 'key,model', only: `team=${name}` }) }, 'by key and model')],
-        ]), mayManage(name) ? m('div.buttons', button('Make a key', () => makeKey(name)), mayChange() ? button(t.spec.blocked ? 'Let it in again' : 'Block it', () => block(t)) : null) : null),
+        ]), mayManage(name) ? m('div.buttons', button('Create a key', () => makeKey(name)), mayChange() ? button(t.spec.blocked ? 'Unblock' : 'Block', () => block(t)) : null) : null),
         panel('Keys', keys.want('keys').show(({ items }) => m(Table, {
-          id: 'keys', what: 'keys', columns: KEYS, rows: items.filter((k) => k.spec.team === name), filtered: true, sort: 'name', empty: 'No key yet: nobody can send requests for this team.',
+          id: 'keys', what: 'keys', columns: KEYS, rows: items.filter((k) => k.spec.team === name), filtered: true, sort: 'name', empty: 'No keys yet. The team needs one to send requests.',
           ...(mayManage(name) || mayOperate() ? { actions } : {}),
         }))),
       ]);

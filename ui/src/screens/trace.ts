@@ -71,17 +71,17 @@ export function steps(records: Request[], shown: string): Children {
     ],
     more: timeline(r, t), name: nameOf(r), branches: branches(r.id),
   }));
-  return tree(branches(''), 'Steps');
+  return tree(branches(''), 'Spans');
 }
 
 const COLUMNS: Column<Trace>[] = [
   { name: 'team', label: 'Team', value: (t) => t.teams.join(', ') },
   { name: 'user', label: 'User', long: true, value: (t) => t.root.user ?? '–' },
-  { name: 'steps', label: 'Steps', number: true, value: (t) => t.steps, view: (t) => count(t.steps) },
+  { name: 'steps', label: 'Spans', number: true, value: (t) => t.steps, view: (t) => count(t.steps) },
   { name: 'errors', label: 'Errors', number: true, value: (t) => t.errors, view: (t) => (t.errors > 0 ? badge(count(t.errors), 'bad') : '0') },
   { name: 'tokens', label: 'Tokens', number: true, value: (t) => t.tokens, view: (t) => count(t.tokens) },
   { name: 'cost', label: 'Cost', number: true, value: (t) => t.cost, view: (t) => amount(String(t.cost), 'usd') },
-  { name: 'took', label: 'Took', number: true, value: (t) => t.to - t.from, view: (t) => m('span.amount', duration((t.to - t.from) / 1000)) },
+  { name: 'took', label: 'Duration', number: true, value: (t) => t.to - t.from, view: (t) => m('span.amount', duration((t.to - t.from) / 1000)) },
 ];
 
 // Lists traces or sessions, aggregated from 1,000 records at a time.
@@ -89,8 +89,8 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
   const rows = new Live<RequestPage>(5000);
   const what = `${field}s`;
   const columns: Column<Trace>[] = [
-    { name: 'at', label: `Began (${here})`, value: (t) => t.from, view: (t) => m('a.amount', { href: link([what, t.id], field === 'session' ? { team: t.root.team } : {}), title: t.id }, second(t.from / 1000)) },
-    { name: 'name', label: field === 'trace' ? 'What' : 'Session', long: true, value: (t) => (field === 'trace' ? nameOf(t.root) : t.id) },
+    { name: 'at', label: `Started (${here})`, value: (t) => t.from, view: (t) => m('a.amount', { href: link([what, t.id], field === 'session' ? { team: t.root.team } : {}), title: t.id }, second(t.from / 1000)) },
+    { name: 'name', label: field === 'trace' ? 'Name' : 'Session', long: true, value: (t) => (field === 'trace' ? nameOf(t.root) : t.id) },
     ...COLUMNS,
   ];
   return {
@@ -98,8 +98,8 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
       const after = param('after');
       return rows.want(`requests?limit=1000&${a.query}${after === '' ? '' : `&after=${encodeURIComponent(after)}`}`).show(({ items, next, missing }) => [
         gap(missing),
-        m(Table, { id: what, what, columns, rows: group(items, field), empty: a.query === '' && after === '' && next === undefined ? a.empty : 'Nothing like this here.' }),
-        after === '' && next === undefined ? null : m('p.hint', `Summed over ${plural(items.length, 'record')}; open a ${field} for its own sums.`),
+        m(Table, { id: what, what, columns, rows: group(items, field), empty: a.query === '' && after === '' && next === undefined ? a.empty : 'No matches on this page.' }),
+        after === '' && next === undefined ? null : m('p.hint', `Summed over ${plural(items.length, 'record')}; open a ${field} for its totals.`),
         m('div.buttons', after === '' ? null : button('Newest', () => setParams({ after: '' })), next === undefined ? null : button('Older', () => setParams({ after: next }))),
       ]);
     },
@@ -108,9 +108,9 @@ export const Groups: Closure<{ field: 'trace' | 'session'; query: string; empty:
 
 export const Traces: Closure = () => ({
   view: () => [
-    SearchLine('traces-filter', 'traces', 'Press Enter. Shows traces with a step like this, such as: errors, kind=tool, user=alice, session=..., ms>2000, or any text.'),
+    SearchLine('traces-filter', 'traces', 'Press Enter. Shows traces with a matching span. Examples: errors, kind=tool, user=alice, session=..., ms>2000, or any text.'),
     m(Groups, { field: 'trace' as const, query: toApiQuery(param('q')),
-      empty: 'No trace yet. Applications send theirs to the gateway by OpenTelemetry, with their key; requests with a traceparent header are filed under it.' }),
+      empty: 'No traces yet. Send them to the gateway with OpenTelemetry and a virtual key. A request with a traceparent header joins that trace.' }),
   ],
 });
 
@@ -123,17 +123,17 @@ export const groupOne = (field: 'trace' | 'session'): Closure => () => {
       const team = param('team');
       const more = team === '' ? '' : `&team=${encodeURIComponent(team)}`;
       return [rows.want(`requests?limit=1000&${field}=${encodeURIComponent(id)}${more}`).show(({ items, next, missing }) => {
-        if (!items.some(isStep)) return [gap(missing), m('div.empty', `No node knows a step of this ${field}, or not any more.`)];
+        if (!items.some(isStep)) return [gap(missing), m('div.empty', `No spans of this ${field} were found. They may have expired.`)];
         const t = sumUp(id, items.filter(isStep));
         return [
           gap(missing),
           next === undefined ? null : m('p.note.warn', `Only the newest ${plural(items.length, 'record')} are shown and summed.`),
           panel(field === 'trace' ? nameOf(t.root) : 'Session', facts([
-            ['Began', `${second(t.from / 1000)} ${here}`], ['Took', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
+            ['Started', `${second(t.from / 1000)} ${here}`], ['Duration', duration((t.to - t.from) / 1000)], ['Cost', amount(String(t.cost), 'usd')], ['Tokens', count(t.tokens)],
             ['Team', t.teams.map((name, i) => [i > 0 ? ', ' : '', linkTo('teams', name)])], ['User', linkTo('users', t.root.user)],
             field === 'trace' ? ['Session', linkToSession(t.root)] : ['Traces', m('a', { href: link(['traces'], { q: `${quoted(`session=${id}`)}${team === '' ? '' : ` team=${team}`}` }) }, count(group(items, 'trace').length))],
           ])),
-          panel(plural(t.steps, 'step'), steps(items, '')),
+          panel(plural(t.steps, 'span'), steps(items, '')),
         ];
       }), m(ScoresOf, { field, value: id, more })];
     },

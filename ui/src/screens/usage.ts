@@ -25,7 +25,7 @@ function choices(by: string[], only: string[]): Children {
   return [
     m('div.line', [
       chooseSpan(),
-      m('div.choice', { role: 'group', 'aria-label': 'Sum up by' }, m('span', 'By'), [...DIMENSIONS, ...tags].map((name) => m('button.toggle', {
+      m('div.choice', { role: 'group', 'aria-label': 'Group by' }, m('span', 'Group by'), [...DIMENSIONS, ...tags].map((name) => m('button.toggle', {
         type: 'button', 'aria-pressed': String(by.includes(name)), disabled: !by.includes(name) && by.length >= MOST, onclick: () => toggle(by, name),
       }, name))),
       m('form.choice', {
@@ -38,7 +38,7 @@ function choices(by: string[], only: string[]): Children {
         },
       }, m('label', { for: 'tag' }, 'or tag'), m('input', { id: 'tag', name: 'tag', size: 10, autocomplete: 'off' }), m('button', { type: 'submit' }, 'Add')),
     ]),
-    only.length === 0 ? null : m('div.line', 'Only', only.map((f) => m('button', { type: 'button', 'aria-label': `Not only ${f}`, onclick: () => setParams({ only: only.filter((x) => x !== f).join(',') }) }, f, ' ×'))),
+    only.length === 0 ? null : m('div.line', 'Only', only.map((f) => m('button', { type: 'button', 'aria-label': `Remove the filter ${f}`, onclick: () => setParams({ only: only.filter((x) => x !== f).join(',') }) }, f, ' ×'))),
   ];
 }
 
@@ -59,8 +59,8 @@ function columns(by: string[], only: string[], most: number): Column<Row>[] {
       },
     })),
     { name: 'cost', label: 'Cost', number: true, value: (r) => Number(r.cost_usd), view: (r) => [bar(most > 0 ? Number(r.cost_usd) / most : 0), amount(r.cost_usd, 'usd')] },
-    sum('requests', 'Requests'), sum('errors', 'Errors'), sum('input_tokens', 'Tokens in'), sum('cached_tokens', 'of these cached'), sum('output_tokens', 'Tokens out'),
-    { name: 'unpriced', label: 'Without a price', number: true, value: (r) => r.unpriced_requests, view: (r) => count(r.unpriced_requests) },
+    sum('requests', 'Requests'), sum('errors', 'Errors'), sum('input_tokens', 'Tokens in'), sum('cached_tokens', 'Cached tokens'), sum('output_tokens', 'Tokens out'),
+    { name: 'unpriced', label: 'Unpriced', number: true, value: (r) => r.unpriced_requests, view: (r) => count(r.unpriced_requests) },
   ];
 }
 
@@ -90,11 +90,11 @@ export const Usage: Closure = () => {
           const time = by.includes('hour') ? 'hour' : by.includes('day') ? 'day' : null;
           return [
             m('p', m('strong', amountText(cost, 'usd')), ` for ${plural(rows.reduce((n, r) => n + r.requests, 0), 'request')}`,
-              next === undefined ? '.' : [' in the first ', count(PAGE), ' rows. ', badge('There are more', 'warn'), ' Sum up by less, or look at one value only.']),
+              next === undefined ? '.' : [' in the first ', count(PAGE), ' rows. ', badge('Truncated', 'warn'), ' Group by fewer dimensions, or filter by a value.']),
             time && rows.length > 0 ? chart(rows, time) : null,
             m(Table, {
               id: 'usage', what: 'usage', rows, filtered: true, sort: '-cost', columns: columns(by, only, Math.max(...rows.map((r) => Number(r.cost_usd)), 0)),
-              empty: ['Nothing was used ', only.length > 0 ? 'with these values ' : '', 'in this time. Look further back, or send a request with a key from ', m('a', { href: link(['teams']) }, 'Teams and keys'), '.'],
+              empty: ['No usage ', only.length > 0 ? 'with these values ' : '', 'in this period. Choose a longer one, or send a request with a key from ', m('a', { href: link(['teams']) }, 'Teams and keys'), '.'],
             }),
           ];
         }),

@@ -27,9 +27,9 @@ export const Users: Closure = () => {
     view: () => [
       m('div.line', chooseSpan()),
       usage.want(`usage?by=user,team&since=${span().name}&limit=${MOST}`).show(({ rows, next }) => [
-        next === undefined ? null : m('p.note.warn', `These are the first ${count(MOST)} by name. `, command('quoratectl usage --by user'), ' has all.'),
+        next === undefined ? null : m('p.note.warn', `These are the first ${count(MOST)} by name. `, command('quoratectl usage --by user'), ' lists all users.'),
         m(Table, { id: 'users', what: 'users', columns: COLUMNS, rows: rows.filter((r) => r.user !== ''), filtered: true, sort: '-cost',
-          empty: ['No request of this time names a user. Send ', command('x-quorate-user'), ', or make a key for one.'] }),
+          empty: ['No request in this period names a user. Send ', command('x-quorate-user'), ', or bind a key to a user.'] }),
       ]),
     ],
   };
@@ -40,9 +40,9 @@ export const UserOne: Closure = () => ({
     const name = place().path[1] ?? '';
     const q = quoted(`user=${name}`);
     return [
-      m('p.line', m('a', { href: link(['sessions'], { q }) }, 'Their sessions'), m('a', { href: link(['traces'], { q }) }, 'Their traces'),
-        /[,=]/.test(name) ? null : m('a', { href: link(['usage'], { by: 'model', only: `user=${name}` }) }, 'Their usage by model')),
-      requestFeed(`kind=request&user=${encodeURIComponent(name)}`, 'No request of this user, as far back as records are kept.'),
+      m('p.line', m('a', { href: link(['sessions'], { q }) }, 'View sessions'), m('a', { href: link(['traces'], { q }) }, 'View traces'),
+        /[,=]/.test(name) ? null : m('a', { href: link(['usage'], { by: 'model', only: `user=${name}` }) }, 'View usage by model')),
+      requestFeed(`kind=request&user=${encodeURIComponent(name)}`, 'No requests from this user within the retention period.'),
     ];
   },
 });
