@@ -1,5 +1,6 @@
 /* What each budget could have held of late, wherever its credit was: a refusal is false if the
- * request would have fitted. Looked at every few milliseconds of virtual time, from outside all nodes. */
+ * request would have fitted. Looked at every few milliseconds of virtual time, from outside all
+ * nodes. */
 #ifndef TESTS_UNIT_LEASES_ROOM_H_
 #define TESTS_UNIT_LEASES_ROOM_H_
 
