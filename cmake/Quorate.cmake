@@ -58,10 +58,12 @@ elseif(Q_MODE STREQUAL "tsan")
     set(Q_LINK_FLAGS -fsanitize=thread)
 elseif(Q_MODE STREQUAL "fuzz")
     if(NOT CMAKE_C_COMPILER_ID MATCHES "Clang")
-        message(FATAL_ERROR "the fuzz preset needs clang; run script/setup test")
+        message(FATAL_ERROR "the fuzz preset needs clang; run script/setup fuzz")
     endif()
-    set(Q_FLAGS -O1 ${Q_DEBUG_INFO} -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
-    set(Q_LINK_FLAGS -fsanitize=address,undefined)
+    # Line counters cost little beside the sanitizers, so the same binaries also measure coverage.
+    set(Q_FLAGS -O1 ${Q_DEBUG_INFO} -fsanitize=fuzzer-no-link,address,undefined
+                -fno-sanitize-recover=all -fprofile-instr-generate -fcoverage-mapping)
+    set(Q_LINK_FLAGS -fsanitize=address,undefined -fprofile-instr-generate)
 elseif(Q_MODE STREQUAL "release")
     set(Q_FLAGS -O2 -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
                 -fstack-clash-protection)
@@ -163,9 +165,10 @@ function(q_test name)
                                             "${Q_TEST_ENVIRONMENT}")
 endfunction()
 
-# q_fuzz(NAME SOURCES file... [LINKS target...])
+# q_fuzz(NAME [JSON] SOURCES file... [LINKS target...]). JSON: the inputs contain JSON, which
+# libFuzzer then mutates by value instead of by byte.
 function(q_fuzz name)
-    cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LINKS")
+    cmake_parse_arguments(PARSE_ARGV 1 arg "JSON" "" "SOURCES;LINKS")
     q_links_exist(fuzz_${name} ok ${arg_LINKS})
     if(NOT ok)
         return()
@@ -181,10 +184,16 @@ function(q_fuzz name)
     # The fuzzing entry point has no header of its own.
     set_source_files_properties(${arg_SOURCES} PROPERTIES COMPILE_OPTIONS -Wno-missing-prototypes)
     if(Q_MODE STREQUAL "fuzz")
-        # New inputs are found in build/, and committed by hand.
+        # New inputs stay in build/ until script/fuzz merges them into the corpus.
         set(found ${PROJECT_BINARY_DIR}/corpus/${name})
         file(MAKE_DIRECTORY ${found})
         target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+        # Write no default.profraw; LLVM_PROFILE_FILE still overrides this.
+        set_property(SOURCE ${arg_SOURCES} APPEND PROPERTY COMPILE_OPTIONS
+                                                           -fprofile-instr-generate=/dev/null)
+        if(arg_JSON)
+            target_link_libraries(fuzz_${name} PRIVATE json_mutator)
+        endif()
         add_test(NAME fuzz_${name} COMMAND fuzz_${name} -seed=1 -runs=${Q_FUZZ_RUNS}
                                            -rss_limit_mb=2048 ${found} ${corpus})
     else()

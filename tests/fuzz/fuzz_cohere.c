@@ -1,4 +1,5 @@
-/* The same bytes as a request for Cohere, as its answer and as its stream. */
+/* Cohere's API: the input is read as a request, a response and a stream. The translation must not
+ * depend on where the bytes are split. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -7,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void answer(struct slice all, size_t cut, struct buf *out)
+static void translate_response(struct slice all, size_t cut, struct buf *out)
 {
     buf_init(out, INT32_MAX);
     for (int stream = 0; stream < 2; stream++) {
@@ -25,8 +26,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct slice all = n > 0 ? slice_of((const char *)data, n) : SLICE("");
     struct buf whole, halves;
 
-    answer(all, n, &whole);
-    answer(all, n / 2, &halves);
+    translate_response(all, n, &whole);
+    translate_response(all, n / 2, &halves);
     ASSERT(slice_eq(buf_slice(&whole), buf_slice(&halves)));
     cohere_request(all, &whole);
     buf_deinit(&whole);

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json.h"
+#include "base/mem.h"
 #include "node/llm/dialect/dialect.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -44,6 +46,59 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
     chat_scan_free(s);
 }
 
+/* The same request for the other endpoints, and for a provider that needs every change. */
+static void fuzz_variant(enum dialect d, struct block *b, size_t n)
+{
+    const struct chat_change openai = {.model = SLICE("m"),
+                                       .include_usage = n % 3 == 0,
+                                       .max_output = 7,
+                                       .max_output_field = "max_completion_tokens",
+                                       .max_output_field_only = true,
+                                       .drop_store = true,
+                                       .drop_stream_options = n % 3 != 0,
+                                       .seed_field = "random_seed"};
+    const struct chat_change anthropic = {
+        .max_output = -1, .version = "v", .drop_stream = true, .beta = SLICE("a,b")};
+    struct chat_scan *s = chat_scan_new(d);
+    char model[CHAT_MODEL_BYTES_MAX + 1];
+    const struct chat_facts *facts;
+    struct chunkq body, out;
+    int64_t max_output;
+
+    chunkq_init(&body);
+    chunkq_init(&out);
+    chunkq_add_copy(&body, b->data, n);
+    if (n % 4 == 1) {
+        chat_scan_plain(s);
+    } else if (n % 4 == 2 && d == DIALECT_OPENAI) {
+        chat_scan_legacy(s);
+    } else if (n % 4 == 3) {
+        ASSERT(chat_scan_named(s, SLICE("m")));
+    }
+    if (chat_scan_feed(s, b->data, n) == 0 && chat_scan_end(s, &facts) == 0) {
+        char *copy = mem_alloc(n);
+        yyjson_doc *doc = NULL;
+
+        for (size_t i = 0; i < facts->n_fallbacks; i++) {
+            (void)chat_fallback(s, i, model, &max_output);
+        }
+        (void)roles_plain(s, memcpy(copy, b->data, n), n);
+        mem_free(copy);
+        chat_rewrite(s, d == DIALECT_OPENAI ? &openai : &anthropic, &body, &out);
+        copy = mem_alloc(out.n_bytes);
+        ASSERT(json_parse_loose_raw(slice_of(copy, chunkq_peek(&out, 0, copy, out.n_bytes)),
+                                    &doc) == 0 ||
+               json_parse_loose_raw(slice_of(b->data, n), &doc) != 0);
+        yyjson_doc_free(doc);
+        mem_free(copy);
+    } else {
+        ASSERT(chat_scan_error(s)[0] != 0);
+    }
+    chunkq_deinit(&body);
+    chunkq_deinit(&out);
+    chat_scan_free(s);
+}
+
 static struct slice fuzz_cost(void *arg, const struct chat_usage *u, char space[CHAT_COST_BYTES])
 {
     (void)arg;
@@ -77,6 +132,9 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
 
     chunkq_init(&out);
     chat_answer_begin(a, stream, true, 1);
+    if (d == DIALECT_OPENAI) {
+        answer_cost_told(a, "cost", 12);
+    }
     chat_answer_want_cost(a, fuzz_cost, NULL);
     if (keep) {
         chat_answer_observe(a, &keeper);
@@ -104,6 +162,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct block *b = block_new(n + 1);
 
     memcpy(b->data, data, n);
+    fuzz_variant(DIALECT_OPENAI, b, n);
+    fuzz_variant(DIALECT_ANTHROPIC, b, n);
     for (int d = 0; d < DIALECT_N_; d++) {
         fuzz_request((enum dialect)d, b, n);
         for (int stream = 0; stream < 2; stream++) {

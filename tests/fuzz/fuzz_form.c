@@ -1,4 +1,6 @@
-/* multipart/form-data: the first line is the content type. */
+/* multipart/form-data bodies. Every part must lie within the input.
+ *
+ * Input: the content type on the first line, then the body. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     boundary = form_boundary(slice_of(all.p, line));
     before = rest.n + 1;
     while (form_parse(&rest, boundary, &part) == 0) {
-        ASSERT(rest.n < before); /* It comes to an end. */
+        ASSERT(rest.n < before); /* Each call must make progress. */
         before = rest.n;
         ASSERT(part.value.p >= (const char *)data);
         ASSERT(part.value.p + part.value.n <= (const char *)data + n);

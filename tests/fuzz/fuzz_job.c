@@ -1,4 +1,5 @@
-/* The same bytes as a batch's input file, as its output file, and as a provider's job. */
+/* Batch and video jobs: the input is read as a batch's input file, as its output file, and as the
+ * job object that a provider returns. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -32,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         }
         o.bill = bill_end(&b);
         bill_deinit(&b);
-        /* Whatever comes of it, the log takes. */
+        /* The result is stored in the Raft log, so it must be a valid resource. */
         ASSERT(spec_parse(KIND_OBJECT, SLICE("o"), spec_object_text(&o, &arena), &arena, &read,
                           NULL) == 0);
         ASSERT(read.object.bill.pusd == o.bill.pusd);

@@ -1,4 +1,4 @@
-/* Tokens and keys, as anybody may send them. */
+/* JSON Web Tokens, JWKS documents and base64url. Every parser reads the whole input. */
 #include <stddef.h>
 #include <stdint.h>
 

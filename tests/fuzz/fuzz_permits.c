@@ -1,5 +1,7 @@
-/* A ring that a disk gives back: it never counts as free what is not, and it cools. The first byte
- * is its meter, eight more the time, the rest its words. */
+/* A rate limit's ring of buckets as it is restored from disk. It must never grant capacity, and
+ * its usage must expire.
+ *
+ * Input: the meter (one byte), the clock offset (eight bytes), then the ring's words. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

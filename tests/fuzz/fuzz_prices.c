@@ -1,4 +1,4 @@
-/* Published lists of prices: what is made of them is a resource that can be read. */
+/* Published price lists. The resources that are generated from them must be valid. */
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,8 @@
-/* A prompt and the value of its variable `name`: the first line is the text, the rest the value.
- * Whatever they hold, the request is one message whose text has the value where the name stood. And
- * a request as a whole, which a route changes. */
+/* Prompt templates and request transforms. A rendered template must be one message with the value
+ * in place of each variable.
+ *
+ * Input: the template on the first line, then the value of its variable `name`. The whole input is
+ * also transformed as a request body. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -10,7 +12,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void put(struct buf *out, const char *head, struct slice text, const char *tail)
+static void add_json_string(struct buf *out, const char *head, struct slice text, const char *tail)
 {
     struct jsonw w;
 
@@ -20,7 +22,7 @@ static void put(struct buf *out, const char *head, struct slice text, const char
     buf_add_str(out, tail);
 }
 
-/* What the message should say; false: a variable lacks. */
+/* Writes the expected message. Returns false if the template uses an undefined variable. */
 static bool expected(struct slice text, struct slice value, struct buf *out)
 {
     struct prompt_slot slot;
@@ -59,13 +61,13 @@ static void check(struct slice request, const struct buf *want)
     buf_deinit(&both);
 }
 
-/* A good object stays one under any change, in every dialect, and has what was set. */
-static void change(struct slice body)
+/* In every dialect, a transformed object must be valid JSON with the fields set and dropped. */
+static void fuzz_transform(struct slice body)
 {
-    struct spec_said said[] = {{TRANSFORM_SYSTEM, {"a", 1}}, {TRANSFORM_USER, {"b", 1}}};
+    struct spec_said messages[] = {{TRANSFORM_SYSTEM, {"a", 1}}, {TRANSFORM_USER, {"b", 1}}};
     struct spec_member set[] = {{{"name", 4}, {"[0]", 3}}}, drop[] = {{{"n", 1}, {NULL, 0}}};
-    const struct spec_transform t = {.prepend = {said, 2},
-                                     .append = {said, 2},
+    const struct spec_transform t = {.prepend = {messages, 2},
+                                     .append = {messages, 2},
                                      .set = {set, 1},
                                      .otherwise = {set, 1},
                                      .drop = {drop, 1}};
@@ -88,13 +90,13 @@ static void change(struct slice body)
     }
 }
 
-/* As JSON gives it back: bytes that are no UTF-8 are not what they were. */
-static struct slice clean(struct slice text, yyjson_doc **doc)
+/* Returns @text after a round trip through JSON, which replaces invalid UTF-8. */
+static struct slice through_json(struct slice text, yyjson_doc **doc)
 {
     struct buf b;
 
     buf_init(&b, 1u << 24);
-    put(&b, "", text, "");
+    add_json_string(&b, "", text, "");
     ASSERT(json_parse_loose(buf_slice(&b), doc) == 0);
     buf_deinit(&b);
     return json_slice(yyjson_doc_get_root(*doc));
@@ -102,26 +104,26 @@ static struct slice clean(struct slice text, yyjson_doc **doc)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct slice all = slice_of((const char *)data, n), text, value, lacks;
+    struct slice all = slice_of((const char *)data, n), text, value, missing;
     yyjson_doc *text_doc, *value_doc, *doc;
     struct spec_prompt_text prompt = {.params = {"{\"n\":1}", 7}};
     struct buf messages, variables, out, want;
     size_t line = slice_find(all, '\n');
     bool good;
 
-    change(all);
-    text = clean(slice_of(all.p, line), &text_doc);
-    value = clean(slice_of(all.p + line, n - line), &value_doc);
+    fuzz_transform(all);
+    text = through_json(slice_of(all.p, line), &text_doc);
+    value = through_json(slice_of(all.p + line, n - line), &value_doc);
     buf_init(&messages, 1u << 24);
     buf_init(&variables, 1u << 24);
     buf_init(&out, 1u << 24);
     buf_init(&want, 1u << 24);
-    put(&messages, "[{\"role\":\"user\",\"content\":", text, "}]");
-    put(&variables, "{\"name\":", value, "}");
+    add_json_string(&messages, "[{\"role\":\"user\",\"content\":", text, "}]");
+    add_json_string(&variables, "{\"name\":", value, "}");
     ASSERT(json_parse_loose_raw(buf_slice(&variables), &doc) == 0);
     prompt.messages = buf_slice(&messages);
     good = expected(text, value, &want);
-    ASSERT((template_write(&prompt, yyjson_doc_get_root(doc), &out, &lacks) == 0) == good);
+    ASSERT((template_write(&prompt, yyjson_doc_get_root(doc), &out, &missing) == 0) == good);
     if (good) {
         check(buf_slice(&out), &want);
     }

@@ -1,4 +1,7 @@
-/* Rows of records, as other nodes and ClickHouse send them, and what is asked of them. */
+/* Stored observations as other nodes and ClickHouse send them, and the queries that filter them.
+ * A block's head must never rule out a row of the block that matches the query.
+ *
+ * Input: a query string on the first line, then the bytes. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -12,55 +15,100 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void as_answers(struct slice s, struct buf *out)
+/* Returns whether any row matches. */
+static bool fuzz_rows(struct slice rows, const struct query *q, struct buf *out)
 {
-    const struct query q = {
-        .limit = 10, .by = QUERY_BIT(team), .bucket_us = QUERY_HOUR_US, .min_total_us = 1};
+    struct row r, previous = {.seen_us = 0};
+    bool matches = false;
+    struct slice bytes;
+    struct jsonw w;
+
+    while (row_next(&rows, &bytes) == 1 && row_read(bytes, &r) == 0) {
+        (void)row_may_be(bytes, previous.id);
+        matches = query_matches(q, &r, bytes) || matches;
+        jsonw_init(&w, out);
+        row_json(&w, &r, true);
+        row_fill(&r, &previous);
+        row_add(out, &r);
+        previous = r;
+    }
+    return matches;
+}
+
+static void fuzz_head(struct slice bytes, const struct query *q, bool has_match)
+{
+    struct buf written;
+    struct head h;
+
+    if (head_read(bytes, &h)) {
+        (void)head_may_match(&h, q);
+    }
+    (void)bloom_may_match(bytes, q);
+    buf_init(&written, HEAD_BYTES_MAX);
+    head_make(bytes, bytes.n, NULL, NULL, &written);
+    ASSERT(head_read(buf_slice(&written), &h));
+    ASSERT(head_may_match(&h, q) || !has_match);
+    buf_deinit(&written);
+}
+
+static void fuzz_written_sums(struct slice written, const struct query *q, struct buf *out)
+{
+    const struct sums_answer responses[] = {{SLICE("v0"), written}, {SLICE("v1"), written}};
     struct rollup_running running;
     struct sums sums;
     struct jsonw w;
-    struct head h;
 
-    (void)rowbinary_list(s, s.n % 2 == 0, &q, out);
-    (void)rowbinary_sums(s, s.n % 2 == 0, &q, out);
-    if (head_read(s, &h)) {
-        (void)head_may_match(&h, &q);
-    }
     rollup_begin(&running);
-    rollup_add_written(&running, s);
+    rollup_add_written(&running, written);
     rollup_end(&running);
-    sums_init(&sums, q.by, q.bucket_us);
-    sums_merge(&sums, &(struct sums_answer){SLICE("n"), s}, 1, SLICE(""));
+    sums_init(&sums, q->by, q->bucket_us);
+    sums_add_cells(&sums, q, rollup_sums(written, q));
+    sums_add_cells(&sums, q, written);
+    sums_merge(&sums, responses, ARRAY_LEN(responses), q->limit % 2 == 1 ? written : SLICE(""));
     jsonw_init(&w, out);
     sums_json(&sums, &w);
     sums_deinit(&sums);
 }
 
+/* Reads the input as sums, and then the sums of the input's rows. */
+static void fuzz_sums(struct slice bytes, const struct query *q, struct buf *out)
+{
+    struct buf written;
+    struct sums sums;
+
+    fuzz_written_sums(bytes, q, out);
+    buf_init(&written, 2 * SUMS_BYTES_MAX);
+    sums_init(&sums, q->by | QUERY_BIT(node), q->bucket_us);
+    sums_add_rows(&sums, 1, q, bytes);
+    sums_write(&sums, &written);
+    fuzz_written_sums(buf_slice(&written), q, out);
+    sums_deinit(&sums);
+    buf_deinit(&written);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct slice s = slice_of((const char *)data, n), rest = s, bytes;
+    struct slice all = slice_of((const char *)data, n);
+    size_t line = slice_find(all, '\n');
+    struct slice bytes = line < n ? slice_of(all.p + line + 1, n - line - 1) : all;
     struct search_page page;
     struct query q;
     struct arena a;
-    struct jsonw w;
     struct buf out;
-    struct row r;
 
     arena_init(&a, NULL);
     buf_init(&out, 64u << 20);
-    while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0) {
-            jsonw_init(&w, &out);
-            row_json(&w, &r, true);
-        }
+    if (query_read(slice_of(all.p, line), &a, &q, NULL) != 0) {
+        q = (struct query){.limit = 10, .by = QUERY_BIT(team), .bucket_us = QUERY_HOUR_US};
     }
-    if (query_read(s, &a, &q, NULL) == 0) {
-        ASSERT(q.limit >= 1 && q.limit <= QUERY_LIMIT_MAX);
-        (void)bloom_may_match(s, &q);
-        sql_list(&q, &out);
-    }
-    as_answers(s, &out);
-    search_merge(&s, 1, 10, &a, &page);
+    ASSERT(q.limit >= 1 && q.limit <= QUERY_LIMIT_MAX);
+    sql_list(&q, &out);
+    sql_sums(&q, &out);
+    fuzz_head(bytes, &q, fuzz_rows(bytes, &q, &out));
+    fuzz_sums(bytes, &q, &out);
+    (void)rowbinary_list(bytes, n % 2 == 0, &q, &out);
+    (void)rowbinary_sums(bytes, n % 2 == 0, &q, &out);
+    search_merge(&bytes, 1, 10, &a, &page);
     ASSERT(page.n <= 10);
     buf_deinit(&out);
     arena_deinit(&a);

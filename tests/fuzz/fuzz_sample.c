@@ -1,5 +1,5 @@
-/* Whatever was recorded, or a judge says: requests made of it are JSON, and so are numeric
- * scores. */
+/* Recorded requests and the verdicts of judge models. The requests that evaluations build from
+ * them must be valid JSON, and so must numeric scores. */
 #include "base/check.h"
 #include "node/telemetry/evals/sample.h"
 

@@ -2,10 +2,33 @@
  * which goes on working. */
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "raft/state/ledger.h"
 #include "raft/table/snapshot_file.h"
+
+static int fuzz_file_chunk(void *arg, struct slice plain)
+{
+    (void)arg;
+    ASSERT(plain.n <= SNAPSHOT_CHUNK_BYTES);
+    return 0;
+}
+
+/* The input as a file that `snapshot save` wrote. */
+static void fuzz_file(const uint8_t *data, size_t size)
+{
+    int fd = memfd_create("snapshot", MFD_CLOEXEC);
+    struct errmsg err = {{0}};
+    char path[32];
+
+    ASSERT(fd >= 0 && write(fd, data, size) == (ssize_t)size);
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    ASSERT(snapshot_file_read(path, fuzz_file_chunk, NULL, &err) == 0 || err.text[0] != 0);
+    (void)close(fd);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -17,6 +40,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf b;
     int rv = 0;
 
+    if (size > 0 && data[0] == 'Q') {
+        fuzz_file(data, size);
+    }
     buf_init(&b, SNAPSHOT_CHUNK_BYTES);
     (void)snapshot_unpack(slice_of((const char *)data, size), &b);
     buf_deinit(&b);

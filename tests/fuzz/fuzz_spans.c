@@ -1,4 +1,5 @@
-/* What applications send of themselves: OTLP in protobuf and JSON, compressed or not. */
+/* Telemetry that applications send: OTLP as protobuf and JSON, the ingestion formats of Langfuse,
+ * Phoenix and Helicone, CSV, gRPC framing and gzip. Every parser reads the whole input. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,7 +14,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-/* Every row that comes out can be read again. */
+/* Every row that a parser produces must be readable. */
 static void check_rows(struct slice rows, size_t n)
 {
     struct slice bytes;
@@ -29,22 +30,22 @@ static void check_rows(struct slice rows, size_t n)
 
 static void fuzz_langfuse(struct slice body, const struct row *like)
 {
-    struct buf rows, answer;
+    struct buf rows, response;
     struct errmsg err;
     struct slice id;
     struct spans s;
 
     buf_init(&rows, 64u << 20);
-    buf_init(&answer, 64u << 20);
+    buf_init(&response, 64u << 20);
     spans_begin(&s, &rows, like);
-    (void)langfuse_read_events(&s, body, &answer, &err);
+    (void)langfuse_read_events(&s, body, &response, &err);
     (void)langfuse_read_scores(&s, body, &id, &err);
     spans_end(&s);
     buf_deinit(&rows);
-    buf_deinit(&answer);
+    buf_deinit(&response);
 }
 
-/* What was read is written again, as valid JSON. */
+/* Rows must be valid JSON when they are written in Phoenix's format. */
 static void check_written(struct slice rows)
 {
     struct slice bytes;
@@ -70,7 +71,7 @@ static void check_written(struct slice rows)
     }
 }
 
-static void fuzz_others(struct slice body)
+static void fuzz_phoenix_and_helicone(struct slice body)
 {
     const struct row like = {.id = SLICE("i"), .trace = SLICE("t"), .team = SLICE("dev")};
     struct errmsg err;
@@ -89,7 +90,7 @@ static void fuzz_others(struct slice body)
     }
 }
 
-/* A field is what it was, whatever it holds; a table is read to its end, or refused. */
+/* Any CSV field must survive a round trip, and a table must become JSON or be refused. */
 static void fuzz_table(struct slice body)
 {
     struct slice rest = body;
@@ -117,7 +118,26 @@ static void fuzz_table(struct slice body)
     buf_deinit(&out);
 }
 
-/* What is framed is unframed. */
+/* Converting JSON gives the protobuf parser far more valid inputs than byte mutations do. */
+static void fuzz_encoded(struct slice json, const struct row *like)
+{
+    struct buf encoded, rows;
+    struct errmsg err;
+    struct spans s;
+
+    buf_init(&encoded, 1u << 20);
+    buf_init(&rows, 64u << 20);
+    if (otlp_encode(json, &encoded, &err) == 0) {
+        spans_begin(&s, &rows, like);
+        (void)otlp_read_signal(&s, otlp_span, buf_slice(&encoded), false, &err);
+        check_rows(buf_slice(&rows), s.n);
+        spans_end(&s);
+    }
+    buf_deinit(&encoded);
+    buf_deinit(&rows);
+}
+
+/* Any gRPC message must survive a round trip. */
 static void fuzz_grpc(struct slice body)
 {
     struct slice message;
@@ -150,9 +170,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         buf_deinit(&rows);
     }
     fuzz_langfuse(body, &like);
-    fuzz_others(body);
+    fuzz_phoenix_and_helicone(body);
     fuzz_grpc(body);
     fuzz_table(body);
+    fuzz_encoded(body, &like);
     buf_init(&rows, 1u << 20);
     (void)gunzip(body, &rows);
     buf_deinit(&rows);

@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
+#include "base/spec/mend.h"
 #include "base/spec/move.h"
 #include "raft/state/spec.h"
 
@@ -84,7 +85,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(rv == 0); /* What is written can be read. */
     }
     arena_deinit(&arena);
+    (void)spec_check_level(kind, name, json, 1, &err);
     buf_init(&out, 1 << 22);
+    mend_resource(kind, json, &out);
+    buf_clear(&out);
     if (spec_seal(kind, name, json, SLICE(""), seal_key, &out, &err) == 0) {
         fuzz_sealed(kind, name, buf_slice(&out));
     }

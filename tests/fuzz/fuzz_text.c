@@ -2,13 +2,42 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/file/textfile.h"
 #include "base/log.h"
 #include "base/money.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void fuzz_words(struct slice s)
+{
+    struct slice rest = s, token;
+    struct arena arena;
+    struct buf file;
+    int64_t v;
+
+    (void)scan_i64(s, INT64_MIN, INT64_MAX, &v);
+    if (scan_token(&rest, ':', 16, &token) == 0) {
+        ASSERT(token.n <= 16 && token.n + 1 + rest.n == s.n);
+        (void)slice_glob(token, rest);
+        ASSERT(slice_search(rest, token) <= rest.n);
+    }
+    while (scan_word(&rest).n > 0) {
+    }
+    ASSERT(slice_trim(s).n <= s.n);
+    arena_init(&arena, NULL);
+    ASSERT(percent_decode(&arena, s).n <= s.n);
+    arena_deinit(&arena);
+    buf_init(&file, 2 * s.n + 1);
+    buf_add_slice(&file, s);
+    textfile_mend(&file);
+    buf_clear(&file);
+    (void)base64url_decode(s, &file);
+    buf_deinit(&file);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
@@ -20,13 +49,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     int64_t ms;
     i128 v, back;
 
+    fuzz_words(s);
     (void)scan_u64(s, UINT64_MAX, &u);
     (void)scan_duration_ms(s, &u);
     (void)scan_bytes(s, &u);
     (void)log_level_parse(s, &level);
     (void)hex_decode(s, hex, n / 2 < sizeof hex ? n / 2 : 0);
     if (slice_copy_str(s, text, sizeof text)) {
-        (void)civil_parse(text, &ms);
+        (void)civil_parse_any(text, &ms);
+        if (civil_parse(text, &ms) == 0) {
+            civil_text(ms, text);
+            ASSERT(civil_parse(text, &ms) == 0);
+        }
     }
     (void)amount_parse_number(s, 12, &v);
     if (amount_parse(s, 12, &v) == 0) { /* What is read is written and read again the same. */

@@ -1,5 +1,5 @@
-/* Requests and answers on their way between dialects: what comes out is JSON that the other side's
- * scanner takes, whatever goes in. translate_whole() feeds json_parse_loose_raw(). */
+/* Translation between all pairs of dialects. The input is read as a request and a response, or as
+ * a stream, and the output must be valid JSON. translate_whole() calls json_parse_loose_raw(). */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -17,7 +17,8 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
                                     .model = SLICE("claude-opus-4-5"),
                                     .max_output = 9,
                                     .stream = stream,
-                                    .lenient = (body.n & 1) != 0};
+                                    .lenient = (body.n & 1) != 0,
+                                    .replays = (body.n & 2) != 0};
     struct translate_error err = {0};
     struct translate *t;
     struct buf out;
@@ -35,30 +36,46 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
     return t;
 }
 
-static struct slice fuzz_ask(enum dialect client, bool stream)
+/* Responses are translated differently when the client asked for these features. */
+static struct slice rich_request(enum dialect client)
 {
-    static const char *const asks[] = {
+    if (client == DIALECT_GEMINI) {
+        return SLICE("{\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}],"
+                     "\"generationConfig\":{\"responseLogprobs\":true,\"logprobs\":1}}");
+    }
+    return SLICE("{\"model\":\"x\",\"messages\":[{\"role\":\"user\",\"content\":\"hi\"}],"
+                 "\"logprobs\":true,\"functions\":[{\"name\":\"f\"}]}");
+}
+
+static struct slice minimal_request(enum dialect client, bool stream)
+{
+    static const char *const requests[] = {
         "{\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]}",
         "{\"model\":\"x\",\"max_tokens\":9,\"stream\":true,\"messages\":"
         "[{\"role\":\"user\",\"content\":\"hi\"}],\"input\":\"hi\"}",
         "{\"model\":\"x\",\"max_tokens\":9,\"messages\":"
         "[{\"role\":\"user\",\"content\":\"hi\"}],\"input\":\"hi\"}"};
 
-    return slice_str(asks[client == DIALECT_GEMINI ? 0 : stream ? 1 : 2]);
+    return slice_str(requests[client == DIALECT_GEMINI ? 0 : stream ? 1 : 2]);
 }
 
-static void fuzz_answer(enum dialect client, enum dialect provider, bool stream,
-                        const uint8_t *data, size_t n)
+static void fuzz_response(enum dialect client, enum dialect provider, bool stream,
+                          const uint8_t *data, size_t n)
 {
     const struct chat_usage usage = {.known = true};
+    struct translate *t = NULL;
     struct chunkq in, out;
-    struct translate *t;
     struct arena a;
 
     arena_init(&a, NULL);
     chunkq_init(&in);
     chunkq_init(&out);
-    t = fuzz_request(&a, client, provider, stream, fuzz_ask(client, stream));
+    if (!stream && n % 4 == 0 && (client == DIALECT_OPENAI || client == DIALECT_GEMINI)) {
+        t = fuzz_request(&a, client, provider, stream, rich_request(client));
+    }
+    if (t == NULL) {
+        t = fuzz_request(&a, client, provider, stream, minimal_request(client, stream));
+    }
     ASSERT(t != NULL);
     translate_answer(t, "req_1", &usage, 1);
     chunkq_add_copy(&in, data, n);
@@ -78,7 +95,7 @@ static void fuzz_answer(enum dialect client, enum dialect provider, bool stream,
     arena_deinit(&a);
 }
 
-/* Texts that become vectors: @body as the request, then as the answer to one that is good. */
+/* Reads @body as an embeddings request, and then as the response to a valid one. */
 static void fuzz_embed(enum dialect client, enum dialect provider, struct slice body)
 {
     const struct translate_to to = {.dialect = provider, .model = SLICE("m")};
@@ -127,12 +144,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
             (void)translate_strip(from, body, n % 2 == 0, &own);
             continue;
         }
+        if (!slice_starts(body, SLICE("{"))) { /* Nothing is both a stream and a document. */
+            fuzz_response(from, to, true, data, n);
+            continue;
+        }
         arena_init(&a, NULL);
         translate_free(fuzz_request(&a, from, to, false, body));
         arena_deinit(&a);
-        fuzz_answer(from, to, true, data, n);
-        fuzz_answer(from, to, false, data, n);
+        fuzz_response(from, to, false, data, n);
     }
+    arena_init(&a, NULL);
+    (void)translate_error_text(&a, body);
+    arena_deinit(&a);
     buf_deinit(&own);
     return 0;
 }

@@ -25,54 +25,64 @@ static void fuzz_raft(struct slice body)
     }
 }
 
+/* A message that decodes must encode to a frame that decodes too. */
+#define ROUND_TRIP(type, decode, encode, ...)                 \
+    do {                                                      \
+        struct type message;                                  \
+        if (decode(body, a, &message) == 0) {                 \
+            buf_clear(out);                                   \
+            encode(out, ##__VA_ARGS__, &message);             \
+            ASSERT(decode(fuzz_body(out), a, &message) == 0); \
+        }                                                     \
+    } while (0)
+
+static struct slice fuzz_body(const struct buf *encoded)
+{
+    struct wire_frame frame;
+    size_t n;
+
+    ASSERT(wire_next(buf_slice(encoded), &frame, &n) == 1 && n == encoded->n);
+    return frame.body;
+}
+
+static void fuzz_messages(struct slice body, struct arena *a, struct buf *out)
+{
+    ROUND_TRIP(wire_hello, wire_read_hello, wire_hello);
+    ROUND_TRIP(wire_submit, wire_read_submit, wire_submit);
+    ROUND_TRIP(wire_result, wire_read_result, wire_result);
+    ROUND_TRIP(sync_req, wire_read_sync, wire_sync);
+    ROUND_TRIP(sync_reply, wire_read_sync_reply, wire_sync_reply);
+    ROUND_TRIP(sync_recall, wire_read_recall, wire_recall);
+    ROUND_TRIP(wire_snapshot_get, wire_read_snapshot_get, wire_snapshot_get);
+    ROUND_TRIP(wire_snapshot_chunk, wire_read_snapshot_chunk, wire_snapshot_chunk);
+    ROUND_TRIP(wire_gone, wire_read_gone, wire_gone);
+    ROUND_TRIP(wire_transfer, wire_read_transfer, wire_transfer);
+    ROUND_TRIP(wire_join, wire_read_join, wire_join);
+    ROUND_TRIP(wire_join_reply, wire_read_join_reply, wire_join_reply);
+    ROUND_TRIP(wire_seen, wire_read_seen, wire_seen);
+    ROUND_TRIP(wire_ask, wire_read_ask, wire_ask, WIRE_ASK);
+    ROUND_TRIP(wire_call, wire_read_call, wire_call, WIRE_CALL);
+    ROUND_TRIP(permit_ask, wire_read_permit, wire_permit);
+    ROUND_TRIP(permit_answer, wire_read_permit_answer, wire_permit_answer);
+    ROUND_TRIP(health_report, wire_read_health, wire_health, WIRE_HEALTH);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice s = slice_of((const char *)data, n);
     enum consensus_preset preset;
-    struct wire_snapshot_chunk chunk;
-    struct wire_snapshot_get get;
-    struct wire_join_reply reply;
-    struct sync_reply sync_reply;
-    struct sync_recall recall;
-    struct wire_submit submit;
-    struct wire_result result;
-    struct wire_transfer transfer;
-    struct wire_gone gone;
     struct wire_frame frame;
-    struct wire_hello hello;
-    struct sync_req sync;
-    struct wire_join join;
-    struct permit_answer permit_answer;
-    struct permit_ask permit;
-    struct health_report health;
-    struct wire_seen seen;
-    struct wire_ask ask;
-    struct wire_call call;
     struct arena a;
+    struct buf out;
     size_t took;
 
     arena_init(&a, NULL);
+    buf_init(&out, WIRE_FRAME_BYTES_MAX);
     (void)consensus_preset_parse(s, &preset);
     (void)wire_next(s, &frame, &took);
     fuzz_raft(s);
-    (void)wire_read_hello(s, &a, &hello);
-    (void)wire_read_submit(s, &a, &submit);
-    (void)wire_read_result(s, &a, &result);
-    (void)wire_read_sync(s, &a, &sync);
-    (void)wire_read_sync_reply(s, &a, &sync_reply);
-    (void)wire_read_recall(s, &a, &recall);
-    (void)wire_read_snapshot_get(s, &a, &get);
-    (void)wire_read_snapshot_chunk(s, &a, &chunk);
-    (void)wire_read_gone(s, &a, &gone);
-    (void)wire_read_transfer(s, &a, &transfer);
-    (void)wire_read_join(s, &a, &join);
-    (void)wire_read_join_reply(s, &a, &reply);
-    (void)wire_read_seen(s, &a, &seen);
-    (void)wire_read_ask(s, &a, &ask);
-    (void)wire_read_call(s, &a, &call);
-    (void)wire_read_permit(s, &a, &permit);
-    (void)wire_read_permit_answer(s, &a, &permit_answer);
-    (void)wire_read_health(s, &a, &health);
+    fuzz_messages(s, &a, &out);
+    buf_deinit(&out);
     arena_deinit(&a);
     return 0;
 }

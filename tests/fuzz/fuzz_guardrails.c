@@ -1,0 +1,170 @@
+/* Requests and responses under guardrails, and the cache key of a request. A stream must give the
+ * same output whole and in pieces. This reaches json_parse_in_place() and guard_text_feed().
+ *
+ * Input: a selector byte, then the body. The byte modulo 5 is the dialect of a stream, or 4 for a
+ * JSON document; its top bit selects the rules. */
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "node/policy/cache/key.h"
+#include "node/policy/guardrails/flow.h"
+#include "node/policy/guardrails/texts.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+#define RULE_SETS 2
+
+/* The first set redacts, and the second one blocks. Both are compiled once. */
+static struct guard_rules *fuzz_rules(size_t set)
+{
+    static const char *const specs[RULE_SETS] = {
+        "{\"on\":[\"input\",\"output\"],\"checks\":["
+        "{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true},"
+        "{\"type\":\"secrets\",\"action\":\"redact\"},"
+        "{\"type\":\"invisible\",\"action\":\"redact\"},"
+        "{\"type\":\"urls\",\"allow_hosts\":[\"a.b\",\"*.c.d\"],\"action\":\"redact\"},"
+        "{\"type\":\"list\",\"words\":[\"ab c\"],\"action\":\"redact\"}]}",
+        "{\"on\":[\"output\"],\"checks\":["
+        "{\"type\":\"pii\",\"entities\":[\"ipv4\"]},"
+        "{\"type\":\"regex\",\"deny\":[\"x[0-9]{2}\",\"(q)\\\\1\"]},"
+        "{\"type\":\"chars\",\"max\":300},"
+        "{\"type\":\"json_schema\",\"schema\":{\"type\":\"object\"}}]}"};
+    static struct guard_rules *rules[RULE_SETS];
+    struct errmsg err = {{0}};
+
+    if (rules[set] == NULL) {
+        ASSERT(guard_rules_new(SLICE("g"), slice_str(specs[set]), 1, &rules[set], &err) == 0);
+    }
+    while (guard_rules_ready(rules[set]) == GUARD_COMING) {
+    }
+    return rules[set];
+}
+
+static void fuzz_stream(struct guard_case *c, enum dialect d, struct slice s, size_t piece,
+                        struct buf *out)
+{
+    struct guard_flow *f = guard_flow_new(c, d, false);
+    struct chunkq q;
+    int rv = 0;
+
+    chunkq_init(&q);
+    for (size_t at = 0, some; at < s.n && rv == 0; at += some) {
+        some = s.n - at < piece ? s.n - at : piece;
+        chunkq_add_copy(&q, s.p + at, some);
+        rv = guard_flow_feed(f, &q, at + some == s.n);
+        if (rv == 0 && q.n_bytes > 0) {
+            char *room = buf_reserve(out, q.n_bytes);
+            out->n += chunkq_peek(&q, 0, room, q.n_bytes);
+            chunkq_consume(&q, q.n_bytes);
+        }
+    }
+    chunkq_deinit(&q);
+    guard_flow_free(f);
+}
+
+static void fuzz_streams(struct guard_case *c, enum dialect d, struct slice s)
+{
+    struct buf whole, pieces;
+
+    buf_init(&whole, 64u << 20);
+    buf_init(&pieces, 64u << 20);
+    fuzz_stream(c, d, s, s.n, &whole);
+    c->chars[1] = 0;
+    c->by = NULL;
+    fuzz_stream(c, d, s, 7, &pieces);
+    /* A stream that is refused yields nothing whole, but its first events in pieces. */
+    ASSERT(whole.n == 0 || slice_eq(buf_slice(&whole), buf_slice(&pieces)));
+    buf_deinit(&whole);
+    buf_deinit(&pieces);
+}
+
+static void fuzz_cache(struct slice s)
+{
+    struct buf b;
+
+    buf_init(&b, 64u << 20);
+    (void)cache_key_body(&b, s);
+    (void)cache_calls_tools(s);
+    (void)cache_has_failed(s);
+    buf_deinit(&b);
+}
+
+/* Extracts the texts for an external check, and writes them back changed. */
+static void fuzz_texts(enum doc_kind kind, struct slice doc, struct arena *a)
+{
+    struct guard_texts texts;
+    struct slice *changed;
+    struct buf out;
+
+    if (!guard_texts_read(kind, doc, a, &texts) || texts.n == 0) {
+        return;
+    }
+    changed = arena_alloc(a, texts.n * sizeof *changed);
+    for (size_t i = 0; i < texts.n; i++) {
+        changed[i] = i % 2 == 0 ? SLICE("changed") : texts.of[i];
+    }
+    buf_init(&out, 64u << 20);
+    (void)guard_texts_write(kind, doc, &texts, changed, &out);
+    buf_deinit(&out);
+}
+
+/* @restore: placeholders are replaced by their values, and nothing is checked. */
+static void fuzz_response(struct guard_case *c, enum dialect d, bool restore, struct slice body)
+{
+    struct guard_flow *f = guard_flow_new(c, d, restore);
+    struct chunkq doc;
+
+    if (f == NULL) {
+        return;
+    }
+    chunkq_init(&doc);
+    chunkq_add_copy(&doc, body.p, body.n);
+    (void)guard_flow_whole(f, &doc);
+    chunkq_deinit(&doc);
+    guard_flow_free(f);
+}
+
+/* The redacted request doubles as a response that contains its placeholders. */
+static void fuzz_document(struct guard_case *c, struct slice body)
+{
+    char where[64];
+    struct buf redacted;
+
+    fuzz_cache(body);
+    fuzz_texts(DOC_REQUEST, body, c->arena);
+    buf_init(&redacted, 64u << 20);
+    if (guard_request(c, body, &redacted, where) == 0 && redacted.n > 0) {
+        fuzz_response(c, DIALECT_OPENAI, true, buf_slice(&redacted));
+    }
+    fuzz_response(c, (enum dialect)(body.n % DIALECT_BEDROCK), false, body);
+    buf_deinit(&redacted);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    static const enum dialect dialects[] = {DIALECT_OPENAI, DIALECT_ANTHROPIC, DIALECT_RESPONSES,
+                                            DIALECT_GEMINI};
+    struct hs_scratch *scratch = NULL;
+    struct guard_case c = {.scratch = &scratch, .n_rules = 1};
+    struct arena a;
+    struct slice s;
+
+    if (n < 2) {
+        return 0;
+    }
+    arena_init(&a, NULL);
+    c.arena = &a;
+    c.rules[0] = fuzz_rules(data[0] / 128);
+    s = slice_of((const char *)data + 1, n - 1);
+    if (data[0] % 5 == 4) {
+        fuzz_document(&c, s);
+    } else {
+        fuzz_streams(&c, dialects[data[0] % 5], s);
+        fuzz_texts(DOC_EVENT, s, &a);
+    }
+    guard_scratch_free(scratch);
+    arena_deinit(&a);
+    return 0;
+}
