@@ -29,14 +29,14 @@
 #include "node/gov/permit/permit_store.h"
 #include "node/node.h"
 #include "node/pipeline/pipeline.h"
-#include "node/policy/cache/kept.h"
-#include "node/policy/cache/nearby.h"
+#include "node/policy/cache/disk_cache.h"
+#include "node/policy/cache/semantic_index.h"
 #include "node/policy/filters/filters.h"
-#include "node/policy/guardrails/seen.h"
+#include "node/policy/guardrails/clean_cache.h"
 #include "node/recover.h"
 #include "node/telemetry/clickhouse/clickhouse.h"
 #include "node/telemetry/export/exporter.h"
-#include "node/telemetry/store/tally.h"
+#include "node/telemetry/store/request_metrics.h"
 
 #define RELEASE_MS             3000
 #define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
@@ -59,7 +59,7 @@ static void node_on_applied(void *arg)
     events_on_applied(&n->events);
     replication_on_applied(&n->replication);
     if (n->eval != NULL) {
-        eval_look(n->eval, consensus_fsm(n->consensus));
+        eval_reload(n->eval, consensus_fsm(n->consensus));
     }
     if (n->hooks != NULL) {
         hooks_look(n->hooks);
@@ -181,7 +181,7 @@ static void node_drain(struct timer *t)
 
     LOG_INFO("draining");
     hooks_stop(n->hooks); /* Both before the worker that posts for them. */
-    keeper_stop(n->keeper);
+    refresher_stop(n->keeper);
     poller_stop(n->poller);
     exporter_stop(n->exporter);
     eval_stop(n->eval);
@@ -335,7 +335,7 @@ static void node_on_rows(void *arg, struct slice rows)
 {
     struct node *n = arg;
 
-    tally_add(n->tally, rows);
+    request_metrics_add(n->tally, rows);
     eval_rows(n->eval, rows);
     if (n->exporter != NULL) {
         exporter_add_rows(n->exporter, rows);
@@ -357,30 +357,31 @@ static void node_start_records(struct node *n)
                               .told_arg = n};
 
     n->eval = eval_new();
-    eval_look(n->eval, consensus_fsm(n->consensus));
-    n->tally = cfg.bytes_max > 0 ? tally_new() : NULL;
+    eval_reload(n->eval, consensus_fsm(n->consensus));
+    n->tally = cfg.bytes_max > 0 ? request_metrics_new() : NULL;
     crypto_derive(gov_seal_key(n->gov), "quorate records seal v1", cfg.key);
     n->replication = (struct replication){.mailbox = n->mailbox, .consensus = n->consensus};
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
     n->replication.records = n->records;
-    n->finder = (struct finder){n->mailbox, n->consensus, n->records, n->cfg.name, &n->confirmer};
+    n->finder = (struct cluster_query_env){n->mailbox, n->consensus, n->records, n->cfg.name,
+                                           &n->confirmer};
 }
 
 static void node_start_cache(struct node *n)
 {
-    struct kept_cfg cfg = {.dir = arena_printf(&n->cfg.arena, "%s/answers", n->cfg.data_dir),
-                           .bytes_max = n->cfg.cache_disk_bytes_max,
-                           .disk_low = &n->disk_low};
+    struct disk_cache_cfg cfg = {.dir = arena_printf(&n->cfg.arena, "%s/answers", n->cfg.data_dir),
+                                 .bytes_max = n->cfg.cache_disk_bytes_max,
+                                 .disk_low = &n->disk_low};
 
     if (n->cfg.cache_bytes_max == 0) {
         return;
     }
     n->cache = cache_new(n->cfg.cache_bytes_max);
     n->claims = claims_new();
-    n->nearby = nearby_new(n->cfg.cache_bytes_max / 8);
+    n->nearby = semantic_index_new(n->cfg.cache_bytes_max / 8);
     if (cfg.bytes_max > 0) {
         crypto_derive(gov_seal_key(n->gov), "quorate answers seal v1", cfg.key);
-        cache_keep_on(n->cache, kept_start(&cfg));
+        cache_attach_disk(n->cache, disk_cache_start(&cfg));
         mem_wipe(cfg.key, sizeof cfg.key);
     }
 }
@@ -416,8 +417,8 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     gov.loop = n->loop;
     gov.db = n->db;
     gov.permits = n->permits = permit_store_new(n->cfg.data_dir, clock_system());
-    gov.keeper =
-        (struct view_keeper){keeper_add, n->keeper = keeper_new(n->loop, renew_turn, &n->renew)};
+    gov.keeper = (struct view_keeper){refresher_add,
+                                      n->keeper = refresher_new(n->loop, renew_turn, &n->renew)};
     gov.master_key = master;
     rv = gov_new(&gov, &n->gov, err);
     confirmer_init(&n->confirmer, n->gov, n->mailbox);
@@ -433,7 +434,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     disk_watch_start(n);
     n->bodies.bytes_max = n->cfg.bodies_bytes_max;
     node_start_cache(n);
-    n->seen = guard_seen_new();
+    n->seen = clean_cache_new();
     node_start_records(n);
     pipeline_init(&n->pipeline, endpoints_table, filters_table);
     n->n_workers =
@@ -444,7 +445,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     }
     if (rv == 0) {
         node_start_hooks(n);
-        keeper_start(n->keeper, &n->workers[0].poster, n->workers[0].mailbox);
+        refresher_start(n->keeper, &n->workers[0].poster, n->workers[0].mailbox);
         if (n->exporter != NULL) {
             exporter_start(n->exporter, &n->workers[0].poster, n->workers[0].mailbox);
         }
@@ -512,16 +513,16 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     }
     hooks_free(n->hooks);
     cache_free(n->cache);
-    guard_seen_free(n->seen);
+    clean_cache_free(n->seen);
     records_free(n->records);
     clickhouse_free(n->archive);
     exporter_free(n->exporter);
     eval_free(n->eval);
-    tally_free(n->tally);
+    request_metrics_free(n->tally);
     claims_free(n->claims);
-    nearby_free(n->nearby);
+    semantic_index_free(n->nearby);
     poller_free(n->poller);
-    keeper_free(n->keeper);
+    refresher_free(n->keeper);
     permit_store_free(n->permits);
     db_close(n->db);
     LOG_INFO("stopped");

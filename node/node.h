@@ -16,10 +16,10 @@
 #include "node/config.h"
 #include "node/gov/confirm.h"
 #include "node/gov/renew.h"
-#include "node/llm/credentials/keeper.h"
+#include "node/llm/credentials/refresher.h"
 #include "node/pipeline/request/req.h"
 #include "node/telemetry/evals/eval.h"
-#include "node/telemetry/query/find.h"
+#include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/replication/replication.h"
 #include "node/telemetry/store/records.h"
 
@@ -56,8 +56,8 @@ struct node {
     struct poller *poller; /* Of jobs at providers. */
     struct renew renew;
     struct confirmer confirmer;
-    struct keeper *keeper; /* Of providers' credentials. */
-    struct hooks *hooks;   /* NULL before the workers are there. */
+    struct refresher *keeper; /* Of providers' credentials. */
+    struct hooks *hooks;      /* NULL before the workers are there. */
     struct worker *workers;
     unsigned n_workers;
     struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
@@ -65,16 +65,16 @@ struct node {
     struct timer leave_timer;
     struct pipeline pipeline;
     struct req_bodies bodies;
-    struct claims *claims; /* Which node fills what. */
-    struct nearby *nearby; /* Questions that were answered. */
+    struct claims *claims;         /* Which node fills what. */
+    struct semantic_index *nearby; /* Questions that were answered. */
     struct cache *cache;
-    struct guard_seen *seen; /* Texts that guardrails need not look at again. */
-    struct records *records; /* NULL: none are kept. */
+    struct clean_cache *seen; /* Texts that guardrails need not look at again. */
+    struct records *records;  /* NULL: none are kept. */
     struct replication replication;
-    struct tally *tally;       /* Of requests, for Prometheus; NULL: no records are kept. */
-    struct exporter *exporter; /* NULL: requests go to no tracing backend. */
+    struct request_metrics *tally; /* Of requests, for Prometheus; NULL: no records are kept. */
+    struct exporter *exporter;     /* NULL: requests go to no tracing backend. */
     struct eval *eval;
-    struct finder finder;
+    struct cluster_query_env finder;
     struct records_archive *archive; /* NULL: the records have none. */
     struct letter records_closed;
     _Atomic bool disk_low;

@@ -54,7 +54,7 @@ static int jwt_read_header(struct slice json, struct arena *a, struct jwt *t, st
     return 0;
 }
 
-bool jwt_has_form(struct slice token)
+bool jwt_is_compact(struct slice token)
 {
     size_t dot = slice_find(token, '.');
     struct slice rest = dot < token.n ? slice_of(token.p + dot + 1, token.n - dot - 1) : SLICE("");
@@ -126,7 +126,7 @@ static bool jwt_time(yyjson_val *root, const char *member, int64_t otherwise, in
     return v == NULL || yyjson_is_int(v);
 }
 
-int jwt_check(const struct jwt *t, const struct jwt_wanted *expected, struct errmsg *err)
+int jwt_check(const struct jwt *t, const struct jwt_expected *expected, struct errmsg *err)
 {
     yyjson_val *root = yyjson_doc_get_root(t->claims);
     struct slice party = jwt_text(t->claims, "azp");

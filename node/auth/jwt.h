@@ -19,18 +19,18 @@ struct jwt {
     yyjson_doc *claims;
 };
 /* Returns true if @token has at least two dots, and so may be a JWT. */
-bool jwt_has_form(struct slice token);
+bool jwt_is_compact(struct slice token);
 /* Returns Q_EINVAL and sets @err for a malformed token. The slices point into @token or @a. */
 int jwt_parse(struct slice token, struct arena *a, struct jwt *ret, struct errmsg *err);
 void jwt_deinit(struct jwt *t);
 
-struct jwt_wanted {
+struct jwt_expected {
     const char *issuer, *audience;
     int64_t now_s;  /* The current Unix time. */
     bool any_party; /* Accept any `azp`, as for an access token that another client requested. */
 };
 /* Checks the issuer, audience and validity period. Returns Q_EPERM and sets @err on failure. */
-int jwt_check(const struct jwt *t, const struct jwt_wanted *expected, struct errmsg *err);
+int jwt_check(const struct jwt *t, const struct jwt_expected *expected, struct errmsg *err);
 
 struct jwks {
     struct jwk {

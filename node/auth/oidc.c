@@ -247,7 +247,7 @@ bool oidc_refresh(struct oidc *o, struct oidc_wait *w)
 
 /* --- users --- */
 
-bool oidc_is_in(const struct oidc_person *p, const char *group)
+bool oidc_in_group(const struct oidc_user *p, const char *group)
 {
     for (size_t i = 0; i < p->n_groups && group != NULL; i++) {
         if (slice_eq(p->groups[i], slice_str(group))) {
@@ -258,7 +258,7 @@ bool oidc_is_in(const struct oidc_person *p, const char *group)
 }
 
 /* The claim is a string or a list of strings. */
-static void oidc_read_groups(yyjson_val *claim, struct arena *a, struct oidc_person *p)
+static void oidc_read_groups(yyjson_val *claim, struct arena *a, struct oidc_user *p)
 {
     yyjson_val *one;
     size_t i, n;
@@ -302,12 +302,12 @@ static struct slice oidc_name(const struct oidc *o, yyjson_val *claims, struct a
 }
 
 static int oidc_accept(const struct oidc *o, const struct jwt *t, enum oidc_use use,
-                       struct arena *a, struct oidc_person *ret, struct errmsg *err)
+                       struct arena *a, struct oidc_user *ret, struct errmsg *err)
 {
-    const struct jwt_wanted wanted = {.issuer = o->cfg.issuer,
-                                      .audience = o->cfg.client_id,
-                                      .any_party = use == OIDC_CLIENT,
-                                      .now_s = loop_wall_ms(o->loop) / 1000};
+    const struct jwt_expected wanted = {.issuer = o->cfg.issuer,
+                                        .audience = o->cfg.client_id,
+                                        .any_party = use == OIDC_CLIENT,
+                                        .now_s = loop_wall_ms(o->loop) / 1000};
     yyjson_val *root = yyjson_doc_get_root(t->claims);
     int64_t issued_s = yyjson_get_sint(yyjson_obj_get(root, "iat"));
 
@@ -328,8 +328,8 @@ static int oidc_accept(const struct oidc *o, const struct jwt *t, enum oidc_use 
     return 0;
 }
 
-int oidc_person(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
-                struct oidc_person *ret, struct errmsg *err)
+int oidc_user(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
+              struct oidc_user *ret, struct errmsg *err)
 {
     const struct sign_key *key;
     struct jwt t;
@@ -490,7 +490,7 @@ const char *oidc_authorize_url(const struct oidc *o)
     return o->refreshed_us > 0 ? o->authorize : "";
 }
 
-const char *oidc_trouble(const struct oidc *o)
+const char *oidc_last_error(const struct oidc *o)
 {
     return o->why;
 }

@@ -41,7 +41,7 @@ const struct oidc_cfg *oidc_cfg(const struct oidc *o);
 /* Returns the authorization endpoint, or an empty string before discovery has succeeded. */
 const char *oidc_authorize_url(const struct oidc *o);
 /* Returns why the last refresh failed, or an empty string. */
-const char *oidc_trouble(const struct oidc *o);
+const char *oidc_last_error(const struct oidc *o);
 
 struct oidc_wait {
     struct list link;
@@ -51,7 +51,7 @@ struct oidc_wait {
  * false, without a callback, if the last refresh was too recent or the issuer URL is invalid. */
 bool oidc_refresh(struct oidc *o, struct oidc_wait *w);
 
-struct oidc_person { /* Its contents are allocated in the caller's arena. */
+struct oidc_user { /* Its contents are allocated in the caller's arena. */
     struct slice name;
     struct slice *groups;
     size_t n_groups;
@@ -61,10 +61,10 @@ struct oidc_person { /* Its contents are allocated in the caller's arena. */
 enum oidc_use { OIDC_LOGIN, OIDC_CLIENT };
 /* Verifies @token and identifies its user. Returns Q_EAGAIN if oidc_refresh() is needed first, or
  * Q_EPERM with the reason in @err. */
-int oidc_person(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
-                struct oidc_person *ret, struct errmsg *err);
+int oidc_user(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
+              struct oidc_user *ret, struct errmsg *err);
 /* The group "*" matches everyone, and NULL matches no one. */
-bool oidc_is_in(const struct oidc_person *p, const char *group);
+bool oidc_in_group(const struct oidc_user *p, const char *group);
 
 struct oidc_redeem {
     /* These come from the browser and are borrowed until the callback. */

@@ -6,7 +6,7 @@
 
 #include "raft/cluster/consensus.h"
 
-#define ASK_RENEW 16 /* consensus_call.what; the others are in node/telemetry/store/ask.h. */
+#define ASK_RENEW 16 /* consensus_call.what; the others are in node/telemetry/store/peer_calls.h. */
 
 struct renew {
     struct loop *loop;
@@ -15,7 +15,7 @@ struct renew {
     bool calling, mine;
     uint64_t holder, until_ms; /* On the leader. */
 };
-bool renew_turn(void *renew, bool wanted);                            /* A keeper_turn_cb. */
+bool renew_turn(void *renew, bool wanted);                            /* A refresher_turn_cb. */
 void renew_called(struct renew *r, const struct consensus_called *q); /* ASK_RENEW */
 
 #endif /* NODE_GOV_RENEW_H_ */

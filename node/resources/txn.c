@@ -154,7 +154,7 @@ static void txn_on_raft(struct letter *l)
     consensus_barrier(c->by->consensus, &c->barrier);
 }
 
-void txn_begin(struct txn *c, const struct finder *by, struct mailbox *reply)
+void txn_begin(struct txn *c, const struct cluster_query_env *by, struct mailbox *reply)
 {
     c->by = by;
     c->reply = reply;

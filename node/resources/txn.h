@@ -10,7 +10,7 @@
 #include "base/arena.h"
 #include "node/gov/confirm.h"
 #include "node/gov/level.h"
-#include "node/telemetry/query/find.h"
+#include "node/telemetry/query/cluster_query.h"
 
 struct txn {
     /* Runs on the raft loop, possibly several times. It reads @f, and sets @op and @writes to
@@ -30,7 +30,7 @@ struct txn {
     struct confirm confirm;
     struct level_wait level;
     struct letter letter;
-    const struct finder *by;
+    const struct cluster_query_env *by;
     struct mailbox *reply;
     struct barrier barrier;
     struct submit submit;
@@ -38,7 +38,7 @@ struct txn {
     unsigned tries;
 };
 void txn_init(struct txn *c);
-void txn_begin(struct txn *c, const struct finder *by, struct mailbox *reply);
+void txn_begin(struct txn *c, const struct cluster_query_env *by, struct mailbox *reply);
 void txn_end(struct txn *c);
 
 #endif /* NODE_RESOURCES_TXN_H_ */

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/policy/compat/habit.h"
+#include "node/policy/compat/compat.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -20,16 +20,16 @@ static struct slice next_line(struct slice *rest)
     return line;
 }
 
-static void fuzz_body(struct habits *h, struct slice text)
+static void fuzz_body(struct compat_options *h, struct slice text)
 {
     struct buf once, twice;
-    struct habits other;
+    struct compat_options other;
 
     buf_init(&once, 8 * text.n + 64);
     buf_init(&twice, 8 * text.n + 64);
-    habits_init(&other, h->arena, HABIT_NOBODY);
-    if (habit_body(h, text, &once) && !once.full) {
-        ASSERT(habit_body(&other, buf_slice(&once), &twice));
+    compat_options_init(&other, h->arena, COMPAT_NONE);
+    if (compat_read_body(h, text, &once) && !once.full) {
+        ASSERT(compat_read_body(&other, buf_slice(&once), &twice));
         ASSERT(slice_eq(buf_slice(&once), buf_slice(&twice)));
     }
     buf_deinit(&twice);
@@ -45,26 +45,28 @@ static bool is_known_model(const void *arg, struct slice model)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice rest = slice_of((const char *)data, n), line = next_line(&rest), path, provider;
-    enum habit_of of = HABIT_NOBODY;
+    enum compat_gateway of = COMPAT_NONE;
     struct arena arena;
-    struct habits h;
+    struct compat_options h;
 
     arena_init(&arena, NULL);
-    if (habit_door(line, &arena, &path, &provider, &of)) {
+    if (compat_rewrite_path(line, &arena, &path, &provider, &of)) {
         ASSERT(path.n > 0 && path.p[0] == '/');
     }
-    habits_init(&h, &arena, of);
+    compat_options_init(&h, &arena, of);
     for (line = next_line(&rest); line.n > 0; line = next_line(&rest)) {
         size_t colon = slice_find(line, ':');
-        (void)habit_is_header(slice_of(line.p, colon));
-        habit_header(&h, slice_of(line.p, colon),
-                     colon < line.n ? slice_of(line.p + colon + 1, line.n - colon - 1) : SLICE(""));
+        (void)compat_is_header(slice_of(line.p, colon));
+        compat_read_header(&h, slice_of(line.p, colon),
+                           colon < line.n ? slice_of(line.p + colon + 1, line.n - colon - 1)
+                                          : SLICE(""));
     }
     fuzz_body(&h, rest);
-    ASSERT(h.n_tags <= TAGS_MAX && h.models.n <= HABIT_NAMES_MAX && h.targets.n <= HABIT_NAMES_MAX);
-    (void)habit_vendor(rest);
-    (void)habit_model(&h, rest);
-    (void)habit_model_list(&h, rest, is_known_model, NULL);
+    ASSERT(h.n_tags <= TAGS_MAX && h.models.n <= COMPAT_NAMES_MAX &&
+           h.targets.n <= COMPAT_NAMES_MAX);
+    (void)compat_vendor_name(rest);
+    (void)compat_model_name(&h, rest);
+    (void)compat_model_list(&h, rest, is_known_model, NULL);
     arena_deinit(&arena);
     return 0;
 }

@@ -111,11 +111,11 @@ static int fuzz_on_event(struct chat_observer *o, struct chat_event *e)
 {
     ASSERT(e->text_at <= e->text_end && e->text_end <= e->bytes->n_bytes);
     ASSERT(e->usage_at <= e->usage_end && e->usage_end <= e->bytes->n_bytes);
-    chat_event_put(e, e->text_at, e->text_at, SLICE("xy"));
-    chat_event_put(e, e->text_at, e->text_at + 2, SLICE(""));
+    chat_event_replace(e, e->text_at, e->text_at, SLICE("xy"));
+    chat_event_replace(e, e->text_at, e->text_at + 2, SLICE(""));
     chat_event_release(e, o);
     if (e->found == CHAT_OUTPUT) {
-        chat_event_keep(e, o);
+        chat_event_hold(e, o);
     }
     return 0;
 }

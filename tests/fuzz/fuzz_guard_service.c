@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "node/policy/guardrails/others.h"
+#include "node/policy/guardrails/external_check.h"
 #include "node/policy/guardrails/schema.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -29,7 +29,7 @@ static void fuzz_schema(struct slice all)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     static const struct slice texts[] = {{"one", 3}, {"two \"2\"", 7}};
-    static const struct others_facts facts = {.id = {"req_1", 5}};
+    static const struct external_check_metadata facts = {.id = {"req_1", 5}};
     struct slice response = slice_of((const char *)data + (n > 0), n - (n > 0));
     uint8_t selector = n > 0 ? data[0] : 0;
     const struct spec_check check = {.type = (selector & 3) == 3 ? SPEC_CHECK_JUDGE
@@ -37,27 +37,28 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                                      .format = (enum spec_guard_format)((selector & 3) % 3),
                                      .score = (selector & 4) != 0 ? 5000 : -1,
                                      .question = {"?", 1}};
-    const struct others_ask q = {.check = &check,
-                                 .facts = &facts,
-                                 .side = (selector & 8) != 0 ? SPEC_ON_OUTPUT : SPEC_ON_INPUT,
-                                 .kind = DOC_REQUEST,
-                                 .doc = {"{\"input\":[\"one\",\"two \\\"2\\\"\"]}", 29},
-                                 .texts = texts,
-                                 .n = 2};
-    struct others_verdict v;
+    const struct external_check_request q = {.check = &check,
+                                             .facts = &facts,
+                                             .side = (selector & 8) != 0 ? SPEC_ON_OUTPUT
+                                                                         : SPEC_ON_INPUT,
+                                             .kind = DOC_REQUEST,
+                                             .doc = {"{\"input\":[\"one\",\"two \\\"2\\\"\"]}", 29},
+                                             .texts = texts,
+                                             .n = 2};
+    struct external_check_verdict v;
     struct arena arena;
     yyjson_doc *doc;
     struct buf out;
 
     arena_init(&arena, NULL);
     buf_init(&out, 1u << 20);
-    others_write(&q, &out);
+    external_check_write(&q, &out);
     ASSERT(json_parse(buf_slice(&out), &doc, NULL) == 0);
     yyjson_doc_free(doc);
-    v = others_read(&q, &arena, 200, response);
-    ASSERT(v.say != OTHERS_REFUSE || v.what != NULL);
-    ASSERT(v.say != OTHERS_CHANGE || v.now != NULL);
-    ASSERT(others_read(&q, &arena, 500, response).say == OTHERS_FAIL);
+    v = external_check_read(&q, &arena, 200, response);
+    ASSERT(v.say != EXTERNAL_CHECK_BLOCK || v.what != NULL);
+    ASSERT(v.say != EXTERNAL_CHECK_MODIFY || v.now != NULL);
+    ASSERT(external_check_read(&q, &arena, 500, response).say == EXTERNAL_CHECK_ERROR);
     buf_deinit(&out);
     arena_deinit(&arena);
     fuzz_schema(response);

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "node/policy/cache/key.h"
-#include "node/policy/guardrails/flow.h"
+#include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/texts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -37,15 +37,15 @@ static struct guard_rules *fuzz_rules(size_t set)
     if (rules[set] == NULL) {
         ASSERT(guard_rules_new(SLICE("g"), slice_str(specs[set]), 1, &rules[set], &err) == 0);
     }
-    while (guard_rules_ready(rules[set]) == GUARD_COMING) {
+    while (guard_rules_ready(rules[set]) == GUARD_COMPILING) {
     }
     return rules[set];
 }
 
-static void fuzz_stream(struct guard_case *c, enum dialect d, struct slice s, size_t piece,
+static void fuzz_stream(struct guard_context *c, enum dialect d, struct slice s, size_t piece,
                         struct buf *out)
 {
-    struct guard_flow *f = guard_flow_new(c, d, false);
+    struct guard_inspector *f = guard_inspector_new(c, d, false);
     struct chunkq q;
     int rv = 0;
 
@@ -53,7 +53,7 @@ static void fuzz_stream(struct guard_case *c, enum dialect d, struct slice s, si
     for (size_t at = 0, some; at < s.n && rv == 0; at += some) {
         some = s.n - at < piece ? s.n - at : piece;
         chunkq_add_copy(&q, s.p + at, some);
-        rv = guard_flow_feed(f, &q, at + some == s.n);
+        rv = guard_inspector_feed(f, &q, at + some == s.n);
         if (rv == 0 && q.n_bytes > 0) {
             char *room = buf_reserve(out, q.n_bytes);
             out->n += chunkq_peek(&q, 0, room, q.n_bytes);
@@ -61,10 +61,10 @@ static void fuzz_stream(struct guard_case *c, enum dialect d, struct slice s, si
         }
     }
     chunkq_deinit(&q);
-    guard_flow_free(f);
+    guard_inspector_free(f);
 }
 
-static void fuzz_streams(struct guard_case *c, enum dialect d, struct slice s)
+static void fuzz_streams(struct guard_context *c, enum dialect d, struct slice s)
 {
     struct buf whole, pieces;
 
@@ -111,9 +111,9 @@ static void fuzz_texts(enum doc_kind kind, struct slice doc, struct arena *a)
 }
 
 /* @restore: placeholders are replaced by their values, and nothing is checked. */
-static void fuzz_response(struct guard_case *c, enum dialect d, bool restore, struct slice body)
+static void fuzz_response(struct guard_context *c, enum dialect d, bool restore, struct slice body)
 {
-    struct guard_flow *f = guard_flow_new(c, d, restore);
+    struct guard_inspector *f = guard_inspector_new(c, d, restore);
     struct chunkq doc;
 
     if (f == NULL) {
@@ -121,13 +121,13 @@ static void fuzz_response(struct guard_case *c, enum dialect d, bool restore, st
     }
     chunkq_init(&doc);
     chunkq_add_copy(&doc, body.p, body.n);
-    (void)guard_flow_whole(f, &doc);
+    (void)guard_inspector_document(f, &doc);
     chunkq_deinit(&doc);
-    guard_flow_free(f);
+    guard_inspector_free(f);
 }
 
 /* The redacted request doubles as a response that contains its placeholders. */
-static void fuzz_document(struct guard_case *c, struct slice body)
+static void fuzz_document(struct guard_context *c, struct slice body)
 {
     char where[64];
     struct buf redacted;
@@ -135,7 +135,7 @@ static void fuzz_document(struct guard_case *c, struct slice body)
     fuzz_cache(body);
     fuzz_texts(DOC_REQUEST, body, c->arena);
     buf_init(&redacted, 64u << 20);
-    if (guard_request(c, body, &redacted, where) == 0 && redacted.n > 0) {
+    if (inspect_request(c, body, &redacted, where) == 0 && redacted.n > 0) {
         fuzz_response(c, DIALECT_OPENAI, true, buf_slice(&redacted));
     }
     fuzz_response(c, (enum dialect)(body.n % DIALECT_BEDROCK), false, body);
@@ -147,7 +147,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     static const enum dialect dialects[] = {DIALECT_OPENAI, DIALECT_ANTHROPIC, DIALECT_RESPONSES,
                                             DIALECT_GEMINI};
     struct hs_scratch *scratch = NULL;
-    struct guard_case c = {.scratch = &scratch, .n_rules = 1};
+    struct guard_context c = {.scratch = &scratch, .n_rules = 1};
     struct arena a;
     struct slice s;
 
@@ -164,7 +164,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         fuzz_streams(&c, dialects[data[0] % 5], s);
         fuzz_texts(DOC_EVENT, s, &a);
     }
-    guard_scratch_free(scratch);
+    guard_rules_scratch_free(scratch);
     arena_deinit(&a);
     return 0;
 }

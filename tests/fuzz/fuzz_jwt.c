@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 static void read_token(struct slice text)
 {
-    static const struct jwt_wanted wanted = {
+    static const struct jwt_expected wanted = {
         .issuer = "https://id.example", .audience = "quorate", .now_s = 1800000000};
     struct errmsg err = {{0}};
     struct arena arena;

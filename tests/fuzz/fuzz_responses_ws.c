@@ -39,7 +39,7 @@ static void send_message(struct connection *c, struct slice text)
         return;
     }
     buf_init(&out, 1u << 20);
-    if (responses_websocket_ops.on_message(c->talk, text, &out, &turn) == TALK_ASK) {
+    if (responses_websocket_ops.on_message(c->talk, text, &out, &turn) == WS_ACTION_REQUEST) {
         check_json(buf_slice(&out));
         c->turns[free_at] = turn;
     }

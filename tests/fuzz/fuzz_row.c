@@ -53,7 +53,7 @@ static void fuzz_head(struct slice bytes, const struct query *q, bool has_match)
 
 static void fuzz_written_sums(struct slice written, const struct query *q, struct buf *out)
 {
-    const struct sums_answer responses[] = {{SLICE("v0"), written}, {SLICE("v1"), written}};
+    const struct sums_result responses[] = {{SLICE("v0"), written}, {SLICE("v1"), written}};
     struct rollup_running running;
     struct sums sums;
     struct jsonw w;

@@ -102,20 +102,20 @@ static void on_close(struct exchange *e, int status)
 }
 
 /* A message is echoed ("s..."), waits for a request to end ("l..."), or becomes a request. */
-static enum talk_next on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
+static enum ws_action on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
 {
     size_t *n_in_flight = arg;
 
     if (slice_starts(text, SLICE("l")) && *n_in_flight > 0) {
-        return TALK_LATER;
+        return WS_ACTION_DEFER;
     }
     buf_add_slice(out, text);
     if (slice_starts(text, SLICE("s"))) {
-        return TALK_SAY;
+        return WS_ACTION_REPLY;
     }
     *ret_turn = n_in_flight;
     (*n_in_flight)++;
-    return TALK_ASK;
+    return WS_ACTION_REQUEST;
 }
 
 static void on_event(void *arg, void *turn, struct slice name, struct slice data, struct buf *out)
@@ -154,11 +154,11 @@ static void on_request(struct exchange *e, void *arg)
 {
     static const struct exchange_ops ops = {on_body, on_request_end, on_body_too_large, on_writable,
                                             on_close};
-    static const struct talk_ops websocket_ops = {.on_message = on_message,
-                                                  .on_event = on_event,
-                                                  .on_answer = on_response,
-                                                  .on_turn_end = on_turn_end,
-                                                  .on_close = on_websocket_close};
+    static const struct ws_ops websocket_ops = {.on_message = on_message,
+                                                .on_event = on_event,
+                                                .on_answer = on_response,
+                                                .on_turn_end = on_turn_end,
+                                                .on_close = on_websocket_close};
     const struct exchange_request *q = exchange_request(e);
     struct request *r = mem_zalloc(sizeof *r);
     struct headers h;
@@ -170,10 +170,10 @@ static void on_request(struct exchange *e, void *arg)
     n_open++;
     exchange_accept(e, &ops, r);
     headers_init(&h, exchange_arena(e));
-    if (exchange_may_talk(q)) {
+    if (exchange_can_upgrade(q)) {
         r->answered = true;
         n_open++;
-        exchange_talk(e, &h, &websocket_ops, mem_zalloc(sizeof(size_t)));
+        exchange_upgrade(e, &h, &websocket_ops, mem_zalloc(sizeof(size_t)));
     } else if (r->action == 'r') {
         reply(r, 401);
     } else if (r->action == 'e' || r->action == 'a') {

@@ -1,5 +1,6 @@
 /* Translation between all pairs of dialects. The input is read as a request and a response, or as
- * a stream, and the output must be valid JSON. translate_whole() calls json_parse_loose_raw(). */
+ * a stream, and the output must be valid JSON. translate_document() calls
+ * json_parse_loose_raw(). */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -13,12 +14,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 static struct translate *fuzz_request(struct arena *a, enum dialect from, enum dialect provider,
                                       bool stream, struct slice body)
 {
-    const struct translate_to to = {.dialect = provider,
-                                    .model = SLICE("claude-opus-4-5"),
-                                    .max_output = 9,
-                                    .stream = stream,
-                                    .lenient = (body.n & 1) != 0,
-                                    .replays = (body.n & 2) != 0};
+    const struct translate_target to = {.dialect = provider,
+                                        .model = SLICE("claude-opus-4-5"),
+                                        .max_output = 9,
+                                        .stream = stream,
+                                        .lenient = (body.n & 1) != 0,
+                                        .replays = (body.n & 2) != 0};
     struct translate_error err = {0};
     struct translate *t;
     struct buf out;
@@ -77,13 +78,13 @@ static void fuzz_response(enum dialect client, enum dialect provider, bool strea
         t = fuzz_request(&a, client, provider, stream, minimal_request(client, stream));
     }
     ASSERT(t != NULL);
-    translate_answer(t, "req_1", &usage, 1);
+    translate_begin_response(t, "req_1", &usage, 1);
     chunkq_add_copy(&in, data, n);
     if (stream) {
         if (translate_feed(t, &in, &out) == 0) {
             (void)translate_end(t, &out);
         }
-    } else if (translate_whole(t, &in) == 0) {
+    } else if (translate_document(t, &in) == 0) {
         yyjson_doc *doc;
         char *text = arena_alloc(&a, in.n_bytes + 1);
         ASSERT(json_parse_loose(slice_of(text, chunkq_peek(&in, 0, text, in.n_bytes)), &doc) == 0);
@@ -98,7 +99,7 @@ static void fuzz_response(enum dialect client, enum dialect provider, bool strea
 /* Reads @body as an embeddings request, and then as the response to a valid one. */
 static void fuzz_embed(enum dialect client, enum dialect provider, struct slice body)
 {
-    const struct translate_to to = {.dialect = provider, .model = SLICE("m")};
+    const struct translate_target to = {.dialect = provider, .model = SLICE("m")};
     const struct chat_usage usage = {.known = true};
     struct slice good = client == DIALECT_OPENAI
                             ? SLICE("{\"input\":\"a\",\"encoding_format\":\"base64\"}")
@@ -117,8 +118,8 @@ static void fuzz_embed(enum dialect client, enum dialect provider, struct slice 
         if (round == 1) {
             chunkq_init(&doc);
             chunkq_add_copy(&doc, body.p, body.n);
-            translate_answer(t, "req_1", &usage, 1);
-            (void)translate_whole(t, &doc);
+            translate_begin_response(t, "req_1", &usage, 1);
+            (void)translate_document(t, &doc);
             chunkq_deinit(&doc);
         }
         translate_free(t);

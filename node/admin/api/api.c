@@ -1,7 +1,7 @@
 /* The admin API: who asks, what for, and the answer. */
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/reword.h"
-#include "node/telemetry/store/tally.h"
+#include "node/telemetry/store/request_metrics.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,8 +13,8 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/admin/api/ui.h"
-#include "node/http/server/inner.h"
-#include "node/telemetry/query/find.h"
+#include "node/http/server/subrequest.h"
+#include "node/telemetry/query/cluster_query.h"
 
 /* --- answers --- */
 
@@ -342,7 +342,7 @@ void api_metrics(struct call *c)
 {
     metrics_print(&c->out);
     if (c->api->cfg.tally != NULL) {
-        tally_print(c->api->cfg.tally, &c->out);
+        request_metrics_print(c->api->cfg.tally, &c->out);
     }
     c->content_type = "text/plain; version=0.0.4";
     call_reply(c, 200);
@@ -388,7 +388,7 @@ static void api_on_close(struct exchange *e, int status)
     (void)status;
     c->exchange = NULL;
     if (c->inner != NULL) {
-        inner_cancel(c->inner);
+        subrequest_cancel(c->inner);
         c->done = true;
     }
     if (c->follows && events_on_close(c)) {

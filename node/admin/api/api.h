@@ -1,4 +1,4 @@
-/* The admin API: JSON over the admin listener (CONTRACT.md, control plane). Runs on one worker's
+/* The admin API: JSON over the admin listener. Runs on one worker's
  * loop; what needs the state machine is asked of the raft loop by mail (api_call), never read
  * across threads.
  *
@@ -15,7 +15,7 @@
 #include "node/gov/gov.h"
 #include "node/http/client/post.h"
 #include "node/http/server/exchange.h"
-#include "node/telemetry/query/find.h"
+#include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/recent/record.h"
 #include "raft/cluster/consensus.h"
 
@@ -43,9 +43,9 @@ struct api_cfg {
     bool (*is_draining)(void *arg);
     bool (*is_disk_low)(void *arg);
     bool (*is_ready)(void *arg);
-    const struct finder *finder;
+    const struct cluster_query_env *finder;
     struct eval *eval;
-    struct tally *tally; /* NULL: nothing is counted by model. */
+    struct request_metrics *tally; /* NULL: nothing is counted by model. */
     void (*find_record)(void *arg, struct slice id, api_find_record_cb cb, void *owner);
     void *arg;
 };

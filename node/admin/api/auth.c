@@ -67,7 +67,7 @@ enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
     if (auth_is_named_token(token)) {
         return AUTH_NAMED;
     }
-    return a->cfg.oidc != NULL && jwt_has_form(token) ? AUTH_PERSON : AUTH_NOBODY;
+    return a->cfg.oidc != NULL && jwt_is_compact(token) ? AUTH_PERSON : AUTH_NOBODY;
 }
 
 /* --- named tokens --- */

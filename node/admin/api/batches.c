@@ -3,13 +3,13 @@
  * them, even after a restart. */
 #include "base/check.h"
 #include "node/admin/api/api_i.h"
-#include "node/telemetry/query/look.h"
+#include "node/telemetry/query/paged_query.h"
 
 #define BATCHES_KINDS (ROW_SCORE - ROW_SPAN + 1) /* The row kinds that SDKs send. */
 
 struct batches;
 struct batches_look {
-    struct look look;
+    struct paged_query look;
     struct batches *of;
 };
 
@@ -30,10 +30,10 @@ static void batches_time(struct jsonw *w, const char *key, uint64_t at_us)
     }
 }
 
-static void batches_found(struct look *l)
+static void batches_found(struct paged_query *l)
 {
     struct batches *b = CONTAINER_OF(l, struct batches_look, look)->of;
-    struct look *problem = &b->problem.look;
+    struct paged_query *problem = &b->problem.look;
     uint64_t last_us = 0;
     struct jsonw w;
 
@@ -43,7 +43,7 @@ static void batches_found(struct look *l)
     for (size_t i = 0; i < BATCHES_KINDS; i++) {
         l = &b->kinds[i].look;
         last_us = l->n > 0 && l->rows[0].seen_us > last_us ? l->rows[0].seen_us : last_us;
-        look_end(l);
+        paged_query_end(l);
     }
     jsonw_init(&w, &b->call->out);
     jsonw_obj(&w);
@@ -55,7 +55,7 @@ static void batches_found(struct look *l)
         jsonw_kstr(&w, "refused", b->refused);
     }
     jsonw_obj_end(&w);
-    look_end(problem);
+    paged_query_end(problem);
     call_reply(b->call, 200);
 }
 
@@ -66,10 +66,11 @@ static void batches_search(struct batches *b, struct batches_look *l, const char
     const char *team = c->within.n > 0 ? "&team=" : "";
 
     l->of = b;
-    look_begin(&l->look, c->api->cfg.finder,
-               slice_str(arena_printf(&c->arena, "key=%.*s&kind=%s%s%.*s", SLICE_FMT(c->wanted),
-                                      kind, team, SLICE_FMT(c->within))),
-               1, c->api->mailbox, batches_found);
+    paged_query_begin(
+        &l->look, c->api->cfg.finder,
+        slice_str(arena_printf(&c->arena, "key=%.*s&kind=%s%s%.*s", SLICE_FMT(c->wanted), kind,
+                               team, SLICE_FMT(c->within))),
+        1, c->api->mailbox, batches_found);
 }
 
 /* Returns why the key is rejected, or NULL. A rejected key leaves no record of the reason. */

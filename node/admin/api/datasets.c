@@ -5,7 +5,7 @@
  *   GET  datasets/NAME/experiments  lists them with progress, cost and mean scores */
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/formats/report.h"
-#include "node/telemetry/merge/fold.h"
+#include "node/telemetry/merge/span_merge.h"
 #include "node/telemetry/store/query.h"
 
 #define FILL_LIMIT 100
@@ -27,9 +27,9 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
 /* --- items from records --- */
 
 struct fill { /* In the call's arena. */
-    struct look look;
-    struct fold fold;
-    struct records_keep keep;
+    struct paged_query look;
+    struct span_merge fold;
+    struct records_ingest keep;
     struct call *call;
     struct slice name;
     struct spec_dataset set;
@@ -70,7 +70,7 @@ static void fill_reply(struct fill *f)
     call_reply(c, 200);
 }
 
-static void fill_stored(struct records_keep *k)
+static void fill_stored(struct records_ingest *k)
 {
     struct fill *f = CONTAINER_OF(k, struct fill, keep);
 
@@ -109,7 +109,7 @@ static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
     return true;
 }
 
-static void fill_joined(struct fold *j)
+static void fill_joined(struct span_merge *j)
 {
     struct fill *f = CONTAINER_OF(j, struct fill, fold);
     uint64_t now_us = (uint64_t)loop_wall_ms(f->call->api->cfg.loop) * 1000;
@@ -120,8 +120,8 @@ static void fill_joined(struct fold *j)
         f->n += added;
         f->n_left += !added;
     }
-    fold_end(j);
-    look_end(&f->look);
+    span_merge_end(j);
+    paged_query_end(&f->look);
     if (f->n == 0) {
         buf_deinit(&f->keep.rows);
         fill_reply(f);
@@ -129,17 +129,17 @@ static void fill_joined(struct fold *j)
     }
     f->keep.reply = f->call->api->mailbox;
     f->keep.done = fill_stored;
-    records_keep(f->call->api->cfg.finder->records, &f->keep);
+    records_ingest(f->call->api->cfg.finder->records, &f->keep);
 }
 
 /* Merges first, so that a request and its span become one item. */
-static void fill_found(struct look *l)
+static void fill_found(struct paged_query *l)
 {
     struct fill *f = CONTAINER_OF(l, struct fill, look);
 
-    f->fold = (struct fold){
+    f->fold = (struct span_merge){
         .by = l->by, .reply = l->reply, .done = fill_joined, .rows = l->rows, .n = l->n};
-    fold_begin(&f->fold, l->query);
+    span_merge_begin(&f->fold, l->query);
 }
 
 /* Runs on the Raft loop, which can look up the dataset. */
@@ -160,21 +160,21 @@ static void fill_run(struct call *c)
     }
     buf_init(&query, 2 * QUERY_BYTES_MAX);
     buf_printf(&query, "%.*s&content=1&team=%.*s", SLICE_FMT(c->query), SLICE_FMT(f->set.team));
-    look_begin(&f->look, c->api->cfg.finder, buf_slice(&query), f->limit, c->api->mailbox,
-               fill_found);
+    paged_query_begin(&f->look, c->api->cfg.finder, buf_slice(&query), f->limit, c->api->mailbox,
+                      fill_found);
     buf_deinit(&query);
 }
 
 /* --- reading --- */
 
 struct show { /* In the call's arena. */
-    struct look look;
+    struct paged_query look;
     struct call *call;
     struct report_page page;
     bool items;
 };
 
-static void show_found(struct look *l)
+static void show_found(struct paged_query *l)
 {
     struct show *s = CONTAINER_OF(l, struct show, look);
     struct call *c = s->call;
@@ -191,7 +191,7 @@ static void show_found(struct look *l)
     }
     jsonw_kbool(&w, "incomplete", l->more);
     jsonw_obj_end(&w);
-    look_end(l);
+    paged_query_end(l);
     if (rv != 0) {
         buf_clear(&c->out);
         call_refuse(c, 404, "not_found", "The dataset has no such experiment.");
@@ -238,7 +238,8 @@ static void show_run(struct call *c)
     query = arena_printf(&c->arena, "content=1&%s&dataset=%.*s&team=%.*s",
                          s->items && s->page.n_ids == 0 ? "kind=item" : "lasting=1",
                          SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
-    look_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox, show_found);
+    paged_query_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
+                      show_found);
 }
 
 void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c))

@@ -8,18 +8,18 @@
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/formats/report.h"
-#include "node/telemetry/query/look.h"
+#include "node/telemetry/query/paged_query.h"
 
 #define EXPERIMENTS_TEXT_BYTES 256
 
 struct experiments { /* In the call's arena. */
-    struct look look;
+    struct paged_query look;
     struct call *call;
     struct eval_plan plans[REPORT_COLUMNS_MAX];
     size_t n;
 };
 
-static void experiments_found(struct look *l)
+static void experiments_found(struct paged_query *l)
 {
     struct experiments *x = CONTAINER_OF(l, struct experiments, look);
     size_t n = report_items(l->rows, l->n);
@@ -28,14 +28,14 @@ static void experiments_found(struct look *l)
     struct jsonw w;
 
     if (n == 0 || n > EVAL_ITEMS_MAX || l->more) {
-        look_end(l);
+        paged_query_end(l);
         call_refuse(c, 400, "invalid_request",
                     "An experiment takes 1 to %d items; the dataset has %zu items.", EVAL_ITEMS_MAX,
                     n);
         return;
     }
     if (!eval_has_room(c->api->cfg.eval, x->n)) {
-        look_end(l);
+        paged_query_end(l);
         call_refuse(c, 503, "overloaded",
                     "This node is shutting down, or is running too many experiments (%d at most). "
                     "Retry later.",
@@ -52,7 +52,7 @@ static void experiments_found(struct look *l)
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    look_end(l);
+    paged_query_end(l);
     call_reply(c, 202);
 }
 
@@ -171,10 +171,11 @@ static void experiments_run(struct call *c)
     x->call = c;
     (void)json_parse(buf_slice(&c->body), &doc, NULL);
     if (experiments_read(c, yyjson_doc_get_root(doc), x)) {
-        look_begin(&x->look, c->api->cfg.finder,
-                   slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
-                                          SLICE_FMT(c->wanted), SLICE_FMT(x->plans[0].team))),
-                   0, c->api->mailbox, experiments_found);
+        paged_query_begin(
+            &x->look, c->api->cfg.finder,
+            slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
+                                   SLICE_FMT(c->wanted), SLICE_FMT(x->plans[0].team))),
+            0, c->api->mailbox, experiments_found);
     }
     yyjson_doc_free(doc);
 }

@@ -22,7 +22,7 @@ static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
     if (!op->is_delete && op->kind == KIND_GUARDRAIL &&
         spec_parse(op->kind, op->name, resources_mend(c, op->kind, op->spec), &arena, &spec,
                    &err) == 0 && /* The Raft loop reports parse errors. */
-        guard_rules_try(&spec.guardrail, &err) != 0) {
+        guard_rules_validate(&spec.guardrail, &err) != 0) {
         c->trouble = arena_printf(&c->arena, "guardrail %.*s: %s", SLICE_FMT(op->name), err.text);
         good = false;
     }

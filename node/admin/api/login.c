@@ -25,7 +25,7 @@ static struct login *login_new(struct call *c)
 
 /* --- validating a token --- */
 
-static void login_teams(struct login *l, const struct oidc_person *who, struct slice prefix)
+static void login_teams(struct login *l, const struct oidc_user *who, struct slice prefix)
 {
     struct call *c = l->call;
     struct errmsg err = {{0}};
@@ -45,17 +45,17 @@ static void login_teams(struct login *l, const struct oidc_person *who, struct s
 }
 
 /* Maps the person's groups to a role and teams. */
-static int login_rights(struct login *l, const struct oidc_person *who, struct errmsg *err)
+static int login_rights(struct login *l, const struct oidc_user *who, struct errmsg *err)
 {
     struct call *c = l->call;
     const struct oidc_cfg *cfg = oidc_cfg(c->api->cfg.oidc);
 
     c->who = who->name;
     c->login_ms = who->issued_ms;
-    c->role = oidc_is_in(who, cfg->admin_group)      ? TOKEN_ADMIN
-              : oidc_is_in(who, cfg->operator_group) ? TOKEN_OPERATOR
-              : oidc_is_in(who, cfg->read_group)     ? TOKEN_READ
-                                                     : TOKEN_TEAM;
+    c->role = oidc_in_group(who, cfg->admin_group)      ? TOKEN_ADMIN
+              : oidc_in_group(who, cfg->operator_group) ? TOKEN_OPERATOR
+              : oidc_in_group(who, cfg->read_group)     ? TOKEN_READ
+                                                        : TOKEN_TEAM;
     if (cfg->team_admin_prefix != NULL) {
         login_teams(l, who, slice_str(cfg->team_admin_prefix));
     }
@@ -80,8 +80,8 @@ static void login_validate(struct login *l, bool again)
     struct call *c = l->call;
     struct oidc *o = c->api->cfg.oidc;
     struct errmsg err = {{0}};
-    struct oidc_person who;
-    int rv = oidc_person(o, l->token, OIDC_LOGIN, &c->arena, &who, &err);
+    struct oidc_user who;
+    int rv = oidc_user(o, l->token, OIDC_LOGIN, &c->arena, &who, &err);
 
     if (rv == Q_EAGAIN && again && oidc_refresh(o, &l->wait)) {
         return;
@@ -120,7 +120,7 @@ static void login_reply_config(struct call *c)
         jsonw_null(&w);
     } else {
         jsonw_str(&w, oidc_cfg(o)->issuer);
-        jsonw_kstr(&w, "trouble", oidc_trouble(o));
+        jsonw_kstr(&w, "trouble", oidc_last_error(o));
         jsonw_kstr(&w, "authorization_endpoint", oidc_authorize_url(o));
         jsonw_kstr(&w, "client_id", oidc_cfg(o)->client_id);
         jsonw_kstr(&w, "scope", oidc_cfg(o)->scope);
@@ -154,7 +154,7 @@ static void login_redeem(struct login *l)
 
     if (oidc_authorize_url(c->api->cfg.oidc)[0] == 0) {
         call_refuse(c, 503, "issuer_unavailable", "The issuer cannot be used: %s.",
-                    oidc_trouble(c->api->cfg.oidc));
+                    oidc_last_error(c->api->cfg.oidc));
         return;
     }
     if (json_parse(buf_slice(&c->body), &doc, &err) != 0) {

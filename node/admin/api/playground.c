@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "node/admin/api/api_i.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 
 static void playground_on_response(void *owner, int status, struct slice answer)
 {
@@ -39,8 +39,8 @@ static void playground_send(struct call *c)
     headers_add(&h, SLICE("x-api-key"), playground_key(c));
     headers_add_str(&h, "content-type", "application/json");
     headers_add_str(&h, "x-quorate-include-cost", "1");
-    c->inner = inner_relay(c->api->cfg.gateway, c->exchange, slice_str(path), &h,
-                           buf_slice(&c->body), playground_on_response, c);
+    c->inner = subrequest_forward(c->api->cfg.gateway, c->exchange, slice_str(path), &h,
+                                  buf_slice(&c->body), playground_on_response, c);
 }
 
 /* Raft loop. A key resolves a name to its own team's prompt, which may differ from the one being

@@ -8,42 +8,43 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/admin/api/api_i.h"
-#include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
+#include "node/llm/provider/provider_util.h"
 
 #define PROVIDERS_LIST_BYTES_MAX (4u << 20)
 
 /* --- status --- */
 
-static const char *providers_state(struct pass *p, uint64_t now_us, int64_t now_ms, const char *why)
+static const char *providers_state(struct credential *p, uint64_t now_us, int64_t now_ms,
+                                   const char *why)
 {
     if (p->broken != NULL) {
         return "unusable";
     }
     if (atomic_load(&p->refused) != 0) {
-        return pass_rests(p, now_us) ? "refused" : "was refused";
+        return credential_in_cooldown(p, now_us) ? "refused" : "was refused";
     }
-    if (!atomic_load(&p->ready) || (p->ends_ms != 0 && p->ends_ms <= now_ms)) {
+    if (!atomic_load(&p->ready) || (p->expires_ms != 0 && p->expires_ms <= now_ms)) {
         return why[0] != 0 ? "failing" : "waiting";
     }
     return "ok";
 }
 
-static void providers_write_credential(struct call *c, struct slice name, struct pass *p,
+static void providers_write_credential(struct call *c, struct slice name, struct credential *p,
                                        struct jsonw *w)
 {
     uint64_t now_us = clock_mono_us(loop_clock(c->api->cfg.loop));
     int64_t now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop));
-    char why[PASS_WHY_BYTES], ends[CIVIL_TEXT_BYTES];
+    char why[CREDENTIAL_ERROR_BYTES], ends[CIVIL_TEXT_BYTES];
     int refused = atomic_load(&p->refused);
 
-    pass_why(p, why);
+    credential_get_error(p, why);
     jsonw_obj(w);
     jsonw_kslice(w, "provider", name);
     jsonw_kstr(w, "credential", p->from);
     jsonw_kstr(w, "state", providers_state(p, now_us, now_ms, why));
-    if (p->ends_ms != 0) { /* Only this loop writes it. */
-        civil_text(p->ends_ms, ends);
+    if (p->expires_ms != 0) { /* Only this loop writes it. */
+        civil_text(p->expires_ms, ends);
         jsonw_kstr(w, "ends", ends);
     }
     if (p->broken != NULL || why[0] != 0) {
@@ -289,7 +290,7 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
 
 static void providers_next(struct call *c);
 
-static void providers_add_result(struct call *c, const struct pass *pass, bool good,
+static void providers_add_result(struct call *c, const struct credential *pass, bool good,
                                  const char *says)
 {
     jsonw_obj(&c->items);
@@ -311,7 +312,7 @@ static void providers_on_response(struct post *p)
 {
     struct call *c = p->owner;
     const struct view_provider *v = providers_find(c);
-    const struct pass *pass = v != NULL && c->at < v->n_passes ? v->passes[c->at] : NULL;
+    const struct credential *pass = v != NULL && c->at < v->n_passes ? v->passes[c->at] : NULL;
     bool good = false;
 
     if (v != NULL) {
@@ -324,8 +325,8 @@ static void providers_on_response(struct post *p)
     providers_next(c);
 }
 
-static void providers_send_probe(struct call *c, const struct view_provider *v, struct pass *pass,
-                                 const struct cred_grant *g)
+static void providers_send_probe(struct call *c, const struct view_provider *v,
+                                 struct credential *pass, const struct cred_grant *g)
 {
     const struct provider *dialect =
         provider_by_dialect(v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
@@ -365,17 +366,17 @@ static void providers_send_probe(struct call *c, const struct view_provider *v, 
 static void providers_next(struct call *c)
 {
     const struct view_provider *v = providers_find(c);
-    struct cred_grant grant = {.ends_ms = 0};
+    struct cred_grant grant = {.expires_ms = 0};
 
     while (v != NULL && c->at < v->n_passes) {
-        struct pass *pass = v->passes[c->at];
-        char why[PASS_WHY_BYTES];
+        struct credential *pass = v->passes[c->at];
+        char why[CREDENTIAL_ERROR_BYTES];
         if (pass->broken == NULL &&
-            pass_take(pass, clock_wall_ms(loop_clock(c->api->cfg.loop)), &c->arena, &grant)) {
+            credential_get(pass, clock_wall_ms(loop_clock(c->api->cfg.loop)), &c->arena, &grant)) {
             providers_send_probe(c, v, pass, &grant);
             return;
         }
-        pass_why(pass, why);
+        credential_get_error(pass, why);
         providers_add_result(c, pass, false,
                              pass->broken != NULL ? pass->broken
                              : why[0] != 0        ? why

@@ -2,15 +2,15 @@
  * spans, GET requests/ID returns one in full, and GET requests/sums returns counts, tokens and cost
  * by group. */
 #include "node/admin/api/api_i.h"
-#include "node/telemetry/merge/fold.h"
-#include "node/telemetry/query/find.h"
+#include "node/telemetry/merge/span_merge.h"
+#include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/store/query.h"
 
 enum requests_form { REQUESTS_LIST, REQUESTS_ONE, REQUESTS_SUMS };
 
 struct requests { /* In the call's arena. */
-    struct find_all find;
-    struct fold fold;
+    struct cluster_query find;
+    struct span_merge fold;
     struct sums sums;
     struct call *call;
     bool content, one;
@@ -47,10 +47,10 @@ static void requests_write(const struct requests *q, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-static void requests_folded(struct fold *folded)
+static void requests_folded(struct span_merge *folded)
 {
     struct requests *q = CONTAINER_OF(folded, struct requests, fold);
-    struct find_all *f = &q->find;
+    struct cluster_query *f = &q->find;
     struct call *c = q->call;
     struct jsonw w;
 
@@ -58,8 +58,8 @@ static void requests_folded(struct fold *folded)
     f->page.rows = folded->rows;
     f->page.n = folded->n;
     if (q->one && f->page.n == 0) {
-        fold_end(folded);
-        find_end(f);
+        span_merge_end(folded);
+        cluster_query_end(f);
         call_refuse(c, 404, "not_found",
                     "Request not found on any node. Check the id; its record may have expired.");
         return;
@@ -69,24 +69,24 @@ static void requests_folded(struct fold *folded)
     } else {
         requests_write(q, &w);
     }
-    fold_end(folded);
-    find_end(f);
+    span_merge_end(folded);
+    cluster_query_end(f);
     call_reply(c, 200);
 }
 
-static void requests_done(struct find_all *f)
+static void requests_done(struct cluster_query *f)
 {
     struct requests *q = CONTAINER_OF(f, struct requests, find);
 
-    q->fold = (struct fold){.by = f->by,
-                            .reply = f->reply,
-                            .done = requests_folded,
-                            .rows = f->page.rows,
-                            .n = f->page.n};
-    fold_begin(&q->fold, f->query);
+    q->fold = (struct span_merge){.by = f->by,
+                                  .reply = f->reply,
+                                  .done = requests_folded,
+                                  .rows = f->page.rows,
+                                  .n = f->page.n};
+    span_merge_begin(&q->fold, f->query);
 }
 
-static void requests_summed(struct find_all *f)
+static void requests_summed(struct cluster_query *f)
 {
     struct requests *q = CONTAINER_OF(f, struct requests, find);
     struct jsonw w;
@@ -99,7 +99,7 @@ static void requests_summed(struct find_all *f)
     requests_write_missing(q, &w);
     jsonw_obj_end(&w);
     sums_deinit(&q->sums);
-    find_end(f);
+    cluster_query_end(f);
     call_reply(q->call, 200);
 }
 
@@ -126,10 +126,12 @@ static void requests_search(struct call *c, struct slice text, enum requests_for
     q->one = form == REQUESTS_ONE;
     if (form == REQUESTS_SUMS) {
         sums_init(&q->sums, query.by, query.bucket_us);
-        find_sums(&q->find, c->api->cfg.finder, text, &q->sums, c->api->mailbox, requests_summed);
+        cluster_query_sums(&q->find, c->api->cfg.finder, text, &q->sums, c->api->mailbox,
+                           requests_summed);
         return;
     }
-    find_begin(&q->find, c->api->cfg.finder, text, query.limit, c->api->mailbox, requests_done);
+    cluster_query_begin(&q->find, c->api->cfg.finder, text, query.limit, c->api->mailbox,
+                        requests_done);
 }
 
 void requests_list(struct call *c)
@@ -140,7 +142,7 @@ void requests_list(struct call *c)
 /* --- a request that a worker still remembers; its record adds the user, content and more --- */
 
 struct requests_recent { /* In the call's arena. */
-    struct records_ask ask;
+    struct records_query ask;
     struct call *call;
     yyjson_doc *remembered;
 };
@@ -160,7 +162,7 @@ static void requests_add_members(struct jsonw *w, yyjson_val *object, yyjson_val
     }
 }
 
-static void requests_recalled(struct records_ask *a)
+static void requests_recalled(struct records_query *a)
 {
     struct requests_recent *q = CONTAINER_OF(a, struct requests_recent, ask);
     yyjson_val *remembered = yyjson_doc_get_root(q->remembered);
@@ -204,8 +206,8 @@ static void requests_recall(struct call *c, struct slice json)
                          SLICE_FMT(c->wanted),
                          yyjson_get_str(yyjson_obj_get(yyjson_doc_get_root(q->remembered), "at")));
     q->call = c;
-    records_ask_init(&q->ask, slice_str(query), c->api->mailbox, requests_recalled);
-    records_ask(c->api->cfg.finder->records, &q->ask);
+    records_query_init(&q->ask, slice_str(query), c->api->mailbox, requests_recalled);
+    records_query(c->api->cfg.finder->records, &q->ask);
 }
 
 /* This node's workers remember the most recent requests. Older ones are in the records. */

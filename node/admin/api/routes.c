@@ -112,7 +112,7 @@ static void routes_run(struct call *c)
     struct route_notes *notes = arena_zalloc(&c->arena, sizeof *notes);
     struct routes_query ask = {.facts = {.n_tags = 0}};
     struct route_plan plan;
-    struct route_ask q;
+    struct route_request q;
     struct rng rng;
 
     if (v == NULL) {
@@ -125,25 +125,25 @@ static void routes_run(struct call *c)
     }
     rng_init_system(&rng);
     notes->arena = &c->arena;
-    q = (struct route_ask){.view = v,
-                           .model = c->route,
-                           .dialect = DIALECT_OPENAI,
-                           .key = &ask.key,
-                           .facts = &ask.facts,
-                           .chat = &ask.chat,
-                           .region = me != NULL ? me->region : SLICE(""),
-                           .wall_ms = clock_wall_ms(clock),
-                           .now_us = clock_mono_us(clock),
-                           .health = gov_health_of(c->api->cfg.gov),
-                           .rng = &rng,
-                           .notes = notes};
+    q = (struct route_request){.view = v,
+                               .model = c->route,
+                               .dialect = DIALECT_OPENAI,
+                               .key = &ask.key,
+                               .facts = &ask.facts,
+                               .chat = &ask.chat,
+                               .region = me != NULL ? me->region : SLICE(""),
+                               .wall_ms = clock_wall_ms(clock),
+                               .now_us = clock_mono_us(clock),
+                               .health = gov_health_of(c->api->cfg.gov),
+                               .rng = &rng,
+                               .notes = notes};
     if (route_plan(&q, &c->arena, &plan) != 0) {
         call_error(c, 404, "not_found", "Route %.*s not found. `quoratectl get routes` lists them.",
                    SLICE_FMT(c->route));
         return;
     }
-    route_look(&plan, gov_health_of(c->api->cfg.gov), q.now_us);
-    route_tell(&plan, notes);
+    route_preview_health(&plan, gov_health_of(c->api->cfg.gov), q.now_us);
+    route_explain(&plan, notes);
     routes_write(c, notes);
 }
 

@@ -198,8 +198,8 @@ enum step_result files_pin_provider(struct call *call, struct slice name, struct
                         "Files and batches need a provider with the dialect openai: name one in "
                         "x-quorate-provider.");
     }
-    call_pin_target(
-        call, (struct candidate){.provider = p, .model = model, .dialect = route_own_dialect(p)});
+    call_pin_target(call, (struct candidate){
+                              .provider = p, .model = model, .dialect = route_native_dialect(p)});
     return STEP_NEXT;
 }
 

@@ -156,15 +156,15 @@ static struct post *poller_get(struct polled *j, const char *what, struct slice 
     struct cred_grant grant;
     struct headers none;
     struct chunkq body;
-    struct pass *credential;
+    struct credential *credential;
     struct post *p;
 
     if (v == NULL || v->trouble != NULL || j->poller->stopped) {
         return NULL;
     }
-    credential = pass_of_account(v->passes, v->n_passes, j->object.account);
+    credential = credential_of_account(v->passes, v->n_passes, j->object.account);
     p = post_new(j->poller->cfg.poster, done, j);
-    if (credential != NULL && !pass_take(credential, now_ms, &p->arena, &grant)) {
+    if (credential != NULL && !credential_get(credential, now_ms, &p->arena, &grant)) {
         post_free(p);
         return NULL;
     }

@@ -155,7 +155,7 @@ static void ws_open(struct buf *out, const char *lane)
     }
 }
 
-static enum talk_next ws_refuse(struct buf *out, const char *lane, const char *code,
+static enum ws_action ws_refuse(struct buf *out, const char *lane, const char *code,
                                 const char *param, const char *message)
 {
     struct jsonw w;
@@ -170,7 +170,7 @@ static enum talk_next ws_refuse(struct buf *out, const char *lane, const char *c
     jsonw_kstr(&w, "param", param);
     jsonw_obj_end(&w);
     buf_add_str(out, "}\n");
-    return TALK_SAY;
+    return WS_ACTION_REPLY;
 }
 
 static void ws_empty_response(struct buf *out, const char *lane, const char *event, int no,
@@ -198,7 +198,7 @@ static void ws_empty_response(struct buf *out, const char *lane, const char *eve
 }
 
 /* With `generate: false` no model is called. The input is only remembered for later messages. */
-static enum talk_next ws_warm_up(struct responses_websocket *t, yyjson_val *root, const char *lane,
+static enum ws_action ws_warm_up(struct responses_websocket *t, yyjson_val *root, const char *lane,
                                  const struct buf *items, struct buf *out)
 {
     int64_t at_s = loop_wall_ms(t->worker->loop) / 1000;
@@ -209,7 +209,7 @@ static enum talk_next ws_warm_up(struct responses_websocket *t, yyjson_val *root
     ws_remember(t, slice_str(id), buf_slice(items));
     ws_empty_response(out, lane, "response.created", 0, id, "in_progress", at_s, model);
     ws_empty_response(out, lane, "response.completed", 1, id, "completed", at_s, model);
-    return TALK_SAY;
+    return WS_ACTION_REPLY;
 }
 
 /* Writes the body of the POST, without the fields that only the WebSocket has. */
@@ -255,7 +255,7 @@ static bool ws_is_busy(const struct responses_websocket *t, const char *lane)
     return false;
 }
 
-static enum talk_next ws_create(struct responses_websocket *t, yyjson_val *root, const char *lane,
+static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root, const char *lane,
                                 struct buf *out, void **ret_turn)
 {
     yyjson_val *before = yyjson_obj_get(root, "previous_response_id");
@@ -270,7 +270,7 @@ static enum talk_next ws_create(struct responses_websocket *t, yyjson_val *root,
     }
     ws_add_input(&items, yyjson_obj_get(root, "input"));
     if (yyjson_is_false(yyjson_obj_get(root, "generate"))) {
-        enum talk_next next =
+        enum ws_action next =
             names_one && from == NULL
                 ? ws_refuse(out, lane, "previous_response_not_found", "previous_response_id",
                             "This connection does not know that response; send all of the input.")
@@ -285,14 +285,14 @@ static enum talk_next ws_create(struct responses_websocket *t, yyjson_val *root,
     turn->items = items;
     list_push_back(&t->turns, &turn->link);
     *ret_turn = turn;
-    return TALK_ASK;
+    return WS_ACTION_REQUEST;
 }
 
-static enum talk_next ws_on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
+static enum ws_action ws_on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
 {
     struct responses_websocket *t = arg;
     char lane[LANE_BYTES_MAX + 1] = "";
-    enum talk_next next;
+    enum ws_action next;
     yyjson_doc *doc = NULL;
     yyjson_val *root;
     struct slice id;
@@ -307,7 +307,7 @@ static enum talk_next ws_on_message(void *arg, struct slice text, struct buf *ou
         next = ws_refuse(out, lane, "invalid_request", "stream_id", "It is over 64 bytes.");
     } else {
         (void)slice_copy_str(id, lane, sizeof lane);
-        next = ws_is_busy(t, lane) ? TALK_LATER : ws_create(t, root, lane, out, ret_turn);
+        next = ws_is_busy(t, lane) ? WS_ACTION_DEFER : ws_create(t, root, lane, out, ret_turn);
     }
     yyjson_doc_free(doc);
     return next;
@@ -396,11 +396,11 @@ static void ws_on_close(void *arg)
     mem_free(t);
 }
 
-const struct talk_ops responses_websocket_ops = {.on_message = ws_on_message,
-                                                 .on_event = ws_on_event,
-                                                 .on_answer = ws_on_response,
-                                                 .on_turn_end = ws_on_turn_end,
-                                                 .on_close = ws_on_close};
+const struct ws_ops responses_websocket_ops = {.on_message = ws_on_message,
+                                               .on_event = ws_on_event,
+                                               .on_answer = ws_on_response,
+                                               .on_turn_end = ws_on_turn_end,
+                                               .on_close = ws_on_close};
 
 void *responses_websocket_new(struct req_worker *w)
 {
@@ -417,7 +417,7 @@ void *responses_websocket_new(struct req_worker *w)
 bool responses_websocket_is_upgrade(const struct req_worker *w, const struct exchange_request *q)
 {
     (void)w;
-    return exchange_may_talk(q);
+    return exchange_can_upgrade(q);
 }
 
 static enum step_result ws_upgrade(struct req *r)
@@ -425,7 +425,7 @@ static enum step_result ws_upgrade(struct req *r)
     struct headers h;
 
     req_begin_upgrade(r, &h);
-    exchange_talk(r->exchange, &h, &responses_websocket_ops, responses_websocket_new(r->worker));
+    exchange_upgrade(r->exchange, &h, &responses_websocket_ops, responses_websocket_new(r->worker));
     return STEP_RESPONDED;
 }
 

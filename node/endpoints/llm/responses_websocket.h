@@ -9,10 +9,10 @@
 #ifndef NODE_ENDPOINTS_LLM_RESPONSES_WEBSOCKET_H_
 #define NODE_ENDPOINTS_LLM_RESPONSES_WEBSOCKET_H_
 
-#include "node/http/server/talk.h"
+#include "node/http/server/ws_session.h"
 #include "node/pipeline/request/req.h"
 
-extern const struct talk_ops responses_websocket_ops;
+extern const struct ws_ops responses_websocket_ops;
 /* Returns the state of a new connection, for those operations. */
 void *responses_websocket_new(struct req_worker *w);
 /* A handler's accepts(): whether the request asks for a WebSocket. */

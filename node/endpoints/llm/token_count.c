@@ -57,7 +57,7 @@ enum step_result llm_estimate_tokens(struct attempt *a)
         return STEP_NEXT;
     }
     buf_init(&out, 256);
-    translate_tell_count(a->req->dialect, count_estimate(a), &out);
+    translate_encode_count(a->req->dialect, count_estimate(a), &out);
     headers_init(&h, a->req->arena);
     headers_add_static(&h, SLICE("x-quorate-estimated"), SLICE("true"));
     return req_respond_json(a->req, 200, &h, &out);

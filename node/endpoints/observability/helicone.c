@@ -13,7 +13,7 @@
 
 static struct slice hlog_meta(struct sdk_request *t)
 {
-    const struct habits *h = compat_filter_options(t->req);
+    const struct compat_options *h = compat_filter_options(t->req);
     struct slice meta;
     struct jsonw w;
     struct buf b;
@@ -36,7 +36,7 @@ static struct slice hlog_meta(struct sdk_request *t)
 
 static enum step_result helicone_log(struct sdk_request *t)
 {
-    const struct habits *h = compat_filter_options(t->req);
+    const struct compat_options *h = compat_filter_options(t->req);
     struct ingest *k = sdk_ingest_new(t);
     struct errmsg err = {{0}};
     struct spans s;

@@ -38,7 +38,7 @@ static enum step_result ingest_failed(struct req *r, int status)
     return req_fail(r, 503, "overloaded", "%s", why);
 }
 
-static void ingest_done(struct records_keep *done)
+static void ingest_done(struct records_ingest *done)
 {
     struct ingest *k = CONTAINER_OF(done, struct ingest, write);
     struct req_worker *w = k->worker;
@@ -69,7 +69,7 @@ enum step_result ingest_submit(struct req *r, struct ingest *k, struct ingest **
     k->write.done = ingest_done;
     k->pending = pending;
     *pending = k;
-    records_keep(r->worker->rows.to, &k->write);
+    records_ingest(r->worker->rows.to, &k->write);
     return STEP_WAIT;
 }
 

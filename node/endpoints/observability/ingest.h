@@ -6,7 +6,7 @@
 #include "node/pipeline/request/req.h"
 
 struct ingest {
-    struct records_keep write; /* The caller fills write.rows. */
+    struct records_ingest write; /* The caller fills write.rows. */
     struct req_worker *worker;
     struct req *req;         /* NULL once the client has disconnected. */
     struct ingest **pending; /* Points to this struct while the write is in flight. */

@@ -163,7 +163,7 @@ static enum step_result langfuse_list(struct sdk_request *t, bool scores)
     uint64_t page = numbered ? sdk_param_u64(t, "page", 1, UINT32_MAX) : 1;
     struct sdk_filter types = sdk_filter(t, scores ? "dataType" : "type");
     struct sdk_filter others = sdk_filter(t, scores ? "source" : "level");
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     char type[LANGFUSE_TYPE_BYTES];
     struct jsonw w;
     struct buf out;
@@ -353,7 +353,7 @@ static enum step_result langfuse_sessions(struct sdk_request *t)
 
 static enum step_result langfuse_session_found(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct groups traces;
     struct jsonw w;
     struct buf out;

@@ -118,7 +118,7 @@ static enum step_result litem_store(struct sdk_request *t)
     struct ingest *k;
     struct jsonw w;
 
-    if (t->result->n > 0 && !slice_eq(t->result->rows[0].code, SLICE(DATA_GONE))) {
+    if (t->result->n > 0 && !slice_eq(t->result->rows[0].code, SLICE(DATA_DELETED))) {
         row_fill(r, &t->result->rows[0]);
     }
     r->at_us = r->at_us > 0 ? r->at_us : r->seen_us;
@@ -233,7 +233,7 @@ static enum step_result litem_query(struct sdk_request *t, struct slice id, sdk_
 /* Returns NULL after req_fail(). */
 static const struct row *litem_found(struct sdk_request *t)
 {
-    if (t->result->n == 0 || slice_eq(t->result->rows[0].code, SLICE(DATA_GONE))) {
+    if (t->result->n == 0 || slice_eq(t->result->rows[0].code, SLICE(DATA_DELETED))) {
         (void)req_fail(t->req, 404, "not_found", "There is no such dataset item.");
         return NULL;
     }
@@ -273,7 +273,7 @@ static enum step_result litem_drop(struct sdk_request *t)
     gone.kind = ROW_ITEM;
     gone.id = r->id;
     gone.trace = gone.dataset = r->dataset;
-    gone.code = SLICE(DATA_GONE);
+    gone.code = SLICE(DATA_DELETED);
     k = sdk_ingest_new(t);
     row_add(&k->write.rows, &gone);
     buf_add_str(&k->response, "{\"message\":\"Dataset item successfully deleted\"}");
@@ -386,7 +386,7 @@ static void lrun_write(struct jsonw *w, const struct data_set *d, const struct r
 /* Lists each run once; all rows of a run share its id. */
 static enum step_result lrun_list(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups runs;
@@ -405,7 +405,7 @@ static enum step_result lrun_list(struct sdk_request *t)
 
 static enum step_result lrun_one(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
 

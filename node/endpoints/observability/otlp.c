@@ -131,14 +131,14 @@ static enum step_result otlp_ingest(struct req *r, struct slice body, bool is_js
 
 /* Removes gRPC's framing from @body, and reports whether it is compressed. Returns Q_EPROTO if the
  * framing is invalid. */
-static int otlp_unwrap(struct req *r, struct slice *body, bool *ret_packed)
+static int otlp_unwrap(struct req *r, struct slice *body, bool *ret_compressed)
 {
     const struct headers *h = &exchange_request(r->exchange)->headers;
     struct slice coding = headers_get(h, otlp_is_grpc(r) ? "grpc-encoding" : "content-encoding");
     bool packed = coding.n > 0 && !slice_ieq(coding, SLICE("identity")), marked = true;
     int rv = otlp_is_grpc(r) ? grpc_read(*body, body, &marked) : 0;
 
-    *ret_packed = packed && marked;
+    *ret_compressed = packed && marked;
     return rv;
 }
 

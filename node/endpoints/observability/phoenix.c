@@ -40,7 +40,8 @@ enum step_result phoenix_close_data(struct sdk_request *t, struct jsonw *w, int 
     return sdk_respond(t, status, w->out);
 }
 
-enum step_result phoenix_close_list(struct sdk_request *t, struct jsonw *w, const struct look *l)
+enum step_result phoenix_close_list(struct sdk_request *t, struct jsonw *w,
+                                    const struct paged_query *l)
 {
     jsonw_arr_end(w);
     jsonw_key(w, "next_cursor");
@@ -118,7 +119,7 @@ static enum step_result phoenix_project(struct sdk_request *t)
 /* Lists the projects of the most recent rows. */
 static enum step_result projects_found(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups projects;
@@ -191,7 +192,7 @@ static enum step_result spans_found(struct sdk_request *t)
     uint64_t limit = sdk_param_u64(t, "limit", PHOENIX_PAGE, QUERY_LIMIT_MAX), n = 0;
     struct sdk_filter filters[SPANS_FILTERS];
     bool filtered = spans_filters_read(t, filters);
-    struct look *l = t->result;
+    struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
 
@@ -309,7 +310,7 @@ static void psum_add(struct psum *to, const struct psum *p)
  * one are left out. */
 static size_t psum_all(struct sdk_request *t, bool sessions, struct psum **ret)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct psum *v = arena_alloc(t->req->arena, (l->n + 1) * sizeof *v);
     size_t n = 0, merged = 0;
 
@@ -493,7 +494,7 @@ static bool annotations_selected(const struct sdk_request *t, struct slice span,
 static enum step_result annotations_found(struct sdk_request *t)
 {
     struct slice without = sdk_param(t, "exclude_annotation_names");
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
     size_t n;

@@ -13,6 +13,7 @@ void phoenix_open_data(struct jsonw *w, struct buf *out);
 /* Ends such a response and sends it. */
 enum step_result phoenix_close_data(struct sdk_request *t, struct jsonw *w, int status);
 /* Ends a list with its "next_cursor" and sends it. */
-enum step_result phoenix_close_list(struct sdk_request *t, struct jsonw *w, const struct look *l);
+enum step_result phoenix_close_list(struct sdk_request *t, struct jsonw *w,
+                                    const struct paged_query *l);
 
 #endif /* NODE_ENDPOINTS_OBSERVABILITY_PHOENIX_H_ */

@@ -125,7 +125,7 @@ static enum step_result pset_examples(struct sdk_request *t)
 /* Lists a version for each time at which items were added, newest first. */
 static enum step_result pversions_found(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     uint64_t last_ms = 0;
     struct jsonw w;
     struct buf out;
@@ -368,7 +368,7 @@ static enum step_result pupload_compare(struct sdk_request *t)
         } else if (u->syncs) {
             ingest_row_template(t->req, &all[n]);
             all[n].kind = ROW_ITEM;
-            all[n].code = SLICE(DATA_GONE);
+            all[n].code = SLICE(DATA_DELETED);
             all[n++].id = arena_slice(t->req->arena, old[i].id);
             u->n_deleted++;
         }

@@ -147,7 +147,7 @@ static enum step_result pexp_head(struct sdk_request *t, struct slice id, sdk_fn
 
 static enum step_result pexp_list(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
     struct groups runs;
@@ -178,7 +178,7 @@ static enum step_result phoenix_experiments(struct sdk_request *t)
 /* Reads the experiment from the query's result. Returns false after req_fail(). */
 static bool pexp_found(struct sdk_request *t, struct pexp *ret)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     bool found = false;
 
     *ret = (struct pexp){.n_runs = 0};
@@ -300,7 +300,7 @@ static void prun_write(struct sdk_request *t, struct jsonw *w, const struct row 
 
 static enum step_result prun_list(struct sdk_request *t)
 {
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
 
@@ -418,7 +418,7 @@ static enum step_result pjson_respond(struct sdk_request *t)
 {
     const struct pjson *all = t->ctx;
     struct groups items, verdicts;
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct jsonw w;
     struct buf out;
 
@@ -444,7 +444,7 @@ static enum step_result pjson_respond(struct sdk_request *t)
 static enum step_result pjson_items(struct sdk_request *t)
 {
     struct pjson *all = arena_zalloc(t->req->arena, sizeof *all);
-    const struct look *l = t->result;
+    const struct paged_query *l = t->result;
     struct slice rest, bytes;
     struct buf copy;
     struct pexp e;

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "node/telemetry/merge/fold.h"
+#include "node/telemetry/merge/span_merge.h"
 
 /* --- the handler --- */
 
@@ -134,8 +134,8 @@ struct sdk_wait {
     struct req_worker *worker;
     struct sdk_request *sdk;
     sdk_fn then;
-    struct look look;
-    struct fold fold;
+    struct paged_query look;
+    struct span_merge fold;
     struct txn txn;
 };
 
@@ -186,10 +186,10 @@ static void sdk_wait_end(struct req_worker *worker, struct req *r, enum step_res
     req_worker_check_idle(worker);
 }
 
-static void sdk_on_merged(struct fold *j)
+static void sdk_on_merged(struct span_merge *j)
 {
     struct sdk_wait *w = CONTAINER_OF(j, struct sdk_wait, fold);
-    struct look *l = &w->look;
+    struct paged_query *l = &w->look;
     struct req_worker *worker = w->worker;
     struct req *r = w->req;
     enum step_result next;
@@ -200,23 +200,23 @@ static void sdk_on_merged(struct fold *j)
         w->sdk->result = l;
     }
     next = sdk_wait_continue(w);
-    fold_end(j);
-    look_end(l);
+    span_merge_end(j);
+    paged_query_end(l);
     mem_free(w);
     sdk_wait_end(worker, r, next);
 }
 
-static void sdk_on_rows(struct look *l)
+static void sdk_on_rows(struct paged_query *l)
 {
     struct sdk_wait *w = CONTAINER_OF(l, struct sdk_wait, look);
 
-    w->fold = (struct fold){.by = w->worker->finder,
-                            .reply = w->worker->mailbox,
-                            .done = sdk_on_merged,
-                            .as_span = true,
-                            .rows = l->rows,
-                            .n = l->n};
-    fold_begin(&w->fold, l->query);
+    w->fold = (struct span_merge){.by = w->worker->finder,
+                                  .reply = w->worker->mailbox,
+                                  .done = sdk_on_merged,
+                                  .as_span = true,
+                                  .rows = l->rows,
+                                  .n = l->n};
+    span_merge_begin(&w->fold, l->query);
 }
 
 void sdk_query_add(struct buf *out, const char *name, struct slice value)
@@ -245,8 +245,8 @@ enum step_result sdk_query(struct sdk_request *t, const struct buf *query, size_
                         err.text[0] ? err.text : "The query is too long.");
     }
     w = sdk_wait_new(t);
-    look_begin(&w->look, t->req->worker->finder, buf_slice(&text), limit, t->req->worker->mailbox,
-               sdk_on_rows);
+    paged_query_begin(&w->look, t->req->worker->finder, buf_slice(&text), limit,
+                      t->req->worker->mailbox, sdk_on_rows);
     buf_deinit(&text);
     return sdk_wait_begin(w, then);
 }

@@ -13,7 +13,7 @@
 #include "node/endpoints/observability/otlp_grpc.h"
 #include "node/resources/txn.h"
 #include "node/telemetry/formats/groups.h"
-#include "node/telemetry/query/look.h"
+#include "node/telemetry/query/paged_query.h"
 
 #define SDK_RESPONSE_BYTES_MAX (64u << 20)
 
@@ -24,7 +24,7 @@ struct sdk_request {
     struct slice body;
     void *ctx; /* Belongs to the endpoint's functions. */
     /* The outcome of sdk_query() or sdk_txn_run(). It is valid only inside the continuation. */
-    struct look *result;
+    struct paged_query *result;
     struct txn *txn;
     struct slice unconfirmed; /* The nodes that may not have the latest transaction yet. */
     struct sdk_wait *wait;    /* A query or transaction in flight, or NULL. */

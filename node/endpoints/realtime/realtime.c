@@ -4,7 +4,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/http/client/websocket.h"
-#include "node/llm/provider/pass.h"
+#include "node/llm/provider/provider_util.h"
 
 /* For the provider to connect, or to accept a response.create. */
 #define REALTIME_WAIT_MS 30000
@@ -26,7 +26,7 @@ static void realtime_wake(struct realtime *s)
 
 static void realtime_to_client(struct realtime *s, struct slice text)
 {
-    if (s->client != NULL && talk_say(s->client, text) > REALTIME_QUEUE_BYTES &&
+    if (s->client != NULL && ws_send_text(s->client, text) > REALTIME_QUEUE_BYTES &&
         s->provider != NULL) {
         websocket_pause(s->provider, true);
     }
@@ -332,7 +332,7 @@ static void realtime_to_provider(struct realtime *s, struct slice text)
         struct realtime_turn *t = realtime_turn_new(s);
         t->event = e;
         t->create = out;
-        talk_ask(s->client, s->body, t);
+        ws_start_request(s->client, s->body, t);
         return;
     } else {
         websocket_send(s->provider, buf_slice(&out));
@@ -373,16 +373,16 @@ static void realtime_pump(struct loop_task *task)
     }
     while (s->phase == REALTIME_OPEN && s->starting == NULL && !list_empty(&s->events) &&
            websocket_unsent(s->provider) < REALTIME_QUEUE_BYTES &&
-           talk_say(s->client, SLICE("")) <= REALTIME_QUEUE_BYTES) {
+           ws_send_text(s->client, SLICE("")) <= REALTIME_QUEUE_BYTES) {
         struct realtime_event *e = LIST_FIRST(&s->events, struct realtime_event, link);
         list_remove(&e->link);
         s->event_bytes -= sizeof *e + e->n;
         realtime_to_provider(s, slice_of(e->text, e->n));
         mem_free(e);
     }
-    talk_pause(s->client, s->event_bytes > REALTIME_QUEUE_BYTES);
+    ws_pause(s->client, s->event_bytes > REALTIME_QUEUE_BYTES);
     if (s->phase == REALTIME_OVER && s->n_turns == 0) {
-        talk_end(s->client);
+        ws_close(s->client);
     }
 }
 
@@ -393,16 +393,16 @@ static void realtime_on_open(void *session, struct ws_session *client)
 
     s->client = client;
     t->opens = true;
-    talk_ask(client, s->body, t);
+    ws_start_request(client, s->body, t);
 }
 
-static enum talk_next realtime_on_message(void *session, struct slice text, struct buf *out,
+static enum ws_action realtime_on_message(void *session, struct slice text, struct buf *out,
                                           void **ret_turn)
 {
     (void)out;
     (void)ret_turn;
     realtime_queue(session, text);
-    return TALK_SAY;
+    return WS_ACTION_REPLY;
 }
 
 static void realtime_on_response(void *session, void *turn, int status, struct slice body,
@@ -447,12 +447,12 @@ static void realtime_on_close(void *session)
 
 enum step_result realtime_upgrade(struct req *r)
 {
-    static const struct talk_ops ops = {.on_open = realtime_on_open,
-                                        .on_message = realtime_on_message,
-                                        .on_answer = realtime_on_response,
-                                        .on_turn_end = realtime_on_turn_end,
-                                        .on_drain = realtime_on_drain,
-                                        .on_close = realtime_on_close};
+    static const struct ws_ops ops = {.on_open = realtime_on_open,
+                                      .on_message = realtime_on_message,
+                                      .on_answer = realtime_on_response,
+                                      .on_turn_end = realtime_on_turn_end,
+                                      .on_drain = realtime_on_drain,
+                                      .on_close = realtime_on_close};
     struct slice query =
         slice_str(arena_join(r->arena, exchange_request(r->exchange)->query, SLICE("&")));
     struct realtime *s = mem_zalloc(sizeof *s);
@@ -482,7 +482,7 @@ enum step_result realtime_upgrade(struct req *r)
     s->body = arena_slice(&s->arena, buf_slice(&body));
     buf_deinit(&body);
     req_begin_upgrade(r, &h);
-    exchange_talk(r->exchange, &h, &ops, s);
+    exchange_upgrade(r->exchange, &h, &ops, s);
     return STEP_RESPONDED;
 }
 

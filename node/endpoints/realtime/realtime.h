@@ -10,7 +10,7 @@
 #define NODE_ENDPOINTS_REALTIME_REALTIME_H_
 
 #include "node/endpoints/realtime/voice.h"
-#include "node/http/server/talk.h"
+#include "node/http/server/ws_session.h"
 #include "node/pipeline/attempt/attempt.h"
 
 enum realtime_phase { REALTIME_CONNECTING, REALTIME_SETTING_UP, REALTIME_OPEN, REALTIME_OVER };

@@ -5,7 +5,7 @@
 
 static void peer_cache_serve(struct exchange *e, struct req_worker *w)
 {
-    bool served = flight_serve(e, &w->flights);
+    bool served = singleflight_serve(e, &w->flights);
 
     ASSERT(served); /* The row matches only the prefix that it serves. */
 }

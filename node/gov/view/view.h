@@ -13,7 +13,7 @@
 #include "base/limits.h"
 #include "base/net/tls.h"
 #include "base/slice.h"
-#include "node/llm/credentials/pass.h"
+#include "node/llm/credentials/credential.h"
 #include "raft/state/spec.h"
 
 struct view;
@@ -90,7 +90,7 @@ struct view_provider {
     /* Whose way of billing holds: the vendor, or the one that `prices` names. A proxy passes the
      * bill on, but may take keys and requests in its own way. NULL: not known. */
     const struct vendor *biller;
-    struct pass **passes; /* Its credentials: requests take turns. */
+    struct credential **passes; /* Its credentials: requests take turns. */
     size_t n_passes;
     bool waits;          /* One of them may not be there yet. */
     struct tls_ctx *tls; /* NULL: the default. */
@@ -102,8 +102,8 @@ struct view_provider {
  * @h, after all other headers: it may sign the request. */
 bool view_key_is_plain(const struct view_provider *p);
 void view_key_show(const struct view_provider *p, struct slice key, struct headers *h);
-bool view_pass_is_plain(const struct view_provider *p, const struct pass *pass);
-void view_pass_show(const struct view_provider *p, const struct pass *pass,
+bool view_pass_is_plain(const struct view_provider *p, const struct credential *pass);
+void view_pass_show(const struct view_provider *p, const struct credential *pass,
                     const struct cred_grant *g, int64_t now_ms, struct slice target,
                     const struct chunkq *body, struct headers *h);
 

@@ -11,7 +11,7 @@
 
 struct fsm;
 struct gacct;
-struct pass;
+struct credential;
 struct permit;
 struct permit_store;
 struct view;
@@ -39,10 +39,10 @@ void view_builder_free(struct view_builder *b); /* Also on the way to a view. */
 void view_builder_store(struct view_builder *b, struct permit_store *s);
 /* What the raft loop does of a view before it looks at its peers again: some 500 keys. */
 #define GOV_VIEW_STEPS 16384
-/* Who renews what providers are asked with (node/llm/credentials/keeper.h); NULL: there are no
+/* Who renews what providers are asked with (node/llm/credentials/refresher.h); NULL: there are no
  * tokens. */
 struct view_keeper {
-    void (*add)(void *arg, struct pass *p); /* Again in each view that has it. */
+    void (*add)(void *arg, struct credential *p); /* Again in each view that has it. */
     void *arg;
 };
 void view_builder_keeper(struct view_builder *b, struct view_keeper k);

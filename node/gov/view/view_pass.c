@@ -49,15 +49,16 @@ static const char *view_secret_from(const struct view_passing *v, const struct s
     return arena_printf(v->arena, "sealed:%.*s", VIEW_PRINT_CHARS, hex);
 }
 
-static struct pass *view_pass_before(const struct view_passing *v, const struct view_provider *p,
-                                     enum cred_cloud cloud, struct slice text)
+static struct credential *view_pass_before(const struct view_passing *v,
+                                           const struct view_provider *p, enum cred_cloud cloud,
+                                           struct slice text)
 {
     const struct view_provider *old =
         v->before != NULL ? strmap_get(&v->before->map, p->name) : NULL;
 
     for (size_t i = 0; old != NULL && i < old->n_passes; i++) {
-        if (pass_is(old->passes[i], cloud, text)) {
-            return pass_ref(old->passes[i]);
+        if (credential_matches(old->passes[i], cloud, text)) {
+            return credential_ref(old->passes[i]);
         }
     }
     return NULL;
@@ -69,18 +70,18 @@ static void view_pass_add(const struct view_passing *v, struct view_provider *p,
                           const char *why)
 {
     struct errmsg err = {{0}};
-    struct pass *pass = why == NULL ? view_pass_before(v, p, cloud, text) : NULL;
+    struct credential *pass = why == NULL ? view_pass_before(v, p, cloud, text) : NULL;
 
     if (pass == NULL && why == NULL) {
-        pass = pass_new(cloud, text, from, &err);
+        pass = credential_new(cloud, text, from, &err);
         why = pass == NULL ? arena_printf(v->arena, "its api_key: %s", err.text) : NULL;
     }
     if (pass == NULL) {
-        pass = pass_new_broken(from, why);
-    } else if (pass_is_renewed(pass) && v->keeper.add != NULL) {
+        pass = credential_new_broken(from, why);
+    } else if (credential_needs_refresh(pass) && v->keeper.add != NULL) {
         v->keeper.add(v->keeper.arg, pass);
     }
-    p->waits = p->waits || pass_is_renewed(pass);
+    p->waits = p->waits || credential_needs_refresh(pass);
     p->passes[p->n_passes++] = pass;
 }
 
@@ -124,7 +125,7 @@ void view_passes(const struct view_passing *v, struct view_provider *p)
     const char *why = NULL;
     bool any = false;
 
-    p->passes = arena_alloc(v->arena, (s->n_api_keys + 1) * sizeof(struct pass *));
+    p->passes = arena_alloc(v->arena, (s->n_api_keys + 1) * sizeof(struct credential *));
     if (s->identity != SPEC_IDENTITY_NONE) {
         view_pass_identity(v, p);
     } else if (s->api_key.from != SPEC_SECRET_NONE) {
@@ -151,6 +152,6 @@ void view_passes(const struct view_passing *v, struct view_provider *p)
 void view_passes_drop(struct view_provider *p)
 {
     for (size_t i = 0; i < p->n_passes; i++) {
-        pass_unref(p->passes[i]);
+        credential_unref(p->passes[i]);
     }
 }

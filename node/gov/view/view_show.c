@@ -27,9 +27,9 @@ void view_key_show(const struct view_provider *p, struct slice key, struct heade
     }
 }
 
-bool view_pass_is_plain(const struct view_provider *p, const struct pass *pass)
+bool view_pass_is_plain(const struct view_provider *p, const struct credential *pass)
 {
-    return pass->kind == PASS_KEY && view_key_is_plain(p);
+    return pass->kind == CREDENTIAL_KEY && view_key_is_plain(p);
 }
 
 /* "bedrock-runtime.us-east-1.amazonaws.com": the service's label, then the region's. */
@@ -56,7 +56,7 @@ static void show_signed(const struct view_provider *p, const struct cred_grant *
 {
     struct sigv4 q = {
         .target = target, .content_type = headers_get(h, "content-type"), .now_ms = now_ms};
-    struct sigv4_said said;
+    struct sigv4_headers said;
 
     show_place(p, &q);
     q.host = url_host_text(p->url.https, p->url.host, p->url.port, h->arena);
@@ -70,18 +70,18 @@ static void show_signed(const struct view_provider *p, const struct cred_grant *
     headers_set(h, "authorization", slice_str(said.authorization));
 }
 
-void view_pass_show(const struct view_provider *p, const struct pass *pass,
+void view_pass_show(const struct view_provider *p, const struct credential *pass,
                     const struct cred_grant *g, int64_t now_ms, struct slice target,
                     const struct chunkq *body, struct headers *h)
 {
     switch (pass->kind) {
-    case PASS_AWS:
+    case CREDENTIAL_AWS:
         show_signed(p, g, now_ms + atomic_load(&pass->skew_ms), target, body, h);
         break;
-    case PASS_KEY:
+    case CREDENTIAL_KEY:
         view_key_show(p, g->token, h);
         break;
-    case PASS_TOKEN:
+    case CREDENTIAL_TOKEN:
         show_bearer(g->token, h);
         break;
     }

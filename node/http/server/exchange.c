@@ -21,7 +21,7 @@ struct exchange *exchange_new(struct session *s)
     e->arena = arena;
     e->session = s;
     e->request.content_length = -1;
-    if (s->stream != NULL) { /* Else inner_own(). */
+    if (s->stream != NULL) { /* Else subrequest_start_as_key(). */
         e->request.peer_addr = stream_peer_addr(s->stream);
         e->request.tls = stream_is_tls(s->stream);
     }
@@ -315,8 +315,8 @@ void exchange_finish(struct exchange *e, int status)
     if (e->ops != NULL && e->ops->on_close != NULL) {
         e->ops->on_close(e, status);
     }
-    if (e->talk_ops != NULL) { /* It left before the switch. */
-        e->talk_ops->on_close(e->ws_ctx);
+    if (e->ws_ops != NULL) { /* It left before the switch. */
+        e->ws_ops->on_close(e->ws_ctx);
     }
     chunkq_deinit(&e->out);
     chunkq_deinit(&e->early);

@@ -197,7 +197,7 @@ static void h1_session_maybe_next(struct session *s)
     if (!e->request_ended && !h->closing_after) {
         return; /* The rest of the body first: h1_session_respond() has looked at its size. */
     }
-    if (e->talk_ops != NULL) {
+    if (e->ws_ops != NULL) {
         h1_session_switch(s);
         return;
     }

@@ -9,7 +9,7 @@
 #include "base/net/listener.h"
 #include "base/net/stream.h"
 #include "node/http/server/exchange.h"
-#include "node/http/server/talk.h"
+#include "node/http/server/ws_session.h"
 
 struct session;
 
@@ -86,11 +86,11 @@ struct exchange {
     int status_sent;
     int64_t length;         /* Announced; -1 unknown. */
     bool head_only;         /* HEAD: no body is sent. */
-    bool inner;             /* A request of our own (inner.h). */
+    bool inner;             /* A request of our own (subrequest.h). */
     struct loop_task begin; /* Tells what arrived before exchange_accept(), never from inside it. */
     struct chunkq early;    /* Body that came before the handler could take it. */
     void *proto;            /* The protocol's per-exchange state. */
-    const struct talk_ops *talk_ops; /* exchange_talk(), until the connection has been switched. */
+    const struct ws_ops *ws_ops; /* exchange_upgrade(), until the connection has been switched. */
     void *ws_ctx;
 };
 

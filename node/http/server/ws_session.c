@@ -14,14 +14,14 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/http/server/session.h"
-#include "node/http/server/talk.h"
+#include "node/http/server/ws_session.h"
 
 struct ws_session {
     struct session *session;
     wslay_event_context_ptr frames;
     struct arena arena; /* Holds the copy of the request head. */
     struct exchange_request head;
-    const struct talk_ops *ops;
+    const struct ws_ops *ops;
     void *ctx;
     struct list turns;
     struct list waiting; /* The deferred messages. */
@@ -134,7 +134,7 @@ static void ws_check_idle(struct ws_session *ws)
 
 /* --- requests --- */
 
-void talk_ask(struct ws_session *ws, struct slice body, void *turn)
+void ws_start_request(struct ws_session *ws, struct slice body, void *turn)
 {
     struct ws_turn *t = mem_zalloc(sizeof *t);
     struct exchange *e = exchange_new(ws->session);
@@ -171,19 +171,19 @@ void talk_ask(struct ws_session *ws, struct slice body, void *turn)
 /* Returns false if the handler defers the message. */
 static bool ws_dispatch(struct ws_session *ws, struct slice text)
 {
-    enum talk_next next;
+    enum ws_action next;
     void *turn = NULL;
     struct buf out;
 
     buf_init(&out, 2 * (size_t)ws->session->serve->cfg.body_bytes_max);
     next = ws->ops->on_message(ws->ctx, text, &out, &turn);
-    if (next == TALK_ASK) {
-        talk_ask(ws, buf_slice(&out), turn);
-    } else if (next == TALK_SAY) {
+    if (next == WS_ACTION_REQUEST) {
+        ws_start_request(ws, buf_slice(&out), turn);
+    } else if (next == WS_ACTION_REPLY) {
         ws_queue_lines(ws, buf_slice(&out));
     }
     buf_deinit(&out);
-    return next != TALK_LATER;
+    return next != WS_ACTION_DEFER;
 }
 
 static void ws_defer(struct ws_session *ws, struct slice text)
@@ -428,28 +428,28 @@ void *exchange_turn(const struct exchange *e)
     return e->session->ops == &ws_session_ops ? ((struct ws_turn *)e->proto)->turn : NULL;
 }
 
-size_t talk_say(struct ws_session *ws, struct slice text)
+size_t ws_send_text(struct ws_session *ws, struct slice text)
 {
     ws_queue(ws, text);
     ws_flush(ws);
     return stream_unsent(ws->session->stream);
 }
 
-void talk_pause(struct ws_session *ws, bool paused)
+void ws_pause(struct ws_session *ws, bool paused)
 {
     if (!ws->session->closing) {
         (paused ? stream_pause : stream_resume)(ws->session->stream);
     }
 }
 
-void talk_end(struct ws_session *ws)
+void ws_close(struct ws_session *ws)
 {
     ws_end(ws, WSLAY_CODE_GOING_AWAY);
 }
 
 /* --- the upgrade --- */
 
-bool exchange_may_talk(const struct exchange_request *q)
+bool exchange_can_upgrade(const struct exchange_request *q)
 {
     return q->http_major == 1 && slice_eq(q->method, SLICE("GET")) &&
            slice_ieq(headers_get(&q->headers, "upgrade"), SLICE("websocket")) &&
@@ -457,8 +457,8 @@ bool exchange_may_talk(const struct exchange_request *q)
            headers_has(&q->headers, "sec-websocket-key");
 }
 
-void exchange_talk(struct exchange *e, const struct headers *more, const struct talk_ops *ops,
-                   void *ctx)
+void exchange_upgrade(struct exchange *e, const struct headers *more, const struct ws_ops *ops,
+                      void *ctx)
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"; /* RFC 6455, 1.3 */
     struct slice key = headers_get(&e->request.headers, "sec-websocket-key");
@@ -466,13 +466,13 @@ void exchange_talk(struct exchange *e, const struct headers *more, const struct 
     uint8_t sha[SHA1_BYTES];
     struct buf accept;
 
-    ASSERT(exchange_may_talk(&e->request));
+    ASSERT(exchange_can_upgrade(&e->request));
     crypto_sha1(slice_str(arena_join(&e->arena, key, SLICE(guid))), sha);
     buf_init(&accept, 64);
     base64_encode(slice_of((const char *)sha, sizeof sha), &accept);
     headers_add(&h, SLICE("sec-websocket-accept"), buf_slice(&accept));
     buf_deinit(&accept);
-    e->talk_ops = ops;
+    e->ws_ops = ops;
     e->ws_ctx = ctx;
     exchange_respond(e, 101, &h, 0);
     exchange_end(e, NULL);
@@ -502,7 +502,7 @@ void session_ws_start(struct session *s, struct exchange *e)
     struct ws_session *ws = mem_zalloc(sizeof *ws);
 
     ws->session = s;
-    ws->ops = e->talk_ops;
+    ws->ops = e->ws_ops;
     ws->ctx = e->ws_ctx;
     ws->leaving = s->serve->leaving;
     list_init(&ws->turns);
@@ -511,7 +511,7 @@ void session_ws_start(struct session *s, struct exchange *e)
     ws_copy_head(ws, &e->request);
     ASSERT(wslay_event_context_server_init(&ws->frames, &callbacks, ws) == 0);
     wslay_event_config_set_max_recv_msg_length(ws->frames, s->serve->cfg.body_bytes_max);
-    e->talk_ops = NULL; /* The session calls on_close from now on. */
+    e->ws_ops = NULL; /* The session calls on_close from now on. */
     s->proto = ws;
     s->ops = &ws_session_ops;
     timer_stop(&s->timer);

@@ -284,9 +284,9 @@ int cred_read_token(struct slice body, int64_t now_ms, struct arena *a, struct c
     expires_s = cred_number(yyjson_obj_get(root, "expires_on")); /* App Service sends only this. */
     yyjson_doc_free(doc);
     if (life_s > 0 && life_s < CRED_LIFE_S_MAX) {
-        ret->ends_ms = now_ms + life_s * 1000;
+        ret->expires_ms = now_ms + life_s * 1000;
     } else if (expires_s > 0) {
-        ret->ends_ms = expires_s * 1000;
+        ret->expires_ms = expires_s * 1000;
     }
     if (ret->token.n == 0 || !header_value_ok(ret->token)) {
         errmsg_set(err, "its identity service returned no token");
@@ -299,7 +299,7 @@ int cred_read_response(const struct cred_source *c, struct cred_exchange *t, int
                        struct slice body, int64_t now_ms, struct arena *a, struct cred_grant *ret,
                        struct errmsg *err)
 {
-    *ret = (struct cred_grant){.ends_ms = 0};
+    *ret = (struct cred_grant){.expires_ms = 0};
     if (status != 200) {
         cred_refused(c, status, body, err);
         return Q_EPERM;

@@ -57,7 +57,7 @@ int cred_find(enum cred_cloud cloud, struct arena *a, struct cred_source *ret, s
 struct cred_grant {
     struct slice token; /* A bearer token, unless `aws` is set. */
     struct sigv4_key aws;
-    int64_t ends_ms; /* The expiry time, or 0 if unknown. */
+    int64_t expires_ms; /* The expiry time, or 0 if unknown. */
 };
 
 /* The progress of a token exchange. Some take several requests. */

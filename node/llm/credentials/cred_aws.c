@@ -308,8 +308,8 @@ int cred_aws_read_response(const struct cred_source *c, struct cred_exchange *t,
         errmsg_set(err, "its identity service returned no access key");
         return Q_EPROTO;
     }
-    if (expires.n > 0 && civil_parse_any(arena_strdup(a, expires), &ret->ends_ms) != 0) {
-        ret->ends_ms = 0;
+    if (expires.n > 0 && civil_parse_any(arena_strdup(a, expires), &ret->expires_ms) != 0) {
+        ret->expires_ms = 0;
     }
     return 0;
 }

@@ -113,8 +113,8 @@ int cred_federation_read_response(const struct cred_source *c, struct cred_excha
     if (json_parse_loose(body, &doc) == 0) {
         ret->token = federation_member(yyjson_doc_get_root(doc), "accessToken", a);
         expires = federation_member(yyjson_doc_get_root(doc), "expireTime", a);
-        if (expires.n > 0 && civil_parse_any(arena_strdup(a, expires), &ret->ends_ms) != 0) {
-            ret->ends_ms = 0;
+        if (expires.n > 0 && civil_parse_any(arena_strdup(a, expires), &ret->expires_ms) != 0) {
+            ret->expires_ms = 0;
         }
         yyjson_doc_free(doc);
     }

@@ -98,7 +98,7 @@ void sigv4_derive(const struct sigv4 *q, struct slice secret,
 }
 
 void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena *a,
-                struct sigv4_said *ret)
+                struct sigv4_headers *ret)
 {
     uint8_t steps[SIGV4_STEPS][SHA256_BYTES], mac[SHA256_BYTES];
     char signature[2 * SHA256_BYTES + 1];

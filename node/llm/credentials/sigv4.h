@@ -24,12 +24,12 @@ struct sigv4 {
 #define SIGV4_DATE_BYTES 17 /* "20260102T030405Z" */
 /* The values of x-amz-date, x-amz-content-sha256 and authorization. The caller also sends host,
  * content-type, and the key's session token as x-amz-security-token. */
-struct sigv4_said {
+struct sigv4_headers {
     char date[SIGV4_DATE_BYTES], body[2 * SHA256_BYTES + 1];
     const char *authorization;
 };
 void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena *a,
-                struct sigv4_said *ret);
+                struct sigv4_headers *ret);
 
 void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES]);
 /* Writes the canonical request. */

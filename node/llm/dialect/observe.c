@@ -24,7 +24,7 @@ void chat_event_drop(struct chat_event *e)
     e->usage_at = e->usage_end = e->text_at = e->text_end = 0;
 }
 
-void chat_event_keep(struct chat_event *e, struct chat_observer *o)
+void chat_event_hold(struct chat_event *e, struct chat_observer *o)
 {
     /* Otherwise the event's start may already have been forwarded. */
     ASSERT((o->wants & CHAT_LONG) != 0);
@@ -41,7 +41,7 @@ void chat_event_release(struct chat_event *e, struct chat_observer *o)
     chunkq_move(e->bytes, &o->kept);
 }
 
-void chat_event_put(struct chat_event *e, size_t at, size_t end, struct slice text)
+void chat_event_replace(struct chat_event *e, size_t at, size_t end, struct slice text)
 {
     answer_replace(e->bytes, at, end, text);
     chat_event_shift(e, end, end - at, text.n);

@@ -45,11 +45,11 @@ struct chat_observer {
 /* Discards the event. */
 void chat_event_drop(struct chat_event *e);
 /* Holds the event back until chat_event_release(). */
-void chat_event_keep(struct chat_event *e, struct chat_observer *o);
+void chat_event_hold(struct chat_event *e, struct chat_observer *o);
 /* Forwards everything that @o holds, ahead of @e. */
 void chat_event_release(struct chat_event *e, struct chat_observer *o);
 /* Replaces the bytes [@at, @end) with @text. */
-void chat_event_put(struct chat_event *e, size_t at, size_t end, struct slice text);
+void chat_event_replace(struct chat_event *e, size_t at, size_t end, struct slice text);
 /* Adjusts the event's ranges after @was bytes ending at @end have been replaced by @now bytes. */
 void chat_event_shift(struct chat_event *e, size_t end, size_t was, size_t now);
 

@@ -1,7 +1,7 @@
 /* Anthropic Messages: the base URL is the host ("https://api.anthropic.com"); the caller's version
  * and betas pass, 2023-06-01 when it named none. */
-#include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
+#include "node/llm/provider/provider_util.h"
 
 static void provider_anthropic_headers(struct headers *out, struct slice credential,
                                        const struct headers *client, bool stream)

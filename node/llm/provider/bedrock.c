@@ -3,8 +3,8 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/limits.h"
-#include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
+#include "node/llm/provider/provider_util.h"
 
 static void provider_bedrock_headers(struct headers *out, struct slice credential,
                                      const struct headers *client, bool stream)

@@ -1,7 +1,7 @@
 /* The provider for Gemini. The base URL is the host (https://generativelanguage.googleapis.com) or
  * any prefix of /models, which also covers Vertex AI. */
-#include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
+#include "node/llm/provider/provider_util.h"
 
 static void provider_gemini_headers(struct headers *out, struct slice credential,
                                     const struct headers *client, bool stream)

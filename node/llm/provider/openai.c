@@ -1,7 +1,7 @@
 /* OpenAI and every server that speaks its chat format: the base URL ends where "/chat/completions"
  * begins ("https://api.openai.com/v1"). */
-#include "node/llm/provider/pass.h"
 #include "node/llm/provider/provider.h"
+#include "node/llm/provider/provider_util.h"
 
 static void provider_openai_headers(struct headers *out, struct slice credential,
                                     const struct headers *client, bool stream)

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/http/date.h"
-#include "node/llm/provider/pass.h"
+#include "node/llm/provider/provider_util.h"
 
 #define RETRY_AFTER_MAX_S 300
 

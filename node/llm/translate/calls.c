@@ -98,7 +98,7 @@ static void calls_result(const struct calls *all, struct conv_part *p)
     }
 }
 
-void conv_pair_calls(struct conv *c, const struct translate_to *to)
+void conv_pair_calls(struct conv *c, const struct translate_target *to)
 {
     struct calls all = {.c = c, .rule = calls_rules[to->dialect]};
 

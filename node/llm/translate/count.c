@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "node/llm/translate/format.h"
 
-void translate_tell_count(enum dialect client, uint64_t tokens, struct buf *out)
+void translate_encode_count(enum dialect client, uint64_t tokens, struct buf *out)
 {
     struct jsonw w;
 
@@ -22,7 +22,7 @@ int count_response(struct translate *t, yyjson_val *doc)
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         int64_t n = conv_count(yyjson_obj_get(doc, names[i]));
         if (n >= 0) {
-            translate_tell_count(t->client, (uint64_t)n, &t->out);
+            translate_encode_count(t->client, (uint64_t)n, &t->out);
             return 0;
         }
     }

@@ -122,7 +122,7 @@ static int embed_encode_google(struct translate *t, yyjson_val *doc)
 
 /* --- requests --- */
 
-static int embed_write_google(struct conv *c, const struct translate_to *to, yyjson_val *input,
+static int embed_write_google(struct conv *c, const struct translate_target *to, yyjson_val *input,
                               yyjson_val *dimensions, struct jsonw *w)
 {
     size_t n = yyjson_is_arr(input) ? yyjson_arr_size(input) : 1;
@@ -160,7 +160,7 @@ static int embed_write_google(struct conv *c, const struct translate_to *to, yyj
     return 0;
 }
 
-static int embed_from_openai(struct conv *c, const struct translate_to *to, yyjson_val *request,
+static int embed_from_openai(struct conv *c, const struct translate_target *to, yyjson_val *request,
                              struct jsonw *w)
 {
     yyjson_val *input = yyjson_obj_get(request, "input");
@@ -197,7 +197,7 @@ static int embed_text(struct conv *c, yyjson_val *request, struct jsonw *w)
                : conv_invalid(c, "a list of at least one item", "content.parts");
 }
 
-static int embed_from_google(struct conv *c, const struct translate_to *to, yyjson_val *request,
+static int embed_from_google(struct conv *c, const struct translate_target *to, yyjson_val *request,
                              struct jsonw *w)
 {
     yyjson_val *list = yyjson_obj_get(request, "requests"), *one;
@@ -230,7 +230,7 @@ static int embed_from_google(struct conv *c, const struct translate_to *to, yyjs
 }
 
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,
-                                  const struct translate_to *to, struct buf *out,
+                                  const struct translate_target *to, struct buf *out,
                                   struct translate_error *err)
 {
     bool openai = from == DIALECT_OPENAI;

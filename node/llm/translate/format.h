@@ -14,7 +14,7 @@ struct format {
     /* Read and write requests. On Q_EINVAL, c->error has the reason. A provider-only dialect leaves
      * `read` and the encoders NULL. */
     int (*read)(struct conv *c, yyjson_val *request);
-    int (*write)(struct conv *c, const struct translate_to *to, struct jsonw *w);
+    int (*write)(struct conv *c, const struct translate_target *to, struct jsonw *w);
     /* Decode one stream event, or a complete response, into emit_*() calls. They return Q_EPROTO if
      * the response is unusable. */
     int (*decode)(struct translate *t, struct slice event, yyjson_val *data);
@@ -125,10 +125,10 @@ int count_response(struct translate *t, yyjson_val *doc);
 #define SCHEMA_TOOL "answer"
 
 /* tools.c: rejects tool definitions that the provider would reject. */
-int conv_check_tools(struct conv *c, const struct translate_to *to);
+int conv_check_tools(struct conv *c, const struct translate_target *to);
 /* calls.c: links tool calls to their results and gives them unique IDs that the provider
  * accepts. */
-void conv_pair_calls(struct conv *c, const struct translate_to *to);
+void conv_pair_calls(struct conv *c, const struct translate_target *to);
 /* Sorts results into call order, for providers that match by position. Call conv_normalize()
  * first. */
 void conv_order_results(struct conv *c);

@@ -87,7 +87,7 @@ static bool strip_signatures(yyjson_mut_val *calls)
     return any;
 }
 
-static bool strip_message(enum dialect d, bool no_signs, yyjson_mut_val *m)
+static bool strip_message(enum dialect d, bool no_signatures, yyjson_mut_val *m)
 {
     bool signatures;
 
@@ -98,7 +98,7 @@ static bool strip_message(enum dialect d, bool no_signs, yyjson_mut_val *m)
         bool citations = strip_citations(yyjson_mut_obj_get(m, "content"));
         return strip_blocks(yyjson_mut_obj_get(m, "content")) || citations;
     }
-    signatures = no_signs && strip_signatures(yyjson_mut_obj_get(m, "tool_calls"));
+    signatures = no_signatures && strip_signatures(yyjson_mut_obj_get(m, "tool_calls"));
     if (yyjson_mut_obj_remove_key(m, "reasoning_details") == NULL) {
         return signatures;
     }
@@ -106,7 +106,7 @@ static bool strip_message(enum dialect d, bool no_signs, yyjson_mut_val *m)
     return true;
 }
 
-bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct buf *out)
+bool translate_strip(enum dialect d, struct slice body, bool no_signatures, struct buf *out)
 {
     yyjson_doc *doc = NULL;
     yyjson_mut_doc *copy;
@@ -131,7 +131,7 @@ bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct bu
                     json_iter_remove(&it);
                     any = true;
                 }
-            } else if (strip_message(d, no_signs, m)) {
+            } else if (strip_message(d, no_signatures, m)) {
                 yyjson_mut_val *content =
                     yyjson_mut_obj_get(m, d == DIALECT_GEMINI ? "parts" : "content");
                 any = true;

@@ -68,7 +68,7 @@ static int tools_check_names(struct conv *c, const struct tools_rule *rule, size
     return 0;
 }
 
-int conv_check_tools(struct conv *c, const struct translate_to *to)
+int conv_check_tools(struct conv *c, const struct translate_target *to)
 {
     bool named = c->choice != CONV_CHOICE_ONE;
     char why[64];

@@ -84,7 +84,7 @@ struct translate *translate_new(const struct conv *c, enum dialect from, enum di
 }
 
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
-                                    const struct translate_to *to, struct buf *out,
+                                    const struct translate_target *to, struct buf *out,
                                     struct translate_error *err)
 {
     struct translate *t = NULL;
@@ -149,8 +149,8 @@ const char *translate_ignored(const struct translate *t)
 
 /* --- responses --- */
 
-void translate_answer(struct translate *t, const char *id, const struct chat_usage *usage,
-                      int64_t now_s)
+void translate_begin_response(struct translate *t, const char *id, const struct chat_usage *usage,
+                              int64_t now_s)
 {
     t->id = id;
     t->usage = usage;
@@ -210,7 +210,7 @@ int translate_end(struct translate *t, struct chunkq *out)
     return translate_out(t, out);
 }
 
-int translate_whole(struct translate *t, struct chunkq *doc)
+int translate_document(struct translate *t, struct chunkq *doc)
 {
     size_t n = doc->n_bytes;
     char *text = mem_alloc(n + 1);

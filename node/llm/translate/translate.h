@@ -15,14 +15,14 @@
 #include "node/llm/dialect/dialect.h"
 
 /* What the request writer needs to know about the target. */
-struct translate_to {
+struct translate_target {
     enum dialect dialect;
     struct slice model;
     int64_t max_output; /* The default for dialects that require an output limit. */
     bool stream;        /* The client asked for a stream in its URL path. */
     bool lenient;       /* Drop unsupported fields instead of rejecting the request. */
     bool replays;       /* The provider wants earlier reasoning sent back as plain text. */
-    bool no_signs;      /* The provider rejects Google's tool call signatures. */
+    bool no_signatures; /* The provider rejects Google's tool call signatures. */
     unsigned tools_max; /* 0 means unlimited. */
     bool top_k;         /* The provider accepts `top_k` although its dialect lacks it. */
     bool counts;        /* The request counts prompt tokens instead of generating. */
@@ -39,14 +39,14 @@ struct translate;
 /* Translates @body from dialect @from and appends the request for @to to @out. On failure it
  * returns NULL and sets @err. The arena must outlive the returned object. */
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
-                                    const struct translate_to *to, struct buf *out,
+                                    const struct translate_target *to, struct buf *out,
                                     struct translate_error *err);
 /* Like translate_request(), for embeddings between the OpenAI and Gemini dialects. */
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,
-                                  const struct translate_to *to, struct buf *out,
+                                  const struct translate_target *to, struct buf *out,
                                   struct translate_error *err);
 /* Writes a token count response in the client's dialect. */
-void translate_tell_count(enum dialect client, uint64_t tokens, struct buf *out);
+void translate_encode_count(enum dialect client, uint64_t tokens, struct buf *out);
 void translate_free(struct translate *t); /* Accepts NULL. */
 /* Returns the dropped request fields, such as "seed, logit_bias", or an empty string. */
 const char *translate_ignored(const struct translate *t);
@@ -55,19 +55,19 @@ unsigned translate_events(const struct translate *t);
 
 /* Call this before feeding the response. The request ID @id and the time @now_s go into the
  * client's response. The caller keeps @usage up to date; it is read when the response ends. */
-void translate_answer(struct translate *t, const char *id, const struct chat_usage *usage,
-                      int64_t now_s);
+void translate_begin_response(struct translate *t, const char *id, const struct chat_usage *usage,
+                              int64_t now_s);
 /* Consumes @in and appends complete events to @out. Returns Q_EPROTO for an unusable response. */
 int translate_feed(struct translate *t, struct chunkq *in, struct chunkq *out);
 /* Call this when the provider's stream has ended normally. */
 int translate_end(struct translate *t, struct chunkq *out);
 /* Replaces the non-streaming response in @doc with its translation. */
-int translate_whole(struct translate *t, struct chunkq *doc);
+int translate_document(struct translate *t, struct chunkq *doc);
 
 /* Removes other vendors' reasoning from a request that otherwise needs no translation. With
  * @no_signatures it also removes Google's tool call signatures. Returns false, and leaves @out
  * unchanged, if there is nothing to remove. */
-bool translate_strip(enum dialect d, struct slice body, bool no_signs, struct buf *out);
+bool translate_strip(enum dialect d, struct slice body, bool no_signatures, struct buf *out);
 
 /* Extracts the message from a provider's error body. It is empty if none is found. */
 struct slice translate_error_text(struct arena *a, struct slice body);

@@ -22,7 +22,8 @@ static void credential_pick(struct attempt *a)
     a->credential.current = NULL;
     /* Other credentials may not see it. */
     if (a->call->object != NULL && a->credential.tried == 0) {
-        a->credential.current = pass_of_account(p->passes, p->n_passes, a->call->object->account);
+        a->credential.current =
+            credential_of_account(p->passes, p->n_passes, a->call->object->account);
         a->credential.tried = UINT32_MAX;
         for (size_t i = 0; i < p->n_passes && !a->call->object_account_only; i++) {
             if (p->passes[i] == a->credential.current) { /* Allow the others as fallbacks. */
@@ -33,18 +34,18 @@ static void credential_pick(struct attempt *a)
     }
     for (size_t i = 0; i < p->n_passes; i++) {
         size_t at = (from + i) % p->n_passes;
-        struct pass *q = p->passes[at];
+        struct credential *q = p->passes[at];
         if ((a->credential.tried >> at & 1) != 0 || q->broken != NULL) {
             continue;
         }
-        if (!pass_rests(q, now_us)) {
+        if (!credential_in_cooldown(q, now_us)) {
             best = at;
             break;
         }
         /* If all are cooling down, use the one that recovers first, but try no other after it. */
         if (a->credential.tried == 0 &&
             (best == p->n_passes ||
-             atomic_load(&q->rest_us) < atomic_load(&p->passes[best]->rest_us))) {
+             atomic_load(&q->cooldown_us) < atomic_load(&p->passes[best]->cooldown_us))) {
             best = at;
         }
     }
@@ -56,9 +57,9 @@ static void credential_pick(struct attempt *a)
 
 static bool credential_wait_is_over(const struct attempt *a)
 {
-    char why[PASS_WHY_BYTES];
+    char why[CREDENTIAL_ERROR_BYTES];
 
-    pass_why(a->credential.current, why);
+    credential_get_error(a->credential.current, why);
     return why[0] != 0 || loop_now_ms(a->worker->loop) >= a->credential.until_ms;
 }
 
@@ -105,16 +106,16 @@ const struct attempt_step attempt_credential_step = {"credential", .run = creden
 
 bool attempt_credential_load(struct attempt *a)
 {
-    char why[PASS_WHY_BYTES];
+    char why[CREDENTIAL_ERROR_BYTES];
 
-    if (pass_take(a->credential.current, loop_wall_ms(a->worker->loop), &a->arena,
-                  &a->credential.grant)) {
-        a->credential.secret = a->credential.current->kind == PASS_AWS
+    if (credential_get(a->credential.current, loop_wall_ms(a->worker->loop), &a->arena,
+                       &a->credential.grant)) {
+        a->credential.secret = a->credential.current->kind == CREDENTIAL_AWS
                                    ? a->credential.grant.aws.session
                                    : a->credential.grant.token;
         return true;
     }
-    pass_why(a->credential.current, why);
+    credential_get_error(a->credential.current, why);
     attempt_upstream_error(a, 502, "upstream_auth", "%s",
                            why[0] != 0 ? why : "its identity service has not answered yet");
     a->call->last_error.try_next = true;
@@ -134,7 +135,8 @@ void attempt_credential_on_head(struct attempt *a)
         return;
     }
     if (a->credential.suspect != NULL) {
-        pass_refuse(a->credential.suspect, 403, loop_now_us(a->worker->loop), PASS_REST_US);
+        credential_reject(a->credential.suspect, 403, loop_now_us(a->worker->loop),
+                          CREDENTIAL_COOLDOWN_US);
     }
     if (a->credential.current != NULL &&
         atomic_load_explicit(&a->credential.current->refused, memory_order_relaxed) != 0) {
@@ -148,7 +150,7 @@ static bool credential_fix_skew(struct attempt *a)
 {
     int64_t now_ms = loop_wall_ms(a->worker->loop), there_ms, skew_ms;
 
-    if (a->credential.signed_again || a->credential.current->kind != PASS_AWS ||
+    if (a->credential.signed_again || a->credential.current->kind != CREDENTIAL_AWS ||
         a->upstream.verdict != PROVIDER_FORBIDDEN ||
         http_date_parse(slice_trim(headers_get(&a->upstream.headers, "date")), now_ms, &there_ms) !=
             0) {
@@ -166,10 +168,10 @@ static bool credential_fix_skew(struct attempt *a)
 static void credential_on_rejected(struct attempt *a)
 {
     int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
-    uint64_t rest_us = PASS_REST_US;
+    uint64_t cooldown_us = CREDENTIAL_COOLDOWN_US;
 
-    if (pass_is_renewed(a->credential.current) &&
-        (a->upstream.verdict == PROVIDER_AUTH || a->credential.current->kind == PASS_AWS)) {
+    if (credential_needs_refresh(a->credential.current) &&
+        (a->upstream.verdict == PROVIDER_AUTH || a->credential.current->kind == CREDENTIAL_AWS)) {
         atomic_store(&a->credential.current->stale, true);
     }
     if (a->upstream.verdict == PROVIDER_FORBIDDEN) {
@@ -177,14 +179,15 @@ static void credential_on_rejected(struct attempt *a)
         return;
     }
     if (a->upstream.verdict == PROVIDER_RATE_LIMITED) {
-        rest_us = (uint64_t)(s > 0 ? s : RATE_LIMITED_COOLDOWN_S) * 1000000;
+        cooldown_us = (uint64_t)(s > 0 ? s : RATE_LIMITED_COOLDOWN_S) * 1000000;
     }
-    pass_refuse(a->credential.current, a->upstream.status, loop_now_us(a->worker->loop), rest_us);
+    credential_reject(a->credential.current, a->upstream.status, loop_now_us(a->worker->loop),
+                      cooldown_us);
 }
 
 bool attempt_credential_retry(struct attempt *a)
 {
-    struct pass *refused = a->credential.current;
+    struct credential *refused = a->credential.current;
 
     if (a->candidate.provider->spec.drill.until_ms > loop_wall_ms(a->worker->loop)) {
         return false; /* A drill says nothing about credentials. */

@@ -9,18 +9,18 @@
 #define NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_
 
 #include "base/net/loop.h"
-#include "node/llm/credentials/pass.h"
+#include "node/llm/credentials/credential.h"
 #include "node/pipeline/request/step.h"
 
 struct attempt_secret {
-    struct pass *current;    /* Owned by the view; NULL if the provider needs none. */
-    struct cred_grant grant; /* The token or signing key obtained for it. */
+    struct credential *current; /* Owned by the view; NULL if the provider needs none. */
+    struct cred_grant grant;    /* The token or signing key obtained for it. */
     /* The part that is sent. A response that echoes it is not forwarded. */
     struct slice secret;
-    struct pass *suspect; /* It got a 403, which may have been about the request instead. */
-    uint32_t tried;       /* One bit for each of the provider's credentials. */
-    bool signed_again;    /* The request was signed again using the provider's clock. */
-    uint64_t until_ms;    /* When to stop waiting for a token. */
+    struct credential *suspect; /* It got a 403, which may have been about the request instead. */
+    uint32_t tried;             /* One bit for each of the provider's credentials. */
+    bool signed_again;          /* The request was signed again using the provider's clock. */
+    uint64_t until_ms;          /* When to stop waiting for a token. */
     struct timer timer;
 };
 

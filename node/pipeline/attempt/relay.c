@@ -493,7 +493,7 @@ static void attempt_end_document(struct attempt *a)
         return;
     }
     if (a->translation.translator != NULL &&
-        translate_whole(a->translation.translator, &a->relay.hold) != 0) {
+        translate_document(a->translation.translator, &a->relay.hold) != 0) {
         attempt_upstream_error(a, 502, "upstream_bad_response", "its answer is malformed");
         attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED);
         return;

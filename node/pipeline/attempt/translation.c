@@ -124,7 +124,7 @@ static enum step_result translate_body(struct attempt *a)
     struct call *call = a->call;
     const struct vendor *v = a->candidate.provider != NULL ? a->candidate.provider->vendor : NULL;
     struct req *r = a->req;
-    struct translate_to to = {
+    struct translate_target to = {
         .dialect = a->dialect, .model = a->candidate.model, .stream = a->call->facts->stream};
     bool counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
     struct translate_error err = {0};
@@ -152,7 +152,7 @@ static enum step_result translate_body(struct attempt *a)
     to.max_output = translate_bound(a);
     to.lenient = a->candidate.lenient;
     to.replays = v != NULL && v->replays_thoughts;
-    to.no_signs = translate_refuses_signs(a);
+    to.no_signatures = translate_refuses_signs(a);
     to.tools_max = v != NULL ? v->tools_max : 0;
     to.top_k = v != NULL && v->top_k;
     buf_init(&out, TRANSLATED_BYTES_MAX);
@@ -228,8 +228,9 @@ int attempt_unpack_end(struct attempt *a, struct chunkq *out)
 void attempt_translate_begin(struct attempt *a)
 {
     if (a->translation.translator != NULL) {
-        translate_answer(a->translation.translator, arena_strdup(&a->arena, slice_str(a->req->id)),
-                         chat_answer_usage(a->relay.parser), loop_wall_ms(a->worker->loop) / 1000);
+        translate_begin_response(
+            a->translation.translator, arena_strdup(&a->arena, slice_str(a->req->id)),
+            chat_answer_usage(a->relay.parser), loop_wall_ms(a->worker->loop) / 1000);
     }
 }
 

@@ -3,7 +3,7 @@
  * is close enough to OpenAI's to be handled the same way. */
 #include "base/check.h"
 #include "node/llm/provider/cohere.h"
-#include "node/llm/provider/pass.h"
+#include "node/llm/provider/provider_util.h"
 #include "node/pipeline/attempt/attempt.h"
 
 #define VERTEX_VERSION          "vertex-2023-10-16"

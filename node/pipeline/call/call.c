@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000
@@ -253,7 +253,7 @@ static enum step_result call_authorize(struct req *r)
     if (!req_attribute(r)) {
         return STEP_REFUSED;
     }
-    if (!exchange_is_inner(r->exchange) && !view_key_allows_model(r->caller.key, model) &&
+    if (!exchange_is_subrequest(r->exchange) && !view_key_allows_model(r->caller.key, model) &&
         !call->any_model) {
         return req_fail(r, 403, "model_not_allowed", "This key may not use the model %.*s.",
                         SLICE_FMT(model));

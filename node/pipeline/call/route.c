@@ -18,7 +18,7 @@ static const char *route_trace_line(struct req *r, struct route_notes *n)
     struct buf line;
     char *text;
 
-    route_tell(&call->plan, n);
+    route_explain(&call->plan, n);
     buf_init(&line, ROUTE_TRACE_BYTES_MAX);
     for (size_t i = 0; i < n->n; i++) {
         buf_printf(&line, "%s%s %s", i > 0 ? "; " : "", n->of[i].name, n->of[i].why);
@@ -90,7 +90,7 @@ static bool route_apply_byok(struct call *call)
 
 /* --- planning --- */
 
-static int route_make_plan(struct req *r, const struct route_ask *q, bool near_end)
+static int route_make_plan(struct req *r, const struct route_request *q, bool near_end)
 {
     struct call *call = call_of(r);
 
@@ -107,13 +107,13 @@ static bool route_is_own(const struct req *r, struct slice model)
 }
 
 /* When a budget is nearly exhausted, its cheaper route serves the request if it can. */
-static bool route_near_end(struct req *r, const struct route_ask *q)
+static bool route_near_end(struct req *r, const struct route_request *q)
 {
     struct call *call = call_of(r);
     const struct view_budget *b = call_generates_text(call) && !route_is_own(r, q->model)
                                       ? gov_near_end(r->worker->gov, &r->budgets)
                                       : NULL;
-    struct route_ask cheaper = *q;
+    struct route_request cheaper = *q;
     int rv;
 
     if (b == NULL) {
@@ -133,7 +133,7 @@ static bool route_near_end(struct req *r, const struct route_ask *q)
 static enum step_result call_route(struct req *r)
 {
     struct call *call = call_of(r);
-    struct route_ask q = {
+    struct route_request q = {
         .view = r->view,
         .model = slice_str(call->facts->model),
         /* OpenAI counts tokens only in its Responses API. */

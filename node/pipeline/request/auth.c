@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/auth/jwt.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 
 #define OTHERS_MAX 4
 
@@ -113,7 +113,7 @@ static enum key_verdict req_key_check(struct req *r, struct presented *p)
         return view_key_check(r->view, r->worker->key_memo, p->key, now_ms, &r->caller.key);
     }
     if (p->n_others == 0) { /* The node itself sent the request. */
-        return view_key_of_id(r->view, inner_key(r->exchange), now_ms, &r->caller.key);
+        return view_key_of_id(r->view, subrequest_key(r->exchange), now_ms, &r->caller.key);
     }
     for (size_t i = 0; i < p->n_others && (v == KEY_UNKNOWN || v == KEY_MALFORMED); i++) {
         v = view_key_check(r->view, r->worker->key_memo, p->others[i], now_ms, &r->caller.key);
@@ -169,7 +169,7 @@ static enum step_result req_auth_other(struct req *r, struct presented *p, enum 
     enum step_result next;
 
     for (size_t i = 0; i < p->n_others; i++) {
-        if (jwt_has_form(p->others[i])) {
+        if (jwt_is_compact(p->others[i])) {
             token = token.n > 0 ? token : p->others[i];
             p->vendors[i] = false; /* A JWT is never forwarded to a provider. */
         }
@@ -216,7 +216,7 @@ static enum step_result req_auth(struct req *r)
     if (p.key.n == 0) { /* Kong's clients use this header. */
         req_key_add(&p, headers_get(&exchange_request(r->exchange)->headers, "apikey"), false);
     }
-    if (p.key.n == 0 && p.n_others == 0 && inner_key(r->exchange).n == 0) {
+    if (p.key.n == 0 && p.n_others == 0 && subrequest_key(r->exchange).n == 0) {
         metric_inc(METRIC_auth_refused_total);
         return req_fail(r, 401, "invalid_api_key",
                         "No API key was sent. Send a Quorate key (qk-...) as a bearer token.");

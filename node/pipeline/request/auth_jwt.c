@@ -65,8 +65,8 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
 {
     struct view_groups groups = {.team = req_own_header(r, "x-quorate-team")};
     struct errmsg err = {{0}};
-    struct oidc_person who;
-    int rv = oidc_person(r->worker->oidc, token, OIDC_CLIENT, r->arena, &who, &err);
+    struct oidc_user who;
+    int rv = oidc_user(r->worker->oidc, token, OIDC_CLIENT, r->arena, &who, &err);
 
     if (rv == Q_EAGAIN && req_jwt_waits(r)) {
         view_unref(r->view);

@@ -16,7 +16,7 @@
 #include "base/http/headers.h"
 #include "node/pipeline/request/step.h"
 
-struct route_ask;
+struct route_request;
 
 /* Which part of a model's response an output() hook receives. */
 enum filter_output {
@@ -63,7 +63,7 @@ struct filter {
     /* Fills the call's plan in place of route_plan(), and returns what that would, or Q_EPERM after
      * req_fail(). @near_end: @q names the cheaper route of a nearly exhausted budget, not the
      * client's model. */
-    int (*plan)(void *state, const struct route_ask *q, bool near_end);
+    int (*plan)(void *state, const struct route_request *q, bool near_end);
     /* Reorders or removes candidates of the plan, before health is considered. It cannot wait. */
     enum step_result (*restrict_plan)(void *state);
     /* Adds headers to every response, including errors. */

@@ -146,7 +146,7 @@ bool req_attribute(struct req *r);
  * req_attribute(). */
 extern const struct req_step req_each_step;
 /* Fills @ret for a request that the gateway sends to itself on the caller's behalf
- * (node/http/server/inner.h): the caller's credentials and attribution, and one more tag. */
+ * (node/http/server/subrequest.h): the caller's credentials and attribution, and one more tag. */
 void req_subrequest_headers(const struct req *r, struct arena *a, const char *tag,
                             struct slice value, struct headers *ret);
 

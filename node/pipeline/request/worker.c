@@ -22,7 +22,7 @@ void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, stru
     w->body_bytes_max = body_bytes_max;
     w->join_until_ms = loop_now_ms(l) + JOIN_WAIT_MS;
     rng_init_system(&w->rng);
-    w->flights = (struct flights){
+    w->flights = (struct singleflight_worker){
         .loop = l, .upstream = u, .gov = gov, .over = req_on_flight_over, .arg = w};
     w->key_memo = key_memo_new();
     record_ring_init(&w->records);
@@ -40,7 +40,7 @@ void req_worker_deinit(struct req_worker *w)
         chat_scan_free(w->scans[i]);
         chat_answer_free(w->answers[i]);
     }
-    guard_scratch_free(w->scratch);
+    guard_rules_scratch_free(w->scratch);
     key_memo_free(w->key_memo);
     record_ring_deinit(&w->records);
     records_out_deinit(&w->rows);

@@ -10,8 +10,8 @@
 #include "node/http/client/fetch.h"
 #include "node/pipeline/request/endpoint.h"
 #include "node/pipeline/request/filter.h"
-#include "node/policy/singleflight/flight.h"
-#include "node/telemetry/query/find.h"
+#include "node/policy/singleflight/singleflight.h"
+#include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/recent/record.h"
 #include "node/telemetry/store/records.h"
 
@@ -53,15 +53,15 @@ struct req_worker {
 
     /* Services. Those that the configuration turns off are NULL. */
     struct key_memo *key_memo;
-    struct oidc *oidc;           /* Verifies JWTs. */
-    struct record_ring records;  /* The most recent requests, in memory. */
-    struct records_out rows;     /* Rows on their way to the telemetry store. */
-    const struct finder *finder; /* Queries the telemetry stores of all nodes. */
-    struct cache *cache;         /* The node's response cache. */
-    struct nearby *nearby;       /* The index of the semantic cache. */
-    struct flights flights;      /* Cache lookups at other nodes. */
-    struct guard_seen *seen;     /* Texts that have already passed a guardrail. */
-    struct hs_scratch *scratch;  /* Work space for matching guardrail patterns. */
+    struct oidc *oidc;                      /* Verifies JWTs. */
+    struct record_ring records;             /* The most recent requests, in memory. */
+    struct records_out rows;                /* Rows on their way to the telemetry store. */
+    const struct cluster_query_env *finder; /* Queries the telemetry stores of all nodes. */
+    struct cache *cache;                    /* The node's response cache. */
+    struct semantic_index *nearby;          /* The index of the semantic cache. */
+    struct singleflight_worker flights;     /* Cache lookups at other nodes. */
+    struct clean_cache *seen;               /* Texts that have already passed a guardrail. */
+    struct hs_scratch *scratch;             /* Work space for matching guardrail patterns. */
     struct req_bodies *bodies;
     struct timer trim_timer; /* Returns the memory of large bodies to the system. */
 

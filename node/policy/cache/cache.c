@@ -20,7 +20,7 @@ struct cache *cache_new(uint64_t bytes_max)
     while (c->n_buckets < bytes_max / 4096 && c->n_buckets < 1u << 24) {
         c->n_buckets *= 2;
     }
-    c->buckets = mem_zalloc(c->n_buckets * sizeof(struct cache_answer *));
+    c->buckets = mem_zalloc(c->n_buckets * sizeof(struct cache_entry *));
     return c;
 }
 
@@ -34,7 +34,7 @@ void cache_unlock(struct cache *c)
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-static void entry_unref(struct cache_answer *a)
+static void entry_unref(struct cache_entry *a)
 {
     struct cache_segment *next;
 
@@ -48,9 +48,9 @@ static void entry_unref(struct cache_answer *a)
     mem_free(a);
 }
 
-static struct cache_answer **cache_slot(struct cache *c, const uint8_t key[CACHE_KEY_BYTES])
+static struct cache_entry **cache_slot(struct cache *c, const uint8_t key[CACHE_KEY_BYTES])
 {
-    struct cache_answer **at;
+    struct cache_entry **at;
     uint64_t hash;
 
     memcpy(&hash, key, sizeof hash); /* The key is already a hash. */
@@ -63,9 +63,9 @@ static struct cache_answer **cache_slot(struct cache *c, const uint8_t key[CACHE
 
 /* Removes @a from the table. If this returns true, the caller owns the table's reference and must
  * release it after unlocking. */
-static bool cache_unlink(struct cache *c, struct cache_answer *a)
+static bool cache_unlink(struct cache *c, struct cache_entry *a)
 {
-    struct cache_answer **at;
+    struct cache_entry **at;
 
     if (!a->in_table) {
         return false;
@@ -83,13 +83,13 @@ static bool cache_unlink(struct cache *c, struct cache_answer *a)
 }
 
 /* Unlinks and returns the oldest entry if the cache is over its limit, otherwise NULL. */
-static struct cache_answer *cache_evict(struct cache *c)
+static struct cache_entry *cache_evict(struct cache *c)
 {
-    struct cache_answer *a = NULL;
+    struct cache_entry *a = NULL;
 
     cache_lock(c);
     if (c->counts.bytes > c->bytes_max && !list_empty(&c->stored)) {
-        a = LIST_ENTRY(c->stored.next, struct cache_answer, link);
+        a = LIST_ENTRY(c->stored.next, struct cache_entry, link);
         (void)cache_unlink(c, a);
     }
     cache_unlock(c);
@@ -98,12 +98,12 @@ static struct cache_answer *cache_evict(struct cache *c)
 
 void cache_free(struct cache *c)
 {
-    struct cache_answer *a;
+    struct cache_entry *a;
 
     if (c == NULL) {
         return;
     }
-    kept_stop(c->disk);
+    disk_cache_stop(c->disk);
     c->bytes_max = 0;
     while ((a = cache_evict(c)) != NULL) {
         entry_unref(a);
@@ -138,20 +138,20 @@ static void reader_notify(struct cache_reader *r)
     }
 }
 
-static void reader_join(struct cache_reader *r, struct cache_answer *a)
+static void reader_join(struct cache_reader *r, struct cache_entry *a)
 {
     atomic_fetch_add_explicit(&a->refs, 1, memory_order_relaxed);
     r->entry = a;
-    r->was_stored = a->status == CACHE_WHOLE;
+    r->was_stored = a->status == CACHE_COMPLETE;
     list_push_back(&a->readers, &r->link);
-    if (a->n > 0 || a->status != CACHE_MORE) {
+    if (a->n > 0 || a->status != CACHE_PENDING) {
         reader_notify(r);
     }
 }
 
-static struct cache_answer *entry_new(const uint8_t key[CACHE_KEY_BYTES])
+static struct cache_entry *entry_new(const uint8_t key[CACHE_KEY_BYTES])
 {
-    struct cache_answer *a = mem_zalloc(sizeof *a);
+    struct cache_entry *a = mem_zalloc(sizeof *a);
 
     memcpy(a->key, key, CACHE_KEY_BYTES);
     list_init(&a->link);
@@ -162,25 +162,26 @@ static struct cache_answer *entry_new(const uint8_t key[CACHE_KEY_BYTES])
 }
 
 /* Returns a usable entry, complete or in flight, and unlinks a stale one. The lock must be held. */
-static struct cache_answer *cache_find(struct cache *c, const uint8_t key[CACHE_KEY_BYTES],
-                                       int64_t now_ms, bool fresh, struct cache_answer **ret_stale)
+static struct cache_entry *cache_find(struct cache *c, const uint8_t key[CACHE_KEY_BYTES],
+                                      int64_t now_ms, bool fresh, struct cache_entry **ret_stale)
 {
-    struct cache_answer *a = *cache_slot(c, key);
+    struct cache_entry *a = *cache_slot(c, key);
 
-    if (a != NULL && ((a->status == CACHE_WHOLE && (fresh || a->until_ms <= now_ms)) ||
-                      (a->loading && (fresh || kept_is_slow(c->disk))))) {
+    if (a != NULL && ((a->status == CACHE_COMPLETE && (fresh || a->until_ms <= now_ms)) ||
+                      (a->loading && (fresh || disk_cache_is_slow(c->disk))))) {
         *ret_stale = cache_unlink(c, a) ? a : NULL;
         a = NULL;
     }
     return a;
 }
 
-enum cache_got cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                         bool fresh, struct mailbox *m, void (*on_update)(void *owner), void *owner,
-                         struct cache_answer **ret_fill, struct cache_reader **ret_reader)
+enum cache_get_result cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
+                                bool fresh, struct mailbox *m, void (*on_update)(void *owner),
+                                void *owner, struct cache_entry **ret_fill,
+                                struct cache_reader **ret_reader)
 {
     struct cache_reader *r = reader_new(c, m, on_update, owner);
-    struct cache_answer *created = entry_new(key), *stale = NULL, *a;
+    struct cache_entry *created = entry_new(key), *stale = NULL, *a;
     bool loading = false;
 
     cache_lock(c);
@@ -188,7 +189,8 @@ enum cache_got cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], in
     if (a == NULL) {
         created->in_table = true;
         *cache_slot(c, key) = created;
-        loading = created->loading = !fresh && c->disk != NULL && kept_has(c->disk, key, now_ms);
+        loading = created->loading =
+            !fresh && c->disk != NULL && disk_cache_has(c->disk, key, now_ms);
     }
     if (a != NULL || loading) {
         reader_join(r, a != NULL ? a : created);
@@ -217,17 +219,17 @@ struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYT
                                 void (*on_update)(void *owner), void *owner, int64_t *ret_until_ms)
 {
     struct cache_reader *r = reader_new(c, m, on_update, owner);
-    struct cache_answer *a;
+    struct cache_entry *a;
 
     r->for_peer = true;
     cache_lock(c);
     a = *cache_slot(c, key);
-    if (a != NULL && (a->status == CACHE_WHOLE ? a->until_ms <= now_ms
-                                               : complete_only || a->remote || a->loading)) {
+    if (a != NULL && (a->status == CACHE_COMPLETE ? a->until_ms <= now_ms
+                                                  : complete_only || a->remote || a->loading)) {
         a = NULL;
     }
     if (a != NULL) {
-        *ret_until_ms = a->status == CACHE_WHOLE ? a->until_ms : 0;
+        *ret_until_ms = a->status == CACHE_COMPLETE ? a->until_ms : 0;
         reader_join(r, a);
     }
     cache_unlock(c);
@@ -240,13 +242,13 @@ struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYT
 
 /* --- filling --- */
 
-void cache_begin(struct cache *c, struct cache_answer *a, const struct cache_source *s)
+void cache_begin(struct cache *c, struct cache_entry *a, const struct cache_source *s)
 {
     (void)c; /* No lock: readers use it only after bytes have been published. */
     a->source = *s;
 }
 
-void cache_entry_append(struct cache_answer *a, const char *p, size_t n)
+void cache_entry_append(struct cache_entry *a, const char *p, size_t n)
 {
     while (n > 0) {
         struct cache_segment *last = a->last;
@@ -278,14 +280,14 @@ void cache_entry_append(struct cache_answer *a, const char *p, size_t n)
 }
 
 /* The lock must be held. */
-static void entry_notify(struct cache_answer *a)
+static void entry_notify(struct cache_entry *a)
 {
     for (struct list *l = a->readers.next; l != &a->readers; l = l->next) {
         reader_notify(LIST_ENTRY(l, struct cache_reader, link));
     }
 }
 
-bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q)
+bool cache_add(struct cache *c, struct cache_entry *a, const struct chunkq *q)
 {
     bool wanted = true, unlinked = false;
 
@@ -294,9 +296,9 @@ bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q)
     }
     cache_lock(c);
     a->n += q->n_bytes;
-    if (a->n > CACHE_ANSWER_BYTES) {
+    if (a->n > CACHE_ENTRY_BYTES) {
         unlinked = cache_unlink(c, a);
-        wanted = !list_empty(&a->readers) && a->n <= CACHE_ALONG_BYTES;
+        wanted = !list_empty(&a->readers) && a->n <= CACHE_SHARED_BYTES;
     }
     entry_notify(a);
     cache_unlock(c);
@@ -306,7 +308,7 @@ bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q)
     return wanted;
 }
 
-void cache_copies(struct cache *c, struct cache_answer *a)
+void cache_mark_remote(struct cache *c, struct cache_entry *a)
 {
     cache_lock(c);
     a->remote = true;
@@ -314,7 +316,7 @@ void cache_copies(struct cache *c, struct cache_answer *a)
     cache_unlock(c);
 }
 
-bool cache_is_read(struct cache *c, struct cache_answer *a)
+bool cache_has_readers(struct cache *c, struct cache_entry *a)
 {
     bool is;
 
@@ -324,16 +326,16 @@ bool cache_is_read(struct cache *c, struct cache_answer *a)
     return is;
 }
 
-void cache_finish(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms)
+void cache_finish(struct cache *c, struct cache_entry *a, enum cache_status state, int64_t until_ms)
 {
-    struct cache_answer *old;
+    struct cache_entry *old;
     bool unlinked = false;
 
     cache_lock(c);
     a->status = state;
     a->until_ms = until_ms;
     a->loading = false;
-    if (state == CACHE_WHOLE && until_ms > 0 && a->in_table) {
+    if (state == CACHE_COMPLETE && until_ms > 0 && a->in_table) {
         list_push_back(&c->stored, &a->link);
         c->counts.bytes += a->alloc;
         c->counts.entries++;
@@ -353,20 +355,20 @@ void cache_finish(struct cache *c, struct cache_answer *a, enum cache_news state
 
 /* --- finishing --- */
 
-void cache_end(struct cache *c, struct cache_answer *a, int64_t until_ms)
+void cache_end(struct cache *c, struct cache_entry *a, int64_t until_ms)
 {
-    if (c->disk != NULL && until_ms > 0 && a->n <= CACHE_ANSWER_BYTES) {
+    if (c->disk != NULL && until_ms > 0 && a->n <= CACHE_ENTRY_BYTES) {
         cache_write(c, a, until_ms);
     }
-    cache_finish(c, a, CACHE_WHOLE, until_ms);
+    cache_finish(c, a, CACHE_COMPLETE, until_ms);
 }
 
-void cache_drop(struct cache *c, struct cache_answer *a, bool failed)
+void cache_drop(struct cache *c, struct cache_entry *a, bool failed)
 {
-    cache_finish(c, a, failed ? CACHE_BROKEN : CACHE_LEFT, 0);
+    cache_finish(c, a, failed ? CACHE_FAILED : CACHE_ABANDONED, 0);
 }
 
-void cache_copy(const struct cache_answer *a, struct chunkq *out)
+void cache_copy(const struct cache_entry *a, struct chunkq *out)
 {
     for (struct cache_segment *p = a->first; p != NULL; p = atomic_load(&p->next)) {
         chunkq_add_copy(out, p->data, p->n);
@@ -396,15 +398,15 @@ static void reader_deliver(struct letter *l)
     r->on_update(r->owner);
 }
 
-enum cache_news cache_read(struct cache_reader *r, bool whole, struct chunkq *out)
+enum cache_status cache_read(struct cache_reader *r, bool whole, struct chunkq *out)
 {
-    struct cache_answer *a = r->entry;
-    enum cache_news status;
+    struct cache_entry *a = r->entry;
+    enum cache_status status;
     size_t n;
 
     cache_lock(r->cache);
-    status = r->for_peer && a->remote && a->status != CACHE_WHOLE ? CACHE_LEFT : a->status;
-    n = whole && status != CACHE_WHOLE ? 0 : a->n;
+    status = r->for_peer && a->remote && a->status != CACHE_COMPLETE ? CACHE_ABANDONED : a->status;
+    n = whole && status != CACHE_COMPLETE ? 0 : a->n;
     cache_unlock(r->cache);
     if (r->segment == NULL) {
         r->segment = a->first;
@@ -429,7 +431,7 @@ const struct cache_source *cache_source(const struct cache_reader *r)
     return &r->entry->source;
 }
 
-bool cache_was_kept(const struct cache_reader *r)
+bool cache_was_stored(const struct cache_reader *r)
 {
     return r->was_stored || atomic_load(&r->entry->loaded);
 }

@@ -17,8 +17,8 @@
 #include "base/net/mailbox.h"
 
 #define CACHE_KEY_BYTES    32
-#define CACHE_ANSWER_BYTES (1u << 20)  /* Larger responses are not cached. */
-#define CACHE_ALONG_BYTES  (32u << 20) /* Beyond this, coalesced readers are cut off too. */
+#define CACHE_ENTRY_BYTES  (1u << 20)  /* Larger responses are not cached. */
+#define CACHE_SHARED_BYTES (32u << 20) /* Beyond this, coalesced readers are cut off too. */
 #define CACHE_NAME_BYTES   256
 
 struct cache;
@@ -27,23 +27,24 @@ void cache_free(struct cache *c); /* No writer or reader may remain. */
 struct disk_cache;
 /* Adds a disk tier, which the cache then owns. Entries are written through to it. A reader sees a
  * load from disk like an entry that another request is filling. */
-void cache_keep_on(struct cache *c, struct disk_cache *disk);
+void cache_attach_disk(struct cache *c, struct disk_cache *disk);
 
 /* The provider and model that produced a response, and when. */
 struct cache_source {
     char provider[CACHE_NAME_BYTES], model[CACHE_NAME_BYTES];
     int64_t at_ms;
 };
-struct cache_answer;
+struct cache_entry;
 struct cache_reader;
 
-enum cache_got { CACHE_FILL, CACHE_READ };
+enum cache_get_result { CACHE_FILL, CACHE_READ };
 /* Looks up @key. With @fresh, a stored response is discarded, but one in flight is still joined. On
  * CACHE_FILL the caller must fill *@ret_fill. On CACHE_READ it gets *@ret_reader, and @on_update is
  * called through @m when there is more to read, never from inside a call. */
-enum cache_got cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
-                         bool fresh, struct mailbox *m, void (*on_update)(void *owner), void *owner,
-                         struct cache_answer **ret_fill, struct cache_reader **ret_reader);
+enum cache_get_result cache_get(struct cache *c, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms,
+                                bool fresh, struct mailbox *m, void (*on_update)(void *owner),
+                                void *owner, struct cache_entry **ret_fill,
+                                struct cache_reader **ret_reader);
 
 /* Opens a reader on behalf of another node, or returns NULL. It reads a complete entry or, unless
  * @complete_only, one that this node is filling from a provider. *@ret_until_ms is the expiry of a
@@ -53,37 +54,37 @@ struct cache_reader *cache_join(struct cache *c, const uint8_t key[CACHE_KEY_BYT
                                 void (*on_update)(void *owner), void *owner, int64_t *ret_until_ms);
 
 /* --- filling; cache_end() and cache_drop() release the entry --- */
-void cache_begin(struct cache *c, struct cache_answer *a, const struct cache_source *s);
+void cache_begin(struct cache *c, struct cache_entry *a, const struct cache_source *s);
 /* Appends @q. Returns false if the response is too large to cache and no reader can use it. */
-bool cache_add(struct cache *c, struct cache_answer *a, const struct chunkq *q);
-bool cache_is_read(struct cache *c, struct cache_answer *a);
+bool cache_add(struct cache *c, struct cache_entry *a, const struct chunkq *q);
+bool cache_has_readers(struct cache *c, struct cache_entry *a);
 /* Marks @a as a copy of another node's entry, so that other nodes do not wait for it here. */
-void cache_copies(struct cache *c, struct cache_answer *a);
+void cache_mark_remote(struct cache *c, struct cache_entry *a);
 /* Completes the entry. If @until_ms is 0, current readers get it but it is not stored. */
-void cache_end(struct cache *c, struct cache_answer *a, int64_t until_ms);
+void cache_end(struct cache *c, struct cache_entry *a, int64_t until_ms);
 /* Abandons the entry. @failed means that the provider failed, so retrying one by one is
  * pointless. */
-void cache_drop(struct cache *c, struct cache_answer *a, bool failed);
+void cache_drop(struct cache *c, struct cache_entry *a, bool failed);
 /* Appends the bytes added so far to @out. Only the writer may call this. */
-void cache_copy(const struct cache_answer *a, struct chunkq *out);
+void cache_copy(const struct cache_entry *a, struct chunkq *out);
 
 /* --- reading --- */
-enum cache_news {
-    CACHE_MORE,   /* More data will follow. */
-    CACHE_WHOLE,  /* The whole response has been read. */
-    CACHE_BROKEN, /* The provider failed, before or during the response. */
-    CACHE_LEFT    /* The writer left; one of the readers may fill the entry. */
+enum cache_status {
+    CACHE_PENDING,  /* More data will follow. */
+    CACHE_COMPLETE, /* The whole response has been read. */
+    CACHE_FAILED,   /* The provider failed, before or during the response. */
+    CACHE_ABANDONED /* The writer left; one of the readers may fill the entry. */
 };
 /* Appends unread bytes to @out. With @whole, appends nothing until the entry is complete. */
-enum cache_news cache_read(struct cache_reader *r, bool whole, struct chunkq *out);
+enum cache_status cache_read(struct cache_reader *r, bool whole, struct chunkq *out);
 /* Valid once some bytes have been read. */
 const struct cache_source *cache_source(const struct cache_reader *r);
-bool cache_was_kept(const struct cache_reader *r); /* It was a hit, not a coalesced request. */
+bool cache_was_stored(const struct cache_reader *r); /* It was a hit, not a coalesced request. */
 /* A reader that has waited this long for a load from disk calls cache_disk_timed_out() and repeats
  * its lookup. */
 #define CACHE_DISK_MS 200
-bool cache_is_loaded(const struct cache_reader *r);
-void cache_waited(const struct cache_reader *r);
+bool cache_is_loading(const struct cache_reader *r);
+void cache_disk_timed_out(const struct cache_reader *r);
 void cache_close(struct cache_reader *r); /* Stops on_update(). NULL is fine. */
 
 struct cache_counts {

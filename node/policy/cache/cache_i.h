@@ -7,7 +7,7 @@
 
 #include "base/list.h"
 #include "node/policy/cache/cache.h"
-#include "node/policy/cache/kept.h"
+#include "node/policy/cache/disk_cache.h"
 
 /* Bytes below the entry's `n` never change, so they are read without the lock. */
 struct cache_segment {
@@ -15,10 +15,10 @@ struct cache_segment {
     size_t n, cap; /* Only the writer changes these. */
     char data[];
 };
-struct cache_answer {
+struct cache_entry {
     uint8_t key[CACHE_KEY_BYTES];
-    struct cache_answer *next; /* The next entry in the bucket. */
-    struct list link;          /* In the list of stored entries, oldest first. */
+    struct cache_entry *next; /* The next entry in the bucket. */
+    struct list link;         /* In the list of stored entries, oldest first. */
     struct list readers;
     struct cache_source source;
     struct cache_segment *first, *last;
@@ -26,7 +26,7 @@ struct cache_answer {
     size_t n;     /* Bytes published to readers. */
     size_t alloc; /* Bytes of memory used. */
     int64_t until_ms;
-    enum cache_news status;
+    enum cache_status status;
     bool in_table;       /* Lookups can find it. */
     bool remote;         /* It is copied from another node. */
     bool loading;        /* It is being read from disk. */
@@ -36,7 +36,7 @@ struct cache_reader {
     struct letter letter;
     struct list link;
     struct cache *cache;
-    struct cache_answer *entry;
+    struct cache_entry *entry;
     struct mailbox *mailbox;
     void (*on_update)(void *owner);
     void *owner; /* NULL if closed while a notification is in flight. */
@@ -48,7 +48,7 @@ struct cache_reader {
 struct cache {
     struct disk_cache *disk; /* NULL without a disk tier. */
     pthread_mutex_t mutex;
-    struct cache_answer **buckets;
+    struct cache_entry **buckets;
     size_t n_buckets;
     struct list stored;
     uint64_t bytes_max;
@@ -58,12 +58,13 @@ struct cache {
 void cache_lock(struct cache *c);
 void cache_unlock(struct cache *c);
 /* Appends bytes without publishing them to readers. */
-void cache_entry_append(struct cache_answer *a, const char *p, size_t n);
+void cache_entry_append(struct cache_entry *a, const char *p, size_t n);
 /* Sets the final status, notifies the readers and releases the writer's reference. */
-void cache_finish(struct cache *c, struct cache_answer *a, enum cache_news state, int64_t until_ms);
+void cache_finish(struct cache *c, struct cache_entry *a, enum cache_status state,
+                  int64_t until_ms);
 
 /* Defined in cache_tier.c. */
-void cache_write(struct cache *c, const struct cache_answer *a, int64_t until_ms);
-void cache_load(struct cache *c, struct cache_answer *a); /* Fills @a from disk. */
+void cache_write(struct cache *c, const struct cache_entry *a, int64_t until_ms);
+void cache_load(struct cache *c, struct cache_entry *a); /* Fills @a from disk. */
 
 #endif /* NODE_POLICY_CACHE_CACHE_I_H_ */

@@ -6,30 +6,30 @@
 #include "base/metrics.h"
 #include "node/policy/cache/cache_i.h"
 
-void cache_keep_on(struct cache *c, struct disk_cache *disk)
+void cache_attach_disk(struct cache *c, struct disk_cache *disk)
 {
     c->disk = disk;
 }
 
 struct cache_job {
-    struct kept_job job;
+    struct disk_cache_job job;
     struct cache *cache;
-    struct cache_answer *entry; /* The entry that a read fills. */
+    struct cache_entry *entry; /* The entry that a read fills. */
 };
 
-static struct cache_job *cache_job_new(struct cache *c, const struct cache_answer *a,
-                                       void (*done)(struct kept_job *j, bool ok))
+static struct cache_job *cache_job_new(struct cache *c, const struct cache_entry *a,
+                                       void (*done)(struct disk_cache_job *j, bool ok))
 {
     struct cache_job *j = mem_zalloc(sizeof *j);
 
     j->cache = c;
     j->job.done = done;
     memcpy(j->job.key, a->key, sizeof j->job.key);
-    buf_init(&j->job.text, CACHE_ANSWER_BYTES);
+    buf_init(&j->job.text, CACHE_ENTRY_BYTES);
     return j;
 }
 
-static void cache_job_free(struct kept_job *job, bool ok)
+static void cache_job_free(struct disk_cache_job *job, bool ok)
 {
     struct cache_job *j = CONTAINER_OF(job, struct cache_job, job);
 
@@ -38,7 +38,7 @@ static void cache_job_free(struct kept_job *job, bool ok)
     mem_free(j);
 }
 
-void cache_write(struct cache *c, const struct cache_answer *a, int64_t until_ms)
+void cache_write(struct cache *c, const struct cache_entry *a, int64_t until_ms)
 {
     struct cache_job *j = cache_job_new(c, a, cache_job_free);
 
@@ -47,15 +47,15 @@ void cache_write(struct cache *c, const struct cache_answer *a, int64_t until_ms
     for (const struct cache_segment *p = a->first; p != NULL; p = atomic_load(&p->next)) {
         buf_add(&j->job.text, p->data, p->n);
     }
-    if (!kept_write(c->disk, &j->job)) {
+    if (!disk_cache_write(c->disk, &j->job)) {
         cache_job_free(&j->job, false);
     }
 }
 
-static void cache_on_loaded(struct kept_job *job, bool ok)
+static void cache_on_loaded(struct disk_cache_job *job, bool ok)
 {
     struct cache_job *j = CONTAINER_OF(job, struct cache_job, job);
-    struct cache_answer *a = j->entry;
+    struct cache_entry *a = j->entry;
 
     if (ok) {
         metric_inc(METRIC_cache_disk_hits_total);
@@ -66,11 +66,11 @@ static void cache_on_loaded(struct kept_job *job, bool ok)
         a->n = job->text.n;
         cache_unlock(j->cache);
     }
-    cache_finish(j->cache, a, ok ? CACHE_WHOLE : CACHE_LEFT, job->until_ms);
+    cache_finish(j->cache, a, ok ? CACHE_COMPLETE : CACHE_ABANDONED, job->until_ms);
     cache_job_free(job, ok);
 }
 
-void cache_load(struct cache *c, struct cache_answer *a)
+void cache_load(struct cache *c, struct cache_entry *a)
 {
     struct cache_job *j = cache_job_new(c, a, cache_on_loaded);
 
@@ -78,7 +78,7 @@ void cache_load(struct cache *c, struct cache_answer *a)
     disk_cache_read(c->disk, &j->job);
 }
 
-bool cache_is_loaded(const struct cache_reader *r)
+bool cache_is_loading(const struct cache_reader *r)
 {
     bool is;
 
@@ -88,9 +88,9 @@ bool cache_is_loaded(const struct cache_reader *r)
     return is;
 }
 
-void cache_waited(const struct cache_reader *r)
+void cache_disk_timed_out(const struct cache_reader *r)
 {
-    if (cache_is_loaded(r)) {
-        kept_slow(r->cache->disk);
+    if (cache_is_loading(r)) {
+        disk_cache_mark_slow(r->cache->disk);
     }
 }

@@ -404,7 +404,7 @@ bool equivalence_possible(struct slice a, struct slice b)
 {
     struct question x, y;
 
-    if (a.n > ALIKE_BYTES_MAX || b.n > ALIKE_BYTES_MAX) {
+    if (a.n > QUESTION_BYTES_MAX || b.n > QUESTION_BYTES_MAX) {
         return false;
     }
     equivalence_read(a, &x);

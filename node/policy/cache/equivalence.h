@@ -9,7 +9,7 @@
 
 #include "base/slice.h"
 
-#define ALIKE_BYTES_MAX 1000 /* Longer questions hold too many facts to compare. */
+#define QUESTION_BYTES_MAX 1000 /* Longer questions hold too many facts to compare. */
 
 /* Returns false if the questions differ in a way that would change the response. */
 bool equivalence_possible(struct slice a, struct slice b);

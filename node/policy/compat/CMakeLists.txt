@@ -1,3 +1,3 @@
 q_library(node_compat
-  SOURCES compat_path.c habit.c compat_body.c compat_config.c
+  SOURCES compat_path.c compat.c compat_body.c compat_config.c
   LINKS base)

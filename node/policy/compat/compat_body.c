@@ -4,9 +4,9 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/money.h"
-#include "node/policy/compat/habit.h"
+#include "node/policy/compat/compat.h"
 
-void habit_names_read(const struct habits *h, yyjson_val *array, struct habit_names *ret)
+void compat_read_names(const struct compat_options *h, yyjson_val *array, struct compat_names *ret)
 {
     yyjson_val *v;
     size_t i, n;
@@ -14,13 +14,13 @@ void habit_names_read(const struct habits *h, yyjson_val *array, struct habit_na
     yyjson_arr_foreach(array, i, n, v)
     {
         struct slice name = json_slice(yyjson_is_obj(v) ? yyjson_obj_get(v, "model") : v);
-        if (name.n > 0 && name.n <= 256 && ret->n < HABIT_NAMES_MAX) {
+        if (name.n > 0 && name.n <= 256 && ret->n < COMPAT_NAMES_MAX) {
             ret->v[ret->n++] = arena_slice(h->arena, name);
         }
     }
 }
 
-void habit_guards(struct habits *h, const char *param, yyjson_val *list)
+void compat_add_guardrails(struct compat_options *h, const char *param, yyjson_val *list)
 {
     yyjson_val *v;
     size_t i, n;
@@ -35,8 +35,8 @@ void habit_guards(struct habits *h, const char *param, yyjson_val *list)
             /* Portkey's "default.regexMatch" is a check. */
             name = check ? SLICE("") : json_slice(key);
         }
-        if (name.n == 0 || name.n > NAME_BYTES_MAX || h->guards.n == HABIT_NAMES_MAX) {
-            habit_refuse(h, param, "expected a list of configured guardrail names");
+        if (name.n == 0 || name.n > NAME_BYTES_MAX || h->guards.n == COMPAT_NAMES_MAX) {
+            compat_reject(h, param, "expected a list of configured guardrail names");
             return;
         }
         h->guards.v[h->guards.n++] = arena_slice(h->arena, name);
@@ -44,9 +44,9 @@ void habit_guards(struct habits *h, const char *param, yyjson_val *list)
     }
 }
 
-static void body_guardrails(struct habits *h, yyjson_val *v)
+static void body_guardrails(struct compat_options *h, yyjson_val *v)
 {
-    habit_guards(h, "guardrails", v);
+    compat_add_guardrails(h, "guardrails", v);
 }
 
 static struct slice body_number(yyjson_val *v)
@@ -55,17 +55,17 @@ static struct slice body_number(yyjson_val *v)
 }
 
 /* Parses a dollar amount, given as a number or a string. */
-static int64_t body_price(struct habits *h, yyjson_val *v, int decimals)
+static int64_t body_price(struct compat_options *h, yyjson_val *v, int decimals)
 {
     i128 pusd = INT64_MAX;
 
     if (v != NULL && (amount_parse_number(body_number(v), decimals, &pusd) != 0 || pusd < 0)) {
-        habit_refuse(h, "provider.max_price", "expected amounts in US dollars");
+        compat_reject(h, "provider.max_price", "expected amounts in US dollars");
     }
     return i128_to_i64_sat(pusd);
 }
 
-static void body_max_price(struct habits *h, yyjson_val *v)
+static void body_max_price(struct compat_options *h, yyjson_val *v)
 {
     yyjson_val *input = yyjson_obj_get(v, "prompt"), *output = yyjson_obj_get(v, "completion");
     yyjson_val *request = yyjson_obj_get(v, "request");
@@ -75,8 +75,8 @@ static void body_max_price(struct habits *h, yyjson_val *v)
         return;
     }
     if (!yyjson_is_obj(v) || yyjson_obj_size(v) > (size_t)known) {
-        habit_refuse(h, "provider.max_price",
-                     "only prompt, completion and request limits are supported");
+        compat_reject(h, "provider.max_price",
+                      "only prompt, completion and request limits are supported");
     }
     h->max_price.is_said = known > 0;
     h->max_price.input_pusd = body_price(h, input, 6); /* Per million tokens. */
@@ -84,32 +84,32 @@ static void body_max_price(struct habits *h, yyjson_val *v)
     h->max_price.request_pusd = body_price(h, request, 12);
 }
 
-static void body_sort(struct habits *h, yyjson_val *v)
+static void body_sort(struct compat_options *h, yyjson_val *v)
 {
     yyjson_val *by = yyjson_is_obj(v) ? yyjson_obj_get(v, "by") : v;
 
-    h->sort = yyjson_equals_str(by, "price") ? HABIT_BY_PRICE
+    h->sort = yyjson_equals_str(by, "price") ? COMPAT_BY_PRICE
               : yyjson_equals_str(by, "latency") || yyjson_equals_str(by, "throughput")
-                  ? HABIT_BY_LATENCY
-                  : HABIT_UNSORTED;
-    if (v != NULL && h->sort == HABIT_UNSORTED) {
-        habit_ignore(h, "provider.sort");
+                  ? COMPAT_BY_LATENCY
+                  : COMPAT_UNSORTED;
+    if (v != NULL && h->sort == COMPAT_UNSORTED) {
+        compat_ignore(h, "provider.sort");
     } else if (yyjson_equals_str(yyjson_obj_get(v, "partition"), "none")) {
-        habit_ignore(h, "provider.sort.partition");
+        compat_ignore(h, "provider.sort.partition");
     }
 }
 
 /* Reads OpenRouter's `provider` object. */
-static void body_provider(struct habits *h, yyjson_val *v)
+static void body_provider(struct compat_options *h, yyjson_val *v)
 {
     static const char *const required_labels[][2] = {{"zdr", "zdr"},
                                                      {"enforce_distillable_text", "distillable"}};
     static const char *const optional[] = {"require_parameters", "preferred_min_throughput",
                                            "preferred_max_latency"};
 
-    habit_names_read(h, yyjson_obj_get(v, "order"), &h->order);
-    habit_names_read(h, yyjson_obj_get(v, "only"), &h->only);
-    habit_names_read(h, yyjson_obj_get(v, "ignore"), &h->ignore);
+    compat_read_names(h, yyjson_obj_get(v, "order"), &h->order);
+    compat_read_names(h, yyjson_obj_get(v, "only"), &h->only);
+    compat_read_names(h, yyjson_obj_get(v, "ignore"), &h->ignore);
     h->exact = yyjson_is_false(yyjson_obj_get(v, "allow_fallbacks"));
     for (size_t i = 0; i < ARRAY_LEN(required_labels); i++) {
         if (yyjson_is_true(yyjson_obj_get(v, required_labels[i][0]))) {
@@ -120,19 +120,19 @@ static void body_provider(struct habits *h, yyjson_val *v)
         h->wants[h->n_wants++] = SLICE("no_training");
     }
     if (yyjson_arr_size(yyjson_obj_get(v, "quantizations")) > 0) {
-        habit_refuse(h, "provider.quantizations",
-                     "no provider is known to guarantee a quantization");
+        compat_reject(h, "provider.quantizations",
+                      "no provider is known to guarantee a quantization");
     }
     body_max_price(h, yyjson_obj_get(v, "max_price"));
     body_sort(h, yyjson_obj_get(v, "sort"));
     for (size_t i = 0; i < ARRAY_LEN(optional); i++) {
         if (yyjson_obj_get(v, optional[i]) != NULL) {
-            habit_ignore(h, arena_join(h->arena, SLICE("provider."), slice_str(optional[i])));
+            compat_ignore(h, arena_join(h->arena, SLICE("provider."), slice_str(optional[i])));
         }
     }
 }
 
-static void body_plugins(struct habits *h, yyjson_val *v)
+static void body_plugins(struct compat_options *h, yyjson_val *v)
 {
     yyjson_val *plugin;
     size_t i, n;
@@ -141,17 +141,18 @@ static void body_plugins(struct habits *h, yyjson_val *v)
     {
         struct slice id = json_slice(yyjson_obj_get(plugin, "id"));
         if (slice_eq(id, SLICE("response-healing")) || slice_eq(id, SLICE("context-compression"))) {
-            habit_ignore(h, arena_join(h->arena, SLICE("plugins."), id));
+            compat_ignore(h, arena_join(h->arena, SLICE("plugins."), id));
         } else {
-            habit_refuse(h, "plugins",
-                         "this plugin is not supported, and ignoring it would change the response");
+            compat_reject(
+                h, "plugins",
+                "this plugin is not supported, and ignoring it would change the response");
         }
     }
 }
 
 /* Reads tags from `metadata`. Returns true to remove it if it has values other than strings, which
  * LiteLLM allows and OpenAI does not. */
-static bool body_metadata(struct habits *h, yyjson_val *v)
+static bool body_metadata(struct compat_options *h, yyjson_val *v)
 {
     yyjson_val *tags = yyjson_obj_get(v, "tags"), *tag, *key, *value;
     bool all_strings = true;
@@ -161,31 +162,31 @@ static bool body_metadata(struct habits *h, yyjson_val *v)
     {
         all_strings = all_strings && yyjson_is_str(value);
         if (yyjson_is_str(value) && !yyjson_equals_str(key, "session_id")) {
-            habit_tag(h, json_slice(key), json_slice(value));
+            compat_add_tag(h, json_slice(key), json_slice(value));
         }
     }
     yyjson_arr_foreach(tags, i, n, tag)
     {
         if (yyjson_is_str(tag)) {
-            habit_tag(h, json_slice(tag), SLICE("true"));
+            compat_add_tag(h, json_slice(tag), SLICE("true"));
         }
     }
-    habit_text(h, json_slice(yyjson_obj_get(v, "session_id")), &h->session);
+    compat_set_once(h, json_slice(yyjson_obj_get(v, "session_id")), &h->session);
     return !all_strings;
 }
 
-static void body_cache(struct habits *h, yyjson_val *v)
+static void body_cache(struct compat_options *h, yyjson_val *v)
 {
     if (yyjson_is_true(yyjson_obj_get(v, "no-store"))) {
         h->cache = "off";
     } else if (yyjson_is_true(yyjson_obj_get(v, "no-cache"))) {
         h->cache = "refresh";
     } else {
-        habit_ignore(h, "cache");
+        compat_ignore(h, "cache");
     }
 }
 
-static void body_retries(struct habits *h, yyjson_val *v)
+static void body_retries(struct compat_options *h, yyjson_val *v)
 {
     uint64_t n;
 
@@ -194,22 +195,22 @@ static void body_retries(struct habits *h, yyjson_val *v)
     }
 }
 
-static void body_timeout(struct habits *h, yyjson_val *v)
+static void body_timeout(struct compat_options *h, yyjson_val *v)
 {
-    habit_header(h, SLICE("x-litellm-timeout"), body_number(v));
+    compat_read_header(h, SLICE("x-litellm-timeout"), body_number(v));
 }
 
-static void body_session(struct habits *h, yyjson_val *v)
+static void body_session(struct compat_options *h, yyjson_val *v)
 {
-    habit_text(h, json_slice(v), &h->session);
+    compat_set_once(h, json_slice(v), &h->session);
 }
 
-static void body_models(struct habits *h, yyjson_val *v)
+static void body_models(struct compat_options *h, yyjson_val *v)
 {
-    habit_names_read(h, v, &h->models);
+    compat_read_names(h, v, &h->models);
 }
 
-static void body_usage(struct habits *h, yyjson_val *v)
+static void body_usage(struct compat_options *h, yyjson_val *v)
 {
     h->include_cost = yyjson_is_true(yyjson_obj_get(v, "include"));
 }
@@ -217,7 +218,8 @@ static void body_usage(struct habits *h, yyjson_val *v)
 /* The top-level members that are addressed to a gateway. */
 static const struct body_member {
     const char *name;
-    void (*read)(struct habits *h, yyjson_val *v); /* If NULL, `why` rejects it or it is ignored. */
+    void (*read)(struct compat_options *h,
+                 yyjson_val *v); /* If NULL, `why` rejects it or it is ignored. */
     const char *why;
 } body_members[] = {
     {"models", body_models, NULL},
@@ -239,7 +241,7 @@ static const struct body_member {
 };
 
 /* Returns true if the member is consumed here and must not be forwarded. */
-static bool body_take(struct habits *h, struct slice name, yyjson_val *value)
+static bool body_take(struct compat_options *h, struct slice name, yyjson_val *value)
 {
     for (size_t i = 0; i < ARRAY_LEN(body_members); i++) {
         const struct body_member *m = &body_members[i];
@@ -252,9 +254,9 @@ static bool body_take(struct habits *h, struct slice name, yyjson_val *value)
         if (m->read != NULL) {
             m->read(h, value);
         } else if (m->why != NULL) {
-            habit_refuse(h, m->name, m->why);
+            compat_reject(h, m->name, m->why);
         } else {
-            habit_ignore(h, m->name);
+            compat_ignore(h, m->name);
         }
         return true;
     }
@@ -262,12 +264,12 @@ static bool body_take(struct habits *h, struct slice name, yyjson_val *value)
         return body_metadata(h, value);
     }
     if (slice_eq(name, SLICE("user"))) {
-        habit_text(h, json_slice(value), &h->user);
+        compat_set_once(h, json_slice(value), &h->user);
     }
     return false;
 }
 
-bool habit_body(struct habits *h, struct slice body, struct buf *out)
+bool compat_read_body(struct compat_options *h, struct slice body, struct buf *out)
 {
     yyjson_val *root, *key, *value;
     yyjson_doc *doc = NULL;

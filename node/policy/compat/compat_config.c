@@ -8,14 +8,14 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/policy/compat/habit.h"
+#include "node/policy/compat/compat.h"
 
 #define CONFIG_DEPTH_MAX 4
 
-static void config_route(struct habits *h, yyjson_val *config, unsigned depth);
+static void config_route(struct compat_options *h, yyjson_val *config, unsigned depth);
 
 /* Reports parameter overrides as ignored. Only a target's model override is supported. */
-static void config_params(struct habits *h, yyjson_val *config, bool is_target)
+static void config_params(struct compat_options *h, yyjson_val *config, bool is_target)
 {
     static const char *const names[] = {"override_params", "default_params", "drop_params"};
 
@@ -28,12 +28,12 @@ static void config_params(struct habits *h, yyjson_val *config, bool is_target)
         }
         name = arena_join(h->arena, SLICE("x-portkey-config."), slice_str(names[i]));
         if (strstr(h->ignored, name) == NULL) {
-            habit_ignore(h, name);
+            compat_ignore(h, name);
         }
     }
 }
 
-static void config_options(struct habits *h, yyjson_val *config)
+static void config_options(struct compat_options *h, yyjson_val *config)
 {
     static const char *const guards[] = {"input_guardrails", "output_guardrails"};
     static const char *const safety[] = {"before_request_hooks", "after_request_hooks"};
@@ -42,21 +42,22 @@ static void config_options(struct habits *h, yyjson_val *config)
     yyjson_val *timeout = yyjson_obj_get(config, "request_timeout");
 
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
-        habit_guards(h, arena_join(h->arena, SLICE("x-portkey-config."), slice_str(guards[i])),
-                     yyjson_obj_get(config, guards[i]));
+        compat_add_guardrails(
+            h, arena_join(h->arena, SLICE("x-portkey-config."), slice_str(guards[i])),
+            yyjson_obj_get(config, guards[i]));
     }
     for (size_t i = 0; i < ARRAY_LEN(safety); i++) {
         if (yyjson_arr_size(yyjson_obj_get(config, safety[i])) > 0) {
-            habit_refuse(h, arena_join(h->arena, SLICE("x-portkey-config."), slice_str(safety[i])),
-                         "this check is not available; use a guardrail instead");
+            compat_reject(h, arena_join(h->arena, SLICE("x-portkey-config."), slice_str(safety[i])),
+                          "this check is not available; use a guardrail instead");
         }
     }
     if (yyjson_obj_get(config, "custom_host") != NULL) {
-        habit_refuse(h, "x-portkey-config.custom_host",
-                     "custom hosts are not supported; use a configured provider");
+        compat_reject(h, "x-portkey-config.custom_host",
+                      "custom hosts are not supported; use a configured provider");
     }
     if (cache != NULL) {
-        habit_ignore(h, "x-portkey-config.cache");
+        compat_ignore(h, "x-portkey-config.cache");
     }
     if (yyjson_is_uint(attempts) && yyjson_get_uint(attempts) <= 100) {
         h->retries = (int64_t)yyjson_get_uint(attempts);
@@ -67,7 +68,7 @@ static void config_options(struct habits *h, yyjson_val *config)
 }
 
 /* Adds a target such as "openai/gpt-5", or "openai/" for the request's own model. */
-static void config_target(struct habits *h, yyjson_val *target)
+static void config_target(struct compat_options *h, yyjson_val *target)
 {
     struct slice provider = json_slice(yyjson_obj_get(target, "provider"));
     struct slice model =
@@ -79,9 +80,9 @@ static void config_target(struct habits *h, yyjson_val *target)
         provider = json_slice(yyjson_obj_get(target, "virtual_key"));
     }
     provider = provider.n > 0 && provider.p[0] == '@' ? slice_of(provider.p + 1, provider.n - 1)
-                                                      : habit_vendor(provider);
-    if (h->targets.n == HABIT_NAMES_MAX || provider.n + model.n == 0) {
-        habit_ignore(h, "x-portkey-config.targets");
+                                                      : compat_vendor_name(provider);
+    if (h->targets.n == COMPAT_NAMES_MAX || provider.n + model.n == 0) {
+        compat_ignore(h, "x-portkey-config.targets");
         return;
     }
     h->weights[h->targets.n] = share > 0 && share < 1e6 ? (uint32_t)(share * 1000) : 0;
@@ -94,7 +95,7 @@ static void config_target(struct habits *h, yyjson_val *target)
     config_options(h, target);
 }
 
-static void config_route(struct habits *h, yyjson_val *config, unsigned depth)
+static void config_route(struct compat_options *h, yyjson_val *config, unsigned depth)
 {
     struct slice mode = json_slice(yyjson_obj_get(yyjson_obj_get(config, "strategy"), "mode"));
     yyjson_val *targets = yyjson_obj_get(config, "targets"), *target;
@@ -102,8 +103,8 @@ static void config_route(struct habits *h, yyjson_val *config, unsigned depth)
 
     if (slice_eq(mode, SLICE("conditional")) || depth == CONFIG_DEPTH_MAX ||
         (depth > 0 && slice_eq(mode, SLICE("loadbalance")))) {
-        habit_refuse(h, "x-portkey-config.strategy",
-                     "conditional, deeply nested and nested load-balanced configs need a route");
+        compat_reject(h, "x-portkey-config.strategy",
+                      "conditional, deeply nested and nested load-balanced configs need a route");
         return;
     }
     h->balanced = h->balanced || slice_eq(mode, SLICE("loadbalance"));
@@ -124,16 +125,16 @@ static void config_route(struct habits *h, yyjson_val *config, unsigned depth)
     }
 }
 
-void habit_config(struct habits *h, struct slice value)
+void compat_read_config(struct compat_options *h, struct slice value)
 {
     yyjson_doc *doc;
 
     if (value.n == 0 || value.p[0] != '{') {
-        habit_text(h, value, &h->route);
+        compat_set_once(h, value, &h->route);
         return;
     }
     if (json_parse_loose(value, &doc) != 0) {
-        habit_refuse(h, "x-portkey-config", "the value is not valid JSON");
+        compat_reject(h, "x-portkey-config", "the value is not valid JSON");
         return;
     }
     config_route(h, yyjson_doc_get_root(doc), 0);

@@ -1,5 +1,5 @@
 /* Rewrites the URL paths of other gateways to Quorate's. */
-#include "node/policy/compat/habit.h"
+#include "node/policy/compat/compat.h"
 
 static bool path_strip(struct slice *path, struct slice prefix)
 {
@@ -52,14 +52,14 @@ static bool path_cloudflare(struct slice path, struct arena *a, struct slice *re
     if (path.n < 2) {
         return false;
     }
-    *ret_provider = slice_eq(provider, SLICE("compat")) ? SLICE("") : habit_vendor(provider);
+    *ret_provider = slice_eq(provider, SLICE("compat")) ? SLICE("") : compat_vendor_name(provider);
     *ret_path =
         slice_starts(path, SLICE("/v1")) ? path : slice_str(arena_join(a, SLICE("/v1"), path));
     return true;
 }
 
-bool habit_door(struct slice path, struct arena *a, struct slice *ret_path,
-                struct slice *ret_provider, enum habit_of *ret)
+bool compat_rewrite_path(struct slice path, struct arena *a, struct slice *ret_path,
+                         struct slice *ret_provider, enum compat_gateway *ret)
 {
     static const char *const bare[] = {"/chat/completions", "/completions", "/embeddings",
                                        "/messages",         "/models",      "/responses"};
@@ -69,19 +69,19 @@ bool habit_door(struct slice path, struct arena *a, struct slice *ret_path,
         if (path.n < 37 || path.p[36] != '/' || !path_cloudflare(path, a, ret_path, ret_provider)) {
             return false;
         }
-        *ret = HABIT_CLOUDFLARE;
+        *ret = COMPAT_CLOUDFLARE;
         return true;
     }
     if (slice_starts(path, SLICE("/api/v1/"))) {
         *ret_path = slice_of(path.p + 4, path.n - 4);
-        *ret = HABIT_OPENROUTER;
+        *ret = COMPAT_OPENROUTER;
         return true;
     }
     for (size_t i = 0; i < sizeof bare / sizeof *bare; i++) {
         struct slice name = slice_str(bare[i]);
         if (slice_starts(path, name) && (path.n == name.n || path.p[name.n] == '/')) {
             *ret_path = slice_str(arena_join(a, SLICE("/v1"), path));
-            *ret = HABIT_LITELLM;
+            *ret = COMPAT_LITELLM;
             return true;
         }
     }

@@ -54,7 +54,7 @@ static void cache_respond(struct cache_state *c, int64_t length)
     struct call *call = call_of(r);
     struct headers h;
 
-    cache_record_hit(c, cache_source(c->reader), cache_was_kept(c->reader));
+    cache_record_hit(c, cache_source(c->reader), cache_was_stored(c->reader));
     headers_init(&h, r->arena);
     if (call->facts->stream) {
         headers_add_static(&h, SLICE("content-type"), SLICE("text/event-stream; charset=utf-8"));
@@ -99,15 +99,15 @@ static enum step_result cache_read_on(struct cache_state *c)
     struct req *r = c->req;
     struct call *call = call_of(r);
     enum step_result next = STEP_WAIT;
-    enum cache_news news;
+    enum cache_status news;
     struct chunkq q;
 
     chunkq_init(&q);
     news = cache_read(c->reader, !call->facts->stream, &q);
-    if (news == CACHE_WHOLE) {
+    if (news == CACHE_COMPLETE) {
         next = cache_send_last(c, &q);
-    } else if (news != CACHE_MORE) {
-        c->off = c->off || news == CACHE_BROKEN;
+    } else if (news != CACHE_PENDING) {
+        c->off = c->off || news == CACHE_FAILED;
         next = r->responded ? cache_broken(c->attempt) : STEP_AGAIN;
     } else if (q.n_bytes > 0) {
         if (!r->responded) {
@@ -141,10 +141,10 @@ static void cache_on_timer(struct timer *t)
 {
     struct cache_state *c = CONTAINER_OF(t, struct cache_state, timer);
 
-    if (!cache_is_loaded(c->reader)) {
+    if (!cache_is_loading(c->reader)) {
         return; /* The read has finished, and cache_on_news() follows. */
     }
-    cache_waited(c->reader);
+    cache_disk_timed_out(c->reader);
     cache_stop_reading(c);
     attempt_resume(c->attempt, STEP_AGAIN);
 }
@@ -165,8 +165,8 @@ static void cache_on_decided(void *owner, bool mine)
 static enum step_result cache_try_other_nodes(struct cache_state *c)
 {
     if (!c->refresh) {
-        c->flight = flight_start(&c->req->worker->flights, c->attempt->view, c->key, c->fill,
-                                 cache_on_decided, c);
+        c->flight = singleflight_start(&c->req->worker->flights, c->attempt->view, c->key, c->fill,
+                                       cache_on_decided, c);
     }
     return c->flight != NULL ? STEP_WAIT : STEP_NEXT;
 }
@@ -247,11 +247,11 @@ static enum step_result cache_lookup(struct attempt *a)
                   &c->fill, &c->reader) == CACHE_FILL) {
         return cache_on_miss(c);
     }
-    if (cache_was_kept(c->reader)) {
+    if (cache_was_stored(c->reader)) {
         return cache_read_on(c);
     }
     c->status = "shared"; /* A keep-alive may send the head before any data arrives. */
-    if (cache_is_loaded(c->reader)) {
+    if (cache_is_loading(c->reader)) {
         timer_start(&c->timer, CACHE_DISK_MS);
     }
     return STEP_WAIT;
@@ -266,7 +266,7 @@ static void cache_cancel(struct attempt *a)
         c->semantic_pending = false;
     }
     if (c->flight != NULL) {
-        flight_leave(c->flight);
+        singleflight_cancel(c->flight);
         c->flight = NULL;
     }
     cache_stop_reading(c);

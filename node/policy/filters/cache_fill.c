@@ -7,7 +7,7 @@
 
 struct cache_filler {
     struct attempt *attempt;
-    struct cache_answer *entry;      /* NULL once it is complete or dropped. */
+    struct cache_entry *entry;       /* NULL once it is complete or dropped. */
     bool started;                    /* The entry has some of the response. */
     struct cache_semantic *semantic; /* The question to index, or NULL. */
     uint64_t ttl_ms;
@@ -59,7 +59,7 @@ static void fill_on_complete(void *state)
 {
     struct cache_filler *f = state;
     struct attempt *a = f->attempt;
-    struct cache_answer *fill = f->entry;
+    struct cache_entry *fill = f->entry;
     int64_t now_ms = loop_wall_ms(a->worker->loop);
 
     if (fill != NULL && chat_answer_error(a->relay.parser).n == 0) {
@@ -87,7 +87,7 @@ static bool fill_on_client_gone(void *state)
         cache_drop(a->worker->cache, f->entry, false);
         f->entry = NULL;
     }
-    return f->entry != NULL && cache_is_read(a->worker->cache, f->entry);
+    return f->entry != NULL && cache_has_readers(a->worker->cache, f->entry);
 }
 
 static void fill_end(void *state)

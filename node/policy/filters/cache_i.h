@@ -4,7 +4,7 @@
 
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/cache/cache.h"
-#include "node/policy/cache/nearby.h"
+#include "node/policy/cache/semantic_index.h"
 
 /* The filter's state. It is attached by the first attempt of a request whose route has a cache. */
 struct cache_state {
@@ -16,9 +16,9 @@ struct cache_state {
 
     struct cache_reader *reader; /* A response that is being read, or NULL. */
     struct timer timer;          /* Limits the wait for the disk. */
-    struct flight *flight;       /* A lookup at other nodes, or NULL. */
+    struct singleflight *flight; /* A lookup at other nodes, or NULL. */
     /* The entry that this request must fill. NULL while an attempt is filling it. */
-    struct cache_answer *fill;
+    struct cache_entry *fill;
 
     struct cache_semantic *semantic; /* NULL if no semantic lookup was made. */
     bool semantic_pending, semantic_hit;

@@ -54,16 +54,16 @@ static uint64_t cache_key_plan(const struct route_plan *p)
 }
 
 /* A provider order that the client has set does count, and it has been removed from the body. */
-static void cache_key_order(const struct habits *h, struct buf *b)
+static void cache_key_order(const struct compat_options *h, struct buf *b)
 {
-    const struct habit_names *lists[] = {&h->order, &h->targets};
+    const struct compat_names *lists[] = {&h->order, &h->targets};
 
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
         for (size_t k = 0; k < lists[i]->n; k++) {
             cache_key_part(b, lists[i]->v[k]);
         }
     }
-    if (h->sort != HABIT_UNSORTED) {
+    if (h->sort != COMPAT_UNSORTED) {
         buf_add_u8(b, (uint8_t)h->sort);
     }
 }
@@ -75,7 +75,7 @@ bool cache_request_key(struct attempt *a, struct slice body, struct slice extra,
     struct req *r = a->req;
     const struct view_route *route = call->plan.route;
     const struct exchange_request *q = exchange_request(r->exchange);
-    const struct habits *compat = compat_filter_options(r);
+    const struct compat_options *compat = compat_filter_options(r);
     struct headers h;
     struct buf b;
     bool fit;

@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/policy/filters/cache_i.h"
 #include "node/policy/guardrails/texts.h"
 
@@ -21,9 +21,9 @@
 struct cache_semantic {
     struct attempt *attempt;
     const struct spec_cache *spec;
-    struct nearby_question question, found;
+    struct semantic_question question, found;
     int64_t similarity; /* Of @found, in ten-thousandths; 0 if nothing was found. */
-    struct inner *inner;
+    struct subrequest *inner;
     struct timer timer;
     void (*done)(struct attempt *a, bool found);
 };
@@ -53,8 +53,8 @@ static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
 }
 
 /* Splits the body into the question and everything else, which must match exactly. */
-static bool semantic_cut(struct attempt *a, struct slice body, char question[ALIKE_BYTES_MAX + 1],
-                         struct slice *ret_rest)
+static bool semantic_cut(struct attempt *a, struct slice body,
+                         char question[QUESTION_BYTES_MAX + 1], struct slice *ret_rest)
 {
     char *copy = arena_alloc(&a->arena, body.n + JSON_ROOM), *rest;
     struct slice text;
@@ -68,7 +68,7 @@ static bool semantic_cut(struct attempt *a, struct slice body, char question[ALI
     }
     text = json_slice(semantic_last(a->req->dialect, yyjson_doc_get_root(doc)));
     from = text.n > 0 ? (size_t)(text.p - copy) : 0;
-    good = text.n > 0 && slice_copy_str(text, question, ALIKE_BYTES_MAX + 1);
+    good = text.n > 0 && slice_copy_str(text, question, QUESTION_BYTES_MAX + 1);
     yyjson_doc_free(doc);
     for (to = from; good && to < body.n && body.p[to] != '"'; to++) {
         to += body.p[to] == '\\';
@@ -94,7 +94,7 @@ void cache_semantic_cancel(struct cache_semantic *s)
 {
     timer_stop(&s->timer);
     if (s->inner != NULL) {
-        inner_cancel(s->inner);
+        subrequest_cancel(s->inner);
         s->inner = NULL;
     }
 }
@@ -109,13 +109,13 @@ static void semantic_on_timer(struct timer *t)
 }
 
 static void semantic_call(struct cache_semantic *s, const char *path, const struct buf *body,
-                          inner_cb cb)
+                          subrequest_cb cb)
 {
     struct req *r = s->attempt->req;
     struct headers h;
 
     req_subrequest_headers(r, &s->attempt->arena, "cache", SLICE("similar"), &h);
-    s->inner = inner_ask(r->exchange, slice_str(path), &h, buf_slice(body), cb, s);
+    s->inner = subrequest_start(r->exchange, slice_str(path), &h, buf_slice(body), cb, s);
 }
 
 static void semantic_on_verdict(void *owner, int status, struct slice response)
@@ -168,7 +168,7 @@ static void semantic_verify(struct cache_semantic *s)
     buf_deinit(&body);
 }
 
-static bool semantic_read(struct slice response, struct nearby_vector *ret)
+static bool semantic_read(struct slice response, struct semantic_vector *ret)
 {
     double *v = NULL;
     yyjson_val *list, *one;
@@ -182,14 +182,14 @@ static bool semantic_read(struct slice response, struct nearby_vector *ret)
     list = yyjson_obj_get(yyjson_arr_get_first(yyjson_obj_get(yyjson_doc_get_root(doc), "data")),
                           "embedding");
     n = yyjson_arr_size(list);
-    if (n > 0 && n <= NEARBY_DIMS_MAX) {
+    if (n > 0 && n <= SEMANTIC_DIMS_MAX) {
         v = mem_zalloc(n * sizeof *v);
         yyjson_arr_foreach(list, i, n, one)
         {
             v[i] = yyjson_get_num(one);
         }
     }
-    good = v != NULL && nearby_vector_of(v, n, ret);
+    good = v != NULL && semantic_vector_of(v, n, ret);
     mem_free(v);
     yyjson_doc_free(doc);
     return good;
@@ -206,8 +206,9 @@ static void semantic_on_embedding(void *owner, int status, struct slice response
         semantic_end(s, false);
         return;
     }
-    s->similarity = nearby_find(a->worker->nearby, &s->question, loop_wall_ms(a->worker->loop),
-                                s->spec->min_similarity, &s->found);
+    s->similarity =
+        semantic_index_find(a->worker->nearby, &s->question, loop_wall_ms(a->worker->loop),
+                            s->spec->min_similarity, &s->found);
     if (s->similarity > 0 && s->spec->verify.n > 0) {
         semantic_verify(s);
     } else {
@@ -226,7 +227,7 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     struct buf b;
 
     if (spec->embeddings.n == 0 || a->worker->nearby == NULL || a->api->input != CALL_INPUT_CHAT ||
-        exchange_is_inner(a->req->exchange)) {
+        exchange_is_subrequest(a->req->exchange)) {
         return NULL;
     }
     s = arena_zalloc(a->req->arena, sizeof *s);
@@ -275,7 +276,7 @@ static struct slice semantic_response_text(struct attempt *a, const struct chunk
     struct buf all;
 
     buf_init(&all, SEMANTIC_LOG_BYTES);
-    if (guard_texts_read(a->stream ? DOC_EVENT : DOC_ANSWER, doc, &a->arena, &texts)) {
+    if (guard_texts_read(a->stream ? DOC_EVENT : DOC_RESPONSE, doc, &a->arena, &texts)) {
         for (size_t i = 0; i < texts.n; i++) {
             struct slice t = texts.of[i];
             t.n = t.n > all.cap - all.n ? all.cap - all.n : t.n;
@@ -332,5 +333,5 @@ void cache_semantic_add(struct attempt *a, struct cache_semantic *s, const struc
         semantic_log_shadow(a, s, response);
     }
     s->question.until_ms = until_ms;
-    nearby_add(a->worker->nearby, &s->question);
+    semantic_index_add(a->worker->nearby, &s->question);
 }

@@ -6,17 +6,17 @@
 
 #define BODY_EXTRA_BYTES 4096
 
-struct habits *compat_filter_attach(struct req *r, enum habit_of of)
+struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
 {
     struct compat_state *s = filter_attach(r, &compat_filter, sizeof *s);
 
     s->req = r;
     s->options = arena_alloc(r->arena, sizeof *s->options);
-    habits_init(s->options, r->arena, of);
+    compat_options_init(s->options, r->arena, of);
     return s->options;
 }
 
-const struct habits *compat_filter_options(const struct req *r)
+const struct compat_options *compat_filter_options(const struct req *r)
 {
     const struct compat_state *s = filter_state(r, &compat_filter);
 
@@ -35,7 +35,7 @@ static void compat_default_header(struct req *r, const char *name, struct slice 
 
 /* Converts the options to x-quorate-* headers. A header that the client sent itself takes
  * precedence. */
-static void compat_apply(struct req *r, const struct habits *h)
+static void compat_apply(struct req *r, const struct compat_options *h)
 {
     struct call *call = call_of(r);
     struct jsonw w;
@@ -72,16 +72,16 @@ static bool compat_knows_model(const void *view, struct slice model)
 
 /* Returns the route or provider/model, taking into account a provider named in the path or a
  * header. */
-static struct slice compat_full_model(struct req *r, struct habits *h)
+static struct slice compat_full_model(struct req *r, struct compat_options *h)
 {
     struct call *call = call_of(r);
-    struct slice model = habit_model(h, slice_str(call->facts->model));
+    struct slice model = compat_model_name(h, slice_str(call->facts->model));
 
     if (h->route.n > 0) {
         return h->route;
     }
-    if (h->of == HABIT_HELICONE) {
-        model = habit_model_list(h, model, compat_knows_model, r->view);
+    if (h->of == COMPAT_HELICONE) {
+        model = compat_model_list(h, model, compat_knows_model, r->view);
     }
     if (h->provider.n == 0 || compat_knows_model(r->view, model)) {
         return model;
@@ -103,7 +103,7 @@ static bool compat_rescan(struct req *r, struct slice body, struct slice model)
 
 /* Anthropic and Gemini bodies hold no options, but the path and headers can still change the
  * model. */
-static void compat_rename_model(struct req *r, struct habits *h)
+static void compat_rename_model(struct req *r, struct compat_options *h)
 {
     struct call *call = call_of(r);
     struct slice model = arena_slice(r->arena, compat_full_model(r, h));
@@ -111,24 +111,24 @@ static void compat_rename_model(struct req *r, struct habits *h)
 
     if (!slice_eq(model, slice_str(call->facts->model)) &&
         !(chat_scan_named(call->scan, model) && chat_scan_path(call->scan, model, stream))) {
-        habit_refuse(h, "model", "with its provider or route it is no model's name");
+        compat_reject(h, "model", "with its provider or route it is no model's name");
     }
 }
 
 /* A client cannot turn off its team's content recording, and must not be left believing that it
  * has. */
-static void compat_check_recording(struct req *r, struct habits *h)
+static void compat_check_recording(struct req *r, struct compat_options *h)
 {
     const struct view_team *team = view_team_find(r->view, r->caller.key);
 
     if (h->unrecorded != NULL && team != NULL && team->record_content) {
-        habit_refuse(h, h->unrecorded, "the texts of this team are recorded");
+        compat_reject(h, h->unrecorded, "the texts of this team are recorded");
     }
 }
 static enum step_result compat_rewrite(struct req *r)
 {
     struct compat_state *s = filter_state(r, &compat_filter);
-    struct habits *h;
+    struct compat_options *h;
     struct slice body;
     struct buf out;
     bool ok = true;
@@ -140,7 +140,7 @@ static enum step_result compat_rewrite(struct req *r)
     if (r->dialect == DIALECT_OPENAI || r->dialect == DIALECT_RESPONSES) {
         body = req_body_text(r);
         buf_init(&out, 2 * body.n + BODY_EXTRA_BYTES);
-        if (habit_body(h, body, &out)) {
+        if (compat_read_body(h, body, &out)) {
             body = buf_slice(&out);
         }
         ok = compat_rescan(r, body, arena_slice(r->arena, compat_full_model(r, h)));
@@ -178,7 +178,7 @@ static void compat_cache_header(struct headers *h, const char *name)
 static void compat_response_headers(void *state, struct headers *h)
 {
     const struct compat_state *s = state;
-    const struct habits *b = s->options;
+    const struct compat_options *b = s->options;
     const struct req *r = s->req;
     struct slice trace = b->trace.n > 0 ? b->trace : slice_str(r->id);
 
@@ -186,7 +186,7 @@ static void compat_response_headers(void *state, struct headers *h)
         headers_add_str(h, "x-quorate-ignored", b->ignored);
     }
     switch (b->of) {
-    case HABIT_PORTKEY:
+    case COMPAT_PORTKEY:
         compat_cache_header(h, "x-portkey-cache-status");
         headers_add(h, SLICE("x-portkey-trace-id"), trace);
         headers_add_str(h, "x-portkey-retry-attempt-count",
@@ -194,21 +194,21 @@ static void compat_response_headers(void *state, struct headers *h)
         headers_add_str(h, "x-portkey-last-used-option-index",
                         arena_printf(r->arena, "config.targets[%u]", compat_target_index(r)));
         break;
-    case HABIT_LITELLM:
+    case COMPAT_LITELLM:
         headers_add(h, SLICE("x-litellm-call-id"), trace);
         break;
-    case HABIT_CLOUDFLARE:
+    case COMPAT_CLOUDFLARE:
         compat_cache_header(h, "cf-aig-cache-status");
         headers_add_str(h, "cf-aig-log-id", r->id);
         headers_add_str(h, "cf-aig-step", arena_u64(r->arena, compat_target_index(r)));
         break;
-    case HABIT_HELICONE:
+    case COMPAT_HELICONE:
         compat_cache_header(h, "helicone-cache");
         headers_add(h, SLICE("helicone-id"), trace);
         headers_add_str(h, "helicone-fallback-index", arena_u64(r->arena, compat_target_index(r)));
         break;
-    case HABIT_OPENROUTER:
-    case HABIT_NOBODY:
+    case COMPAT_OPENROUTER:
+    case COMPAT_NONE:
         break;
     }
 }
@@ -217,7 +217,7 @@ static void compat_cost_headers(void *state, const char *usd, struct headers *h)
 {
     const struct compat_state *s = state;
 
-    if (s->options->of == HABIT_LITELLM) {
+    if (s->options->of == COMPAT_LITELLM) {
         headers_add_str(h, "x-litellm-response-cost", usd);
     }
 }
@@ -236,7 +236,7 @@ static void compat_output(void *state, struct chunkq *doc, enum filter_output pa
     yyjson_doc *json = NULL;
     char *flat;
 
-    if (part != OUTPUT_DOCUMENT || s->options->of != HABIT_OPENROUTER ||
+    if (part != OUTPUT_DOCUMENT || s->options->of != COMPAT_OPENROUTER ||
         (r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES) ||
         !call_is_chat(call_of(r))) {
         return;

@@ -6,21 +6,21 @@
 #define NODE_POLICY_FILTERS_COMPAT_H_
 
 #include "node/pipeline/call/call.h"
-#include "node/policy/compat/habit.h"
+#include "node/policy/compat/compat.h"
 
 /* Returns the options that the request sets in another gateway's terms, or NULL if it has none. */
-const struct habits *compat_filter_options(const struct req *r);
+const struct compat_options *compat_filter_options(const struct req *r);
 
 /* --- between the three files --- */
 
 struct compat_state {
     struct req *req;
-    struct habits *options;
+    struct compat_options *options;
 };
 
 /* Attaches the filter, and returns empty options for a client of the gateway @of. */
-struct habits *compat_filter_attach(struct req *r, enum habit_of of);
+struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of);
 /* The filter's plan() hook. */
-int compat_filter_plan(void *state, const struct route_ask *q, bool near_end);
+int compat_filter_plan(void *state, const struct route_request *q, bool near_end);
 
 #endif /* NODE_POLICY_FILTERS_COMPAT_H_ */

@@ -5,9 +5,9 @@
 static bool detect_alias(struct slice path, struct arena *a, struct slice *ret)
 {
     struct slice provider;
-    enum habit_of of;
+    enum compat_gateway of;
 
-    return habit_door(path, a, ret, &provider, &of);
+    return compat_rewrite_path(path, a, ret, &provider, &of);
 }
 
 /* Most headers are ruled out by their first three letters. */
@@ -18,16 +18,16 @@ static bool detect_is_foreign(struct slice name)
     return (a == 'x'   ? c == 'p' || c == 'l' || c == 'o' || c == 't'
             : a == 'h' ? b != 'o'
                        : a == 'c' && b == 'f') &&
-           habit_is_header(name);
+           compat_is_header(name);
 }
 
 static enum step_result detect_in_head(struct req *r)
 {
     const struct headers *from = &exchange_request(r->exchange)->headers;
     struct slice provider = SLICE(""), path;
-    enum habit_of of = HABIT_NOBODY;
-    bool foreign = r->alias.n > 0 && habit_door(r->alias, r->arena, &path, &provider, &of);
-    struct habits *h;
+    enum compat_gateway of = COMPAT_NONE;
+    bool foreign = r->alias.n > 0 && compat_rewrite_path(r->alias, r->arena, &path, &provider, &of);
+    struct compat_options *h;
 
     for (size_t i = 0; i < from->n && !foreign; i++) {
         foreign = from->v[i].name.n >= 7 && detect_is_foreign(from->v[i].name);
@@ -38,7 +38,7 @@ static enum step_result detect_in_head(struct req *r)
     h = compat_filter_attach(r, of);
     h->provider = provider;
     for (size_t i = 0; i < from->n; i++) {
-        habit_header(h, from->v[i].name, from->v[i].value);
+        compat_read_header(h, from->v[i].name, from->v[i].value);
     }
     return STEP_NEXT;
 }
@@ -71,7 +71,7 @@ static enum step_result detect_in_body(struct req *r)
     }
     if (json_parse_loose_raw(req_body_text(r), &doc) == 0 &&
         detect_names_resource(r, yyjson_doc_get_root(doc))) {
-        (void)compat_filter_attach(r, HABIT_LITELLM);
+        (void)compat_filter_attach(r, COMPAT_LITELLM);
     }
     yyjson_doc_free(doc);
     return STEP_NEXT;

@@ -2,10 +2,10 @@
  * request, as other gateways allow. */
 #include "node/policy/filters/compat.h"
 
-static bool routing_lists(const struct habit_names *names, const struct view_provider *p)
+static bool routing_lists(const struct compat_names *names, const struct view_provider *p)
 {
     for (size_t i = 0; i < names->n; i++) {
-        struct slice name = habit_vendor(names->v[i]);
+        struct slice name = compat_vendor_name(names->v[i]);
         if (slice_eq(name, p->name) ||
             (p->vendor != NULL && slice_eq(name, slice_str(p->vendor->name)))) {
             return true;
@@ -15,12 +15,12 @@ static bool routing_lists(const struct habit_names *names, const struct view_pro
 }
 
 /* Returns the position of @p in the client's provider order. */
-static size_t routing_rank(const struct habits *h, const struct view_provider *p)
+static size_t routing_rank(const struct compat_options *h, const struct view_provider *p)
 {
     size_t i = 0;
 
     while (i < h->order.n &&
-           !routing_lists(&(const struct habit_names){.v = {h->order.v[i]}, .n = 1}, p)) {
+           !routing_lists(&(const struct compat_names){.v = {h->order.v[i]}, .n = 1}, p)) {
         i++;
     }
     return i;
@@ -28,7 +28,7 @@ static size_t routing_rank(const struct habits *h, const struct view_provider *p
 
 /* An unknown price fails the limit. The body's size in bytes bounds its tokens, and so the price
  * tier. */
-static bool routing_affords(const struct habits *h, const struct route_ask *q,
+static bool routing_affords(const struct compat_options *h, const struct route_request *q,
                             const struct candidate *c)
 {
     const struct spec_model *m = view_model_find(q->view, c->provider->name, c->model, q->wall_ms);
@@ -47,7 +47,7 @@ static bool routing_affords(const struct habits *h, const struct route_ask *q,
            m->request_pusd <= h->max_price.request_pusd;
 }
 
-static bool routing_allows(const struct habits *h, const struct route_ask *q,
+static bool routing_allows(const struct compat_options *h, const struct route_request *q,
                            const struct candidate *c)
 {
     return (h->only.n == 0 || routing_lists(&h->only, c->provider)) &&
@@ -55,18 +55,18 @@ static bool routing_allows(const struct habits *h, const struct route_ask *q,
            (!h->max_price.is_said || routing_affords(h, q, c));
 }
 
-static void routing_add(struct req *r, struct habits *h, const struct route_ask *q,
+static void routing_add(struct req *r, struct compat_options *h, const struct route_request *q,
                         struct slice model, struct route_plan *all)
 {
 
     const struct spec_labels wants = {.of = h->wants, .n = h->n_wants};
-    struct route_ask query = *q;
+    struct route_request query = *q;
     struct route_plan one;
 
     query.model = model;
-    query.sort = h->sort == HABIT_UNSORTED   ? ROUTE_AS_SET
-                 : h->sort == HABIT_BY_PRICE ? ROUTE_BY_COST
-                                             : ROUTE_BY_LATENCY;
+    query.sort = h->sort == COMPAT_UNSORTED   ? ROUTE_AS_CONFIGURED
+                 : h->sort == COMPAT_BY_PRICE ? ROUTE_BY_COST
+                                              : ROUTE_BY_LATENCY;
     query.wants = &wants;
     if (!view_key_allows_model(r->caller.key, model) || route_plan(&query, r->arena, &one) != 0) {
         return;
@@ -82,7 +82,7 @@ static void routing_add(struct req *r, struct habits *h, const struct route_ask 
     all->timeouts = all->n == one.n ? one.timeouts : all->timeouts; /* The first model's apply. */
 }
 
-static void routing_sort(const struct habits *h, struct route_plan *p)
+static void routing_sort(const struct compat_options *h, struct route_plan *p)
 {
     for (size_t i = 1; h->order.n > 0 && i < p->n; i++) { /* A stable insertion sort. */
         struct candidate c = p->candidates[i];
@@ -95,7 +95,7 @@ static void routing_sort(const struct habits *h, struct route_plan *p)
 }
 
 /* Picks the first target at random, by weight. */
-static size_t routing_draw(struct req *r, const struct habits *h)
+static size_t routing_draw(struct req *r, const struct compat_options *h)
 {
 
     uint64_t sum = 0, at;
@@ -113,8 +113,9 @@ static size_t routing_draw(struct req *r, const struct habits *h)
     return i;
 }
 
-static void routing_add_targets(struct req *r, struct habits *h, const struct route_ask *q,
-                                struct slice model, struct route_plan *all)
+static void routing_add_targets(struct req *r, struct compat_options *h,
+                                const struct route_request *q, struct slice model,
+                                struct route_plan *all)
 {
 
     size_t first = routing_draw(r, h);
@@ -128,7 +129,7 @@ static void routing_add_targets(struct req *r, struct habits *h, const struct ro
     }
 }
 
-static int routing_plan(struct req *r, struct habits *h, const struct route_ask *q)
+static int routing_plan(struct req *r, struct compat_options *h, const struct route_request *q)
 {
     struct call *call = call_of(r);
 
@@ -136,7 +137,7 @@ static int routing_plan(struct req *r, struct habits *h, const struct route_ask 
     size_t slash = slice_find(q->model, '/');
 
     if (h->targets.n + h->models.n + h->order.n + h->only.n + h->ignore.n + h->n_wants == 0 &&
-        !h->exact && !h->max_price.is_said && h->sort == HABIT_UNSORTED) {
+        !h->exact && !h->max_price.is_said && h->sort == COMPAT_UNSORTED) {
         int rv = route_plan(q, r->arena, &call->plan);
         call->plan.retries_max = h->retries >= 0 ? (unsigned)h->retries : call->plan.retries_max;
         return rv;
@@ -152,7 +153,7 @@ static int routing_plan(struct req *r, struct habits *h, const struct route_ask 
         routing_add(r, h, q, q->model, &all);
     }
     for (size_t i = 0; i < h->models.n; i++) {
-        struct slice other = habit_model(h, h->models.v[i]);
+        struct slice other = compat_model_name(h, h->models.v[i]);
         if (!slice_eq(other, q->model)) {
             routing_add(r, h, q, other, &all);
         }
@@ -181,12 +182,13 @@ static int routing_plan(struct req *r, struct habits *h, const struct route_ask 
 }
 
 /* A budget's cheaper route must still respect the providers that the client has excluded. */
-static int routing_plan_near_end(struct req *r, struct habits *h, const struct route_ask *q)
+static int routing_plan_near_end(struct req *r, struct compat_options *h,
+                                 const struct route_request *q)
 {
     struct call *call = call_of(r);
 
     const struct spec_labels wants = {.of = h->wants, .n = h->n_wants};
-    struct route_ask query = *q;
+    struct route_request query = *q;
     struct route_plan one;
     size_t n = 0;
     int rv;
@@ -207,7 +209,7 @@ static int routing_plan_near_end(struct req *r, struct habits *h, const struct r
     return 0;
 }
 
-int compat_filter_plan(void *state, const struct route_ask *q, bool near_end)
+int compat_filter_plan(void *state, const struct route_request *q, bool near_end)
 {
     struct compat_state *s = state;
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/filters/filters.h"
 
@@ -195,7 +195,7 @@ static void capture_begin(struct attempt *a)
     }
     a->req->log.with_content = true;
     a->req->record->internal =
-        exchange_is_inner(a->req->exchange) || inner_key(a->req->exchange).n > 0;
+        exchange_is_subrequest(a->req->exchange) || subrequest_key(a->req->exchange).n > 0;
     l = response_filter_add(a, &capture_response_filter, sizeof *l);
     l->attempt = a;
     buf_init(&l->text, ROW_TEXT_BYTES_MAX);

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/metrics.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/policy/filters/compat.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
@@ -16,7 +16,7 @@
 
 /* --- refusals --- */
 
-void guardrails_note_refusal(struct guardrails_state *g, const struct guard_case *c,
+void guardrails_note_refusal(struct guardrails_state *g, const struct guard_context *c,
                              bool in_response)
 {
     if (c->by != NULL) {
@@ -30,7 +30,7 @@ void guardrails_note_refusal(struct guardrails_state *g, const struct guard_case
 static enum step_result guard_refuse(struct guardrails_state *g, const char *where)
 {
     struct req *r = g->call->req;
-    const struct guard_case *c = &g->c;
+    const struct guard_context *c = &g->c;
     struct slice reply = c->by != NULL ? guard_rules_spec(c->by)->answer : SLICE("");
 
     metric_inc(METRIC_guard_blocked_total);
@@ -68,10 +68,10 @@ static bool guard_error_body(void *state, struct buf *out)
 {
     const struct guardrails_state *g = state;
     struct req *r = g->call->req;
-    const struct habits *compat = compat_filter_options(r);
+    const struct compat_options *compat = compat_filter_options(r);
     struct jsonw w;
 
-    if (g->by == NULL || compat == NULL || compat->of != HABIT_PORTKEY ||
+    if (g->by == NULL || compat == NULL || compat->of != COMPAT_PORTKEY ||
         r->dialect != DIALECT_OPENAI || strcmp(r->error.code, "guardrail_blocked") != 0) {
         return false;
     }
@@ -119,8 +119,8 @@ static bool guard_error_body(void *state, struct buf *out)
 static bool guard_read_names(struct req *r)
 {
     struct slice list = req_own_header(r, "x-quorate-guardrails");
-    const struct habits *compat = compat_filter_options(r);
-    const struct habit_names *more = compat != NULL ? &compat->guards : NULL;
+    const struct compat_options *compat = compat_filter_options(r);
+    const struct compat_names *more = compat != NULL ? &compat->guards : NULL;
     struct slice *names;
     size_t n = 0;
 
@@ -164,7 +164,7 @@ static bool guard_begin(struct req *r, struct guardrails_state **ret)
     struct guardrails_state *g;
     size_t n;
 
-    if (exchange_is_inner(r->exchange)) { /* Checking a judge's own call would recurse. */
+    if (exchange_is_subrequest(r->exchange)) { /* Checking a judge's own call would recurse. */
         return true;
     }
     if (!guard_read_names(r)) {
@@ -222,7 +222,7 @@ static enum step_result guard_check_body(struct guardrails_state *g)
     struct buf out;
 
     buf_init(&out, GUARD_BODY_BYTES_MAX);
-    if (guard_request(&g->c, req_body_text(g->call->req), &out, where) != 0) {
+    if (inspect_request(&g->c, req_body_text(g->call->req), &out, where) != 0) {
         next = guard_refuse(g, where);
     } else if (out.n > 0) {
         next = call_set_body(g->call, buf_slice(&out)) ? STEP_NEXT : STEP_REFUSED;
@@ -251,7 +251,7 @@ static enum step_result guard_run(struct req *r)
         if (guard_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {
             return STEP_REFUSED;
         }
-        if (ready == GUARD_COMING && loop_now_ms(r->worker->loop) < g->until_ms) {
+        if (ready == GUARD_COMPILING && loop_now_ms(r->worker->loop) < g->until_ms) {
             timer_start(&g->timer, GUARD_POLL_MS);
             return STEP_WAIT;
         }
@@ -281,18 +281,18 @@ static void guard_restore(void *state, struct chunkq *q, enum filter_output part
         return;
     }
     if (g->restore == NULL) {
-        g->restore = guard_flow_new(&g->c, g->call->req->dialect, true);
+        g->restore = guard_inspector_new(&g->c, g->call->req->dialect, true);
     }
     if (g->call->facts->stream) {
-        (void)guard_flow_feed(g->restore, q, part != OUTPUT_PART);
+        (void)guard_inspector_feed(g->restore, q, part != OUTPUT_PART);
     } else {
-        (void)guard_flow_whole(g->restore, q);
+        (void)guard_inspector_document(g->restore, q);
     }
 }
 
 static void guard_end(void *state)
 {
-    guard_flow_free(((struct guardrails_state *)state)->restore);
+    guard_inspector_free(((struct guardrails_state *)state)->restore);
 }
 
 const struct filter guardrails_filter = {"guardrails",
@@ -307,7 +307,7 @@ const struct filter guardrails_filter = {"guardrails",
 static enum step_result guard_external_result(struct guardrails_state *g)
 {
     struct req *r = g->call->req;
-    struct guard_case *c = &g->c;
+    struct guard_context *c = &g->c;
     enum step_result next = STEP_NEXT;
     enum external_verdict is;
     struct buf out;

@@ -10,10 +10,10 @@
 #include "base/http/url.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/policy/filters/guardrails_i.h"
-#include "node/policy/guardrails/others.h"
-#include "node/policy/guardrails/seen.h"
+#include "node/policy/guardrails/clean_cache.h"
+#include "node/policy/guardrails/external_check.h"
 
 #define REQUEST_BYTES_MAX  (64u << 20)
 #define RESPONSE_BYTES_MAX (16u << 20)
@@ -24,20 +24,20 @@ struct external_check {
     struct guardrails_external *owner;
     const struct guard_rules *rules;
     size_t check; /* Its index in the guardrail. */
-    struct others_ask form;
+    struct external_check_request form;
     size_t *places; /* For each text that it sends, the index in owner->texts. */
     struct fetch *fetch;
-    struct inner *inner;
+    struct subrequest *inner;
     struct timer timer;
     struct buf response;
     int status;
     bool over;
-    struct others_verdict verdict;
+    struct external_check_verdict verdict;
 };
 
 struct guardrails_external {
     struct external_query query;
-    struct others_facts facts;
+    struct external_check_metadata facts;
     struct guard_texts texts;
     struct external_check checks[CHECKS_MAX];
     size_t n, n_open;
@@ -46,7 +46,7 @@ struct guardrails_external {
 
 /* --- texts that have passed before --- */
 
-static struct guard_seen *check_seen(const struct external_check *c)
+static struct clean_cache *check_seen(const struct external_check *c)
 {
     return c->owner->query.req->worker->seen;
 }
@@ -55,13 +55,13 @@ static struct sip_id check_id(const struct external_check *c, struct slice text)
 {
     uint64_t part = (uint64_t)(c->check + 1) << 8 | c->owner->query.side;
 
-    return guard_seen_id(check_seen(c), guard_rules_id(c->rules), part, text);
+    return clean_cache_id(check_seen(c), guard_rules_id(c->rules), part, text);
 }
 
 static void check_passed(const struct external_check *c)
 {
     for (size_t i = 0; i < c->form.n; i++) {
-        guard_seen_add(check_seen(c), check_id(c, c->form.texts[i]));
+        clean_cache_add(check_seen(c), check_id(c, c->form.texts[i]));
     }
 }
 
@@ -77,7 +77,7 @@ static void check_choose(struct external_check *c)
 
     c->places = arena_zalloc(o->query.arena, (o->texts.n + 1) * sizeof *c->places);
     for (size_t i = 0; i < o->texts.n; i++) {
-        bool is_new = !guard_seen_has(check_seen(c), check_id(c, o->texts.of[i]));
+        bool is_new = !clean_cache_has(check_seen(c), check_id(c, o->texts.of[i]));
         n_new += is_new;
         if (is_new || whole) {
             texts[n] = o->texts.of[i];
@@ -93,7 +93,7 @@ static void check_choose(struct external_check *c)
 static void check_close(struct external_check *c)
 {
     struct fetch *f = c->fetch;
-    struct inner *i = c->inner;
+    struct subrequest *i = c->inner;
 
     c->fetch = NULL;
     c->inner = NULL;
@@ -102,19 +102,19 @@ static void check_close(struct external_check *c)
         fetch_cancel(f);
     }
     if (i != NULL) {
-        inner_cancel(i);
+        subrequest_cancel(i);
     }
 }
 
 static bool check_refuses(const struct external_check *c)
 {
     return c->form.check->action != SPEC_GUARD_LOG &&
-           (c->verdict.say == OTHERS_REFUSE ||
-            (c->verdict.say == OTHERS_FAIL && !c->form.check->open));
+           (c->verdict.say == EXTERNAL_CHECK_BLOCK ||
+            (c->verdict.say == EXTERNAL_CHECK_ERROR && !c->form.check->open));
 }
 
 /* The last check to finish, or the first to refuse, ends all of them. */
-static void check_over(struct external_check *c, struct others_verdict v)
+static void check_over(struct external_check *c, struct external_check_verdict v)
 {
     struct guardrails_external *o = c->owner;
 
@@ -122,7 +122,7 @@ static void check_over(struct external_check *c, struct others_verdict v)
     c->over = true;
     c->verdict = v;
     timer_stop(&c->timer);
-    if (v.say == OTHERS_PASS) {
+    if (v.say == EXTERNAL_CHECK_PASS) {
         check_passed(c);
     }
     if (--o->n_open == 0 || check_refuses(c)) {
@@ -132,12 +132,12 @@ static void check_over(struct external_check *c, struct others_verdict v)
 
 static void check_on_response(struct external_check *c, struct slice response)
 {
-    check_over(c, others_read(&c->form, c->owner->query.arena, c->status, response));
+    check_over(c, external_check_read(&c->form, c->owner->query.arena, c->status, response));
 }
 
 static void check_on_failure(struct external_check *c)
 {
-    check_over(c, (struct others_verdict){.say = OTHERS_FAIL});
+    check_over(c, (struct external_check_verdict){.say = EXTERNAL_CHECK_ERROR});
 }
 
 static void check_on_timer(struct timer *t)
@@ -201,7 +201,8 @@ static void check_judge(struct external_check *c, struct slice body)
     struct headers h;
 
     req_subrequest_headers(r, c->owner->query.arena, "guardrail", guard_rules_name(c->rules), &h);
-    c->inner = inner_ask(r->exchange, SLICE("/v1/chat/completions"), &h, body, check_on_judged, c);
+    c->inner =
+        subrequest_start(r->exchange, SLICE("/v1/chat/completions"), &h, body, check_on_judged, c);
 }
 
 static struct slice check_target(const struct external_check *c, struct slice path)
@@ -228,7 +229,7 @@ static void check_authorize(const struct external_check *c, const struct view_pr
 
     for (size_t i = 0; i < p->n_passes; i++) {
         if (p->passes[i]->broken == NULL &&
-            pass_take(p->passes[i], now_ms, c->owner->query.arena, &grant)) {
+            credential_get(p->passes[i], now_ms, c->owner->query.arena, &grant)) {
             view_pass_show(p, p->passes[i], &grant, now_ms, target, body, h);
             return;
         }
@@ -284,7 +285,7 @@ static void check_start(struct external_check *c)
     bool sent = true;
 
     buf_init(&body, REQUEST_BYTES_MAX);
-    others_write(&c->form, &body);
+    external_check_write(&c->form, &body);
     timer_start(&c->timer, c->form.check->timeout_ms);
     if (body.full) {
         sent = false;
@@ -301,7 +302,7 @@ static void check_start(struct external_check *c)
 
 /* --- all checks of a document --- */
 
-bool guardrails_external_needed(const struct guard_case *c, unsigned side)
+bool guardrails_external_needed(const struct guard_context *c, unsigned side)
 {
     for (size_t i = 0; i < c->n_rules; i++) {
         const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
@@ -326,11 +327,11 @@ static void external_add(struct guardrails_external *o, const struct guard_rules
     struct external_check *c = &o->checks[o->n];
 
     *c = (struct external_check){.owner = o, .rules = g, .check = check};
-    c->form = (struct others_ask){.check = &guard_rules_spec(g)->checks[check],
-                                  .facts = &o->facts,
-                                  .side = o->query.side,
-                                  .kind = o->query.kind,
-                                  .doc = o->query.doc};
+    c->form = (struct external_check_request){.check = &guard_rules_spec(g)->checks[check],
+                                              .facts = &o->facts,
+                                              .side = o->query.side,
+                                              .kind = o->query.kind,
+                                              .doc = o->query.doc};
     timer_init(&c->timer, o->query.req->worker->loop, check_on_timer);
     buf_init(&c->response, RESPONSE_BYTES_MAX);
     check_choose(c);
@@ -343,15 +344,15 @@ struct guardrails_external *guardrails_external_start(const struct external_quer
     const struct req *r = q->req;
 
     o->query = *q;
-    o->facts = (struct others_facts){.id = slice_str(r->id),
-                                     .key = r->caller.key->id,
-                                     .team = r->caller.key->spec.team,
-                                     .user = r->caller.attribution.user,
-                                     .session = r->caller.attribution.session,
-                                     .provider = slice_str(r->record->provider),
-                                     .tags = r->caller.attribution.tags,
-                                     .n_tags = r->caller.attribution.n_tags,
-                                     .stream = call_of(r)->facts->stream};
+    o->facts = (struct external_check_metadata){.id = slice_str(r->id),
+                                                .key = r->caller.key->id,
+                                                .team = r->caller.key->spec.team,
+                                                .user = r->caller.attribution.user,
+                                                .session = r->caller.attribution.session,
+                                                .provider = slice_str(r->record->provider),
+                                                .tags = r->caller.attribution.tags,
+                                                .n_tags = r->caller.attribution.n_tags,
+                                                .stream = call_of(r)->facts->stream};
     loop_task_init(&o->task, external_on_task);
     if (!guard_texts_read(q->kind, q->doc, q->arena, &o->texts)) {
         q->guard->by = q->guard->rules[0];
@@ -413,17 +414,17 @@ static void external_note(const struct external_check *c)
     struct record *record = c->owner->query.req->record;
     struct slice name = guard_rules_name(c->rules);
 
-    if (c->verdict.say == OTHERS_FAIL) {
+    if (c->verdict.say == EXTERNAL_CHECK_ERROR) {
         record_why(record, "The guardrail %.*s got no answer, and %s.", SLICE_FMT(name),
                    check_refuses(c) ? "refuses then" : "lets pass then");
-    } else if (c->verdict.say == OTHERS_REFUSE) {
+    } else if (c->verdict.say == EXTERNAL_CHECK_BLOCK) {
         record_why(record, "The guardrail %.*s: %s.", SLICE_FMT(name), c->verdict.what);
     }
 }
 
 enum external_verdict guardrails_external_end(struct guardrails_external *o, struct buf *out)
 {
-    struct guard_case *guard = o->query.guard;
+    struct guard_context *guard = o->query.guard;
     enum external_verdict is = EXTERNAL_ALLOWED;
     struct slice *now = arena_dup(o->query.arena, o->texts.of, (o->texts.n + 1) * sizeof *now);
 
@@ -433,12 +434,14 @@ enum external_verdict guardrails_external_end(struct guardrails_external *o, str
             continue;
         }
         external_note(c);
-        guard->n_found += c->verdict.say == OTHERS_REFUSE || c->verdict.say == OTHERS_CHANGE;
+        guard->n_found +=
+            c->verdict.say == EXTERNAL_CHECK_BLOCK || c->verdict.say == EXTERNAL_CHECK_MODIFY;
         if (check_refuses(c)) {
-            is = c->verdict.say == OTHERS_FAIL ? EXTERNAL_FAILED : EXTERNAL_REFUSED;
+            is = c->verdict.say == EXTERNAL_CHECK_ERROR ? EXTERNAL_FAILED : EXTERNAL_REFUSED;
             guard->by = c->rules;
             guard->what = c->verdict.what;
-        } else if (c->verdict.say == OTHERS_CHANGE && c->form.check->action != SPEC_GUARD_LOG) {
+        } else if (c->verdict.say == EXTERNAL_CHECK_MODIFY &&
+                   c->form.check->action != SPEC_GUARD_LOG) {
             is = EXTERNAL_REWRITTEN;
             if (!external_merge(o, c, now)) {
                 is = EXTERNAL_REFUSED;

@@ -3,15 +3,15 @@
 #define NODE_POLICY_FILTERS_GUARDRAILS_I_H_
 
 #include "node/pipeline/attempt/attempt.h"
-#include "node/policy/guardrails/flow.h"
+#include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/text.h"
 #include "node/policy/guardrails/texts.h"
 
 /* The filter's state. It is attached only if a guardrail applies to the request. */
 struct guardrails_state {
     struct call *call;
-    struct guard_case c;
-    struct guard_flow *restore;           /* Puts redacted values back into the response. */
+    struct guard_context c;
+    struct guard_inspector *restore;      /* Puts redacted values back into the response. */
     struct guardrails_external *external; /* Checks of the request that are in flight, or NULL. */
     struct timer timer;                   /* Polls while patterns are being compiled. */
     uint64_t until_ms;
@@ -20,7 +20,7 @@ struct guardrails_state {
 };
 
 /* Remembers which guardrail of @c has refused, for the error body. */
-void guardrails_note_refusal(struct guardrails_state *g, const struct guard_case *c,
+void guardrails_note_refusal(struct guardrails_state *g, const struct guard_context *c,
                              bool in_response);
 /* guardrails_response.c: the filter's send() hook. */
 void guardrails_check_response(struct attempt *a);
@@ -32,7 +32,7 @@ enum step_result guardrails_reply(struct call *call, struct slice text);
 struct external_query {
     struct req *req; /* It must outlive the checks, or cancel them. */
     struct arena *arena;
-    struct guard_case *guard;
+    struct guard_context *guard;
     unsigned side; /* SPEC_ON_INPUT or SPEC_ON_OUTPUT. */
     enum doc_kind kind;
     struct slice doc;          /* The request or response to check. */
@@ -43,7 +43,7 @@ struct external_query {
 enum external_verdict { EXTERNAL_ALLOWED, EXTERNAL_REWRITTEN, EXTERNAL_REFUSED, EXTERNAL_FAILED };
 
 /* Whether any guardrail of @c has an external check for @side. */
-bool guardrails_external_needed(const struct guard_case *c, unsigned side);
+bool guardrails_external_needed(const struct guard_context *c, unsigned side);
 /* Starts all checks at once. Returns NULL if there is no new text, or if the checks cannot be made;
  * then q->guard->by is set. */
 struct guardrails_external *guardrails_external_start(const struct external_query *q);

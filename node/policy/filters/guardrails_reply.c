@@ -70,10 +70,10 @@ static bool reply_translate(struct req *r, struct chunkq *q)
 {
     struct call *call = call_of(r);
     static const struct chat_usage none;
-    const struct translate_to to = {.dialect = DIALECT_OPENAI,
-                                    .model = SLICE("m"),
-                                    .stream = call->facts->stream,
-                                    .lenient = true};
+    const struct translate_target to = {.dialect = DIALECT_OPENAI,
+                                        .model = SLICE("m"),
+                                        .stream = call->facts->stream,
+                                        .lenient = true};
     struct translate_error err = {0};
     size_t n = r->body.data.n_bytes;
     char *body = arena_alloc(r->arena, n + 1);
@@ -89,14 +89,14 @@ static bool reply_translate(struct req *r, struct chunkq *q)
     if (t == NULL) {
         return false;
     }
-    translate_answer(t, r->id, &none, loop_wall_ms(r->worker->loop) / 1000);
+    translate_begin_response(t, r->id, &none, loop_wall_ms(r->worker->loop) / 1000);
     chunkq_init(&mine);
     if (call->facts->stream) {
         rv = translate_feed(t, q, &mine);
         rv = rv != 0 ? rv : translate_end(t, &mine);
         chunkq_move(q, &mine);
     } else {
-        rv = translate_whole(t, q);
+        rv = translate_document(t, q);
     }
     translate_free(t);
     return rv == 0;

@@ -6,14 +6,14 @@
 #include "base/metrics.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
-#include "node/policy/guardrails/mark.h"
+#include "node/policy/guardrails/placeholder.h"
 
 #define REVIEW_BYTES_MAX (32u << 20)
 
 struct guard_response {
     struct attempt *attempt;
-    struct guard_case c;     /* A copy, because the attempt can outlive the request. */
-    struct guard_flow *flow; /* NULL if no local check applies to output. */
+    struct guard_context c;       /* A copy, because the attempt can outlive the request. */
+    struct guard_inspector *flow; /* NULL if no local check applies to output. */
     bool has_external;
     struct guardrails_external *external; /* Checks in flight, or NULL. */
     struct chunkq relayed;   /* What the client has already received, for external checks. */
@@ -24,7 +24,7 @@ struct guard_response {
 static int guard_stop(struct guard_response *g, int rv)
 {
     struct attempt *a = g->attempt;
-    const struct guard_case *c = &g->c;
+    const struct guard_context *c = &g->c;
 
     if (rv != Q_EPERM) {
         return rv;
@@ -45,19 +45,19 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
 {
     struct guard_response *g = state;
 
-    return g->flow != NULL ? guard_stop(g, guard_flow_feed(g->flow, events, end)) : 0;
+    return g->flow != NULL ? guard_stop(g, guard_inspector_feed(g->flow, events, end)) : 0;
 }
 
 static int guard_on_document(void *state, struct chunkq *doc)
 {
     struct guard_response *g = state;
 
-    return g->flow != NULL ? guard_stop(g, guard_flow_whole(g->flow, doc)) : 0;
+    return g->flow != NULL ? guard_stop(g, guard_inspector_document(g->flow, doc)) : 0;
 }
 
 /* --- external checks --- */
 
-static bool guard_external_may_refuse(const struct guard_case *c)
+static bool guard_external_may_refuse(const struct guard_context *c)
 {
     for (size_t i = 0; i < c->n_rules; i++) {
         const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
@@ -133,7 +133,7 @@ static bool guard_review(void *state, struct chunkq *rest)
                                  .arena = &a->arena,
                                  .guard = &g->c,
                                  .side = SPEC_ON_OUTPUT,
-                                 .kind = a->stream ? DOC_EVENT : DOC_ANSWER,
+                                 .kind = a->stream ? DOC_EVENT : DOC_RESPONSE,
                                  .doc = guard_whole_response(g, rest),
                                  .done = guard_on_reviewed,
                                  .owner = g});
@@ -157,7 +157,7 @@ static void guard_response_end(void *state)
         if (g->c.n_found > 0) {
             metric_inc(METRIC_guard_found_total);
         }
-        guard_flow_free(g->flow);
+        guard_inspector_free(g->flow);
     }
 }
 
@@ -179,11 +179,11 @@ void guardrails_check_response(struct attempt *a)
     g->attempt = a;
     g->c = request->c;
     g->c.arena = &a->arena;
-    g->c.known = mark_copy(g->c.marks, &a->arena);
+    g->c.known = placeholder_copy(g->c.marks, &a->arena);
     g->c.marks = NULL;
     g->c.n_found = 0;
     chunkq_init(&g->relayed);
-    g->flow = guard_flow_new(&g->c, a->req->dialect, false);
+    g->flow = guard_inspector_new(&g->c, a->req->dialect, false);
     g->has_external = guardrails_external_needed(&g->c, SPEC_ON_OUTPUT);
     a->relay.hold_document = a->relay.hold_document || g->flow != NULL;
     a->relay.hold_stream = g->has_external && guard_external_may_refuse(&g->c);

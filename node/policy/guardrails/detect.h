@@ -140,10 +140,10 @@ static inline bool detect_match(struct detector *f, size_t from, size_t to, cons
     return true;
 }
 
-struct guard_case;
-struct guard_mark;
+struct guard_context;
+struct guard_placeholder;
 /* Matches a placeholder that was created for this request. */
-bool detect_placeholder(const struct guard_case *c, struct detector *f, size_t at,
-                        struct guard_mark **ret);
+bool detect_placeholder(const struct guard_context *c, struct detector *f, size_t at,
+                        struct guard_placeholder **ret);
 
 #endif /* NODE_POLICY_GUARDRAILS_DETECT_H_ */

@@ -1,7 +1,7 @@
 #include <stdio.h>
 
 #include "node/policy/guardrails/detect.h"
-#include "node/policy/guardrails/mark.h"
+#include "node/policy/guardrails/placeholder.h"
 
 /* Returns the length of @bracket at @at, or 0. Some JSON encoders write '<' as "\\u003c". */
 static size_t detect_bracket(struct detector *f, size_t at, char bracket)
@@ -17,22 +17,22 @@ static size_t detect_bracket(struct detector *f, size_t at, char bracket)
                : 0;
 }
 
-bool detect_placeholder(const struct guard_case *c, struct detector *f, size_t at,
-                        struct guard_mark **ret)
+bool detect_placeholder(const struct guard_context *c, struct detector *f, size_t at,
+                        struct guard_placeholder **ret)
 {
     size_t from = detect_bracket(f, at, '<'), n, end;
-    char name[MARK_BYTES_MAX + 3];
+    char name[PLACEHOLDER_BYTES_MAX + 3];
 
     if (from == 0) {
         return false;
     }
     from += at;
-    n = detect_run(f, from, DETECT_WORD, MARK_BYTES_MAX);
+    n = detect_run(f, from, DETECT_WORD, PLACEHOLDER_BYTES_MAX);
     end = detect_bracket(f, from + n, '>');
     if (end == 0) {
         return false;
     }
     (void)snprintf(name, sizeof name, "<%.*s>", (int)n, f->text.p + from);
-    *ret = mark_find(c, slice_str(name));
+    *ret = placeholder_find(c, slice_str(name));
     return *ret != NULL && detect_match(f, at, from + n + end, "mark");
 }

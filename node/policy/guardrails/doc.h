@@ -11,7 +11,7 @@ struct empty_response;
 
 enum doc_kind {
     DOC_REQUEST,
-    DOC_ANSWER,
+    DOC_RESPONSE,
     DOC_EVENT /* A stream event; some of its texts continue in the next one. */
 };
 

@@ -269,7 +269,7 @@ static void rules_free_patterns(struct guard_patterns *p)
     }
 }
 
-int guard_rules_try(const struct spec_guardrail *spec, struct errmsg *err)
+int guard_rules_validate(const struct spec_guardrail *spec, struct errmsg *err)
 {
     struct guard_patterns compiled[GUARD_CHECKS_MAX] = {{0}};
     int rv = rules_compile_checks(spec, compiled, err);
@@ -296,7 +296,7 @@ static void *rules_thread(void *arg)
         LOG_ERROR("cannot compile a guardrail on this node; requests that use it are rejected",
                   LOG_SLICE("guardrail", g->name), LOG_STR("why", err.text));
     }
-    atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_BROKEN);
+    atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_FAILED);
     guard_rules_unref(g);
     return NULL;
 }
@@ -312,7 +312,7 @@ static void rules_start(struct guard_rules *g)
         (void)pthread_detach(thread);
     } else {
         guard_rules_unref(g);
-        atomic_store(&g->ready, GUARD_BROKEN);
+        atomic_store(&g->ready, GUARD_FAILED);
     }
     (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
@@ -389,7 +389,7 @@ const struct guard_patterns *guard_rules_patterns(const struct guard_rules *g, s
     return &g->patterns[check];
 }
 
-void guard_scratch_free(struct hs_scratch *s)
+void guard_rules_scratch_free(struct hs_scratch *s)
 {
     (void)hs_free_scratch(s);
 }

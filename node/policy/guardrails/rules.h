@@ -22,7 +22,7 @@ struct guard_patterns {       /* The compiled patterns of one check. */
     size_t n_pcre;
     struct schema *schema; /* The JSON Schema for responses, or NULL. */
 };
-enum guard_ready { GUARD_COMING, GUARD_READY, GUARD_BROKEN };
+enum guard_ready { GUARD_COMPILING, GUARD_READY, GUARD_FAILED };
 
 struct guard_rules;
 /* Parses @json, the stored spec, and starts compiling it. Fails if the spec is invalid. */
@@ -39,8 +39,8 @@ const struct guard_patterns *guard_rules_patterns(const struct guard_rules *g, s
 
 /* Checks that all patterns compile within the limits, and blocks while it does. Returns Q_EINVAL
  * with a message such as "spec.checks.0: ...". */
-int guard_rules_try(const struct spec_guardrail *spec, struct errmsg *err);
+int guard_rules_validate(const struct spec_guardrail *spec, struct errmsg *err);
 bool guard_rules_has_patterns(const struct spec_guardrail *spec);
-void guard_scratch_free(struct hs_scratch *s); /* NULL is fine. */
+void guard_rules_scratch_free(struct hs_scratch *s); /* NULL is fine. */
 
 #endif /* NODE_POLICY_GUARDRAILS_RULES_H_ */

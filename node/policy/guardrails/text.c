@@ -7,13 +7,13 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/detect.h"
 #include "node/policy/guardrails/escapes.h"
-#include "node/policy/guardrails/mark.h"
+#include "node/policy/guardrails/placeholder.h"
 #include "node/policy/guardrails/quotes.h"
 #include "node/policy/guardrails/scanner.h"
 #include "node/policy/guardrails/schema.h"
-#include "node/policy/guardrails/seen.h"
 
 #define TEXT_BYTES_MAX  (256u << 20)
 #define TEXT_CACHED_MIN 128 /* Shorter texts are faster to scan than to look up. */
@@ -31,7 +31,7 @@ struct guard_stage {
     struct escapes escapes;
 };
 struct guard_text {
-    struct guard_case *owner;
+    struct guard_context *owner;
     unsigned side;
     bool is_json, is_content;
     bool has_escapes;
@@ -78,7 +78,7 @@ static bool stage_matches(const struct guard_stage *s)
     return s->patterns != NULL && (s->patterns->db != NULL || s->patterns->n_pcre > 0);
 }
 
-static struct guard_text *text_new(struct guard_case *c, unsigned side, size_t n)
+static struct guard_text *text_new(struct guard_context *c, unsigned side, size_t n)
 {
     struct guard_text *t = mem_zalloc(sizeof *t + n * sizeof *t->stages);
 
@@ -88,7 +88,7 @@ static struct guard_text *text_new(struct guard_case *c, unsigned side, size_t n
     return t;
 }
 
-struct guard_text *guard_text_new(struct guard_case *c, unsigned side)
+struct guard_text *guard_text_new(struct guard_context *c, unsigned side)
 {
     struct guard_text *t;
     size_t n = 0;
@@ -121,7 +121,7 @@ struct guard_text *guard_text_new(struct guard_case *c, unsigned side)
     return t;
 }
 
-struct guard_text *guard_text_new_restorer(struct guard_case *c)
+struct guard_text *guard_text_new_restorer(struct guard_context *c)
 {
     struct guard_text *t = text_new(c, SPEC_ON_OUTPUT, 1);
 
@@ -180,7 +180,7 @@ static bool text_on_match(struct guard_text *t, struct guard_stage *s, const str
 {
     struct slice value = slice_of(f->text.p + f->from, f->to - f->from);
     enum spec_guard_action action = s->check->action;
-    char space[MARK_BYTES_MAX];
+    char space[PLACEHOLDER_BYTES_MAX];
     struct slice name;
 
     t->owner->n_found++;
@@ -202,12 +202,12 @@ static bool text_on_match(struct guard_text *t, struct guard_stage *s, const str
     if (s->check->type != SPEC_CHECK_INVISIBLE) { /* Those are simply removed. */
         /* A redacted JSON number must become a string. */
         size_t quote = t->is_json && stage_quotes(s) == QUOTES_OUTSIDE;
-        name = mark_name(t->owner->key, f->what, value, space);
+        name = placeholder_name(t->owner->key, f->what, value, space);
         buf_add(out, "\"", quote);
         buf_add_slice(out, name);
         buf_add(out, "\"", quote);
         if (s->check->restore && t->side == SPEC_ON_INPUT) {
-            mark_keep(t->owner, name, value);
+            placeholder_add(t->owner, name, value);
         }
     }
     return true;
@@ -271,7 +271,7 @@ static void text_restore(const struct guard_text *t, struct slice value, struct 
 DETECT_INLINE bool text_scan(struct guard_text *t, struct guard_stage *s, enum detect_kind kind,
                              bool end, struct buf *out)
 {
-    struct guard_mark *placeholder = NULL;
+    struct guard_placeholder *placeholder = NULL;
     size_t i = s->at;
     struct detector f = {.text = buf_slice(&s->text)};
 
@@ -389,7 +389,7 @@ static bool text_count_new(struct guard_text *t, struct guard_stage *s, struct b
 static bool text_is_allowed(const struct guard_text *t, const struct schema *schema,
                             struct slice text)
 {
-    struct guard_case c = {.arena = t->owner->arena, .marks = t->owner->known};
+    struct guard_context c = {.arena = t->owner->arena, .marks = t->owner->known};
     struct guard_text *restorer;
     struct buf restored;
     bool allowed;
@@ -544,7 +544,7 @@ static bool text_forward_clean(struct guard_text *t, struct slice text, struct b
 
 bool guard_text_check_cached(struct guard_text *t, struct slice text, struct buf *out)
 {
-    struct guard_seen *seen = text.n >= TEXT_CACHED_MIN ? t->owner->seen : NULL;
+    struct clean_cache *seen = text.n >= TEXT_CACHED_MIN ? t->owner->seen : NULL;
     unsigned found = t->owner->n_found;
     struct sip_id id;
     bool ok;
@@ -552,13 +552,13 @@ bool guard_text_check_cached(struct guard_text *t, struct slice text, struct buf
     if (seen == NULL) {
         return guard_text_feed(t, text, true, out);
     }
-    id = guard_seen_id(seen, t->rules, t->side, text);
-    if (guard_seen_has(seen, id)) {
+    id = clean_cache_id(seen, t->rules, t->side, text);
+    if (clean_cache_has(seen, id)) {
         return text_forward_clean(t, text, out);
     }
     ok = guard_text_feed(t, text, true, out);
     if (ok && t->owner->n_found == found) {
-        guard_seen_add(seen, id);
+        clean_cache_add(seen, id);
     }
     return ok;
 }

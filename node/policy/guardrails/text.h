@@ -11,21 +11,22 @@
 #define GUARD_HELD_MAX  (32u << 10) /* The most bytes that a built-in detector holds back. */
 
 /* A placeholder and the value that it replaces. */
-struct guard_mark {
-    struct guard_mark *children[2]; /* A binary tree, keyed by the hash of the name. */
+struct guard_placeholder {
+    struct guard_placeholder *children[2]; /* A binary tree, keyed by the hash of the name. */
     struct slice name, value;
 };
 /* The guardrail state of one request and its response. */
-struct guard_case {
+struct guard_context {
     struct arena *arena;         /* The request's arena. */
     struct hs_scratch **scratch; /* The worker's Vectorscan scratch space. */
     uint8_t key[32];             /* The hash key for placeholder names. */
     struct guard_rules *rules[GUARD_RULES_MAX];
     size_t n_rules;
-    struct guard_seen *seen;  /* The node's cache of clean texts, or NULL. */
-    struct guard_mark *marks; /* The placeholders to restore in the response. */
-    struct guard_mark *known; /* The placeholders that a schema check resolves before validating. */
-    uint64_t chars[2];        /* Characters counted so far, in input and output. */
+    struct clean_cache *seen;        /* The node's cache of clean texts, or NULL. */
+    struct guard_placeholder *marks; /* The placeholders to restore in the response. */
+    struct guard_placeholder
+        *known;        /* The placeholders that a schema check resolves before validating. */
+    uint64_t chars[2]; /* Characters counted so far, in input and output. */
     /* The guardrail that blocked the request, or NULL, and what it found. */
     const struct guard_rules *by;
     const char *what;
@@ -34,9 +35,9 @@ struct guard_case {
 
 struct guard_text;
 /* @side is SPEC_ON_INPUT or SPEC_ON_OUTPUT. Returns NULL if no local check applies. */
-struct guard_text *guard_text_new(struct guard_case *c, unsigned side);
+struct guard_text *guard_text_new(struct guard_context *c, unsigned side);
 /* Creates a text that replaces placeholders with their values and checks nothing. */
-struct guard_text *guard_text_new_restorer(struct guard_case *c);
+struct guard_text *guard_text_new_restorer(struct guard_context *c);
 /* Marks the text as JSON, so that restored values are escaped and redacted numbers are quoted. */
 void guard_text_set_json(struct guard_text *t, bool json);
 /* Marks the text as message content, not reasoning or a tool call. Schemas apply only to

@@ -94,19 +94,20 @@ static const struct fetch_ops checker_ops = {.on_head = checker_on_head,
 static bool checker_headers(const struct checker_check *k, const struct view_provider *p,
                             struct arena *a, struct headers *ret)
 {
-    struct pass *pass = p->n_passes > 0 ? p->passes[k->turn % p->n_passes] : NULL;
+    struct credential *pass = p->n_passes > 0 ? p->passes[k->turn % p->n_passes] : NULL;
     int64_t now_ms = loop_wall_ms(k->checker->loop);
-    bool authenticate = pass != NULL && pass->kind != PASS_AWS; /* AWS signing covers only POST. */
+    bool authenticate =
+        pass != NULL && pass->kind != CREDENTIAL_AWS; /* AWS signing covers only POST. */
     bool plain = authenticate && view_pass_is_plain(p, pass);
     struct cred_grant grant;
     struct headers none;
 
-    if (authenticate && (pass->broken != NULL || !pass_take(pass, now_ms, a, &grant))) {
+    if (authenticate && (pass->broken != NULL || !credential_get(pass, now_ms, a, &grant))) {
         return false;
     }
     headers_init(&none, a);
     headers_init(ret, a);
-    provider_by_dialect(route_own_dialect(p))
+    provider_by_dialect(route_native_dialect(p))
         ->headers(ret, plain ? grant.token : SLICE(""), &none, false);
     for (size_t i = 0; i < p->spec.n_headers; i++) {
         headers_add(ret, p->spec.headers[i].key, p->spec.headers[i].value);

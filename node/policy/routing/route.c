@@ -27,7 +27,7 @@ static inline enum dialect route_dialect(const struct view_provider *p, struct s
     UNREACHABLE();
 }
 
-enum dialect route_own_dialect(const struct view_provider *p)
+enum dialect route_native_dialect(const struct view_provider *p)
 {
     return route_dialect(p, SLICE(""), DIALECT_OPENAI);
 }
@@ -58,7 +58,7 @@ static bool route_is_eligible(struct route_walk *w, const struct view_provider *
 
 /* Estimates tokens from bytes. Requests with media are exempt: images are many bytes but few
  * tokens. */
-static bool route_exceeds_context(const struct route_ask *q, const struct view_target *t)
+static bool route_exceeds_context(const struct route_request *q, const struct view_target *t)
 {
     uint64_t bytes = q->chat->body_bytes;
     const struct spec_model *m =
@@ -129,7 +129,7 @@ static void route_require(struct route_walk *w)
     }
 }
 
-int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *ret)
+int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret)
 {
     const struct view_route *route = view_route_find(q->view, q->model);
     size_t slash = slice_find(q->model, '/');

@@ -50,7 +50,7 @@ struct route_plan {
 
 struct gov_worker;
 struct route_notes;
-struct route_ask {
+struct route_request {
     const struct view *view;
     struct slice model;   /* As the client named it. */
     enum dialect dialect; /* The client's dialect. */
@@ -59,8 +59,12 @@ struct route_ask {
     const struct chat_facts *chat;
     const struct chunkq *body;       /* NULL if unavailable. */
     const struct spec_labels *wants; /* Labels that the request requires, or NULL. */
-    enum { ROUTE_AS_SET, ROUTE_BY_COST, ROUTE_BY_LATENCY } sort; /* The client's preference. */
-    struct slice region;                                         /* This node's region. */
+    enum {
+        ROUTE_AS_CONFIGURED,
+        ROUTE_BY_COST,
+        ROUTE_BY_LATENCY
+    } sort;                 /* The client's preference. */
+    struct slice region;    /* This node's region. */
     struct gov_worker *gov; /* Estimates response lengths; may be NULL. */
     struct health *health;  /* NULL to use that of `gov`. */
     int64_t wall_ms;
@@ -71,13 +75,13 @@ struct route_ask {
 
 /* Returns Q_ENOTFOUND unless the name is a route or `provider/model` with a known provider. An
  * empty plan means that no target is eligible for this request. */
-int route_plan(const struct route_ask *q, struct arena *a, struct route_plan *ret);
+int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret);
 
 /* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
  * other requests are already probing them, @p becomes empty and cool_us is set. */
 void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng);
 /* Gives the same order for a dry run: it claims no probe and omits no candidate. */
-void route_look(struct route_plan *p, struct health *h, uint64_t now_us);
+void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us);
 
 /* Returns the timeouts for @c. Those that a nested route sets override the outer route's. */
 struct fetch_timeouts route_timeouts(const struct route_plan *p, const struct candidate *c);
@@ -96,9 +100,9 @@ struct route_notes {
 void route_note(struct route_notes *n, const struct view_target *t, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Lists the candidates of @p in order, ahead of the notes on excluded targets. */
-void route_tell(const struct route_plan *p, struct route_notes *n);
+void route_explain(const struct route_plan *p, struct route_notes *n);
 
 /* Returns the provider's default dialect, regardless of client and model. */
-enum dialect route_own_dialect(const struct view_provider *p);
+enum dialect route_native_dialect(const struct view_provider *p);
 
 #endif /* NODE_POLICY_ROUTING_ROUTE_H_ */

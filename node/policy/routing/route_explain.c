@@ -45,7 +45,7 @@ static const char *explain_health(enum health_way way)
     return ", if at all: it has asked for a pause";
 }
 
-void route_tell(const struct route_plan *p, struct route_notes *n)
+void route_explain(const struct route_plan *p, struct route_notes *n)
 {
     struct route_notes excluded = *n;
 

@@ -118,7 +118,7 @@ void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, st
     }
 }
 
-void route_look(struct route_plan *p, struct health *h, uint64_t now_us)
+void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us)
 {
     for (size_t i = 0; i < p->n; i++) {
         struct candidate *c = &p->candidates[i];

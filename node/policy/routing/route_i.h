@@ -4,7 +4,7 @@
 #include "node/policy/routing/route.h"
 
 struct route_walk {
-    const struct route_ask *q;
+    const struct route_request *q;
     struct route_plan *plan;
     const struct spec_labels *wanted[3]; /* Labels required by the key, its team and the request. */
     size_t n_wanted;
@@ -19,7 +19,7 @@ void route_order(struct route_walk *w, const struct view_route *r,
 const char *route_order_name(struct route_walk *w, const struct view_route *r);
 
 /* Returns the first `when` condition that the request fails, or NULL if the target applies. */
-const char *route_when(const struct route_ask *q, const struct view_target *t);
+const char *route_when(const struct route_request *q, const struct view_target *t);
 /* Returns the first required label that the target lacks, or "". */
 struct slice route_missing_label(const struct route_walk *w, const struct view_provider *p,
                                  const struct spec_target *t);

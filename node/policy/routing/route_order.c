@@ -24,7 +24,7 @@ static const struct spec_target *order_spec(const struct view_route *r, size_t i
 /* A client may choose the order, unless the operator fixed it by priority or stickiness. */
 static unsigned order_strategy(const struct route_walk *w, const struct view_route *r)
 {
-    if (w->q->sort == ROUTE_AS_SET || r->spec.strategy == SPEC_ROUTE_PRIORITY ||
+    if (w->q->sort == ROUTE_AS_CONFIGURED || r->spec.strategy == SPEC_ROUTE_PRIORITY ||
         r->spec.sticky != SPEC_STICKY_NONE) {
         return r->spec.strategy;
     }
@@ -74,7 +74,7 @@ static void order_hash(const struct view_route *r, struct slice sticky_key, doub
 
 static inline uint64_t order_output(struct route_walk *w, const struct view_target *t)
 {
-    const struct route_ask *q = w->q;
+    const struct route_request *q = w->q;
 
     if (w->output > 0) {
         return w->output;

@@ -33,7 +33,7 @@ static bool when_now(const struct spec_when *w, const struct tz *zone, int64_t u
                                                  : minute >= w->from_min && minute < w->until_min);
 }
 
-const char *route_when(const struct route_ask *q, const struct view_target *t)
+const char *route_when(const struct route_request *q, const struct view_target *t)
 {
     const struct spec_when *w = &t->spec->when;
     int64_t prompt = (int64_t)(q->chat->body_bytes / WHEN_TOKEN_BYTES);

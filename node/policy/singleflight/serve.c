@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "node/policy/singleflight/flight.h"
+#include "node/policy/singleflight/singleflight.h"
 
 #define SINGLEFLIGHT_PATH "/quorate/flight/"
 
@@ -17,7 +17,7 @@ struct peer_reader {
 static void serve_on_update(void *owner)
 {
     struct peer_reader *s = owner;
-    enum cache_news status;
+    enum cache_status status;
     struct chunkq q, head;
 
     chunkq_init(&q);
@@ -37,12 +37,12 @@ static void serve_on_update(void *owner)
         (void)exchange_send(s->exchange, &q);
     }
     chunkq_deinit(&q);
-    if (status == CACHE_WHOLE) {
+    if (status == CACHE_COMPLETE) {
         exchange_end(s->exchange, NULL);
-    } else if (status != CACHE_MORE) {
+    } else if (status != CACHE_PENDING) {
         exchange_abort(s->exchange);
     }
-    if (status != CACHE_MORE) {
+    if (status != CACHE_PENDING) {
         cache_close(s->reader);
         s->reader = NULL;
     }
@@ -60,7 +60,7 @@ static void serve_on_close(struct exchange *e, int status)
 static const struct exchange_ops serve_ops = {.on_close = serve_on_close};
 
 /* Starts streaming the entry. Returns false if this node does not have it. */
-static bool serve_entry(struct exchange *e, struct flights *w, const uint8_t *key,
+static bool serve_entry(struct exchange *e, struct singleflight_worker *w, const uint8_t *key,
                         bool complete_only)
 {
     struct peer_reader *s = arena_zalloc(exchange_arena(e), sizeof *s);
@@ -94,7 +94,7 @@ static void serve_reply(struct exchange *e, int status, const char *node)
     exchange_reply(e, status, NULL, SLICE(""), &h);
 }
 
-static void serve_lookup(struct exchange *e, struct flights *w, const uint8_t *key,
+static void serve_lookup(struct exchange *e, struct singleflight_worker *w, const uint8_t *key,
                          struct slice node, struct slice failed)
 {
     int64_t now_ms = loop_wall_ms(w->loop);
@@ -118,8 +118,8 @@ static void serve_lookup(struct exchange *e, struct flights *w, const uint8_t *k
 }
 
 /* Only a holder of the cluster's master key can compute the MAC. */
-static bool serve_is_authentic(struct exchange *e, struct flights *w, const uint8_t *key,
-                               struct slice node)
+static bool serve_is_authentic(struct exchange *e, struct singleflight_worker *w,
+                               const uint8_t *key, struct slice node)
 {
     struct slice header = headers_get(&exchange_request(e)->headers, "x-quorate-flight");
     struct view *v = gov_view(w->gov);
@@ -133,7 +133,7 @@ static bool serve_is_authentic(struct exchange *e, struct flights *w, const uint
     return crypto_equal(mac, theirs, sizeof mac);
 }
 
-bool flight_serve(struct exchange *e, struct flights *w)
+bool singleflight_serve(struct exchange *e, struct singleflight_worker *w)
 {
     const struct exchange_request *q = exchange_request(e);
     struct slice path = q->path, hex, failed = q->query;

@@ -61,7 +61,7 @@ struct clickhouse_call {
     struct clickhouse *owner;
     struct list link;
     struct fetch *fetch;
-    struct records_ask *request; /* NULL for a write. */
+    struct records_query *request; /* NULL for a write. */
     struct query query;
     struct arena arena;
     struct buf response;
@@ -122,7 +122,7 @@ static void clickhouse_written(struct clickhouse *c, int status)
 static void clickhouse_finish(struct clickhouse_call *k, int status)
 {
     struct clickhouse *c = k->owner;
-    struct records_ask *a = k->request;
+    struct records_query *a = k->request;
 
     if (a != NULL && status == 0) {
         status = (a->sums ? rowbinary_sums : rowbinary_list)(
@@ -139,7 +139,7 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
     arena_deinit(&k->arena);
     mem_free(k);
     if (a != NULL) {
-        records_answered(a, status);
+        records_query_done(a, status);
     } else {
         clickhouse_written(c, status);
     }
@@ -183,7 +183,7 @@ static void clickhouse_on_fail(struct fetch *f, const struct fetch_failure *why)
     clickhouse_finish(fetch_owner(f), why->status);
 }
 
-static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct records_ask *a)
+static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct records_query *a)
 {
     struct clickhouse_call *k = mem_zalloc(sizeof *k);
 
@@ -278,7 +278,7 @@ static void clickhouse_on_timer(struct timer *t)
 
 /* --- the archive interface --- */
 
-static void clickhouse_query(struct records_archive *archive, struct records_ask *a)
+static void clickhouse_query(struct records_archive *archive, struct records_query *a)
 {
     struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
     struct clickhouse_call *k = clickhouse_call_new(c, a);

@@ -28,7 +28,7 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
 
     while (row_next(&rows, &bytes) == 1) {
         const struct retention_rule *rule;
-        if (row_read(bytes, &r) != 0 || ROW_LASTS(r.kind)) {
+        if (row_read(bytes, &r) != 0 || ROW_IS_PERMANENT(r.kind)) {
             continue;
         }
 #define PUT_TEXT             rowbinary_put_text

@@ -140,7 +140,7 @@ void eval_rows(struct eval *e, struct slice rows)
     (void)pthread_mutex_unlock(&e->lock);
 }
 
-void eval_look(struct eval *e, const struct fsm *f)
+void eval_reload(struct eval *e, const struct fsm *f)
 {
     struct spec spec;
 

@@ -39,7 +39,7 @@ struct eval_plan {
 struct eval *eval_new(void);
 void eval_start(struct eval *e, const struct eval_cfg *cfg); /* Call before the worker runs. */
 /* Reloads evaluators if they changed. Thread: raft. */
-void eval_look(struct eval *e, const struct fsm *f);
+void eval_reload(struct eval *e, const struct fsm *f);
 void eval_rows(struct eval *e, struct slice rows); /* Samples finished requests. Thread: records. */
 void eval_stop(struct eval *e); /* Call before stopping the worker. Thread: raft. */
 void eval_free(struct eval *e);

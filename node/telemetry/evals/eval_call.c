@@ -34,7 +34,7 @@ static void call_read(struct eval_call *q, int status, struct slice response)
     error = yyjson_obj_get(root, "error");
     cost = span_number(yyjson_obj_get(yyjson_obj_get(root, "usage"), "cost"));
     if (status == 200) {
-        r->output = sample_answer(q->arena, response);
+        r->output = sample_output_text(q->arena, response);
         r->cost_pusd = amount_parse_number(cost, 12, &pusd) == 0 && pusd > 0 ? (uint64_t)pusd : 0;
     } else {
         r->code = arena_slice(q->arena, json_slice(yyjson_obj_get(error, "code")));
@@ -64,8 +64,8 @@ static void call_try(struct timer *t)
     struct eval_call *q = CONTAINER_OF(t, struct eval_call, timer);
 
     q->result = (struct row){.at_us = eval_now_us(q->eval), .ran = q->result.ran};
-    q->inner = inner_own(q->eval->cfg.gateway, q->key, q->request.path, &q->headers,
-                         q->request.body, call_on_response, q);
+    q->inner = subrequest_start_as_key(q->eval->cfg.gateway, q->key, q->request.path, &q->headers,
+                                       q->request.body, call_on_response, q);
 }
 
 void eval_call_send(struct eval_call *q, struct slice key, struct sample_request request,
@@ -97,7 +97,7 @@ void eval_call_send(struct eval_call *q, struct slice key, struct sample_request
 void eval_call_cancel(struct eval_call *q)
 {
     if (q->inner != NULL) {
-        inner_cancel(q->inner);
+        subrequest_cancel(q->inner);
         q->inner = NULL;
     }
     q->result.code = SLICE("error");

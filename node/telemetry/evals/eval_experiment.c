@@ -84,7 +84,7 @@ static void experiment_on_response(struct eval_call *q)
     struct row r = q->result;
 
     if (r.code.n == 0 && run->item->output.n > 0) {
-        struct slice expected = slice_trim(sample_answer(&run->arena, run->item->output));
+        struct slice expected = slice_trim(sample_output_text(&run->arena, run->item->output));
         bool same = slice_eq(slice_trim(r.output), expected);
 
         experiment_add(run, (struct row){.kind = ROW_VERDICT,

@@ -6,7 +6,7 @@
 
 #include "base/list.h"
 #include "base/strmap.h"
-#include "node/http/server/inner.h"
+#include "node/http/server/subrequest.h"
 #include "node/telemetry/evals/eval.h"
 
 #define EVAL_TRACE_CHARS 32
@@ -39,7 +39,7 @@ struct eval_call {
     struct slice key;
     struct sample_request request;
     struct headers headers;
-    struct inner *inner;
+    struct subrequest *inner;
     struct timer timer;
     unsigned tries;
 };

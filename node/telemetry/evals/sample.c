@@ -95,7 +95,7 @@ static bool sample_is_chat(yyjson_val *list)
     return sample_member(yyjson_arr_get_first(list), "role parts") != NULL;
 }
 
-struct slice sample_question(struct arena *a, struct slice recorded)
+struct slice sample_input_text(struct arena *a, struct slice recorded)
 {
     yyjson_doc *doc = sample_parse(recorded);
     yyjson_val *root = yyjson_doc_get_root(doc), *one;
@@ -130,7 +130,7 @@ struct slice sample_question(struct arena *a, struct slice recorded)
     return sample_take(a, &out);
 }
 
-struct slice sample_answer(struct arena *a, struct slice recorded)
+struct slice sample_output_text(struct arena *a, struct slice recorded)
 {
     yyjson_doc *doc = sample_parse(recorded);
     yyjson_val *root = yyjson_doc_get_root(doc);
@@ -189,7 +189,7 @@ static void sample_variables(struct arena *a, struct jsonw *w, yyjson_val *root,
         jsonw_slice(w, sample_plain(a, v));
     }
     if (yyjson_obj_get(root, "input") == NULL) {
-        jsonw_kslice(w, "input", sample_question(a, input));
+        jsonw_kslice(w, "input", sample_input_text(a, input));
     }
     jsonw_obj_end(w);
 }
@@ -240,7 +240,7 @@ struct sample_request sample_run(struct arena *a, struct sample_target to, struc
         jsonw_arr(&w);
         jsonw_obj(&w);
         jsonw_kstr(&w, "role", "user");
-        jsonw_kslice(&w, "content", sample_question(a, input));
+        jsonw_kslice(&w, "content", sample_input_text(a, input));
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
     }
@@ -258,9 +258,9 @@ struct sample_request sample_judge(struct arena *a, struct sample_target to, str
     sample_begin(&w, &body, to);
     jsonw_key(&w, "variables");
     jsonw_obj(&w);
-    jsonw_kslice(&w, "input", sample_question(a, input));
-    jsonw_kslice(&w, "output", sample_answer(a, output));
-    jsonw_kslice(&w, "expected", sample_answer(a, expected));
+    jsonw_kslice(&w, "input", sample_input_text(a, input));
+    jsonw_kslice(&w, "output", sample_output_text(a, output));
+    jsonw_kslice(&w, "expected", sample_output_text(a, expected));
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
     return (struct sample_request){sample_prompt_path(a, to.prompt), sample_take(a, &body)};

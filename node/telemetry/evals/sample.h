@@ -17,9 +17,9 @@ struct sample_request {
 
 /* Returns a conversation as "role: text" lines, a single message as its text, and anything else
  * unchanged. */
-struct slice sample_question(struct arena *a, struct slice recorded);
+struct slice sample_input_text(struct arena *a, struct slice recorded);
 /* Returns the text of a response, with tool calls as JSON, and anything else unchanged. */
-struct slice sample_answer(struct arena *a, struct slice recorded);
+struct slice sample_output_text(struct arena *a, struct slice recorded);
 struct slice sample_quote(struct arena *a, struct slice text); /* Encodes a JSON string. */
 
 /* Builds the request that runs @to on a dataset item's @input. */

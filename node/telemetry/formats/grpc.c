@@ -4,7 +4,7 @@
 
 #define GRPC_HEAD_BYTES 5
 
-int grpc_read(struct slice body, struct slice *ret, bool *ret_packed)
+int grpc_read(struct slice body, struct slice *ret, bool *ret_compressed)
 {
     size_t n = 0;
 
@@ -18,7 +18,7 @@ int grpc_read(struct slice body, struct slice *ret, bool *ret_packed)
         return Q_EPROTO;
     }
     *ret = slice_of(body.p + GRPC_HEAD_BYTES, n);
-    *ret_packed = body.p[0] == 1;
+    *ret_compressed = body.p[0] == 1;
     return 0;
 }
 

@@ -8,7 +8,7 @@
 #include "base/err.h"
 
 /* Extracts a request's only message. Returns Q_EPROTO if it is truncated or there are several. */
-int grpc_read(struct slice body, struct slice *ret, bool *ret_packed);
+int grpc_read(struct slice body, struct slice *ret, bool *ret_compressed);
 void grpc_write(struct slice message, struct buf *out);
 /* Maps an HTTP status to a gRPC status code. */
 unsigned grpc_status(int http);

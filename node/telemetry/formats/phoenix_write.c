@@ -33,7 +33,7 @@ static void phoenix_write_text(struct jsonw *w, const char *key, struct slice v)
 
 bool phoenix_is_span(const struct row *r)
 {
-    return r->kind != ROW_SCORE && r->kind != ROW_TRACE && !ROW_LASTS(r->kind);
+    return r->kind != ROW_SCORE && r->kind != ROW_TRACE && !ROW_IS_PERMANENT(r->kind);
 }
 
 const char *phoenix_kind(const struct row *r)

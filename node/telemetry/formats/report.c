@@ -28,7 +28,7 @@ size_t report_items(struct row *rows, size_t n)
     size_t kept = 0;
 
     for (size_t i = 0; i < n; i++) {
-        if (rows[i].kind == ROW_ITEM && !slice_eq(rows[i].code, SLICE(DATA_GONE))) {
+        if (rows[i].kind == ROW_ITEM && !slice_eq(rows[i].code, SLICE(DATA_DELETED))) {
             rows[kept++] = rows[i];
         }
     }
@@ -113,8 +113,8 @@ static const char *report_state(const struct report *e, uint64_t now_us)
     if (e->runs.n >= e->head.input_tokens) {
         return "done";
     }
-    return e->head.code.n > 0 || e->all.rows[0].seen_us + REPORT_SILENT_US < now_us ? "stopped"
-                                                                                    : "running";
+    return e->head.code.n > 0 || e->all.rows[0].seen_us + REPORT_STALLED_US < now_us ? "stopped"
+                                                                                     : "running";
 }
 
 static void report_summary(struct jsonw *w, const struct report *e, uint64_t now_us)

@@ -11,9 +11,9 @@
 
 #include "node/telemetry/store/row.h"
 
-#define DATA_GONE          "DELETED" /* The code of a tombstone row. */
+#define DATA_DELETED       "DELETED" /* The code of a tombstone row. */
 #define REPORT_COLUMNS_MAX 8
-#define REPORT_SILENT_US   900000000u /* An experiment idle for this long counts as stopped. */
+#define REPORT_STALLED_US  900000000u /* An experiment idle for this long counts as stopped. */
 
 struct report_page {
     struct slice ids[REPORT_COLUMNS_MAX]; /* The experiments to compare. */

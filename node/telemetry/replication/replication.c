@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "node/telemetry/store/ask.h"
+#include "node/telemetry/store/peer_calls.h"
 #include "node/telemetry/store/retention.h"
 
 /* --- copies to other nodes, which are tried in turn --- */
@@ -43,10 +43,11 @@ static void replication_next(struct replication_out *s)
         replication_done(s, Q_ENOQUORUM);
         return;
     }
-    s->call = (struct consensus_call){.to = s->others[s->at++],
-                                      .what = s->copy->is_block ? ASK_BLOCK : ASK_KEEP,
-                                      .body = buf_slice(&s->copy->rows),
-                                      .cb = replication_on_reply};
+    s->call =
+        (struct consensus_call){.to = s->others[s->at++],
+                                .what = s->copy->is_block ? RECORDS_CALL_BLOCK : RECORDS_CALL_ROWS,
+                                .body = buf_slice(&s->copy->rows),
+                                .cb = replication_on_reply};
     consensus_call(s->owner->consensus, &s->call);
 }
 
@@ -197,11 +198,11 @@ void replication_tick(void *arg)
 struct replication_in {
     struct replication *owner;
     struct consensus_called from;
-    struct records_keep keep;
-    struct records_ask ask;
+    struct records_ingest keep;
+    struct records_query ask;
 };
 
-static void replication_on_stored(struct records_keep *k)
+static void replication_on_stored(struct records_ingest *k)
 {
     struct replication_in *s = CONTAINER_OF(k, struct replication_in, keep);
 
@@ -210,7 +211,7 @@ static void replication_on_stored(struct records_keep *k)
     mem_free(s);
 }
 
-static void replication_found(struct records_ask *a)
+static void replication_found(struct records_query *a)
 {
     struct replication_in *s = CONTAINER_OF(a, struct replication_in, ask);
 
@@ -223,10 +224,11 @@ static void replication_found(struct records_ask *a)
 
 void replication_on_called(struct replication *n, const struct consensus_called *q)
 {
-    bool keeps = q->what == ASK_KEEP || q->what == ASK_BLOCK;
+    bool keeps = q->what == RECORDS_CALL_ROWS || q->what == RECORDS_CALL_BLOCK;
     struct replication_in *s;
 
-    if (n->records == NULL || n->closing || (!keeps && q->what != ASK_FIND && q->what != ASK_SUM)) {
+    if (n->records == NULL || n->closing ||
+        (!keeps && q->what != RECORDS_CALL_QUERY && q->what != RECORDS_CALL_SUMS)) {
         return;
     }
     s = mem_zalloc(sizeof *s);
@@ -236,13 +238,13 @@ void replication_on_called(struct replication *n, const struct consensus_called 
         buf_init(&s->keep.rows, q->body.n + 1);
         buf_add_slice(&s->keep.rows, q->body);
         s->keep.is_copy = true;
-        s->keep.is_block = q->what == ASK_BLOCK;
+        s->keep.is_block = q->what == RECORDS_CALL_BLOCK;
         s->keep.reply = n->mailbox;
         s->keep.done = replication_on_stored;
-        records_keep(n->records, &s->keep);
+        records_ingest(n->records, &s->keep);
         return;
     }
-    records_ask_init(&s->ask, q->body, n->mailbox, replication_found);
-    s->ask.sums = q->what == ASK_SUM;
-    records_ask(n->records, &s->ask);
+    records_query_init(&s->ask, q->body, n->mailbox, replication_found);
+    s->ask.sums = q->what == RECORDS_CALL_SUMS;
+    records_query(n->records, &s->ask);
 }

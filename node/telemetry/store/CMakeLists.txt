@@ -1,4 +1,4 @@
 q_library(node_store
   SOURCES records_query.c gather.c head.c records_out.c query.c records.c retention.c rollup.c row.c search.c bloom.c store.c sums.c
-          sweep.c tally.c
+          sweep.c request_metrics.c
   LINKS base base_net storage)

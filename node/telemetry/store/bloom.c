@@ -70,7 +70,7 @@ void bloom_add(struct bloom *s, const struct row *r)
     if (r->code.n > 0) {
         bloom_note_pair(s, team, bloom_number(QUERY_TAG_code, 1));
     }
-    if (ROW_LASTS(r->kind)) {
+    if (ROW_IS_PERMANENT(r->kind)) {
         bloom_note(s, bloom_hash(BLOOM_PERMANENT, SLICE("")));
     }
 }

@@ -107,7 +107,7 @@ void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, cons
         if (on_row != NULL) {
             on_row(arg, &r);
         }
-        if (!ROW_LASTS(r.kind)) {
+        if (!ROW_IS_PERMANENT(r.kind)) {
             head_count(&teams, &a, &r, one.n);
         }
     }

@@ -86,7 +86,7 @@ static int query_ms(struct slice v, uint64_t *ret_us)
 static int query_kind(struct slice v, struct query *q)
 {
     q->has_kind = row_kind_parse(v, &q->kind);
-    q->lasting = q->has_kind && ROW_LASTS(q->kind);
+    q->lasting = q->has_kind && ROW_IS_PERMANENT(q->kind);
     return q->has_kind ? 0 : Q_EINVAL;
 }
 
@@ -261,7 +261,7 @@ bool query_matches(const struct query *q, const struct row *r, struct slice byte
     if (!query_time_fits(q, r) || r->total_us < q->min_total_us ||
         r->cost_pusd < q->min_cost_pusd || (q->status != 0 && r->status != q->status) ||
         (q->has_kind && r->kind != (uint64_t)q->kind) || (q->errors && r->code.n == 0) ||
-        ROW_LASTS(r->kind) != q->lasting || !query_count_fits(q, r)) {
+        ROW_IS_PERMANENT(r->kind) != q->lasting || !query_count_fits(q, r)) {
         return false;
     }
     for (size_t i = 0; i < q->n_terms; i++) {

@@ -272,12 +272,12 @@ static void records_copy_more(struct records *r)
 
 static void ingest_deliver(struct letter *l)
 {
-    struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
+    struct records_ingest *k = CONTAINER_OF(l, struct records_ingest, letter);
 
     k->done(k);
 }
 
-static void ingest_done(struct records_keep *k, int status)
+static void ingest_done(struct records_ingest *k, int status)
 {
     k->status = status;
     k->letter.deliver = ingest_deliver;
@@ -287,7 +287,7 @@ static void ingest_done(struct records_keep *k, int status)
 static void ingest_copied(struct records_copy *c);
 
 /* Replicates the next part of the batch. */
-static void ingest_copy_more(struct records *r, struct records_keep *k)
+static void ingest_copy_more(struct records *r, struct records_ingest *k)
 {
     struct slice rest = slice_of(k->rows.p + k->n_copied, k->rows.n - k->n_copied);
     size_t n = records_part(rest);
@@ -300,7 +300,7 @@ static void ingest_copy_more(struct records *r, struct records_keep *k)
 
 static void ingest_copied(struct records_copy *c)
 {
-    struct records_keep *k = c->owner;
+    struct records_ingest *k = c->owner;
 
     buf_deinit(&c->rows);
     if (c->status == 0 && k->n_copied < k->rows.n) {
@@ -310,7 +310,7 @@ static void ingest_copied(struct records_copy *c)
     }
 }
 
-static void ingest_written(struct records *r, struct records_keep *k)
+static void ingest_written(struct records *r, struct records_ingest *k)
 {
     if (k->is_copy || k->rows.n == 0) {
         ingest_done(k, 0);
@@ -325,7 +325,7 @@ static void ingest_written(struct records *r, struct records_keep *k)
 static void records_on_flush(struct loop_task *t)
 {
     struct records *r = CONTAINER_OF(t, struct records, flush);
-    struct records_keep *k = r->waiters;
+    struct records_ingest *k = r->waiters;
     int rv = r->pending.n > 0 ? records_write(r, buf_slice(&r->pending), k != NULL) : 0;
 
     if (rv != 0) {
@@ -335,7 +335,7 @@ static void records_on_flush(struct loop_task *t)
     buf_clear(&r->pending);
     r->waiters = NULL;
     while (k != NULL) {
-        struct records_keep *next = k->next;
+        struct records_ingest *next = k->next;
         if (rv == 0) {
             ingest_written(r, k);
         } else {
@@ -356,7 +356,7 @@ void records_flush(struct records *r)
 
 static void records_on_ingest(struct letter *l)
 {
-    struct records_keep *k = CONTAINER_OF(l, struct records_keep, letter);
+    struct records_ingest *k = CONTAINER_OF(l, struct records_ingest, letter);
     struct records *r = k->records;
 
     if (k->is_block) {
@@ -375,7 +375,7 @@ static void records_on_ingest(struct letter *l)
     loop_at_turn_end(r->loop, &r->flush);
 }
 
-void records_keep(struct records *r, struct records_keep *k)
+void records_ingest(struct records *r, struct records_ingest *k)
 {
     k->records = r;
     k->letter.deliver = records_on_ingest;

@@ -26,7 +26,7 @@ struct records_copy { /* Rows on their way to another node. done() runs on the r
     struct records *records;
     void *owner;
 };
-struct records_ask;
+struct records_query;
 struct retention;
 struct store;
 /* An external database that follows the store and serves queries like a node. Thread: records. */
@@ -34,7 +34,7 @@ struct records_archive {
     const char *name;
     void (*start)(struct records_archive *a, struct records *r, struct loop *l);
     /* Must lead to records_query_done(). */
-    void (*ask)(struct records_archive *a, struct records_ask *ask);
+    void (*ask)(struct records_archive *a, struct records_query *ask);
     void (*stop)(struct records_archive *a); /* Cancels queries and releases the loop. */
 };
 struct records_cfg {
@@ -68,46 +68,46 @@ void records_retain(struct records *r, struct retention *rules); /* Takes owners
 /* Takes the rows and leaves the buffer empty. Thread: any. */
 void records_add(struct records *r, struct buf *rows);
 
-struct records_keep {
+struct records_ingest {
     struct letter letter;
     struct buf rows; /* The caller frees it. */
     bool is_copy;    /* It is another node's replica, and is not replicated again. */
     bool is_block;   /* As in records_copy. */
     struct mailbox *reply;
-    void (*done)(struct records_keep *k); /* Called on the loop of `reply`. */
+    void (*done)(struct records_ingest *k); /* Called on the loop of `reply`. */
     /* 0, Q_ENOSPC if this node cannot store rows now, or Q_ENOQUORUM if no other node has them
      * yet. */
     int status;
     struct records *records; /* Internal. */
-    struct records_keep *next;
+    struct records_ingest *next;
     size_t n_copied;
     struct records_copy copy;
 };
-void records_keep(struct records *r, struct records_keep *k); /* Thread: any. */
+void records_ingest(struct records *r, struct records_ingest *k); /* Thread: any. */
 
 struct search;
-struct records_ask {
+struct records_query {
     struct letter letter;
     struct buf query; /* The text for query_read(). The caller frees both buffers. */
     struct buf answer;
     bool sums, to_archive;
     struct mailbox *reply;
-    void (*done)(struct records_ask *a); /* Called on the loop of `reply`. */
-    int status;                          /* On Q_EINVAL, `err` has the reason. */
+    void (*done)(struct records_query *a); /* Called on the loop of `reply`. */
+    int status;                            /* On Q_EINVAL, `err` has the reason. */
     struct errmsg err;
     struct records *records; /* Internal. */
     struct search *search;
     uint64_t began_ms;
 };
-void records_ask_init(struct records_ask *a, struct slice query, struct mailbox *reply,
-                      void (*done)(struct records_ask *a));
-void records_ask(struct records *r, struct records_ask *a); /* Thread: any. */
-const char *records_archive_name(const struct records *r);  /* NULL if none. Thread: any. */
+void records_query_init(struct records_query *a, struct slice query, struct mailbox *reply,
+                        void (*done)(struct records_query *a));
+void records_query(struct records *r, struct records_query *a); /* Thread: any. */
+const char *records_archive_name(const struct records *r);      /* NULL if none. Thread: any. */
 
 /* --- for the archive; results are valid for this loop turn, and may be NULL --- */
 struct store *records_store(struct records *r);
 const struct retention *records_rules(const struct records *r);
-void records_answered(struct records_ask *a, int status);
+void records_query_done(struct records_query *a, int status);
 
 /* --- a worker's buffer, which batches rows for the records thread --- */
 struct records_out {

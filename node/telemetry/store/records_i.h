@@ -26,9 +26,9 @@ struct records {
     struct store *store; /* NULL while it cannot be opened. */
     _Atomic uint64_t waiting_bytes;
     struct gather gather;
-    uint64_t gap_us;              /* When the disk last rejected rows; 0 if never. */
-    struct buf pending;           /* The rows of this loop turn. */
-    struct records_keep *waiters; /* Callers that wait for them to be synced. */
+    uint64_t gap_us;                /* When the disk last rejected rows; 0 if never. */
+    struct buf pending;             /* The rows of this loop turn. */
+    struct records_ingest *waiters; /* Callers that wait for them to be synced. */
     struct loop_task flush;
     struct timer sync, expire, reopen, retry, sweep;
     struct retention *rules; /* NULL until they are known. */

@@ -1,5 +1,5 @@
 /* Runs queries on this node's store, or passes them to the archive. */
-#include "node/telemetry/store/ask.h"
+#include "node/telemetry/store/peer_calls.h"
 
 #include "base/check.h"
 #include "node/telemetry/store/records_i.h"
@@ -8,16 +8,16 @@
 
 static void records_query_deliver(struct letter *l)
 {
-    struct records_ask *a = CONTAINER_OF(l, struct records_ask, letter);
+    struct records_query *a = CONTAINER_OF(l, struct records_query, letter);
 
     a->done(a);
 }
 
-void records_answered(struct records_ask *a, int status)
+void records_query_done(struct records_query *a, int status)
 {
     a->status = status;
     if (a->search != NULL) {
-        search_answer(a->search, &a->answer);
+        search_result(a->search, &a->answer);
         search_free(a->search);
     }
     a->search = NULL;
@@ -28,7 +28,7 @@ void records_answered(struct records_ask *a, int status)
 /* Runs one step. The message is then queued again, so that other work can run in between. */
 static void records_on_query(struct letter *l)
 {
-    struct records_ask *a = CONTAINER_OF(l, struct records_ask, letter);
+    struct records_query *a = CONTAINER_OF(l, struct records_query, letter);
     struct records *r = a->records;
 
     if (a->to_archive && !r->closing) {
@@ -39,14 +39,14 @@ static void records_on_query(struct letter *l)
         records_flush(r);
     }
     if (a->to_archive || r->store == NULL) {
-        records_answered(a, Q_EIO);
+        records_query_done(a, Q_EIO);
         return;
     }
     if (a->search == NULL) {
         a->search = search_new(buf_slice(&a->query), &a->err);
         a->began_ms = loop_now_ms(r->loop);
         if (a->search == NULL) {
-            records_answered(a, Q_EINVAL);
+            records_query_done(a, Q_EINVAL);
             return;
         }
         if (a->sums) {
@@ -55,23 +55,23 @@ static void records_on_query(struct letter *l)
         search_rows(a->search, buf_slice(&r->gather.rows)); /* Without flushing them. */
     }
     if (search_step(a->search, r->store, clock_mono_us(clock_system()) + RECORDS_STEP_US) ||
-        r->closing || loop_now_ms(r->loop) >= a->began_ms + search_patience_ms(a->search)) {
-        records_answered(a, 0);
+        r->closing || loop_now_ms(r->loop) >= a->began_ms + search_time_limit_ms(a->search)) {
+        records_query_done(a, 0);
         return;
     }
     mailbox_send(r->mailbox, &a->letter);
 }
 
-void records_ask_init(struct records_ask *a, struct slice query, struct mailbox *reply,
-                      void (*done)(struct records_ask *a))
+void records_query_init(struct records_query *a, struct slice query, struct mailbox *reply,
+                        void (*done)(struct records_query *a))
 {
-    *a = (struct records_ask){.reply = reply, .done = done};
+    *a = (struct records_query){.reply = reply, .done = done};
     buf_init(&a->query, query.n + 1);
     buf_add_slice(&a->query, query);
     buf_init(&a->answer, RECORDS_RESULT_BYTES);
 }
 
-void records_ask(struct records *r, struct records_ask *a)
+void records_query(struct records *r, struct records_query *a)
 {
     a->records = r;
     a->search = NULL;

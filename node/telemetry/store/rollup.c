@@ -143,7 +143,7 @@ struct slice rollup_sums(struct slice block, const struct query *q)
     return SLICE("");
 }
 
-bool rollup_answers(const struct store *s, const struct head *h, const struct query *q)
+bool rollup_can_serve(const struct store *s, const struct head *h, const struct query *q)
 {
     return (rollup_covers(rollup_by[0], q) || rollup_covers(rollup_by[1], q)) &&
            h->rollup_from >= s->first_at && h->oldest_us >= q->since_us &&

@@ -40,7 +40,7 @@ enum row_kind {
         ROW_KIND_N_
 };
 /* Dataset rows never expire. */
-#define ROW_LASTS(kind) ((kind) >= ROW_ITEM)
+#define ROW_IS_PERMANENT(kind) ((kind) >= ROW_ITEM)
 const char *row_kind_text(uint64_t kind);
 bool row_kind_parse(struct slice name, enum row_kind *ret);
 

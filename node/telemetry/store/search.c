@@ -66,7 +66,7 @@ void search_for_sums(struct search *f, uint64_t gap_us)
     f->query.has_kind = true;
 }
 
-uint64_t search_patience_ms(const struct search *f)
+uint64_t search_time_limit_ms(const struct search *f)
 {
     const struct query *q = &f->query;
 
@@ -216,7 +216,7 @@ static bool search_rollup(struct search *f, uint64_t at, const struct head *h)
     struct slice cells;
 
     buf_clear(&f->block);
-    if (f->sums == NULL || !rollup_answers(f->store, h, &f->query) ||
+    if (f->sums == NULL || !rollup_can_serve(f->store, h, &f->query) ||
         shelf_block(f->store->shelf, at, &f->block, NULL) != 0) {
         return false;
     }
@@ -279,7 +279,7 @@ bool search_step(struct search *f, struct store *s, uint64_t until_us)
 
 /* --- results: the cursor down to which they are complete, then the rows --- */
 
-void search_answer(struct search *f, struct buf *out)
+void search_result(struct search *f, struct buf *out)
 {
     struct row cursor = {.seen_us = f->finished ? 0 : f->complete_us};
     size_t bytes = 0, n = 0;

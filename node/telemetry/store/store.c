@@ -270,7 +270,7 @@ static void store_rescue(struct expiry *e, uint64_t at)
     }
     rest = buf_slice(&e->block);
     while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0 && ROW_LASTS(r.kind) &&
+        if (row_read(bytes, &r) == 0 && ROW_IS_PERMANENT(r.kind) &&
             (!e->s->has_datasets || strmap_get(&e->s->datasets, r.dataset) != NULL)) {
             row_add(&e->permanent, &r);
         }
@@ -310,7 +310,7 @@ static bool store_open_is_old(const struct store *s, uint64_t now_ms)
     struct row r;
 
     while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0 && !ROW_LASTS(r.kind)) {
+        if (row_read(bytes, &r) == 0 && !ROW_IS_PERMANENT(r.kind)) {
             return r.seen_us / 1000 + age_ms < now_ms;
         }
     }

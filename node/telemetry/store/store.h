@@ -62,12 +62,12 @@ void search_for_sums(struct search *f, uint64_t gap_us);
 /* Also searches @rows, which are not stored yet. Call it just before the first step. */
 void search_rows(struct search *f, struct slice rows);
 /* Returns how long the search may run before it returns a partial result. */
-uint64_t search_patience_ms(const struct search *f);
+uint64_t search_time_limit_ms(const struct search *f);
 void search_free(struct search *f);
 /* Searches until the monotonic time @until_us at most. Returns true when the search is finished. */
 bool search_step(struct search *f, struct store *s, uint64_t until_us);
 /* Writes the rows found, newest first, for search_merge(). */
-void search_answer(struct search *f, struct buf *out);
+void search_result(struct search *f, struct buf *out);
 
 /* Merges the versions of each row, with newer fields winning, and sorts newest first. Returns the
  * remaining count. */

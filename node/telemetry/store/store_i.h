@@ -59,7 +59,7 @@ void rollup_add_written(struct rollup_running *r, struct slice written);
 int rollup_make(struct store *s, uint64_t from, uint64_t at, uint64_t old_bytes,
                 struct errmsg *err);
 /* Returns whether the rollup with header @h can replace its blocks for @q. */
-bool rollup_answers(const struct store *s, const struct head *h, const struct query *q);
+bool rollup_can_serve(const struct store *s, const struct head *h, const struct query *q);
 /* Returns the sums in a rollup that can serve @q, or "". */
 struct slice rollup_sums(struct slice block, const struct query *q);
 

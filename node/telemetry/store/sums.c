@@ -169,7 +169,7 @@ static void sums_move(struct sums *to, struct sums *from)
 
 /* Replicas are the last resort: they may be spread over several nodes, and one that was resent
  * after a timeout exists twice. */
-void sums_merge(struct sums *s, const struct sums_answer *results, size_t n, struct slice archive)
+void sums_merge(struct sums *s, const struct sums_result *results, size_t n, struct slice archive)
 {
     struct sums_cell c;
     struct sums merged;

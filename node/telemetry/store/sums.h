@@ -41,12 +41,12 @@ void sums_add_cells(struct sums *s, const struct query *q, struct slice written)
 /* Writes a byte with the `partial` and `has_gaps` flags, followed by the cells. */
 void sums_write(const struct sums *s, struct buf *out);
 
-struct sums_answer {
+struct sums_result {
     struct slice node;    /* The node that sent it. */
     struct slice written; /* Also grouped by node. */
 };
 /* Counts each request once, although two nodes and the archive may have it. */
-void sums_merge(struct sums *s, const struct sums_answer *results, size_t n, struct slice archive);
+void sums_merge(struct sums *s, const struct sums_result *results, size_t n, struct slice archive);
 /* Writes an array, ordered by time and then by descending request count. */
 void sums_json(struct sums *s, struct jsonw *w);
 

@@ -48,7 +48,7 @@ static uint64_t sweep_rows(const struct sweep_pass *p, struct slice rows, struct
 
     while (row_next(&rows, &bytes) == 1 && row_read(bytes, &r) == 0) {
         const struct retention_rule *rule =
-            ROW_LASTS(r.kind) ? NULL : retention_of(p->rules, r.team);
+            ROW_IS_PERMANENT(r.kind) ? NULL : retention_of(p->rules, r.team);
         if (rule != NULL && sweep_drops(p, rule, r.seen_us)) {
             continue;
         }

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/metrics.h"
+#include "node/telemetry/store/request_metrics.h"
 #include "node/telemetry/store/row.h"
-#include "node/telemetry/store/tally.h"
 
 #define PAGE_BYTES_MAX (1u << 18)
 #define UPDATE_COMMAND "UPDATE=1 ctest --test-dir build/dev -R api_docs"
@@ -61,15 +61,15 @@ static void scrape(struct buf *out)
                                 .team = SLICE("t"),
                                 .status = 200,
                                 .first_byte_us = 1};
-    struct tally *tally = tally_new();
+    struct request_metrics *tally = request_metrics_new();
     struct buf rows;
 
     buf_init(&rows, PAGE_BYTES_MAX);
     row_add(&rows, &request);
-    tally_add(tally, buf_slice(&rows));
+    request_metrics_add(tally, buf_slice(&rows));
     metrics_print(out);
-    tally_print(tally, out);
-    tally_free(tally);
+    request_metrics_print(tally, out);
+    request_metrics_free(tally);
     buf_deinit(&rows);
 }
 

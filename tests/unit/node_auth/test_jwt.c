@@ -59,7 +59,7 @@ static void test_signature(void **state)
 /* Returns the error for @claims at time 1000, with the issuer "you" and the audience "me". */
 static const char *check_claims(const char *claims)
 {
-    static const struct jwt_wanted expected = {.issuer = "you", .audience = "me", .now_s = 1000};
+    static const struct jwt_expected expected = {.issuer = "you", .audience = "me", .now_s = 1000};
     static struct errmsg err;
     struct jwt t = {.claims = NULL};
 

@@ -36,16 +36,16 @@ static void count_update(void *owner)
     ++*(unsigned *)owner;
 }
 
-static enum cache_got get(struct fixture *s, uint8_t no, int64_t now_ms, bool fresh,
-                          unsigned *updates, struct cache_answer **fill,
-                          struct cache_reader **reader)
+static enum cache_get_result get(struct fixture *s, uint8_t no, int64_t now_ms, bool fresh,
+                                 unsigned *updates, struct cache_entry **fill,
+                                 struct cache_reader **reader)
 {
     uint8_t key[CACHE_KEY_BYTES] = {no, 1};
 
     return cache_get(s->cache, key, now_ms, fresh, s->mailbox, count_update, updates, fill, reader);
 }
 
-static void add(struct fixture *s, struct cache_answer *a, const char *text, size_t n)
+static void add(struct fixture *s, struct cache_entry *a, const char *text, size_t n)
 {
     struct chunkq q;
 
@@ -55,7 +55,7 @@ static void add(struct fixture *s, struct cache_answer *a, const char *text, siz
     chunkq_deinit(&q);
 }
 
-static enum cache_news read_all(struct cache_reader *r, struct chunkq *q)
+static enum cache_status read_all(struct cache_reader *r, struct chunkq *q)
 {
     return cache_read(r, false, q);
 }
@@ -65,7 +65,7 @@ static void test_readers_follow_a_growing_entry(void **state)
     static char text[200000];
     static char got[sizeof text];
     struct cache_source source = {.provider = "p", .model = "m", .at_ms = 5};
-    struct cache_answer *fill = NULL;
+    struct cache_entry *fill = NULL;
     struct cache_reader *early = NULL, *late = NULL;
     unsigned updates = 0;
     struct fixture s;
@@ -86,19 +86,19 @@ static void test_readers_follow_a_growing_entry(void **state)
         n = rng_below(&rng, 9000);
         n = n < sizeof text - at ? n : sizeof text - at;
         add(&s, fill, text + at, n);
-        assert_int_equal(read_all(early, &q), CACHE_MORE);
+        assert_int_equal(read_all(early, &q), CACHE_PENDING);
         assert_int_equal(q.n_bytes, at + n);
     }
     cache_end(s.cache, fill, 100);
-    assert_int_equal(read_all(early, &q), CACHE_WHOLE);
+    assert_int_equal(read_all(early, &q), CACHE_COMPLETE);
     assert_int_equal(chunkq_peek(&q, 0, got, sizeof got), sizeof text);
     assert_memory_equal(got, text, sizeof text);
-    assert_false(cache_was_kept(early));
+    assert_false(cache_was_stored(early));
     chunkq_consume(&q, q.n_bytes);
 
     assert_int_equal(get(&s, 1, 99, false, &updates, &fill, &late), CACHE_READ);
-    assert_true(cache_was_kept(late));
-    assert_int_equal(read_all(late, &q), CACHE_WHOLE);
+    assert_true(cache_was_stored(late));
+    assert_int_equal(read_all(late, &q), CACHE_COMPLETE);
     assert_int_equal(q.n_bytes, sizeof text);
     assert_string_equal(cache_source(late)->model, "m");
     cache_close(early);
@@ -114,7 +114,7 @@ static void test_readers_follow_a_growing_entry(void **state)
 
 static void test_an_abandoned_entry_can_be_refilled(void **state)
 {
-    struct cache_answer *fill = NULL, *next = NULL;
+    struct cache_entry *fill = NULL, *next = NULL;
     struct cache_reader *reader = NULL;
     unsigned updates = 0;
     struct fixture s;
@@ -125,9 +125,9 @@ static void test_an_abandoned_entry_can_be_refilled(void **state)
     chunkq_init(&q);
     assert_int_equal(get(&s, 1, 0, false, &updates, &fill, &reader), CACHE_FILL);
     assert_int_equal(get(&s, 1, 0, false, &updates, &next, &reader), CACHE_READ);
-    assert_true(cache_is_read(s.cache, fill));
+    assert_true(cache_has_readers(s.cache, fill));
     cache_drop(s.cache, fill, false);
-    assert_int_equal(read_all(reader, &q), CACHE_LEFT);
+    assert_int_equal(read_all(reader, &q), CACHE_ABANDONED);
     cache_close(reader);
     assert_int_equal(get(&s, 1, 0, false, &updates, &next, &reader), CACHE_FILL);
     cache_end(s.cache, next, 0); /* Not stored. */
@@ -140,7 +140,7 @@ static void test_an_abandoned_entry_can_be_refilled(void **state)
 static void test_memory_is_bounded(void **state)
 {
     static char text[3000];
-    struct cache_answer *fill = NULL;
+    struct cache_entry *fill = NULL;
     struct cache_reader *reader = NULL;
     unsigned updates = 0;
     struct fixture s;

@@ -20,17 +20,18 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "node/policy/cache/kept.h"
+#include "node/policy/cache/disk_cache.h"
+#include "tests/unit/scratch.h"
 
 struct fixture {
-    char dir[64];
+    char dir[SCRATCH_DIR_BYTES];
     struct disk_cache *disk;
     uint64_t bytes_max;
     _Atomic bool disk_low;
     _Atomic unsigned open; /* Writes in flight. */
 };
 struct test_job {
-    struct kept_job job;
+    struct disk_cache_job job;
     struct fixture *fixture;
     _Atomic int outcome; /* 1 for a hit, -1 for a miss. */
 };
@@ -42,16 +43,16 @@ static int64_t soon(void)
 
 static void fixture_start(struct fixture *d)
 {
-    struct kept_cfg cfg = {
+    struct disk_cache_cfg cfg = {
         .dir = d->dir, .key = {1, 2}, .bytes_max = d->bytes_max, .disk_low = &d->disk_low};
 
-    d->disk = kept_start(&cfg);
+    d->disk = disk_cache_start(&cfg);
 }
 
 static void fixture_init(struct fixture *d, uint64_t bytes_max)
 {
-    *d = (struct fixture){.dir = "/tmp/quorate-kept-XXXXXX", .bytes_max = bytes_max};
-    assert_non_null(mkdtemp(d->dir));
+    *d = (struct fixture){.bytes_max = bytes_max};
+    assert_true(scratch_create(d->dir));
     fixture_start(d);
 }
 
@@ -61,7 +62,7 @@ static void fixture_files(const struct fixture *d, void (*each)(const char *name
 {
     DIR *dir = opendir(d->dir);
     struct dirent *e;
-    char name[512];
+    char name[SCRATCH_PATH_BYTES];
 
     while (dir != NULL && (e = readdir(dir)) != NULL) {
         if (e->d_name[0] != '.') {
@@ -80,12 +81,12 @@ static void file_remove(const char *name, void *arg)
 
 static void fixture_deinit(struct fixture *d)
 {
-    kept_stop(d->disk);
+    disk_cache_stop(d->disk);
     fixture_files(d, file_remove, NULL);
     (void)rmdir(d->dir);
 }
 
-static void on_written(struct kept_job *j, bool ok)
+static void on_written(struct disk_cache_job *j, bool ok)
 {
     struct test_job *a = CONTAINER_OF(j, struct test_job, job);
 
@@ -95,7 +96,7 @@ static void on_written(struct kept_job *j, bool ok)
     mem_free(a);
 }
 
-static void on_read(struct kept_job *j, bool ok)
+static void on_read(struct disk_cache_job *j, bool ok)
 {
     atomic_store(&CONTAINER_OF(j, struct test_job, job)->outcome, ok ? 1 : -1);
 }
@@ -134,10 +135,10 @@ static void put(struct fixture *d, uint32_t no, size_t n, int64_t until_ms)
         a->job.done = on_written;
         a->job.source = (struct cache_source){.provider = "p", .model = "m", .at_ms = 5};
         name_key(no, a->job.key);
-        buf_init(&a->job.text, CACHE_ANSWER_BYTES);
+        buf_init(&a->job.text, CACHE_ENTRY_BYTES);
         make_text(no, n, &a->job.text);
         atomic_fetch_add(&d->open, 1);
-        taken = kept_write(d->disk, &a->job);
+        taken = disk_cache_write(d->disk, &a->job);
         if (!taken) {
             on_written(&a->job, false);
             (void)sched_yield();
@@ -159,8 +160,8 @@ static bool is_cached(struct fixture *d, uint32_t no, size_t n)
     bool found;
 
     name_key(no, a.job.key);
-    buf_init(&a.job.text, CACHE_ANSWER_BYTES);
-    buf_init(&want, CACHE_ANSWER_BYTES);
+    buf_init(&a.job.text, CACHE_ENTRY_BYTES);
+    buf_init(&want, CACHE_ENTRY_BYTES);
     make_text(no, n, &want);
     disk_cache_read(d->disk, &a.job);
     while (atomic_load(&a.outcome) == 0) {
@@ -211,7 +212,7 @@ static void test_entries_survive_a_restart(void **state)
         assert_true(is_cached(&d, 500, 1000000));
         assert_false(is_cached(&d, 501, 100)); /* It has expired. */
         assert_false(is_cached(&d, 502, 100));
-        kept_stop(d.disk);
+        disk_cache_stop(d.disk);
         fixture_start(&d);
     }
     name_key(1, key);
@@ -251,7 +252,7 @@ static void test_damage(void **state)
             put(&d, i, 500, soon());
         }
         wait_written(&d);
-        kept_stop(d.disk);
+        disk_cache_stop(d.disk);
         fixture_files(&d, file_damage, &rng);
         fixture_start(&d);
         for (uint32_t i = 0; i < 300; i++) {
@@ -284,10 +285,10 @@ static void test_a_disk_that_fails(void **state)
     }
     wait_written(&d);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &all), 0);
-    assert_true(kept_count(d.disk).dropped > 40);
+    assert_true(disk_cache_count(d.disk).dropped > 40);
     assert_true(is_cached(&d, 1, 1000)); /* Earlier entries survive. */
     atomic_store(&d.disk_low, true);
-    while (kept_count(d.disk).bytes > 0) { /* Low disk space empties the cache. */
+    while (disk_cache_count(d.disk).bytes > 0) { /* Low disk space empties the cache. */
         (void)sched_yield();
     }
     assert_false(is_cached(&d, 1, 1000));
@@ -327,7 +328,7 @@ static void test_disk_use_is_bounded(void **state)
     for (uint32_t i = 0; i < n; i++) {
         put(&d, i, 1000 - 1000 * (i % 2), soon());
         if (i % 1000 == 0) {
-            assert_true(kept_count(d.disk).bytes <= bytes_max);
+            assert_true(disk_cache_count(d.disk).bytes <= bytes_max);
         }
     }
     wait_written(&d);
@@ -335,9 +336,9 @@ static void test_disk_use_is_bounded(void **state)
         hits += is_cached(&d, n - 1 - i * (n / 2000), 1000 - 1000 * ((n - 1 - i * (n / 2000)) % 2));
     }
     print_message("%u answers: %llu KiB on the disk, %llu KiB more in memory, %u of 1000 there\n",
-                  n, (unsigned long long)(kept_count(d.disk).bytes >> 10),
+                  n, (unsigned long long)(disk_cache_count(d.disk).bytes >> 10),
                   (unsigned long long)((resident() - before) >> 10), hits);
-    assert_true(kept_count(d.disk).bytes <= bytes_max);
+    assert_true(disk_cache_count(d.disk).bytes <= bytes_max);
     assert_in_range(hits, 950, 1000);
     fixture_deinit(&d);
 }

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/policy/cache/nearby.h"
+#include "node/policy/cache/semantic_index.h"
 
 static bool equivalent(const char *a, const char *b)
 {
@@ -64,47 +64,48 @@ static void test_differences_in_meaning_are_detected(void **state)
     }
 }
 
-static struct nearby_question question(uint8_t part, const char *text, double x, double y)
+static struct semantic_question question(uint8_t part, const char *text, double x, double y)
 {
     const double v[] = {x, y, 0};
-    struct nearby_question q = {.part = {part}, .key = {(uint8_t)text[0]}, .until_ms = 100};
+    struct semantic_question q = {.part = {part}, .key = {(uint8_t)text[0]}, .until_ms = 100};
 
-    assert_true(nearby_vector_of(v, 3, &q.vector));
+    assert_true(semantic_vector_of(v, 3, &q.vector));
     (void)snprintf(q.text, sizeof q.text, "%s", text);
     return q;
 }
 
 static void test_the_most_similar_question_is_found(void **state)
 {
-    struct nearby *n = nearby_new(1u << 20);
-    struct nearby_question a = question(1, "about cats", 1, 0.1), b = question(1, "big cats", 1, 1);
-    struct nearby_question query = question(1, "so what of cats", 1, 0), ret;
-    struct nearby_question other = question(2, "so what of cats", 1, 0);
+    struct semantic_index *n = semantic_index_new(1u << 20);
+    struct semantic_question a = question(1, "about cats", 1, 0.1),
+                             b = question(1, "big cats", 1, 1);
+    struct semantic_question query = question(1, "so what of cats", 1, 0), ret;
+    struct semantic_question other = question(2, "so what of cats", 1, 0);
 
     (void)state;
-    assert_int_equal(nearby_find(n, &query, 0, 1, &ret), 0);
-    nearby_add(n, &a);
-    nearby_add(n, &b);
-    assert_in_range(nearby_find(n, &query, 0, 5000, &ret), 9900, 10000);
+    assert_int_equal(semantic_index_find(n, &query, 0, 1, &ret), 0);
+    semantic_index_add(n, &a);
+    semantic_index_add(n, &b);
+    assert_in_range(semantic_index_find(n, &query, 0, 5000, &ret), 9900, 10000);
     assert_string_equal(ret.text, "about cats");
     assert_int_equal(ret.key[0], 'a');
-    assert_int_equal(nearby_find(n, &other, 0, 1, &ret), 0);   /* Another partition. */
-    assert_int_equal(nearby_find(n, &query, 100, 1, &ret), 0); /* Expired. */
-    nearby_free(n);
+    assert_int_equal(semantic_index_find(n, &other, 0, 1, &ret), 0);   /* Another partition. */
+    assert_int_equal(semantic_index_find(n, &query, 100, 1, &ret), 0); /* Expired. */
+    semantic_index_free(n);
 }
 
 static void test_the_oldest_entries_are_evicted(void **state)
 {
-    struct nearby *n = nearby_new(2000);
-    struct nearby_question query = question(1, "what of them", 1, 0), ret;
+    struct semantic_index *n = semantic_index_new(2000);
+    struct semantic_question query = question(1, "what of them", 1, 0), ret;
 
     (void)state;
     for (int i = 0; i < 100; i++) {
-        struct nearby_question q = question(1, i == 0 ? "all of them" : "again of them", 1, i);
-        nearby_add(n, &q);
+        struct semantic_question q = question(1, i == 0 ? "all of them" : "again of them", 1, i);
+        semantic_index_add(n, &q);
     }
-    assert_int_equal(nearby_find(n, &query, 0, 9999, &ret), 0);
-    nearby_free(n);
+    assert_int_equal(semantic_index_find(n, &query, 0, 9999, &ret), 0);
+    semantic_index_free(n);
 }
 
 int main(void)

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/llm/credentials/keeper.h"
+#include "node/llm/credentials/refresher.h"
 
 #define NOW_MS 1766380000000 /* 2025-12-22 */
 
@@ -115,12 +115,12 @@ static void test_tokens(void **state)
                                    &g, &err),
                      0);
     assert_text(g.token, "ya29.x");
-    assert_int_equal(g.ends_ms, NOW_MS + 3599000);
+    assert_int_equal(g.expires_ms, NOW_MS + 3599000);
     assert_int_equal(read_response(&azure, &t, 200,
                                    "{\"access_token\":\"ey\",\"expires_on\":\"1766383600\"}", &g,
                                    &err),
                      0);
-    assert_int_equal(g.ends_ms, 1766383600000);
+    assert_int_equal(g.expires_ms, 1766383600000);
     assert_int_not_equal(read_response(&google, &t, 200, "<html>", &g, &err), 0);
     assert_int_not_equal(
         read_response(&google, &t, 200, "{\"access_token\":\"a\\nb: c\"}", &g, &err), 0);
@@ -150,7 +150,7 @@ static void test_google_federation(void **state)
                       &err),
         0);
     assert_text(g.token, "ya29.acts");
-    assert_int_equal(g.ends_ms, 1766386800000);
+    assert_int_equal(g.expires_ms, 1766386800000);
     assert_int_not_equal(read_response(&c, &t, 200, "{}", &g, &err), 0);
 }
 
@@ -197,7 +197,7 @@ static void test_access_keys(void **state)
     (void)state;
     assert_int_equal(read_response(&role, &t, 200, xml, &g, &err), 0);
     assert_text(g.aws.secret, "s/1");
-    assert_int_equal(g.ends_ms, 1766386800000);
+    assert_int_equal(g.expires_ms, 1766386800000);
     assert_int_equal(
         read_response(&role, &t, 400,
                       "<ErrorResponse><Error><Code>ExpiredTokenException</Code><Message>Token "
@@ -229,12 +229,12 @@ static void test_refresh_schedule(void **state)
 {
     (void)state;
     for (uint64_t jitter = 0; jitter < 200000; jitter += 7919) {
-        int64_t due_ms = keeper_due_ms(NOW_MS, NOW_MS + 3600000, jitter);
+        int64_t due_ms = refresher_due_ms(NOW_MS, NOW_MS + 3600000, jitter);
         assert_in_range(due_ms, NOW_MS + 3600000 - 360000, NOW_MS + 3600000 - 300000);
     }
-    assert_int_equal(keeper_due_ms(NOW_MS, NOW_MS + 200000, 5), NOW_MS + 100000);
-    assert_int_equal(keeper_due_ms(NOW_MS, NOW_MS - 5, 5), NOW_MS);
-    assert_true(keeper_due_ms(NOW_MS, 0, 5) > NOW_MS);
+    assert_int_equal(refresher_due_ms(NOW_MS, NOW_MS + 200000, 5), NOW_MS + 100000);
+    assert_int_equal(refresher_due_ms(NOW_MS, NOW_MS - 5, 5), NOW_MS);
+    assert_true(refresher_due_ms(NOW_MS, 0, 5) > NOW_MS);
 }
 
 /* On random input, any accepted token must be a valid header value and no read may overrun. */

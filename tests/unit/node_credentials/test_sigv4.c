@@ -60,7 +60,7 @@ static void one_case(yyjson_val *all, yyjson_val *one)
     struct sigv4_key key = {.id = member(all, "access_key_id"),
                             .secret = member(all, "secret_access_key"),
                             .session = json_slice(yyjson_obj_get(headers, "x-amz-security-token"))};
-    struct sigv4_said signed_headers;
+    struct sigv4_headers signed_headers;
     struct buf canonical, text;
     struct arena arena;
 

@@ -25,10 +25,10 @@ static void test_responses(void **state)
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(responses); i++) {
-        assert_string_equal(arena_strdup(&arena, sample_answer(&arena, slice_str(responses[i]))),
-                            "plain");
+        assert_string_equal(
+            arena_strdup(&arena, sample_output_text(&arena, slice_str(responses[i]))), "plain");
     }
-    assert_true(slice_eq(sample_question(&arena, SLICE("{\"model\":\"m\",\"input\":\"well?\"}")),
+    assert_true(slice_eq(sample_input_text(&arena, SLICE("{\"model\":\"m\",\"input\":\"well?\"}")),
                          SLICE("well?")));
 }
 
@@ -80,7 +80,7 @@ static void test_round_trip(void **state)
         }
         r = sample_run(&arena, (struct sample_target){.model = SLICE("m")},
                        sample_quote(&arena, item));
-        assert_true(slice_eq(sample_question(&arena, r.body), item));
+        assert_true(slice_eq(sample_input_text(&arena, r.body), item));
     }
 }
 

@@ -20,7 +20,7 @@ void fixture_init(struct fixture *d, const char *json, unsigned side)
     if (guard_rules_new(SLICE("g"), slice_str(json), 1, &d->c.rules[0], &err) != 0) {
         fail_msg("%s", err.text);
     }
-    while (guard_rules_ready(d->c.rules[0]) == GUARD_COMING) {
+    while (guard_rules_ready(d->c.rules[0]) == GUARD_COMPILING) {
     }
     assert_int_equal(guard_rules_ready(d->c.rules[0]), GUARD_READY);
     d->c.n_rules = 1;
@@ -31,7 +31,7 @@ void fixture_deinit(struct fixture *d)
 {
     guard_text_free(d->text);
     guard_rules_unref(d->c.rules[0]);
-    guard_scratch_free(d->scratch);
+    guard_rules_scratch_free(d->scratch);
     arena_deinit(&d->arena);
 }
 

@@ -6,7 +6,7 @@
 
 struct fixture {
     struct arena arena;
-    struct guard_case c;
+    struct guard_context c;
     struct hs_scratch *scratch;
     struct guard_text *text;
 };

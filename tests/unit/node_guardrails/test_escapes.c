@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/policy/guardrails/flow.h"
+#include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/texts.h"
 #include "tests/unit/node_guardrails/fixture.h"
 
@@ -134,7 +134,7 @@ static void test_held_bytes_are_never_lost(void **state)
     fixture_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"}]}",
                  SPEC_ON_OUTPUT);
     for (int tail = 0; tail < 12; tail++) {
-        struct guard_flow *f = guard_flow_new(&d.c, DIALECT_OPENAI, false);
+        struct guard_inspector *f = guard_inspector_new(&d.c, DIALECT_OPENAI, false);
         char text[1024];
         int n = snprintf(text, sizeof text,
                          "data: {\"choices\":[{\"delta\":{\"content\":"
@@ -143,10 +143,10 @@ static void test_held_bytes_are_never_lost(void **state)
         struct chunkq q;
         chunkq_init(&q);
         chunkq_add_copy(&q, text, (size_t)n);
-        assert_int_equal(guard_flow_feed(f, &q, true), 0);
+        assert_int_equal(guard_inspector_feed(f, &q, true), 0);
         assert_non_null(memchr(text, 'Z', chunkq_peek(&q, 0, text, q.n_bytes)));
         chunkq_deinit(&q);
-        guard_flow_free(f);
+        guard_inspector_free(f);
     }
     fixture_deinit(&d);
 }
@@ -165,17 +165,17 @@ static void test_every_event_is_checked(void **state)
     fixture_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"pii\"}]}", SPEC_ON_OUTPUT);
     for (size_t i = 0; i < ARRAY_LEN(streams); i++) {
         for (size_t cut = 1, n = strlen(streams[i]); cut < n; cut++) {
-            struct guard_flow *f = guard_flow_new(&d.c, DIALECT_OPENAI, false);
+            struct guard_inspector *f = guard_inspector_new(&d.c, DIALECT_OPENAI, false);
             struct chunkq q;
             int rv;
             chunkq_init(&q);
             chunkq_add_copy(&q, streams[i], cut);
-            rv = guard_flow_feed(f, &q, false);
+            rv = guard_inspector_feed(f, &q, false);
             assert_int_equal(q.n_bytes, 0);
             chunkq_add_copy(&q, streams[i] + cut, n - cut);
-            assert_int_equal(rv != 0 ? rv : guard_flow_feed(f, &q, true), Q_EPERM);
+            assert_int_equal(rv != 0 ? rv : guard_inspector_feed(f, &q, true), Q_EPERM);
             chunkq_deinit(&q);
-            guard_flow_free(f);
+            guard_inspector_free(f);
         }
     }
     fixture_deinit(&d);
@@ -191,7 +191,7 @@ static void test_arguments_of_a_request_stay_json(void **state)
     fixture_init(&d, checks, SPEC_ON_INPUT);
     buf_init(&b, 4096);
     assert_int_equal(
-        guard_request(&d.c, SLICE("{\"arguments\":\"[4111111111111111]\"}"), &b, where), 0);
+        inspect_request(&d.c, SLICE("{\"arguments\":\"[4111111111111111]\"}"), &b, where), 0);
     assert_true(slice_starts(buf_slice(&b), SLICE("{\"arguments\":\"[\\\"<CARD_")));
     buf_deinit(&b);
     fixture_deinit(&d);

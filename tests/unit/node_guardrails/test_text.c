@@ -14,7 +14,7 @@
 #include "base/json.h"
 #include "base/metrics.h"
 #include "base/rng.h"
-#include "node/policy/guardrails/seen.h"
+#include "node/policy/guardrails/clean_cache.h"
 #include "tests/unit/node_guardrails/fixture.h"
 
 static void test_pii_is_redacted(void **state)
@@ -339,7 +339,7 @@ static void test_invalid_patterns_are_rejected(void **state)
         struct spec s;
         assert_int_equal(
             spec_parse(KIND_GUARDRAIL, SLICE("g"), slice_str(cases[i].spec), &arena, &s, &err), 0);
-        assert_int_equal(guard_rules_try(&s.guardrail, &err), Q_EINVAL);
+        assert_int_equal(guard_rules_validate(&s.guardrail, &err), Q_EINVAL);
         assert_non_null(strstr(err.text, cases[i].why));
     }
     arena_deinit(&arena);
@@ -377,7 +377,7 @@ static void test_patterns_that_look_around(void **state)
 }
 
 /* Returns the height of the placeholder tree. */
-static size_t depth_of(const struct guard_mark *m)
+static size_t depth_of(const struct guard_placeholder *m)
 {
     size_t left = m != NULL ? depth_of(m->children[0]) : 0,
            right = m != NULL ? depth_of(m->children[1]) : 0;
@@ -417,7 +417,7 @@ static void test_clean_texts_are_scanned_once(void **state)
     static const char spec[] = "{\"checks\":[{\"type\":\"pii\",\"action\":\"redact\"},"
                                "{\"type\":\"chars\",\"max\":%d}]}";
     char clean[400], dirty[400], json[256], out[512];
-    struct guard_seen *seen = guard_seen_new();
+    struct clean_cache *seen = clean_cache_new();
     const char *const turns[] = {clean, dirty, clean, dirty, clean};
 
     (void)state;
@@ -449,7 +449,7 @@ static void test_clean_texts_are_scanned_once(void **state)
                          max == 2000 ? strlen(clean) + 2 * strlen(dirty) : strlen(dirty));
         fixture_deinit(&d);
     }
-    guard_seen_free(seen);
+    clean_cache_free(seen);
 }
 
 /* A schema validates what the client will see, so placeholders are resolved first. */
@@ -458,8 +458,8 @@ static void test_a_schema_sees_values(void **state)
     static const char spec[] =
         "{\"on\":[\"output\"],\"checks\":[{\"type\":\"json_schema\",\"schema\":"
         "{\"properties\":{\"a\":{\"format\":\"email\"}}}}]}";
-    struct guard_mark placeholder = {.name = SLICE("<EMAIL_0123abcd>"),
-                                     .value = SLICE("anna@example.com")};
+    struct guard_placeholder placeholder = {.name = SLICE("<EMAIL_0123abcd>"),
+                                            .value = SLICE("anna@example.com")};
 
     (void)state;
     for (int knows = 0; knows < 2; knows++) {

@@ -151,7 +151,7 @@ static int mask_whole(struct chat_event *e)
     size_t at = slice_search(all, slice_str(word));
 
     if (at < all.n) {
-        chat_event_put(e, at, at + strlen(word), SLICE("***"));
+        chat_event_replace(e, at, at + strlen(word), SLICE("***"));
     }
     return 0;
 }
@@ -171,18 +171,18 @@ static int mask_on_event(struct chat_observer *o, struct chat_event *e)
         return attempt_stop_response(m->attempt, 403, "rude", "That is not said here.");
     }
     if (m->n > 0 && text.n == 0 && (e->found & (CHAT_FINISH | CHAT_END)) == 0) {
-        chat_event_keep(e, o); /* A ping in the middle of the word. */
+        chat_event_hold(e, o); /* A ping in the middle of the word. */
         return 0;
     }
     chat_event_release(e, o);
     if (m->n > 0 && text.n >= rest && memcmp(text.p, word + m->n, rest) == 0) {
-        chat_event_put(e, e->text_at, e->text_at + rest, SLICE(""));
-        chat_event_put(e, m->at, m->at + m->n, SLICE("***"));
+        chat_event_replace(e, e->text_at, e->text_at + rest, SLICE(""));
+        chat_event_replace(e, m->at, m->at + m->n, SLICE("***"));
     }
     m->n = mask_open_tail(text);
     if (m->n > 0) {
         m->at = e->text_end - m->n;
-        chat_event_keep(e, o);
+        chat_event_hold(e, o);
     }
     return 0;
 }

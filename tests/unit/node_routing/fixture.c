@@ -88,7 +88,7 @@ void fixture_deinit(struct fixture *w)
 const char *fixture_plan(struct fixture *w, const char *model)
 {
     static char names[ROUTE_PLAN_MAX + 1];
-    struct route_ask q = w->request;
+    struct route_request q = w->request;
     uint64_t now_us = q.now_us > 0 ? q.now_us : 100000000;
 
     arena_deinit(&w->arena);

@@ -17,7 +17,7 @@ struct fixture {
     /* These describe the next request. */
     struct chat_facts chat;
     struct view_facts facts;
-    struct route_ask request;
+    struct route_request request;
     struct route_plan plan;
 };
 

@@ -196,7 +196,7 @@ static void the_decision_is_explained(void **state)
                 ROUTE(T("a") "," T_AND("b", "\"when\":{\"tools\":true}") "," T("c")));
     w.request.notes = &notes;
     assert_string_equal(fixture_plan(&w, "r"), "ac");
-    route_tell(&w.plan, &notes);
+    route_explain(&w.plan, &notes);
     assert_int_equal(notes.n, 3);
     assert_string_equal(notes.of[0].name, "a/m");
     assert_string_equal(notes.of[0].why, "1: by priority");

@@ -13,22 +13,23 @@
 #include "node/telemetry/store/records.h"
 #include "node/telemetry/store/store.h"
 #include "node/telemetry/store/sums.h"
+#include "tests/unit/scratch.h"
 
 struct pair {
-    char dirs[2][64];
+    char dirs[2][SCRATCH_PATH_BYTES];
     struct loop *loop;
     struct mailbox *mailbox;
     struct records *nodes[2];
     _Atomic bool disk_low;     /* The first node's disk. */
     _Atomic bool is_down;      /* The second node. */
     struct records_copy *copy; /* Only one is in flight at a time. */
-    struct records_keep ingest;
+    struct records_ingest ingest;
     unsigned n_added, n_copies, n_blocks, n_replies;
 };
 static struct pair w;
-static char dir[32];
+static char dir[SCRATCH_DIR_BYTES];
 
-static void on_stored(struct records_keep *k)
+static void on_stored(struct records_ingest *k)
 {
     assert_int_equal(k->status, 0);
     w.n_copies++;
@@ -45,12 +46,12 @@ static void on_copy(void *arg, struct records_copy *c)
         return;
     }
     w.copy = c;
-    w.ingest = (struct records_keep){.rows = c->rows,
-                                     .is_copy = true,
-                                     .is_block = c->is_block,
-                                     .reply = w.mailbox,
-                                     .done = on_stored};
-    records_keep(w.nodes[1], &w.ingest);
+    w.ingest = (struct records_ingest){.rows = c->rows,
+                                       .is_copy = true,
+                                       .is_block = c->is_block,
+                                       .reply = w.mailbox,
+                                       .done = on_stored};
+    records_ingest(w.nodes[1], &w.ingest);
 }
 
 static void on_letter(struct letter *l)
@@ -60,7 +61,7 @@ static void on_letter(struct letter *l)
     loop_stop(w.loop);
 }
 
-static void on_result(struct records_ask *a)
+static void on_result(struct records_query *a)
 {
     on_letter(&a->letter);
 }
@@ -77,8 +78,7 @@ static int set_up(void **state)
     (void)state;
     w = (struct pair){.loop = loop_new(clock_system())};
     w.mailbox = mailbox_new(w.loop);
-    (void)snprintf(dir, sizeof dir, "/tmp/copies-XXXXXX");
-    assert_non_null(mkdtemp(dir));
+    assert_true(scratch_create(dir));
     for (int i = 0; i < 2; i++) {
         (void)snprintf(w.dirs[i], sizeof w.dirs[i], "%s/%d", dir, i);
         w.nodes[i] = records_start(&(struct records_cfg){.dir = w.dirs[i],
@@ -92,8 +92,6 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    char command[64];
-
     (void)state;
     for (int i = 0; i < 2; i++) {
         struct letter closed = {.deliver = on_letter};
@@ -103,8 +101,7 @@ static int tear_down(void **state)
     }
     mailbox_close(w.mailbox);
     loop_free(w.loop);
-    (void)snprintf(command, sizeof command, "rm -rf %s", dir);
-    return system(command);
+    return scratch_remove(dir) ? 0 : -1;
 }
 
 static void send_rows(unsigned n, struct slice input)
@@ -133,16 +130,16 @@ static void add(unsigned n)
 /* Counts requests by merging the sums of nodes @from to @to. */
 static uint64_t count(size_t from, size_t to, const char *query, bool partial)
 {
-    struct sums_answer results[2] = {{.node = SLICE("n1")}, {.node = SLICE("n2")}};
-    struct records_ask queries[2];
+    struct sums_result results[2] = {{.node = SLICE("n1")}, {.node = SLICE("n2")}};
+    struct records_query queries[2];
     const uint64_t *v;
     struct sums all;
     uint64_t n;
 
     for (size_t i = from; i <= to; i++) {
-        records_ask_init(&queries[i], slice_str(query), w.mailbox, on_result);
+        records_query_init(&queries[i], slice_str(query), w.mailbox, on_result);
         queries[i].sums = true;
-        records_ask(w.nodes[i], &queries[i]);
+        records_query(w.nodes[i], &queries[i]);
         until_more(&w.n_replies);
         results[i].written = buf_slice(&queries[i].answer);
     }

@@ -18,25 +18,22 @@
 #include "node/telemetry/store/head.h"
 #include "node/telemetry/store/store.h"
 #include "node/telemetry/store/sums.h"
+#include "tests/unit/scratch.h"
 
 #define ROWS 4500
 
-static char dir[64];
+static char dir[SCRATCH_DIR_BYTES];
 
 static int set_up(void **state)
 {
     (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/records-XXXXXX");
-    return mkdtemp(dir) != NULL ? 0 : -1;
+    return scratch_create(dir) ? 0 : -1;
 }
 
 static int tear_down(void **state)
 {
-    char command[128];
-
     (void)state;
-    (void)snprintf(command, sizeof command, "rm -rf %s", dir);
-    return system(command);
+    return scratch_remove(dir) ? 0 : -1;
 }
 
 static struct store *open_store(uint64_t keep_ms, uint64_t bytes_max)
@@ -84,7 +81,7 @@ static size_t search_all(struct store *s, const char *query, struct arena *a)
         while (!search_step(f, s, clock_mono_us(clock_system()))) {
         }
         buf_init(&out, 64u << 20);
-        search_answer(f, &out);
+        search_result(f, &out);
         search_free(f);
         result = arena_slice(a, buf_slice(&out));
         buf_deinit(&out);
@@ -131,14 +128,14 @@ static void test_rows_are_found_after_a_restart(void **state)
 static void test_data_is_encrypted(void **state)
 {
     struct store *s = open_store(1000000, 1u << 30);
-    char command[200];
+    char command[SCRATCH_PATH_BYTES];
 
     (void)state;
     for (unsigned i = 0; i < 1500; i++) { /* One block and some open rows. */
         add(s, i, (uint64_t)clock_wall_ms(clock_system()) * 1000);
     }
     store_close(s);
-    (void)snprintf(command, sizeof command, "grep -rqa req_0 %s", dir);
+    (void)snprintf(command, sizeof command, "grep -rqa req_0 '%s'", dir);
     assert_int_not_equal(system(command), 0);
 }
 
@@ -288,12 +285,12 @@ static uint64_t sum_of(struct store *s, const char *query, enum sums_value which
     for (*ret_steps = 0; !search_step(f, s, 0); ++*ret_steps) {
     }
     buf_init(&out, SUMS_BYTES_MAX);
-    search_answer(f, &out);
+    search_result(f, &out);
     search_free(f);
     sums_init(&all, 0, 0); /* The replica reports the same sums. */
     sums_merge(
         &all,
-        (struct sums_answer[]){{SLICE("n2"), buf_slice(&out)}, {SLICE("n1"), buf_slice(&out)}}, 2,
+        (struct sums_result[]){{SLICE("n2"), buf_slice(&out)}, {SLICE("n1"), buf_slice(&out)}}, 2,
         SLICE(""));
     assert_false(all.partial);
     v = strmap_get(&all.cells, SLICE(""));

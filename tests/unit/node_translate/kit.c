@@ -19,7 +19,7 @@ static void assert_contains(struct slice all, const char *const *parts, size_t n
 
 void request_check(const struct request_case *c)
 {
-    const struct translate_to to = {
+    const struct translate_target to = {
         .dialect = c->to, .model = slice_str(c->model), .max_output = 1000};
     struct translate_error err = {0};
     struct translate *t;
@@ -41,7 +41,7 @@ void request_check(const struct request_case *c)
 static struct translate *start_translation(struct arena *a, const struct response_case *c,
                                            struct buf *request)
 {
-    const struct translate_to to = {
+    const struct translate_target to = {
         .dialect = c->provider, .model = SLICE("m"), .stream = c->stream};
     struct translate_error err = {0};
     bool logprobs = strstr(c->input, "logprob") != NULL;
@@ -71,7 +71,7 @@ static int translate_response(const struct response_case *c, size_t piece, struc
     t = start_translation(&a, c, &request);
     assert_non_null(t);
     chat_answer_begin(answer, c->stream, false, 1);
-    translate_answer(t, "req_1", chat_answer_usage(answer), 1700000000);
+    translate_begin_response(t, "req_1", chat_answer_usage(answer), 1700000000);
     chunkq_init(&in);
     chunkq_init(&translated);
     while (rest.n > 0 && rv == 0) {
@@ -88,7 +88,7 @@ static int translate_response(const struct response_case *c, size_t piece, struc
         rv = translate_feed(t, &in, &translated);
         rv = rv == 0 ? translate_end(t, &translated) : rv;
     } else if (rv == 0) {
-        rv = translate_whole(t, &in);
+        rv = translate_document(t, &in);
         chunkq_move(&translated, &in);
     }
     for (const struct chunk *k = translated.first; k != NULL; k = k->next) {

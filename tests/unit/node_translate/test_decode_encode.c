@@ -21,7 +21,8 @@ struct response_case {
 /* Feeds the response @piece bytes at a time and appends the translation to @out. */
 static int translate_response(const struct response_case *c, size_t piece, struct buf *out)
 {
-    const struct translate_to to = {.dialect = c->provider, .model = SLICE("claude-3-7-sonnet")};
+    const struct translate_target to = {.dialect = c->provider,
+                                        .model = SLICE("claude-3-7-sonnet")};
     struct slice rest = slice_str(c->input);
     struct chat_answer *answer = chat_answer_new(c->provider);
     struct translate_error err = {0};
@@ -43,7 +44,7 @@ static int translate_response(const struct response_case *c, size_t piece, struc
         &to, &request, &err);
     assert_non_null(t);
     chat_answer_begin(answer, c->stream, false, 1);
-    translate_answer(t, "req_1", chat_answer_usage(answer), 1700000000);
+    translate_begin_response(t, "req_1", chat_answer_usage(answer), 1700000000);
     chunkq_init(&in);
     chunkq_init(&translated);
     while (rest.n > 0 && rv == 0) {
@@ -60,7 +61,7 @@ static int translate_response(const struct response_case *c, size_t piece, struc
         rv = translate_feed(t, &in, &translated);
         rv = rv == 0 ? translate_end(t, &translated) : rv;
     } else if (rv == 0) {
-        rv = translate_whole(t, &in);
+        rv = translate_document(t, &in);
         chunkq_move(&translated, &in);
     }
     for (const struct chunk *k = translated.first; k != NULL; k = k->next) {

@@ -124,7 +124,7 @@ static void test_refused(void **state)
         {GF("\"cachedContent\":\"cachedContents/x\""), "cachedContent", "only Google"},
         {GF("\"generationConfig\":{\"topP\":\"high\"}"), "generationConfig.topP", "a number"},
     };
-    const struct translate_to to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};
+    const struct translate_target to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};
 
     (void)state;
     for (size_t i = 1; i < ARRAY_LEN(bad); i++) {

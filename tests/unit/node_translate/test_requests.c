@@ -37,7 +37,7 @@ static yyjson_val *at_path(yyjson_val *v, const char *path)
 static struct translate *translate_case(struct arena *a, const struct request_case *c,
                                         struct buf *out, struct translate_error *err)
 {
-    const struct translate_to to = {
+    const struct translate_target to = {
         .dialect = c->to, .model = slice_str(c->model), .max_output = 1000};
 
     buf_init(out, 1u << 20);

@@ -117,7 +117,7 @@ static void test_requests(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(request_cases); i++) {
         const struct request_case *c = &request_cases[i];
-        const struct translate_to to = {
+        const struct translate_target to = {
             .dialect = c->to, .model = SLICE("claude-sonnet-4-5"), .max_output = 1000};
         struct translate_error err = {0};
         struct translate *t;
@@ -165,7 +165,7 @@ static void test_refusals(void **state)
         {R("7"), "input[0]", false},
         {"{\"model\":\"x\"}", "input", false},
     };
-    const struct translate_to to = {.dialect = DIALECT_ANTHROPIC, .model = SLICE("m")};
+    const struct translate_target to = {.dialect = DIALECT_ANTHROPIC, .model = SLICE("m")};
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -209,7 +209,7 @@ static void take_all(struct buf *out, struct chunkq *q)
 /* Feeds the response @piece bytes at a time and appends the translation to @out. */
 static void translate_response(const struct response_case *c, size_t piece, struct buf *out)
 {
-    const struct translate_to to = {.dialect = c->provider, .model = SLICE("m")};
+    const struct translate_target to = {.dialect = c->provider, .model = SLICE("m")};
     struct slice rest = slice_str(c->input);
     struct chat_answer *answer = chat_answer_new(c->provider);
     const char *fields =
@@ -228,7 +228,7 @@ static void translate_response(const struct response_case *c, size_t piece, stru
                           &to, &request, &err);
     assert_non_null(t);
     chat_answer_begin(answer, c->stream, false, 1);
-    translate_answer(t, "1", chat_answer_usage(answer), 1700000000);
+    translate_begin_response(t, "1", chat_answer_usage(answer), 1700000000);
     chunkq_init(&in);
     chunkq_init(&translated);
     while (rest.n > 0) {
@@ -245,7 +245,7 @@ static void translate_response(const struct response_case *c, size_t piece, stru
         assert_int_equal(translate_feed(t, &in, &translated), 0);
         assert_int_equal(translate_end(t, &translated), 0);
     } else {
-        assert_int_equal(translate_whole(t, &in), 0);
+        assert_int_equal(translate_document(t, &in), 0);
         chunkq_move(&translated, &in);
     }
     take_all(out, &translated);

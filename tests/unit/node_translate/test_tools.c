@@ -66,11 +66,11 @@ static void test_tools(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct tools_case *c = &cases[i];
-        const struct translate_to to = {.dialect = c->to,
-                                        .model = SLICE("gemini-3-pro"),
-                                        .max_output = 9,
-                                        .tools_max = c->tools_max,
-                                        .lenient = true};
+        const struct translate_target to = {.dialect = c->to,
+                                            .model = SLICE("gemini-3-pro"),
+                                            .max_output = 9,
+                                            .tools_max = c->tools_max,
+                                            .lenient = true};
         struct translate_error err = {0};
         struct translate *t;
         struct buf in, out;
@@ -244,7 +244,7 @@ static void test_media_refused(void **state)
                       "\"}}]}}]}"),
          "messages[1].content[0]"},
     };
-    const struct translate_to to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};
+    const struct translate_target to = {.dialect = DIALECT_OPENAI, .model = SLICE("gpt-5")};
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

@@ -14,7 +14,7 @@ int anthropic_read(struct conv *c, yyjson_val *request);
 /* schema.c: writes a JSON Schema reduced to what Anthropic's structured outputs accept. */
 void anthropic_write_strict_schema(struct jsonw *w, const char *key, yyjson_val *schema);
 /* request_write.c */
-int anthropic_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int anthropic_write(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* decode.c */
 int anthropic_decode(struct translate *t, struct slice event, yyjson_val *data);
 int anthropic_decode_document(struct translate *t, yyjson_val *doc);

@@ -271,7 +271,7 @@ static int anthropic_write_sampling(struct conv *c, const struct anthropic_model
     return c->logprobs ? conv_refuse(c, "logprobs", "it does not return log probabilities") : 0;
 }
 
-int anthropic_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int anthropic_write(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     struct anthropic_model m = anthropic_model_of(c->model);
     int64_t max = c->max_output >= 0 ? c->max_output : to->max_output, budget;

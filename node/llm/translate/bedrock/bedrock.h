@@ -8,7 +8,7 @@
 /* blocks.c: writes `system` and `messages`. */
 int bedrock_write_turns(struct conv *c, struct jsonw *w);
 /* request.c */
-int bedrock_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int bedrock_write(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* decode.c */
 int bedrock_decode(struct translate *t, struct slice event, yyjson_val *data);
 int bedrock_decode_document(struct translate *t, yyjson_val *doc);

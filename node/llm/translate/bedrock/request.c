@@ -216,7 +216,7 @@ static void bedrock_ignore(struct conv *c, const struct anthropic_model *m, bool
     }
 }
 
-int bedrock_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int bedrock_write(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     bool claude = slice_search(c->model, SLICE("claude")) < c->model.n;
     struct anthropic_model m = anthropic_model_of(c->model);

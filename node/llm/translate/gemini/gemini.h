@@ -32,7 +32,7 @@ int gemini_read(struct conv *c, yyjson_val *request);
 /* Set @needs_signatures if the model requires a signature on the first tool call of each turn. */
 int gemini_write_contents(struct conv *c, bool needs_signatures, struct jsonw *w);
 /* request_write.c */
-int gemini_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int gemini_write(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* decode.c */
 int gemini_decode(struct translate *t, struct slice event, yyjson_val *data);
 int gemini_decode_document(struct translate *t, yyjson_val *doc);

@@ -225,7 +225,7 @@ static void gemini_write_config(struct conv *c, enum gemini_model m, struct json
     jsonw_obj_end(w);
 }
 
-int gemini_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int gemini_write(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     enum gemini_model m = gemini_model_of(c->model);
     int rv;

@@ -205,7 +205,7 @@ static void openai_write_text_args(struct jsonw *w, struct slice text)
     buf_deinit(&b);
 }
 
-static void openai_write_call(const struct translate_to *to, struct jsonw *w,
+static void openai_write_call(const struct translate_target *to, struct jsonw *w,
                               const struct conv_part *p)
 {
     jsonw_obj(w);
@@ -220,7 +220,7 @@ static void openai_write_call(const struct translate_to *to, struct jsonw *w,
         jsonw_kslice(w, "arguments", p->args);
     }
     jsonw_obj_end(w);
-    if (p->vendor == CONV_VENDOR_GOOGLE && p->signature.n > 0 && !to->no_signs) {
+    if (p->vendor == CONV_VENDOR_GOOGLE && p->signature.n > 0 && !to->no_signatures) {
         /* This is Google's extension to the OpenAI format. */
         jsonw_key(w, "extra_content");
         jsonw_obj(w);
@@ -247,7 +247,7 @@ static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
     buf_deinit(&b);
 }
 
-static void openai_write_assistant(const struct translate_to *to, struct jsonw *w,
+static void openai_write_assistant(const struct translate_target *to, struct jsonw *w,
                                    const struct conv_turn *t)
 {
     bool calls = false;
@@ -295,7 +295,7 @@ static bool openai_is_reasoning_only(const struct conv_turn *t)
     return p == NULL;
 }
 
-int openai_write_messages(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int openai_write_messages(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     int rv = 0;
 

@@ -6,7 +6,7 @@
 
 /* messages.c */
 int openai_read_messages(struct conv *c, yyjson_val *messages);
-int openai_write_messages(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int openai_write_messages(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* tools.c */
 int openai_read_tools(struct conv *c, yyjson_val *tools);
 /* Reads the legacy `functions`. */
@@ -15,7 +15,7 @@ int openai_read_choice(struct conv *c, yyjson_val *choice);
 void openai_write_tools(struct conv *c, struct jsonw *w);
 /* request.c */
 int openai_read(struct conv *c, yyjson_val *request);
-int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int openai_write(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* decode.c */
 int openai_decode(struct translate *t, struct slice event, yyjson_val *data);
 int openai_decode_document(struct translate *t, yyjson_val *doc);

@@ -308,7 +308,7 @@ static void openai_write_stops(struct conv *c, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-int openai_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int openai_write(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     enum conv_effort effort = openai_effort(c);
     int rv = conv_normalize(c, true);

@@ -306,7 +306,7 @@ static int responses_write_sampling(struct conv *c, struct jsonw *w)
     return 0;
 }
 
-int responses_write(struct conv *c, const struct translate_to *to, struct jsonw *w)
+int responses_write(struct conv *c, const struct translate_target *to, struct jsonw *w)
 {
     int rv;
 

@@ -18,7 +18,7 @@ int responses_read_choice(struct conv *c, yyjson_val *choice);
 void responses_write_tools(const struct conv *c, struct jsonw *w);
 /* request.c */
 int responses_read(struct conv *c, yyjson_val *request);
-int responses_write(struct conv *c, const struct translate_to *to, struct jsonw *w);
+int responses_write(struct conv *c, const struct translate_target *to, struct jsonw *w);
 /* decode.c */
 int responses_decode(struct translate *t, struct slice event, yyjson_val *data);
 int responses_decode_document(struct translate *t, yyjson_val *doc);

@@ -1,0 +1,173 @@
+#include "node/http/server/subrequest.h"
+
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/http/server/session.h"
+
+struct subrequest {
+    struct session session; /* A session for this exchange alone. It borrows the client's stream. */
+    struct exchange *exchange;
+    struct buf response;
+    struct loop_task drain, done;
+    subrequest_cb cb;
+    void *owner;
+    struct slice key; /* Set by subrequest_start_as_key(). */
+    bool aborted;
+};
+
+static struct subrequest *subrequest_of(struct exchange *e)
+{
+    return e->proto;
+}
+
+static void subrequest_free(struct subrequest *i)
+{
+    loop_task_cancel(&i->drain);
+    loop_task_cancel(&i->done);
+    buf_deinit(&i->response);
+    mem_free(i);
+}
+
+/* --- session operations --- */
+
+static void subrequest_noop(struct exchange *e)
+{
+    (void)e; /* The whole request body is already in memory. */
+}
+
+static void subrequest_respond(struct exchange *e, int status, const struct headers *h,
+                               int64_t length)
+{
+    (void)e;
+    (void)status;
+    (void)h;
+    (void)length;
+}
+
+static void subrequest_send(struct exchange *e)
+{
+    struct subrequest *i = subrequest_of(e);
+    size_t n = e->out.n_bytes;
+    char *room = buf_reserve(&i->response, n);
+
+    if (room != NULL) {
+        i->response.n += chunkq_peek(&e->out, 0, room, n);
+    }
+    chunkq_consume(&e->out, n);
+    loop_at_turn_end(i->session.loop, &i->drain);
+}
+
+static void subrequest_end(struct exchange *e, const struct headers *trailers)
+{
+    (void)trailers;
+    loop_at_turn_end(subrequest_of(e)->session.loop, &subrequest_of(e)->done);
+}
+
+static void subrequest_abort(struct exchange *e)
+{
+    subrequest_of(e)->aborted = true;
+    subrequest_end(e, NULL);
+}
+
+static const struct session_ops subrequest_ops = {.pause = subrequest_noop,
+                                                  .resume = subrequest_noop,
+                                                  .wants_body = subrequest_noop,
+                                                  .respond = subrequest_respond,
+                                                  .send = subrequest_send,
+                                                  .end = subrequest_end,
+                                                  .abort = subrequest_abort};
+
+/* --- lifecycle --- */
+
+/* Output is consumed immediately, so a handler that waits for buffer space can resume. */
+static void subrequest_on_drain(struct loop_task *t)
+{
+    exchange_progress(CONTAINER_OF(t, struct subrequest, drain)->exchange, 0);
+}
+
+static void subrequest_on_done(struct loop_task *t)
+{
+    struct subrequest *i = CONTAINER_OF(t, struct subrequest, done);
+    int status = i->aborted || i->response.full ? 0 : i->exchange->status_sent;
+
+    exchange_finish(i->exchange, 0);
+    i->cb(i->owner, status, buf_slice(&i->response));
+    subrequest_free(i);
+}
+
+/* If @as is NULL, there is no client and no stream. */
+static struct subrequest *subrequest_new(struct serve *to, struct exchange *as, struct slice key,
+                                         struct slice path, const struct headers *h,
+                                         struct slice body, subrequest_cb cb, void *owner)
+{
+    struct subrequest *i = mem_zalloc(sizeof *i);
+    struct block *block = block_new(body.n + 1);
+    struct exchange *e;
+
+    i->session.serve = to;
+    i->session.loop = to->cfg.loop;
+    i->session.stream = as != NULL ? as->session->stream : NULL;
+    i->session.ops = &subrequest_ops;
+    i->cb = cb;
+    i->owner = owner;
+    buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
+    loop_task_init(&i->drain, subrequest_on_drain);
+    loop_task_init(&i->done, subrequest_on_done);
+    e = i->exchange = exchange_new(&i->session);
+    e->proto = i;
+    i->key = arena_slice(&e->arena, key);
+    e->inner = as != NULL && to == as->session->serve;
+    e->request.method = SLICE("POST");
+    e->request.path = arena_slice(&e->arena, path);
+    e->request.query = SLICE("");
+    e->request.authority = arena_slice(&e->arena, as != NULL ? as->request.authority : SLICE(""));
+    e->request.content_length = (int64_t)body.n;
+    e->request.http_major = 1;
+    for (size_t k = 0; k < h->n; k++) {
+        headers_add(&e->request.headers, h->v[k].name, h->v[k].value);
+    }
+    exchange_begin(e);
+    memcpy(block->data, body.p, body.n);
+    exchange_feed(e, block, block->data, body.n);
+    block_unref(block);
+    exchange_feed_end(e);
+    return i;
+}
+
+struct slice subrequest_key(struct exchange *e)
+{
+    return e->session->ops == &subrequest_ops ? subrequest_of(e)->key : SLICE("");
+}
+
+struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, struct slice path,
+                                           const struct headers *h, struct slice body,
+                                           subrequest_cb cb, void *owner)
+{
+    return subrequest_new(to, NULL, key, path, h, body, cb, owner);
+}
+
+struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, struct slice path,
+                                      const struct headers *h, struct slice body, subrequest_cb cb,
+                                      void *owner)
+{
+    return subrequest_new(to, as, subrequest_key(as), path, h, body, cb, owner);
+}
+
+struct subrequest *subrequest_start(struct exchange *as, struct slice path, const struct headers *h,
+                                    struct slice body, subrequest_cb cb, void *owner)
+{
+    return subrequest_forward(as->session->serve, as, path, h, body, cb, owner);
+}
+
+void subrequest_cancel(struct subrequest *i)
+{
+    exchange_finish(i->exchange, Q_ERESET);
+    subrequest_free(i);
+}
+
+bool exchange_is_subrequest(const struct exchange *e)
+{
+    return e->inner;
+}

@@ -1,0 +1,70 @@
+/* The runtime state of one provider credential. It outlives the configuration views that refer to
+ * it, so they all share its current token and know whether the provider has rejected it. Thread:
+ * any, unless noted. */
+#ifndef NODE_LLM_CREDENTIALS_CREDENTIAL_H_
+#define NODE_LLM_CREDENTIALS_CREDENTIAL_H_
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "node/llm/credentials/cred.h"
+
+#define CREDENTIAL_ERROR_BYTES 256
+#define CREDENTIAL_COOLDOWN_US \
+    300000000 /* The cooldown of a rejected credential that has alternatives. */
+
+enum credential_kind {
+    CREDENTIAL_KEY,   /* An API key, sent in a header as it is. */
+    CREDENTIAL_TOKEN, /* A bearer token that is refreshed. */
+    CREDENTIAL_AWS    /* An access key that signs requests and may be refreshed. */
+};
+
+struct credential {
+    _Atomic uint32_t refs;
+    enum credential_kind kind;
+    enum cred_cloud cloud; /* Set if the machine's identity is used instead of `text`. */
+    struct slice text;     /* The configured secret. It is wiped when freed. */
+    const char *from;      /* The origin for display, such as "env OPENAI_API_KEY". */
+    char account[9]; /* A prefix of the hash of `text`, to tell a provider's credentials apart. */
+    const char *broken;           /* Why the credential is unusable on this node, or NULL. */
+    _Atomic uint64_t cooldown_us; /* When the cooldown after a rejection ends. */
+    _Atomic int refused;          /* The HTTP status of the rejection, or 0. */
+    _Atomic bool ready;           /* A key or token is available. */
+    _Atomic bool stale;           /* The token was rejected and must be refreshed. */
+    _Atomic int64_t skew_ms;      /* How far the remote clock is ahead of ours. */
+    pthread_mutex_t lock;         /* Guards the fields below. Plain API keys are read without it. */
+    struct slice token;           /* The current bearer token. */
+    struct sigv4_key aws;         /* The current AWS access key. */
+    int64_t expires_ms;           /* 0 means no expiry. */
+    char why[CREDENTIAL_ERROR_BYTES]; /* Why the last refresh failed, or empty. */
+};
+
+/* Creates a credential from @text or from the machine's identity in @cloud. @from is copied. The
+ * caller owns one reference. */
+struct credential *credential_new(enum cred_cloud cloud, struct slice text, const char *from,
+                                  struct errmsg *err);
+struct credential *credential_new_broken(const char *from, const char *why);
+struct credential *credential_ref(struct credential *p);
+void credential_unref(struct credential *p);
+bool credential_matches(const struct credential *p, enum cred_cloud cloud, struct slice text);
+/* Returns the usable credential for @account, else the first usable one, else NULL. */
+struct credential *credential_of_account(struct credential *const *credentials, size_t n,
+                                         struct slice account);
+/* Returns true if the credential needs the refresher. */
+bool credential_needs_refresh(const struct credential *p);
+/* Resolves the credential's source. It is read again on each call, because files change. */
+int credential_read_source(const struct credential *p, struct arena *a, struct cred_source *ret,
+                           struct errmsg *err);
+
+/* Returns the current key or token in @ret, copied to @a unless it is a plain API key. Returns
+ * false if none is valid. */
+bool credential_get(struct credential *p, int64_t now_ms, struct arena *a, struct cred_grant *ret);
+void credential_set(struct credential *p, const struct cred_grant *g); /* Stores a new token. */
+void credential_set_error(struct credential *p, const char *why);      /* Keeps the old token. */
+void credential_get_error(struct credential *p,
+                          char out[CREDENTIAL_ERROR_BYTES]); /* Empty if there is no error. */
+
+void credential_reject(struct credential *p, int status, uint64_t now_us, uint64_t cooldown_us);
+bool credential_in_cooldown(const struct credential *p, uint64_t now_us);
+
+#endif /* NODE_LLM_CREDENTIALS_CREDENTIAL_H_ */

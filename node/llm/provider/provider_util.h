@@ -1,0 +1,15 @@
+/* Helpers for building the headers and URL of a request to a provider. */
+#ifndef NODE_LLM_PROVIDER_PROVIDER_UTIL_H_
+#define NODE_LLM_PROVIDER_PROVIDER_UTIL_H_
+
+#include <stdbool.h>
+
+#include "base/http/headers.h"
+
+/* Adds the content headers and those client headers that may be forwarded. */
+void provider_forward_headers(struct headers *out, const struct headers *client, bool stream);
+
+/* Percent-encodes @text, except for letters, digits, "-_.~" and the characters in @also. */
+struct slice provider_escape(struct arena *a, struct slice text, const char *also);
+
+#endif /* NODE_LLM_PROVIDER_PROVIDER_UTIL_H_ */

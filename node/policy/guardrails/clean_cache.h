@@ -1,0 +1,19 @@
+/* Remembers texts that passed all checks, because each turn of a conversation repeats the earlier
+ * ones. It stores a keyed 128-bit hash per text, so a client cannot craft a collision. A new entry
+ * overwrites the old one in its slot. All workers of a node share it. Thread: any. */
+#ifndef NODE_POLICY_GUARDRAILS_CLEAN_CACHE_H_
+#define NODE_POLICY_GUARDRAILS_CLEAN_CACHE_H_
+
+#include "base/crypto.h"
+
+struct clean_cache;
+struct clean_cache *clean_cache_new(void);
+void clean_cache_free(struct clean_cache *s); /* NULL is fine. */
+/* @rules identifies the guardrails and their revisions (guard_rules_id()). @part distinguishes uses
+ * of the same rules, such as input and output. */
+struct sip_id clean_cache_id(const struct clean_cache *s, uint64_t rules, uint64_t part,
+                             struct slice text);
+bool clean_cache_has(const struct clean_cache *s, struct sip_id id);
+void clean_cache_add(struct clean_cache *s, struct sip_id id);
+
+#endif /* NODE_POLICY_GUARDRAILS_CLEAN_CACHE_H_ */

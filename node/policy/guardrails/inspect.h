@@ -1,0 +1,27 @@
+/* Applies guardrails to a request body and to a response in the client's dialect, either a whole
+ * document or an event stream. In a stream, only the undecided tail of each text is held back. It
+ * is released with the next event, or in a synthesized event before the text ends. The same code
+ * restores redacted values. Thread: worker. */
+#ifndef NODE_POLICY_GUARDRAILS_INSPECT_H_
+#define NODE_POLICY_GUARDRAILS_INSPECT_H_
+
+#include "base/chunkq.h"
+#include "node/llm/dialect/dialect.h"
+#include "node/policy/guardrails/text.h"
+
+/* Checks the texts of a request. If any is changed, the new body is appended to @out. Returns
+ * Q_EPERM if the request is blocked; c->by is then the guardrail and @where the location. */
+int inspect_request(struct guard_context *c, struct slice body, struct buf *out, char where[64]);
+
+struct guard_inspector;
+/* With @restore, replaces placeholders with their values and checks nothing. Returns NULL if there
+ * is nothing to do. */
+struct guard_inspector *guard_inspector_new(struct guard_context *c, enum dialect d, bool restore);
+void guard_inspector_free(struct guard_inspector *f); /* NULL is fine. */
+/* Replaces the stream bytes in @q with those that may be forwarded. Returns Q_EPERM if the response
+ * is blocked, or Q_EPROTO if it is not a valid event stream. */
+int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end);
+/* Does the same for a complete JSON document. */
+int guard_inspector_document(struct guard_inspector *f, struct chunkq *doc);
+
+#endif /* NODE_POLICY_GUARDRAILS_INSPECT_H_ */

@@ -1,0 +1,161 @@
+#include "node/telemetry/query/cluster_query.h"
+
+#include "base/check.h"
+#include "node/telemetry/store/peer_calls.h"
+
+#define PEER_RESULT_BYTES (64u << 20)
+
+static void cluster_query_deliver(struct letter *l)
+{
+    struct cluster_query *f = CONTAINER_OF(l, struct cluster_query, letter);
+
+    f->done(f);
+}
+
+static void cluster_query_list_missing(struct cluster_query *f)
+{
+    struct fsm *fsm = consensus_fsm(f->by->consensus);
+
+    for (const struct member *m = fsm_member_next(fsm, NULL); m != NULL;
+         m = fsm_member_next(fsm, m)) {
+        bool has = slice_eq(m->name, slice_str(f->by->node)) && f->local.status == 0;
+        for (size_t i = 0; i < f->n; i++) {
+            if (f->nodes[i].responded && f->nodes[i].call.to == m->raft_id) {
+                f->nodes[i].name = arena_slice(&f->arena, m->name);
+                has = true;
+            }
+        }
+        if (!has && f->n_missing < ARRAY_LEN(f->missing)) {
+            f->missing[f->n_missing++] = arena_slice(&f->arena, m->name);
+        }
+    }
+}
+
+static void cluster_query_merge_page(struct cluster_query *f)
+{
+    struct slice results[MEMBERS_MAX + 2] = {buf_slice(&f->local.answer),
+                                             buf_slice(&f->archive.answer)};
+
+    for (size_t i = 0; i < f->n; i++) {
+        results[i + 2] = buf_slice(&f->nodes[i].result);
+    }
+    search_merge(results, f->n + 2, f->limit, &f->arena, &f->page);
+}
+
+static void cluster_query_merge_sums(struct cluster_query *f)
+{
+    struct sums_result results[MEMBERS_MAX + 1] = {
+        {slice_str(f->by->node), buf_slice(&f->local.answer)}};
+
+    for (size_t i = 0; i < f->n; i++) {
+        results[i + 1] = (struct sums_result){f->nodes[i].name, buf_slice(&f->nodes[i].result)};
+    }
+    sums_merge(f->sums, results, f->n + 1, buf_slice(&f->archive.answer));
+}
+
+static void cluster_query_part_done(struct cluster_query *f)
+{
+    if (--f->pending > 0) {
+        return;
+    }
+    cluster_query_list_missing(f);
+    if (f->sums != NULL) {
+        cluster_query_merge_sums(f);
+    } else {
+        cluster_query_merge_page(f);
+    }
+    f->letter.deliver = cluster_query_deliver;
+    mailbox_send(f->reply, &f->letter);
+}
+
+static void cluster_query_on_local(struct records_query *a)
+{
+    cluster_query_part_done(CONTAINER_OF(a, struct cluster_query, local));
+}
+
+static void cluster_query_on_archive(struct records_query *a)
+{
+    struct cluster_query *f = CONTAINER_OF(a, struct cluster_query, archive);
+
+    if (a->status != 0) {
+        f->missing[f->n_missing++] = slice_str(records_archive_name(f->by->records));
+    }
+    cluster_query_part_done(f);
+}
+
+static void cluster_query_on_peer(struct consensus_call *k, int status, struct slice result)
+{
+    struct peer_query *node = CONTAINER_OF(k, struct peer_query, call);
+
+    if (status == 0) {
+        node->responded = true;
+        buf_add_slice(&node->result, result);
+    }
+    cluster_query_part_done(node->parent);
+}
+
+static void cluster_query_on_raft(struct letter *l)
+{
+    struct cluster_query *f = CONTAINER_OF(l, struct cluster_query, letter);
+    uint64_t others[MEMBERS_MAX];
+
+    f->n = consensus_others(f->by->consensus, others, MEMBERS_MAX);
+    f->pending = f->n + 1;
+    records_query_init(&f->local, f->query, f->by->raft_mailbox, cluster_query_on_local);
+    for (size_t i = 0; i < f->n; i++) {
+        struct peer_query *node = &f->nodes[i];
+        node->parent = f;
+        buf_init(&node->result, PEER_RESULT_BYTES);
+        node->call = (struct consensus_call){.to = others[i],
+                                             .what = f->sums != NULL ? RECORDS_CALL_SUMS
+                                                                     : RECORDS_CALL_QUERY,
+                                             .body = f->query,
+                                             .cb = cluster_query_on_peer};
+        consensus_call(f->by->consensus, &node->call);
+    }
+    f->local.sums = f->sums != NULL;
+    if (records_archive_name(f->by->records) != NULL) {
+        f->pending++;
+        records_query_init(&f->archive, f->query, f->by->raft_mailbox, cluster_query_on_archive);
+        f->archive.sums = f->local.sums;
+        f->archive.to_archive = true;
+        records_query(f->by->records, &f->archive);
+    }
+    records_query(f->by->records, &f->local);
+}
+
+static void cluster_query_send(struct cluster_query *f, struct slice query)
+{
+    arena_init(&f->arena, NULL);
+    f->query = arena_slice(&f->arena, query);
+    f->letter.deliver = cluster_query_on_raft;
+    mailbox_send(f->by->raft_mailbox, &f->letter);
+}
+
+void cluster_query_begin(struct cluster_query *f, const struct cluster_query_env *by,
+                         struct slice query, size_t limit, struct mailbox *reply,
+                         void (*done)(struct cluster_query *f))
+{
+    *f = (struct cluster_query){.by = by, .limit = limit, .reply = reply, .done = done};
+    cluster_query_send(f, query);
+}
+
+void cluster_query_sums(struct cluster_query *f, const struct cluster_query_env *by,
+                        struct slice query, struct sums *sums, struct mailbox *reply,
+                        void (*done)(struct cluster_query *f))
+{
+    *f = (struct cluster_query){.by = by, .sums = sums, .reply = reply, .done = done};
+    cluster_query_send(f, query);
+}
+
+void cluster_query_end(struct cluster_query *f)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        buf_deinit(&f->nodes[i].result);
+    }
+    buf_deinit(&f->archive.answer);
+    buf_deinit(&f->archive.query);
+    buf_deinit(&f->local.answer);
+    buf_deinit(&f->local.query);
+    arena_deinit(&f->arena);
+}

@@ -1,0 +1,58 @@
+/* Runs a records query on the whole cluster. The raft loop sends it to the local store, every
+ * connected member and the archive, waits up to 3 s, and merges the results into one page, newest
+ * first. Each row is on two nodes, so the result is complete even if one node is down. */
+#ifndef NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_
+#define NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_
+
+#include "base/limits.h"
+#include "node/telemetry/store/records.h"
+#include "node/telemetry/store/store.h"
+#include "node/telemetry/store/sums.h"
+#include "raft/cluster/consensus.h"
+
+struct confirmer;
+struct cluster_query_env { /* What a query needs from its node. There is one per node. */
+    struct mailbox *raft_mailbox;
+    struct consensus *consensus; /* Used on the raft loop only. */
+    struct records *records;     /* NULL if records are disabled; queries are then not allowed. */
+    const char *node;
+    struct confirmer *confirmer; /* For handlers that write resources. Raft loop only. */
+};
+
+struct cluster_query;
+struct peer_query {
+    struct cluster_query *parent;
+    struct consensus_call call;
+    struct buf result;
+    struct slice name;
+    bool responded;
+};
+/* The caller owns it, and must keep it until done() and then call cluster_query_end(). */
+struct cluster_query {
+    const struct cluster_query_env *by;
+    struct mailbox *reply;
+    void (*done)(struct cluster_query *f); /* Called on the loop of `reply`. */
+    struct search_page page;
+    struct slice missing[MEMBERS_MAX + 1]; /* The nodes, or archive, that did not respond. */
+    size_t n_missing;
+    struct arena arena; /* Holds the results. */
+    /* Internal. */
+    struct letter letter;
+    size_t limit;
+    struct slice query;
+    struct sums *sums; /* Set to collect sums instead of a page. */
+    struct records_query local, archive;
+    struct peer_query nodes[MEMBERS_MAX];
+    size_t n, pending;
+};
+/* @query must have passed query_read(), and @limit is its limit. */
+void cluster_query_begin(struct cluster_query *f, const struct cluster_query_env *by,
+                         struct slice query, size_t limit, struct mailbox *reply,
+                         void (*done)(struct cluster_query *f));
+/* Does the same for sums, which are added to @sums. */
+void cluster_query_sums(struct cluster_query *f, const struct cluster_query_env *by,
+                        struct slice query, struct sums *sums, struct mailbox *reply,
+                        void (*done)(struct cluster_query *f));
+void cluster_query_end(struct cluster_query *f);
+
+#endif /* NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_ */

@@ -1,0 +1,95 @@
+#include "node/telemetry/query/paged_query.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+
+struct query_page {
+    struct query_page *next;
+    struct paged_query *owner;
+    struct cluster_query result;
+};
+
+static void paged_query_fetch(struct paged_query *l, struct slice query);
+
+/* Appends the `after` parameter that selects the next page. */
+static void paged_query_cursor(const struct search_page *p, struct buf *out)
+{
+    buf_printf(out, "&after=%llu:", (unsigned long long)p->next_us);
+    for (size_t i = 0; i < p->next_id.n; i++) {
+        buf_printf(out, "%%%02x", (unsigned)(uint8_t)p->next_id.p[i]);
+    }
+}
+
+static void paged_query_join(struct paged_query *l)
+{
+    size_t n = l->n_rows;
+
+    l->rows = arena_alloc(&l->arena, (n + 1) * sizeof *l->rows);
+    for (struct query_page *p = l->pages; p != NULL; p = p->next) {
+        n -= p->result.page.n;
+        if (p->result.page.n > 0) {
+            memcpy(&l->rows[n], p->result.page.rows, p->result.page.n * sizeof *l->rows);
+        }
+    }
+    l->n = search_unique(l->rows, l->n_rows);
+}
+
+static void paged_query_on_page(struct cluster_query *f)
+{
+    struct query_page *p = CONTAINER_OF(f, struct query_page, result);
+    struct paged_query *l = p->owner;
+    struct buf query;
+
+    l->n_rows += f->page.n;
+    l->next_us = f->page.next_us;
+    l->next_id = f->page.next_id;
+    if (l->limit == 0 && f->page.next_us > 0 && l->n_pages < PAGED_QUERY_PAGES_MAX &&
+        l->n_rows < PAGED_QUERY_ROWS_MAX) {
+        buf_init(&query, QUERY_BYTES_MAX);
+        buf_add_slice(&query, l->query);
+        paged_query_cursor(&f->page, &query);
+        if (!query.full) {
+            paged_query_fetch(l, buf_slice(&query));
+            buf_deinit(&query);
+            return;
+        }
+        buf_deinit(&query);
+    }
+    l->more = f->page.next_us > 0;
+    paged_query_join(l);
+    l->done(l);
+}
+
+static void paged_query_fetch(struct paged_query *l, struct slice query)
+{
+    struct query_page *p = mem_zalloc(sizeof *p);
+
+    p->owner = l;
+    p->next = l->pages;
+    l->pages = p;
+    l->n_pages++;
+    cluster_query_begin(&p->result, l->by, query, l->limit > 0 ? l->limit : QUERY_LIMIT_MAX,
+                        l->reply, paged_query_on_page);
+}
+
+void paged_query_begin(struct paged_query *l, const struct cluster_query_env *by,
+                       struct slice query, size_t limit, struct mailbox *reply,
+                       void (*done)(struct paged_query *l))
+{
+    *l = (struct paged_query){.by = by, .limit = limit, .reply = reply, .done = done};
+    arena_init(&l->arena, NULL);
+    l->query = slice_str(arena_printf(&l->arena, "limit=%zu&%.*s",
+                                      limit > 0 ? limit : QUERY_LIMIT_MAX, SLICE_FMT(query)));
+    paged_query_fetch(l, l->query);
+}
+
+void paged_query_end(struct paged_query *l)
+{
+    while (l->pages != NULL) {
+        struct query_page *p = l->pages;
+        l->pages = p->next;
+        cluster_query_end(&p->result);
+        mem_free(p);
+    }
+    arena_deinit(&l->arena);
+}

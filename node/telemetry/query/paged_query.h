@@ -1,0 +1,34 @@
+/* Collects all rows that match a query by fetching pages from the cluster one after another, up to
+ * a fixed limit. */
+#ifndef NODE_TELEMETRY_QUERY_PAGED_QUERY_H_
+#define NODE_TELEMETRY_QUERY_PAGED_QUERY_H_
+
+#include "node/telemetry/query/cluster_query.h"
+
+#define PAGED_QUERY_ROWS_MAX  50000
+#define PAGED_QUERY_PAGES_MAX 64
+
+struct query_page;
+struct paged_query {
+    struct row *rows; /* Newest first. Valid until paged_query_end(). */
+    size_t n;
+    uint64_t next_us; /* Where the next page starts; 0 if there is none. */
+    struct slice next_id;
+    bool more; /* The result is incomplete: a limit was reached or a node ran out of time. */
+    void (*done)(struct paged_query *l);
+    struct arena arena;
+    /* Internal. */
+    const struct cluster_query_env *by;
+    struct mailbox *reply;
+    struct slice query;
+    struct query_page *pages; /* The most recently fetched first. */
+    size_t n_pages, n_rows, limit;
+};
+/* @query must have passed query_read() and have no limit. A nonzero @limit fetches one page of that
+ * size. With 0, all pages are fetched, and @query must have no `after`. */
+void paged_query_begin(struct paged_query *l, const struct cluster_query_env *by,
+                       struct slice query, size_t limit, struct mailbox *reply,
+                       void (*done)(struct paged_query *l));
+void paged_query_end(struct paged_query *l);
+
+#endif /* NODE_TELEMETRY_QUERY_PAGED_QUERY_H_ */

@@ -1,0 +1,260 @@
+#include "node/telemetry/store/request_metrics.h"
+
+#include <pthread.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/money.h"
+#include "base/strmap.h"
+#include "node/telemetry/store/row.h"
+
+#define SERIES_KEY_BYTES   2048
+#define SERIES_VALUE_BYTES 200 /* The longest label value; escaping may double it. */
+#define SERIES_BUCKETS     12
+
+struct series_sum {
+    uint64_t requests, input, output;
+    i128 cost_pusd;
+};
+struct series_histogram {
+    uint64_t buckets[SERIES_BUCKETS + 1], n, sum_us;
+};
+enum { SERIES_TOTAL, SERIES_FIRST, SERIES_OVERHEAD, SERIES_KINDS };
+struct request_metrics {
+    pthread_mutex_t lock;
+    struct strmap sums;   /* Keyed by the label text. */
+    struct strmap models; /* Each value is SERIES_KINDS histograms. */
+};
+static const struct {
+    const char *name, *help;
+    const char *le[SERIES_BUCKETS]; /* The bucket bounds in seconds. */
+    uint64_t us[SERIES_BUCKETS];    /* The same in microseconds. */
+} series_kinds[SERIES_KINDS] = {
+    {"request_seconds",
+     "Latency from the request headers to the end of the response.",
+     {"0.1", "0.25", "0.5", "1", "2.5", "5", "10", "20", "40", "80", "160", "320"},
+     {100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000, 20000000, 40000000, 80000000,
+      160000000, 320000000}},
+    {"first_byte_seconds",
+     "Time to the first byte of the response (TTFT).",
+     {"0.05", "0.1", "0.2", "0.4", "0.8", "1.5", "3", "6", "12", "25", "50", "100"},
+     {50000, 100000, 200000, 400000, 800000, 1500000, 3000000, 6000000, 12000000, 25000000,
+      50000000, 100000000}},
+    {"overhead_seconds",
+     "Latency added by the gateway itself.",
+     {"0.0001", "0.00025", "0.0005", "0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1",
+      "0.5", "1"},
+     {100, 250, 500, 1000, 2500, 5000, 10000, 25000, 50000, 100000, 500000, 1000000}},
+};
+
+struct request_metrics *request_metrics_new(void)
+{
+    struct request_metrics *t = mem_zalloc(sizeof *t);
+
+    (void)pthread_mutex_init(&t->lock, NULL);
+    strmap_init(&t->sums);
+    strmap_init(&t->models);
+    return t;
+}
+
+static void series_free_map(struct strmap *m)
+{
+    struct strmap_entry *e;
+
+    for (size_t at = 0; (e = strmap_next(m, &at)) != NULL;) {
+        mem_free(e->value);
+    }
+    strmap_deinit(m);
+}
+
+void request_metrics_free(struct request_metrics *t)
+{
+    if (t != NULL) {
+        series_free_map(&t->sums);
+        series_free_map(&t->models);
+        (void)pthread_mutex_destroy(&t->lock);
+        mem_free(t);
+    }
+}
+
+/* --- counting --- */
+
+/* Appends one label. @name includes the separators, as in `,model="`. */
+static void series_label(struct buf *b, struct slice name, struct slice v)
+{
+    size_t from = 0;
+
+    v.n = v.n < SERIES_VALUE_BYTES ? v.n : SERIES_VALUE_BYTES;
+    buf_add_slice(b, name);
+    for (size_t i = 0; i < v.n; i++) {
+        if (v.p[i] == '\n' || v.p[i] == '"' || v.p[i] == '\\') {
+            buf_add(b, v.p + from, i - from);
+            buf_add(b, v.p[i] == '\n' ? "\\n" : v.p[i] == '"' ? "\\\"" : "\\\\", 2);
+            from = i + 1;
+        }
+    }
+    buf_add(b, v.p + from, v.n - from);
+    buf_add_u8(b, '"');
+}
+
+static void *series_get(struct strmap *m, struct slice key, const char *other, size_t max,
+                        size_t bytes)
+{
+    void *v = strmap_get(m, key);
+
+    if (v == NULL && m->n_live >= max) {
+        key = slice_str(other);
+        v = strmap_get(m, key);
+    }
+    if (v == NULL) {
+        v = mem_zalloc(bytes);
+        (void)strmap_put(m, key, v);
+    }
+    return v;
+}
+
+static void series_time(struct series_histogram *t, unsigned kind, uint64_t us)
+{
+    size_t i = 0;
+
+    while (i < SERIES_BUCKETS && us > series_kinds[kind].us[i]) {
+        i++;
+    }
+    t->buckets[i]++;
+    t->n++;
+    t->sum_us += us;
+}
+
+/* The series in which a row is counted. */
+struct series_ref {
+    struct row labels;
+    struct series_histogram *times;
+    struct series_sum *sum;
+};
+
+static void series_find(struct request_metrics *t, const struct row *r, struct buf *key,
+                        struct series_ref *at)
+{
+    char status[SLICE_U64_BYTES];
+
+    buf_clear(key);
+    series_label(key, SLICE("provider=\""), r->provider);
+    series_label(key, SLICE(",model=\""), r->model);
+    at->times = series_get(&t->models, buf_slice(key), "provider=\"other\",model=\"other\"",
+                           REQUEST_MODELS_MAX, SERIES_KINDS * sizeof *at->times);
+    series_label(key, SLICE(",team=\""), r->team);
+    series_label(key, SLICE(",status=\""), slice_u64(r->status, status));
+    at->sum = series_get(&t->sums, buf_slice(key),
+                         "provider=\"other\",model=\"other\",team=\"other\",status=\"other\"",
+                         REQUEST_SERIES_MAX, sizeof *at->sum);
+    at->labels = *r;
+}
+
+/* Consecutive rows usually share their series, which saves the lookup. */
+static bool series_matches(const struct series_ref *at, const struct row *r)
+{
+    return at->sum != NULL && at->labels.status == r->status &&
+           slice_eq(at->labels.model, r->model) && slice_eq(at->labels.provider, r->provider) &&
+           slice_eq(at->labels.team, r->team);
+}
+
+static void series_row(const struct row *r, const struct series_ref *at)
+{
+    at->sum->requests++;
+    at->sum->input += r->input_tokens;
+    at->sum->output += r->output_tokens;
+    at->sum->cost_pusd += (i128)r->cost_pusd;
+    if (r->provider.n > 0) {
+        series_time(&at->times[SERIES_TOTAL], SERIES_TOTAL, r->total_us);
+        series_time(&at->times[SERIES_OVERHEAD], SERIES_OVERHEAD, r->overhead_us);
+    }
+    if (r->first_byte_us > 0) {
+        series_time(&at->times[SERIES_FIRST], SERIES_FIRST, r->first_byte_us);
+    }
+}
+
+void request_metrics_add(struct request_metrics *t, struct slice rows)
+{
+    struct series_ref at = {.sum = NULL};
+    struct slice bytes;
+    struct buf key;
+    struct row r;
+
+    buf_init(&key, SERIES_KEY_BYTES);
+    (void)pthread_mutex_lock(&t->lock);
+    while (row_next(&rows, &bytes) == 1) {
+        if (row_read(bytes, &r) != 0 || r.kind != ROW_REQUEST) {
+            continue;
+        }
+        if (!series_matches(&at, &r)) {
+            series_find(t, &r, &key, &at);
+        }
+        series_row(&r, &at);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+    buf_deinit(&key);
+}
+
+/* --- exposition --- */
+
+static void series_head(struct buf *out, const char *name, const char *type, const char *help)
+{
+    buf_printf(out, "# HELP quorate_%s %s\n# TYPE quorate_%s %s\n", name, help, name, type);
+}
+
+static void series_print_sums(struct request_metrics *t, struct buf *out, unsigned what)
+{
+    static const char *const heads[][2] = {
+        {"model_requests_total", "Requests by provider, model, team and status."},
+        {"model_input_tokens_total", "Input tokens of requests."},
+        {"model_output_tokens_total", "Output tokens of responses."},
+        {"model_cost_usd_total", "Cost of requests, in US dollars."}};
+    char text[AMOUNT_TEXT_BYTES];
+    struct strmap_entry *e;
+
+    series_head(out, heads[what][0], "counter", heads[what][1]);
+    for (size_t at = 0; (e = strmap_next(&t->sums, &at)) != NULL;) {
+        const struct series_sum *s = e->value;
+        const i128 v[] = {s->requests, s->input, s->output, s->cost_pusd};
+        buf_printf(out, "quorate_%s{%.*s} %s\n", heads[what][0], (int)e->key_n, e->key,
+                   amount_text(v[what], what == 3 ? 12 : 0, text));
+    }
+}
+
+static void series_print_times(struct request_metrics *t, struct buf *out, unsigned kind)
+{
+    const char *name = series_kinds[kind].name;
+    struct strmap_entry *e;
+
+    series_head(out, name, "histogram", series_kinds[kind].help);
+    for (size_t at = 0; (e = strmap_next(&t->models, &at)) != NULL;) {
+        const struct series_histogram *v = &((const struct series_histogram *)e->value)[kind];
+        char text[AMOUNT_TEXT_BYTES];
+        uint64_t n = 0;
+        if (v->n == 0) {
+            continue;
+        }
+        for (size_t i = 0; i <= SERIES_BUCKETS; i++) {
+            n += v->buckets[i];
+            buf_printf(out, "quorate_%s_bucket{%.*s,le=\"%s\"} %llu\n", name, (int)e->key_n, e->key,
+                       i < SERIES_BUCKETS ? series_kinds[kind].le[i] : "+Inf",
+                       (unsigned long long)n);
+        }
+        buf_printf(out, "quorate_%s_sum{%.*s} %s\nquorate_%s_count{%.*s} %llu\n", name,
+                   (int)e->key_n, e->key, amount_text((i128)v->sum_us, 6, text), name,
+                   (int)e->key_n, e->key, (unsigned long long)v->n);
+    }
+}
+
+void request_metrics_print(struct request_metrics *t, struct buf *out)
+{
+    (void)pthread_mutex_lock(&t->lock);
+    for (unsigned i = 0; i < 4; i++) {
+        series_print_sums(t, out, i);
+    }
+    for (unsigned i = 0; i < SERIES_KINDS; i++) {
+        series_print_times(t, out, i);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+}

@@ -1,0 +1,18 @@
+/* Prometheus counters and latency histograms by team, provider, model and status. They are computed
+ * from rows on the records thread, off the request path. Cardinality is bounded: further label sets
+ * are counted as "other". Thread: any. */
+#ifndef NODE_TELEMETRY_STORE_REQUEST_METRICS_H_
+#define NODE_TELEMETRY_STORE_REQUEST_METRICS_H_
+
+#include "base/buf.h"
+
+#define REQUEST_SERIES_MAX 2000 /* Combinations of team, provider, model and status. */
+#define REQUEST_MODELS_MAX 200  /* Combinations of provider and model. */
+
+struct request_metrics;
+struct request_metrics *request_metrics_new(void);
+void request_metrics_free(struct request_metrics *t); /* NULL is fine. */
+void request_metrics_add(struct request_metrics *t, struct slice rows);
+void request_metrics_print(struct request_metrics *t, struct buf *out);
+
+#endif /* NODE_TELEMETRY_STORE_REQUEST_METRICS_H_ */
