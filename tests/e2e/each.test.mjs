@@ -1,5 +1,7 @@
 // Tests per-value budgets and limits (`each`). They apply from a value's first request, under concurrency and on any node.
 import assert from 'node:assert';
+import { once } from 'node:events';
+import http from 'node:http';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 
@@ -60,4 +62,40 @@ test("each user has their own budget within the team's, from the first request",
   for (let i = 0; i < 12; i++) served += (await ask(c, c.nodes[i % 3], other)).status === 200;
   assert.ok(served <= 4, `${served}`);
   await c.admin('DELETE', 'keys/other');
+});
+
+// A new user's request moves to a newer view, while its guardrails still belong to the view that it began with.
+test("a new user's request keeps a guardrail that is deleted while it is in flight", { timeout: 60000 }, async (t) => {
+  const service = http.createServer().listen(0, '127.0.0.1');
+  await once(service, 'listening');
+  t.after(() => { service.close(); service.closeAllConnections(); });
+  const c = await Cluster.start({ nodes: 1 });
+  t.after(() => c.stop());
+  await c.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
+    return on === known;
+  });
+  const webhook = { type: 'webhook', url: `http://127.0.0.1:${service.address().port}`, timeout: '30s' };
+  await c.apply({ kind: 'team', name: 'dev', spec: {} },
+    { kind: 'budget', name: 'devs', spec: { match: { team: 'dev' }, each: 'user', unit: 'requests', limit: 7, window: { every: 'once' } } },
+    { kind: 'guardrail', name: 'gate', spec: { match: { team: 'dev' }, on: ['input'], checks: [webhook] } },
+    { kind: 'guardrail', name: 'words', spec: { match: { team: 'dev' }, on: ['output'], checks: [{ type: 'list', words: ['hello'] }] } });
+  const [node] = c.nodes;
+  const newKey = async (name) => {
+    const { secret } = await c.key({ team: 'dev', name });
+    await c.until(`the node knows the key ${name}`, async () => (await fetch(`${c.gatewayUrl(node)}/v1/models`, { headers: { authorization: `Bearer ${secret}` } })).status === 200);
+    return secret;
+  };
+
+  const secret = await newKey('first');
+  const called = once(service, 'request');
+  const pending = ask(c, node, secret, 'ann');
+  const [, verdict] = await called;
+  await c.admin('DELETE', 'guardrails/words');
+  await newKey('second'); // A view with this key is newer than the deletion.
+  verdict.writeHead(200, { 'content-type': 'application/json' }).end('{"action":"NONE"}');
+
+  const response = await pending;
+  assert.equal(response.status, 403);
+  assert.match((await response.json()).error.message, /^The guardrail words /);
 });

@@ -63,11 +63,11 @@ static void each_on_timer(struct timer *t)
 /* Switches the request to the newest view, and looks up its key and budgets there. */
 static bool each_renew(struct req *r)
 {
-    struct view *view = gov_view(r->worker->gov), *old = r->view;
+    struct view *view = gov_view(r->worker->gov);
     struct each_wait *w = r->step_state;
     const struct view_key *key;
 
-    if (view == old) {
+    if (view == r->view) {
         return true;
     }
     key = view_key_find(view, arena_slice(r->arena, r->caller.key->id));
@@ -78,9 +78,8 @@ static bool each_renew(struct req *r)
     if (w != NULL) {
         w->created = false;
     }
-    r->view = view_ref(view);
+    req_switch_view(r, view);
     r->caller.key = key;
-    view_unref(old);
     return req_attribute(r);
 }
 

@@ -32,6 +32,20 @@ static enum step_result req_close(struct req *r)
 
 static const struct req_step req_close_step = {"close", .run = req_close};
 
+struct req_old_view {
+    struct view *view;
+    struct req_old_view *next;
+};
+
+void req_switch_view(struct req *r, struct view *view)
+{
+    struct req_old_view *old = arena_alloc(r->arena, sizeof *old);
+
+    *old = (struct req_old_view){r->view, r->old_views};
+    r->old_views = old;
+    r->view = view_ref(view);
+}
+
 /* The request lives in the exchange's arena, which is freed when on_close() returns, so this runs
  * inside that callback. */
 static void req_finish(struct req *r)
@@ -48,6 +62,9 @@ static void req_finish(struct req *r)
     timer_stop(&r->deadline);
     req_body_release(r);
     view_unref(r->view);
+    for (struct req_old_view *old = r->old_views; old != NULL; old = old->next) {
+        view_unref(old->view);
+    }
     list_remove(&r->link);
     w->n_open--;
     req_worker_check_idle(w);

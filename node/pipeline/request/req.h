@@ -82,6 +82,7 @@ struct req {
     bool running;                /* The driver is on the stack. */
 
     struct view *view; /* The configuration that the request sees; set by the auth step. */
+    struct req_old_view *old_views; /* Those that it saw earlier; see req_switch_view(). */
     struct req_caller caller;
     struct view_path budgets; /* The caller's budgets; later, those of the latest attempt. */
     bool budgets_found;
@@ -112,6 +113,9 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
     __attribute__((format(printf, 4, 5)));
 /* Fails a waiting request from a callback: cancels its step and sends @e. */
 void req_fail_now(struct req *r, const struct req_error *e);
+/* Makes @view the request's view. The previous one stays valid until the request ends, because the
+ * state of filters and handlers may point into it. */
+void req_switch_view(struct req *r, struct view *view);
 /* Limits the rest of the request to @timeout_ms. */
 void req_set_timeout(struct req *r, uint64_t timeout_ms);
 
