@@ -41,7 +41,7 @@ test('a client can bring its own provider key', { timeout: 120000 }, async (t) =
   // The provider bills the client directly, so an exhausted budget does not apply.
   const r = await ask(allowed, 'a/m');
   assert.deepEqual([r.status, r.seen, Number(r.cost)], [200, [`a Bearer ${own} `], 0]);
-  assert.match((await cluster.ctl('explain', r.id)).out, /The client's own key goes to a\./);
+  assert.match((await cluster.ctl('explain', r.id)).out, /The client's own provider key is sent to a\./);
   // In all other cases the operator's key is used and the budget applies.
   assert.equal((await ask(allowed, 'ab')).code, 'budget_exceeded');
   assert.deepEqual((await ask(plain, 'a/m')).seen, ['a Bearer sk-ours-of-a ours']);

@@ -96,7 +96,7 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
     assert.match((await run('names', '--key', secret, '--prompt', 'greet')).err, /not its secret/);
     await assert.rejects(c.admin('POST', 'datasets/names/experiments'), /400/);
     await c.admin('POST', 'keys/thrifty/revoke');
-    for (const [key, why] of [['app', /needs the variable name/], ['thrifty', /revoked/]]) {
+    for (const [key, why] of [['app', /requires the variable name/], ['thrifty', /revoked/]]) {
       const r = await run('words', '--key', key, '--prompt', 'greet', '-o', 'json');
       assert.equal(r.code, 1);
       assert.match((await c.ctl('dataset', 'show', 'words', JSON.parse(r.out)[0].id)).out, why);

@@ -58,7 +58,7 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
   await t.test('a client can request additional guardrails by name', async () => {
     assert.equal((await ask('bad')).status, 200);
     const unknown = await ask('hi', { guards: 'lite, other' });
-    assert.deepEqual([unknown.status, unknown.error], [400, 'There is no guardrail other.']);
+    assert.deepEqual([unknown.status, unknown.error], [400, 'Guardrail "other" not found.']);
     const litellm = async (path, guardrails) => (await fetch(url + path, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'chat/m', messages: [{ role: 'user', content: 'bad' }], guardrails }) })).status;
     for (const path of ['/chat/completions', '/v1/chat/completions']) {
       assert.deepEqual([await litellm(path, ['lite']), await litellm(path, ['lite', 'other'])], [403, 400]);
@@ -74,7 +74,7 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
   await t.test('each service is called in its own format, for every client dialect', async () => {
     for (const d of clients) for (const stream of [false, true]) {
       const refused = await ask('a bad thing', { d, stream, guards: 'lite' });
-      assert.deepEqual([refused.status, /guardrail lite does not let this request pass: a bad word/.test(refused.error)], [403, true], refused.raw);
+      assert.deepEqual([refused.status, /guardrail lite blocked this request: a bad word/.test(refused.error)], [403, true], refused.raw);
       assert.equal((await ask('my secret plan', { d, stream, guards: 'lite' })).text, 'You said: my *** plan');
       assert.equal((await ask('my private plan', { d, stream: false, guards: 'portkey' })).text, 'You said: my --- plan');
       assert.equal((await ask('a bad thing', { d, stream, guards: 'portkey' })).status, 403);
@@ -120,7 +120,7 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
     await cluster.until('it is known', async () => (await ask('hi', { guards: 'said' })).status === 200);
     for (const d of clients) for (const stream of [false, true]) {
       const refused = await ask('a bad thing', { d, stream, guards: 'said' });
-      assert.match(refused.raw, /guardrail said does not let the answer pass: a bad word/);
+      assert.match(refused.raw, /guardrail said blocked the response: a bad word/);
       assert.doesNotMatch(refused.raw, /You said/);
       assert.equal((await ask('my secret plan', { d, stream, guards: 'said' })).text, 'You said: my *** plan');
       assert.equal((await ask('a bad thing', { d, stream, guards: 'counts' })).text, 'You said: a bad thing');
@@ -131,7 +131,7 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
     const many = Array.from({ length: 32 }, () => webhook({ action: 'log' }));
     await cluster.apply(asked('a-many', many), asked('b-many', many));
     assert.equal((await ask('a bad one of many', { guards: 'a-many, b-many' })).status, 200);
-    assert.match((await ask('a bad one of more', { guards: 'a-many, b-many, lite' })).error, /too many checks that ask others/);
+    assert.match((await ask('a bad one of more', { guards: 'a-many, b-many, lite' })).error, /too many external checks/);
   });
 
   await t.test('JSON Schema checks and regular expressions with lookaround work', async () => {

@@ -97,7 +97,7 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
     for (const d of clients) {
       const { status, error } = await ask(d, 'chat/m', { text: 'my AKIAIOSFODNN7EXAMPLE', history: [] }, true);
       assert.equal(status, 403);
-      assert.match(error.message, /guardrail secrets does not let this request pass: secret in (messages|input|contents)\.\d/);
+      assert.match(error.message, /guardrail secrets blocked this request: secret in (messages|input|contents)\.\d/);
     }
     const before = chat.asked.length;
     const tool = await ask(dialects.chat, 'chat/m', { text: 'x', history: [{ calls: [{ name: 'f', args: {}, result: 'about Project  X' }] }] }, false);

@@ -95,7 +95,7 @@ test('one node is asked for a pause, and all make it', { timeout: 120000 }, asyn
   assert.equal(a.seen, paused);
   const refused = await cluster.until('who has no other way is told when to come back', async () => {
     const r = await ask(others[0], 'a/m'); // One a second may find out whether it is over.
-    return r.error?.message.includes('asked for a pause') ? r : null;
+    return r.error?.message.includes('is cooling down after a rate limit') ? r : null;
   });
   assert.equal(refused.status, 429);
   assert.equal(refused.error.code, 'upstream_rate_limited');

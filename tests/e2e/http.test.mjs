@@ -144,7 +144,7 @@ test('what is wrong with a request is said by its name', { timeout: 60000 }, asy
     [{ messages: {} }, /`messages` must be an array/], [{ max_tokens: -1 }, /`max_tokens` must be a whole number from 0/], [{ max_tokens: 1e300 }, /`max_tokens`/], [{ max_tokens: 1.5 }, /`max_tokens`/],
     [{ n: 10000000 }, /`n` must be a whole number from 0 to 1048576/], [{ stream: 1 }, /`stream` must be true or false/], [{ stream_options: 'x' }, /`stream_options`/],
     [{}, /x-quorate-metadata: expected a JSON object of strings/, 'x-quorate-metadata: [1]'], [{}, /x-quorate-metadata/, 'x-quorate-metadata: {"a":1}'], [{}, /x-quorate-metadata/, 'x-quorate-metadata: {'],
-    [{}, /x-quorate-timeout-ms: expected a whole number/, 'x-quorate-timeout-ms: soon'], [{}, /x-quorate-user is over/, `x-quorate-user: ${'u'.repeat(200)}`],
+    [{}, /x-quorate-timeout-ms: expected a whole number/, 'x-quorate-timeout-ms: soon'], [{}, /x-quorate-user is longer than 128 bytes/, `x-quorate-user: ${'u'.repeat(200)}`],
   ];
   for (const [fields, expected, ...headers] of cases) {
     const r = await ask(fields, ...headers);
@@ -154,7 +154,7 @@ test('what is wrong with a request is said by its name', { timeout: 60000 }, asy
   assert.equal((await ask({}, 'Content-Encoding: gzip')).status, 415);
   assert.equal((await ask({ model: 'x\u00ff' })).code, 'model_not_found');
   const odd = await raw(Buffer.from(post(BODY.replace('sim/echo', 'x\xff')).replace(/Content-Length: \d+/, `Content-Length: ${BODY.length - 6}`), 'latin1'));
-  assert.match(Buffer.from(odd, 'latin1').toString('utf8'), /There is no model x\ufffd;/); // The answer is UTF-8 all the same.
+  assert.match(Buffer.from(odd, 'latin1').toString('utf8'), /Model \\"x\ufffd\\" not found/); // The answer is UTF-8 all the same.
   const wrong = await raw(head(`PUT ${CHAT} HTTP/1.1`, 'Connection: close'));
   assert.equal(status(wrong), 405);
   assert.match(wrong, /\r\nallow: POST\r\n/);

@@ -87,8 +87,8 @@ test('a batch without usage totals is settled from its output file, and a soft b
 
 test('an unbounded batch is refused with the reason, and a failed batch costs nothing', async () => {
   const c = await team('c', { limit: 1 });
-  for (const [text, message] of [[`${line()}\n${line({ model: 'o1' })}`, /line 2 names another model/], [line({ web_search_options: {} }), /line 1 uses tools/],
-    [`${line()}\n\n{`, /line 3 is no JSON/], [Buffer.from(TEN, 'utf16le'), /UTF-16/], [line({ model: 'unheard-of', max_tokens: 1 }), /no price/]]) {
+  for (const [text, message] of [[`${line()}\n${line({ model: 'o1' })}`, /line 2 names a different model/], [line({ web_search_options: {} }), /line 1 uses tools/],
+    [`${line()}\n\n{`, /line 3 is not a JSON object/], [Buffer.from(TEN, 'utf16le'), /UTF-16/], [line({ model: 'unheard-of', max_tokens: 1 }), /no price/]]) {
     await assert.rejects(batch(c.ai, text), { status: 400, message });
   }
   const { id } = await batch(c.ai, TEN);
@@ -223,7 +223,7 @@ for (const [name, match, more] of [['r', { model: 'openai/gpt-4o' }], ['s', { mo
   test(`a budget with ${JSON.stringify({ ...match, ...more })} applies to batches`, async () => {
     const { ai } = await team(name, { limit: 0.2, match: { team: name, ...match }, ...more });
     await assert.rejects(batch(ai, TEN), { code: /^budget_/ });
-    await assert.rejects(batch(ai, `${line()}\n${line({ model: 'o1' })}`), /another model/);
+    await assert.rejects(batch(ai, `${line()}\n${line({ model: 'o1' })}`), /a different model/);
   });
 }
 

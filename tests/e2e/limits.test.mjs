@@ -111,7 +111,7 @@ test('tokens a second: counted as they were used, bounds given back', { timeout:
   const large = await ask(w, w.cluster.nodes[0], w.keys.t, { maxTokens: 3000 });
   assert.equal(large.status, 429);
   assert.equal(large.headers.get('x-should-retry'), 'false');
-  assert.match((await large.json()).error.message, /lower its output bound/);
+  assert.match((await large.json()).error.message, /Lower max_tokens or shorten the prompt/);
 });
 
 test('ten seconds without a leader: ample budgets refuse nobody, static keeps its floor, closed nothing, open everything', { timeout: 120000 }, async (t) => {

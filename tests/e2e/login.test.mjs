@@ -205,7 +205,7 @@ test("requests wait for the issuer's keys, and may disconnect while waiting", as
   slow.resolve();
   assert.match(await stays, /^200/);
   assert.equal(asked - known, 2, 'its addresses and its keys, once');
-  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /has been ended/, 'also after the restart');
+  assert.match(await chat(await sign({ email: 'dora@corp.example', groups: ['blues'], iat: now() - 3600 })), /was logged out/, 'also after the restart');
 });
 
 test("an unknown key ID refreshes the issuer's keys at a limited rate", async () => {

@@ -93,7 +93,7 @@ test('images, audio, moderations and rerank are proxied', async (t) => {
     assert.match((await post(form, part('model', 'openai/a')))[1], /expected a form/);
     assert.match((await post(form, `${part('prompt', 'x')}--B--\r\n`))[1], /`model` must be/);
     assert.match((await post('application/json', '{"model":"openai/a","model":"openai/b"}'))[1], /each field once/);
-    await assert.rejects(openai.images.generate({ model: 'sim/echo', prompt: 'x' }), /needs a provider with the dialect openai/);
+    await assert.rejects(openai.images.generate({ model: 'sim/echo', prompt: 'x' }), /requires a provider with the dialect openai/);
   });
 
   await t.test('model allowlists, budgets and guardrails apply', async () => {
@@ -113,7 +113,7 @@ test('images, audio, moderations and rerank are proxied', async (t) => {
     assert.equal(await draw('openai/nameless'), 400, 'without a price');
 
     await cluster.apply({ kind: 'guardrail', name: 'clean', spec: { match: { team: 'a' }, checks: [{ type: 'pii' }] } });
-    await cluster.until('a form cannot be judged', async () => openai.audio.transcriptions.create({ model: 'listen', file }).then(() => false, (e) => e.status === 403 && /cannot judge/.test(e.message)));
+    await cluster.until('a form cannot be judged', async () => openai.audio.transcriptions.create({ model: 'listen', file }).then(() => false, (e) => e.status === 403 && /cannot inspect/.test(e.message)));
     assert.equal((await openai.moderations.create({ input: 'hello' })).results[0].flagged, false, 'a text can');
   });
 });

@@ -46,6 +46,6 @@ test('Portkey clients get guardrail errors and can send feedback', { timeout: 60
     const trace = await cluster.until('its request is there', async () => { const x = await read('traces/trace-1'); return x.observations?.length > 0 && x; });
     assert.equal(trace.scores.length, 1);
     const bad = await fetch(`${url}/v1/feedback`, { method: 'POST', headers: { 'x-portkey-api-key': secret }, body: '{"value":1}' });
-    assert.deepEqual([bad.status, (await bad.json()).error.message], [400, 'Feedback has a trace_id, and a number as its value.']);
+    assert.deepEqual([bad.status, (await bad.json()).error.message], [400, 'Feedback requires a trace_id and a numeric value.']);
   });
 });

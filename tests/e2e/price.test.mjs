@@ -176,7 +176,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
     const thinking = { type: 'enabled', budget_tokens: 30000 };
     const r = await ask(clamped.key, 'a/m', { max_tokens: 32000, thinking });
     assert.equal(r.status, 429);
-    assert.match(r.text, /max_tokens \d+, and thinking alone may take more \(budget_tokens\)/);
+    assert.match(r.text, /max_tokens \d+ would fit, but budget_tokens alone may exceed that/);
     provider.answer = openai({ prompt_tokens: 10, completion_tokens: 1 });
     assert.equal((await ask(clamped.key, 'o/m', { max_tokens: undefined, prediction: { type: 'content', content: 'x' } })).status, 200);
     const sent = provider.asked.at(-1);
@@ -192,7 +192,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
     assert.equal(provider.asked.at(-1).max_tokens, 2000);
     const no = await ask(secret, 'a/m', { max_tokens: 4000, thinking: { type: 'enabled', budget_tokens: 2000 } });
     assert.equal(no.status, 400);
-    assert.match(no.text, /At most 2000 output tokens are allowed here, and 2000 are to be for thinking/);
+    assert.match(no.text, /limited to 2000 output tokens, but budget_tokens asks for 2000 thinking tokens/);
   });
 
   await t.test("cached tokens do not count against Anthropic's input rate limit", async () => {
@@ -215,7 +215,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
       const { rows } = await cluster.admin('GET', `usage?by=team,model&filter=team=${soft.name}`);
       return rows[0]?.unpriced_requests === 3;
     });
-    assert.equal(cluster.logs().match(/without a price is used.*nameless/g)?.length, 1, cluster.logs());
+    assert.equal(cluster.logs().match(/without a price was used.*nameless/g)?.length, 1, cluster.logs());
     assert.match((await cluster.ctl('get', 'models')).out, /o\/nameless has no price/);
   });
 

@@ -40,7 +40,7 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
     assert.equal((await ask('/v1/prompts/hello/completions', { variables: { name: odd } })).text, first.replace('Ada', odd));
     assert.equal((await ask('/v1/prompts/hello/completions', { variables: { name: 7 } })).text, first.replace('Ada', '7'));
     const lacks = await ask('/v1/prompts/hello/completions', {});
-    assert.deepEqual([lacks.status, lacks.error], [400, 'The prompt hello needs the variable name, as a text.']);
+    assert.deepEqual([lacks.status, lacks.error], [400, 'The prompt hello requires the variable name as a string.']);
     assert.equal((await ask('/v1/prompts/other/completions', {})).status, 404);
   });
 
@@ -93,7 +93,7 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
     const two = await openai.responses.create({ prompt: { id: 'pmpt_abc', variables: { name: { type: 'input_text', text: 'Bob' } } }, input: 'And you?', model: 'chat/other' });
     assert.match(two.output_text, /Hello Bob.*And you\?$/s);
     assert.equal(chat.asked.at(-1).body.model, 'other');
-    await assert.rejects(openai.responses.create({ prompt: { id: 'pmpt_unknown' } }), /There is no prompt pmpt_unknown here/);
+    await assert.rejects(openai.responses.create({ prompt: { id: 'pmpt_unknown' } }), /Prompt "pmpt_unknown" not found, and the request names no model/);
   });
 
   await t.test('OpenRouter presets and LiteLLM prompt IDs resolve to stored prompts', async () => {
@@ -105,7 +105,7 @@ test('stored prompts are versioned and served to every client', { timeout: 60000
     assert.equal(await send('@preset/brief'), '- system: Be brief.\nuser: Hi');
     assert.equal(await send('chat/other@preset/brief'), '- system: Be brief.\nuser: Hi');
     assert.equal(chat.asked.at(-1).body.model, 'other');
-    await assert.rejects(send('@preset/unknown'), (e) => e.statusCode === 404 && e.message === 'There is no prompt unknown.' && e.error.metadata.code === 'invalid_request');
+    await assert.rejects(send('@preset/unknown'), (e) => e.statusCode === 404 && e.message === 'Prompt "unknown" not found.' && e.error.metadata.code === 'invalid_request');
     for (const path of ['/chat/completions', '/v1/chat/completions']) {
       assert.equal((await ask(path, { model: 'chat/other@preset/brief', messages })).text, '- system: Be brief.\nuser: Hi');
       const lite = await ask(path, { model: 'chat/m', messages, prompt_id: 'hello', prompt_variables: variables, prompt_version: 2 });

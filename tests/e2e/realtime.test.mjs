@@ -95,7 +95,7 @@ test('errors name their event and cost nothing, and a client that disconnects pa
   c.send('session.update', { session: { type: 'realtime', audio: { input: { transcription: { model: 'whisper-1' } } } } });
   assert.match((await c.next('error')).error.message, /hard budget/);
   c.ws.send('{"type":"a","type":"response.create"}');
-  assert.match((await c.next('error')).error.message, /each member once/);
+  assert.match((await c.next('error')).error.message, /no duplicate members/);
   for (let i = 0; i < 8; i++) c.send('input_audio_buffer.append', { audio: 'A'.repeat(1 << 19) });
   c.send('response.create', { response: { instructions: 'go on' } });
   await c.next('response.created');

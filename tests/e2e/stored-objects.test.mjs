@@ -83,11 +83,11 @@ test('an object stored at a provider belongs to the team that created it', async
   for (const node of [0, 1, 2]) {
     await cluster.until('the route is known', async () => { for await (const m of client(a, node).models.list()) if (m.id === 'both') return true; return false; });
     const asked = vendor.asked.length;
-    await assert.rejects(read(b, mine.id, node), { status: 404, message: /There is no file file-1/ });
+    await assert.rejects(read(b, mine.id, node), { status: 404, message: /The file "file-1" was not found/ });
     assert.equal(vendor.asked.length, asked, 'the file of another team is not shown to a model');
     for (const model of ['openai/gpt-4o', 'both']) assert.equal((await read(a, mine.id, node, model)).choices[0].message.content, 'file-1', 'its keeper is asked');
     assert.equal((await read(b, 'file-from-elsewhere', node)).choices[0].message.content, 'file-from-elsewhere');
-    await assert.rejects(read(a, mine.id, node, 'sim/echo'), { status: 400, message: /lie with openai/ });
+    await assert.rejects(read(a, mine.id, node, 'sim/echo'), { status: 400, message: /are stored at openai/ });
   }
   assert.equal((await client(a).files.delete(mine.id)).deleted, true);
   await cluster.until('it is gone everywhere', async () => client(a, 2).files.retrieve(mine.id).then(() => false, (e) => e.status === 404));

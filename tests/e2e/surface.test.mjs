@@ -150,7 +150,7 @@ test('more budgets or rates than a request can be under: the operator is told, a
     { kind: 'team', name: 'limited', spec: {} },
     ...many(65, (i) => budget(`b${i}`, { team: 'a' }, 1)),
     ...many(33, (i) => ({ kind: 'limit', name: `l${i}`, spec: { match: { team: 'limited' }, requests_per_minute: 100 } }))] });
-  for (const [team, words] of [['a', /More than 64 budgets match.*operator/], ['limited', /More than 32 rates of limits match.*operator/]]) {
+  for (const [team, words] of [['a', /More than 64 budgets match.*operator/], ['limited', /More than 32 limits \(counting each rate\) match.*operator/]]) {
     const { secret } = await c.key({ team });
     await known(c, secret);
     const r = await ask(c, secret), { error } = await r.json();
@@ -260,8 +260,8 @@ test('a hard budget asks only for the bounds that it counts; a share is told as 
   assert.equal((await told('share', { max_tokens: 20 }))[0], 200);
   const [, code, why, after] = await told('share');
   assert.deepEqual([code, after], ['budget_exceeded', null]);
-  assert.match(why, /lets one request hold \(max_request_share\); it would pay for max_tokens 20\.$/);
-  assert.match((await told('none'))[2], /^The limit none admits nothing/);
+  assert.match(why, /allows for a single request \(max_request_share\); max_tokens 20 would fit\.$/);
+  assert.match((await told('none'))[2], /^The limit none blocks all requests/);
   // What costs nothing needs nothing, whatever is left.
   assert.equal((await told('nothing', { model: 'bill/free' }))[0], 200);
   assert.equal((await told('nothing'))[1], 'budget_exceeded');

@@ -183,8 +183,8 @@ test('telemetry from applications and agents is ingested', { timeout: 240000 }, 
     for (const where of ['/', '/v1/traces/v1/traces', '/v1/v1/traces', '/api/public/otel', '/v1/api/public/ingestion']) {
       const a = await call(where, {}, where.includes('public') ? basic : {}), { error } = await a.json();
       assert.equal(a.status, 404);
-      assert.match(error.message, /OTLP goes to/);
-      await c.until(`the key knows of ${where}`, async () => (await c.admin('GET', 'keys/app/status')).last_problem.includes(`at ${where}. `));
+      assert.match(error.message, /Send OTLP to/);
+      await c.until(`the key knows of ${where}`, async () => (await c.admin('GET', 'keys/app/status')).last_problem.includes(`Path ${where} not found. `));
     }
     assert.equal((await fetch(`${url}/`)).status, 404);
   });

@@ -168,7 +168,7 @@ static enum step_result files_parse(struct call *call)
     yyjson_doc_free(doc);
     return k->id.n > 0 ? STEP_NEXT
                        : req_fail(r, 400, "invalid_request",
-                                  "A batch needs the id of a file: input_file_id.");
+                                  "A batch requires input_file_id, the id of an uploaded file.");
 }
 
 static enum step_result files_check_guardrail(struct call *call, const struct spec_guardrail *g,
@@ -195,8 +195,8 @@ enum step_result files_pin_provider(struct call *call, struct slice name, struct
 
     if (p == NULL || (openai_only && p->spec.dialect != SPEC_DIALECT_OPENAI)) {
         return req_fail(call->req, 400, "invalid_request",
-                        "Files and batches need a provider with the dialect openai: name one in "
-                        "x-quorate-provider.");
+                        "Files and batches require a provider with the dialect openai. Name "
+                        "one in x-quorate-provider.");
     }
     call_pin_target(call, (struct candidate){
                               .provider = p, .model = model, .dialect = route_native_dialect(p)});
@@ -215,7 +215,7 @@ static enum step_result files_route(struct files_call *k, struct slice provider)
 
 static enum step_result files_not_found(struct files_call *k)
 {
-    return req_fail(k->call->req, 404, "not_found", "There is no %s of that id.",
+    return req_fail(k->call->req, 404, "not_found", "No %s with this id was found.",
                     files_kinds[k->creates ? JOB_NONE : k->kind].one);
 }
 
@@ -241,7 +241,9 @@ static bool files_check_guardrails(struct files_call *k)
         r->caller.attribution.asked = o->asked;
     }
     if (!view_guards_find(r->view, r->caller.key, &facts, found, GUARD_RULES_MAX, &n)) {
-        (void)req_fail(r, 403, "guardrail_blocked", "Too many guardrails match its model.");
+        (void)req_fail(r, 403, "guardrail_blocked",
+                       "Too many guardrails match the model of this request. Ask your "
+                       "operator to merge some.");
         return false;
     }
     for (size_t i = 0; i < n; i++) {
@@ -262,12 +264,13 @@ static void files_found(struct files_call *k, struct slice spec)
     call_set_object(call, k->id, spec);
     if (k->starts != JOB_NONE && call->object->model.n == 0 && files_has_hard_budget(r)) {
         /* Without a model, even the budgets that apply are unknown. */
-        req_resume(
-            r, req_fail(r, 400, "invalid_request", "This %s cannot run under a hard budget: %.*s.",
-                        files_kinds[k->kind].one,
-                        SLICE_FMT(call->object->work.unbounded.n > 0
-                                      ? call->object->work.unbounded
-                                      : SLICE("its input was not counted here; upload it again"))));
+        req_resume(r, req_fail(r, 400, "invalid_request",
+                               "This %s cannot run under a hard budget: %.*s.",
+                               files_kinds[k->kind].one,
+                               SLICE_FMT(call->object->work.unbounded.n > 0
+                                             ? call->object->work.unbounded
+                                             : SLICE("its input was not uploaded through this "
+                                                     "gateway; upload it again"))));
     } else if (!files_check_guardrails(k)) {
         req_resume(r, STEP_REFUSED);
     } else if (!k->deletes || call->object->job.kind == JOB_NONE) {
@@ -276,7 +279,7 @@ static void files_found(struct files_call *k, struct slice spec)
         timer_start(&k->timer, LOOKUP_WAIT_MS);
     } else {
         req_resume(r, req_fail(r, 409, "invalid_request",
-                               "This %s is not settled yet; delete it when it has ended.",
+                               "This %s has not been charged yet. Delete it after it has finished.",
                                files_kinds[k->kind].one));
     }
 }
@@ -295,7 +298,8 @@ static void files_on_lookup(void *owner, int status, struct slice text)
     text = arena_slice(r->arena, text);
     if (status == Q_EVERSION) {
         req_resume(r, req_fail(r, 503, "overloaded",
-                               "Files and batches are there once all nodes run this version."));
+                               "Files and batches are unavailable until all nodes of the cluster "
+                               "have been upgraded."));
     } else if (status != 0) {
         req_resume(r, files_not_found(k));
     } else if (k->lists) {

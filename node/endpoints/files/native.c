@@ -78,7 +78,7 @@ static enum step_result native_check_guardrail(struct call *call, const struct s
                                                struct slice name)
 {
     (void)g;
-    return passthrough_refuse_guardrail(call, name, "requests in a form of the provider's own");
+    return passthrough_refuse_guardrail(call, name, "provider-native passthrough requests");
 }
 
 static enum step_result native_resolve(struct call *call)
@@ -87,7 +87,8 @@ static enum step_result native_resolve(struct call *call)
 
     if (files_has_hard_budget(r)) {
         return req_fail(r, 400, "invalid_request",
-                        "Under a hard budget no request passes whose cost has no bound.");
+                        "Passthrough requests cannot be used under a hard budget: their cost "
+                        "has no upper bound.");
     }
     return files_pin_provider(call, r->params[0], slice_str(call->facts->model), false);
 }

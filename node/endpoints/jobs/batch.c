@@ -71,14 +71,14 @@ static const char *batch_request(struct batch_counter *c, struct chat_scan *s, y
     struct chunkq bytes;
 
     if (chat_scan_feed(s, text.p, text.n) != 0 || chat_scan_end(s, &f) != 0) {
-        return arena_printf(c->arena, "has no valid body: %s", chat_scan_error(s));
+        return arena_printf(c->arena, "has an invalid body: %s", chat_scan_error(s));
     }
     if (c->file->model.n == 0) {
         c->file->model = arena_slice(c->arena, slice_str(f->model));
     }
     if (!slice_eq(c->file->model, slice_str(f->model))) {
         c->file->model = SLICE(""); /* With several models there is no single price. */
-        return "names another model than the lines before it";
+        return "names a different model than the preceding lines";
     }
     chunkq_init(&bytes);
     chunkq_add_copy(&bytes, text.p, text.n);
@@ -98,12 +98,12 @@ static const char *batch_request(struct batch_counter *c, struct chat_scan *s, y
 
 static const char *batch_line(struct batch_counter *c, struct slice line)
 {
-    const char *why = "is no JSON object with a url and a body";
+    const char *why = "is not a JSON object with a url and a body";
     yyjson_doc *doc = NULL;
     yyjson_val *root, *body;
 
     if (++c->file->work.requests > BATCH_REQUESTS_MAX) {
-        return "is one more than a batch may have";
+        return "exceeds the maximum number of requests in a batch";
     }
     (void)json_parse(line, &doc, NULL);
     root = yyjson_doc_get_root(doc);

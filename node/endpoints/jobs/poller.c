@@ -133,7 +133,8 @@ static void poller_wait(struct polled *j, int status)
     j->misses = status == 404 ? j->misses + 1 : 0;
     if (status != 200 && !j->warned && !j->poller->stopped) {
         j->warned = true;
-        LOG_WARN("a provider does not tell how a job went: its bound stays charged",
+        LOG_WARN("cannot get the result of a job from its provider; its bound stays "
+                 "charged",
                  LOG_SLICE("provider", j->object.provider), LOG_SLICE("job", j->id),
                  LOG_I64("status", status));
     }

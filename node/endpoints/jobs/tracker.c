@@ -232,7 +232,8 @@ static const char *tracker_bound_batch(struct attempt *a)
     }
     if ((w->open_outputs > 0 || w->output_tokens > w->requests) &&
         !a->candidate.provider->spec.reasoning_bounded && (m == NULL || !m->reasoning_bounded)) {
-        return "it is not known whether limits cover hidden reasoning (reasoning_bounded)";
+        return "the output limit is not known to cover hidden reasoning "
+               "(reasoning_bounded)";
     }
     return NULL;
 }

@@ -161,7 +161,8 @@ static enum step_result gemini_embed_prepare(struct attempt *a)
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
-                  "%s needs a provider with the dialect gemini or openai; %.*s has another.",
+                  "%s requires a provider with the dialect gemini or openai, but %.*s "
+                  "has a different dialect.",
                   a->call->operation, SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;

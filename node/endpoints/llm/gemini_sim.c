@@ -88,8 +88,8 @@ enum step_result llm_sim_gemini(struct attempt *a)
     requests = yyjson_obj_get(root, "requests");
     if (doc == NULL || yyjson_arr_size(requests) > SIM_REQUESTS_MAX) {
         yyjson_doc_free(doc);
-        attempt_error(a, 400, "invalid_request", "At most %d `requests` at once, in good JSON.",
-                      SIM_REQUESTS_MAX);
+        attempt_error(a, 400, "invalid_request",
+                      "`requests` must be valid JSON with at most %d entries.", SIM_REQUESTS_MAX);
         return STEP_REFUSED;
     }
     buf_init(&out, SIM_BYTES_MAX);

@@ -159,7 +159,8 @@ static struct chat_facts *media_parse(struct call *call, struct media_call fresh
     }
     for (const char *c = f->model; *c != 0; c++) {
         if ((unsigned char)*c < ' ' || *c == 0x7f) {
-            (void)req_fail(r, 400, "invalid_request", "`model` has control characters.");
+            (void)req_fail(r, 400, "invalid_request",
+                           "`model` must not contain control characters.");
             return NULL;
         }
     }
@@ -216,7 +217,8 @@ static enum step_result media_refuse_guardrail(struct call *call, struct slice n
                                                const char *what)
 {
     return req_fail(call->req, 403, "guardrail_blocked",
-                    "The guardrail %.*s cannot judge %s: such requests do not pass where it holds.",
+                    "The guardrail %.*s applies to this request but cannot inspect %s, "
+                    "so the request is blocked.",
                     SLICE_FMT(name), what);
 }
 
@@ -238,7 +240,7 @@ static enum step_result media_check_both(struct call *call, const struct spec_gu
         return STEP_REFUSED;
     }
     return (g->on & SPEC_ON_OUTPUT) != 0
-               ? media_refuse_guardrail(call, name, "pictures and sound in answers")
+               ? media_refuse_guardrail(call, name, "images or audio in responses")
                : STEP_NEXT;
 }
 

@@ -160,10 +160,12 @@ static enum step_result models_run(struct req *r)
         jsonw_obj_end(&l.w);
     }
     if (one && l.n == 0) {
-        const struct dialect_error e = {.http = 404,
-                                        .code = "model_not_found",
-                                        .request_id = r->id,
-                                        .message = "There is no such model for this key."};
+        const struct dialect_error e = {
+            .http = 404,
+            .code = "model_not_found",
+            .request_id = r->id,
+            .message = "Model not found, or not allowed for this key. GET /v1/models lists "
+                       "the available models."};
         buf_clear(&out);
         dialect_error_body(r->dialect, &e, &out);
     }

@@ -32,7 +32,8 @@ static enum step_result completions_prepare(struct attempt *a)
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
-                  "Completions need a provider with the dialect openai; %.*s is none.",
+                  "/v1/completions requires a provider with the dialect openai, but "
+                  "%.*s has a different dialect.",
                   SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;
@@ -58,10 +59,10 @@ static enum step_result embeddings_prepare(struct attempt *a)
     if (a->provider == NULL || a->dialect == DIALECT_OPENAI || a->provider->embed_path != NULL) {
         return STEP_NEXT;
     }
-    attempt_error(
-        a, 400, "unsupported_parameter",
-        "/v1/embeddings needs a provider with the dialect openai or gemini; %.*s has another.",
-        SLICE_FMT(a->candidate.provider->name));
+    attempt_error(a, 400, "unsupported_parameter",
+                  "/v1/embeddings requires a provider with the dialect openai or "
+                  "gemini, but %.*s has a different dialect.",
+                  SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;
 }

@@ -107,8 +107,8 @@ enum step_result llm_sim_openai_embeddings(struct attempt *a)
     request = yyjson_doc_get_root(doc);
     if (doc == NULL || yyjson_arr_size(yyjson_obj_get(request, "input")) > EMBED_INPUTS_MAX) {
         yyjson_doc_free(doc);
-        attempt_error(a, 400, "invalid_request", "At most %d texts in `input`, in good JSON.",
-                      EMBED_INPUTS_MAX);
+        attempt_error(a, 400, "invalid_request",
+                      "`input` must be valid JSON with at most %d texts.", EMBED_INPUTS_MAX);
         return STEP_REFUSED;
     }
     buf_init(&out, EMBED_BYTES_MAX);

@@ -11,7 +11,8 @@ enum step_result passthrough_prepare(struct attempt *a)
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
-                  "/v1/%s needs a provider with the dialect openai; %.*s has another.",
+                  "/v1/%s requires a provider with the dialect openai, but %.*s has a "
+                  "different dialect.",
                   a->call->operation, SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;
@@ -36,6 +37,7 @@ enum step_result passthrough_refuse_guardrail(struct call *call, struct slice na
                                               const char *what)
 {
     return req_fail(call->req, 403, "guardrail_blocked",
-                    "The guardrail %.*s cannot judge %s: they do not pass where it holds.",
+                    "The guardrail %.*s applies to this request but cannot inspect %s, "
+                    "so the request is blocked.",
                     SLICE_FMT(name), what);
 }

@@ -273,7 +273,8 @@ static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root,
         enum ws_action next =
             names_one && from == NULL
                 ? ws_refuse(out, lane, "previous_response_not_found", "previous_response_id",
-                            "This connection does not know that response; send all of the input.")
+                            "The previous response was not found on this connection. Send the "
+                            "full input instead.")
                 : ws_warm_up(t, root, lane, &items, out);
         buf_deinit(&items);
         return next;
@@ -304,7 +305,8 @@ static enum ws_action ws_on_message(void *arg, struct slice text, struct buf *ou
         next = ws_refuse(out, lane, "invalid_request", "type",
                          "A message must be a JSON object with the type response.create.");
     } else if (id.n > LANE_BYTES_MAX) {
-        next = ws_refuse(out, lane, "invalid_request", "stream_id", "It is over 64 bytes.");
+        next = ws_refuse(out, lane, "invalid_request", "stream_id",
+                         "stream_id must be at most 64 bytes.");
     } else {
         (void)slice_copy_str(id, lane, sizeof lane);
         next = ws_is_busy(t, lane) ? WS_ACTION_DEFER : ws_create(t, root, lane, out, ret_turn);

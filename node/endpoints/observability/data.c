@@ -120,7 +120,7 @@ static int data_make(struct txn *c, const struct fsm *f)
         return 0;
     }
     if (!found) {
-        errmsg_set(&c->err, "There is no dataset %.*s.",
+        errmsg_set(&c->err, "Dataset \"%.*s\" not found.",
                    SLICE_FMT(q->spec.title.n > 0 ? q->spec.title : q->id));
         return Q_ENOTFOUND;
     }
@@ -197,7 +197,7 @@ bool data_found(struct sdk_request *t, struct data_set *ret)
         return false;
     }
     if (!data_read(t, c->op.name, c->op.spec, q->now_us, ret)) {
-        (void)req_fail(t->req, 404, "not_found", "There is no such dataset any more.");
+        (void)req_fail(t->req, 404, "not_found", "The dataset has been deleted.");
         return false;
     }
     return true;
@@ -225,7 +225,8 @@ bool data_fits(struct sdk_request *t, const struct row *r)
     for (size_t i = 0; i < 3; i++) {
         if (parts[i].n > ROW_TEXT_BYTES_MAX) {
             (void)req_fail(t->req, 413, "request_too_large",
-                           "%s: %zu bytes; an item holds at most %u KiB in each part.",
+                           "%s has %zu bytes, but each part of a dataset item is limited to %u "
+                           "KiB.",
                            i == 0   ? "input"
                            : i == 1 ? "output"
                                     : "metadata",

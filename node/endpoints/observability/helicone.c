@@ -107,7 +107,8 @@ static enum step_result helicone_score(struct sdk_request *t)
     yyjson_doc_free(doc);
     if (k->write.rows.n == 0) {
         ingest_free(k);
-        return ingest_refuse(t->req, 400, "Expected rating, or scores with numbers.");
+        return ingest_refuse(t->req, 400,
+                             "The body must contain a rating, or scores with numeric values.");
     }
     buf_add_str(&k->response, "{\"data\":null,\"error\":null}");
     return sdk_ingest(t, k);
@@ -188,7 +189,7 @@ static enum step_result hprompt_found(struct sdk_request *t)
     }
     v = prompt_version(&p.spec, *wanted);
     if (v == NULL) {
-        return req_fail(t->req, 404, "not_found", "There is no such version of the prompt.");
+        return req_fail(t->req, 404, "not_found", "Prompt version not found.");
     }
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);

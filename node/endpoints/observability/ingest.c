@@ -29,8 +29,9 @@ void ingest_free(struct ingest *k)
 /* If this node's disk is full, the event reaches the other node. */
 static enum step_result ingest_failed(struct req *r, int status)
 {
-    const char *why = status == Q_ENOSPC ? "This node can record nothing at the moment."
-                                         : "No other node could take a copy yet.";
+    const char *why = status == Q_ENOSPC
+                          ? "This node cannot store telemetry at the moment. Retry later."
+                          : "The batch could not be replicated to another node yet. Retry later.";
 
     if (status == Q_ENOSPC) { /* Otherwise the rows are stored here and can be read. */
         ingest_report(r, why);
@@ -62,7 +63,8 @@ enum step_result ingest_submit(struct req *r, struct ingest *k, struct ingest **
     if (k->write.rows.full) {
         ingest_free(k);
         return ingest_refuse(r, 413,
-                             "The batch makes over 64 MiB of records: send fewer at a time.");
+                             "The batch expands to more than 64 MiB of records. Send smaller "
+                             "batches.");
     }
     k->worker->n_background++;
     k->write.reply = r->worker->mailbox;
@@ -113,6 +115,8 @@ enum step_result ingest_refuse_body(struct req *r, uint64_t bytes_max)
 {
     return ingest_refuse(
         r, 413,
-        arena_printf(r->arena, "A batch is at most %llu KiB: let the SDK send fewer at a time.",
+        arena_printf(r->arena,
+                     "The batch exceeds the limit of %llu KiB. Configure the SDK to send "
+                     "smaller batches.",
                      (unsigned long long)(bytes_max >> 10)));
 }

@@ -244,7 +244,8 @@ static enum step_result langfuse_trace_found(struct sdk_request *t)
     struct buf out;
 
     if (t->result->n == 0) {
-        return req_fail(t->req, 404, "not_found", "There is no such trace (yet).");
+        return req_fail(t->req, 404, "not_found",
+                        "Trace not found. A trace that was just sent may not be stored yet.");
     }
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);
@@ -359,7 +360,8 @@ static enum step_result langfuse_session_found(struct sdk_request *t)
     struct buf out;
 
     if (l->n == 0) {
-        return req_fail(t->req, 404, "not_found", "There is no such session (yet).");
+        return req_fail(t->req, 404, "not_found",
+                        "Session not found. A session that was just sent may not be stored yet.");
     }
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);

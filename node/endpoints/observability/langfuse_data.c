@@ -212,7 +212,7 @@ static enum step_result langfuse_items(struct sdk_request *t)
     struct slice name = sdk_param(t, "datasetName");
 
     if (name.n == 0) {
-        return req_fail(t->req, 400, "invalid_request", "datasetName: say which dataset.");
+        return req_fail(t->req, 400, "invalid_request", "datasetName is required.");
     }
     return data_find(t, name, SLICE(""), litem_of_set);
 }
@@ -234,7 +234,7 @@ static enum step_result litem_query(struct sdk_request *t, struct slice id, sdk_
 static const struct row *litem_found(struct sdk_request *t)
 {
     if (t->result->n == 0 || slice_eq(t->result->rows[0].code, SLICE(DATA_DELETED))) {
-        (void)req_fail(t->req, 404, "not_found", "There is no such dataset item.");
+        (void)req_fail(t->req, 404, "not_found", "Dataset item not found.");
         return NULL;
     }
     return &t->result->rows[0];
@@ -365,7 +365,7 @@ static enum step_result langfuse_run_new(struct sdk_request *t)
     yyjson_doc_free(doc);
     if (r->id.n == 0 || r->name.n == 0 || r->ran.n == 0) {
         return req_fail(t->req, 400, "invalid_request",
-                        "Expected runName, datasetItemId and traceId.");
+                        "runName, datasetItemId and traceId are required.");
     }
     t->ctx = r;
     return data_fits(t, r) ? litem_query(t, r->id, lrun_store) : STEP_REFUSED;
@@ -410,7 +410,7 @@ static enum step_result lrun_one(struct sdk_request *t)
     struct buf out;
 
     if (l->n == 0) {
-        return req_fail(t->req, 404, "not_found", "There is no such run.");
+        return req_fail(t->req, 404, "not_found", "Dataset run not found.");
     }
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
     jsonw_init(&w, &out);

@@ -86,7 +86,7 @@ static enum step_result lprompt_read(struct sdk_request *t)
     v = prompt_version(&p.spec, version.n > 0 ? version : label);
     if (v == NULL) {
         return req_fail(t->req, 404, "not_found",
-                        "There is no prompt %.*s of that version or label.", SLICE_FMT(p.as));
+                        "Prompt \"%.*s\" not found with this version or label.", SLICE_FMT(p.as));
     }
     return lprompt_respond(t, 200, &p, v);
 }
@@ -157,7 +157,7 @@ static bool lprompt_messages(struct sdk_request *t, yyjson_val *body, struct pro
     }
     if (!yyjson_is_str(text)) {
         (void)req_fail(t->req, 400, "invalid_request",
-                       "prompt: expected a text or a list of messages.");
+                       "prompt: expected a string or a list of messages.");
         return false;
     }
     buf_init(&b, 2 * SPEC_BYTES_MAX);
@@ -229,7 +229,8 @@ static enum step_result langfuse_prompt_label(struct sdk_request *t)
     yyjson_doc_free(doc);
     if (labels.n == 0 || labels.p[0] != '[' || scan_u64(t->params[1], INT64_MAX, &no) != 0) {
         return req_fail(t->req, 400, "invalid_request",
-                        "newLabels: expected a list of labels, for a version by its number.");
+                        "newLabels must be a list of labels, and the version in the path "
+                        "must be a number.");
     }
     return prompt_mark(t, t->params[0], no, labels, lprompt_marked);
 }

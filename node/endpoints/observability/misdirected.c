@@ -29,10 +29,10 @@ static enum step_result misdirected_refuse(struct sdk_request *t)
 
     return ingest_refuse(
         t->req, 404,
-        arena_printf(
-            t->req->arena,
-            "There is nothing at %.*s. OTLP goes to /v1/traces; Langfuse's URL has no path.",
-            SLICE_FMT(path)));
+        arena_printf(t->req->arena,
+                     "Path %.*s not found. Send OTLP to /v1/traces, and give Langfuse a "
+                     "base URL without a path.",
+                     SLICE_FMT(path)));
 }
 
 const struct handler misdirected_handler = {

@@ -114,7 +114,7 @@ static enum step_result otlp_ingest(struct req *r, struct slice body, bool is_js
     if (rv != 0) {
         ingest_free(k);
         return ingest_refuse(r, 400,
-                             arena_printf(r->arena, "The body is no OTLP in %s%s%s.",
+                             arena_printf(r->arena, "The body is not valid OTLP %s%s%s.",
                                           is_json ? "JSON" : "protobuf", err.text[0] ? ": " : "",
                                           err.text));
     }
@@ -159,9 +159,12 @@ static enum step_result otlp_decompress(struct req *r, bool is_json)
         struct buf *json = packed ? &inflated : &whole;
         json_mend_surrogates(json->p, json->n);
     }
-    next = rv == Q_ETOOBIG ? ingest_refuse(r, 413, "A batch is at most 32 MiB when unpacked.")
-           : rv != 0       ? ingest_refuse(r, 400, "The body is not what its encoding says: gzip.")
-                           : otlp_ingest(r, packed ? buf_slice(&inflated) : body, is_json);
+    next = rv == Q_ETOOBIG
+               ? ingest_refuse(r, 413,
+                               "The batch exceeds 32 MiB when decompressed. Send smaller batches.")
+           : rv != 0
+               ? ingest_refuse(r, 400, "The body is not valid gzip, although its encoding says so.")
+               : otlp_ingest(r, packed ? buf_slice(&inflated) : body, is_json);
     buf_deinit(&whole);
     buf_deinit(&inflated);
     return next;
@@ -173,7 +176,7 @@ static enum step_result otlp_run(struct req *r)
 
     if (r->worker->rows.to == NULL) {
         return req_fail(r, 404, "invalid_request",
-                        "This node keeps no records: records.size is 0.");
+                        "Telemetry storage is disabled on this node: records.size is 0.");
     }
     return otlp_decompress(r, slice_search(type, SLICE("json")) < type.n);
 }

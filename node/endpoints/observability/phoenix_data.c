@@ -401,7 +401,8 @@ static bool pupload_form(struct sdk_request *t, struct slice boundary)
         t->body = arena_slice(t->req->arena, buf_slice(&json));
     } else {
         (void)req_fail(t->req, rv == Q_ETOOBIG ? 413 : 422, "invalid_request",
-                       "The file is not read: expected a CSV of at most 256 columns and 32 MiB.");
+                       "Cannot read the file: expected a CSV of at most 256 columns and 32 "
+                       "MiB.");
     }
     buf_deinit(&json);
     return rv == 0;

@@ -65,7 +65,7 @@ static enum step_result pprompt_respond(struct sdk_request *t, const struct prom
     struct buf out;
 
     if (v == NULL) {
-        return req_fail(t->req, 404, "not_found", "There is no such version of the prompt.");
+        return req_fail(t->req, 404, "not_found", "Prompt version not found.");
     }
     phoenix_open_data(&w, &out);
     pprompt_write(t, &w, p, v);
@@ -137,7 +137,7 @@ static enum step_result phoenix_prompt_by_id(struct sdk_request *t)
 
     return pprompt_id(t, &no, &name)
                ? prompt_find(t, name, pprompt_read_id)
-               : req_fail(t->req, 404, "not_found", "There is no such version of a prompt.");
+               : req_fail(t->req, 404, "not_found", "Prompt version not found.");
 }
 
 static enum step_result phoenix_prompts(struct sdk_request *t)
@@ -237,7 +237,7 @@ static enum step_result phoenix_prompt_tag(struct sdk_request *t)
     label = sdk_value(t, yyjson_doc_get_root(doc), "name");
     yyjson_doc_free(doc);
     if (!pprompt_id(t, &no, &name) || scan_u64(no, INT64_MAX, &number) != 0 || label.n == 0) {
-        return req_fail(t->req, 404, "not_found", "There is no such version of a prompt.");
+        return req_fail(t->req, 404, "not_found", "Prompt version not found.");
     }
     return prompt_mark(t, name, number,
                        slice_str(arena_printf(t->req->arena, "[%.*s]", SLICE_FMT(label))),

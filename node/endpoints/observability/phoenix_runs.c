@@ -191,7 +191,7 @@ static bool pexp_found(struct sdk_request *t, struct pexp *ret)
         ret->n_failed += l->rows[i].kind == ROW_RUN && l->rows[i].code.n > 0;
     }
     if (!found) {
-        (void)req_fail(t->req, 404, "not_found", "There is no such experiment.");
+        (void)req_fail(t->req, 404, "not_found", "Experiment not found.");
     }
     return found;
 }
@@ -356,7 +356,7 @@ static enum step_result phoenix_verdict_new(struct sdk_request *t)
     r->end_us = prun_time(root, "end_time");
     yyjson_doc_free(doc);
     if (scan_token(&run, ':', 64, &r->trace) != 0 || r->name.n == 0) {
-        return req_fail(t->req, 422, "invalid_request", "Expected experiment_run_id and name.");
+        return req_fail(t->req, 422, "invalid_request", "experiment_run_id and name are required.");
     }
     r->parent = run;
     r->id = prun_hash(t, r->parent, r->name);

@@ -53,7 +53,7 @@ static enum step_result portkey_feedback(struct sdk_request *t)
     jsonw_init(&w, &k->response);
     jsonw_obj(&w);
     jsonw_kstr(&w, "status", "success");
-    jsonw_kstr(&w, "message", "The feedback is kept.");
+    jsonw_kstr(&w, "message", "The feedback was saved.");
     jsonw_key(&w, "feedback_ids");
     jsonw_arr(&w);
     for (size_t i = 0; i < n && good; i++) {
@@ -67,7 +67,7 @@ static enum step_result portkey_feedback(struct sdk_request *t)
     yyjson_doc_free(doc);
     if (!good || n == 0) {
         ingest_free(k);
-        return ingest_refuse(t->req, 400, "Feedback has a trace_id, and a number as its value.");
+        return ingest_refuse(t->req, 400, "Feedback requires a trace_id and a numeric value.");
     }
     return sdk_ingest(t, k);
 }

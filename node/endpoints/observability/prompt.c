@@ -236,7 +236,7 @@ static int prompt_update(struct txn *c, const struct prompt_txn *q, struct slice
     jsonw_init(&w, &out);
     prompt_write(&w, q, own, yyjson_doc_get_root(was), yyjson_doc_get_root(labels));
     if (out.full || out.n > SPEC_BYTES_MAX) {
-        errmsg_set(&c->err, "the prompt is over %u KiB", SPEC_BYTES_MAX >> 10);
+        errmsg_set(&c->err, "the prompt exceeds %u KiB", SPEC_BYTES_MAX >> 10);
         rv = Q_EINVAL;
     }
     c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
@@ -257,7 +257,7 @@ static int prompt_make(struct txn *c, const struct fsm *f)
     struct slice own = found ? r.name : prompt_free_name(f, q);
 
     if (!found && q->what != PROMPT_ADD) {
-        errmsg_set(&c->err, "There is no prompt %.*s.", SLICE_FMT(q->draft.name));
+        errmsg_set(&c->err, "Prompt \"%.*s\" not found.", SLICE_FMT(q->draft.name));
         return Q_ENOTFOUND;
     }
     if (own.n == 0) {

@@ -14,7 +14,8 @@ enum step_result sdk_check(struct req *r)
     const struct sdk_endpoint *e = r->endpoint->handler->data;
 
     if (e->needs == SDK_NEEDS_STORE && r->worker->rows.to == NULL) {
-        return req_fail(r, 404, "invalid_request", "This node keeps no records.");
+        return req_fail(r, 404, "invalid_request",
+                        "Telemetry storage is disabled on this node: records.size is 0.");
     }
     return STEP_NEXT;
 }
@@ -297,7 +298,8 @@ bool sdk_txn_ok(struct sdk_request *t)
     } else if (c->status == Q_EINVAL || c->status == Q_EPROTO || c->status == Q_ETOOBIG) {
         (void)req_fail(t->req, 400, "invalid_request", "%s", c->err.text);
     } else if (c->status != 0) {
-        (void)req_fail(t->req, 503, "no_quorum", "The cluster cannot change anything just now: %s.",
+        (void)req_fail(t->req, 503, "no_quorum",
+                       "The cluster cannot commit changes at the moment: %s. Retry later.",
                        err_str(c->status));
     }
     return c->status == 0;

@@ -201,7 +201,7 @@ static enum step_result traceloop_annotation(struct sdk_request *t)
     entity = json_slice(yyjson_obj_get(root, "entity_instance_id"));
     if (entity.n == 0 || yyjson_obj_size(tags) == 0) {
         yyjson_doc_free(doc);
-        return ingest_refuse(t->req, 400, "Expected entity_instance_id and tags.");
+        return ingest_refuse(t->req, 400, "entity_instance_id and tags are required.");
     }
     k = sdk_ingest_new(t);
     yyjson_obj_foreach(tags, i, n, key, v)

@@ -143,7 +143,8 @@ static void realtime_fail(struct realtime *s, int status, const char *why)
 
 static void realtime_on_timer(struct timer *t)
 {
-    realtime_fail(CONTAINER_OF(t, struct realtime, timer), Q_ETIMEDOUT, "it does not answer");
+    realtime_fail(CONTAINER_OF(t, struct realtime, timer), Q_ETIMEDOUT,
+                  "it did not respond in time");
 }
 
 static void realtime_on_lost(void *owner, int status, const char *why)
@@ -199,13 +200,14 @@ static void realtime_created(struct realtime *s, struct slice id)
     static const struct dialect_error unasked = {
         .http = 502,
         .code = "upstream_bad_response",
-        .message = "The provider began a response that was not admitted; the session ends.",
+        .message = "The provider started a response that the gateway had not admitted, "
+                   "so the session is closed.",
         .request_id = ""};
     struct realtime_turn *t = s->starting;
 
     if (t == NULL || t->attempt == NULL || !spec_object_is_id(id)) {
         realtime_refuse(s, "", &unasked);
-        realtime_fail(s, Q_EPROTO, "it began a response by itself");
+        realtime_fail(s, Q_EPROTO, "it started a response that was not requested");
         return;
     }
     (void)slice_copy_str(id, t->id, sizeof t->id);
@@ -264,14 +266,15 @@ static bool realtime_read_event(struct realtime *s, yyjson_doc *doc, struct slic
             realtime_find(s, yyjson_obj_get(yyjson_obj_get(root, "error"), "event_id"));
         /* The provider's message could reveal the credential. */
         if (s->phase == REALTIME_SETTING_UP) {
-            realtime_refuse(
-                s, "",
-                &(struct dialect_error){
-                    .http = 502,
-                    .code = "upstream_bad_response",
-                    .message = "The provider refused the session; try quoratectl provider test.",
-                    .request_id = ""});
-            realtime_fail(s, Q_EPROTO, "it refused the session");
+            realtime_refuse(s, "",
+                            &(struct dialect_error){
+                                .http = 502,
+                                .code = "upstream_bad_response",
+                                .message =
+                                    "The provider rejected the session. Check it with `quoratectl "
+                                    "provider test`.",
+                                .request_id = ""});
+            realtime_fail(s, Q_EPROTO, "it rejected the session");
             return false;
         }
         if (t != NULL && t == s->starting) {
@@ -321,7 +324,8 @@ static void realtime_to_provider(struct realtime *s, struct slice text)
     buf_init(&out, INT32_MAX);
     voice_read(&s->voice, text, &e, &out);
     if (e.creates && s->n_turns >= REALTIME_TURNS_MAX) {
-        e.refused = "Too many responses are under way in this session.";
+        e.refused = "Too many responses are in flight in this session. Wait for one to "
+                    "finish.";
     }
     if (e.refused != NULL) {
         realtime_refuse(

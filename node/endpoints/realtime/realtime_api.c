@@ -24,7 +24,8 @@ static enum step_result realtime_parse(struct call *call)
         return STEP_REFUSED;
     }
     if (t == NULL) {
-        return req_fail(r, 400, "invalid_request", "The Realtime API needs a WebSocket.");
+        return req_fail(r, 400, "invalid_request",
+                        "The Realtime API requires a WebSocket connection.");
     }
     s = t->session;
     f->max_output = t->opens ? 1 : t->event.max_output > 0 ? (int64_t)t->event.max_output : -1;
@@ -39,9 +40,9 @@ static enum step_result realtime_parse(struct call *call)
     p = view_provider_find(r->view, s->provider_name);
     call_pin_target(call, (struct candidate){.provider = p, .model = s->model});
     call->byok = s->own_key;
-    return p != NULL
-               ? STEP_NEXT
-               : req_fail(r, 403, "model_not_allowed", "The provider of this session was removed.");
+    return p != NULL ? STEP_NEXT
+                     : req_fail(r, 403, "model_not_allowed",
+                                "The provider of this session was removed. Open a new session.");
 }
 
 static enum step_result realtime_check_guardrail(struct call *call, const struct spec_guardrail *g,

@@ -70,11 +70,12 @@ static const char *voice_update(struct voice *v, yyjson_mut_doc *doc, yyjson_mut
     if (!yyjson_mut_equals_str(voice_get(session, "type"), "realtime") ||
         voice_get(session, "turn_detection") != NULL ||
         voice_get(session, "input_audio_transcription") != NULL) {
-        return "Only sessions of the type realtime pass; the beta's form does not.";
+        return "Only sessions of the type realtime are supported; the beta format "
+               "is not.";
     }
     if (voice_get(turns, "idle_timeout_ms") != NULL) {
-        return "idle_timeout_ms starts responses that no budget has admitted; send "
-               "response.create.";
+        return "idle_timeout_ms is not supported, because it starts responses that "
+               "bypass budgets. Send response.create instead.";
     }
     if (turns != NULL && !yyjson_mut_is_obj(turns)) {
         return "turn_detection must be an object or null.";
@@ -113,10 +114,10 @@ void voice_read(struct voice *v, struct slice text, struct voice_event *ret, str
     ret->max_output = ret->max_output <= VOICE_OUTPUT_MAX ? ret->max_output : 0;
     (void)slice_copy_str(slice_str(id != NULL ? id : ""), ret->id, sizeof ret->id);
     if (!yyjson_mut_is_str(type)) {
-        ret->refused = "An event must be a JSON object with a type, and each member once.";
+        ret->refused = "An event must be a JSON object with a type and no duplicate members.";
     } else if (extras && v->hard) {
-        ret->refused = "Input transcription, stored prompts and MCP tools cannot be used under a "
-                       "hard budget: the cost has no bound.";
+        ret->refused = "Input transcription, stored prompts and MCP tools cannot be used "
+                       "under a hard budget: the cost has no upper bound.";
     } else if (!creates && settings != NULL) {
         ret->refused = voice_update(v, doc, settings);
     }

@@ -108,14 +108,14 @@ static bool bound_refuse(struct attempt *a, const char *why)
 
 bool attempt_bound_unpriced(struct attempt *a)
 {
-    return bound_refuse(a, "it has no price for this");
+    return bound_refuse(a, "it has no price for this kind of request");
 }
 
 /* Refuses a part of the request that the client could leave out. */
 static bool bound_refuse_part(struct attempt *a, const char *what)
 {
     attempt_error(a, 400, "invalid_request",
-                  "%s cannot be used under a hard budget: the cost has no bound.", what);
+                  "%s cannot be used under a hard budget: the cost has no upper bound.", what);
     return false;
 }
 
@@ -126,21 +126,21 @@ static bool bound_is_known(struct attempt *a)
         return bound_refuse(a, "it has no price");
     }
     if (a->reservation.prompt_bound < 0) {
-        return bound_refuse(a, "the request refers to content outside of it and the model's "
+        return bound_refuse(a, "the request refers to external content and the model's "
                                "max_input_tokens is not known");
     }
     if (a->translation.facts->max_output == 0) { /* Some servers read 0 as unlimited. */
-        attempt_error(a, 400, "invalid_request", "The output's bound must be at least 1 token.");
+        attempt_error(a, 400, "invalid_request", "The output token limit must be at least 1.");
         return false;
     }
     if (a->reservation.output_bound < 0) {
-        return bound_refuse(a, "no limit of its output is known; send max_tokens");
+        return bound_refuse(a, "its output limit is not known; send max_tokens");
     }
     if (a->provider != NULL && a->api->output == CALL_OUTPUT_TEXT &&
         !a->candidate.provider->spec.reasoning_bounded &&
         !(a->price != NULL && a->price->reasoning_bounded)) {
-        return bound_refuse(a, "it is not known whether its output bound covers hidden "
-                               "reasoning (reasoning_bounded)");
+        return bound_refuse(a, "its output limit is not known to cover hidden reasoning "
+                               "(reasoning_bounded)");
     }
     return true;
 }
@@ -206,11 +206,10 @@ bool attempt_bound(struct attempt *a)
 
     bound_measure(a);
     if (f->thinking > 0 && attempt_is_bounded(a) && a->reservation.output_bound <= f->thinking) {
-        attempt_error(
-            a, 400, "invalid_request",
-            "At most %lld output tokens are allowed here, and %lld are to be for thinking "
-            "(budget_tokens): ask for fewer.",
-            (long long)a->reservation.output_bound, (long long)f->thinking);
+        attempt_error(a, 400, "invalid_request",
+                      "This request is limited to %lld output tokens, but budget_tokens "
+                      "asks for %lld thinking tokens. Lower budget_tokens.",
+                      (long long)a->reservation.output_bound, (long long)f->thinking);
         a->call->last_error.try_next = true; /* Another model may allow longer output. */
         return false;
     }
@@ -238,7 +237,7 @@ bool attempt_bound(struct attempt *a)
     }
     a->reservation.outputs = f->n > 1 ? f->n : 1;
     if (a->reservation.outputs > 1024 || a->reservation.output_bound > (1ll << 40)) {
-        attempt_error(a, 400, "invalid_request", "`n` or the output bound is too large.");
+        attempt_error(a, 400, "invalid_request", "`n` or the output token limit is too large.");
         return false;
     }
     a->reservation.extra.amount[UNIT_USD] = attempt_fees(a, 0);

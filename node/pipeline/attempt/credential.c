@@ -117,7 +117,7 @@ bool attempt_credential_load(struct attempt *a)
     }
     credential_get_error(a->credential.current, why);
     attempt_upstream_error(a, 502, "upstream_auth", "%s",
-                           why[0] != 0 ? why : "its identity service has not answered yet");
+                           why[0] != 0 ? why : "its identity service has not responded yet");
     a->call->last_error.try_next = true;
     return false;
 }

@@ -44,7 +44,8 @@ void failover_give_up(struct call *call)
 {
     if (failover_has_next(call) && !failover_may_retry(call)) {
         metric_inc(METRIC_retries_refused_total);
-        record_why(call->req->record, "No other was asked: retries are a tenth of the requests.");
+        record_why(call->req->record,
+                   "No other target was tried: retries are limited to 10%% of requests.");
     }
 }
 

@@ -123,7 +123,7 @@ static int meter_on_event(struct chat_observer *o, struct chat_event *e)
     }
     metric_inc(METRIC_budget_cut_total);
     return attempt_stop_response(a, meter_status(a), "budget_exceeded",
-                                 "The budget is used up: the answer ends here.");
+                                 "The budget is exhausted, so the response was cut off.");
 }
 
 void attempt_meter_observe(struct attempt *a)

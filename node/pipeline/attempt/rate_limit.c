@@ -113,26 +113,29 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
     }
     if (provider) {
         attempt_error(a, 429, "upstream_rate_limited",
-                      "The provider %s takes no more now (%s: %lld).", why->name, rate,
-                      (long long)why->limit);
+                      "The provider %s has reached its rate limit (%s: %lld). Retry later.",
+                      why->name, rate, (long long)why->limit);
     } else if (why->limit == 0) {
-        attempt_error(a, 429, "rate_limit_exceeded", "The limit %s admits nothing (%s: 0).",
-                      why->name, rate);
+        attempt_error(a, 429, "rate_limit_exceeded",
+                      "The limit %s blocks all requests (%s: 0). Ask your operator.", why->name,
+                      rate);
     } else if (why->too_large) {
         attempt_error(a, 429, "rate_limit_exceeded",
-                      "The limit %s admits %lld %s, and this request may use %lld; lower its "
-                      "output bound or its length.",
+                      "The limit %s allows %lld %s, but this request may use %lld. Lower "
+                      "max_tokens or shorten the prompt.",
                       why->name, (long long)why->limit, rate, (long long)why->asked);
     } else if (busy) {
         attempt_error(a, 429, "concurrency_exceeded",
-                      "The limit %s admits %lld requests at once, and they are under way.",
+                      "The limit %s allows %lld concurrent requests, and that many are in "
+                      "flight. Retry when one has finished.",
                       why->name, (long long)why->limit);
     } else {
-        attempt_error(a, 429, "rate_limit_exceeded", "The limit %s is reached (%s: %lld)%s.",
-                      why->name, rate, (long long)why->limit,
-                      why->unconnected ? "; this node has no contact with a quorum and admits its "
-                                         "own part only"
-                                       : "");
+        attempt_error(a, 429, "rate_limit_exceeded",
+                      "The limit %s has been reached (%s: %lld)%s. Retry later.", why->name, rate,
+                      (long long)why->limit,
+                      why->unconnected
+                          ? "; this node has no contact with a quorum and allows only its own share"
+                          : "");
     }
     a->call->last_error.try_next = provider;
     a->call->last_error.should_retry = !why->too_large;

@@ -64,7 +64,7 @@ static bool attempt_clamp(struct attempt *a, const struct gov_refusal *why)
     a->reservation.clamps++;
     a->reservation.output_bound = output;
     attempt_bound_of(a, a->reservation.outputs * output);
-    record_why(a->req->record, "The output bound was lowered to %lld tokens: the budget %s.",
+    record_why(a->req->record, "The output limit was lowered to %lld tokens to fit the budget %s.",
                (long long)output, why->budget);
     return true;
 }
@@ -127,15 +127,14 @@ bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why)
     case GOV_EXCEEDED:
         would = affordable <= 0
                     ? ""
-                    : arena_printf(r->arena, "; it would pay for max_tokens %lld%s",
-                                   (long long)affordable,
+                    : arena_printf(r->arena, "; max_tokens %lld would fit%s", (long long)affordable,
                                    affordable <= a->translation.facts->thinking
-                                       ? ", and thinking alone may take more (budget_tokens)"
+                                       ? ", but budget_tokens alone may exceed that"
                                        : "");
         if (why->too_large) {
             attempt_error(a, why->status, "budget_exceeded",
-                          "This request may cost more than the budget %s (%s) lets one request "
-                          "hold (max_request_share)%s.",
+                          "This request may cost more than the budget %s (%s) allows for a "
+                          "single request (max_request_share)%s.",
                           why->budget, why->scope, would);
         } else {
             attempt_error(
@@ -151,16 +150,17 @@ bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why)
         break;
     case GOV_RESERVED:
         attempt_error(a, 429, "budget_reserved",
-                      "What is left of the budget %s (%s) is held by requests in flight; retry.",
+                      "The rest of the budget %s (%s) is reserved by requests in flight. "
+                      "Retry shortly.",
                       why->budget, why->scope);
         call->last_error.should_retry = 1;
         call->last_error.retry_after_s = attempt_reserved_s(a, why);
         break;
     case GOV_UNAVAILABLE:
-        attempt_error(
-            a, 503, "budget_unavailable",
-            "The budget %s (%s) cannot be checked: this node has no contact with a quorum.",
-            why->budget, why->scope);
+        attempt_error(a, 503, "budget_unavailable",
+                      "The budget %s (%s) cannot be checked: this node has no contact with "
+                      "a quorum. Retry, if possible on another node.",
+                      why->budget, why->scope);
         call->last_error.should_retry = 1;
         call->last_error.retry_after_s = 1;
         break;

@@ -193,7 +193,7 @@ static void attempt_on_filtered(struct attempt *a)
 {
     attempt_upstream_cancel(a);
     attempt_health_success(a);
-    attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter refused");
+    attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter blocked the request");
     attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
 }
 
@@ -201,7 +201,7 @@ static void attempt_peek(struct attempt *a)
 {
     if (attempt_error_first(a)) {
         attempt_health_failure(a);
-        attempt_upstream_error(a, 502, "no_healthy_upstream", "it answered with an error event");
+        attempt_upstream_error(a, 502, "no_healthy_upstream", "it returned an error event");
         attempt_upstream_cancel(a);
         attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
         return;
@@ -213,7 +213,8 @@ static void attempt_peek(struct attempt *a)
         }
         attempt_commit(a);
     } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
-        (void)attempt_stop_response(a, 502, "upstream_bad_response", "The answer is too long.");
+        (void)attempt_stop_response(a, 502, "upstream_bad_response",
+                                    "The provider's response is too large.");
         attempt_on_stopped(a);
     }
 }
@@ -229,7 +230,7 @@ static void attempt_bad_body(struct attempt *a)
         return;
     }
     a->relay.truncated = true; /* The body was not empty, even if nothing is held. */
-    attempt_upstream_error(a, 502, "upstream_bad_response", "its answer is malformed");
+    attempt_upstream_error(a, 502, "upstream_bad_response", "its response is malformed");
     attempt_done(a, attempt_unread_charge(a), ATTEMPT_FAILED);
 }
 
@@ -305,7 +306,7 @@ static void attempt_forward_error(struct attempt *a, struct slice body)
 {
     char code[32];
 
-    record_why(a->req->record, "%.*s answered %d.", SLICE_FMT(a->candidate.provider->name),
+    record_why(a->req->record, "%.*s returned status %d.", SLICE_FMT(a->candidate.provider->name),
                a->upstream.status);
     (void)snprintf(code, sizeof code, "upstream_%d", a->upstream.status);
     (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
@@ -369,7 +370,7 @@ static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const 
 {
     attempt_health_failure(a);
     if (a->sm.state == ATTEMPT_RELAYING) {
-        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut.");
+        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut off.");
         attempt_done(a, charge, ATTEMPT_CUT);
         return;
     }
@@ -380,9 +381,9 @@ static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const 
 /* Describes why the response is unusable; @rv is from attempt_parse_end(). */
 static const char *attempt_end_fault(const struct attempt *a, int rv)
 {
-    return chat_answer_error(a->relay.parser).n > 0 ? "it answered with an error"
-           : rv == Q_EPROTO                         ? "it answered in one piece, not with a stream"
-                                                    : "its answer ended too early";
+    return chat_answer_error(a->relay.parser).n > 0 ? "it returned an error"
+           : rv == Q_EPROTO ? "it returned a complete response instead of a stream"
+                            : "its response ended too early";
 }
 
 /* --- successful responses --- */
@@ -494,7 +495,7 @@ static void attempt_end_document(struct attempt *a)
     }
     if (a->translation.translator != NULL &&
         translate_document(a->translation.translator, &a->relay.hold) != 0) {
-        attempt_upstream_error(a, 502, "upstream_bad_response", "its answer is malformed");
+        attempt_upstream_error(a, 502, "upstream_bad_response", "its response is malformed");
         attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED);
         return;
     }

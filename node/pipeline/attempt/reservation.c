@@ -14,8 +14,8 @@ static void attempt_too_many(struct attempt *a, const char *what, int max)
     uint64_t now_us = loop_now_us(w->loop);
 
     attempt_error(a, 400, "invalid_request",
-                  "More than %d %s match this request, which is more than can be held at once. The "
-                  "gateway's operator must merge some, or make their matches narrower.",
+                  "More than %d %s match this request, which is the maximum. Ask your "
+                  "operator to merge some, or to make their matches narrower.",
                   max, what);
     a->call->last_error.should_retry = 0;
     a->call->last_error.try_next = true; /* Some of them may match only this provider or model. */
@@ -79,7 +79,7 @@ static enum step_result attempt_match(struct attempt *a)
     whole = view_permits_find(r->view, r->caller.key, &r->caller.attribution,
                               a->candidate.provider->name, a->candidate.model, &r->limits);
     if (!whole) {
-        attempt_too_many(a, "rates of limits", PERMIT_PATH_MAX);
+        attempt_too_many(a, "limits (counting each rate)", PERMIT_PATH_MAX);
     }
     if (call->byok) {
         attempt_scope_byok(r);

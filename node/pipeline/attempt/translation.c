@@ -137,7 +137,8 @@ static enum step_result translate_body(struct attempt *a)
     }
     if (translate_lacks_thread(a)) {
         attempt_error(a, 404, "thread_not_found",
-                      "%.*s does not keep conversations: send the whole of it.",
+                      "The provider %.*s does not store conversations. Send the full "
+                      "conversation.",
                       SLICE_FMT(a->candidate.provider->name));
         call->last_error.try_next = true;
         return STEP_REFUSED;

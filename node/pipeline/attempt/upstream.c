@@ -59,7 +59,7 @@ static void attempt_sim_step(struct timer *t)
     const struct fetch_failure cut = {.status = Q_ERESET,
                                       .stage = FETCH_STREAMING,
                                       .maybe_processed = true,
-                                      .why = "the stream was cut"};
+                                      .why = "the stream was cut off"};
     enum sim_step step;
     struct block *block;
     struct buf piece;

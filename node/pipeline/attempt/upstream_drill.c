@@ -8,8 +8,8 @@
 
 static void drill_respond(struct attempt *a, int status)
 {
-    static const char body[] = "{\"error\":{\"message\":\"A drill: no provider was asked.\","
-                               "\"type\":\"server_error\",\"code\":null}}";
+    static const char body[] = "{\"error\":{\"message\":\"Fault injection (drill): no provider was "
+                               "called.\",\"type\":\"server_error\",\"code\":null}}";
     struct block *block = block_new(sizeof body - 1);
     struct headers h;
 
@@ -25,10 +25,11 @@ static void drill_respond(struct attempt *a, int status)
 static void drill_step(struct timer *t)
 {
     static const int statuses[] = {SPEC_FAULT_STATUSES};
-    static const struct fetch_failure lost = {
-        .status = Q_EREFUSED, .stage = FETCH_CONNECTING, .why = "a drill: it cannot be reached"};
+    static const struct fetch_failure lost = {.status = Q_EREFUSED,
+                                              .stage = FETCH_CONNECTING,
+                                              .why = "a drill simulated a connection failure"};
     static const struct fetch_failure late = {
-        .status = Q_ETIMEDOUT, .stage = FETCH_SENT, .why = "a drill: it did not answer in time"};
+        .status = Q_ETIMEDOUT, .stage = FETCH_SENT, .why = "a drill simulated a timeout"};
     struct attempt *a = CONTAINER_OF(t, struct attempt, upstream.timer);
     int fault = a->candidate.provider->spec.drill.fault;
 
@@ -61,7 +62,7 @@ bool attempt_drill(struct attempt *a)
         (int64_t)rng_below(&a->worker->rng, 100) >= d->percent) {
         return false;
     }
-    record_why(a->req->record, "A drill plays a fault of %.*s.",
+    record_why(a->req->record, "A drill injected a fault for %.*s.",
                SLICE_FMT(a->candidate.provider->name));
     if (d->fault == SPEC_FAULT_SLOW) {
         wait_ms = drill_wait_ms(a);

@@ -39,7 +39,7 @@ void attempt_verdict_error(struct attempt *a)
 {
     if (a->byok && a->upstream.status < 500 && a->upstream.verdict != PROVIDER_BAD) {
         attempt_upstream_error(a, a->upstream.status, "upstream_auth",
-                               "it refused the key that came with the request (%d)",
+                               "it rejected the provider key sent with the request (%d)",
                                a->upstream.status);
         return;
     }
@@ -51,11 +51,12 @@ void attempt_verdict_error(struct attempt *a)
                                SLICE_FMT(a->candidate.model));
         break;
     case PROVIDER_FILTERED:
-        attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter refused");
+        attempt_upstream_error(a, 502, "no_healthy_upstream",
+                               "its content filter blocked the request");
         break;
     case PROVIDER_FORBIDDEN: /* Its body could not be forwarded. */
     case PROVIDER_AUTH:
-        attempt_upstream_error(a, 502, "upstream_auth", "it refused our credential (%d)",
+        attempt_upstream_error(a, 502, "upstream_auth", "it rejected the gateway's credential (%d)",
                                a->upstream.status);
         break;
     case PROVIDER_RATE_LIMITED:
@@ -73,11 +74,13 @@ void attempt_verdict_error(struct attempt *a)
     case PROVIDER_FAILED:
     case PROVIDER_CLIENT_ERROR:
     case PROVIDER_NO_MODEL:
-        attempt_upstream_error(a, 502, "no_healthy_upstream", "it answered %d", a->upstream.status);
+        attempt_upstream_error(a, 502, "no_healthy_upstream", "it returned status %d",
+                               a->upstream.status);
         break;
     case PROVIDER_BAD:
         attempt_upstream_error(a, 502, "upstream_bad_response",
-                               "its answer (%d) is not what was asked for", a->upstream.status);
+                               "its response (status %d) is not in the expected format",
+                               a->upstream.status);
         break;
     }
 }

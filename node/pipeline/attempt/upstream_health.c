@@ -147,10 +147,9 @@ void attempt_warn_unpriced(struct attempt *a)
     struct health_record *r = attempt_health_record(a);
 
     if (r != NULL && !atomic_exchange_explicit(&r->unpriced, true, memory_order_relaxed)) {
-        LOG_WARN(
-            "a model without a price is used: its cost counts as 0 in usage and in budgets that "
-            "refuse nothing; give it a `model` resource",
-            LOG_SLICE("provider", a->candidate.provider->name),
-            LOG_SLICE("model", a->candidate.model));
+        LOG_WARN("a model without a price was used; its cost counts as 0 in usage "
+                 "reports and soft budgets; add a `model` resource for it",
+                 LOG_SLICE("provider", a->candidate.provider->name),
+                 LOG_SLICE("model", a->candidate.model));
     }
 }

@@ -119,7 +119,8 @@ enum step_result call_start(struct req *r)
     call->billing = call->api->billing;
     call->retry_after_min_s = -1;
     if (atomic_load(r->worker->disk_low)) {
-        (void)req_fail(r, 503, "disk_low", "The disk of this node is nearly full; try another.");
+        (void)req_fail(r, 503, "disk_low",
+                       "The disk of this node is nearly full. Retry on another node.");
         r->error.retry_after_s = DISK_LOW_RETRY_S;
         return STEP_REFUSED;
     }
@@ -170,7 +171,7 @@ enum step_result call_refuse_body(struct call *call)
 bool call_refuse_model_name(struct call *call)
 {
     (void)req_fail(call->req, 400, "invalid_request",
-                   "The model's name must be 1 to %d bytes without control characters.",
+                   "The model name must be 1 to %d bytes without control characters.",
                    CHAT_MODEL_BYTES_MAX);
     return false;
 }
@@ -255,7 +256,9 @@ static enum step_result call_authorize(struct req *r)
     }
     if (!exchange_is_subrequest(r->exchange) && !view_key_allows_model(r->caller.key, model) &&
         !call->any_model) {
-        return req_fail(r, 403, "model_not_allowed", "This key may not use the model %.*s.",
+        return req_fail(r, 403, "model_not_allowed",
+                        "This key may not use the model %.*s. GET /v1/models lists the "
+                        "allowed models.",
                         SLICE_FMT(model));
     }
     return call_transform(call, view_transform_find(r->view, model)) ? STEP_NEXT : STEP_REFUSED;

@@ -34,13 +34,13 @@ static enum step_result route_nobody(struct req *r, struct slice model)
 
     if (call->plan.unmet.n > 0) {
         return req_fail(r, 403, "model_not_allowed",
-                        "Nobody who may answer as %.*s has the label %.*s, which is required of "
-                        "all who answer this key.",
+                        "No target of %.*s has the label %.*s, which is required for this "
+                        "key (require_targets).",
                         SLICE_FMT(model), SLICE_FMT(call->plan.unmet));
     }
     return req_fail(r, 400, "invalid_request",
-                    "No target of the route %.*s is for this request; x-quorate-route-trace: 1 "
-                    "tells why.",
+                    "No target of the route %.*s matches this request. Send "
+                    "x-quorate-route-trace: 1 to see why.",
                     SLICE_FMT(model));
 }
 
@@ -49,7 +49,9 @@ static enum step_result route_paused(struct req *r, struct slice model)
     struct call *call = call_of(r);
 
     metric_inc(METRIC_pause_refused_total);
-    (void)req_fail(r, 429, "upstream_rate_limited", "Every provider of %.*s has asked for a pause.",
+    (void)req_fail(r, 429, "upstream_rate_limited",
+                   "Every provider of %.*s is cooling down after a rate limit. Retry "
+                   "later.",
                    SLICE_FMT(model));
     r->error.retry_after_s = (int64_t)((call->plan.cool_us + 999999) / 1000000);
     r->error.should_retry = 1;
@@ -73,7 +75,7 @@ static bool route_apply_byok(struct call *call)
     }
     if (r->caller.several_vendor_keys) {
         (void)req_fail(r, 400, "invalid_request",
-                       "Several keys of vendors were sent; send that of %.*s alone.",
+                       "Several provider keys were sent. Send only the key for %.*s.",
                        SLICE_FMT(first->provider->name));
         return false;
     }
@@ -84,7 +86,8 @@ static bool route_apply_byok(struct call *call)
     }
     p->n = n;
     call->byok = true;
-    record_why(r->record, "The client's own key goes to %.*s.", SLICE_FMT(first->provider->name));
+    record_why(r->record, "The client's own provider key is sent to %.*s.",
+               SLICE_FMT(first->provider->name));
     return true;
 }
 
@@ -125,8 +128,8 @@ static bool route_near_end(struct req *r, const struct route_request *q)
     if (rv != 0 || call->plan.n == 0) {
         return false;
     }
-    record_why(r->record, "The budget %.*s is near its end: the route %.*s.", SLICE_FMT(b->name),
-               SLICE_FMT(cheaper.model));
+    record_why(r->record, "The budget %.*s is nearly exhausted, so the route %.*s is used.",
+               SLICE_FMT(b->name), SLICE_FMT(cheaper.model));
     return true;
 }
 
@@ -163,7 +166,8 @@ static enum step_result call_route(struct req *r)
     }
     if (rv != 0) {
         return req_fail(r, 404, "model_not_found",
-                        "There is no model %.*s; use a route's name or provider/model.",
+                        "Model \"%.*s\" not found. Use a route name or provider/model; GET "
+                        "/v1/models lists them.",
                         SLICE_FMT(q.model));
     }
     if (r->caller.vendor_key.n > 0 && !route_apply_byok(call)) {

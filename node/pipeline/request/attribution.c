@@ -16,7 +16,7 @@ static bool facts_refuse(struct req *r, const char *what, const char *why)
 static bool facts_text(struct req *r, const char *header, struct slice pinned, struct slice *ret)
 {
     *ret = pinned.n > 0 ? pinned : req_own_header(r, header);
-    return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is over 128 bytes");
+    return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is longer than 128 bytes");
 }
 
 static const struct spec_kv *facts_tag(const struct spec_kv *tags, size_t n, struct slice key)
@@ -45,7 +45,8 @@ static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tag
             return facts_refuse(r, header, "has a value that is not a string");
         }
         if (k.n > NAME_BYTES_MAX || text.n > NAME_BYTES_MAX || *n == TAGS_MAX) {
-            return facts_refuse(r, header, "has over 32 members, or one of over 128 bytes");
+            return facts_refuse(r, header,
+                                "has more than 32 members, or one longer than 128 bytes");
         }
         if (facts_tag(tags, *n, k) == NULL) { /* A pinned or earlier tag wins. */
             tags[*n].key = arena_slice(r->arena, k);

@@ -192,7 +192,9 @@ static enum step_result req_join_wait(struct req *r)
         timer_start(&r->deadline, w->join_until_ms - now_ms);
         return STEP_WAIT;
     }
-    (void)req_fail(r, 503, "overloaded", "This node has not joined its cluster yet.");
+    (void)req_fail(r, 503, "overloaded",
+                   "This node has not joined its cluster yet. Retry, if possible on "
+                   "another node.");
     r->error.retry_after_s = 1;
     r->error.should_retry = 1;
     return STEP_REFUSED;

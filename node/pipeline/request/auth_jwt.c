@@ -58,7 +58,7 @@ static bool req_jwt_waits(struct req *r)
 static enum step_result req_jwt_refuse(struct req *r, const char *why)
 {
     metric_inc(METRIC_auth_refused_total);
-    return req_fail(r, 401, "invalid_api_key", "This token is not taken: %s.", why);
+    return req_fail(r, 401, "invalid_api_key", "The token was rejected: %s.", why);
 }
 
 enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *ret)
@@ -77,13 +77,13 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
         return req_jwt_refuse(r, err.text);
     }
     if (who.issued_ms + LOGIN_MS_MAX <= view_logout_ms(r->view, who.name)) {
-        return req_jwt_refuse(r, "its login has been ended; log in again");
+        return req_jwt_refuse(r, "its session was logged out; log in again");
     }
     groups.groups = who.groups;
     groups.n = who.n_groups;
     *ret = view_key_of_groups(r->view, &groups, loop_wall_ms(r->worker->loop), &r->caller.key);
     if (groups.several) {
-        return req_jwt_refuse(r, "its groups lead to several teams; name one in x-quorate-team");
+        return req_jwt_refuse(r, "its groups map to several teams; name one in x-quorate-team");
     }
     if (*ret == KEY_UNKNOWN) {
         return req_jwt_refuse(r, "none of its groups is the oidc_group of a key");

@@ -8,7 +8,8 @@
 
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max)
 {
-    return req_fail(r, 413, "request_too_large", "The request body is over %llu bytes.",
+    return req_fail(r, 413, "request_too_large",
+                    "The request body exceeds the limit of %llu bytes.",
                     (unsigned long long)bytes_max);
 }
 
@@ -96,7 +97,7 @@ static bool req_memory_count(struct req *r, uint64_t bytes)
 
 bool req_body_reserve(struct req *r, uint64_t bytes, struct req_error *ret)
 {
-    static const char message[] = "Too many large requests are being read; retry.";
+    static const char message[] = "This node is receiving too many large requests. Retry shortly.";
 
     if (bytes <= BODY_SMALL_BYTES || bytes <= r->body.counted ||
         req_memory_count(r, (bytes + BODY_SMALL_BYTES) & ~(uint64_t)(BODY_SMALL_BYTES - 1))) {

@@ -26,7 +26,8 @@ static enum step_result each_fail(struct req *r, int status, const char *why)
         return STEP_REFUSED;
     }
     (void)req_fail(r, 503, "budget_unavailable",
-                   "The gateway has no leader that could begin a budget for this request.");
+                   "Cannot create a budget or limit for this caller: the cluster has no "
+                   "leader or did not respond in time. Retry shortly.");
     r->error.retry_after_s = 1;
     r->error.should_retry = 1;
     return STEP_REFUSED;

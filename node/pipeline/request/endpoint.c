@@ -129,11 +129,13 @@ static enum step_result endpoint_check(struct req *r)
 
     if (e->permission == PERMISSION_WRITE && !r->caller.key->spec.can_prompts) {
         return req_fail(r, 403, "not_allowed",
-                        "This key may not change what its team has: `can: [prompts]` lets it.");
+                        "This key may not change its team's prompts or datasets. That "
+                        "requires `can: [prompts]` on the key.");
     }
     if (e->permission == PERMISSION_READ && !r->caller.key->spec.can_read) {
         return req_fail(r, 403, "not_allowed",
-                        "This key may not read what its team has: `can: [read]` lets it.");
+                        "This key may not read its team's traces, prompts or datasets. That "
+                        "requires `can: [read]` on the key.");
     }
     return e->handler->check != NULL ? e->handler->check(r) : STEP_NEXT;
 }

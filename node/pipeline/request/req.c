@@ -139,12 +139,12 @@ void req_set_timeout(struct req *r, uint64_t timeout_ms)
 
 static void req_on_deadline(struct timer *t)
 {
-    static const struct req_error e = {.http = 504,
-                                       .code = "deadline_exceeded",
-                                       .message =
-                                           "The time that x-quorate-timeout-ms gives is over.",
-                                       .retry_after_s = -1,
-                                       .should_retry = -1};
+    static const struct req_error e = {
+        .http = 504,
+        .code = "deadline_exceeded",
+        .message = "The request exceeded the timeout set in x-quorate-timeout-ms.",
+        .retry_after_s = -1,
+        .should_retry = -1};
     struct req *r = CONTAINER_OF(t, struct req, deadline);
 
     if (r->step->on_deadline != NULL && r->step->on_deadline(r, &e)) {
@@ -289,7 +289,7 @@ static enum step_result req_refuse_unmatched(struct req *r, unsigned allowed)
     struct slice path = exchange_request(r->exchange)->path;
 
     if (allowed == 0) {
-        return req_fail(r, 404, "invalid_request", "There is nothing at %.*s.", SLICE_FMT(path));
+        return req_fail(r, 404, "invalid_request", "Path %.*s not found.", SLICE_FMT(path));
     }
     (void)req_fail(r, 405, "invalid_request", "Use %s for %.*s.",
                    endpoint_method_names(r->arena, allowed & ~(unsigned)METHOD_HEAD),

@@ -31,7 +31,7 @@ static void cache_record_hit(struct cache_state *c, const struct cache_source *s
     c->age_s = now_ms > s->at_ms ? (now_ms - s->at_ms) / 1000 : 0;
     (void)slice_copy_str(slice_str(s->provider), r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(slice_str(s->model), r->record->model, sizeof r->record->model);
-    record_why(r->record, "answered by the cache");
+    record_why(r->record, "Served from the cache.");
     if (stored) {
         metric_inc(METRIC_cache_hits_total);
     } else {
@@ -89,7 +89,7 @@ static enum step_result cache_send_last(struct cache_state *c, struct chunkq *q)
 /* Part of a shared stream has been sent, and the rest will never arrive. */
 static enum step_result cache_broken(struct attempt *a)
 {
-    attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut.");
+    attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut off.");
     cache_count_permits(a);
     return STEP_RESPONDED;
 }

@@ -315,7 +315,8 @@ static void semantic_log_shadow(struct attempt *a, const struct cache_semantic *
     (void)snprintf(alike, sizeof alike, "%.4f", (double)s->similarity / 10000);
     was = semantic_response_text(a, &q);
     now = semantic_response_text(a, response);
-    LOG_INFO("a question is like one that was answered; its answer was not given: shadow",
+    LOG_INFO("semantic cache match in shadow mode; the cached response was not "
+             "served",
              LOG_SLICE("route", a->candidate.route->name), LOG_STR("similarity", alike),
              LOG_STR("asked", s->question.text), LOG_STR("before", s->found.text),
              LOG_SLICE("answer", now), LOG_SLICE("answer_before", was),

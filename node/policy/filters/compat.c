@@ -111,7 +111,8 @@ static void compat_rename_model(struct req *r, struct compat_options *h)
 
     if (!slice_eq(model, slice_str(call->facts->model)) &&
         !(chat_scan_named(call->scan, model) && chat_scan_path(call->scan, model, stream))) {
-        compat_reject(h, "model", "with its provider or route it is no model's name");
+        compat_reject(h, "model",
+                      "combined with its provider or route, it is not a valid model name");
     }
 }
 
@@ -122,7 +123,7 @@ static void compat_check_recording(struct req *r, struct compat_options *h)
     const struct view_team *team = view_team_find(r->view, r->caller.key);
 
     if (h->unrecorded != NULL && team != NULL && team->record_content) {
-        compat_reject(h, h->unrecorded, "the texts of this team are recorded");
+        compat_reject(h, h->unrecorded, "content logging is enabled for this team");
     }
 }
 static enum step_result compat_rewrite(struct req *r)
@@ -150,7 +151,8 @@ static enum step_result compat_rewrite(struct req *r)
     }
     compat_check_recording(r, h);
     if (ok && h->param != NULL) {
-        (void)req_fail(r, 400, "invalid_request", "%s cannot be had here: %s.", h->param, h->why);
+        (void)req_fail(r, 400, "invalid_request", "The option %s cannot be honored: %s.", h->param,
+                       h->why);
         r->error.param = h->param;
         return STEP_REFUSED;
     }

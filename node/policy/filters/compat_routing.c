@@ -159,13 +159,13 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
         }
     }
     if (all.n == 0) {
-        (void)req_fail(
-            r, 400, "invalid_request",
-            "None of the models and providers that the request names can be asked%s%.*s.",
-            all.unmet.n > 0        ? ": they lack the label "
-            : h->max_price.is_said ? " within provider.max_price"
-                                   : "",
-            SLICE_FMT(all.unmet));
+        (void)req_fail(r, 400, "invalid_request",
+                       "None of the models and providers that the request names can be "
+                       "used%s%.*s.",
+                       all.unmet.n > 0        ? ": they lack the label "
+                       : h->max_price.is_said ? " within provider.max_price"
+                                              : "",
+                       SLICE_FMT(all.unmet));
         return Q_EPERM;
     }
     routing_sort(h, &all);

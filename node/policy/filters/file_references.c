@@ -130,7 +130,7 @@ static void references_on_lookup(void *owner, int status, struct slice text)
 
     f->lookup = NULL;
     if (status == Q_EPERM) {
-        (void)req_fail(r, 404, "not_found", "There is no %s %.*s.",
+        (void)req_fail(r, 404, "not_found", "The %s \"%.*s\" was not found.",
                        slice_starts(f->ids[f->at], SLICE("resp")) ? "response" : "file",
                        SLICE_FMT(f->ids[f->at]));
         req_resume(r, STEP_REFUSED);
@@ -143,8 +143,8 @@ static void references_on_lookup(void *owner, int status, struct slice text)
     }
     if (status == 0 && f->provider.n > 0 && !slice_eq(f->provider, text)) {
         (void)req_fail(r, 400, "invalid_request",
-                       "The files of a request must lie with one provider; %.*s has some, %.*s "
-                       "others.",
+                       "All files of a request must be stored at one provider, but some are "
+                       "at %.*s and others at %.*s.",
                        SLICE_FMT(f->provider), SLICE_FMT(text));
         req_resume(r, STEP_REFUSED);
         return;
@@ -189,7 +189,7 @@ static enum step_result references_run(struct req *r)
                                             : references_find(f, yyjson_doc_get_root(doc), 0);
     yyjson_doc_free(doc);
     return few ? references_next(f)
-               : req_fail(r, 400, "invalid_request", "A request may name at most %zu files.",
+               : req_fail(r, 400, "invalid_request", "A request may refer to at most %zu files.",
                           f->most);
 }
 
@@ -227,7 +227,8 @@ static enum step_result references_restrict_plan(void *state)
     }
     if (n == 0 && call->plan.n > 0) {
         return req_fail(r, 400, "invalid_request",
-                        "The files of this request lie with %.*s, which does not answer as %s.",
+                        "The files of this request are stored at %.*s, which does not serve "
+                        "the model %s.",
                         SLICE_FMT(provider), call->facts->model);
     }
     call->plan.n = call->plan.n_all = n;

@@ -37,17 +37,18 @@ static enum step_result guard_refuse(struct guardrails_state *g, const char *whe
     guardrails_note_refusal(g, c, false);
     if (c->by == NULL) {
         return req_fail(r, 403, "guardrail_blocked",
-                        "The request cannot be checked: it is too deep, or no good JSON.");
+                        "Guardrails cannot inspect the request: it is nested too deeply or "
+                        "is not valid JSON.");
     }
     if (reply.n > 0 && call_is_chat(g->call)) {
         record_why(r->record, "guardrail %.*s: %s", SLICE_FMT(guard_rules_name(c->by)), c->what);
         return guardrails_reply(g->call, reply);
     }
-    (void)req_fail(
-        r, 403, "guardrail_blocked",
-        "The guardrail %.*s does not let this request pass: %s in %s. Take it out there: "
-        "it would be sent again with every turn.",
-        SLICE_FMT(guard_rules_name(c->by)), c->what, where[0] != 0 ? where : "the request");
+    (void)req_fail(r, 403, "guardrail_blocked",
+                   "The guardrail %.*s blocked this request: %s in %s. Remove it there, "
+                   "or it will be sent again with every turn.",
+                   SLICE_FMT(guard_rules_name(c->by)), c->what,
+                   where[0] != 0 ? where : "the request");
     r->error.param = where[0] != 0 ? arena_strdup(r->arena, slice_str(where)) : NULL;
     r->error.should_retry = 0;
     return STEP_REFUSED;
@@ -59,7 +60,8 @@ enum step_result guardrails_filter_check_deferred(struct req *r, const struct sp
     return (g->on & SPEC_ON_OUTPUT) == 0
                ? STEP_NEXT
                : req_fail(r, 403, "guardrail_blocked",
-                          "The guardrail %.*s cannot judge answers that are fetched later.",
+                          "The guardrail %.*s applies to this request but cannot inspect "
+                          "responses that are fetched later, so the request is blocked.",
                           SLICE_FMT(name));
 }
 
@@ -140,7 +142,7 @@ static bool guard_read_names(struct req *r)
     }
     for (size_t i = 0; i < n; i++) {
         if (!view_guard_exists(r->view, names[i])) {
-            (void)req_fail(r, 400, "invalid_request", "There is no guardrail %.*s.",
+            (void)req_fail(r, 400, "invalid_request", "Guardrail \"%.*s\" not found.",
                            SLICE_FMT(names[i]));
             r->error.param =
                 more != NULL && i < more->n ? compat->guards_param : "x-quorate-guardrails";
@@ -172,7 +174,9 @@ static bool guard_begin(struct req *r, struct guardrails_state **ret)
     }
     if (!view_guards_find(r->view, r->caller.key, &r->caller.attribution, found, GUARD_RULES_MAX,
                           &n)) {
-        (void)req_fail(r, 400, "invalid_request", "More than %d guardrails match this request.",
+        (void)req_fail(r, 400, "invalid_request",
+                       "More than %d guardrails match this request. Ask your operator to "
+                       "merge some.",
                        GUARD_RULES_MAX);
         return false;
     }
@@ -257,7 +261,8 @@ static enum step_result guard_run(struct req *r)
         }
         if (ready != GUARD_READY) {
             return req_fail(r, 503, "guardrail_unavailable",
-                            "The guardrail %.*s cannot be used on this node now.",
+                            "The guardrail %.*s is not ready on this node: its patterns have not "
+                            "been compiled.",
                             SLICE_FMT(guard_rules_name(g->c.rules[i])));
         }
     }
@@ -317,7 +322,8 @@ static enum step_result guard_external_result(struct guardrails_state *g)
     g->external = NULL;
     if (is == EXTERNAL_FAILED) {
         next = req_fail(r, 503, "guardrail_unavailable",
-                        "The guardrail %.*s gets no answer now, and lets nothing pass without.",
+                        "The guardrail %.*s got no verdict from its external check, so the "
+                        "request is blocked. Retry later.",
                         SLICE_FMT(guard_rules_name(c->by)));
         r->error.retry_after_s = 1;
     } else if (is == EXTERNAL_REFUSED) {

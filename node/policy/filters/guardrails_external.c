@@ -363,7 +363,7 @@ struct guardrails_external *guardrails_external_start(const struct external_quer
         for (size_t k = 0; (g->on & q->side) != 0 && k < g->n_checks; k++) {
             if (spec_check_is_outside(&g->checks[k]) && o->n == CHECKS_MAX) {
                 q->guard->by = q->guard->rules[i]; /* Refuse rather than skip a check. */
-                q->guard->what = "too many checks that ask others";
+                q->guard->what = "too many external checks";
             } else if (spec_check_is_outside(&g->checks[k])) {
                 external_add(o, q->guard->rules[i], k);
             }
@@ -415,8 +415,8 @@ static void external_note(const struct external_check *c)
     struct slice name = guard_rules_name(c->rules);
 
     if (c->verdict.say == EXTERNAL_CHECK_ERROR) {
-        record_why(record, "The guardrail %.*s got no answer, and %s.", SLICE_FMT(name),
-                   check_refuses(c) ? "refuses then" : "lets pass then");
+        record_why(record, "The guardrail %.*s got no verdict and %s.", SLICE_FMT(name),
+                   check_refuses(c) ? "failed closed" : "failed open");
     } else if (c->verdict.say == EXTERNAL_CHECK_BLOCK) {
         record_why(record, "The guardrail %.*s: %s.", SLICE_FMT(name), c->verdict.what);
     }

@@ -35,10 +35,10 @@ static int guard_stop(struct guard_response *g, int rv)
     }
     return attempt_stop_response(
         a, 403, "guardrail_blocked",
-        c->by == NULL
-            ? "The answer cannot be checked: it is too deep, or too long."
-            : arena_printf(&a->arena, "The guardrail %.*s does not let the answer pass: %s.",
-                           SLICE_FMT(guard_rules_name(c->by)), c->what));
+        c->by == NULL ? "Guardrails cannot inspect the response: it is nested too deeply or "
+                        "too large."
+                      : arena_printf(&a->arena, "The guardrail %.*s blocked the response: %s.",
+                                     SLICE_FMT(guard_rules_name(c->by)), c->what));
 }
 
 static int guard_on_events(void *state, struct chunkq *events, bool end)
@@ -102,7 +102,8 @@ static void guard_on_reviewed(void *owner)
     } else if (verdict == EXTERNAL_FAILED) {
         (void)attempt_stop_response(
             a, 503, "guardrail_unavailable",
-            "A guardrail gets no answer now, and lets nothing pass without.");
+            "A guardrail got no verdict from its external check, so the response "
+            "is blocked. Retry later.");
         attempt_on_stopped(a);
     } else {
         attempt_review_done(a);

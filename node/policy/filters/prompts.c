@@ -102,7 +102,8 @@ static bool prompt_translate(struct req *r, const struct prompt_ref *q, struct b
     buf_deinit(&out);
     if (t == NULL) {
         return prompt_refuse(r, q, 400,
-                             arena_printf(r->arena, "The prompt %.*s cannot be asked for here: %s",
+                             arena_printf(r->arena,
+                                          "The prompt %.*s cannot be used with this API: %s",
                                           SLICE_FMT(q->id), err.text.text));
     }
     translate_free(t);
@@ -123,7 +124,7 @@ static bool prompt_write(struct req *r, struct prompt_ref *q, yyjson_val *body,
     if (rv == Q_EINVAL) {
         good = prompt_refuse(r, q, 400,
                              arena_printf(r->arena,
-                                          "The prompt %.*s needs the variable %.*s, as a text.",
+                                          "The prompt %.*s requires the variable %.*s as a string.",
                                           SLICE_FMT(q->id), SLICE_FMT(name)));
     } else {
         good = rv == 0 && prompt_translate(r, q, &base) &&
@@ -143,7 +144,7 @@ static const struct spec_prompt_text *prompt_find(struct req *r, const struct pr
 
     if (p == NULL) {
         (void)prompt_refuse(r, q, 404,
-                            arena_printf(r->arena, "There is no prompt %.*s.", SLICE_FMT(q->id)));
+                            arena_printf(r->arena, "Prompt \"%.*s\" not found.", SLICE_FMT(q->id)));
     } else if (text == NULL) {
         (void)prompt_refuse(r, q, 404,
                             arena_printf(r->arena, "The prompt %.*s has no version %.*s.",
@@ -175,7 +176,7 @@ static bool prompt_parse_body(struct req *r, struct slice text, yyjson_doc **ret
 static bool prompt_refuse_unnamed(struct req *r, struct slice id)
 {
     (void)req_fail(r, 404, "invalid_request",
-                   "There is no prompt %.*s here, and the request names no model.", SLICE_FMT(id));
+                   "Prompt \"%.*s\" not found, and the request names no model.", SLICE_FMT(id));
     return false;
 }
 

@@ -51,7 +51,7 @@ static bool route_is_eligible(struct route_walk *w, const struct view_provider *
     }
     w->plan->unmet = missing;
     if (w->q->notes != NULL && t != NULL) {
-        route_note(w->q->notes, t, "not asked: it lacks %.*s", SLICE_FMT(missing));
+        route_note(w->q->notes, t, "skipped: it lacks %.*s", SLICE_FMT(missing));
     }
     return false;
 }
@@ -92,7 +92,7 @@ static void route_add_target(struct route_walk *w, const struct view_route *r,
         c->route = r;
         c->target = t;
         c->tight = route_exceeds_context(w->q, t);
-        c->why = c->tight ? "last, for the prompt is too long for it" : why;
+        c->why = c->tight ? "last, because the prompt is too long for it" : why;
         c->lenient = r->spec.unsupported == SPEC_UNSUPPORTED_DROP;
     }
 }
@@ -111,7 +111,7 @@ static void route_walk(struct route_walk *w, const struct view_route *r, int dep
         const char *failed = r->picky ? route_when(w->q, t) : NULL;
         if (failed != NULL) {
             if (w->q->notes != NULL) {
-                route_note(w->q->notes, t, "not asked: %s", failed);
+                route_note(w->q->notes, t, "skipped: %s does not match", failed);
             }
         } else if (t->provider != NULL) {
             route_add_target(w, r, t, k < n ? why : "as a fallback");

@@ -36,13 +36,13 @@ static const char *explain_health(enum health_way way)
     case HEALTH_FINE:
         return "";
     case HEALTH_PROBE:
-        return ", to find out whether it answers again";
+        return ", as a probe of whether it has recovered";
     case HEALTH_ILL:
-        return ", behind the others: it fails";
+        return ", after the others: its circuit breaker is open";
     case HEALTH_COOLING:
         break;
     }
-    return ", if at all: it has asked for a pause";
+    return ", as a last resort: it is cooling down";
 }
 
 void route_explain(const struct route_plan *p, struct route_notes *n)
@@ -54,7 +54,7 @@ void route_explain(const struct route_plan *p, struct route_notes *n)
         const struct candidate *c = &p->candidates[i];
         const char *name =
             arena_printf(n->arena, "%.*s/%.*s", SLICE_FMT(c->provider->name), SLICE_FMT(c->model));
-        const char *why = c->why != NULL ? c->why : "as asked for";
+        const char *why = c->why != NULL ? c->why : "as requested";
         bool inner = c->route != NULL && c->route != p->route;
         explain_add(n, name,
                     arena_printf(n->arena, "%zu: %s%s%.*s%s", i + 1, why, inner ? " in " : "",

@@ -347,15 +347,18 @@ void route_order(struct route_walk *w, const struct view_route *r, uint8_t order
 const char *route_order_name(struct route_walk *w, const struct view_route *r)
 {
     static const char *const names[] = {
-        [SPEC_ROUTE_WEIGHTED] = "by weight",          [SPEC_ROUTE_PRIORITY] = "by priority",
-        [SPEC_ROUTE_LATENCY] = "by latency",          [SPEC_ROUTE_COST] = "by cost",
-        [SPEC_ROUTE_LEAST_BUSY] = "by open requests", [SPEC_ROUTE_HEADROOM] = "by headroom",
+        [SPEC_ROUTE_WEIGHTED] = "by weight",
+        [SPEC_ROUTE_PRIORITY] = "by priority",
+        [SPEC_ROUTE_LATENCY] = "by latency",
+        [SPEC_ROUTE_COST] = "by cost",
+        [SPEC_ROUTE_LEAST_BUSY] = "by requests in flight",
+        [SPEC_ROUTE_HEADROOM] = "by headroom",
     };
 
     static const char *const sticky[] = {[SPEC_STICKY_NONE] = "",
                                          [SPEC_STICKY_USER] = "by user",
                                          [SPEC_STICKY_SESSION] = "by session",
-                                         [SPEC_STICKY_PREFIX] = "by how the prompt begins"};
+                                         [SPEC_STICKY_PREFIX] = "by prompt prefix"};
 
     if (order_sticky_key(w, r).n > 0) {
         return sticky[r->spec.sticky];

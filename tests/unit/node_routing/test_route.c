@@ -201,7 +201,7 @@ static void the_decision_is_explained(void **state)
     assert_string_equal(notes.of[0].name, "a/m");
     assert_string_equal(notes.of[0].why, "1: by priority");
     assert_string_equal(notes.of[2].name, "b/m");
-    assert_string_equal(notes.of[2].why, "not asked: when.tools");
+    assert_string_equal(notes.of[2].why, "skipped: when.tools does not match");
 }
 
 int main(void)
