@@ -101,7 +101,7 @@ void citation_index_init(struct offset_index *r, struct arena *a, struct slice t
 {
     size_t n = text.n / INDEX_STEP + 1;
 
-    r->text = text;
+    r->text = text.n > 0 ? text : SLICE(""); /* Offsets are added to its pointer. */
     r->chars = arena_alloc(a, n * sizeof *r->chars);
     r->chars[0] = 0;
     for (size_t i = 1; i < n; i++) {
