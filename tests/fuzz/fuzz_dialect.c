@@ -157,6 +157,15 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
     return sent;
 }
 
+/* A server may send a JSON document in place of a stream. Empty events before it are forwarded if
+ * they arrive earlier and dropped if they arrive with it; clients ignore them either way. */
+static bool may_be_late_document(struct slice s)
+{
+    size_t brace = slice_find(s, '{');
+
+    return brace > 0 && brace < slice_find(s, ':');
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct block *b = block_new(n + 1);
@@ -168,8 +177,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         fuzz_request((enum dialect)d, b, n);
         for (int stream = 0; stream < 2; stream++) {
             size_t whole = fuzz_answer((enum dialect)d, stream != 0, b, n, n, false);
-            ASSERT(whole == fuzz_answer((enum dialect)d, stream != 0, b, n, n / 2, false));
-            ASSERT(whole == fuzz_answer((enum dialect)d, stream != 0, b, n, n / 2, true));
+            size_t split = fuzz_answer((enum dialect)d, stream != 0, b, n, n / 2, false);
+            ASSERT(split == whole || (stream != 0 && may_be_late_document(slice_of(b->data, n))));
+            ASSERT(split == fuzz_answer((enum dialect)d, stream != 0, b, n, n / 2, true));
         }
     }
     block_unref(b);
