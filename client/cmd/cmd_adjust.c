@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 /* The key makes a change happen once, however often it is sent: the next endpoint is tried when one

@@ -6,6 +6,7 @@
 
 #include "base/spec/move.h"
 #include "base/spec/spec.h"
+#include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
 #include "client/output.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 static const struct table_column audit_columns[] = {
     {"no", "NO", true},          {"at", "AT", false},         {"who", "WHO", false},

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 #define CHANGE_BYTES_MAX 4096
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 static const struct table_column cluster_columns[] = {

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/money.h"
 #include "base/spec/spec.h"
+#include "client/cmd/cmd.h"
 #include "client/file.h"
 #include "client/output.h"
 

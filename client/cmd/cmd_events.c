@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define EVENTS_LINE_BYTES_MAX (64u << 10)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define EXPERIMENT_POLL_MS    500

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/explain.h"
 #include "client/output.h"
 #include "client/schema.h"

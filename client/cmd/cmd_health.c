@@ -1,6 +1,6 @@
 /* health. */
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 static const struct table_column health_columns[] = {
     {"name", "NAME", false},       {"state", "STATE", false},

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define KEY_BODY_BYTES_MAX (64u << 10)

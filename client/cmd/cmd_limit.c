@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 static const struct table_column limit_columns[] = {

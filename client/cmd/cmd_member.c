@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 #define MEMBER_LOOK_MS 200
 #define MEMBER_WAIT    600   /* Looks: two minutes. */

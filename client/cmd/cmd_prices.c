@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
 #include "client/prices/prices.h"
 

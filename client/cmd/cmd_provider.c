@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/spec/vendor/vendor.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)
 #define PROVIDER_KEY_BYTES_MAX  65536

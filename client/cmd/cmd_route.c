@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 static const struct table_column route_columns[] = {
     {"target", "TARGET", false},

@@ -5,7 +5,7 @@
 
 #include "base/money.h"
 #include "base/slice.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 
 #define TEAM_BODY_BYTES_MAX (64u << 10)
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define TOKEN_BODY_BYTES_MAX 4096

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "client/cli.h"
+#include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define TOP_INTERVAL_MS 2000

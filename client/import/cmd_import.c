@@ -7,6 +7,7 @@
 #include "base/spec/spec.h"
 #include "base/yaml.h"
 #include "client/cli.h"
+#include "client/import/cmd_import.h"
 #include "client/litellm/litellm.h"
 #include "client/output.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "client/import/cmd_import.h"
 #include "client/import/import.h"
 #include "client/output.h"
 

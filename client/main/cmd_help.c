@@ -1,8 +1,9 @@
-/* The help and version commands. */
+#include "client/main/cmd_help.h"
+
 #include <stdio.h>
 
 #include "base/version/version.h"
-#include "client/help.h"
+#include "client/main/help.h"
 
 /* An unknown topic prints the list of commands and a suggestion, and still succeeds. */
 int cmd_help(struct cli *cli)

@@ -1,13 +1,16 @@
-#include "client/command.h"
+#include "client/main/command.h"
 
 #include <string.h>
 
 #include "base/check.h"
+#include "client/cmd/cmd.h"
+#include "client/import/cmd_import.h"
+#include "client/main/cmd_help.h"
 
 const struct command command_all[] = {
-#include "client/commands_admin.def"
-#include "client/commands_config.def"
-#include "client/commands_usage.def"
+#include "client/main/commands_admin.def"
+#include "client/main/commands_config.def"
+#include "client/main/commands_usage.def"
 };
 const size_t command_count = ARRAY_LEN(command_all);
 

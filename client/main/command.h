@@ -1,8 +1,8 @@
 /* The table of quoratectl's commands. It is the only description of them: the parser, the help,
  * the shell completions, the man page and docs/cli.md are all derived from it. The rows are in
  * commands_*.def. */
-#ifndef CLIENT_COMMAND_H_
-#define CLIENT_COMMAND_H_
+#ifndef CLIENT_MAIN_COMMAND_H_
+#define CLIENT_MAIN_COMMAND_H_
 
 #include "client/cli.h"
 
@@ -71,4 +71,4 @@ bool command_has_subcommands(struct slice word);
  * Q_EINVAL with a message if @c does not accept them. */
 int command_check(const struct command *c, const struct args *a, struct errmsg *err);
 
-#endif /* CLIENT_COMMAND_H_ */
+#endif /* CLIENT_MAIN_COMMAND_H_ */

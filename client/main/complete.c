@@ -1,11 +1,11 @@
-#include "client/complete.h"
+#include "client/main/complete.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/spec/spec.h"
-#include "client/command.h"
 #include "client/explain.h"
+#include "client/main/command.h"
 #include "client/output.h"
 
 #define COMPLETE_WORDS_MAX 8

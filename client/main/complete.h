@@ -1,7 +1,7 @@
 /* What may follow on a command line, for shells: `quoratectl completion bash` prints a function
  * that asks `quoratectl __complete WORD...` with every key. */
-#ifndef CLIENT_COMPLETE_H_
-#define CLIENT_COMPLETE_H_
+#ifndef CLIENT_MAIN_COMPLETE_H_
+#define CLIENT_MAIN_COMPLETE_H_
 
 #include "client/cli.h"
 
@@ -11,4 +11,4 @@ void complete_add(struct cli *cli, int n_words, char **words, struct buf *out);
 /* `quoratectl __complete`: the exit code. */
 int complete_main(int n_words, char **words);
 
-#endif /* CLIENT_COMPLETE_H_ */
+#endif /* CLIENT_MAIN_COMPLETE_H_ */

@@ -1,4 +1,4 @@
-#include "client/help.h"
+#include "client/main/help.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* Renders the command table as terminal help, and reports command lines that name no known command
  * or flag. Nothing here contacts a node. */
-#ifndef CLIENT_HELP_H_
-#define CLIENT_HELP_H_
+#ifndef CLIENT_MAIN_HELP_H_
+#define CLIENT_MAIN_HELP_H_
 
-#include "client/command.h"
+#include "client/main/command.h"
 
 #define HELP_COLUMNS 100
 
@@ -37,4 +37,4 @@ int help_fail_usage(const struct command *c, const struct args *a, const char *p
  * Returns false, and prints nothing, if they name none of these. */
 bool help_print(const struct args *a);
 
-#endif /* CLIENT_HELP_H_ */
+#endif /* CLIENT_MAIN_HELP_H_ */

@@ -6,10 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/command.h"
-#include "client/complete.h"
-#include "client/help.h"
-#include "client/manual.h"
+#include "client/main/cmd_help.h"
+#include "client/main/command.h"
+#include "client/main/complete.h"
+#include "client/main/help.h"
+#include "client/main/manual.h"
 #include "client/output.h"
 
 /* Drops the command's own words, so that words[0] is its first argument. */

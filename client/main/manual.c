@@ -1,10 +1,10 @@
-#include "client/manual.h"
+#include "client/main/manual.h"
 
 #include <string.h>
 
 #include "base/check.h"
 #include "base/spec/spec.h"
-#include "client/help.h"
+#include "client/main/help.h"
 #include "client/output.h"
 
 #define MANUAL_COLUMNS 120

@@ -1,6 +1,6 @@
 /* Renders the command table as reference documentation: docs/cli.md and the man page. */
-#ifndef CLIENT_MANUAL_H_
-#define CLIENT_MANUAL_H_
+#ifndef CLIENT_MAIN_MANUAL_H_
+#define CLIENT_MAIN_MANUAL_H_
 
 #include "base/buf.h"
 
@@ -9,4 +9,4 @@ void manual_add_markdown(struct buf *out);
 /* Appends the generated sections of quoratectl(1), in roff. */
 void manual_add_roff(struct buf *out);
 
-#endif /* CLIENT_MANUAL_H_ */
+#endif /* CLIENT_MAIN_MANUAL_H_ */

@@ -1,5 +1,6 @@
 q_library(node_translate
-  SOURCES calls.c citation.c conv.c conv_write.c count.c embed.c emit.c logprobs.c strip.c tools.c translate.c
+  SOURCES count.c embed.c strip.c translate.c
+          core/calls.c core/citation.c core/conv.c core/conv_write.c core/emit.c core/logprobs.c core/tools.c
           openai/decode.c openai/format.c openai/messages.c openai/messages_write.c openai/request.c openai/encode.c openai/tools.c
           anthropic/decode.c anthropic/blocks.c anthropic/blocks_write.c anthropic/format.c anthropic/request.c anthropic/request_write.c anthropic/schema.c anthropic/encode.c
           responses/decode.c responses/format.c responses/items.c responses/items_write.c responses/request.c responses/encode.c responses/encode_items.c responses/tools.c

@@ -1,6 +1,6 @@
 /* Translates token count responses. Each dialect names the count differently. */
 #include "base/check.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/translate_i.h"
 
 void translate_encode_count(enum dialect client, uint64_t tokens, struct buf *out)
 {

@@ -10,7 +10,7 @@
 
 #include "base/crypto.h"
 #include "base/limits.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/translate_i.h"
 
 #define EMBED_GOOGLE_MAX 100 /* Gemini's limit on texts per request. */
 #define EMBED_NUMBER_MAX 64

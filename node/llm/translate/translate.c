@@ -4,7 +4,12 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/anthropic/anthropic.h"
+#include "node/llm/translate/bedrock/bedrock.h"
+#include "node/llm/translate/gemini/gemini.h"
+#include "node/llm/translate/openai/openai.h"
+#include "node/llm/translate/responses/responses.h"
+#include "node/llm/translate/translate_i.h"
 
 static const struct format *translate_format(enum dialect d)
 {

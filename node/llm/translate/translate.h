@@ -1,5 +1,5 @@
 /* Translates between API dialects, so that any client can use any provider. Requests pass through a
- * neutral conversation (conv.h) and responses through neutral events (emit.h). Each dialect
+ * neutral conversation (core/conv.h) and responses through neutral events (core/emit.h). A dialect
  * therefore needs only one `struct format`. The module does no I/O and reads no clock.
  *
  *   translate_request()                        once per attempt
@@ -13,20 +13,7 @@
 #include "base/chunkq.h"
 #include "base/err.h"
 #include "node/llm/dialect/dialect.h"
-
-/* What the request writer needs to know about the target. */
-struct translate_target {
-    enum dialect dialect;
-    struct slice model;
-    int64_t max_output; /* The default for dialects that require an output limit. */
-    bool stream;        /* The client asked for a stream in its URL path. */
-    bool lenient;       /* Drop unsupported fields instead of rejecting the request. */
-    bool replays;       /* The provider wants earlier reasoning sent back as plain text. */
-    bool no_signatures; /* The provider rejects Google's tool call signatures. */
-    unsigned tools_max; /* 0 means unlimited. */
-    bool top_k;         /* The provider accepts `top_k` although its dialect lacks it. */
-    bool counts;        /* The request counts prompt tokens instead of generating. */
-};
+#include "node/llm/translate/core/target.h"
 
 struct translate_error {
     const char *param; /* The offending field, allocated in the arena, or NULL. */

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "client/complete.h"
-#include "client/help.h"
-#include "client/manual.h"
+#include "client/main/complete.h"
+#include "client/main/help.h"
+#include "client/main/manual.h"
 #include "client/suggest.h"
 
 #define TEXT_BYTES_MAX (1u << 20)

@@ -1,5 +1,5 @@
 /* Tests translation of citations, log probabilities and streamed tool arguments. */
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 #include "tests/unit/node_translate/kit.h"
 
 #define CHUNK(rest)      "data: {\"choices\":[{\"index\":0," rest "}]}\n\n"

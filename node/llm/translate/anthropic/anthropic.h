@@ -2,7 +2,9 @@
 #ifndef NODE_LLM_TRANSLATE_ANTHROPIC_ANTHROPIC_H_
 #define NODE_LLM_TRANSLATE_ANTHROPIC_ANTHROPIC_H_
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
+
+extern const struct format format_anthropic;
 
 /* blocks.c */
 int anthropic_read_messages(struct conv *c, yyjson_val *messages);

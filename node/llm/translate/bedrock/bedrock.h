@@ -3,7 +3,9 @@
 #ifndef NODE_LLM_TRANSLATE_BEDROCK_BEDROCK_H_
 #define NODE_LLM_TRANSLATE_BEDROCK_BEDROCK_H_
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
+
+extern const struct format format_bedrock;
 
 /* blocks.c: writes `system` and `messages`. */
 int bedrock_write_turns(struct conv *c, struct jsonw *w);

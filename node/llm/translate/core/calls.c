@@ -1,7 +1,7 @@
 /* Pairs earlier tool calls with their results and rewrites IDs that the provider would reject. Some
  * models restart their numbering in every response or use IDs such as "functions.weather:0", and
  * other providers accept neither. */
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 
 static const struct calls_rule {
     size_t id_max; /* 0 means unlimited. */

@@ -2,7 +2,7 @@
  * characters, by bytes or by block. The neutral form counts characters across a choice's text. */
 #include "base/arena.h"
 #include "base/limits.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 
 #define CITATIONS_MAX 4096 /* The limit per response. */
 #define INDEX_STEP    256

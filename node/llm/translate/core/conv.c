@@ -1,5 +1,5 @@
 /* Helpers that the request readers of all dialects use to build a conversation. */
-#include "node/llm/translate/conv.h"
+#include "node/llm/translate/core/conv.h"
 
 #include <stdarg.h>
 #include <stdio.h>

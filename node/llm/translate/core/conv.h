@@ -1,8 +1,8 @@
 /* The dialect-neutral form of a chat request. A reader fills it from the client's JSON, and a
  * writer turns it into the provider's JSON. It lives for one translation: its slices point into the
  * parsed request or into the arena. */
-#ifndef NODE_LLM_TRANSLATE_CONV_H_
-#define NODE_LLM_TRANSLATE_CONV_H_
+#ifndef NODE_LLM_TRANSLATE_CORE_CONV_H_
+#define NODE_LLM_TRANSLATE_CORE_CONV_H_
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -214,4 +214,4 @@ void conv_write_user_location(const struct conv *c, struct jsonw *w);
 /* Writes @schema, or an empty object schema if the tool has no parameters. */
 void conv_write_schema(struct jsonw *w, const char *key, yyjson_val *schema);
 
-#endif /* NODE_LLM_TRANSLATE_CONV_H_ */
+#endif /* NODE_LLM_TRANSLATE_CORE_CONV_H_ */

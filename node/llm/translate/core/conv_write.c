@@ -4,7 +4,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "node/llm/translate/conv.h"
+#include "node/llm/translate/core/conv.h"
 
 #define CONV_FILE_TEXT_MAX (8u << 20)
 

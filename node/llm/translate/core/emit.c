@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 
 static void emit_to_client(struct translate *t, const struct emit_event *s)
 {

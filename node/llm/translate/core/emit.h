@@ -5,10 +5,10 @@
  *   START (OPEN (DELTA | CITATION)* CLOSE)* FINISH END
  *
  * emit.c ensures that each choice has at most one open part. */
-#ifndef NODE_LLM_TRANSLATE_EMIT_H_
-#define NODE_LLM_TRANSLATE_EMIT_H_
+#ifndef NODE_LLM_TRANSLATE_CORE_EMIT_H_
+#define NODE_LLM_TRANSLATE_CORE_EMIT_H_
 
-#include "node/llm/translate/conv.h"
+#include "node/llm/translate/core/conv.h"
 
 enum emit_kind {
     EMIT_START,
@@ -62,4 +62,4 @@ struct emit_event {
     const struct citation *citation; /* Set for CITATION. */
 };
 
-#endif /* NODE_LLM_TRANSLATE_EMIT_H_ */
+#endif /* NODE_LLM_TRANSLATE_CORE_EMIT_H_ */

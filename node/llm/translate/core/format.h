@@ -1,12 +1,12 @@
 /* Internal to node/llm/translate: the interface that each dialect implements, and the state that
  * the response decoder and encoder share. */
-#ifndef NODE_LLM_TRANSLATE_FORMAT_H_
-#define NODE_LLM_TRANSLATE_FORMAT_H_
+#ifndef NODE_LLM_TRANSLATE_CORE_FORMAT_H_
+#define NODE_LLM_TRANSLATE_CORE_FORMAT_H_
 
 #include "base/http/sse.h"
 #include "node/llm/dialect/finish.h"
-#include "node/llm/translate/emit.h"
-#include "node/llm/translate/translate.h"
+#include "node/llm/translate/core/emit.h"
+#include "node/llm/translate/core/target.h"
 
 struct translate;
 
@@ -27,9 +27,6 @@ struct format {
     bool cites;             /* The provider can cite documents in the request. */
     bool cites_by_byte; /* Citations use byte offsets, so the text is retained to convert them. */
 };
-
-extern const struct format format_openai, format_anthropic, format_responses, format_gemini,
-    format_bedrock;
 
 /* One retained part of the response. */
 struct output_part {
@@ -117,10 +114,6 @@ struct translate {
     unsigned n_events, n_parts; /* Counted because some dialects number their events and parts. */
 };
 
-struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to);
-/* count.c: converts a token count response such as {"input_tokens": 5}. */
-int count_response(struct translate *t, yyjson_val *doc);
-
 /* The tool that emulates structured output. Its arguments become the response text. */
 #define SCHEMA_TOOL "answer"
 
@@ -187,4 +180,4 @@ void logprobs_write_google(struct jsonw *w, struct slice token_logprobs);
 /* Writes an array. */
 void logprobs_write(struct jsonw *w, const char *key, struct slice token_logprobs);
 
-#endif /* NODE_LLM_TRANSLATE_FORMAT_H_ */
+#endif /* NODE_LLM_TRANSLATE_CORE_FORMAT_H_ */

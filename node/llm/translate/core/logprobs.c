@@ -5,7 +5,7 @@
  *   {"chosenCandidates": [{"token", "logProbability"}], "topCandidates": [{"candidates"}]} */
 #include "base/limits.h"
 #include "base/mem.h"
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 
 static struct buf *logprobs_buffer(struct translate *t, unsigned choice)
 {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
 
 static const struct tools_rule {
     unsigned name_max;

@@ -2,7 +2,9 @@
 #ifndef NODE_LLM_TRANSLATE_GEMINI_GEMINI_H_
 #define NODE_LLM_TRANSLATE_GEMINI_GEMINI_H_
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
+
+extern const struct format format_gemini;
 
 /* Looks up a camelCase member, or its snake_case spelling, which Google also accepts. */
 yyjson_val *gemini_get(yyjson_val *obj, const char *name);

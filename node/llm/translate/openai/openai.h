@@ -2,7 +2,9 @@
 #ifndef NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_
 #define NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
+
+extern const struct format format_openai;
 
 /* messages.c */
 int openai_read_messages(struct conv *c, yyjson_val *messages);

@@ -2,7 +2,9 @@
 #ifndef NODE_LLM_TRANSLATE_RESPONSES_RESPONSES_H_
 #define NODE_LLM_TRANSLATE_RESPONSES_RESPONSES_H_
 
-#include "node/llm/translate/format.h"
+#include "node/llm/translate/core/format.h"
+
+extern const struct format format_responses;
 
 /* items.c */
 int responses_read_input(struct conv *c, yyjson_val *input);

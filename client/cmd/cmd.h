@@ -1,0 +1,65 @@
+/* The functions that run the commands. Each is named in a row of the command table
+ * (client/main/command.h), prints its own errors and returns the exit code. */
+#ifndef CLIENT_CMD_CMD_H_
+#define CLIENT_CMD_CMD_H_
+
+#include "client/cli.h"
+
+int cmd_apply(struct cli *cli);
+int cmd_diff(struct cli *cli);
+int cmd_export(struct cli *cli);
+int cmd_dataset_fill(struct cli *cli);
+int cmd_dataset_show(struct cli *cli);
+int cmd_experiment_run(struct cli *cli);
+int cmd_experiment_list(struct cli *cli);
+int cmd_key_status(struct cli *cli);
+int cmd_prices_import(struct cli *cli);
+int cmd_get(struct cli *cli);
+int cmd_describe(struct cli *cli);
+int cmd_delete(struct cli *cli);
+int cmd_team_create(struct cli *cli);
+int cmd_key_create(struct cli *cli);
+int cmd_key_list(struct cli *cli);
+int cmd_key_rotate(struct cli *cli);
+int cmd_key_revoke(struct cli *cli);
+int cmd_budget_status(struct cli *cli);
+int cmd_cache_purge(struct cli *cli);
+int cmd_prompt_label(struct cli *cli);
+int cmd_health(struct cli *cli);
+int cmd_top(struct cli *cli);
+int cmd_drill(struct cli *cli);
+int cmd_route_explain(struct cli *cli);
+int cmd_limit_status(struct cli *cli);
+int cmd_provider_add(struct cli *cli);
+int cmd_provider_status(struct cli *cli);
+int cmd_provider_test(struct cli *cli);
+int cmd_provider_vendors(struct cli *cli);
+int cmd_budget_resolve(struct cli *cli);
+int cmd_budget_adjust(struct cli *cli);
+int cmd_budget_override(struct cli *cli);
+int cmd_audit(struct cli *cli);
+int cmd_audit_verify(struct cli *cli);
+int cmd_token_create(struct cli *cli);
+int cmd_token_list(struct cli *cli);
+int cmd_token_delete(struct cli *cli);
+int cmd_events(struct cli *cli);
+int cmd_usage(struct cli *cli);
+int cmd_requests(struct cli *cli);
+int cmd_requests_export(struct cli *cli);
+int cmd_explain(struct cli *cli);
+int cmd_explain_request(struct cli *cli);
+int cmd_schema(struct cli *cli);
+int cmd_completion(struct cli *cli);
+int cmd_cluster_status(struct cli *cli);
+int cmd_cluster_key(struct cli *cli);
+int cmd_cluster_recover(struct cli *cli);
+int cmd_cluster_add(struct cli *cli);
+int cmd_cluster_promote(struct cli *cli);
+int cmd_cluster_demote(struct cli *cli);
+int cmd_cluster_remove(struct cli *cli);
+int cmd_cluster_replace(struct cli *cli);
+int cmd_cluster_transfer(struct cli *cli);
+int cmd_snapshot_save(struct cli *cli);
+int cmd_snapshot_restore(struct cli *cli);
+
+#endif /* CLIENT_CMD_CMD_H_ */

@@ -1,0 +1,12 @@
+/* Internal: what the entry points for chat, embeddings and token counts share. */
+#ifndef NODE_LLM_TRANSLATE_TRANSLATE_I_H_
+#define NODE_LLM_TRANSLATE_TRANSLATE_I_H_
+
+#include "node/llm/translate/core/format.h"
+#include "node/llm/translate/translate.h"
+
+struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to);
+/* count.c: converts a token count response such as {"input_tokens": 5}. */
+int count_response(struct translate *t, yyjson_val *doc);
+
+#endif /* NODE_LLM_TRANSLATE_TRANSLATE_I_H_ */
