@@ -353,8 +353,8 @@ static void node_start_records(struct node *n)
                               .tick = replication_tick,
                               .archive = n->archive,
                               .arg = &n->replication,
-                              .told = node_on_rows,
-                              .told_arg = n};
+                              .on_rows = node_on_rows,
+                              .on_rows_arg = n};
 
     n->eval = eval_new();
     eval_reload(n->eval, consensus_fsm(n->consensus));

@@ -56,9 +56,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     ASSERT(json_parse(buf_slice(&out), &doc, NULL) == 0);
     yyjson_doc_free(doc);
     v = external_check_read(&q, &arena, 200, response);
-    ASSERT(v.say != EXTERNAL_CHECK_BLOCK || v.what != NULL);
-    ASSERT(v.say != EXTERNAL_CHECK_MODIFY || v.now != NULL);
-    ASSERT(external_check_read(&q, &arena, 500, response).say == EXTERNAL_CHECK_ERROR);
+    ASSERT(v.outcome != EXTERNAL_CHECK_BLOCK || v.what != NULL);
+    ASSERT(v.outcome != EXTERNAL_CHECK_MODIFY || v.texts != NULL);
+    ASSERT(external_check_read(&q, &arena, 500, response).outcome == EXTERNAL_CHECK_ERROR);
     buf_deinit(&out);
     arena_deinit(&arena);
     fuzz_schema(response);

@@ -72,7 +72,7 @@ static void fuzz_streams(struct guard_context *c, enum dialect d, struct slice s
     buf_init(&pieces, 64u << 20);
     fuzz_stream(c, d, s, s.n, &whole);
     c->chars[1] = 0;
-    c->by = NULL;
+    c->blocked_by = NULL;
     fuzz_stream(c, d, s, 7, &pieces);
     /* A stream that is refused yields nothing whole, but its first events in pieces. */
     ASSERT(whole.n == 0 || slice_eq(buf_slice(&whole), buf_slice(&pieces)));

@@ -166,7 +166,7 @@ static void requests_recalled(struct records_query *a)
 {
     struct requests_recent *q = CONTAINER_OF(a, struct requests_recent, ask);
     yyjson_val *remembered = yyjson_doc_get_root(q->remembered);
-    struct slice answer = buf_slice(&a->answer);
+    struct slice answer = buf_slice(&a->result);
     struct call *c = q->call;
     struct search_page page;
     yyjson_doc *row = NULL;
@@ -187,7 +187,7 @@ static void requests_recalled(struct records_query *a)
     yyjson_doc_free(row);
     yyjson_doc_free(q->remembered);
     buf_deinit(&a->query);
-    buf_deinit(&a->answer);
+    buf_deinit(&a->result);
     call_reply(c, 200);
 }
 

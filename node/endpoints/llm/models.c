@@ -128,7 +128,8 @@ static bool models_write_each(void *arg, struct slice id, struct slice owner)
 static enum step_result models_run(struct req *r)
 {
     const struct compat_options *compat = compat_filter_options(r);
-    struct listing l = {.r = r, .openrouter = compat != NULL && compat->of == COMPAT_OPENROUTER};
+    struct listing l = {.r = r,
+                        .openrouter = compat != NULL && compat->gateway == COMPAT_OPENROUTER};
     bool one = r->params[0].n > 0;
     struct headers h;
     struct buf out;

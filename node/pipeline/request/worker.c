@@ -6,7 +6,7 @@
 #include "node/pipeline/request/req.h"
 #include "node/policy/guardrails/rules.h"
 
-static void req_on_flight_over(void *arg)
+static void req_on_singleflight_idle(void *arg)
 {
     req_worker_check_idle(arg);
 }
@@ -23,7 +23,7 @@ void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, stru
     w->join_until_ms = loop_now_ms(l) + JOIN_WAIT_MS;
     rng_init_system(&w->rng);
     w->flights = (struct singleflight_worker){
-        .loop = l, .upstream = u, .gov = gov, .over = req_on_flight_over, .arg = w};
+        .loop = l, .upstream = u, .gov = gov, .on_idle = req_on_singleflight_idle, .arg = w};
     w->key_memo = key_memo_new();
     record_ring_init(&w->records);
     records_out_init(&w->rows, l);

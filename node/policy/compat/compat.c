@@ -51,9 +51,9 @@ static const struct compat_family {
                        {"cf-skip-cache", COMPAT_CLOUDFLARE}, {"http-referer", COMPAT_OPENROUTER},
                        {"x-title", COMPAT_OPENROUTER}};
 
-void compat_options_init(struct compat_options *h, struct arena *a, enum compat_gateway of)
+void compat_options_init(struct compat_options *h, struct arena *a, enum compat_gateway gateway)
 {
-    *h = (struct compat_options){.arena = a, .of = of, .retries = -1};
+    *h = (struct compat_options){.arena = a, .gateway = gateway, .retries = -1};
 }
 
 static const struct compat_family *compat_family(struct slice name)
@@ -285,7 +285,7 @@ void compat_read_header(struct compat_options *h, struct slice name, struct slic
     if (f == NULL) {
         return;
     }
-    h->of = h->of == COMPAT_NONE ? f->of : h->of;
+    h->gateway = h->gateway == COMPAT_NONE ? f->of : h->gateway;
     for (size_t i = 0; i < ARRAY_LEN(known_headers); i++) {
         if (slice_eq(name, slice_str(known_headers[i].name))) {
             compat_apply(h, &known_headers[i], slice_trim(value));

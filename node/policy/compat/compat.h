@@ -36,7 +36,7 @@ enum compat_sort { COMPAT_UNSORTED, COMPAT_BY_PRICE, COMPAT_BY_LATENCY };
 
 struct compat_options {
     struct arena *arena;
-    enum compat_gateway of;
+    enum compat_gateway gateway;
     struct slice provider; /* The provider, if the model name has none; may be "". */
     struct slice route;    /* A route to use instead of the model. */
     struct slice user, session, trace;
@@ -49,7 +49,7 @@ struct compat_options {
     const char *unrecorded; /* The header that forbids logging content, or NULL. */
     enum compat_sort sort;  /* How to order each model's providers. */
     struct {
-        bool is_said;
+        bool is_set;
         int64_t input_pusd, output_pusd, request_pusd; /* INT64_MAX if unlimited. */
     } max_price;
     struct compat_names models; /* Fallback models, in order. */
@@ -68,7 +68,7 @@ struct compat_options {
     const char *why;
 };
 
-void compat_options_init(struct compat_options *h, struct arena *a, enum compat_gateway of);
+void compat_options_init(struct compat_options *h, struct arena *a, enum compat_gateway gateway);
 
 /* Maps another gateway's path to Quorate's, such as OpenRouter's /api/v1/models to /v1/models.
  * Returns false if the path is native or unknown. */

@@ -78,7 +78,7 @@ static void body_max_price(struct compat_options *h, yyjson_val *v)
         compat_reject(h, "provider.max_price",
                       "only prompt, completion and request limits are supported");
     }
-    h->max_price.is_said = known > 0;
+    h->max_price.is_set = known > 0;
     h->max_price.input_pusd = body_price(h, input, 6); /* Per million tokens. */
     h->max_price.output_pusd = body_price(h, output, 6);
     h->max_price.request_pusd = body_price(h, request, 12);

@@ -80,7 +80,7 @@ static struct slice compat_full_model(struct req *r, struct compat_options *h)
     if (h->route.n > 0) {
         return h->route;
     }
-    if (h->of == COMPAT_HELICONE) {
+    if (h->gateway == COMPAT_HELICONE) {
         model = compat_model_list(h, model, compat_knows_model, r->view);
     }
     if (h->provider.n == 0 || compat_knows_model(r->view, model)) {
@@ -187,7 +187,7 @@ static void compat_response_headers(void *state, struct headers *h)
     if (b->ignored[0] != 0) {
         headers_add_str(h, "x-quorate-ignored", b->ignored);
     }
-    switch (b->of) {
+    switch (b->gateway) {
     case COMPAT_PORTKEY:
         compat_cache_header(h, "x-portkey-cache-status");
         headers_add(h, SLICE("x-portkey-trace-id"), trace);
@@ -219,7 +219,7 @@ static void compat_cost_headers(void *state, const char *usd, struct headers *h)
 {
     const struct compat_state *s = state;
 
-    if (s->options->of == COMPAT_LITELLM) {
+    if (s->options->gateway == COMPAT_LITELLM) {
         headers_add_str(h, "x-litellm-response-cost", usd);
     }
 }
@@ -238,7 +238,7 @@ static void compat_output(void *state, struct chunkq *doc, enum filter_output pa
     yyjson_doc *json = NULL;
     char *flat;
 
-    if (part != OUTPUT_DOCUMENT || s->options->of != COMPAT_OPENROUTER ||
+    if (part != OUTPUT_DOCUMENT || s->options->gateway != COMPAT_OPENROUTER ||
         (r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES) ||
         !call_is_chat(call_of(r))) {
         return;

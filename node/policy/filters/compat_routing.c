@@ -52,7 +52,7 @@ static bool routing_allows(const struct compat_options *h, const struct route_re
 {
     return (h->only.n == 0 || routing_lists(&h->only, c->provider)) &&
            !routing_lists(&h->ignore, c->provider) &&
-           (!h->max_price.is_said || routing_affords(h, q, c));
+           (!h->max_price.is_set || routing_affords(h, q, c));
 }
 
 static void routing_add(struct req *r, struct compat_options *h, const struct route_request *q,
@@ -137,7 +137,7 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
     size_t slash = slice_find(q->model, '/');
 
     if (h->targets.n + h->models.n + h->order.n + h->only.n + h->ignore.n + h->n_wants == 0 &&
-        !h->exact && !h->max_price.is_said && h->sort == COMPAT_UNSORTED) {
+        !h->exact && !h->max_price.is_set && h->sort == COMPAT_UNSORTED) {
         int rv = route_plan(q, r->arena, &call->plan);
         call->plan.retries_max = h->retries >= 0 ? (unsigned)h->retries : call->plan.retries_max;
         return rv;
@@ -162,9 +162,9 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
         (void)req_fail(r, 400, "invalid_request",
                        "None of the models and providers that the request names can be "
                        "used%s%.*s.",
-                       all.unmet.n > 0        ? ": they lack the label "
-                       : h->max_price.is_said ? " within provider.max_price"
-                                              : "",
+                       all.unmet.n > 0       ? ": they lack the label "
+                       : h->max_price.is_set ? " within provider.max_price"
+                                             : "",
                        SLICE_FMT(all.unmet));
         return Q_EPERM;
     }

@@ -19,8 +19,8 @@
 void guardrails_note_refusal(struct guardrails_state *g, const struct guard_context *c,
                              bool in_response)
 {
-    if (c->by != NULL) {
-        g->by = arena_strdup(g->call->req->arena, guard_rules_name(c->by));
+    if (c->blocked_by != NULL) {
+        g->by = arena_strdup(g->call->req->arena, guard_rules_name(c->blocked_by));
         g->what = arena_strdup(g->call->req->arena, slice_str(c->what));
         g->in_response = in_response;
     }
@@ -31,23 +31,25 @@ static enum step_result guard_refuse(struct guardrails_state *g, const char *whe
 {
     struct req *r = g->call->req;
     const struct guard_context *c = &g->c;
-    struct slice reply = c->by != NULL ? guard_rules_spec(c->by)->answer : SLICE("");
+    struct slice reply =
+        c->blocked_by != NULL ? guard_rules_spec(c->blocked_by)->answer : SLICE("");
 
     metric_inc(METRIC_guard_blocked_total);
     guardrails_note_refusal(g, c, false);
-    if (c->by == NULL) {
+    if (c->blocked_by == NULL) {
         return req_fail(r, 403, "guardrail_blocked",
                         "Guardrails cannot inspect the request: it is nested too deeply or "
                         "is not valid JSON.");
     }
     if (reply.n > 0 && call_is_chat(g->call)) {
-        record_why(r->record, "guardrail %.*s: %s", SLICE_FMT(guard_rules_name(c->by)), c->what);
+        record_why(r->record, "guardrail %.*s: %s", SLICE_FMT(guard_rules_name(c->blocked_by)),
+                   c->what);
         return guardrails_reply(g->call, reply);
     }
     (void)req_fail(r, 403, "guardrail_blocked",
                    "The guardrail %.*s blocked this request: %s in %s. Remove it there, "
                    "or it will be sent again with every turn.",
-                   SLICE_FMT(guard_rules_name(c->by)), c->what,
+                   SLICE_FMT(guard_rules_name(c->blocked_by)), c->what,
                    where[0] != 0 ? where : "the request");
     r->error.param = where[0] != 0 ? arena_strdup(r->arena, slice_str(where)) : NULL;
     r->error.should_retry = 0;
@@ -73,7 +75,7 @@ static bool guard_error_body(void *state, struct buf *out)
     const struct compat_options *compat = compat_filter_options(r);
     struct jsonw w;
 
-    if (g->by == NULL || compat == NULL || compat->of != COMPAT_PORTKEY ||
+    if (g->by == NULL || compat == NULL || compat->gateway != COMPAT_PORTKEY ||
         r->dialect != DIALECT_OPENAI || strcmp(r->error.code, "guardrail_blocked") != 0) {
         return false;
     }
@@ -185,7 +187,7 @@ static bool guard_begin(struct req *r, struct guardrails_state **ret)
         g->call = call_of(r);
         g->c.arena = r->arena;
         g->c.scratch = &r->worker->scratch;
-        g->c.seen = r->worker->seen;
+        g->c.clean = r->worker->seen;
         g->c.n_rules = n;
         memcpy(g->c.rules, found, n * sizeof *found);
         view_mark_key(r->view, r->caller.key, g->c.key);
@@ -236,7 +238,7 @@ static enum step_result guard_check_body(struct guardrails_state *g)
         metric_inc(METRIC_guard_found_total);
     }
     /* Placeholders can only be restored in a complete document. */
-    g->call->buffers_document = g->call->buffers_document || g->c.marks != NULL;
+    g->call->buffers_document = g->call->buffers_document || g->c.placeholders != NULL;
     return next;
 }
 
@@ -282,7 +284,7 @@ static void guard_restore(void *state, struct chunkq *q, enum filter_output part
 {
     struct guardrails_state *g = state;
 
-    if (g->c.marks == NULL) {
+    if (g->c.placeholders == NULL) {
         return;
     }
     if (g->restore == NULL) {
@@ -324,7 +326,7 @@ static enum step_result guard_external_result(struct guardrails_state *g)
         next = req_fail(r, 503, "guardrail_unavailable",
                         "The guardrail %.*s got no verdict from its external check, so the "
                         "request is blocked. Retry later.",
-                        SLICE_FMT(guard_rules_name(c->by)));
+                        SLICE_FMT(guard_rules_name(c->blocked_by)));
         r->error.retry_after_s = 1;
     } else if (is == EXTERNAL_REFUSED) {
         next = guard_refuse(g, "");
@@ -360,7 +362,7 @@ static enum step_result guard_external_run(struct req *r)
     if (g->external != NULL) {
         return STEP_WAIT;
     }
-    return g->c.by != NULL ? guard_refuse(g, "") : STEP_NEXT;
+    return g->c.blocked_by != NULL ? guard_refuse(g, "") : STEP_NEXT;
 }
 
 static void guard_external_cancel(struct req *r)

@@ -109,8 +109,8 @@ static void check_close(struct external_check *c)
 static bool check_refuses(const struct external_check *c)
 {
     return c->form.check->action != SPEC_GUARD_LOG &&
-           (c->verdict.say == EXTERNAL_CHECK_BLOCK ||
-            (c->verdict.say == EXTERNAL_CHECK_ERROR && !c->form.check->open));
+           (c->verdict.outcome == EXTERNAL_CHECK_BLOCK ||
+            (c->verdict.outcome == EXTERNAL_CHECK_ERROR && !c->form.check->open));
 }
 
 /* The last check to finish, or the first to refuse, ends all of them. */
@@ -122,7 +122,7 @@ static void check_over(struct external_check *c, struct external_check_verdict v
     c->over = true;
     c->verdict = v;
     timer_stop(&c->timer);
-    if (v.say == EXTERNAL_CHECK_PASS) {
+    if (v.outcome == EXTERNAL_CHECK_PASS) {
         check_passed(c);
     }
     if (--o->n_open == 0 || check_refuses(c)) {
@@ -137,7 +137,7 @@ static void check_on_response(struct external_check *c, struct slice response)
 
 static void check_on_failure(struct external_check *c)
 {
-    check_over(c, (struct external_check_verdict){.say = EXTERNAL_CHECK_ERROR});
+    check_over(c, (struct external_check_verdict){.outcome = EXTERNAL_CHECK_ERROR});
 }
 
 static void check_on_timer(struct timer *t)
@@ -355,21 +355,21 @@ struct guardrails_external *guardrails_external_start(const struct external_quer
                                                 .stream = call_of(r)->facts->stream};
     loop_task_init(&o->task, external_on_task);
     if (!guard_texts_read(q->kind, q->doc, q->arena, &o->texts)) {
-        q->guard->by = q->guard->rules[0];
+        q->guard->blocked_by = q->guard->rules[0];
         q->guard->what = "cannot be read";
     }
-    for (size_t i = 0; i < q->guard->n_rules && q->guard->by == NULL; i++) {
+    for (size_t i = 0; i < q->guard->n_rules && q->guard->blocked_by == NULL; i++) {
         const struct spec_guardrail *g = guard_rules_spec(q->guard->rules[i]);
         for (size_t k = 0; (g->on & q->side) != 0 && k < g->n_checks; k++) {
             if (spec_check_is_outside(&g->checks[k]) && o->n == CHECKS_MAX) {
-                q->guard->by = q->guard->rules[i]; /* Refuse rather than skip a check. */
+                q->guard->blocked_by = q->guard->rules[i]; /* Refuse rather than skip a check. */
                 q->guard->what = "too many external checks";
             } else if (spec_check_is_outside(&g->checks[k])) {
                 external_add(o, q->guard->rules[i], k);
             }
         }
     }
-    if (o->n == 0 || q->guard->by != NULL) {
+    if (o->n == 0 || q->guard->blocked_by != NULL) {
         mem_free(o);
         return NULL;
     }
@@ -398,13 +398,14 @@ static bool external_merge(const struct guardrails_external *o, const struct ext
 {
     for (size_t i = 0; i < c->form.n; i++) {
         size_t at = c->places[i];
-        if (slice_eq(c->verdict.now[i], o->texts.of[at]) || slice_eq(c->verdict.now[i], now[at])) {
+        if (slice_eq(c->verdict.texts[i], o->texts.of[at]) ||
+            slice_eq(c->verdict.texts[i], now[at])) {
             continue;
         }
         if (!slice_eq(now[at], o->texts.of[at])) {
             return false;
         }
-        now[at] = c->verdict.now[i];
+        now[at] = c->verdict.texts[i];
     }
     return true;
 }
@@ -414,10 +415,10 @@ static void external_note(const struct external_check *c)
     struct record *record = c->owner->query.req->record;
     struct slice name = guard_rules_name(c->rules);
 
-    if (c->verdict.say == EXTERNAL_CHECK_ERROR) {
+    if (c->verdict.outcome == EXTERNAL_CHECK_ERROR) {
         record_why(record, "The guardrail %.*s got no verdict and %s.", SLICE_FMT(name),
                    check_refuses(c) ? "failed closed" : "failed open");
-    } else if (c->verdict.say == EXTERNAL_CHECK_BLOCK) {
+    } else if (c->verdict.outcome == EXTERNAL_CHECK_BLOCK) {
         record_why(record, "The guardrail %.*s: %s.", SLICE_FMT(name), c->verdict.what);
     }
 }
@@ -434,18 +435,18 @@ enum external_verdict guardrails_external_end(struct guardrails_external *o, str
             continue;
         }
         external_note(c);
-        guard->n_found +=
-            c->verdict.say == EXTERNAL_CHECK_BLOCK || c->verdict.say == EXTERNAL_CHECK_MODIFY;
+        guard->n_found += c->verdict.outcome == EXTERNAL_CHECK_BLOCK ||
+                          c->verdict.outcome == EXTERNAL_CHECK_MODIFY;
         if (check_refuses(c)) {
-            is = c->verdict.say == EXTERNAL_CHECK_ERROR ? EXTERNAL_FAILED : EXTERNAL_REFUSED;
-            guard->by = c->rules;
+            is = c->verdict.outcome == EXTERNAL_CHECK_ERROR ? EXTERNAL_FAILED : EXTERNAL_REFUSED;
+            guard->blocked_by = c->rules;
             guard->what = c->verdict.what;
-        } else if (c->verdict.say == EXTERNAL_CHECK_MODIFY &&
+        } else if (c->verdict.outcome == EXTERNAL_CHECK_MODIFY &&
                    c->form.check->action != SPEC_GUARD_LOG) {
             is = EXTERNAL_REWRITTEN;
             if (!external_merge(o, c, now)) {
                 is = EXTERNAL_REFUSED;
-                guard->by = c->rules;
+                guard->blocked_by = c->rules;
                 guard->what = "another guardrail changes the same text";
             }
         }

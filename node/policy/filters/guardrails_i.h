@@ -45,12 +45,12 @@ enum external_verdict { EXTERNAL_ALLOWED, EXTERNAL_REWRITTEN, EXTERNAL_REFUSED, 
 /* Whether any guardrail of @c has an external check for @side. */
 bool guardrails_external_needed(const struct guard_context *c, unsigned side);
 /* Starts all checks at once. Returns NULL if there is no new text, or if the checks cannot be made;
- * then q->guard->by is set. */
+ * then q->guard->blocked_by is set. */
 struct guardrails_external *guardrails_external_start(const struct external_query *q);
 /* Frees @o, which may be NULL. */
 void guardrails_external_cancel(struct guardrails_external *o);
 /* After done(): returns the verdict and frees @o. A rewritten document goes to @out. For a refusal,
- * or a failure of a check that fails closed, guard->by and guard->what are set. */
+ * or a failure of a check that fails closed, guard->blocked_by and guard->what are set. */
 enum external_verdict guardrails_external_end(struct guardrails_external *o, struct buf *out);
 
 #endif /* NODE_POLICY_FILTERS_GUARDRAILS_I_H_ */

@@ -35,10 +35,11 @@ static int guard_stop(struct guard_response *g, int rv)
     }
     return attempt_stop_response(
         a, 403, "guardrail_blocked",
-        c->by == NULL ? "Guardrails cannot inspect the response: it is nested too deeply or "
-                        "too large."
-                      : arena_printf(&a->arena, "The guardrail %.*s blocked the response: %s.",
-                                     SLICE_FMT(guard_rules_name(c->by)), c->what));
+        c->blocked_by == NULL
+            ? "Guardrails cannot inspect the response: it is nested too deeply or "
+              "too large."
+            : arena_printf(&a->arena, "The guardrail %.*s blocked the response: %s.",
+                           SLICE_FMT(guard_rules_name(c->blocked_by)), c->what));
 }
 
 static int guard_on_events(void *state, struct chunkq *events, bool end)
@@ -138,7 +139,7 @@ static bool guard_review(void *state, struct chunkq *rest)
                                  .doc = guard_whole_response(g, rest),
                                  .done = guard_on_reviewed,
                                  .owner = g});
-    if (g->external == NULL && g->c.by != NULL && a->relay.hold_stream) {
+    if (g->external == NULL && g->c.blocked_by != NULL && a->relay.hold_stream) {
         (void)guard_stop(g, Q_EPERM);
         attempt_on_stopped(a);
         return true;
@@ -180,8 +181,8 @@ void guardrails_check_response(struct attempt *a)
     g->attempt = a;
     g->c = request->c;
     g->c.arena = &a->arena;
-    g->c.known = placeholder_copy(g->c.marks, &a->arena);
-    g->c.marks = NULL;
+    g->c.known = placeholder_copy(g->c.placeholders, &a->arena);
+    g->c.placeholders = NULL;
     g->c.n_found = 0;
     chunkq_init(&g->relayed);
     g->flow = guard_inspector_new(&g->c, a->req->dialect, false);

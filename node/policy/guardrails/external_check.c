@@ -75,20 +75,20 @@ static struct external_check_verdict external_read_litellm(const struct external
     struct slice action = json_slice(yyjson_obj_get(root, "action"));
     struct slice reason = json_slice(yyjson_obj_get(root, "blocked_reason"));
     yyjson_val *texts = yyjson_obj_get(root, "texts"), *text;
-    struct external_check_verdict v = {.say = EXTERNAL_CHECK_ERROR};
+    struct external_check_verdict v = {.outcome = EXTERNAL_CHECK_ERROR};
     size_t i, n;
 
     if (slice_eq(action, SLICE("NONE"))) {
-        v.say = EXTERNAL_CHECK_PASS;
+        v.outcome = EXTERNAL_CHECK_PASS;
     } else if (slice_eq(action, SLICE("BLOCKED"))) {
-        v.say = EXTERNAL_CHECK_BLOCK;
+        v.outcome = EXTERNAL_CHECK_BLOCK;
         v.what = arena_strdup(a, slice_of(reason.p, reason.n < REASON_BYTES_MAX ? reason.n : 200));
     } else if (slice_eq(action, SLICE("GUARDRAIL_INTERVENED")) && yyjson_arr_size(texts) == f->n) {
-        v.say = EXTERNAL_CHECK_MODIFY;
-        v.now = arena_zalloc(a, (f->n + 1) * sizeof *v.now);
+        v.outcome = EXTERNAL_CHECK_MODIFY;
+        v.texts = arena_zalloc(a, (f->n + 1) * sizeof *v.texts);
         yyjson_arr_foreach(texts, i, n, text)
         {
-            v.now[i] = arena_slice(a, json_slice(text));
+            v.texts[i] = arena_slice(a, json_slice(text));
         }
     }
     return v;
@@ -143,7 +143,7 @@ static struct external_check_verdict external_read_portkey(const struct external
     yyjson_val *side = yyjson_obj_get(yyjson_obj_get(root, "transformedData"),
                                       external_is_input(f) ? "request" : "response");
     yyjson_val *json = yyjson_obj_get(side, "json");
-    struct external_check_verdict v = {.say = EXTERNAL_CHECK_ERROR};
+    struct external_check_verdict v = {.outcome = EXTERNAL_CHECK_ERROR};
     struct guard_texts now;
     size_t n = 0;
     char *text;
@@ -152,19 +152,20 @@ static struct external_check_verdict external_read_portkey(const struct external
         return v;
     }
     if (!yyjson_get_bool(verdict)) {
-        v.say = EXTERNAL_CHECK_BLOCK;
+        v.outcome = EXTERNAL_CHECK_BLOCK;
         v.what = "rejected by the guardrail service";
         return v;
     }
-    v.say = EXTERNAL_CHECK_PASS;
+    v.outcome = EXTERNAL_CHECK_PASS;
     if (!yyjson_is_obj(json) || f->kind == DOC_EVENT) {
         return v;
     }
     text = yyjson_val_write(json, 0, &n);
-    v.say = text != NULL && guard_texts_read(f->kind, slice_of(text, n), a, &now) && now.n == f->n
-                ? EXTERNAL_CHECK_MODIFY
-                : EXTERNAL_CHECK_ERROR;
-    v.now = now.of;
+    v.outcome =
+        text != NULL && guard_texts_read(f->kind, slice_of(text, n), a, &now) && now.n == f->n
+            ? EXTERNAL_CHECK_MODIFY
+            : EXTERNAL_CHECK_ERROR;
+    v.texts = now.of;
     mem_free(text);
     return v;
 }
@@ -182,11 +183,11 @@ static struct external_check_verdict external_read_openai(const struct external_
                                                           struct arena *a, yyjson_val *root)
 {
     yyjson_val *results = yyjson_obj_get(root, "results"), *result, *key, *score;
-    struct external_check_verdict v = {.say = EXTERNAL_CHECK_PASS};
+    struct external_check_verdict v = {.outcome = EXTERNAL_CHECK_PASS};
     size_t i, n, k, m;
 
     if (yyjson_arr_size(results) == 0) {
-        v.say = EXTERNAL_CHECK_ERROR;
+        v.outcome = EXTERNAL_CHECK_ERROR;
     }
     yyjson_arr_foreach(results, i, n, result)
     {
@@ -196,8 +197,8 @@ static struct external_check_verdict external_read_openai(const struct external_
         /* Otherwise the service's verdict decides. */
         bool by_score = scored && f->check->score >= 0;
         const char *category = NULL;
-        if (!by_score && !judged && v.say == EXTERNAL_CHECK_PASS) {
-            v.say = EXTERNAL_CHECK_ERROR;
+        if (!by_score && !judged && v.outcome == EXTERNAL_CHECK_PASS) {
+            v.outcome = EXTERNAL_CHECK_ERROR;
         }
         yyjson_obj_foreach(yyjson_obj_get(result, "category_scores"), k, m, key, score)
         {
@@ -215,7 +216,7 @@ static struct external_check_verdict external_read_openai(const struct external_
             category = "flagged";
         }
         if (category != NULL) {
-            v.say = EXTERNAL_CHECK_BLOCK;
+            v.outcome = EXTERNAL_CHECK_BLOCK;
             v.what = arena_strdup(a, slice_str(category));
         }
     }
@@ -253,14 +254,14 @@ static struct external_check_verdict external_read_judge(yyjson_val *root)
     yyjson_val *choice = yyjson_arr_get_first(yyjson_obj_get(root, "choices"));
     yyjson_val *message = yyjson_obj_get(choice, "message");
     struct slice reply = slice_trim(json_slice(yyjson_obj_get(message, "content")));
-    struct external_check_verdict v = {.say = EXTERNAL_CHECK_ERROR};
+    struct external_check_verdict v = {.outcome = EXTERNAL_CHECK_ERROR};
 
     if (reply.n >= 3 && slice_ieq(slice_of(reply.p, 3), SLICE("yes"))) {
-        v.say = EXTERNAL_CHECK_BLOCK;
+        v.outcome = EXTERNAL_CHECK_BLOCK;
         v.what = "flagged by the judge model";
     } else if (reply.n >= 2 && slice_ieq(slice_of(reply.p, 2), SLICE("no")) &&
                (reply.n == 2 || strchr(" .,!\n", reply.p[2]) != NULL)) {
-        v.say = EXTERNAL_CHECK_PASS;
+        v.outcome = EXTERNAL_CHECK_PASS;
     }
     return v;
 }
@@ -289,7 +290,7 @@ struct external_check_verdict external_check_read(const struct external_check_re
                                                   struct arena *a, int status,
                                                   struct slice response)
 {
-    struct external_check_verdict v = {.say = EXTERNAL_CHECK_ERROR};
+    struct external_check_verdict v = {.outcome = EXTERNAL_CHECK_ERROR};
     yyjson_doc *doc = NULL;
     yyjson_val *root;
 

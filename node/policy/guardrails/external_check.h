@@ -32,9 +32,9 @@ enum external_check_outcome {
     EXTERNAL_CHECK_ERROR
 };
 struct external_check_verdict {
-    enum external_check_outcome say;
-    const char *what;  /* The reason for a block. */
-    struct slice *now; /* EXTERNAL_CHECK_MODIFY: one replacement for each text. */
+    enum external_check_outcome outcome;
+    const char *what;    /* The reason for a block. */
+    struct slice *texts; /* EXTERNAL_CHECK_MODIFY: one replacement for each text. */
 };
 /* Parses the service's response. An unusable one gives EXTERNAL_CHECK_ERROR. The verdict's strings
  * are allocated in @a. */

@@ -50,7 +50,7 @@ struct guard_inspector *guard_inspector_new(struct guard_context *c, enum dialec
     f->owner = c;
     f->dialect = d;
     f->restore = restore;
-    f->whole = restore && c->marks == NULL ? NULL : inspect_new_text(f);
+    f->whole = restore && c->placeholders == NULL ? NULL : inspect_new_text(f);
     if (f->whole == NULL) {
         mem_free(f);
         return NULL;

@@ -47,14 +47,14 @@ static struct guard_placeholder *placeholder_new(struct arena *a, struct slice n
 
 struct guard_placeholder *placeholder_find(const struct guard_context *c, struct slice name)
 {
-    struct guard_placeholder *root = c->marks;
+    struct guard_placeholder *root = c->placeholders;
 
     return *placeholder_slot(&root, name);
 }
 
 void placeholder_add(struct guard_context *c, struct slice name, struct slice value)
 {
-    struct guard_placeholder **at = placeholder_slot(&c->marks, name);
+    struct guard_placeholder **at = placeholder_slot(&c->placeholders, name);
 
     if (*at == NULL) {
         *at = placeholder_new(c->arena, name, value);

@@ -190,7 +190,7 @@ static bool text_on_match(struct guard_text *t, struct guard_stage *s, const str
     }
     switch (action) {
     case SPEC_GUARD_BLOCK:
-        t->owner->by = s->rules;
+        t->owner->blocked_by = s->rules;
         t->owner->what = f->what;
         return false;
     case SPEC_GUARD_LOG:
@@ -345,7 +345,7 @@ static bool text_match(struct guard_text *t, struct guard_stage *s, bool end, st
     }
     if (!scanner_find(s->patterns, buf_slice(&s->text), *t->owner->scratch, &all)) {
         /* The scan exceeded a limit, so fail closed. */
-        t->owner->by = s->rules;
+        t->owner->blocked_by = s->rules;
         t->owner->what = "text";
         ok = false;
     } else {
@@ -369,7 +369,7 @@ static bool text_count(struct guard_text *t, const struct guard_stage *s, struct
     if (*chars > (uint64_t)s->check->max && !exceeded) {
         t->owner->n_found++;
         if (s->check->action == SPEC_GUARD_BLOCK) {
-            t->owner->by = s->rules;
+            t->owner->blocked_by = s->rules;
             t->owner->what = "too many characters";
             return false;
         }
@@ -389,12 +389,12 @@ static bool text_count_new(struct guard_text *t, struct guard_stage *s, struct b
 static bool text_is_allowed(const struct guard_text *t, const struct schema *schema,
                             struct slice text)
 {
-    struct guard_context c = {.arena = t->owner->arena, .marks = t->owner->known};
+    struct guard_context c = {.arena = t->owner->arena, .placeholders = t->owner->known};
     struct guard_text *restorer;
     struct buf restored;
     bool allowed;
 
-    if (c.marks == NULL) {
+    if (c.placeholders == NULL) {
         return schema_allows(schema, text);
     }
     restorer = guard_text_new_restorer(&c);
@@ -412,7 +412,7 @@ static bool text_schema_failed(struct guard_text *t, const struct guard_stage *s
 {
     t->owner->n_found++;
     if (s->check->action == SPEC_GUARD_BLOCK) {
-        t->owner->by = s->rules;
+        t->owner->blocked_by = s->rules;
         t->owner->what = "does not match the JSON Schema";
     }
     return s->check->action != SPEC_GUARD_BLOCK;
@@ -544,7 +544,7 @@ static bool text_forward_clean(struct guard_text *t, struct slice text, struct b
 
 bool guard_text_check_cached(struct guard_text *t, struct slice text, struct buf *out)
 {
-    struct clean_cache *seen = text.n >= TEXT_CACHED_MIN ? t->owner->seen : NULL;
+    struct clean_cache *seen = text.n >= TEXT_CACHED_MIN ? t->owner->clean : NULL;
     unsigned found = t->owner->n_found;
     struct sip_id id;
     bool ok;

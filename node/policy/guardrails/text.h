@@ -22,13 +22,13 @@ struct guard_context {
     uint8_t key[32];             /* The hash key for placeholder names. */
     struct guard_rules *rules[GUARD_RULES_MAX];
     size_t n_rules;
-    struct clean_cache *seen;        /* The node's cache of clean texts, or NULL. */
-    struct guard_placeholder *marks; /* The placeholders to restore in the response. */
+    struct clean_cache *clean;              /* The node's cache of clean texts, or NULL. */
+    struct guard_placeholder *placeholders; /* The placeholders to restore in the response. */
     struct guard_placeholder
         *known;        /* The placeholders that a schema check resolves before validating. */
     uint64_t chars[2]; /* Characters counted so far, in input and output. */
     /* The guardrail that blocked the request, or NULL, and what it found. */
-    const struct guard_rules *by;
+    const struct guard_rules *blocked_by;
     const char *what;
     unsigned n_found;
 };
@@ -45,7 +45,7 @@ void guard_text_set_json(struct guard_text *t, bool json);
 void guard_text_set_content(struct guard_text *t, bool is_content);
 void guard_text_free(struct guard_text *t); /* NULL is fine. */
 /* Appends to @out what may be forwarded. After @end, the next call starts a new text. Returns false
- * if the text is blocked; c->by is then the guardrail. */
+ * if the text is blocked; c->blocked_by is then the guardrail. */
 bool guard_text_feed(struct guard_text *t, struct slice more, bool end, struct buf *out);
 
 bool guard_text_has_schema(const struct guard_text *t);

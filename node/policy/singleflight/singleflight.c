@@ -85,7 +85,7 @@ static void singleflight_free(struct singleflight *f)
     view_unref(f->view);
     mem_free(f);
     w->n--;
-    w->over(w->arg);
+    w->on_idle(w->arg);
 }
 
 static void singleflight_decide(struct singleflight *f, bool mine)

@@ -26,8 +26,8 @@ struct singleflight_worker {
     struct mailbox *mailbox;
     struct claims *claims; /* Shared by the node; NULL disables single-flight. */
     struct slice name, region;
-    size_t n;                /* Lookups in flight. */
-    void (*over)(void *arg); /* Called when a lookup ends. */
+    size_t n;                   /* Lookups in flight. */
+    void (*on_idle)(void *arg); /* Called when a lookup ends. */
     void *arg;
     struct {
         uint64_t hash, until_ms;

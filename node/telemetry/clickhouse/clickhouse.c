@@ -126,7 +126,7 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
 
     if (a != NULL && status == 0) {
         status = (a->sums ? rowbinary_sums : rowbinary_list)(
-            buf_slice(&k->response), k->response.full, &k->query, &a->answer);
+            buf_slice(&k->response), k->response.full, &k->query, &a->result);
     } else if (status == 0 && k->response.n > 0) {
         LOG_WARN(
             "unexpected response from records.clickhouse; check that it is a ClickHouse server");

@@ -92,7 +92,7 @@ static void helicone_request(struct spans *s, yyjson_val *json, struct row *r)
 int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
 {
     yyjson_val *root, *request, *response, *result, *status, *timing;
-    struct row r = s->like;
+    struct row r = s->defaults;
     struct slice text;
     yyjson_doc *doc;
     uint64_t http = 0;

@@ -7,7 +7,7 @@
 #include "node/telemetry/formats/span.h"
 
 /* Turns {"providerRequest", "providerResponse", "timing"} into one row. Its id, sender and arrival
- * time come from s->like. Returns Q_EPROTO if a part is missing. */
+ * time come from s->defaults. Returns Q_EPROTO if a part is missing. */
 int helicone_read(struct spans *s, struct slice body, struct errmsg *err);
 
 #endif /* NODE_TELEMETRY_FORMATS_HELICONE_H_ */

@@ -130,7 +130,7 @@ static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n
 {
     size_t ahead = n_batch < EVENT_AHEAD_MAX ? n_batch : EVENT_AHEAD_MAX;
 
-    return s->like.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
+    return s->defaults.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
 }
 
 /* Returns NULL, or the reason for rejecting the event. */
@@ -141,14 +141,14 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
         enum row_kind kind;
     } types[] = {{"trace-", ROW_TRACE}, {"span-", ROW_SPAN},   {"generation-", ROW_GENERATION},
                  {"event-", ROW_EVENT}, {"score-", ROW_SCORE}, {"observation-", ROW_SPAN}};
-    struct row r = s->like;
+    struct row r = s->defaults;
 
     r.id = json_slice(yyjson_obj_get(body, "id"));
     if (slice_eq(type, SLICE("sdk-log"))) {
         return NULL;
     }
-    if (r.id.n == 0 && s->like.id.n > 0) {
-        r.id = slice_str(arena_printf(&s->arena, "%.*s-%zu", SLICE_FMT(s->like.id), s->n));
+    if (r.id.n == 0 && s->defaults.id.n > 0) {
+        r.id = slice_str(arena_printf(&s->arena, "%.*s-%zu", SLICE_FMT(s->defaults.id), s->n));
     }
     if (r.id.n == 0 || r.id.n > EVENT_TEXT_MAX) {
         return "expected an id of 1 to 64 bytes";
@@ -264,7 +264,7 @@ int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_i
         const char *why = event_add(s, SLICE("score-create"), root, 1);
         *ret_id = arena_slice(&s->arena, json_slice(yyjson_obj_get(root, "id")));
         if (ret_id->n == 0 && why == NULL) {
-            *ret_id = slice_str(arena_printf(&s->arena, "%.*s-0", SLICE_FMT(s->like.id)));
+            *ret_id = slice_str(arena_printf(&s->arena, "%.*s-0", SLICE_FMT(s->defaults.id)));
         }
         if (why != NULL) {
             errmsg_set(err, "%s", why);

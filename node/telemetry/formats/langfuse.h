@@ -11,7 +11,7 @@
 int langfuse_read_events(struct spans *s, struct slice body, struct buf *response,
                          struct errmsg *err);
 /* Reads one score or a list. *@ret_id is the id of a single score, or "" for a list. A score
- * without an id gets one derived from s->like.id. */
+ * without an id gets one derived from s->defaults.id. */
 int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_id,
                          struct errmsg *err);
 

@@ -150,7 +150,7 @@ static void annotation_one(struct spans *s, yyjson_val *v)
 {
     struct slice note = json_slice(yyjson_obj_get(v, "note"));
     yyjson_val *meta = yyjson_obj_get(v, "metadata");
-    struct row r = s->like;
+    struct row r = s->defaults;
     size_t n = 0;
     char *json;
 

@@ -55,9 +55,9 @@ struct span_found {
     size_t rank[SPAN_FIELD_N_];
 };
 
-void spans_begin(struct spans *s, struct buf *rows, const struct row *like)
+void spans_begin(struct spans *s, struct buf *rows, const struct row *defaults)
 {
-    *s = (struct spans){.rows = rows, .like = *like};
+    *s = (struct spans){.rows = rows, .defaults = *defaults};
     arena_init(&s->arena, NULL);
     s->span = arena_alloc(&s->arena, sizeof *s->span);
     s->resource = arena_alloc(&s->arena, sizeof *s->resource);
@@ -487,7 +487,7 @@ bool span_is_id(struct slice id)
 void spans_add(struct spans *s, const struct span *span)
 {
     struct span_found f = {.v = {NULL}};
-    struct row r = s->like;
+    struct row r = s->defaults;
     struct jsonw w;
 
     if (!span_is_id(span->trace) || !span_is_id(span->id)) {

@@ -32,7 +32,7 @@ struct span {
 struct spans {
     struct arena arena; /* Holds the parsed values. */
     struct buf *rows;
-    struct row like;       /* The template for each row: node, team, key and seen_us. */
+    struct row defaults;   /* The template for each row: node, team, key and seen_us. */
     struct span *span;     /* The span being read. */
     struct span *resource; /* The attributes of the sending application. */
     struct slice scope;
@@ -44,7 +44,7 @@ struct spans {
         size_t n;
     } problems[SPANS_PROBLEMS_MAX];
 };
-void spans_begin(struct spans *s, struct buf *rows, const struct row *like);
+void spans_begin(struct spans *s, struct buf *rows, const struct row *defaults);
 void spans_end(struct spans *s);
 /* Adds a row for @span, or rejects it. */
 void spans_add(struct spans *s, const struct span *span);

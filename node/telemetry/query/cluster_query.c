@@ -33,8 +33,8 @@ static void cluster_query_list_missing(struct cluster_query *f)
 
 static void cluster_query_merge_page(struct cluster_query *f)
 {
-    struct slice results[MEMBERS_MAX + 2] = {buf_slice(&f->local.answer),
-                                             buf_slice(&f->archive.answer)};
+    struct slice results[MEMBERS_MAX + 2] = {buf_slice(&f->local.result),
+                                             buf_slice(&f->archive.result)};
 
     for (size_t i = 0; i < f->n; i++) {
         results[i + 2] = buf_slice(&f->nodes[i].result);
@@ -45,12 +45,12 @@ static void cluster_query_merge_page(struct cluster_query *f)
 static void cluster_query_merge_sums(struct cluster_query *f)
 {
     struct sums_result results[MEMBERS_MAX + 1] = {
-        {slice_str(f->by->node), buf_slice(&f->local.answer)}};
+        {slice_str(f->by->node), buf_slice(&f->local.result)}};
 
     for (size_t i = 0; i < f->n; i++) {
         results[i + 1] = (struct sums_result){f->nodes[i].name, buf_slice(&f->nodes[i].result)};
     }
-    sums_merge(f->sums, results, f->n + 1, buf_slice(&f->archive.answer));
+    sums_merge(f->sums, results, f->n + 1, buf_slice(&f->archive.result));
 }
 
 static void cluster_query_part_done(struct cluster_query *f)
@@ -153,9 +153,9 @@ void cluster_query_end(struct cluster_query *f)
     for (size_t i = 0; i < f->n; i++) {
         buf_deinit(&f->nodes[i].result);
     }
-    buf_deinit(&f->archive.answer);
+    buf_deinit(&f->archive.result);
     buf_deinit(&f->archive.query);
-    buf_deinit(&f->local.answer);
+    buf_deinit(&f->local.result);
     buf_deinit(&f->local.query);
     arena_deinit(&f->arena);
 }

@@ -216,9 +216,9 @@ static void replication_found(struct records_query *a)
     struct replication_in *s = CONTAINER_OF(a, struct replication_in, ask);
 
     consensus_answer(s->owner->consensus, &s->from, a->status,
-                     a->status == 0 ? buf_slice(&a->answer) : SLICE(""));
+                     a->status == 0 ? buf_slice(&a->result) : SLICE(""));
     buf_deinit(&a->query);
-    buf_deinit(&a->answer);
+    buf_deinit(&a->result);
     mem_free(s);
 }
 

@@ -397,8 +397,8 @@ static void records_on_add(struct letter *l)
     struct records *r = m->records;
 
     atomic_fetch_sub(&r->waiting_bytes, m->rows.n);
-    if (r->cfg.told != NULL) {
-        r->cfg.told(r->cfg.told_arg, buf_slice(&m->rows));
+    if (r->cfg.on_rows != NULL) {
+        r->cfg.on_rows(r->cfg.on_rows_arg, buf_slice(&m->rows));
     }
     gather_add(r, buf_slice(&m->rows));
     buf_deinit(&m->rows);

@@ -34,7 +34,7 @@ struct records_archive {
     const char *name;
     void (*start)(struct records_archive *a, struct records *r, struct loop *l);
     /* Must lead to records_query_done(). */
-    void (*ask)(struct records_archive *a, struct records_query *ask);
+    void (*query)(struct records_archive *a, struct records_query *q);
     void (*stop)(struct records_archive *a); /* Cancels queries and releases the loop. */
 };
 struct records_cfg {
@@ -50,8 +50,8 @@ struct records_cfg {
     void *arg;
     struct records_archive *archive; /* May be NULL. */
     /* Observes this node's own rows as they arrive. May be NULL. Thread: records. */
-    void (*told)(void *arg, struct slice rows);
-    void *told_arg;
+    void (*on_rows)(void *arg, struct slice rows);
+    void *on_rows_arg;
 };
 /* If the directory cannot be opened, that is retried every 30 s. */
 struct records *records_start(const struct records_cfg *cfg);
@@ -89,7 +89,7 @@ struct search;
 struct records_query {
     struct letter letter;
     struct buf query; /* The text for query_read(). The caller frees both buffers. */
-    struct buf answer;
+    struct buf result;
     bool sums, to_archive;
     struct mailbox *reply;
     void (*done)(struct records_query *a); /* Called on the loop of `reply`. */

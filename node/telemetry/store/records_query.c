@@ -17,7 +17,7 @@ void records_query_done(struct records_query *a, int status)
 {
     a->status = status;
     if (a->search != NULL) {
-        search_result(a->search, &a->answer);
+        search_result(a->search, &a->result);
         search_free(a->search);
     }
     a->search = NULL;
@@ -32,7 +32,7 @@ static void records_on_query(struct letter *l)
     struct records *r = a->records;
 
     if (a->to_archive && !r->closing) {
-        r->cfg.archive->ask(r->cfg.archive, a);
+        r->cfg.archive->query(r->cfg.archive, a);
         return;
     }
     if (a->search == NULL) {
@@ -68,7 +68,7 @@ void records_query_init(struct records_query *a, struct slice query, struct mail
     *a = (struct records_query){.reply = reply, .done = done};
     buf_init(&a->query, query.n + 1);
     buf_add_slice(&a->query, query);
-    buf_init(&a->answer, RECORDS_RESULT_BYTES);
+    buf_init(&a->result, RECORDS_RESULT_BYTES);
 }
 
 void records_query(struct records *r, struct records_query *a)

@@ -404,7 +404,7 @@ static void test_many_values_are_restored(void **state)
     assert_true(guard_text_feed(d.text, buf_slice(&original), true, &sent));
     assert_true(guard_text_feed(restorer, buf_slice(&sent), true, &back));
     assert_true(slice_eq(buf_slice(&back), buf_slice(&original)));
-    assert_in_range(depth_of(d.c.marks), 13, 26); /* Lookups stay logarithmic. */
+    assert_in_range(depth_of(d.c.placeholders), 13, 26); /* Lookups stay logarithmic. */
     guard_text_free(restorer);
     buf_deinit(&original);
     buf_deinit(&sent);
@@ -429,7 +429,7 @@ static void test_clean_texts_are_scanned_once(void **state)
         struct fixture d;
         (void)snprintf(json, sizeof json, spec, max);
         fixture_init(&d, json, SPEC_ON_INPUT);
-        d.c.seen = seen;
+        d.c.clean = seen;
         for (size_t i = 0; i < ARRAY_LEN(turns); i++) {
             struct buf b;
             bool ok;

@@ -141,7 +141,7 @@ static uint64_t count(size_t from, size_t to, const char *query, bool partial)
         queries[i].sums = true;
         records_query(w.nodes[i], &queries[i]);
         until_more(&w.n_replies);
-        results[i].written = buf_slice(&queries[i].answer);
+        results[i].written = buf_slice(&queries[i].result);
     }
     sums_init(&all, 0, 0);
     sums_merge(&all, results + from, to - from + 1, SLICE(""));
@@ -151,7 +151,7 @@ static uint64_t count(size_t from, size_t to, const char *query, bool partial)
     sums_deinit(&all);
     for (size_t i = from; i <= to; i++) {
         buf_deinit(&queries[i].query);
-        buf_deinit(&queries[i].answer);
+        buf_deinit(&queries[i].result);
     }
     return n;
 }
