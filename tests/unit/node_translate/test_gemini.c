@@ -245,12 +245,31 @@ static void test_responses(void **state)
     }
 }
 
+#define IMAGE                                                                                    \
+    "{\"candidates\":[{\"content\":{\"parts\":[{\"inlineData\":{\"mimeType\":\"image/\\\"png\"," \
+    "\"data\":\"QQ\\n\\\\==\"}}]},\"finishReason\":\"STOP\"}]}"
+
+static void test_an_image_url_is_escaped(void **state)
+{
+    struct response_case c = {.client = DIALECT_OPENAI,
+                              .provider = DIALECT_GEMINI,
+                              .input = IMAGE,
+                              .expected = {"{\"url\":\"data:image/\\\"png;base64,QQ\\n\\\\==\"}"}};
+
+    (void)state;
+    response_check(&c);
+    c.stream = true;
+    c.input = "data: " IMAGE "\r\n\r\n";
+    response_check(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests),
         cmocka_unit_test(test_refused),
         cmocka_unit_test(test_responses),
+        cmocka_unit_test(test_an_image_url_is_escaped),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -178,19 +178,24 @@ static void openai_encode_call(struct translate *t, const struct emit_event *s)
 
 static void openai_image(struct jsonw *w, struct slice mime, struct slice base64)
 {
+    struct buf url;
+
+    buf_init(&url, sizeof "data:;base64," + mime.n + base64.n);
+    buf_add_str(&url, "data:");
+    buf_add_slice(&url, mime);
+    buf_add_str(&url, ";base64,");
+    buf_add_slice(&url, base64);
     jsonw_key(w, "images"); /* This is OpenRouter's extension; OpenAI has no equivalent. */
     jsonw_arr(w);
     jsonw_obj(w);
     jsonw_kstr(w, "type", "image_url");
     jsonw_key(w, "image_url");
     jsonw_obj(w);
-    jsonw_key(w, "url");
-    buf_printf(w->out, "\"data:%.*s;base64,", SLICE_FMT(mime));
-    buf_add_slice(w->out, base64);
-    buf_add_str(w->out, "\"");
+    jsonw_kslice(w, "url", buf_slice(&url));
     jsonw_obj_end(w);
     jsonw_obj_end(w);
     jsonw_arr_end(w);
+    buf_deinit(&url);
 }
 
 static void openai_call_delta(struct jsonw *w, bool custom, struct slice text)
