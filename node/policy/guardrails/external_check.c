@@ -69,6 +69,17 @@ static void external_write_litellm(const struct external_check_request *f, struc
     jsonw_raw(w, SLICE("{}"));
 }
 
+/* Shortens @reason to at most REASON_BYTES_MAX without splitting a UTF-8 character. */
+static struct slice external_cut_reason(struct slice reason)
+{
+    size_t n = reason.n < REASON_BYTES_MAX ? reason.n : REASON_BYTES_MAX;
+
+    while (n > 0 && n < reason.n && ((unsigned char)reason.p[n] & 0xc0) == 0x80) {
+        n--;
+    }
+    return slice_of(reason.p, n);
+}
+
 static struct external_check_verdict external_read_litellm(const struct external_check_request *f,
                                                            struct arena *a, yyjson_val *root)
 {
@@ -82,7 +93,7 @@ static struct external_check_verdict external_read_litellm(const struct external
         v.outcome = EXTERNAL_CHECK_PASS;
     } else if (slice_eq(action, SLICE("BLOCKED"))) {
         v.outcome = EXTERNAL_CHECK_BLOCK;
-        v.what = arena_strdup(a, slice_of(reason.p, reason.n < REASON_BYTES_MAX ? reason.n : 200));
+        v.what = arena_strdup(a, external_cut_reason(reason));
     } else if (slice_eq(action, SLICE("GUARDRAIL_INTERVENED")) && yyjson_arr_size(texts) == f->n) {
         v.outcome = EXTERNAL_CHECK_MODIFY;
         v.texts = arena_zalloc(a, (f->n + 1) * sizeof *v.texts);
