@@ -10,7 +10,7 @@
 #include "node/policy/guardrails/text.h"
 
 /* Checks the texts of a request. If any is changed, the new body is appended to @out. Returns
- * Q_EPERM if the request is blocked; c->blocked_by is then the guardrail and @where the location. */
+ * Q_EPERM if the request is blocked; c->blocked_by is the guardrail and @where the location. */
 int inspect_request(struct guard_context *c, struct slice body, struct buf *out, char where[64]);
 
 struct guard_inspector;
