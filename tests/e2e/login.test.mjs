@@ -177,7 +177,7 @@ test("the gateway accepts a JWT whose group a key names, under that key's routes
 
 test('the gateway refuses the JWTs of a login that has ended', async () => {
   const of = (name, ago) => sign({ email: `${name}@corp.example`, groups: ['blues', 'staff'], iat: ago && now() - ago, exp: now() + 600 });
-  const ends = (token) => cluster.until('it is refused', async () => /^401.*has been ended/.test(await chat(token)));
+  const ends = (token) => cluster.until('it is refused', async () => /^401.*was logged out/.test(await chat(token)));
   const [older, newer] = await Promise.all([of('dora', 10), of('dora', 5)]);
   assert.match(await chat(older), /^200/);
   await ask(older, 'logout', 'POST');

@@ -215,7 +215,7 @@ test('a stream is metered where the provider stops billing; a request is clamped
   let text = '';
   await assert.rejects(async () => {
     for await (const c of await w.openai(metered).chat.completions.create({ ...whole, stream: true }, { headers: { 'x-quorate-metadata': '{"sim_output_tokens":"2000","sim_chunks":"400","sim_chunk_ms":"2"}' } })) text += c.choices[0]?.delta?.content ?? '';
-  }, (e) => /budget is used up/.test(e.message));
+  }, (e) => /budget is exhausted, so the response was cut off/.test(e.message));
   assert.ok(text.length > 1000, `only ${text.length} bytes came`);
   await w.cluster.until('all is settled', async () => {
     const s = await w.cluster.admin('GET', 'budgets/metered/status');
