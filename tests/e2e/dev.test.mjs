@@ -70,7 +70,7 @@ test('it answers by the line that it prints, keeps a budget, and goes on where i
   assert.equal(s.QUORATE_GATEWAYS, `http://127.0.0.1:${base}`);
   assert.equal(s.QUORATE_ENDPOINT, `http://127.0.0.1:${base + 1}`);
   for (const shown of [s.QUORATE_GATEWAYS, s.QUORATE_ENDPOINT, s.QUORATE_TOKEN_FILE, s.QUORATE_KEY, dir]) assert.ok(first.out.includes(shown), shown);
-  const line = first.out.slice(first.out.indexOf('\ncurl '), first.out.indexOf('\nCtrl-C'));
+  const line = first.out.slice(first.out.indexOf('\ncurl '), first.out.indexOf('\nPress Ctrl-C'));
   assert.match((await exec('bash', ['-c', line])).stdout, /"chat.completion"/);
   for (const f of fs.readdirSync(dir)) assert.equal(fs.statSync(path.join(dir, f)).mode & 0o077, 0, f);
 

@@ -27,7 +27,7 @@ async function world(t, limits, { provider = {}, more = [] } = {}) {
       fetch(`${cluster.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${k}` } }))));
     return all.every((r) => r.status === 200);
   });
-  return { cluster, stamps, keys };
+  return { t, cluster, stamps, keys };
 }
 
 function ask({ cluster }, node, key, { ms = 0, tokens = 1, maxTokens = 10, model = 'p/m', headers } = {}) {
@@ -41,7 +41,7 @@ function load(w, nodes, key, { clients = 8, pauseMs = 10, ...request } = {}) {
   const counts = {};
   let stop = false;
   const all = nodes.flatMap((node) => Array.from({ length: clients }, async () => {
-    while (!stop) {
+    while (!stop && !w.t.signal.aborted) {
       const r = await ask(w, node, key, request).catch(() => null);
       const text = r ? await r.text() : '';
       const code = !r ? 'broken' : r.status === 200 ? '200' : `${r.status} ${JSON.parse(text).error.code}`;
@@ -129,6 +129,7 @@ test('ten seconds without a leader: ample budgets refuse nobody, static keeps it
   const from = nowMs();
   const l = load(w, [stays], w.keys.s, { clients: 4 }), budget = load(w, [stays], w.keys.b, { clients: 2, ms: 20, tokens: 1000, maxTokens: 1000 });
   await sleep(10000);
+  await w.cluster.until('more than 100 requests are served from the budget', async () => budget.counts[200] > 100);
   const counts = await l.stop(), spent = await budget.stop();
   const to = nowMs();
   console.log('of the budget', spent);
@@ -136,7 +137,7 @@ test('ten seconds without a leader: ample budgets refuse nobody, static keeps it
   assert.ok(spent[200] > 100);
   const { seen } = await w.stamps.read();
   const alone = seen.filter((x) => x.asked >= from && x.tokens < 1000);
-  console.log('without a leader', alone.length, 'in 10 s', counts);
+  console.log('without a leader', alone.length, 'in', Math.round(to - from), 'ms', counts);
   assert.ok(mostInWindow(alone, 1000) <= 4, 'no more than the floor'); // 30 % of 40, of three nodes.
   const stamps = [from, ...alone.map((x) => x.came), to];
   assert.ok(stamps.every((at, i) => i === 0 || at - stamps[i - 1] < 3000), 'it goes on all the time');

@@ -31,7 +31,7 @@ async function world(t, options) {
     const all = await Promise.all(gateways.map((g) => fetch(`${g.url}/v1/models`, { headers: { authorization: `Bearer ${key}` } })));
     return all.every((r) => r.status === 200);
   });
-  return { cluster, bill, key, gateways };
+  return { t, cluster, bill, key, gateways };
 }
 
 // bill <= spent + held + presumed <= 1 USD; the bill is read first: it only grows.
@@ -46,7 +46,7 @@ async function checkOnce({ cluster, bill }, seen) {
 }
 
 async function watch(w, seen, done) {
-  while (!done()) {
+  while (!done() && !w.t.signal.aborted) {
     await checkOnce(w, seen);
     await new Promise((ok) => setTimeout(ok, 30));
   }

@@ -141,7 +141,7 @@ test('a wrong unit is corrected at once while nothing is spent; then the reason 
   await c.until('the node knows', async () => (await quota(c, secret)).body.budgets[0]?.unit === 'requests');
   for (const status of [200, 200, 429]) assert.equal((await ask(c, secret)).status, status);
   await c.until('both are counted', async () => (await c.admin('GET', 'budgets/b/status')).spent === '2');
-  assert.match(await put('usd'), /spec\.unit: 2 requests are counted as spent/);
+  assert.match(await put('usd'), /spec\.unit: cannot change while 2 requests are spent/);
 });
 
 test('more budgets or rates than a request can be under: the operator is told, and nobody to retry', { timeout: 120000 }, async (t) => {

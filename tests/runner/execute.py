@@ -22,6 +22,7 @@ from results import Count, judge
 FIRST_PORT, PORTS_PER_SLOT, SLOTS_MAX = 10100, 200, 9
 # Compilers and linters yield to tests that measure time, but still advance on a busy machine.
 COMPUTING_NICENESS = 5
+PRIORITY_NICENESS = -10
 GRACE_SECONDS = 10
 ISOLATE = ["unshare", "--net", "--mount", str(Path(__file__).resolve().parent / "isolate")]
 # A step without network access gets only these variables, so no credential or proxy reaches third-party programs.
@@ -108,6 +109,8 @@ class Execution:
             command = [*ISOLATE, *command]
         if self.step.pool == "computing":
             command = ["nice", "-n", str(COMPUTING_NICENESS), *command]
+        elif self.step.priority and os.geteuid() == 0:
+            command = ["nice", "-n", str(PRIORITY_NICENESS), *command]
         return command
 
     def copy_output(self, pipe: IO[bytes]) -> None:

@@ -23,6 +23,7 @@ class Step:
     result: str = "count"
     slow: bool = False
     network: bool = False
+    priority: bool = False
     timeout: int = 600
 
 

@@ -1,6 +1,7 @@
 // Clients that hammer all gateways and count what they are told. Each has a gateway of its own (so that a slow one does not gather
 // them all), and goes to the next for one request when that one broke.
-export function startLoad({ gateways, key, clients, model = 'bill/m', maxTokens = 50, abortShare = 0.1, paused = () => false }) {
+// The load ends with the test `t` at the latest, so that a failure does not slow down the tests after it.
+export function startLoad({ t, gateways, key, clients, model = 'bill/m', maxTokens = 50, abortShare = 0.1, paused = () => false }) {
   const counts = {};
   const late = [];
   const sent = Object.fromEntries(gateways.map((g) => [g.name, []])); // When requests went where.
@@ -41,7 +42,7 @@ export function startLoad({ gateways, key, clients, model = 'bill/m', maxTokens 
 
   const all = Array.from({ length: clients }, async (_, i) => {
     let well = true;
-    for (let n = 0; !stop; n++) {
+    for (let n = 0; !stop && !t.signal.aborted; n++) {
       if (paused()) await new Promise((ok) => setTimeout(ok, 20));
       else well = await one(i, n, !well);
     }
