@@ -146,9 +146,11 @@ function(q_executable name)
     endif()
 endfunction()
 
-# q_test(NAME SOURCES file... [LINKS target...] [TIMEOUT seconds])
+# q_test(NAME SOURCES file... [LINKS target...] [LONG])
+# A test that takes more than a few seconds is LONG, which moves it from script/test's step `unit`
+# to `unit-long`. The timeouts only end a hung test, so they allow for a slow and busy machine.
 function(q_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 arg "" "TIMEOUT" "SOURCES;LINKS")
+    cmake_parse_arguments(PARSE_ARGV 1 arg "LONG" "" "SOURCES;LINKS")
     q_links_exist(test_${name} ok ${arg_LINKS})
     if(NOT ok)
         return()
@@ -157,12 +159,11 @@ function(q_test name)
     target_link_libraries(test_${name} PRIVATE q_options ${arg_LINKS} q::cmocka)
     set_target_properties(test_${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY
                                                   ${PROJECT_BINARY_DIR}/tests)
-    if(NOT arg_TIMEOUT)
-        set(arg_TIMEOUT 120)
-    endif()
     add_test(NAME ${name} COMMAND test_${name} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    set_tests_properties(${name} PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS unit ENVIRONMENT
-                                            "${Q_TEST_ENVIRONMENT}")
+    set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS unit ENVIRONMENT "${Q_TEST_ENVIRONMENT}")
+    if(arg_LONG)
+        set_tests_properties(${name} PROPERTIES TIMEOUT 1200 LABELS unit-long)
+    endif()
 endfunction()
 
 # q_fuzz(NAME [JSON] SOURCES file... [LINKS target...]). JSON: the inputs contain JSON, which

@@ -212,7 +212,8 @@ static void add_mutated_string(struct buf *out, struct slice string)
     n = LLVMFuzzerMutate(bytes, n, n + WORD_BYTES_MAX);
     buf_add_u8(out, '"');
     for (size_t i = 0; i < n; i++) {
-        if (bytes[i] == '\\' && i + 1 < n && memchr("\"\\nrtu", bytes[i + 1], 6) != NULL) {
+        if (bytes[i] == '\\' && i + 1 < n && bytes[i + 1] != 0 &&
+            strchr("\"\\nrtu", bytes[i + 1]) != NULL) {
             buf_add(out, &bytes[i++], 2);
         } else if (bytes[i] >= ' ' && bytes[i] <= '~' && bytes[i] != '"' && bytes[i] != '\\') {
             buf_add_u8(out, bytes[i]);

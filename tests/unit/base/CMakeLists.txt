@@ -1,7 +1,7 @@
 q_test(base_text SOURCES test_text.c LINKS base)
 q_test(base_encode SOURCES test_encode.c LINKS base)
 q_test(base_memory SOURCES test_memory.c LINKS base)
-q_test(base_tz SOURCES test_tz.c LINKS base)
+q_test(base_tz LONG SOURCES test_tz.c LINKS base)
 q_test(base_json SOURCES test_json.c LINKS base)
 q_test(base_yaml SOURCES test_yaml.c LINKS base)
 q_test(base_process SOURCES test_process.c LINKS base)

@@ -1,7 +1,7 @@
 q_test(api_advice SOURCES test_advice.c ../raft_state/kit.c LINKS node_admin)
 q_test(api_level SOURCES test_level.c ../raft_state/kit.c LINKS node_admin)
 q_test(api_reword SOURCES test_reword.c LINKS node_admin)
-q_test(api_usage_found SOURCES test_usage_found.c LINKS node_admin)
+q_test(api_usage_found LONG SOURCES test_usage_found.c LINKS node_admin)
 q_test(api_docs SOURCES test_docs.c LINKS node_store)
 if(TARGET test_api_docs)
     target_compile_definitions(test_api_docs PRIVATE DOCS_DIR="${PROJECT_SOURCE_DIR}/docs")

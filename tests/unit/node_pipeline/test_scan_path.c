@@ -85,7 +85,7 @@ static void test_refused(void **state)
 {
     static const char *const bad[][2] = {
         {"{}", "`contents` must be an array"},
-        {"{\"generationConfig\":{},\"generation_config\":{}," TURNS "}", "given once"},
+        {"{\"generationConfig\":{},\"generation_config\":{}," TURNS "}", "given only once"},
         {"{\"generationConfig\":{\"maxOutputTokens\":1,\"max_output_tokens\":2}," TURNS "}",
          "`maxOutputTokens` must be given once"},
         {"{\"generationConfig\":{\"maxOutputTokens\":-1}," TURNS "}", "must be a whole number"},
