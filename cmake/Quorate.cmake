@@ -147,7 +147,7 @@ function(q_executable name)
 endfunction()
 
 # q_test(NAME SOURCES file... [LINKS target...] [LONG])
-# A test that takes more than a few seconds is LONG, which moves it from script/test's step `unit`
+# A test that takes more than two seconds is LONG, which moves it from script/test's step `unit`
 # to `unit-long`. The timeouts only end a hung test, so they allow for a slow and busy machine.
 function(q_test name)
     cmake_parse_arguments(PARSE_ARGV 1 arg "LONG" "" "SOURCES;LINKS")

@@ -1,5 +1,5 @@
 q_test(node_cache SOURCES test_cache.c LINKS node_cache)
-q_test(node_cache_key SOURCES test_key.c LINKS node_cache)
+q_test(node_cache_key LONG SOURCES test_key.c LINKS node_cache)
 q_test(node_claims SOURCES test_claims.c LINKS node_singleflight)
 q_test(node_equivalence SOURCES test_equivalence.c LINKS node_cache)
-q_test(node_disk_cache SOURCES test_disk_cache.c LINKS node_cache)
+q_test(node_disk_cache LONG SOURCES test_disk_cache.c LINKS node_cache)
