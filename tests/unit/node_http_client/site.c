@@ -328,6 +328,37 @@ static struct tls_ctx *site_tls(const struct tls_ctx_cfg *cfg)
     return ctx;
 }
 
+/* The site's clock follows real time, but a stall of this process counts as one short step. A busy
+ * machine therefore cannot make a deadline expire before the exchange has reached its stage. The
+ * ticker reads the clock often enough that ordinary waiting counts in full. */
+#define SITE_STEP_MAX_US 10000
+#define SITE_TICK_MS     LOOP_TICK_MS
+
+static uint64_t site_mono_us(struct clock *c)
+{
+    static uint64_t real_us, now_us = 1000000;
+    const uint64_t step_us = clock_mono_us(clock_system()) - real_us;
+
+    (void)c;
+    real_us += step_us;
+    now_us += step_us < SITE_STEP_MAX_US ? step_us : SITE_STEP_MAX_US;
+    return now_us;
+}
+
+static int64_t site_wall_ms(struct clock *c)
+{
+    (void)c;
+    return clock_wall_ms(clock_system());
+}
+
+static const struct clock_ops site_clock_ops = {site_mono_us, site_wall_ms};
+static struct clock site_clock = {&site_clock_ops};
+
+static void site_on_tick(struct timer *t)
+{
+    timer_start(t, SITE_TICK_MS);
+}
+
 void site_init(struct site *w, const char *alpn, bool h2)
 {
     const struct tls_ctx_cfg site = {.server = true,
@@ -337,7 +368,7 @@ void site_init(struct site *w, const char *alpn, bool h2)
     const struct tls_ctx_cfg trust = {.ca_file = NET_CERTS_DIR "/ca.pem"};
     struct errmsg err = {""};
 
-    *w = (struct site){.loop = loop_new(clock_system()), .plain_h2 = h2};
+    *w = (struct site){.loop = loop_new(&site_clock), .plain_h2 = h2};
     list_init(&w->conns);
     if (alpn != NULL) {
         w->tls = site_tls(&site);
@@ -350,6 +381,8 @@ void site_init(struct site *w, const char *alpn, bool h2)
     w->upstream = upstream_new(w->loop);
     timer_init(&w->watchdog, w->loop, site_on_watchdog);
     timer_init(&w->later, w->loop, site_on_later);
+    timer_init(&w->ticker, w->loop, site_on_tick);
+    timer_start(&w->ticker, SITE_TICK_MS);
 }
 
 static void site_on_upstream_closed(void *arg)
@@ -374,6 +407,7 @@ void site_deinit(struct site *w)
     listener_close(w->listener);
     timer_stop(&w->watchdog);
     timer_stop(&w->later);
+    timer_stop(&w->ticker);
     loop_run(w->loop);
     assert_true(list_empty(&w->conns));
     loop_free(w->loop);

@@ -71,7 +71,7 @@ struct site {
                      const uint8_t *p, size_t n); /* h2, after it was looked at. */
     struct upstream *upstream;
     int pending; /* Fetches that have not ended. */
-    struct timer watchdog;
+    struct timer watchdog, ticker;
     struct timer later;
     void (*on_later)(struct site *w);
     void *arg;
