@@ -40,7 +40,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
         row_json(w, row, content);
         return;
     }
-    r.input = r.why = r.events = r.links = SLICE("");
+    r.input = r.why = r.events = r.links = r.failures = r.findings = r.details = SLICE("");
     r.output = is_figure ? r.output : SLICE("");
     r.meta = r.kind == ROW_REQUEST && r.source.n == 0 && (r.flags & PAIRING_JOINED) == 0
                  ? r.meta

@@ -40,6 +40,7 @@ static void attempt_error_set(struct attempt *a, int http, const char *code, cha
                                           .should_retry = -1,
                                           .logged = true};
     record_why(r->record, "%.*s: %s", SLICE_FMT(a->candidate.provider->name), why);
+    attempt_record_failure(a, code, why);
 }
 
 void attempt_error(struct attempt *a, int http, const char *code, const char *fmt, ...)

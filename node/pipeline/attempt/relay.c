@@ -152,6 +152,7 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
                                     .n_events = translate_events(a->translation.translator)};
 
     record_why(a->req->record, "%s", message);
+    attempt_record_failure(a, code, message);
     (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
     if (a->stream) {
         call_abort_stream(a->call, &e, SLICE(""));
@@ -426,10 +427,7 @@ static void attempt_end_stream(struct attempt *a)
 
     if (failed) {
         attempt_read_error_event(a);
-        record_why(a->req->record, "%.*s ended its stream with an error%s.",
-                   SLICE_FMT(a->candidate.provider->name), attempt_error_quote(a));
-        (void)slice_copy_str(SLICE("upstream_bad_response"), a->req->record->code,
-                             sizeof a->req->record->code);
+        attempt_record_stream_error(a);
     }
     attempt_record_left_out(a);
     attempt_settle(a, attempt_end_charge(a), failed);

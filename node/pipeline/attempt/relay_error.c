@@ -14,6 +14,9 @@ static void attempt_forward_error(struct attempt *a, int status, struct slice bo
                status, attempt_error_quote(a));
     (void)snprintf(code, sizeof code, "upstream_%d", status);
     (void)slice_copy_str(slice_str(code), a->req->record->code, sizeof a->req->record->code);
+    attempt_record_failure(
+        a, code,
+        arena_printf(&a->arena, "it returned status %d%s", status, attempt_error_quote(a)));
     if (a->upstream.verdict != PROVIDER_CLIENT_ERROR && a->upstream.verdict != PROVIDER_TOO_LONG &&
         a->upstream.verdict != PROVIDER_FILTERED) {
         failover_give_up(a->call);

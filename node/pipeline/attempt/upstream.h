@@ -79,6 +79,11 @@ struct slice attempt_read_error(struct attempt *a);
 void attempt_read_error_event(struct attempt *a);
 /* Returns ": " and the start of the provider's message for a record, or an empty string. */
 const char *attempt_error_quote(struct attempt *a);
+/* Lists the attempt among the record's failures. If @reason holds attempt_error_quote(), that
+ * becomes the entry's message. */
+void attempt_record_failure(struct attempt *a, const char *code, const char *reason);
+/* Records that the provider's stream has ended with the error in a->upstream.error. */
+void attempt_record_stream_error(struct attempt *a);
 /* Whether @body is a complete JSON object, or a list of one, that does not reveal the credential.
  * If so, it becomes the error in the form that the client's SDK recognizes. */
 bool attempt_error_for_client(struct attempt *a, struct slice *body);

@@ -132,6 +132,51 @@ const char *attempt_error_quote(struct attempt *a)
     return a->upstream.verdict == PROVIDER_AUTH ? "" : attempt_quote(a, QUOTE_BYTES_MAX);
 }
 
+void attempt_record_failure(struct attempt *a, const char *code, const char *reason)
+{
+    struct record *rec = a->req->record;
+    const int64_t elapsed_ms = loop_wall_ms(a->worker->loop) - rec->at_ms;
+    const struct slice quote = slice_str(attempt_error_quote(a)), all = slice_str(reason);
+    const size_t at = quote.n > 0 ? slice_search(all, quote) : all.n;
+    struct buf entry;
+    struct jsonw w;
+
+    buf_init(&entry, EVENT_BYTES_MAX);
+    jsonw_init(&w, &entry);
+    jsonw_obj(&w);
+    jsonw_ku64(&w, "attempt", rec->attempts);
+    jsonw_kslice(&w, "provider", a->candidate.provider->name);
+    jsonw_kslice(&w, "model", a->candidate.model);
+    jsonw_ki64(&w, "status", a->upstream.status);
+    jsonw_kstr(&w, "code", code);
+    jsonw_kslice(&w, "reason", slice_of(reason, at));
+    if (at < all.n) {
+        const struct slice whole = a->upstream.error.message;
+        const struct slice start = attempt_shorten(whole, QUOTE_BYTES_MAX);
+
+        jsonw_kstr(&w, "message",
+                   arena_join(&a->arena, start, start.n < whole.n ? SLICE("...") : SLICE("")));
+    }
+    jsonw_ki64(&w, "end_us", elapsed_ms > 0 ? elapsed_ms * 1000 : 0);
+    jsonw_obj_end(&w);
+    if (!entry.full) {
+        record_list_add(&rec->failures, a->req->arena, buf_slice(&entry));
+    }
+    buf_deinit(&entry);
+}
+
+void attempt_record_stream_error(struct attempt *a)
+{
+    struct record *rec = a->req->record;
+    const char *quote = attempt_error_quote(a);
+
+    record_why(rec, "%.*s ended its stream with an error%s.",
+               SLICE_FMT(a->candidate.provider->name), quote);
+    (void)slice_copy_str(SLICE("upstream_bad_response"), rec->code, sizeof rec->code);
+    attempt_record_failure(a, rec->code,
+                           arena_printf(&a->arena, "it ended its stream with an error%s", quote));
+}
+
 /* --- forwarding it --- */
 
 static struct slice attempt_translate_error(struct attempt *a)

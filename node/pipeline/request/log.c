@@ -22,7 +22,6 @@ static bool row_content(const struct req *r, struct row *row)
     char *text;
 
     row->output = r->log.output;
-    row->name = r->record->internal ? SLICE(RECORD_INTERNAL) : SLICE("");
     row->flags |= is_long ? ROW_LONG : 0;
     if (is_long && n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
@@ -98,6 +97,8 @@ static void row_write(const struct req *r)
                       .model = slice_str(rec->model),
                       .code = slice_str(rec->code),
                       .why = slice_str(rec->why),
+                      .failures = rec->failures,
+                      .findings = rec->findings,
                       .status = (uint64_t)rec->status,
                       .attempts = rec->attempts,
                       .flags =
@@ -119,6 +120,9 @@ static void row_write(const struct req *r)
         row.agent = slice_str(r->caller.agent->name);
         row.subagent = r->caller.agent->subagent;
         row.tools = r->log.tools;
+    }
+    if (rec->internal && row.rpc_method.n == 0) { /* The calls of an MCP batch are the client's. */
+        row.name = SLICE(RECORD_INTERNAL);
     }
     origin_fill(r, &row);
     row.flags |= row_embeds(r) ? ROW_EMBEDS : 0;

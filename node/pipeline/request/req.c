@@ -10,6 +10,7 @@
 #include "base/crypto.h"
 #include "base/metrics.h"
 #include "base/sm.h"
+#include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
 
@@ -284,6 +285,7 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     r->record = arena_zalloc(r->arena, sizeof *r->record);
     memcpy(r->record->id, r->id, sizeof r->record->id);
     r->record->at_ms = loop_wall_ms(w->loop);
+    r->record->internal = exchange_is_subrequest(e) || subrequest_key(e).n > 0;
     if (w->records_client_ip) { /* It is shorter than the member, which is zeroed. */
         const struct slice ip = exchange_request(e)->client_ip;
         memcpy(r->record->client_ip, ip.p, ip.n);

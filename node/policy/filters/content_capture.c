@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/http/server/subrequest.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/filters/filters.h"
 
@@ -197,8 +196,6 @@ static void capture_begin(struct attempt *a)
         return;
     }
     a->req->log.with_content = true;
-    a->req->record->internal =
-        exchange_is_subrequest(a->req->exchange) || subrequest_key(a->req->exchange).n > 0;
     l = response_filter_add(a, &capture_response_filter, sizeof *l);
     l->attempt = a;
     limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX

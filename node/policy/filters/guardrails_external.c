@@ -1,5 +1,6 @@
 /* Connects the external checks (node/policy/review) to a request, and writes findings into its
  * record. */
+#include "base/json.h"
 #include "node/policy/filters/guardrails_i.h"
 #include "node/policy/guardrails/finding.h"
 
@@ -57,10 +58,35 @@ enum review_verdict guardrails_external_end(struct req *r, struct review *review
     return verdict;
 }
 
+static void external_list_finding(struct req *r, const struct guard_finding *f,
+                                  const char *document)
+{
+    static const char *const actions[] = {
+        [SPEC_GUARD_BLOCK] = "block", [SPEC_GUARD_REDACT] = "redact", [SPEC_GUARD_LOG] = "log"};
+    struct buf entry;
+    struct jsonw w;
+
+    buf_init(&entry, NOTES_BYTES_MAX);
+    jsonw_init(&w, &entry);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "guardrail", guard_rules_name(f->rules));
+    jsonw_kstr(&w, "in", document);
+    jsonw_kstr(&w, "action", actions[f->action]);
+    jsonw_kstr(&w, "what", f->what);
+    jsonw_kstr(&w, "where", f->where);
+    jsonw_ku64(&w, "count", f->count);
+    jsonw_obj_end(&w);
+    record_list_add(&r->record->findings, r->arena, buf_slice(&entry));
+    buf_deinit(&entry);
+}
+
 void guardrails_record_findings(struct req *r, struct guard_context *c, const char *document)
 {
     struct buf notes;
 
+    for (const struct guard_finding *f = c->findings; f != NULL; f = f->next) {
+        external_list_finding(r, f, document);
+    }
     if (c->findings != NULL) {
         buf_init(&notes, NOTES_BYTES_MAX);
         finding_report(c, document, &notes);

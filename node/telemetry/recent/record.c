@@ -13,6 +13,8 @@
 #define RECORD_FIXED_BYTES (sizeof(struct record) - RECORD_FIXED_AT)
 #define RECORD_SLOT_STEP   64
 
+#define RECORD_LIST_BYTES_MAX (16u << 10)
+
 /* A packed record: its fixed part, and then each text with its final 0. A record is mostly unused
  * room for texts, and copying that would push every request's data out of the CPU's cache. */
 struct record_slot {
@@ -117,6 +119,16 @@ void record_why(struct record *r, const char *fmt, ...)
         memcpy(r->why + sizeof r->why - sizeof "...", "...", sizeof "...");
     }
     va_end(ap);
+}
+
+void record_list_add(struct slice *list, struct arena *a, struct slice entry)
+{
+    const struct slice open = list->n > 0 ? slice_of(list->p, list->n - 1) : SLICE("[");
+
+    if (list->n + entry.n < RECORD_LIST_BYTES_MAX) {
+        *list = slice_str(arena_printf(a, "%.*s%s%.*s]", SLICE_FMT(open), list->n > 0 ? "," : "",
+                                       SLICE_FMT(entry)));
+    }
 }
 
 void record_json(const struct record *r, struct buf *out)

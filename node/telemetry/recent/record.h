@@ -36,12 +36,13 @@ struct record {
     char why[RECORD_WHY_BYTES];    /* The story in sentences: each attempt, each refusal. */
     char client_ip[IP_TEXT_BYTES]; /* "" if it is not recorded. */
     /* The ring keeps the used part of the texts above (record_texts[]), and all of the rest. */
-    int64_t at_ms;                  /* Unix, when the head was complete. */
-    int status;                     /* HTTP. */
-    const char *chosen;             /* Why the first attempt went where it did; static, or NULL. */
-    struct record_attempt *earlier; /* In the request's arena: not valid in the ring. */
+    int64_t at_ms;                   /* Unix, when the head was complete. */
+    int status;                      /* HTTP. */
+    const char *chosen;              /* Why the first attempt went where it did; static, or NULL. */
+    struct record_attempt *earlier;  /* In the request's arena: not valid in the ring. */
+    struct slice failures, findings; /* JSON arrays or "", also in the request's arena. */
     unsigned attempts;
-    bool internal; /* Known where content is recorded. */
+    bool internal; /* The node made the request itself, as for an experiment. */
     bool stream, client_left;
     uint64_t input_tokens, output_tokens;
     i128 cost_pusd;
@@ -60,6 +61,9 @@ bool record_ring_find(const struct record_ring *r, struct slice id, struct recor
 void record_why(struct record *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* The attempt at r->provider has failed with @code, and another begins. */
 void record_retry(struct record *r, struct arena *a, const char *code, int64_t now_ms);
+/* Appends the JSON value @entry to @list, which is a record's failures or findings. A full list
+ * stays as it is. */
+void record_list_add(struct slice *list, struct arena *a, struct slice entry);
 /* As JSON, for the admin API. */
 void record_json(const struct record *r, struct buf *out);
 

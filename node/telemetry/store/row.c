@@ -495,6 +495,8 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     row_json_text(w, "chosen", r->chosen);
     jsonw_kslice(w, "why", r->why);
     jsonw_ku64(w, "attempts", r->attempts);
+    row_json_raw(w, "failures", r->failures);
+    row_json_raw(w, "findings", r->findings);
     jsonw_kbool(w, "stream", (r->flags & ROW_STREAM) != 0);
     jsonw_kbool(w, "client_left", (r->flags & ROW_CLIENT_LEFT) != 0);
     jsonw_ku64(w, "input_tokens", r->input_tokens);
@@ -518,6 +520,7 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
         row_json_raw(w, "input", r->input);
         row_json_raw(w, "output", r->output);
         row_json_raw(w, "events", r->events);
+        row_json_raw(w, "details", r->details);
     }
     jsonw_obj_end(w);
 }
