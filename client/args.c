@@ -15,8 +15,6 @@ static const struct {
 #undef X
 };
 
-_Static_assert(OPT_COUNT_ <= 64, "OPT_BIT() fits 64 bits");
-
 const char *args_option_name(enum args_option o)
 {
     return args_options[o].name;
@@ -185,17 +183,6 @@ int args_env(struct args *a, struct errmsg *err)
         if (rc) {
             errmsg_wrap(err, "QUORATE_ENDPOINT");
             return rc;
-        }
-    }
-    return 0;
-}
-
-int args_refuse_others(const struct args *a, uint64_t allowed, struct errmsg *err)
-{
-    for (unsigned i = 0; i < OPT_COUNT_; i++) {
-        if (a->value[i] && !(allowed & (1ull << i))) {
-            errmsg_set(err, "this command does not accept %s", args_options[i].name);
-            return Q_EINVAL;
         }
     }
     return 0;

@@ -1,5 +1,5 @@
 /* The command line: words in order, options anywhere. Which options a command takes is checked
- * against the table of command.h with args_refuse_others(). */
+ * against the table of command.h with command_check(). */
 #ifndef CLIENT_ARGS_H_
 #define CLIENT_ARGS_H_
 
@@ -76,9 +76,6 @@ enum args_option {
         OPT_COUNT_
 };
 
-/* A set of options, as in the command table. */
-#define OPT_BIT(id) (1ull << OPT_##id)
-
 enum output {
     OUTPUT_TABLE,
     OUTPUT_JSON,
@@ -103,8 +100,6 @@ int args_init(struct args *a, int argc, char **argv, struct errmsg *err);
 void args_deinit(struct args *a);
 /* Fills what was not given from the environment. */
 int args_env(struct args *a, struct errmsg *err);
-/* Q_EINVAL when an option outside @allowed (OPT_BIT | ...) was given. */
-int args_refuse_others(const struct args *a, uint64_t allowed, struct errmsg *err);
 const char *args_option_name(enum args_option o);
 bool args_option_takes_value(enum args_option o);
 /* "--team=x" and "--team" alike; *ret_value is the text after '=' or NULL. OPT_COUNT_: unknown. */

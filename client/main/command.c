@@ -48,19 +48,17 @@ struct slice command_noun(const struct command *c)
     return slice_of(c->words, strcspn(c->words, " "));
 }
 
-static uint64_t command_flag_bits(const struct command_flag *flags)
+static bool command_flags_have(const struct command_flag *flags, enum args_option option)
 {
-    uint64_t bits = 0;
-
-    for (; flags->description != NULL; flags++) {
-        bits |= 1ull << flags->option;
+    while (flags->description != NULL && flags->option != option) {
+        flags++;
     }
-    return bits;
+    return flags->description != NULL;
 }
 
-uint64_t command_options(const struct command *c)
+bool command_accepts(const struct command *c, enum args_option option)
 {
-    return command_flag_bits(c->flags) | command_flag_bits(command_global_flags);
+    return command_flags_have(c->flags, option) || command_flags_have(command_global_flags, option);
 }
 
 /* Returns how many of @words name @c, or 0 if they name another command. */
@@ -123,5 +121,11 @@ int command_check(const struct command *c, const struct args *a, struct errmsg *
         errmsg_set(err, "-o focus is only available for 'usage'");
         return Q_EINVAL;
     }
-    return args_refuse_others(a, command_options(c), err);
+    for (enum args_option o = 0; o < OPT_COUNT_; o++) {
+        if (a->value[o] != NULL && !command_accepts(c, o)) {
+            errmsg_set(err, "this command does not accept %s", args_option_name(o));
+            return Q_EINVAL;
+        }
+    }
+    return 0;
 }

@@ -6,7 +6,7 @@
 
 #include "client/cli.h"
 
-#define COMMAND_FLAGS_MAX    8
+#define COMMAND_FLAGS_MAX    12
 #define COMMAND_EXAMPLES_MAX 4
 
 /* The sections of the help, in the order in which they are printed. */
@@ -61,8 +61,8 @@ extern const struct command_flag command_global_flags[];
 const char *command_group_title(enum command_group group);
 /* The first word of @c: "key" for "key create". */
 struct slice command_noun(const struct command *c);
-/* The OPT_BIT() set of the flags that @c accepts, including the global ones. */
-uint64_t command_options(const struct command *c);
+/* Returns whether @option is one of the flags of @c, or a global one. */
+bool command_accepts(const struct command *c, enum args_option option);
 /* Returns the longest command that @words begin with, or NULL. Sets *ret_n to its word count. */
 const struct command *command_find(const char *const *words, unsigned n_words, unsigned *ret_n);
 /* Returns whether @word is the first word of a two-word command. */

@@ -145,7 +145,7 @@ static void complete_argument(struct cli *cli, const struct command *c, unsigned
 static void complete_options(const struct command *c, struct buf *out)
 {
     for (unsigned o = 0; o < OPT_COUNT_; o++) {
-        if (command_options(c) & (1ull << o)) {
+        if (command_accepts(c, (enum args_option)o)) {
             buf_printf(out, "%s\n", args_option_name((enum args_option)o));
         }
     }

@@ -285,16 +285,15 @@ int help_fail_flag(const struct args *a)
     } synonyms[] = {{"--output", OPT_OUTPUT}, {"--format", OPT_OUTPUT}, {"--file", OPT_FILE}};
     unsigned n;
     const struct command *c = command_find(a->words, a->n_words, &n);
-    uint64_t options = c != NULL ? command_options(c) : UINT64_MAX;
     struct suggest s = {.typed = slice_of(a->unknown_flag, strcspn(a->unknown_flag, "="))};
 
     for (unsigned o = 0; o < OPT_COUNT_; o++) {
-        if (options & (1ull << o)) {
+        if (c == NULL || command_accepts(c, (enum args_option)o)) {
             suggest_offer(&s, slice_str(args_option_name((enum args_option)o)));
         }
     }
     for (size_t i = 0; i < ARRAY_LEN(synonyms); i++) {
-        if ((options & (1ull << synonyms[i].option)) &&
+        if ((c == NULL || command_accepts(c, synonyms[i].option)) &&
             slice_eq(s.typed, slice_str(synonyms[i].name))) {
             (void)snprintf(s.best, sizeof s.best, "%s", args_option_name(synonyms[i].option));
         }
@@ -314,7 +313,7 @@ int help_fail_usage(const struct command *c, const struct args *a, const char *p
 
     /* A flag of another command, such as --model for --models, may be a typo too. */
     for (unsigned o = 0; o < OPT_COUNT_ && s.best[0] == 0; o++) {
-        if (a->value[o] == NULL || (command_options(c) & (1ull << o))) {
+        if (a->value[o] == NULL || command_accepts(c, (enum args_option)o)) {
             continue;
         }
         s.typed = slice_str(args_option_name((enum args_option)o));

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "client/args.h"
+#include "client/main/command.h"
 
 #define WORDS_MAX 16
 
@@ -103,16 +104,21 @@ static void test_mistakes_are_named(void **state)
 
 static void test_foreign_options_are_refused(void **state)
 {
-    char line[] = "usage --by team --node n1 -o yaml";
+    char foreign[] = "usage --by team --node n1 -o yaml", own[] = "usage --by team -o yaml";
     struct errmsg err = {0};
+    const struct command *usage;
     struct args a;
+    unsigned n;
 
     (void)state;
-    assert_int_equal(parse(&a, line, &err), 0);
-    assert_int_equal(args_refuse_others(&a, OPT_BIT(OUTPUT) | OPT_BIT(BY), &err), Q_EINVAL);
+    assert_int_equal(parse(&a, foreign, &err), 0);
+    usage = command_find(a.words, a.n_words, &n);
+    a.n_words -= n;
+    assert_int_equal(command_check(usage, &a, &err), Q_EINVAL);
     assert_string_equal(err.text, "this command does not accept --node");
-    assert_int_equal(args_refuse_others(&a, OPT_BIT(OUTPUT) | OPT_BIT(BY) | OPT_BIT(NODE), &err),
-                     0);
+    assert_int_equal(parse(&a, own, &err), 0);
+    a.n_words -= n;
+    assert_int_equal(command_check(usage, &a, &err), 0);
 }
 
 static void test_environment_fills_gaps(void **state)
