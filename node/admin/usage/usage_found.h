@@ -29,8 +29,9 @@ struct usage_found {
     struct buf after; /* The result holds only groups above this key; "" is unbounded. */
     struct buf until; /* It holds only groups below this key; "" is unbounded. */
     struct table groups;
-    size_t n;       /* The number of groups below @until. */
-    unsigned notes; /* Of enum period_note. */
+    size_t n;                 /* The number of groups below @until. */
+    unsigned notes;           /* Of enum period_note. */
+    struct usage_group total; /* Of all rows, also those outside @after and @until. */
     char zone[TZ_NAME_BYTES_MAX + 1], cluster[33];
 };
 

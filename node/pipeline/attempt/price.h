@@ -16,6 +16,9 @@ i128 price_of(const struct spec_model *m, const uint64_t tokens[BUCKET_N_], int6
 /* Returns the share of price_of_part() that pays for writes to the prompt cache. */
 i128 price_of_cache_writes(const struct spec_model *m, const struct chat_usage *u,
                            const struct usage_part *part, bool lasting);
+/* Returns how much more the part would have cost without its reads from the prompt cache. */
+i128 price_of_cache_discount(const struct spec_model *m, const struct chat_usage *u,
+                             const struct usage_part *part);
 const char *price_tier_name(enum usage_tier tier); /* NULL for the standard tier. */
 /* Returns the cost of the part of @u that the model @m produced. @lasting: the request asked for
  * prompt caching of an hour or more; this decides if the usage does not. */

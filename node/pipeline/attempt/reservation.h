@@ -131,6 +131,8 @@ i128 attempt_fees(const struct attempt *a, const struct usage_tools *tools);
 void attempt_fees_late(struct attempt *a);
 /* If the client has asked for it, adds the cost to every usage event that could be the last. */
 void attempt_cost_observe(struct attempt *a);
+/* Returns the cost of a complete response in picodollars, or 0 if it reported no usage. */
+uint64_t attempt_reported_pusd(const struct attempt *a);
 /* Charges the budgets and rate limits, and closes the reservation. */
 void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error);
 

@@ -29,6 +29,7 @@ struct req_error {
     int should_retry;      /* The x-should-retry header: 1 or 0; -1 omits it. */
     int64_t resets_at_ms;  /* When the budget that refused the request is renewed; 0 if never. */
     const char *quota_id;  /* Its period in Google's terms, such as "BudgetPerDay", or NULL. */
+    const char *budget;    /* The name of the budget that refused the request, or NULL. */
     bool logged;           /* The request's record already explains this error. */
     bool try_next;         /* An attempt was refused, but the next target may be tried. */
     /* The target can never serve the request, so another target's error is more useful. */
@@ -62,6 +63,8 @@ struct req_log {
     struct slice prompt;      /* The stored prompt that was expanded into the request. */
     uint64_t prompt_version;
     uint64_t cached_tokens;
+    uint64_t saved_pusd; /* The cost that the response cache or a prompt cache avoided. */
+    bool cache_hit;      /* The response came from the response cache. */
     /* Time spent waiting for providers, which does not count as overhead. */
     uint64_t upstream_us;
     bool with_content; /* The body and @output are stored too. */

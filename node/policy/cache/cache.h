@@ -33,6 +33,7 @@ void cache_attach_disk(struct cache *c, struct disk_cache *disk);
 struct cache_source {
     char provider[CACHE_NAME_BYTES], model[CACHE_NAME_BYTES];
     int64_t at_ms;
+    uint64_t cost_pusd; /* Readers may use it only once the entry is complete. */
 };
 struct cache_entry;
 struct cache_reader;
@@ -60,6 +61,7 @@ bool cache_add(struct cache *c, struct cache_entry *a, const struct chunkq *q);
 bool cache_has_readers(struct cache *c, struct cache_entry *a);
 /* Marks @a as a copy of another node's entry, so that other nodes do not wait for it here. */
 void cache_mark_remote(struct cache *c, struct cache_entry *a);
+void cache_set_cost(struct cache_entry *a, uint64_t pusd); /* After cache_begin(). */
 /* Completes the entry. If @until_ms is 0, current readers get it but it is not stored. */
 void cache_end(struct cache *c, struct cache_entry *a, int64_t until_ms);
 /* Abandons the entry. @failed means that the provider failed, so retrying one by one is

@@ -66,6 +66,7 @@ enum operand_how {
     HOW_END,
     HOW_ERROR,
     HOW_STREAM,
+    HOW_CACHE_HIT,
     HOW_ROOT,
     HOW_ORPHAN,
     HOW_APP_ROOT,
