@@ -6,6 +6,8 @@
 #include "base/spec/mcp_grant.h"
 #include "base/spec/pairs.h"
 
+#define KEY_DEPTH_MAX 8 /* Levels of child keys below a key. */
+
 /* Name is the public id. Its JSON has the MACs as "mac" and "old_mac", 64 hex digits each, which
  * only the API's own `keys` paths write; "old_until" and "expires" are times
  * ("2026-12-31T00:00:00Z"). */
@@ -18,7 +20,9 @@ struct spec_key {
     struct ip_ranges allowed_ips; /* If there are none, all clients are allowed. */
     int64_t expires_ms;           /* Unix; 0 never. */
     bool disabled, see_amounts, revoked;
-    bool can_read, can_prompts;         /* Of its team: records and prompts, changing prompts. */
+    bool can_read, can_prompts; /* Of its team: records and prompts, changing prompts. */
+    bool can_delete, can_delegate;
+    int64_t delegate_depth;             /* Levels of child keys that it may have. */
     int64_t max_output_tokens;          /* 0: none */
     struct slice pin_user, pin_session; /* Instead of what the headers say; "" none. */
     struct spec_kv *pin_tags;
@@ -109,13 +113,18 @@ static void key_read_can(struct field_reader *r, const struct field_at *at, cons
     {
         const struct slice right = json_slice(word);
         const bool prompts = slice_eq(right, SLICE("prompts"));
-        /* `delete` is checked where an erasure is proposed (node/resources/erase.c). */
-        if (!prompts && !slice_eq(right, SLICE("read")) && !slice_eq(right, SLICE("delete"))) {
-            field_fail(r, at, "expected one or more of read, prompts, delete");
+        const bool deletes = slice_eq(right, SLICE("delete"));
+        if (slice_eq(right, SLICE("delegate"))) {
+            k->can_delegate = true;
+            continue;
+        }
+        if (!prompts && !deletes && !slice_eq(right, SLICE("read"))) {
+            field_fail(r, at, "expected one or more of read, prompts, delete, delegate");
             return;
         }
         k->can_read = true;
         k->can_prompts = k->can_prompts || prompts;
+        k->can_delete = k->can_delete || deletes;
     }
 }
 
@@ -151,8 +160,9 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
 
 static const struct field key_glob = {
     "", FIELD_TEXT, FIELD_FILLED, 0, 2 * NAME_BYTES_MAX, .values = "patterns such as \"openai/*\""};
-static const struct field key_right = {"", FIELD_TEXT, .values = "read, prompts or delete",
-                                       .newer = "delete", .newer_level = 7};
+static const struct field key_right = {"", FIELD_TEXT,
+                                       .values = "read, prompts, delete or delegate",
+                                       .newer = "delete delegate", .newer_level = 7};
 static const struct field key_word = {"", FIELD_TEXT, .values = "user, session or tag.<k>"};
 
 static const struct field key_pin_rows[] = {
@@ -195,10 +205,13 @@ static const struct field key_rows[] = {
      .doc = "Shows the amounts of shared budgets, too, in this key's budget errors and quota "
             "reports."},
     {"can", FIELD_LIST, .read = key_read_can, .item = &key_right, .level = 6,
-     .values = "a list of read, prompts, delete",
+     .values = "a list of read, prompts, delete, delegate",
      .doc = "Permissions beyond calling models: read allows reading the team's records, "
-            "prompts also allows changing prompts and datasets, and delete allows reading and "
-            "deleting the team's traces and scores."},
+            "prompts also allows changing prompts and datasets, delete allows reading and "
+            "deleting the team's traces and scores, and delegate allows creating child keys."},
+    {"delegate_depth", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_key, delegate_depth), KEY_DEPTH_MAX,
+     .otherwise = "4", .level = 7,
+     .doc = "The number of levels of child keys that may be created below this key."},
     {"revoked", FIELD_BOOL, FIELD_AT(spec_key, revoked), .otherwise = "false",
      .doc = "Rejects the key permanently. Revocation cannot be undone."},
     {"max_output_tokens", FIELD_COUNT, FIELD_AT(spec_key, max_output_tokens), INT32_MAX,

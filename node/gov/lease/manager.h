@@ -89,7 +89,8 @@ struct gov {
     bool sync_busy, sync_again;
     uint64_t sent_us[GOV_SENT_RING];
     uint64_t sent_seq[GOV_SENT_RING];
-    struct list retired; /* struct retired_slot */
+    struct list retired;   /* struct retired_slot */
+    struct batch *dropped; /* Deletions for the journal's next write, or NULL. */
     uint64_t ping_round, pong_round;
     size_t pings_due;
     uint64_t told_seq; /* The newest SYNC that was answered. */

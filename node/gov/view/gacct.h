@@ -18,6 +18,8 @@ struct view_budget;
 struct gacct {
     uint64_t id;
     enum unit unit;
+    bool of_child_key;
+    _Atomic bool ended; /* That child key has ended, so nothing more may be reserved. */
     _Atomic(struct slot *) cur;
     _Atomic int64_t stray; /* Cost under a soft budget while there was no slot to put it into, */
     _Atomic int64_t stray_unsure; /* and how much of it is a bound only. */

@@ -37,10 +37,12 @@ struct view_budget {
     uint64_t acct;
     struct spec_budget spec;
 };
+/* A child key has the id of its root, so that whatever matches the root also applies to it. */
 struct view_key {
     struct slice id; /* Public id: may be logged. */
     struct slice user;
     struct spec_key spec;
+    const struct view_child *child; /* NULL unless it is a child key; see view_child.h. */
 };
 /* What a request says of itself beside its key: headers, or what the key pins. */
 struct view_facts {
@@ -241,6 +243,9 @@ enum key_verdict view_key_check(const struct view *v, struct key_memo *memo, str
                                 int64_t now_ms, const struct view_key **ret);
 /* The same without a secret, for requests that the node makes itself. */
 enum key_verdict view_key_of_id(const struct view *v, struct slice id, int64_t now_ms,
+                                const struct view_key **ret);
+/* The same for @was, which may be a child key, and is of an earlier view. */
+enum key_verdict view_key_again(const struct view *v, const struct view_key *was, int64_t now_ms,
                                 const struct view_key **ret);
 struct view_groups {
     const struct slice *groups;

@@ -44,6 +44,7 @@ struct req_caller {
     const struct agent *agent;     /* The coding agent that it comes from, or NULL; see agent.h. */
     struct slice vendor_key;  /* The client's own provider key (`byok: allow`); empty if none. */
     bool several_vendor_keys; /* The client sent different provider keys. */
+    bool has_old_secret;      /* It sent the secret that a rotation of its key has replaced. */
 };
 
 struct req_body {

@@ -43,6 +43,10 @@ static const char *sql_formula(const struct operand_field *f)
         return "if(trace != '' OR kind != 0, trace, id)";
     case HOW_ENVIRONMENT:
         return "if(environment != '', environment, 'default')";
+    case HOW_CHILD:
+        return "splitByChar(':', splitByChar('/', child_path)[-1])[1]";
+    case HOW_CHILD_ROOT:
+        return "splitByChar(':', splitByChar('/', child_path)[1])[1]";
     case HOW_TOKENS:
         return "(input_tokens + output_tokens)";
     case HOW_COST:

@@ -145,6 +145,19 @@ static const void *operand_member(const struct operand *o, const struct row *r)
     return (const char *)r + o->field->offset;
 }
 
+/* Returns the id in the first or the last segment of a path such as "ID:name/ID". */
+static struct slice operand_child(struct slice path, bool is_last)
+{
+    size_t slash;
+
+    while (is_last && (slash = slice_find(path, '/')) < path.n) {
+        path = slice_of(path.p + slash + 1, path.n - slash - 1);
+    }
+    path.n = slice_find(path, '/');
+    path.n = slice_find(path, ':');
+    return path;
+}
+
 struct slice operand_text(const struct operand *o, const struct entity *e)
 {
     const struct item *item = operand_item(o, e);
@@ -171,6 +184,9 @@ struct slice operand_text(const struct operand *o, const struct entity *e)
                : r->code.n > 0                           ? SLICE("warning")
                : (r->flags & ROW_DEBUG) != 0             ? SLICE("debug")
                                                          : SLICE("default");
+    case HOW_CHILD:
+    case HOW_CHILD_ROOT:
+        return operand_child(r->child_path, o->field->how == HOW_CHILD);
     case HOW_ENVIRONMENT:
         return r->environment.n > 0 ? r->environment : SLICE("default");
     default:

@@ -53,6 +53,8 @@ enum operand_how {
     HOW_ORIGIN,
     HOW_LEVEL,
     HOW_ENVIRONMENT,
+    HOW_CHILD,
+    HOW_CHILD_ROOT,
     HOW_SEARCH,
     HOW_LIST,
     HOW_KEYS,

@@ -466,6 +466,7 @@ static void row_json_identity(struct jsonw *w, const struct row *r)
     row_json_text(w, "session", r->session);
     row_json_text(w, "agent", r->agent);
     row_json_text(w, "subagent", r->subagent);
+    row_json_text(w, "child_path", r->child_path);
     row_json_text(w, "rpc_method", r->rpc_method);
     row_json_text(w, "client_ip", r->client_ip);
     row_json_text(w, "trace_name", r->trace_name);
