@@ -8,6 +8,13 @@
 
 #define KEY_DEPTH_MAX 8 /* Levels of child keys below a key. */
 
+#define SPEC_PERSONAL_TIE_CHARS 16
+/* A personal key has no permissions of its own. It authenticates a person as another key. */
+struct spec_personal {
+    struct slice key; /* "" if this is not a personal key. */
+    struct slice user, group, tie, label;
+};
+
 /* Name is the public id. Its JSON has the MACs as "mac" and "old_mac", 64 hex digits each, which
  * only the API's own `keys` paths write; "old_until" and "expires" are times
  * ("2026-12-31T00:00:00Z"). */
@@ -32,6 +39,7 @@ struct spec_key {
     size_t n_require_tags;
     struct spec_labels require; /* Of all who answer it, beside what its team requires. */
     enum { SPEC_BYOK_REFUSE, SPEC_BYOK_ALLOW } byok;
+    struct spec_personal personal;
     uint8_t mac[32];      /* HMAC-SHA256(pepper, secret part). Never shown by the API. */
     uint8_t old_mac[32];  /* After a rotation, */
     int64_t old_until_ms; /* valid until then; 0 none. */
@@ -138,13 +146,36 @@ static void key_read_hash(struct field_reader *r, const struct field_at *at, con
     field_fail(r, at, "is accepted only when a key is imported, and is never stored");
 }
 
+/* Every other field would be without effect, because that of personal.key applies. */
+static void key_check_personal(struct field_reader *r, const struct field_at *at, yyjson_val *obj)
+{
+    static const char *const own[] = {"personal", "team", "expires", "disabled",
+                                      "revoked",  "mac",  "old_mac", "old_until"};
+    yyjson_val *name, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(obj, i, n, name, value)
+    {
+        bool is_own = false;
+        for (size_t k = 0; k < sizeof own / sizeof *own; k++) {
+            is_own = is_own || yyjson_equals_str(name, own[k]);
+        }
+        if (!is_own && !yyjson_is_null(value)) {
+            field_fail(r, &(struct field_at){at, yyjson_get_str(name), 0},
+                       "a personal key takes this from personal.key; set it there");
+        }
+    }
+}
+
 static void key_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj, void *to)
 {
     struct field_at pin = {at, "pin", 0}, user = {&pin, "user", 0};
     static const uint8_t none[32];
     const struct spec_key *k = to;
 
-    (void)obj;
+    if (k->personal.key.n > 0) {
+        key_check_personal(r, at, obj);
+    }
     if (k->user.n > 0 && k->pin_user.n > 0) {
         field_fail(r, &user, "the key already has a user; remove user or pin.user");
     }
@@ -176,6 +207,24 @@ static const struct field key_pin_rows[] = {
 static const struct field_table key_pin_table = {
     .doc = "Fixes the user, session or tags of this key's requests, overriding their headers.",
     FIELD_ROWS(key_pin_rows)};
+
+/* personal.key is not a reference, so that nobody's personal key can block its deletion. */
+static const struct field key_personal_rows[] = {
+    {"key", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_personal, key), NAME_BYTES_MAX,
+     .doc = "The key whose models, budgets, limits and permissions apply."},
+    {"user", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_personal, user),
+     NAME_BYTES_MAX, .doc = "The person who owns this key, and the user of all its requests."},
+    {"group", FIELD_TEXT, FIELD_AT(spec_personal, group), 256,
+     .doc = "The oidc_group through which the person had access. If that of personal.key changes, "
+            "this key stops working."},
+    {"tie", FIELD_TEXT, FIELD_REQUIRED, FIELD_AT(spec_personal, tie), SPEC_PERSONAL_TIE_CHARS,
+     .doc = "Identifies the secret that personal.key had. This key stops working when that does."},
+    {"label", FIELD_TEXT, FIELD_AT(spec_personal, label), NAME_BYTES_MAX,
+     .doc = "The owner's description of the key."},
+};
+static const struct field_table key_personal_table = {
+    .doc = "Marks a key that its owner created through self-service.",
+    FIELD_ROWS(key_personal_rows)};
 
 static const struct field key_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_key, team), .of = KIND_TEAM,
@@ -226,6 +275,8 @@ static const struct field key_rows[] = {
      .level = LABELS_LEVEL,
      .doc = "Bring your own key: allow lets a client send its own provider API key and be billed "
             "by that provider."},
+    {"personal", FIELD_OBJECT, FIELD_AT(spec_key, personal), .table = &key_personal_table,
+     .level = 7, .doc = "Marks a key that its owner created through self-service."},
     {"mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, mac)},
     {"old_mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, old_mac)},
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old_until_ms)},

@@ -4,30 +4,55 @@
 
 #include "base/spec/field.h"
 
-#define SETTING_REPORTING "reporting"
+#define SETTING_REPORTING    "reporting"
+#define SETTING_SELF_SERVICE "self_service"
+#define SELF_SERVICE_LEVEL   7
+#define PERSONAL_KEYS_MAX    20
 
 struct spec_setting {
     struct slice time_zone;
+    bool enabled;
+    int64_t personal_keys;
+    uint64_t key_lifetime_ms;
 };
 
 #ifdef SPEC_TABLES
 static void setting_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                           void *to)
 {
-    (void)obj;
+    const bool is_reporting = slice_eq(r->name, SLICE(SETTING_REPORTING));
+    yyjson_val *name, *value;
+    size_t i, n;
+
     (void)to;
-    if (!slice_eq(r->name, SLICE(SETTING_REPORTING))) {
-        field_fail(r, at, "expected the name " SETTING_REPORTING ", which is the only setting");
+    if (!is_reporting && !slice_eq(r->name, SLICE(SETTING_SELF_SERVICE))) {
+        field_fail(r, at, "expected the name " SETTING_REPORTING " or " SETTING_SELF_SERVICE);
+    }
+    yyjson_obj_foreach(obj, i, n, name, value)
+    {
+        if (yyjson_equals_str(name, "time_zone") != is_reporting && !yyjson_is_null(value)) {
+            field_fail(r, &(struct field_at){at, yyjson_get_str(name), 0},
+                       "belongs to the setting %s",
+                       is_reporting ? SETTING_SELF_SERVICE : SETTING_REPORTING);
+        }
     }
 }
 
 static const struct field setting_rows[] = {
     {"time_zone", FIELD_ZONE, FIELD_AT(spec_setting, time_zone), .otherwise = "UTC",
-     .doc = "The default time zone of usage reports. Usage from now on is also archived by the "
-            "days of this zone."},
+     .doc = "For reporting: the default time zone of usage reports. Usage from now on is also "
+            "archived by the days of this zone."},
+    {"enabled", FIELD_BOOL, FIELD_AT(spec_setting, enabled), .otherwise = "false",
+     .doc = "For self_service: lets people log in to the dashboard with an API key, or with single "
+            "sign-on and no admin role, to see their own use and ask for more budget."},
+    {"personal_keys", FIELD_COUNT, FIELD_AT(spec_setting, personal_keys), PERSONAL_KEYS_MAX,
+     .otherwise = "5", .doc = "For self_service: how many keys each person may create."},
+    {"key_lifetime", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_setting, key_lifetime_ms),
+     366 * 86400000ll, .otherwise = "30d",
+     .doc = "For self_service: the longest time for which a new personal key is valid."},
 };
 static const struct field_table setting_table = {
-    .doc = "A setting of the whole cluster. Its name must be reporting.",
+    .doc = "A setting of the whole cluster. Its name is reporting or self_service.",
     .level = 7,
     FIELD_ROWS(setting_rows),
     .check = setting_check};

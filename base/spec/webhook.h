@@ -57,7 +57,8 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
     }
 }
 
-#define WEBHOOK_EVENTS_7 "alert.firing alert.resolved mcp.tool_changed"
+#define WEBHOOK_EVENTS_7 \
+    "alert.firing alert.resolved mcp.tool_changed budget.requested budget.request_decided"
 #define WEBHOOK_EVENTS \
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7
 static const struct field webhook_event = {"", FIELD_WORD, .values = WEBHOOK_EVENTS,

@@ -100,10 +100,11 @@ enum cmd_type {
     CMD_PERSON = 21,   /* A token has told more about a person's names. */
     CMD_ITEMS = 22,    /* Teams were given items of stored responses. */
     CMD_BACKUP = 23,   /* A scheduled backup has ended. */
-    CMD_MASTER_KEY = 24, /* Another master key becomes the active one. */
-    CMD_CONDITION = 25   /* A condition of a resource has begun or ended. */
+    CMD_MASTER_KEY = 24,    /* Another master key becomes the active one. */
+    CMD_CONDITION = 25,     /* A condition of a resource has begun or ended. */
+    CMD_BUDGET_REQUEST = 26 /* Someone asks for more budget, or such a request is decided. */
 };
-#define CMD_TYPE_LAST CMD_CONDITION
+#define CMD_TYPE_LAST CMD_BUDGET_REQUEST
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -211,6 +212,15 @@ struct cmd_condition { /* raft/state/fsm_condition.h */
     bool active;
     uint32_t event;       /* The enum event_what to emit if this is a change; 0 for none. */
     struct slice details; /* A JSON object, whose members become members of the event. */
+};
+
+struct cmd_budget_request { /* raft/state/fsm_budget_request.c */
+    uint32_t what;          /* The enum budget_request_status that the request is to have. */
+    uint64_t id;            /* 0 for a new request. */
+    struct slice budget;    /* Of a new request. For a budget with `each`, the parent, */
+    struct slice value;     /* and the value whose share is meant. */
+    i128 amount;            /* In an approval, 0 grants what was asked for. */
+    struct slice reason;
 };
 
 struct cmd {
@@ -335,6 +345,7 @@ struct cmd {
         struct cmd_backup backup;
         struct cmd_master_key master_key;
         struct cmd_condition condition;
+        struct cmd_budget_request budget_request;
         struct slice items; /* raft/state/fsm_item.h */
     };
 };

@@ -363,6 +363,19 @@ static void cmd_read_condition(struct cmd_cursor *c, struct cmd_condition *ret)
     cmd_rest(c, fields, 7);
 }
 
+static void cmd_read_budget_request(struct cmd_cursor *c, struct cmd_budget_request *ret)
+{
+    size_t fields = cmd_array(c, 6);
+
+    ret->what = cmd_u32(c);
+    ret->id = cmd_u64(c);
+    ret->budget = cmd_text(c, NAME_BYTES_MAX);
+    ret->value = cmd_text(c, NAME_BYTES_MAX);
+    ret->amount = cmd_amount(c);
+    ret->reason = cmd_text(c, CMD_REASON_BYTES_MAX);
+    cmd_rest(c, fields, 6);
+}
+
 static void cmd_read_notified(struct cmd_cursor *c, struct cmd *ret)
 {
     size_t fields = cmd_array(c, 2);
@@ -508,6 +521,9 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
         break;
     case CMD_CONDITION:
         cmd_read_condition(c, &ret->condition);
+        break;
+    case CMD_BUDGET_REQUEST:
+        cmd_read_budget_request(c, &ret->budget_request);
         break;
     case CMD_ITEMS:
         cmd_read_items(c, ret);

@@ -1,5 +1,7 @@
 q_library(raft_state
   SOURCES breaker.c
+          budget_request/budget_request.c
+          fsm_budget_request.c
           fsm_condition.c
           fsm.c
           fsm_audit.c

@@ -7,10 +7,10 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "raft/state/budget_request/budget_request.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
-#include "raft/state/permit_i.h"
 #include "raft/state/usage.h"
 
 #define FSM_RECORD_BYTES_MAX (SPEC_BYTES_MAX + 4096)
@@ -44,6 +44,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_BACKUP] = {"backup", 70, 0, fsm_backup_bind, 0},
     [FSM_T_MASTER_KEY] = {"master key", 90, 0, NULL, 0},
     [FSM_T_CONDITION] = {"condition", 75, 0, fsm_condition_bind, 0},
+    [FSM_T_BUDGET_REQUEST] = {"budget request", 76, 0, budget_request_bind, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},
@@ -309,6 +310,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_CONDITION:
         fsm_condition_apply(f, &c->condition, ret);
+        break;
+    case CMD_BUDGET_REQUEST:
+        fsm_budget_request_apply(f, c, ret);
         break;
     case CMD_ITEMS:
         fsm_item_apply(f, c->items);

@@ -118,6 +118,10 @@ struct account_view { /* A budget's ledger account. */
 int fsm_account_by_budget(const struct fsm *f, struct slice budget, struct account_view *ret);
 /* @budget is that of a value (`each`) which is idle: not live, and its account still counts. */
 bool fsm_budget_rests(const struct fsm *f, struct slice budget);
+/* The name of the budget or limit that @name, which has `each`, keeps for @value. */
+struct slice fsm_each_name(struct arena *a, struct slice name, struct slice value);
+/* The requests for more budget, to be read with budget_request/budget_request.h. */
+const struct table *fsm_budget_requests(const struct fsm *f);
 /* Nothing is out of the account of such a one, or it has gone: that number is never used again. */
 bool fsm_account_rests(const struct fsm *f, uint64_t acct);
 enum audit_what { AUDIT_SPENT = 1, AUDIT_OVERRIDE = 2, AUDIT_RESOLVE = 3 };
@@ -157,10 +161,12 @@ enum event_what {
     /* These are about conditions, and have only `no`, `t_ms`, `budget` and `details`. */
     EVENT_FIRING = 5,
     EVENT_RESOLVED = 6,
-    EVENT_TOOL_CHANGED = 7
+    EVENT_TOOL_CHANGED = 7,
+    EVENT_BUDGET_REQUESTED = 8,
+    EVENT_BUDGET_DECIDED = 9
 };
 #define EVENT_CONDITION_FIRST EVENT_FIRING
-#define EVENT_LAST            EVENT_TOOL_CHANGED
+#define EVENT_LAST            EVENT_BUDGET_DECIDED
 struct event_view { /* What happened to a budget; the last LEDGER_EVENTS_MAX are kept. */
     uint64_t no;    /* Rising by one; the same on every node. */
     int64_t t_ms;

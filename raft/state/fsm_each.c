@@ -34,7 +34,7 @@ static void each_read(struct slice json, yyjson_doc **ret, struct slice *ret_eac
 }
 
 /* Values are any text: one that does not fit into a name is there by its hash. */
-static struct slice each_name(struct fsm *f, struct slice name, struct slice value)
+struct slice fsm_each_name(struct arena *a, struct slice name, struct slice value)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
@@ -52,7 +52,7 @@ static struct slice each_name(struct fsm *f, struct slice name, struct slice val
     buf_init(&b, 2 * NAME_BYTES_MAX);
     buf_printf(&b, "%.*s/%s%.*s", SLICE_FMT(name), fits ? "" : "~",
                SLICE_FMT(fits ? value : slice_str(hex)));
-    ret = arena_slice(&f->arena, buf_slice(&b));
+    ret = arena_slice(a, buf_slice(&b));
     buf_deinit(&b);
     return ret;
 }
@@ -199,7 +199,7 @@ void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         return; /* It has gone: nothing holds the request any more. */
     }
     each_read(r.spec, &doc, &each);
-    op.name = each_name(f, c->each.name, c->each.value);
+    op.name = fsm_each_name(&f->arena, c->each.name, c->each.value);
     /* Else another has asked first. */
     if (each.n > 0 && !fsm_get(f, op.kind, op.name, NULL) &&
         (of_team ? each_team_has_room(f, c, op.name, ret)
@@ -216,7 +216,7 @@ void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 static void each_merge_user(struct fsm *f, struct slice parent, struct slice from, struct slice to)
 {
     const struct cmd c = {.type = CMD_EACH, .each = {KIND_BUDGET, parent, to}};
-    uint64_t old = ledger_budget_account(f, each_name(f, parent, from));
+    uint64_t old = ledger_budget_account(f, fsm_each_name(&f->arena, parent, from));
     struct fsm_result made = {.status = 0};
     struct slice each;
     struct resource r;
@@ -228,7 +228,7 @@ static void each_merge_user(struct fsm *f, struct slice parent, struct slice fro
     each_read(r.spec, &doc, &each);
     if (slice_eq(each, SLICE("user"))) {
         fsm_each_apply(f, &c, &made);
-        ledger_move_spent(f, old, ledger_budget_account(f, each_name(f, parent, to)));
+        ledger_move_spent(f, old, ledger_budget_account(f, fsm_each_name(&f->arena, parent, to)));
     }
     yyjson_doc_free(doc);
 }

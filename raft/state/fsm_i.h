@@ -45,6 +45,7 @@ enum fsm_table {
     FSM_T_BACKUP,     /* see fsm_backup.c */
     FSM_T_MASTER_KEY, /* "active" -> number u32, check; empty before the first rotation */
     FSM_T_CONDITION,  /* see fsm_condition.c */
+    FSM_T_BUDGET_REQUEST, /* see budget_request/budget_request.c */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -233,6 +234,25 @@ void fsm_backup_apply(struct fsm *f, const struct cmd *c);
 void fsm_backup_drop(struct fsm *f, struct slice name);
 int fsm_backup_bind(void *head, struct slice key, struct slice value);
 void fsm_item_apply(struct fsm *f, struct slice keys);
+
+/* permit_record.c */
+int permit_pool_bind(void *head, struct slice key, struct slice value);
+int permit_share_bind(void *head, struct slice key, struct slice value);
+void permit_pool_put(struct fsm *f, const struct permit_pool *p);
+void permit_share_put(struct fsm *f, const struct permit_share *s);
+void permit_share_remove(struct fsm *f, const struct permit_share *s);
+
+/* permit.c */
+void permit_apply(struct fsm *f, const struct cmd *c);
+/* @owner @name has these rates from now on; NULL: it is gone. */
+void permit_set(struct fsm *f, enum kind owner, struct slice name, const struct spec_rates *rates);
+/* What was learned of that provider is void. */
+void permit_forget(struct fsm *f, struct slice provider);
+/* After a restore: what the tables say of each other holds. */
+int permit_check(const struct fsm *f, struct errmsg *err);
+
+/* fsm_budget_request.c */
+void fsm_budget_request_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 
 /* breaker.c */
 int breaker_bind(void *head, struct slice key, struct slice value);

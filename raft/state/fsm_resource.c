@@ -8,7 +8,6 @@
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
-#include "raft/state/permit_i.h"
 
 static int fsm_resource_read(struct slice key, struct slice value, struct resource *r)
 {

@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
-#include "raft/state/permit_i.h"
 #include "raft/state/usage.h"
 
 #define FSM_SNAPSHOT_VERSION 6

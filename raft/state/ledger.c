@@ -492,6 +492,13 @@ static void ledger_forget(struct fsm *f, const struct ledger_account *a)
     (void)table_remove(&f->tables[FSM_T_ACCOUNT], buf_slice(k));
 }
 
+/* An idle value of a budget with `each` keeps its override, even if it has spent nothing. */
+static bool ledger_keeps_override(const struct fsm *f, const struct ledger_account *a)
+{
+    return f->s.level >= SELF_SERVICE_LEVEL && a->ovr_until_ms > f->s.now_ms &&
+           fsm_budget_rests(f, a->budget);
+}
+
 static void ledger_sweep_account(struct fsm *f, uint64_t acct)
 {
     const struct ledger_window *w = ledger_old_next(f, acct, 0, true);
@@ -508,7 +515,8 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         }
         w = ledger_old_next(f, acct, wid, false);
     }
-    if (!ledger_account(f, acct, &a) || a.live) {
+    if (!ledger_account(f, acct, &a) || a.live ||
+        (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a))) {
         return;
     }
     if (a.every == WINDOW_ROLLING && ledger_open(f, acct, a.cur.wid, &at)) {

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/plant.h"
-#include "raft/state/permit_i.h"
+#include "raft/state/fsm_i.h"
 
 /* --- reading --- */
 

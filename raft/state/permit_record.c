@@ -1,6 +1,6 @@
 /* What a rate limit counts; pools and shares as records. */
 #include "base/check.h"
-#include "raft/state/permit_i.h"
+#include "raft/state/fsm_i.h"
 
 #define PERMIT_SHARE_TAIL 8 /* node, inc */
 

@@ -32,7 +32,7 @@ struct api {
     void *close_arg;
 };
 
-enum auth_who { AUTH_NOBODY, AUTH_ADMIN, AUTH_NAMED, AUTH_PERSON };
+enum auth_who { AUTH_NOBODY, AUTH_ADMIN, AUTH_NAMED, AUTH_PERSON, AUTH_KEY };
 
 struct key_secret { /* The secret of a key that this call created. */
     struct key_secret *next;
@@ -57,8 +57,11 @@ struct call {
     struct slice within;                /* The team that this call is restricted to; "" if none. */
     int64_t login_ms;                   /* When the person logged in; 0 for an admin token. */
     const struct person_claims *claims; /* Of that person's token. */
-    struct subrequest *inner;           /* playground.c: the request in flight to the gateway. */
-    struct trial *trial; /* guards.c: the test of a guardrail, freed with the call. */
+    /* Who the caller is for self-service (../self/caller.h); NULL for an admin token. */
+    struct self_caller *self;
+    bool is_self; /* The role `self`: only MAY_SELF routes, and no content, as for an analyst. */
+    struct subrequest *inner; /* playground.c: the request in flight to the gateway. */
+    struct trial *trial;      /* guards.c: the test of a guardrail, freed with the call. */
     uint8_t token_hash[32];
     bool is_whole; /* The body is complete, or has exceeded the limit. */
     bool is_too_large;
@@ -81,6 +84,7 @@ struct call {
     void (*then)(struct call *c);   /* guards.c */
     const char *trouble;
     bool dry_run;
+    bool is_own_change; /* self.c: it has checked c->ops, which subtree.c would refuse. */
     /* The dry run may exceed the size of one change, since it will be applied in parts. */
     bool parts;
     bool moves; /* Credentials are exported encrypted for the cluster that owns @public_key. */
@@ -164,6 +168,8 @@ bool subtree_shows(const struct call *c, enum kind k, struct slice name);
  * has been sent. */
 bool subtree_may_touch(struct call *c, enum kind k, struct slice name);
 bool subtree_may_change(struct call *c);
+/* Returns whether the caller may change the budget @name or, for a value of `each`, its parent. */
+bool subtree_may_raise(const struct call *c, struct slice name);
 /* playground.c */
 void playground_try(struct call *c, struct slice name);
 
@@ -206,6 +212,18 @@ void tokens_create(struct call *c);
 void tokens_delete(struct call *c, struct slice name);
 void tokens_log_out(struct call *c);
 void tokens_end_logins(struct call *c, struct slice person);
+/* self.c */
+void self_get(struct call *c);
+void self_models(struct call *c);
+void self_key_create(struct call *c);
+void self_key_delete(struct call *c, struct slice name);
+/* Raft loop: deletes the personal keys that @person created with single sign-on, then runs @then. */
+void self_keys_end(struct call *c, struct slice person, void (*then)(struct call *c));
+void self_request_create(struct call *c);
+void self_request_withdraw(struct call *c, struct slice id);
+void self_requests_list(struct call *c);
+void self_request_approve(struct call *c, struct slice id);
+void self_request_decline(struct call *c, struct slice id);
 /* audit.c: @rest is what follows "audit/". */
 void audit_get(struct call *c, struct slice rest);
 

@@ -8,11 +8,15 @@
 
 const char *event_type(const struct event_view *e)
 {
-    static const char *const names[] = {
-        [EVENT_ALERT] = "budget.alert",           [EVENT_SOFT_EXCEEDED] = "budget.soft_exceeded",
-        [EVENT_OVERRUN] = "budget.overrun",       [EVENT_EXHAUSTED] = "budget.exhausted",
-        [EVENT_FIRING] = "alert.firing",          [EVENT_RESOLVED] = "alert.resolved",
-        [EVENT_TOOL_CHANGED] = "mcp.tool_changed"};
+    static const char *const names[] = {[EVENT_ALERT] = "budget.alert",
+                                        [EVENT_SOFT_EXCEEDED] = "budget.soft_exceeded",
+                                        [EVENT_OVERRUN] = "budget.overrun",
+                                        [EVENT_EXHAUSTED] = "budget.exhausted",
+                                        [EVENT_FIRING] = "alert.firing",
+                                        [EVENT_RESOLVED] = "alert.resolved",
+                                        [EVENT_TOOL_CHANGED] = "mcp.tool_changed",
+                                        [EVENT_BUDGET_REQUESTED] = "budget.requested",
+                                        [EVENT_BUDGET_DECIDED] = "budget.request_decided"};
 
     ASSERT(e->what < ARRAY_LEN(names));
     return names[e->what];
@@ -23,6 +27,14 @@ static void event_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
     char text[AMOUNT_TEXT_BYTES];
 
     jsonw_kstr(w, key, amount_text(v, unit_decimals(u), text));
+}
+
+static const char *event_subject(enum event_what what)
+{
+    if (what == EVENT_FIRING || what == EVENT_RESOLVED) {
+        return "alert";
+    }
+    return what == EVENT_TOOL_CHANGED ? "server" : "budget";
 }
 
 void event_json(const struct event_view *e, struct jsonw *w)
@@ -36,7 +48,7 @@ void event_json(const struct event_view *e, struct jsonw *w)
     civil_text(e->t_ms, text);
     jsonw_kstr(w, "at", text);
     if (e->what >= EVENT_CONDITION_FIRST) {
-        jsonw_kslice(w, e->what == EVENT_TOOL_CHANGED ? "server" : "alert", e->budget);
+        jsonw_kslice(w, event_subject(e->what), e->budget);
         condition_write_details(e->details, w);
         jsonw_obj_end(w);
         return;

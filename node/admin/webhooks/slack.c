@@ -60,6 +60,10 @@ static void slack_text(yyjson_val *event, struct buf *out)
         {"budget.soft_exceeded", "Budget {budget} is exceeded: {spent} of {limit} {unit}."},
         {"budget.exhausted", "Budget {budget} is refusing requests: {spent} of {limit} {unit}."},
         {"budget.overrun", "Budget {budget} was overrun by {overrun} {unit}."},
+        {"budget.requested",
+         "{requester} asks for {amount} {unit} more of budget {budget}: {reason}"},
+        {"budget.request_decided", "The request of {requester} for more of budget {budget} was "
+                                   "{status} by {decided_by}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "
                              "definition is approved."},
     };

@@ -247,6 +247,9 @@ static void largest(struct cmd *c, bool other)
     case CMD_CONDITION:
         condition(c);
         break;
+    case CMD_BUDGET_REQUEST:
+        c->budget_request = (struct cmd_budget_request){1, UINT64_MAX, NAME, NAME, WIDE, NAME};
+        break;
     case CMD_ITEMS:
         items(c);
         break;
