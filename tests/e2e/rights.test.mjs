@@ -16,7 +16,7 @@ const CALLS = table('node/admin/api/calls.def').flatMap((c) => (c.where[0] === '
 
 // The other team's resources are named "theirs", and their text fields contain "private".
 const budget = (match, more) => ({ match, unit: 'requests', limit: 1000, window: { every: 'once' }, ...more });
-let cluster, viewer, operator, lead, key, theirRequest;
+let cluster, viewer, operator, lead, key, theirRequest, emptySchema;
 
 async function ask(token, method, where, body = {}, base = `http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/`) {
   const r = await fetch(base + where, { method, headers: { authorization: `Bearer ${token}` }, body: method === 'GET' ? undefined : JSON.stringify(body) });
@@ -41,6 +41,7 @@ async function walk(token, check) {
 before(async () => {
   assert.ok(KINDS.length >= 15 && CALLS.length >= 100, 'the tables are read');
   cluster = await Cluster.start({ nodes: 1 });
+  emptySchema = (await ask(cluster.token, 'GET', 'schema')).text;
   operator = (await cluster.until('roles are known', () => cluster.admin('POST', 'tokens', { name: 'oncall', role: 'operator' }))).secret;
   viewer = (await cluster.admin('POST', 'tokens', { name: 'theirs', role: 'viewer' })).secret;
   await cluster.apply({ kind: 'org', name: 'theirs', spec: {} }, { kind: 'route', name: 'theirs', spec: { targets: [{ provider: 'sim', model: 'echo' }] } });
@@ -83,7 +84,8 @@ test('a viewer can read everything but snapshots and secrets, and can change not
 });
 
 test("no endpoint shows another team's data to a team admin", async () => {
-  assert.deepEqual(await walk(lead, (call, status, text) => !text.includes('private')
+  // The schema is the same in every cluster, and describes the field allow_private.
+  assert.deepEqual(await walk(lead, (call, status, text) => (call === 'GET schema' ? text === emptySchema : !text.includes('private'))
     && (status === 200 ? (call.startsWith('GET ') || call === 'POST query') && !call.includes('*') && !text.includes('theirs') : [400, 403, 404].includes(status))), []);
   for (const where of ['cluster', 'audit', 'metrics', 'tokens', 'health', 'snapshot', 'keys?secrets_for=x']) assert.equal((await ask(lead, 'GET', where)).status, 403, where);
   for (const where of ['requests?team=theirs', 'requests?kind=item&content=1', 'requests?text=private', 'requests/sums?by=team', 'usage?filter=team=theirs', 'status/limits?name=theirs']) {

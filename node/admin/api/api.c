@@ -127,6 +127,9 @@ static void call_write_error(struct call *c, int status, const char *code, const
     jsonw_obj(&w);
     jsonw_kstr(&w, "code", code);
     jsonw_kstr(&w, "message", message);
+    if (status == 400 && reword_field(message).n > 0) {
+        jsonw_kslice(&w, "field", reword_field(message));
+    }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
 }

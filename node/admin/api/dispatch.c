@@ -3,6 +3,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/queries.h"
 #include "node/admin/api/quotas.h"
+#include "node/admin/describe/forms.h"
 #include "node/admin/describe/openapi.h"
 
 enum {
@@ -22,6 +23,12 @@ static void dispatch_describe(struct call *c)
     };
 
     openapi_write(routes, ARRAY_LEN(routes), c->api->cfg.version, &c->out);
+    call_reply(c, 200);
+}
+
+static void dispatch_schema(struct call *c)
+{
+    forms_write(&c->out);
     call_reply(c, 200);
 }
 

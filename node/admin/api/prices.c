@@ -1,6 +1,6 @@
 /* GET prices lists the prices of the models that resources mention, with the source of each price.
  * ?used= adds further models, such as "openai/gpt-5,sim/echo". ?model= selects one model instead,
- * and adds its profile. */
+ * and adds its profile. ?all=true lists every known model of the providers, with capabilities. */
 #include "base/clock.h"
 #include "base/money.h"
 #include "base/strmap.h"
@@ -11,6 +11,7 @@
 
 struct prices_writer {
     struct call *c;
+    const struct view *view;
     struct jsonw w;
     struct strmap seen;
     int64_t now_ms;
@@ -40,6 +41,9 @@ static void prices_write_price(struct prices_writer *t, const struct spec_model 
     if (m != NULL) {
         prices_amount(&t->w, "input_usd_per_mtok", m->price.input_pusd);
         prices_amount(&t->w, "output_usd_per_mtok", m->price.output_pusd);
+        if (m->price.cache_read_pusd >= 0) {
+            prices_amount(&t->w, "cache_read_usd_per_mtok", m->price.cache_read_pusd);
+        }
         if (m->max_input_tokens > 0) {
             jsonw_ki64(&t->w, "max_input_tokens", m->max_input_tokens);
         }
@@ -140,6 +144,52 @@ static void prices_one(struct prices_writer *t, const struct view *v, struct sli
     jsonw_obj_end(&t->w);
 }
 
+static void prices_write_capabilities(struct jsonw *w, const struct model_profile *p)
+{
+    const struct {
+        const char *name;
+        bool has;
+    } all[] = {{"reasoning", p->reasoning != 0},
+               {"structured_output", p->structured_output},
+               {"prompt_cache", p->cache != PROFILE_CACHE_NONE},
+               {"web_search", p->web_search != PROFILE_SEARCH_NONE}};
+
+    jsonw_key(w, "capabilities");
+    jsonw_arr(w);
+    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+        if (all[i].has) {
+            jsonw_str(w, all[i].name);
+        }
+    }
+    jsonw_arr_end(w);
+}
+
+/* Also receives the names of routes, whose @provider is not their first segment. */
+static bool prices_write_listed(void *arg, struct slice name, struct slice provider)
+{
+    struct prices_writer *t = arg;
+    const struct view_provider *p = view_provider_find(t->view, provider);
+    const size_t slash = slice_find(name, '/');
+    struct model_profile profile;
+    struct slice model;
+
+    if (p == NULL || slash == name.n || !slice_eq(slice_of(name.p, slash), provider) ||
+        strmap_put(&t->seen, name, t) != NULL) {
+        return true;
+    }
+    model = slice_of(name.p + slash + 1, name.n - slash - 1);
+    view_profile(t->view, p, prices_dialect(t->view, p, model), model, &profile);
+    jsonw_obj(&t->w);
+    jsonw_kslice(&t->w, "name", name);
+    jsonw_kbool(&t->w, "has_resource", view_has_model(t->view, provider, model));
+    prices_write_price(t, view_model_find(t->view, provider, model, t->now_ms));
+    if (profile.family[0] != 0) { /* Otherwise the profile holds only the dialect's assumptions. */
+        prices_write_capabilities(&t->w, &profile);
+    }
+    jsonw_obj_end(&t->w);
+    return true;
+}
+
 static void prices_used(struct prices_writer *t, const struct view *v)
 {
     struct slice rest = call_param(t->c, "used");
@@ -161,7 +211,8 @@ static void prices_used(struct prices_writer *t, const struct view *v)
 static void prices_run(struct call *c)
 {
     const struct view *v = gov_view_here(c->api->cfg.gov);
-    struct prices_writer t = {.c = c, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
+    struct prices_writer t = {
+        .c = c, .view = v, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
 
     strmap_init(&t.seen);
     jsonw_init(&t.w, &c->out);
@@ -171,6 +222,9 @@ static void prices_run(struct call *c)
     if (v != NULL && call_param(c, "model").n > 0) {
         prices_one(&t, v, call_param(c, "model"));
     } else if (v != NULL) {
+        if (slice_eq(call_param(c, "all"), SLICE("true"))) {
+            view_models_each(v, prices_write_listed, &t);
+        }
         view_prices_each(v, prices_write_model, &t);
         prices_used(&t, v);
     }

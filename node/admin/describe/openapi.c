@@ -151,7 +151,7 @@ static void openapi_schemas(struct openapi *o)
     jsonw_key(&o->w, "Resource");
     openapi_object(o, "kind! name! spec:object! revision:integer!");
     jsonw_key(&o->w, "Problem");
-    openapi_object(o, "code! message!");
+    openapi_object(o, "code! message! field");
     jsonw_key(&o->w, "Error");
     openapi_object(o, "error:Problem!");
     openapi_raw(o, "Resources", LIST_OF(REF("Resource")));

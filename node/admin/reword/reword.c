@@ -95,3 +95,22 @@ void reword_error(const char *stored, struct errmsg *ret)
     }
     errmsg_set(ret, "%s", stored);
 }
+
+struct slice reword_field(const char *message)
+{
+    struct slice rest = slice_str(message);
+
+    /* The path is the first part of the message, or follows the resource's kind and name. */
+    for (int part = 0; part < 2; part++) {
+        const struct slice path = slice_of(rest.p, slice_search(rest, SLICE(": ")));
+        if (path.n == rest.n) {
+            break;
+        }
+        if (slice_eq(path, SLICE("name")) || slice_eq(path, SLICE("spec")) ||
+            slice_starts(path, SLICE("spec."))) {
+            return path;
+        }
+        rest = slice_of(rest.p + path.n + 2, rest.n - path.n - 2);
+    }
+    return SLICE("");
+}

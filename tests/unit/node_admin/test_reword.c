@@ -41,10 +41,29 @@ static void test_other_messages_are_unchanged(void **state)
     }
 }
 
+static void test_the_field_is_found(void **state)
+{
+    static const char *const cases[][2] = {
+        {"route a:b: spec.targets.0.model: required; expected a text", "spec.targets.0.model"},
+        {"team a b: name: expected letters", "name"},
+        {"name: expected 1 to 128 characters", "name"},
+        {"key: spec.expires: expected a time", "spec.expires"},
+        {"team spec.x: it refers to org o, which does not exist", ""},
+        {"team t: unknown: spec.org: text", ""},
+        {"spec.org", ""},
+        {"", ""}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_true(slice_eq(reword_field(cases[i][0]), slice_str(cases[i][1])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values_are_kept),
+        cmocka_unit_test(test_the_field_is_found),
         cmocka_unit_test(test_other_messages_are_unchanged),
     };
 
