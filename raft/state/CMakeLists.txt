@@ -34,5 +34,6 @@ q_library(raft_state
           permit_record.c
           roster/roster.c
           usage.c
+          ../usage/budget_history.c
           ../usage/usage_scan.c
   LINKS base base_spec raft_command raft_table q::msgpack)

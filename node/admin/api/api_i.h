@@ -264,6 +264,7 @@ void preview_run(struct call *c);
 void keys_post(struct call *c, struct slice rest);
 /* budgets.c */
 void budgets_status(struct call *c, struct slice name);
+void budgets_values(struct call *c, struct slice name);
 void budgets_history(struct call *c, struct slice name);
 /* drill.c */
 void drill_post(struct call *c, struct slice provider);

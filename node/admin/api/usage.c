@@ -4,7 +4,8 @@
  *   summed into groups in the order of their values -> one page, and where the next one begins
  *
  * A page holds the first @limit groups above the cursor. The others are kept for the pages that
- * follow (usage_found.h); when they are gone, or another node is asked, all is read again. */
+ * follow (usage_found.h); when they are gone, or another node is asked, all is read again.
+ * A sorted report has pages by offset instead, and CSV has all groups in one response. */
 #include <string.h>
 
 #include "base/check.h"
@@ -15,6 +16,8 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/usage/focus.h"
 #include "node/admin/usage/period.h"
+#include "node/admin/usage/usage_csv.h"
+#include "node/admin/usage/usage_order.h"
 #include "node/gov/view/view_zone.h"
 
 #define USAGE_BY_MAX         8 /* Dimensions of one question; refuse. */
@@ -22,6 +25,8 @@
 #define USAGE_PAGE           1000
 #define USAGE_PAGE_MAX       10000
 #define USAGE_ROWS_A_TURN    4096
+#define USAGE_LINES_A_TURN   512
+#define USAGE_LINE_BYTES     (64u << 10)
 #define USAGE_KEY_BYTES      (FOCUS_VALUES * (USAGE_TEXT_BYTES_MAX + 2))
 #define USAGE_CURSOR_BYTES   ((size_t)2 * USAGE_KEY_BYTES)
 #define USAGE_QUESTION_BYTES 16384 /* Longer than any request's line. */
@@ -49,7 +54,13 @@ struct usage_query {
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
     struct period period;
-    bool is_focus;
+    bool is_focus, is_csv, is_sorted, wants_total;
+    struct slice search; /* A group counts only if one of its values contains this. */
+    struct usage_order order;
+    size_t offset;
+    struct usage_sorted *sorted; /* All groups, while a sorted report or CSV is written. */
+    size_t n_sorted;
+    struct focus focus;
     struct slice after; /* The cursor; "" to begin. */
     size_t limit;
     struct slice question; /* What is the same for all pages of an answer. */
@@ -179,10 +190,21 @@ static struct slice usage_value(const struct usage_query *q, const struct usage_
     return SLICE("");
 }
 
+static bool usage_has(struct slice text, struct slice part)
+{
+    for (size_t i = 0; i + part.n <= text.n; i++) {
+        if (slice_ieq(slice_of(text.p + i, part.n), part)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void usage_row(struct usage_query *q, const struct usage_row *r)
 {
     char space[CIVIL_TEXT_BYTES];
     struct period_place at;
+    bool is_found = q->search.n == 0;
     struct buf key;
 
     if (!period_place(&q->period, r, &at)) {
@@ -195,37 +217,25 @@ static void usage_row(struct usage_query *q, const struct usage_row *r)
     }
     buf_init(&key, USAGE_KEY_BYTES);
     for (size_t i = 0; i < q->n_by; i++) {
-        buf_add_slice(&key, usage_value(q, r, &at, &q->by[i], space));
+        const struct slice value = usage_value(q, r, &at, &q->by[i], space);
+        buf_add_slice(&key, value);
         buf_add_u8(&key, 0);
+        is_found = is_found || (q->by[i].field != FIELD_ZONE_NAME && usage_has(value, q->search));
     }
-    q->found->notes |= at.notes;
-    usage_found_add(q->found, buf_slice(&key), r);
+    if (is_found) {
+        q->found->notes |= at.notes;
+        usage_found_add(q->found, buf_slice(&key), r);
+    }
     buf_deinit(&key);
 }
 
 /* --- the answer --- */
 
-static void usage_write_group(struct jsonw *w, const struct usage_query *q, struct focus *focus,
-                              struct slice key, const struct usage_group *g)
+static void usage_write_sums(struct jsonw *w, const struct usage_group *g)
 {
     const int decimals = unit_decimals(UNIT_USD);
-    struct slice values[FOCUS_VALUES];
     char cost[AMOUNT_TEXT_BYTES];
-    const char *at = key.p;
 
-    for (size_t i = 0; i < q->n_by; i++) {
-        values[i] = slice_str(at);
-        at += values[i].n + 1;
-    }
-    if (q->is_focus) {
-        focus_write(focus, values, g, w);
-        return;
-    }
-    jsonw_obj(w);
-    for (size_t i = 0; i < q->n_by; i++) {
-        jsonw_key_slice(w, q->by[i].name);
-        jsonw_slice(w, values[i]);
-    }
     jsonw_ku64(w, "requests", g->sums.requests);
     jsonw_ku64(w, "errors", g->sums.errors);
     jsonw_ku64(w, "input_tokens", g->sums.input_tokens);
@@ -237,13 +247,42 @@ static void usage_write_group(struct jsonw *w, const struct usage_query *q, stru
     jsonw_ku64(w, "cache_write_tokens", g->sums.cache_write_tokens);
     jsonw_kstr(w, "cache_write_usd", amount_text(g->sums.cache_write_pusd, decimals, cost));
     jsonw_kstr(w, "tool_fees_usd", amount_text(g->sums.tool_fees_pusd, decimals, cost));
+}
+
+static void usage_write_group(struct jsonw *w, struct usage_query *q, struct slice key,
+                              const struct usage_group *g)
+{
+    struct slice values[FOCUS_VALUES];
+    const char *at = key.p;
+
+    for (size_t i = 0; i < q->n_by; i++) {
+        values[i] = slice_str(at);
+        at += values[i].n + 1;
+    }
+    if (q->is_focus) {
+        focus_write(&q->focus, values, g, w);
+        return;
+    }
+    jsonw_obj(w);
+    for (size_t i = 0; i < q->n_by; i++) {
+        jsonw_key_slice(w, q->by[i].name);
+        jsonw_slice(w, values[i]);
+    }
+    usage_write_sums(w, g);
     jsonw_obj_end(w);
 }
 
-static void usage_write_notes(const struct usage_found *found, struct jsonw *w)
+static void usage_write_notes(const struct usage_query *q, const struct usage_found *found,
+                              struct jsonw *w)
 {
     struct buf text;
 
+    if (q->wants_total) {
+        jsonw_key(w, "total");
+        jsonw_obj(w);
+        usage_write_sums(w, &found->total);
+        jsonw_obj_end(w);
+    }
     jsonw_kstr(w, "time_zone", found->zone);
     if (found->notes != 0) {
         buf_init(&text, 1024);
@@ -255,8 +294,7 @@ static void usage_write_notes(const struct usage_found *found, struct jsonw *w)
 
 static void usage_write(struct call *c, const struct usage_found *found)
 {
-    struct focus focus = {.arena = &c->arena, .account = slice_str(found->cluster)};
-    const struct usage_query *q = usage_query(c);
+    struct usage_query *q = usage_query(c);
     char next[USAGE_CURSOR_BYTES + 1];
     struct slice key = q->after, last;
     struct usage_group g;
@@ -264,12 +302,13 @@ static void usage_write(struct call *c, const struct usage_found *found)
     size_t n = 0;
     bool end;
 
+    q->focus = (struct focus){.arena = &c->arena, .account = slice_str(found->cluster)};
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "rows");
     jsonw_arr(&w);
     for (last = key; usage_found_next(found, last, &key, &g, &end) && n < q->limit; n++) {
-        usage_write_group(&w, q, &focus, key, &g);
+        usage_write_group(&w, q, key, &g);
         last = key;
     }
     jsonw_arr_end(&w);
@@ -277,9 +316,92 @@ static void usage_write(struct call *c, const struct usage_found *found)
         hex_encode(last.p, last.n, next);
         jsonw_kstr(&w, "next", next);
     }
-    usage_write_notes(found, &w);
+    usage_write_notes(q, found, &w);
     jsonw_obj_end(&w);
 }
+
+/* --- sorted reports and CSV, which need all groups at once --- */
+
+static void usage_end_sorted(struct call *c, bool fits)
+{
+    struct usage_query *q = usage_query(c);
+
+    mem_free(q->sorted);
+    usage_found_free(q->found);
+    if (fits) {
+        c->content_type = q->is_csv ? "text/csv; charset=utf-8" : NULL;
+        call_reply(c, 200);
+        return;
+    }
+    buf_deinit(&c->out);
+    buf_init(&c->out, API_ANSWER_BYTES_MAX);
+    call_refuse(c, 400, "invalid_request",
+                "This report has too many rows to sort or export at once. Choose a shorter period "
+                "or fewer dimensions, or use `quoratectl usage`, which has no limit.");
+}
+
+static void usage_write_line(struct call *c, const struct usage_sorted *s, bool names)
+{
+    struct jsonw w;
+    struct buf row;
+
+    buf_init(&row, USAGE_LINE_BYTES);
+    jsonw_init(&w, &row);
+    usage_write_group(&w, usage_query(c), s->key, &s->group);
+    usage_csv_line(buf_slice(&row), names, &c->out);
+    buf_deinit(&row);
+}
+
+/* The worker also serves requests, so a long export takes several turns. */
+static void usage_write_lines(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+    struct usage_query *q = usage_query(c);
+
+    for (size_t i = 0; i < USAGE_LINES_A_TURN && q->offset < q->n_sorted; i++) {
+        usage_write_line(c, &q->sorted[q->offset++], false);
+    }
+    if (q->offset < q->n_sorted && c->exchange != NULL && !c->out.full) {
+        mailbox_send(c->api->mailbox, &c->letter);
+    } else {
+        usage_end_sorted(c, !c->out.full);
+    }
+}
+
+static void usage_write_sorted(struct call *c)
+{
+    static const char blank[FOCUS_VALUES];
+    struct usage_query *q = usage_query(c);
+    struct jsonw w;
+
+    if (q->found->until.n > 0) {
+        usage_end_sorted(c, false);
+        return;
+    }
+    q->focus = (struct focus){.arena = &c->arena, .account = slice_str(q->found->cluster)};
+    q->sorted = usage_order_sort(q->found, &q->order, &q->n_sorted);
+    if (q->is_csv) {
+        buf_add_str(&c->out, q->is_focus ? "" : USAGE_CSV_BOM);
+        usage_write_line(c, &(struct usage_sorted){.key = slice_of(blank, sizeof blank)}, true);
+        c->letter.deliver = usage_write_lines;
+        mailbox_send(c->api->mailbox, &c->letter);
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "rows");
+    jsonw_arr(&w);
+    for (size_t i = q->offset; i < q->n_sorted && i < q->offset + q->limit; i++) {
+        usage_write_group(&w, q, q->sorted[i].key, &q->sorted[i].group);
+    }
+    jsonw_arr_end(&w);
+    jsonw_ku64(&w, "row_count", q->n_sorted);
+    usage_write_notes(q, q->found, &w);
+    jsonw_obj_end(&w);
+    usage_end_sorted(c, true);
+}
+
+/* --- the call --- */
 
 static void usage_slice(struct letter *l)
 {
@@ -296,6 +418,10 @@ static void usage_slice(struct letter *l)
     }
     if (any) {
         mailbox_send(c->api->mailbox, &c->letter);
+        return;
+    }
+    if (c->exchange != NULL && (q->is_sorted || q->is_csv)) {
+        usage_write_sorted(c);
         return;
     }
     if (c->exchange != NULL) {
@@ -344,15 +470,48 @@ static struct slice usage_param(struct call *c, const char *name, const char *al
     return s.n > 0 ? s : call_param(c, also);
 }
 
+static const char *usage_parse_order(struct call *c, struct usage_query *q)
+{
+    struct slice sort = call_param(c, "sort"), offset = call_param(c, "offset");
+    uint64_t n = 0;
+
+    q->is_sorted = sort.n > 0;
+    if ((q->is_sorted || q->is_csv) && q->after.n > 0) {
+        return "after cannot be combined with sort or CSV. A sorted report has pages by offset.";
+    }
+    if (q->is_csv && offset.n + call_param(c, "limit").n > 0) {
+        return "CSV has all rows. Remove limit and offset.";
+    }
+    if (offset.n > 0 && (!q->is_sorted || scan_u64(offset, USAGE_FOUND_MAX, &n) != 0)) {
+        return "offset: expected a number of rows, together with sort.";
+    }
+    q->offset = n;
+    q->order.descending = slice_starts(sort, SLICE("-"));
+    sort = q->order.descending ? slice_of(sort.p + 1, sort.n - 1) : sort;
+    if (!q->is_sorted || usage_order_knows(sort)) {
+        q->order.sum = sort;
+        return NULL;
+    }
+    for (; q->order.dimension < q->n_by; q->order.dimension++) {
+        if (slice_eq(sort, q->by[q->order.dimension].name)) {
+            return NULL;
+        }
+    }
+    return "sort: expected a dimension of the grouping or a sum, such as team or -cost_usd.";
+}
+
 static const char *usage_parse(struct call *c, struct usage_query *q)
 {
     struct slice by = usage_param(c, "group_by", "by"), limit = call_param(c, "limit");
     const struct slice format = call_param(c, "format");
     uint64_t n = USAGE_PAGE;
 
-    q->is_focus = slice_eq(format, SLICE("focus"));
-    if (format.n > 0 && !q->is_focus && !slice_eq(format, SLICE("json"))) {
-        return "format: expected json or focus.";
+    q->is_csv = slice_eq(format, SLICE("csv")) || slice_eq(format, SLICE("focus_csv"));
+    q->is_focus = slice_eq(format, SLICE("focus")) || slice_eq(format, SLICE("focus_csv"));
+    q->wants_total = slice_eq(call_param(c, "total"), SLICE("true"));
+    q->search = call_param(c, "search");
+    if (format.n > 0 && !q->is_focus && !q->is_csv && !slice_eq(format, SLICE("json"))) {
+        return "format: expected json or focus, or csv or focus_csv for a file.";
     }
     if (q->is_focus && by.n > 0) {
         return "A FOCUS export has a fixed grouping. Remove group_by.";
@@ -375,7 +534,7 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     }
     q->limit = n;
     return usage_parse_cursor(c, call_param(c, "after"), &q->after)
-               ? NULL
+               ? usage_parse_order(c, q)
                : "after: expected the value of `next` from the previous page.";
 }
 
@@ -397,6 +556,8 @@ static bool usage_question(struct usage_query *q, struct arena *a)
         buf_add_u32le(&b, (uint32_t)q->filter[i].wanted.n); /* A value may look like a filter. */
         buf_add_slice(&b, q->filter[i].wanted);
     }
+    buf_add_u8(&b, '?');
+    buf_add_slice(&b, q->search);
     q->question = arena_slice(a, buf_slice(&b));
     fits = !b.full;
     buf_deinit(&b);

@@ -60,13 +60,24 @@ static void usage_found_halve(struct usage_found *f)
     buf_add_slice(&f->until, table_key(rec));
 }
 
-void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
+static void usage_group_add(struct usage_group *g, const struct usage_row *r)
 {
     struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
+
+    usage_sums_add(&g->sums, &r->sums);
+    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
+        g->bound_pusd += r->sums.cost_pusd;
+    }
+    g->unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
+}
+
+void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
+{
     struct usage_group g = {.unpriced = 0};
     const struct table_rec *rec;
     struct table_place place;
 
+    usage_group_add(&f->total, r);
     if (!usage_found_in_range(f, key)) {
         return;
     }
@@ -74,11 +85,7 @@ void usage_found_add(struct usage_found *f, struct slice key, const struct usage
     if (rec != NULL) {
         memcpy(&g, table_value(rec).p, sizeof g);
     }
-    usage_sums_add(&g.sums, &r->sums);
-    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
-        g.bound_pusd += r->sums.cost_pusd;
-    }
-    g.unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
+    usage_group_add(&g, r);
     table_put_at(&f->groups, &place, key, slice_of((const char *)&g, sizeof g));
     f->n += rec == NULL;
     if (f->n == USAGE_FOUND_MAX) {

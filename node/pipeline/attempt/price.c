@@ -150,6 +150,19 @@ i128 price_of_cache_writes(const struct spec_model *m, const struct chat_usage *
                             BUCKET_CACHE_WRITE_LONG + 1);
 }
 
+i128 price_of_cache_discount(const struct spec_model *m, const struct chat_usage *u,
+                             const struct usage_part *part)
+{
+    const int64_t times = price_times(m, u->tier, u->in_us);
+    uint64_t tokens[BUCKET_N_];
+
+    price_part_tokens(u, part, false, tokens);
+    tokens[BUCKET_INPUT] += tokens[BUCKET_CACHE_READ];
+    tokens[BUCKET_INPUT_AUDIO] += tokens[BUCKET_CACHE_READ_AUDIO];
+    tokens[BUCKET_CACHE_READ] = tokens[BUCKET_CACHE_READ_AUDIO] = 0;
+    return i128_max(0, price_of(m, tokens, times) - price_of(m, part->tokens, times));
+}
+
 const char *price_tier_name(enum usage_tier tier)
 {
     static const char *const names[] = {[USAGE_TIER_FLEX] = "flex",

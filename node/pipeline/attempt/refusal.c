@@ -115,6 +115,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                 advice.sentences);
         }
         e.should_retry = 0;
+        e.budget = arena_strdup(r->arena, slice_str(why->budget));
         if (!why->too_large) {
             attempt_tell_reset(r, why, &e);
         }

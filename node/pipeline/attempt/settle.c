@@ -134,6 +134,30 @@ static void cost_of_usage(const struct attempt *a, const struct chat_usage *u,
     ret->output_tokens = u->output_tokens;
 }
 
+static bool cost_is_reported(const struct attempt *a, const struct chat_usage *u)
+{
+    return u->known && !u->odd && !cost_lacks_split(a, u);
+}
+
+uint64_t attempt_reported_pusd(const struct attempt *a)
+{
+    const struct chat_usage *u = chat_answer_usage(a->relay.parser);
+    struct gov_actual parts = {.error = false};
+
+    return cost_is_reported(a, u) ? (uint64_t)i128_to_i64_sat(cost_usd(a, u, &parts)) : 0;
+}
+
+/* Returns what the provider's prompt cache has saved. */
+static uint64_t cost_discount_pusd(const struct attempt *a, const struct chat_usage *u)
+{
+    i128 sum = 0;
+
+    for (size_t i = 0; a->price != NULL && !a->byok && i < u->n_parts; i++) {
+        sum += price_of_cache_discount(cost_model(a, &u->parts[i]), u, &u->parts[i]);
+    }
+    return (uint64_t)i128_to_i64_sat(sum);
+}
+
 /* Formats the request's total cost for a usage event. */
 static struct slice cost_text(void *arg, const struct chat_usage *u, char space[CHAT_COST_BYTES])
 {
@@ -141,7 +165,7 @@ static struct slice cost_text(void *arg, const struct chat_usage *u, char space[
     struct gov_actual actual = {.error = false};
 
     static_assert(CHAT_COST_BYTES >= AMOUNT_TEXT_BYTES, "an amount fits");
-    if (a->req == NULL || !u->known || u->odd || cost_lacks_split(a, u)) {
+    if (a->req == NULL || !cost_is_reported(a, u)) {
         return SLICE("");
     }
     cost_of_usage(a, u, &actual);
@@ -390,7 +414,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         }
     }
     ASSERT(r != NULL);
-    if (charge == CHARGE_USAGE && (u == NULL || !u->known || u->odd || cost_lacks_split(a, u))) {
+    if (charge == CHARGE_USAGE && (u == NULL || !cost_is_reported(a, u))) {
         charge = u != NULL && u->odd ? CHARGE_BOUND : CHARGE_OBSERVED;
     }
     if (charge == CHARGE_BOUND && !a->reservation.hard) { /* No bound was computed. */
@@ -416,6 +440,9 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         a->req->record->input_tokens += actual.input_tokens;
         a->req->log.cached_tokens += actual.cached_tokens;
         a->req->record->output_tokens += actual.output_tokens;
+        if (actual.cached_tokens > 0 && u != NULL) {
+            a->req->log.saved_pusd += cost_discount_pusd(a, u);
+        }
     }
     gov_settle(a->worker->gov, r, &actual);
 }

@@ -106,6 +106,7 @@ static void row_write(const struct req *r)
                       .input_tokens = rec->input_tokens,
                       .output_tokens = rec->output_tokens,
                       .cached_tokens = r->log.cached_tokens,
+                      .saved_pusd = r->log.saved_pusd,
                       .rpc_method = r->log.rpc_method,
                       .prompt = r->log.prompt,
                       .prompt_version = r->log.prompt_version,
@@ -123,6 +124,13 @@ static void row_write(const struct req *r)
     }
     if (rec->internal && row.rpc_method.n == 0) { /* The calls of an MCP batch are the client's. */
         row.name = SLICE(RECORD_INTERNAL);
+    }
+    if (r->log.cache_hit) { /* The provider that once produced the response had no part in it. */
+        row.provider = SLICE("");
+        row.flags |= ROW_CACHE_HIT;
+    }
+    if (r->error.budget != NULL) {
+        row.budget = slice_str(r->error.budget);
     }
     origin_fill(r, &row);
     row.flags |= row_embeds(r) ? ROW_EMBEDS : 0;

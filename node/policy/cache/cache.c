@@ -248,6 +248,11 @@ void cache_begin(struct cache *c, struct cache_entry *a, const struct cache_sour
     a->source = *s;
 }
 
+void cache_set_cost(struct cache_entry *a, uint64_t pusd)
+{
+    a->source.cost_pusd = pusd;
+}
+
 void cache_entry_append(struct cache_entry *a, const char *p, size_t n)
 {
     while (n > 0) {

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <zstd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -17,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/policy/cache/disk_entry.h"
 #include "node/policy/cache/disk_index.h"
 
 #define DISK_MAGIC          0x31736e61u
@@ -29,9 +29,7 @@
 #define DISK_RETRY_MS       30000 /* The pause in writing after a failure. */
 #define DISK_SLOW_MS        10000
 #define DISK_EXPIRY_TICK_S  2
-#define DISK_ZSTD_LEVEL     1
 #define DISK_WINDOW         (64u << 10)
-#define DISK_PLAIN_MAX      (CACHE_ENTRY_BYTES + 2 * CACHE_NAME_BYTES + 16)
 
 /* Precedes each entry's ciphertext. */
 struct disk_header {
@@ -170,26 +168,15 @@ static struct slice disk_associated_data(const struct disk_cache_job *j, int64_t
     return slice_of((const char *)out, CACHE_KEY_BYTES + 8);
 }
 
-/* Encodes "provider\0model\0", the time and the response, compressed and encrypted, after a
- * header. */
+/* Writes a header and the encrypted entry. */
 static void disk_encode(const struct disk_cache *k, const struct disk_cache_job *j, struct buf *out)
 {
     struct disk_header head = {
         .magic = DISK_MAGIC, .id = disk_id(k, j->key), .until_ms = j->until_ms};
     uint8_t ad[CACHE_KEY_BYTES + 8];
-    struct buf plain, compressed;
-    size_t room;
+    struct buf compressed;
 
-    buf_init(&plain, DISK_PLAIN_MAX);
-    buf_add(&plain, j->source.provider, strlen(j->source.provider) + 1);
-    buf_add(&plain, j->source.model, strlen(j->source.model) + 1);
-    buf_add_u64le(&plain, (uint64_t)j->source.at_ms);
-    buf_add_slice(&plain, buf_slice(&j->text));
-    room = ZSTD_compressBound(plain.n);
-    buf_init(&compressed, room);
-    compressed.n =
-        ZSTD_compress(buf_reserve(&compressed, room), room, plain.p, plain.n, DISK_ZSTD_LEVEL);
-    ASSERT(!plain.full && ZSTD_isError(compressed.n) == 0);
+    disk_entry_pack(j, &compressed);
     buf_init(out, sizeof head + compressed.n + SEAL_OVERHEAD_BYTES + DISK_BLOCK);
     head.n = (uint32_t)(compressed.n + SEAL_OVERHEAD_BYTES);
     buf_add(out, &head, sizeof head);
@@ -198,39 +185,6 @@ static void disk_encode(const struct disk_cache *k, const struct disk_cache_job 
         buf_add_u8(out, 0);
     }
     buf_deinit(&compressed);
-    buf_deinit(&plain);
-}
-
-static bool disk_decode(struct slice plain, struct disk_cache_job *j)
-{
-    struct slice provider, model;
-
-    if (scan_token(&plain, 0, CACHE_NAME_BYTES - 1, &provider) != 0 ||
-        scan_token(&plain, 0, CACHE_NAME_BYTES - 1, &model) != 0 || plain.n < 8) {
-        return false;
-    }
-    (void)slice_copy_str(provider, j->source.provider, sizeof j->source.provider);
-    (void)slice_copy_str(model, j->source.model, sizeof j->source.model);
-    memcpy(&j->source.at_ms, plain.p, 8);
-    buf_add(&j->text, plain.p + 8, plain.n - 8);
-    return !j->text.full;
-}
-
-static bool disk_decompress(struct slice compressed, struct disk_cache_job *j)
-{
-    unsigned long long n = ZSTD_getFrameContentSize(compressed.p, compressed.n);
-    struct buf plain;
-    bool ok;
-
-    if (n > DISK_PLAIN_MAX || n == 0) {
-        return false;
-    }
-    buf_init(&plain, (size_t)n);
-    plain.n =
-        ZSTD_decompress(buf_reserve(&plain, (size_t)n), (size_t)n, compressed.p, compressed.n);
-    ok = plain.n == n && disk_decode(buf_slice(&plain), j);
-    buf_deinit(&plain);
-    return ok;
 }
 
 static const struct disk_file *disk_file(const struct disk_cache *k, uint64_t at)
@@ -261,7 +215,7 @@ static bool disk_load(struct disk_cache *k, struct disk_cache_job *j)
     }
     offset = (location.at & UINT32_MAX) * DISK_BLOCK;
     if (pread(f->fd, &head, sizeof head, (off_t)offset) != sizeof head ||
-        head.magic != DISK_MAGIC || head.n > ZSTD_COMPRESSBOUND(DISK_PLAIN_MAX) + 64) {
+        head.magic != DISK_MAGIC || head.n > disk_entry_bytes_max() + SEAL_OVERHEAD_BYTES) {
         disk_index_forget(k->index, id);
         return false;
     }
@@ -273,7 +227,7 @@ static bool disk_load(struct disk_cache *k, struct disk_cache_job *j)
     ok = ok &&
          crypto_open(k->cfg.key, disk_associated_data(j, head.until_ms, ad), buf_slice(&sealed),
                      &compressed) == 0 &&
-         disk_decompress(buf_slice(&compressed), j);
+         disk_entry_unpack(buf_slice(&compressed), j);
     j->until_ms = head.until_ms;
     buf_deinit(&sealed);
     buf_deinit(&compressed);

@@ -33,6 +33,7 @@ static void cache_record_hit(struct cache_state *c, const struct cache_source *s
     c->age_s = now_ms > s->at_ms ? (now_ms - s->at_ms) / 1000 : 0;
     (void)slice_copy_str(slice_str(s->provider), r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(slice_str(s->model), r->record->model, sizeof r->record->model);
+    r->log.cache_hit = true;
     record_why(r->record, "Served from the cache.");
     if (stored) {
         metric_inc(METRIC_cache_hits_total);
@@ -82,6 +83,7 @@ static enum step_result cache_send_last(struct cache_state *c, struct chunkq *q)
     if (!a->req->responded) {
         cache_respond(c, (int64_t)q->n_bytes);
     }
+    a->req->log.saved_pusd = cache_source(c->reader)->cost_pusd;
     (void)exchange_send(a->req->exchange, q);
     exchange_end(a->req->exchange, NULL);
     cache_count_permits(a);

@@ -81,6 +81,7 @@ static void fill_on_complete(void *state)
         if (f->semantic != NULL && until_ms > 0) {
             cache_copy(fill, &q);
         }
+        cache_set_cost(fill, attempt_reported_pusd(a));
         cache_end(a->worker->cache, fill, until_ms);
         if (q.n_bytes > 0) {
             cache_semantic_add(a, f->semantic, &q, until_ms);

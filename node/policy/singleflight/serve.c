@@ -77,6 +77,8 @@ static bool serve_entry(struct exchange *e, struct singleflight_worker *w, const
     headers_add_static(&h, SLICE("content-type"), SLICE("application/octet-stream"));
     if (until_ms > 0) {
         headers_add_str(&h, "x-quorate-until", arena_u64(exchange_arena(e), (uint64_t)until_ms));
+        headers_add_str(&h, "x-quorate-cost-pusd",
+                        arena_u64(exchange_arena(e), cache_source(s->reader)->cost_pusd));
     }
     exchange_accept(e, &serve_ops, s);
     exchange_respond(e, 200, &h, -1);

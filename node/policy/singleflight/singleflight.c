@@ -24,8 +24,9 @@ struct singleflight {
     struct fetch *fetch;
     struct timer timer;
     int status;
-    int64_t until_ms; /* The expiry at the peer; 0 if it is still being filled. */
-    struct buf head;  /* Two lines before the response: provider and model. */
+    int64_t until_ms;   /* The expiry at the peer; 0 if it is still being filled. */
+    uint64_t cost_pusd; /* What the response cost; 0 if it is still being filled. */
+    struct buf head;    /* Two lines before the response: provider and model. */
     unsigned lines;
 };
 
@@ -140,6 +141,7 @@ static void singleflight_on_head(struct fetch *fetch, int status, const struct h
     f->status = status;
     if (status == 200) {
         (void)scan_i64(headers_get(h, "x-quorate-until"), 0, INT64_MAX, &f->until_ms);
+        (void)scan_u64(headers_get(h, "x-quorate-cost-pusd"), INT64_MAX, &f->cost_pusd);
         cache_mark_remote(f->worker->cache, f->fill);
         timer_start(&f->timer, READER_CHECK_MS);
         singleflight_decide(f, false);
@@ -151,7 +153,7 @@ static void singleflight_on_head(struct fetch *fetch, int status, const struct h
 /* Starts the entry from the head, which is "provider\nmodel\n". */
 static void singleflight_begin(struct singleflight *f)
 {
-    struct cache_source s = {.at_ms = loop_wall_ms(f->worker->loop)};
+    struct cache_source s = {.at_ms = loop_wall_ms(f->worker->loop), .cost_pusd = f->cost_pusd};
     struct slice head = buf_slice(&f->head), name;
 
     if (scan_token(&head, '\n', CACHE_NAME_BYTES, &name) == 0 && head.n > 0) {

@@ -507,6 +507,13 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     if (r->estimated_pusd > 0) {
         jsonw_kstr(w, "estimated_cost_usd", amount_text((i128)r->estimated_pusd, 12, cost));
     }
+    if ((r->flags & ROW_CACHE_HIT) != 0) {
+        jsonw_kbool(w, "cache_hit", true);
+    }
+    if (r->saved_pusd > 0) {
+        jsonw_kstr(w, "cache_savings_usd", amount_text((i128)r->saved_pusd, 12, cost));
+    }
+    row_json_text(w, "budget", r->budget);
     jsonw_ku64(w, "total_us", r->total_us);
     jsonw_ku64(w, "first_byte_us", r->first_byte_us);
     jsonw_ku64(w, "overhead_us", r->overhead_us);
