@@ -327,20 +327,38 @@ void alerts_stop(struct alerts *a, void (*done)(void *arg), void *arg)
 
 /* --- for the admin API --- */
 
-int alerts_check(const struct spec_alert *spec, struct errmsg *err)
+static int alerts_check_query(const struct rule *rule, const char *field, struct errmsg *err)
 {
     const int64_t any_time_ms = 1800000000000;
     struct buf query;
-    struct rule rule;
-    int rv = rule_read(spec, &rule, err);
+    int rv;
 
-    if (rv == 0) {
-        buf_init(&query, ALERTS_QUERY_BYTES_MAX);
-        rule_query(&rule, any_time_ms, &query);
-        rv = trace_query_check(buf_slice(&query), err);
-        buf_deinit(&query);
+    buf_init(&query, ALERTS_QUERY_BYTES_MAX);
+    rule_query(rule, any_time_ms, &query);
+    rv = trace_query_check(buf_slice(&query), err);
+    buf_deinit(&query);
+    if (rv != 0) {
+        errmsg_wrap(err, "spec.%s", field);
     }
     return rv;
+}
+
+/* The query gains one field at a time, so that an error can name the field that caused it. */
+int alerts_check(const struct spec_alert *spec, struct errmsg *err)
+{
+    struct rule whole, part;
+    int rv = rule_read(spec, &whole, err);
+
+    part = whole;
+    part.spec.measure = SLICE("count");
+    part.spec.filter = SLICE("");
+    part.n_group_by = 0;
+    rv = rv != 0 ? rv : alerts_check_query(&part, "source", err);
+    part.spec.measure = whole.spec.measure;
+    rv = rv != 0 ? rv : alerts_check_query(&part, "measure", err);
+    part.spec.filter = whole.spec.filter;
+    rv = rv != 0 ? rv : alerts_check_query(&part, "filter", err);
+    return rv != 0 ? rv : alerts_check_query(&whole, "group_by", err);
 }
 
 static void alerts_write_condition(const struct condition *c, struct jsonw *w)

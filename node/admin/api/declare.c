@@ -137,7 +137,7 @@ int declare_key(struct call *c, struct cmd_resource_op *op, const struct resourc
     int rv = 0;
 
     if (old == NULL && !declare_name_ok(op->name)) {
-        errmsg_set(err, KEY_NAME_EXPECTED);
+        errmsg_set(err, "name: " KEY_NAME_EXPECTED);
         return Q_EINVAL;
     }
     if (json_parse_raw_numbers(op->spec, &doc, err) != 0) {

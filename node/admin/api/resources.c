@@ -218,6 +218,11 @@ static int resource_check_zones(struct call *c, const struct spec *spec, struct 
         if (rv != 0) {
             errmsg_wrap(err, "spec.window.tz");
         }
+    } else if (spec->kind == KIND_SETTING) {
+        rv = resource_check_zone(c, spec->setting.time_zone, err);
+        if (rv != 0) {
+            errmsg_wrap(err, "spec.time_zone");
+        }
     }
     return rv;
 }
@@ -238,16 +243,11 @@ struct slice resources_mend(struct call *c, enum kind k, struct slice spec)
 static int resource_check(struct call *c, struct slice name, const struct spec *s,
                           struct errmsg *err)
 {
-    struct tz tz;
-
     if (s->kind == KIND_ALERT) {
         return alerts_check(&s->alert, err);
     }
     if (s->kind == KIND_WEBHOOK) {
         return hooks_check(name, &s->webhook, gov_seal_key(c->api->cfg.gov), err);
-    }
-    if (s->kind == KIND_SETTING) {
-        return tz_load(s->setting.time_zone, &c->arena, &tz, err);
     }
     return resource_check_zones(c, s, err);
 }
