@@ -11,6 +11,7 @@
 #define MCP_TOOL_NAME_BYTES_MAX   128
 #define MCP_PRICE_PUSD_MAX        1000000000000000000ll
 #define MCP_DIGEST_CHARS          64
+#define MCP_OAUTH_PARAMS_MAX      8
 #define MCP_OWN_SERVER            "quorate" /* The built-in server with the gateway's own data. */
 
 struct spec_mcp_price {
@@ -18,10 +19,19 @@ struct spec_mcp_price {
     int64_t pusd;
 };
 
+enum spec_oauth_method { SPEC_OAUTH_BASIC, SPEC_OAUTH_POST };
+
 struct spec_mcp_oauth {
     struct slice token_url; /* Empty if the server does not use OAuth. */
     struct slice client_id, scope, resource;
-    enum { SPEC_OAUTH_BASIC, SPEC_OAUTH_POST } auth_method;
+    enum spec_oauth_method auth_method;
+};
+
+struct spec_mcp_user_oauth {
+    bool enabled;
+    struct slice issuer, client_id, scope, resource; /* Each may be empty. */
+    struct spec_kv *params;                          /* For the authorization request. */
+    size_t n_params;
 };
 
 struct spec_mcp_server {
@@ -29,6 +39,7 @@ struct spec_mcp_server {
     struct spec_secret api_key;
     struct slice api_key_header; /* Empty: the key is sent as a bearer token. */
     struct spec_mcp_oauth oauth;
+    struct spec_mcp_user_oauth user_oauth;
     enum spec_identity identity;
     struct slice aws_region;
     struct spec_kv *headers;
@@ -125,6 +136,71 @@ static void mcp_check_name(struct field_reader *r, const struct field_at *at)
     }
 }
 
+/* The gateway sets the standard parameters itself, and their values protect the login. */
+static void mcp_read_params(struct field_reader *r, const struct field_at *at,
+                            const struct field *f, yyjson_val *v, void *to)
+{
+    static const char *const own[] = {"client_id",    "code_challenge", "code_challenge_method",
+                                      "redirect_uri", "request",        "resource",
+                                      "request_uri",  "response_mode",  "response_type",
+                                      "scope",        "state"};
+    struct spec_mcp_user_oauth *o = to;
+    yyjson_val *name, *value;
+    size_t i, n;
+
+    if (!yyjson_is_obj(v) || yyjson_obj_size(v) > MCP_OAUTH_PARAMS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    o->params = arena_zalloc(r->arena, (yyjson_obj_size(v) + 1) * sizeof *o->params);
+    yyjson_obj_foreach(v, i, n, name, value)
+    {
+        if (json_slice(name).n == 0 || json_slice(value).n == 0 || json_slice(value).n > 512 ||
+            !mcp_consists_of(json_slice(name), "abcdefghijklmnopqrstuvwxyz0123456789-_")) {
+            field_refuse(r, at, f, v);
+            return;
+        }
+        o->params[o->n_params++] = (struct spec_kv){arena_slice(r->arena, json_slice(name)),
+                                                    arena_slice(r->arena, json_slice(value))};
+    }
+    for (i = 0; i < sizeof own / sizeof own[0]; i++) {
+        if (yyjson_obj_get(v, own[i]) != NULL) {
+            field_fail(r, at, "%s is set by the gateway; remove it", own[i]);
+            return;
+        }
+    }
+}
+
+/* The server names its authorization server, and must not be able to redirect a client secret. */
+static void mcp_user_oauth_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                                 void *to)
+{
+    struct spec_mcp_user_oauth *o = to;
+
+    (void)obj;
+    o->enabled = true;
+    if (o->client_id.n > 0 && o->issuer.n == 0) {
+        field_fail(r, at, "client_id needs the issuer at which it is registered");
+    }
+}
+
+static void mcp_check_user_oauth(struct field_reader *r, const struct field_at *at,
+                                 const struct spec_mcp_server *s)
+{
+    struct field_at here = {at, "user_oauth", 0};
+
+    if (s->oauth.token_url.n > 0 || s->identity != SPEC_IDENTITY_NONE || s->api_key_header.n > 0) {
+        field_fail(r, &here, "cannot be combined with oauth, identity or api_key_header");
+    } else if (s->api_key.from != SPEC_SECRET_NONE && s->user_oauth.client_id.n == 0) {
+        field_fail(r, &here, "api_key is the client secret here, so it needs client_id");
+    }
+    for (size_t i = 0; r->rv == 0 && i < s->n_headers; i++) {
+        if (slice_ieq(s->headers[i].key, SLICE("authorization"))) {
+            field_fail(r, &here, "cannot be combined with an Authorization header");
+        }
+    }
+}
+
 static void mcp_server_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                              void *to)
 {
@@ -135,7 +211,9 @@ static void mcp_server_check(struct field_reader *r, const struct field_at *at, 
 
     (void)obj;
     mcp_check_name(r, at);
-    if (has_oauth && !has_key) {
+    if (s->user_oauth.enabled) {
+        mcp_check_user_oauth(r, at, s);
+    } else if (has_oauth && !has_key) {
         field_fail(r, &oauth, "needs the client secret as api_key");
     } else if (s->identity != SPEC_IDENTITY_NONE && has_key) {
         field_fail(r, &identity, "cannot be combined with api_key; set only one of them");
@@ -164,6 +242,26 @@ static const struct field mcp_oauth_rows[] = {
 static const struct field_table mcp_oauth_table = {.doc = "OAuth client credentials.",
                                                    FIELD_ROWS(mcp_oauth_rows)};
 
+static const struct field mcp_user_oauth_rows[] = {
+    {"issuer", FIELD_URL, FIELD_AT(spec_mcp_user_oauth, issuer),
+     .doc = "The authorization server. By default it is the first that the MCP server names."},
+    {"client_id", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_mcp_user_oauth, client_id), 512,
+     .doc = "A client that is registered at the issuer, with its secret, if any, as api_key. By "
+            "default the gateway registers itself."},
+    {"scope", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_mcp_user_oauth, scope), 2048,
+     .doc = "The scopes to request, separated by spaces. By default they are those that the "
+            "server asks for, and offline_access if the issuer offers it."},
+    {"resource", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_mcp_user_oauth, resource), 512,
+     .doc = "The resource indicator (RFC 8707). The default is the one in the server's metadata, "
+            "and none sends no indicator."},
+    {"params", FIELD_MAP, .read = mcp_read_params,
+     .values = "at most 8 lowercase names, each with a text of at most 512 bytes",
+     .doc = "Extra parameters of the authorization request, such as access_type: offline."},
+};
+static const struct field_table mcp_user_oauth_table = {.doc = "Each user's own OAuth login.",
+                                                        FIELD_ROWS(mcp_user_oauth_rows),
+                                                        .check = mcp_user_oauth_check};
+
 static const struct field mcp_price_rows[] = {
     {"tool", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_mcp_price, tool),
      MCP_TOOL_NAME_BYTES_MAX, .doc = "The tool's name at the server, or a pattern such as get_*."},
@@ -181,12 +279,16 @@ static const struct field mcp_server_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_mcp_server, url),
      .doc = "The server's Streamable HTTP endpoint."},
     {"api_key", FIELD_OBJECT, FIELD_AT(spec_mcp_server, api_key), .table = &secret_table,
-     .doc = "The server's credential, in any form that a provider's api_key accepts. With oauth, "
-            "it is the client secret."},
+     .doc = "The server's credential, in any form that a provider's api_key accepts. With oauth or "
+            "user_oauth, it is the client secret."},
     {"api_key_header", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_mcp_server, api_key_header), 64,
      .doc = "The header in which api_key is sent as it is. By default it is a bearer token."},
     {"oauth", FIELD_OBJECT, FIELD_AT(spec_mcp_server, oauth), .table = &mcp_oauth_table,
      .doc = "Obtains and refreshes access tokens with the OAuth client credentials grant."},
+    {"user_oauth", FIELD_OBJECT, FIELD_AT(spec_mcp_server, user_oauth),
+     .table = &mcp_user_oauth_table,
+     .doc = "Makes each user log in at the server with their own account. {} is enough if the "
+            "server supports discovery and client registration."},
     {"identity", FIELD_WORD, FIELD_AT(spec_mcp_server, identity), .values = "none aws google azure",
      .otherwise = "none",
      .doc = "Uses each node's cloud identity instead of api_key, as a provider's identity does."},

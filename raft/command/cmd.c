@@ -60,6 +60,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
                                   [CMD_BACKUP] = BACKUP_LEVEL,
                                   [CMD_MASTER_KEY] = CMD_LEVEL_MASTER_KEY,
                                   [CMD_CONDITION] = CMD_LEVEL_CONDITION,
+                                  [CMD_MCP_LOGIN] = MCP_LEVEL,
                                   [CMD_BUDGET_REQUEST] = SELF_SERVICE_LEVEL};
 
     if (c->who.n > 0 || c->type >= CMD_TOKEN) {

@@ -100,22 +100,24 @@ enum cmd_type {
     CMD_PERSON = 21,   /* A token has told more about a person's names. */
     CMD_ITEMS = 22,    /* Teams were given items of stored responses. */
     CMD_BACKUP = 23,   /* A scheduled backup has ended. */
-    CMD_MASTER_KEY = 24,    /* Another master key becomes the active one. */
-    CMD_CONDITION = 25,     /* A condition of a resource has begun or ended. */
-    CMD_BUDGET_REQUEST = 26 /* Someone asks for more budget, or such a request is decided. */
+    CMD_MASTER_KEY = 24,     /* Another master key becomes the active one. */
+    CMD_CONDITION = 25,      /* A condition of a resource has begun or ended. */
+    CMD_BUDGET_REQUEST = 26, /* Someone asks for more budget, or such a request is decided. */
+    CMD_MCP_LOGIN = 27       /* Users' logins at MCP servers change. */
 };
-#define CMD_TYPE_LAST CMD_BUDGET_REQUEST
+#define CMD_TYPE_LAST CMD_MCP_LOGIN
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
-#define CMD_CELL_FIELDS     (USAGE_DIMS_BASIC + 8) /* Without the details. */
-#define CMD_PART_CELLS      512
-#define CMD_PART_SYNC_CELLS 256 /* Beside SYNC_ITEMS_MAX items. */
-#define CMD_PART_FINALS     8192
-#define CMD_PART_BREAKERS   64
-#define CMD_PART_ROWS_BYTES (1020u << 10)
-#define CMD_PART_ITEMS      4096
-#define CMD_ITEM_BYTES      20
+#define CMD_CELL_FIELDS         (USAGE_DIMS_BASIC + 8) /* Without the details. */
+#define CMD_PART_CELLS          512
+#define CMD_PART_SYNC_CELLS     256 /* Beside SYNC_ITEMS_MAX items. */
+#define CMD_PART_FINALS         8192
+#define CMD_PART_BREAKERS       64
+#define CMD_PART_ROWS_BYTES     (1020u << 10)
+#define CMD_PART_ITEMS          4096
+#define CMD_ITEM_BYTES          20
+#define CMD_MCP_LOGIN_BYTES_MAX (256u << 10)
 size_t cmd_permit_bytes(const struct permit_op *op);   /* At most. */
 bool cmd_permits_has_room(size_t n_ops, size_t bytes); /* For one more. */
 
@@ -346,7 +348,8 @@ struct cmd {
         struct cmd_master_key master_key;
         struct cmd_condition condition;
         struct cmd_budget_request budget_request;
-        struct slice items; /* raft/state/fsm_item.h */
+        struct slice items;     /* raft/state/fsm_item.h */
+        struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
     };
 };
 #define CMD_JUMP_MS_MAX (10 * 60 * 1000)

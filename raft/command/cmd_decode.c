@@ -400,12 +400,12 @@ static void cmd_read_person(struct cmd_cursor *c, struct cmd_person *ret)
     cmd_rest(c, fields, 4 + CMD_PERSON_ALIASES);
 }
 
-static void cmd_read_items(struct cmd_cursor *c, struct cmd *ret)
+static void cmd_read_opaque(struct cmd_cursor *c, size_t max, size_t unit, struct slice *ret)
 {
     size_t fields = cmd_array(c, 1);
 
-    ret->items = cmd_text(c, CMD_PART_ITEMS * CMD_ITEM_BYTES);
-    c->bad = c->bad || ret->items.n % CMD_ITEM_BYTES != 0;
+    *ret = cmd_text(c, max);
+    c->bad = c->bad || ret->n % unit != 0;
     cmd_rest(c, fields, 1);
 }
 
@@ -526,7 +526,10 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
         cmd_read_budget_request(c, &ret->budget_request);
         break;
     case CMD_ITEMS:
-        cmd_read_items(c, ret);
+        cmd_read_opaque(c, CMD_PART_ITEMS * CMD_ITEM_BYTES, CMD_ITEM_BYTES, &ret->items);
+        break;
+    case CMD_MCP_LOGIN:
+        cmd_read_opaque(c, CMD_MCP_LOGIN_BYTES_MAX, 1, &ret->mcp_login);
         break;
     case CMD_AUTHORED:
         cmd_read_authored(c, ret);

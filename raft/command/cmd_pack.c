@@ -321,10 +321,11 @@ static void cmd_pack_person(msgpack_packer *k, const struct cmd_person *p)
     }
 }
 
-static void cmd_pack_items(msgpack_packer *k, const struct cmd *c)
+/* A body that has an encoding of its own. */
+static void cmd_pack_opaque(msgpack_packer *k, struct slice body)
 {
     msgpack_pack_array(k, 1);
-    cmd_pack_slice(k, c->items);
+    cmd_pack_slice(k, body);
 }
 
 static void cmd_pack_each(msgpack_packer *k, const struct cmd *c)
@@ -441,7 +442,10 @@ void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
         cmd_pack_budget_request(k, &c->budget_request);
         break;
     case CMD_ITEMS:
-        cmd_pack_items(k, c);
+        cmd_pack_opaque(k, c->items);
+        break;
+    case CMD_MCP_LOGIN:
+        cmd_pack_opaque(k, c->mcp_login);
         break;
     case CMD_AUTHORED:
         cmd_pack_authored(k, c);

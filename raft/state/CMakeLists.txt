@@ -30,6 +30,7 @@ q_library(raft_state
           ledger_record.c
           ledger_rolling.c
           ledger_sync.c
+          mcp/mcp_logins.c
           permit.c
           permit_record.c
           roster/roster.c

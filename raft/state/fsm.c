@@ -11,6 +11,7 @@
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
+#include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/usage.h"
 
 #define FSM_RECORD_BYTES_MAX (SPEC_BYTES_MAX + 4096)
@@ -45,6 +46,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_MASTER_KEY] = {"master key", 90, 0, NULL, 0},
     [FSM_T_CONDITION] = {"condition", 75, 0, fsm_condition_bind, 0},
     [FSM_T_BUDGET_REQUEST] = {"budget request", 76, 0, budget_request_bind, 0},
+    [FSM_T_MCP_LOGIN] = {"MCP login", 78, 0, mcp_logins_bind, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},
@@ -313,6 +315,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_BUDGET_REQUEST:
         fsm_budget_request_apply(f, c, ret);
+        break;
+    case CMD_MCP_LOGIN:
+        fsm_mcp_login_apply(f, c, ret);
         break;
     case CMD_ITEMS:
         fsm_item_apply(f, c->items);

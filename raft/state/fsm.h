@@ -153,6 +153,8 @@ struct backup_outcome { /* Times are 0 for what has not happened. */
 struct backup_outcome fsm_backup_outcome(const struct fsm *f, struct slice name);
 /* The master key that encrypts new data. Before the first rotation it is number 1. */
 struct cmd_master_key fsm_master_key(const struct fsm *f);
+/* Users' logins at MCP servers, for raft/state/mcp/mcp_logins.h. */
+const struct table *fsm_mcp_logins(const struct fsm *f);
 enum event_what {
     EVENT_ALERT = 1,
     EVENT_SOFT_EXCEEDED = 2,

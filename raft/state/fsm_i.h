@@ -46,6 +46,7 @@ enum fsm_table {
     FSM_T_MASTER_KEY, /* "active" -> number u32, check; empty before the first rotation */
     FSM_T_CONDITION,  /* see fsm_condition.c */
     FSM_T_BUDGET_REQUEST, /* see budget_request/budget_request.c */
+    FSM_T_MCP_LOGIN,      /* see mcp/mcp_logins.c */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -227,6 +228,9 @@ int fsm_person_bind(void *head, struct slice key, struct slice value);
 void fsm_person_apply(struct fsm *f, const struct cmd_person *p);
 /* The person of whom @name is an alias, or else @name. @people is FSM_T_PERSON or a clone. */
 struct slice fsm_person_of_alias(const struct table *people, struct slice name);
+void fsm_mcp_login_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* The resource is deleted. A later one of that name must not inherit its logins. */
+void fsm_mcp_login_drop(struct fsm *f, const struct resource *r);
 
 /* fsm_item.c */
 int fsm_item_bind(void *head, struct slice key, struct slice value);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/mcp/mcp_logins.h"
 
 #define PERSON_LINK  's'
 #define PERSON_ALIAS 'a'
@@ -105,4 +106,57 @@ void fsm_person_apply(struct fsm *f, const struct cmd_person *p)
             fsm_each_merge_user(f, alias, p->name);
         }
     }
+}
+
+/* --- people's logins at MCP servers --- */
+
+const struct table *fsm_mcp_logins(const struct fsm *f)
+{
+    return &f->tables[FSM_T_MCP_LOGIN];
+}
+
+static bool fsm_mcp_login_has_home(const void *f, struct slice server, struct slice team)
+{
+    return fsm_get(f, KIND_MCP_SERVER, server, NULL) &&
+           (team.n == 0 || fsm_get(f, KIND_TEAM, team, NULL));
+}
+
+/* The audit log names no user, because it cannot be erased. */
+void fsm_mcp_login_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    struct mcp_logins_context context = {
+        .index = f->s.applied, .now_ms = f->s.now_ms, .exists = fsm_mcp_login_has_home, .arg = f};
+    struct fsm_note note;
+
+    ret->status = mcp_logins_apply(&f->tables[FSM_T_MCP_LOGIN], c->mcp_login, &context);
+    ret->revision = context.n_deleted;
+    if (context.n_deleted > 0 && c->who.n > 0 &&
+        fsm_note_begin(f, &note, c, "delete", "mcp_login",
+                       context.server.n > 0 ? context.server : SLICE("*"))) {
+        jsonw_key(&note.w, "before");
+        jsonw_obj(&note.w);
+        jsonw_ku64(&note.w, "logins", context.n_deleted);
+        jsonw_obj_end(&note.w);
+        fsm_note_end(f, &note);
+    }
+}
+
+void fsm_mcp_login_drop(struct fsm *f, const struct resource *r)
+{
+    struct mcp_login_id filter = {.realm = SLICE("")};
+    char room[MCP_REALM_BYTES_MAX];
+    struct spec s;
+
+    if (r->kind == KIND_MCP_SERVER) {
+        filter.server = r->name;
+    } else if (r->kind == KIND_TEAM) {
+        filter.realm = mcp_logins_key_realm(r->name, room);
+    } else if (r->kind == KIND_USER &&
+               spec_parse(KIND_USER, r->name, r->spec, &f->arena, &s, NULL) == 0) {
+        filter.user = r->name; /* A team's admins can log out only their own users. */
+        filter.realm = s.user.team.n > 0 ? mcp_logins_key_realm(s.user.team, room) : SLICE("");
+    } else {
+        return;
+    }
+    (void)mcp_logins_delete(&f->tables[FSM_T_MCP_LOGIN], &filter);
 }

@@ -448,6 +448,9 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         if (op->kind == KIND_DATASET && (op->is_delete || old.revision == 0)) {
             fsm_authored_dataset(f, op->name, op->is_delete);
         }
+        if (op->is_delete && f->tables[FSM_T_MCP_LOGIN].n > 0) {
+            fsm_mcp_login_drop(f, &old);
+        }
         if (fsm_resource_is_noted(c, op)) {
             fsm_note_resource(f, c, op, old.spec);
         }

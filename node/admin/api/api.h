@@ -38,6 +38,7 @@ struct api_cfg {
     struct serve *gateway;         /* The listener of the same worker: prompts are tried there. */
     struct poster *poster;         /* Asks providers whether they answer. */
     struct mailbox *worker;        /* Of the poster. */
+    struct mcp_host *mcp_host;     /* Of the same worker. */
     const char *token_file;        /* Read at start; the token is at least 16 bytes. */
     const char *node_name;
     const char *version;

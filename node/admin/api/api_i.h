@@ -217,7 +217,7 @@ void self_get(struct call *c);
 void self_models(struct call *c);
 void self_key_create(struct call *c);
 void self_key_delete(struct call *c, struct slice name);
-/* Raft loop: deletes the personal keys that @person created with single sign-on, then runs @then. */
+/* Raft loop: deletes the personal keys that @person created with single sign-on. Runs @then. */
 void self_keys_end(struct call *c, struct slice person, void (*then)(struct call *c));
 void self_request_create(struct call *c);
 void self_request_withdraw(struct call *c, struct slice id);
@@ -281,6 +281,8 @@ void providers_test(struct call *c, struct slice name);
 void mcp_servers_test(struct call *c, struct slice name);
 void mcp_servers_tools(struct call *c, struct slice name);
 void mcp_servers_approve(struct call *c, struct slice name);
+void mcp_list_logins(struct call *c);
+void mcp_delete_logins(struct call *c);
 /* health.c */
 void health_status(struct call *c);
 void health_metrics(struct call *c);

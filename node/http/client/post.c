@@ -52,6 +52,9 @@ static void post_on_head(struct fetch *f, int status, const struct headers *h)
     int64_t at_ms;
 
     p->status = status;
+    if (p->on_head != NULL) {
+        p->on_head(p, h);
+    }
     if (http_date_parse(slice_trim(headers_get(h, "date")), 0, &p->date_ms) != 0) {
         p->date_ms = 0;
     }

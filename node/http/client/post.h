@@ -41,6 +41,8 @@ struct post {
     bool keeps;        /* Set this to collect the response body in `answer`. */
     struct buf answer; /* It is wiped when the request is freed. */
     size_t answer_max; /* Reading stops after this many bytes. */
+    /* Optionally receives the headers of the response. Thread: worker. */
+    void (*on_head)(struct post *p, const struct headers *h);
     /* Optionally receives the body as it arrives. Thread: worker. */
     void (*on_bytes)(struct post *p, struct slice bytes);
     uint64_t total_ms;       /* The overall timeout; 0 means 20 s. */

@@ -4,7 +4,7 @@
 #include "node/llm/credentials/cred.h"
 
 /* The id and the secret are form-encoded before they are joined (RFC 6749, section 2.3.1). */
-static void oauth_add_basic(const struct cred_source *c, struct arena *a, struct headers *h)
+void cred_oauth_add_basic(const struct cred_source *c, struct arena *a, struct headers *h)
 {
     struct buf pair, value;
     size_t colon;
@@ -41,7 +41,7 @@ int cred_oauth_request(const struct cred_source *c, struct arena *a, struct cred
         cred_form_add(&body, "client_id", c->id);
         cred_form_add(&body, "client_secret", c->secret);
     } else {
-        oauth_add_basic(c, a, &ret->headers);
+        cred_oauth_add_basic(c, a, &ret->headers);
     }
     ret->body = arena_slice(a, buf_slice(&body));
     mem_wipe(body.p, body.n);

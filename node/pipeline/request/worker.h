@@ -91,6 +91,7 @@ struct req_worker {
     struct singleflight_worker flights;     /* Cache lookups at other nodes. */
     struct clean_cache *seen;               /* Texts that have already passed a guardrail. */
     struct hs_scratch *scratch;             /* Work space for matching guardrail patterns. */
+    struct mcp_host *mcp_host;              /* Runs the work on users' logins at MCP servers. */
     struct req_bodies *bodies;
     struct timer trim_timer; /* Returns the memory of large bodies to the system. */
 

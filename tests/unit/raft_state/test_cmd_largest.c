@@ -250,6 +250,9 @@ static void largest(struct cmd *c, bool other)
     case CMD_BUDGET_REQUEST:
         c->budget_request = (struct cmd_budget_request){1, UINT64_MAX, NAME, NAME, WIDE, NAME};
         break;
+    case CMD_MCP_LOGIN:
+        c->mcp_login = text(CMD_MCP_LOGIN_BYTES_MAX);
+        break;
     case CMD_ITEMS:
         items(c);
         break;
