@@ -13,6 +13,6 @@ export default [
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: { 'no-unused-vars': ['error', { varsIgnorePattern: '^_$' }] },
   },
-  ...ts.configs.strict.map((config) => ({ ...config, files: ['**/*.ts'] })),
-  { files: ['**/*.ts'], rules: { 'no-undef': 'off' } }, // The compiler knows better.
+  ...ts.configs.strict.map((config) => ({ ...config, files: ['**/*.ts', '**/*.tsx'] })),
+  { files: ['**/*.ts', '**/*.tsx'], rules: { 'no-undef': 'off' } }, // The compiler knows better.
 ];

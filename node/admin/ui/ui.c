@@ -4,9 +4,10 @@
 #include "node/http/server/exchange.h"
 
 /* Forbids other origins, inline code and framing. */
-#define UI_POLICY                                                                     \
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " \
-    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+#define UI_POLICY                                                                                \
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "            \
+    "font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors " \
+    "'none'"
 
 static const struct ui_file *ui_find(struct slice path)
 {

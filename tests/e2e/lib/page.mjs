@@ -18,12 +18,12 @@ export function sendSteps(cluster, key, from, n) {
 }
 
 export class Page {
-  static async open(t, url, { width = 1280, height = 900, theme = 'light', token } = {}) {
+  static async open(t, url, { width = 1440, height = 900, theme = 'light', zone = 'Europe/Paris', token } = {}) {
     const p = new Page();
     p.url = url;
     p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu'] });
     t.after(() => p.browser.close());
-    const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: 'Europe/Paris', locale: 'en-GB' });
+    const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: zone, locale: 'en-GB' });
     context.setDefaultTimeout(30000);
     p.tab = await context.newPage();
     p.wrong = [];
@@ -37,7 +37,7 @@ export class Page {
   async logIn(token) {
     await this.tab.getByLabel('Admin token').fill(token);
     await this.tab.getByRole('button', { name: 'Log in' }).click();
-    await this.tab.getByRole('button', { name: 'Log out' }).waitFor();
+    await this.tab.getByRole('button', { name: 'Search', exact: true }).waitFor();
   }
 
   async go(where) {
@@ -47,7 +47,7 @@ export class Page {
 
   // Waits until the current screen has finished loading.
   async settled() {
-    await this.tab.waitForFunction((at) => at === location.hash && document.querySelector('h1') && !document.body.textContent.includes('Loading…'),
+    await this.tab.waitForFunction((at) => at === location.hash && document.querySelector('h1') && !document.querySelector('[aria-busy=true]'),
       await this.tab.evaluate(() => new Promise((ok) => { requestAnimationFrame(() => requestAnimationFrame(() => ok(location.hash))); })));
   }
 
@@ -67,16 +67,21 @@ export class Page {
     assert.ok(this.wrong.length === 0, `${what}: the console says ${this.wrong.join('\n')}`);
   }
 
-  // Waits until the chart has a bar in the colour of the theme.
-  drawsBar() {
-    return this.tab.waitForFunction(() => {
-      const canvas = document.querySelector('canvas');
-      const copy = new globalThis.OffscreenCanvas(canvas.width, canvas.height).getContext('2d');
-      copy.drawImage(canvas, 0, 0);
-      copy.fillStyle = globalThis.getComputedStyle(canvas).getPropertyValue('--chart-first');
-      copy.fillRect(0, 0, 1, 1);
-      const pixels = new Uint32Array(copy.getImageData(0, 0, canvas.width, canvas.height).data.buffer);
-      return pixels.filter((x) => x === pixels[0]).length > 500;
+  stat(label) { return this.tab.getByRole('group', { name: label, exact: true }).locator('strong'); }
+
+  // Reads a chart by keyboard, and returns the tooltip's lines for each bucket: its time, then each name and value.
+  async chartValues(label) {
+    const chart = this.tab.getByRole('group', { name: `${label} chart`, exact: true });
+    await chart.getByRole('img').press('Home');
+    return chart.evaluate(async (element) => {
+      const read = () => [...element.querySelector('[role=status]').children].map((line) => line.textContent);
+      const buckets = [];
+      for (let lines = read(); lines[0] !== buckets.at(-1)?.[0]; lines = read()) {
+        buckets.push(lines);
+        element.querySelector('canvas').dispatchEvent(new globalThis.KeyboardEvent('keydown', { key: 'ArrowRight', bubbles: true }));
+        await Promise.resolve(); // React renders the result of a key press in a microtask.
+      }
+      return buckets;
     });
   }
 
@@ -84,23 +89,25 @@ export class Page {
   // `leap`, the largest layout shift in pixels; and `stalls`, the milliseconds of each wait for more rows.
   scrollList(rows, pixels = 150) {
     return this.tab.evaluate(async ([wanted, step]) => {
+      const list = document.querySelector('.table-scroller');
       const seen = new Set();
       let most = 0, leap = 0, moved = Date.now();
       const stalls = [0];
       for (let news = Date.now(); seen.size < wanted && Date.now() - news < 30000;) {
-        const y = globalThis.scrollY;
-        globalThis.scrollBy(0, step);
-        if (globalThis.scrollY === y) stalls[stalls.length - 1] = Date.now() - moved;
+        const y = list.scrollTop;
+        list.scrollBy(0, step);
+        if (list.scrollTop === y) stalls[stalls.length - 1] = Date.now() - moved;
         else {
           moved = Date.now();
           if (stalls.at(-1) > 0) stalls.push(0);
         }
-        const row = document.elementFromPoint(globalThis.innerWidth / 2, globalThis.innerHeight / 2).closest('tr');
+        const box = list.getBoundingClientRect();
+        const row = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)?.closest('tr:not([aria-hidden])');
         const top = row?.getBoundingClientRect().top;
         await new Promise((ok) => { requestAnimationFrame(ok); });
-        if (row) leap = Math.max(leap, Math.abs(row.getBoundingClientRect().top - top));
-        const links = document.querySelectorAll('tbody th a');
-        for (const a of links) if (!seen.has(a.title) && seen.add(a.title)) news = Date.now();
+        if (row?.isConnected) leap = Math.max(leap, Math.abs(row.getBoundingClientRect().top - top));
+        const links = list.querySelectorAll('tbody th a');
+        for (const a of links) if (!seen.has(a.hash) && seen.add(a.hash)) news = Date.now();
         most = Math.max(most, links.length);
       }
       if (seen.size < wanted) throw new Error(`the list ends after ${seen.size} rows`);
@@ -108,12 +115,12 @@ export class Page {
     }, [rows, pixels]);
   }
 
-  // If QUORATE_SHOTS is set, checks the screen and saves screenshots at three widths in both themes.
+  // If QUORATE_SHOTS is set, checks the screen and saves screenshots at two widths in both themes.
   async shot(name) {
     if (!SHOTS) return;
     const size = this.tab.viewportSize();
     for (const colorScheme of ['dark', 'light']) {
-      for (const width of [390, 1000, 1600]) {
+      for (const width of [390, 1440]) {
         await this.tab.emulateMedia({ colorScheme });
         await this.tab.setViewportSize({ ...size, width });
         await this.settled();

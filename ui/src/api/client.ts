@@ -1,0 +1,36 @@
+// Calls the admin API as the user who is logged in.
+import { saveFile } from '../lib/files';
+import { ApiError, fetchAdmin, readJson, RequestOptions } from './http';
+import { authHeaders, forgetLogin, identity } from './session';
+
+export interface Paged<T> { items: T[]; next?: string }
+export interface Resource<Spec> { kind: string; name: string; spec: Spec; revision: number }
+
+// Builds a path such as 'budgets/NAME/status?stale=true' and escapes its parts. Empty parameters are left out.
+export function apiPath(parts: string[], params: Record<string, string | number | undefined> = {}): string {
+  const query = Object.entries(params).filter(([, value]) => value !== undefined && value !== '')
+    .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join('&');
+  return parts.map(encodeURIComponent).join('/') + (query === '' ? '' : `?${query}`);
+}
+
+export const withParam = (path: string, param: string): string => `${path}${path.includes('?') ? '&' : '?'}${param}`;
+
+// Returns the response unread, for streams and files.
+export async function send(method: string, path: string, body?: unknown,
+  options: RequestOptions = {}): Promise<Response> {
+  const headers = { ...await authHeaders(), ...options.headers };
+  try {
+    return await fetchAdmin(method, path, body, { ...options, headers });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401 && identity() !== null) forgetLogin(error.message);
+    throw error;
+  }
+}
+
+export async function call<T>(method: string, path: string, body?: unknown, options?: RequestOptions): Promise<T> {
+  return readJson<T>(await send(method, path, body, options));
+}
+
+export async function download(path: string, fileName: string): Promise<void> {
+  saveFile(fileName, await (await send('GET', path)).blob());
+}

@@ -1,0 +1,54 @@
+// The query API over requests, spans, traces, sessions, users and scores. See docs/querying.md.
+import { call } from './client';
+import { Polling, Remote, useRemote } from './useApi';
+
+export type Source = 'records' | 'requests' | 'traces' | 'sessions' | 'users' | 'scores';
+
+export interface Query {
+  from: Source;
+  since?: string;
+  until?: string;
+  zone?: string;
+  // All of these texts must match. Empty ones are left out.
+  filter?: (string | undefined)[];
+  sort?: string[];
+  limit?: number;
+  cursor?: string;
+  total?: boolean;
+  with?: ('content' | 'scores' | 'spans')[];
+  group?: string[];
+  bucket?: string;
+  measures?: string[];
+}
+
+export type Group = Record<string, string | number | boolean | null | undefined>;
+export interface Completeness { partial?: boolean; warning?: string; missing?: string[] }
+export interface Groups extends Completeness { groups: Group[]; total?: number }
+export interface Items<T> extends Completeness { items: T[]; next?: string; total?: number }
+
+// Builds a filter term in which the value is taken literally.
+export function term(field: string, value: string | number | boolean, operator = '='): string {
+  const text = String(value);
+  const isPlain = /^[\w.@:/-]+$/.test(text) && !/^(and|or|not)$/i.test(text);
+  return `${field}${operator}${isPlain ? text : JSON.stringify(text)}`;
+}
+
+// Joins filter texts into one, for a link or a parameter.
+export function allOf(...filters: (string | undefined)[]): string {
+  const parts = filters.filter((part): part is string => Boolean(part?.trim()));
+  return parts.map((part) => (parts.length > 1 && /\bor\b/i.test(part) ? `(${part})` : part)).join(' ');
+}
+
+export function runQuery<T>(query: Query, signal?: AbortSignal): Promise<T> {
+  const filter = query.filter?.filter((part) => part?.trim());
+  return call<T>('POST', 'query', { ...query, filter: filter?.length ? filter : undefined }, { signal });
+}
+
+function useQuery<T>(query: Query | null, polling?: Polling): Remote<T> {
+  const load = async (signal: AbortSignal): Promise<Remote<T> | undefined> =>
+    (query ? { data: await runQuery<T>(query, signal) } : undefined);
+  return useRemote(query && JSON.stringify(query), load, polling);
+}
+
+export const useGroups = (query: Query | null, polling?: Polling): Remote<Groups> => useQuery(query, polling);
+export const useItems = <T>(query: Query | null, polling?: Polling): Remote<Items<T>> => useQuery(query, polling);

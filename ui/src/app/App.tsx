@@ -1,0 +1,65 @@
+// The shell: the login, the navigation and the screen that the URL names.
+import signpost from 'icons/signpost-split.svg';
+import { MouseEvent, useEffect, useLayoutEffect, useState } from 'react';
+import { Identity, useSession } from '../api/session';
+import { Button, Empty, FormDialogs, Page, Toasts } from '../design';
+import { Login } from '../features/login/Login';
+import { currentZone, link, usePlace } from '../lib';
+import { ErrorBoundary } from './ErrorBoundary';
+import { Screen } from './screen';
+import { allowedScreens } from './screens';
+import { Search } from './Search';
+import { Sidebar } from './Sidebar';
+import './shell.css';
+
+function Content({ screen, name }: { screen?: Screen; name?: string }): JSX.Element {
+  if (screen && name === undefined) return <screen.List />;
+  if (screen?.Detail && name !== undefined) return <screen.Detail name={name} />;
+  return (
+    <Page title="Page not found">
+      <Empty icon={signpost} title="This page does not exist, or your role cannot view it"
+        action={<Button href={link([])}>Go to the start page</Button>} />
+    </Page>
+  );
+}
+
+function skipToContent(event: MouseEvent): void {
+  event.preventDefault();
+  document.querySelector('h1')?.focus();
+}
+
+function Shell({ identity }: { identity: Identity }): JSX.Element {
+  const { path } = usePlace();
+  const screens = allowedScreens();
+  const screen = path.length === 0 ? screens[0] : screens.find((candidate) => candidate.path === path[0]);
+  const where = link(path.slice(0, 2));
+  const [isSearching, setSearching] = useState(false);
+  useLayoutEffect(() => { scrollTo(0, 0); }, [where]);
+  useEffect(() => {
+    const shortcut = (event: KeyboardEvent): void => {
+      if (event.key !== 'k' || !(event.ctrlKey || event.metaKey) || document.querySelector('dialog[open]')) return;
+      event.preventDefault();
+      setSearching(true);
+    };
+    window.addEventListener('keydown', shortcut);
+    return () => window.removeEventListener('keydown', shortcut);
+  }, []);
+  // A change of zone mounts the screen again, because memoized rows hold formatted times.
+  return (
+    <div className="shell">
+      <a className="skip-link" href={where} onClick={skipToContent}>Skip to content</a>
+      <Sidebar identity={identity} screens={screens} current={screen} onSearch={() => setSearching(true)} />
+      <main>
+        <ErrorBoundary key={`${where} ${currentZone()}`}><Content screen={screen} name={path[1]} /></ErrorBoundary>
+      </main>
+      {isSearching && <Search screens={screens} onClose={() => setSearching(false)} />}
+      <FormDialogs />
+      <Toasts />
+    </div>
+  );
+}
+
+export function App(): JSX.Element {
+  const { identity, notice } = useSession();
+  return identity ? <Shell key={`${identity.role} ${identity.name}`} identity={identity} /> : <Login notice={notice} />;
+}

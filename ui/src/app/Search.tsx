@@ -1,0 +1,79 @@
+// The global search: screens, resources by name, users by prefix, and requests, traces and sessions by ID.
+import searchIcon from 'icons/search.svg';
+import { useState } from 'react';
+import { apiPath, call, Items, Paged, runQuery, term, useRemote } from '../api';
+import { Dialog, Icon, Input, useCombobox, useSettled } from '../design';
+import { link, navigate } from '../lib';
+import { Screen } from './screen';
+
+interface Result { name: string; screen: Screen; href: string }
+interface Named { name: string }
+
+const MOST_RESULTS = 12;
+const NAMES_PER_KIND = 1000;
+
+function resourceResult(screen: Screen, name: string): Result {
+  return { name, screen, href: screen.Detail ? link([screen.path, name]) : link([screen.path], { q: name }) };
+}
+
+// Gathers what the lookups find. One that fails, for example because the role may not use it, finds nothing.
+async function gather(lookups: Promise<Result[]>[]): Promise<{ data: Result[] }> {
+  return { data: (await Promise.all(lookups.map((lookup) => lookup.catch(() => [])))).flat() };
+}
+
+async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]> {
+  if (!screen.searchable) return [];
+  const path = apiPath([screen.searchable], { limit: NAMES_PER_KIND });
+  let page = await call<Paged<Named>>('GET', path, undefined, { signal });
+  const items = [...page.items];
+  while (page.next) {
+    page = await call<Paged<Named>>('GET', `${path}&after=${encodeURIComponent(page.next)}`, undefined, { signal });
+    items.push(...page.items);
+  }
+  return items.map(({ name }) => resourceResult(screen, name));
+}
+
+async function findRecords(screen: Screen, text: string, signal: AbortSignal): Promise<Result[]> {
+  const from = (['requests', 'traces', 'sessions', 'users'] as const).find((source) => source === screen.path);
+  if (!from) return [];
+  const found = (name: string, team?: string): Result => ({ name, screen, href: link([from, name], { team }) });
+  if (from === 'users' || from === 'sessions') {
+    const params = { from: 'records', field: from.slice(0, -1), prefix: text, limit: 4 };
+    const { items } = await call<Paged<{ value: string }>>('GET', apiPath(['query', 'values'], params), undefined, { signal });
+    return items.map(({ value }) => found(value));
+  }
+  const { items } = await runQuery<Items<{ team: string }>>({ from, filter: [term('id', text)], limit: 3 }, signal);
+  return items.map(({ team }) => found(text, from === 'traces' ? team : undefined));
+}
+
+export function Search({ screens, onClose }: { screens: Screen[]; onClose(): void }): JSX.Element {
+  const [text, setText] = useState('');
+  const wanted = text.trim();
+  const names = useRemote('names', (signal) => gather(screens.map((screen) => listNames(screen, signal))), { every: 0 });
+  const asksServer = useSettled(wanted, 250) === wanted && wanted.length >= 3;
+  const records = useRemote(asksServer ? wanted : null,
+    (signal) => gather(screens.map((screen) => findRecords(screen, wanted, signal))), { every: 0 });
+
+  const position = ({ name }: Result): number => name.toLowerCase().indexOf(wanted.toLowerCase());
+  const results = [...screens.map((screen) => ({ name: screen.title, screen, href: link([screen.path]) })), ...names.data ?? []]
+    .filter((result) => position(result) >= 0)
+    .sort((a, b) => (wanted === '' ? 0 : position(a) - position(b) || a.name.length - b.name.length))
+    .slice(0, MOST_RESULTS).concat(records.data ?? []);
+  const combobox = useCombobox(text, results.map(({ name, screen, href }) => ({
+    label: <><Icon icon={screen.icon} className="muted" /> {name}</>,
+    note: href === link([screen.path]) ? 'Go to' : screen.title,
+    choose: () => { onClose(); navigate(href); },
+  })), 0);
+  const isSearching = !names.data || (wanted.length >= 3 && !records.data);
+  return (
+    <Dialog title="Search" className="search" onClose={onClose}>
+      <div className="search-box">
+        <Icon icon={searchIcon} />
+        <Input aria-label="Name or ID" placeholder="A name, a user, or the ID of a request or trace" value={text}
+          onChange={setText} {...combobox.input} onKeyDown={combobox.onKeyDown} />
+      </div>
+      {combobox.list}
+      {results.length === 0 && <p className="muted" role="status">{isSearching ? 'Searching…' : 'Nothing found'}</p>}
+    </Dialog>
+  );
+}

@@ -1,0 +1,86 @@
+import logOutIcon from 'icons/box-arrow-right.svg';
+import themeIcon from 'icons/circle-half.svg';
+import menuIcon from 'icons/list.svg';
+import searchIcon from 'icons/search.svg';
+import { Fragment, useEffect, useState } from 'react';
+import { actFor, Identity, logOut } from '../api/session';
+import { Button, classes, Icon, Popover, Select } from '../design';
+import { link, usePlace, useStore } from '../lib';
+import { chooseTheme, themeChoice } from '../lib/theme';
+import { GROUPS, Screen } from './screen';
+
+const THEMES = { auto: 'System theme', light: 'Light', dark: 'Dark' };
+const ROLE_NAMES = {
+  admin: 'Administrator', operator: 'Operator', read: 'Read-only', analyst: 'Analyst', team: 'Team admin', self: 'Member',
+};
+const SHORTCUT = navigator.userAgent.includes('Mac') ? '⌘K' : 'Ctrl K';
+
+function ThemeMenu(): JSX.Element {
+  const chosen = useStore(themeChoice);
+  return (
+    <Popover label="Theme" button={{ icon: themeIcon, label: 'Theme', variant: 'ghost', small: true }}>
+      {(close) => Object.entries(THEMES).map(([value, label]) => (
+        <button key={value} type="button" className="menu-item" aria-current={value === chosen}
+          onClick={() => { chooseTheme(value); close(); }}>
+          {label}
+        </button>
+      ))}
+    </Popover>
+  );
+}
+
+function Account({ identity: { name, role, team = '', teams = [] } }: { identity: Identity }): JSX.Element {
+  return (
+    <div className="account">
+      {role !== 'admin' && teams.length > 1 && <Select aria-label="Team" options={teams} value={team} onChange={actFor} />}
+      <div className="grow">
+        <div className="truncate" title={name}>{name}</div>
+        <div className="muted small truncate">{ROLE_NAMES[role]}{team && ` · ${team}`}</div>
+      </div>
+      <ThemeMenu />
+      <Button variant="ghost" small icon={logOutIcon} label="Log out" onClick={logOut} />
+    </div>
+  );
+}
+
+export interface SidebarProps { identity: Identity; screens: Screen[]; current?: Screen; onSearch(): void }
+
+export function Sidebar({ identity, screens, current, onSearch }: SidebarProps): JSX.Element {
+  const [isOpen, setOpen] = useState(false);
+  const place = usePlace();
+  useEffect(() => setOpen(false), [place]);
+  // A period that the user chose follows them to the next screen.
+  const period = Object.fromEntries(['since', 'until', 'tz'].map((name) => [name, place.query.get(name) ?? '']));
+  return (
+    <header className={classes('sidebar', isOpen && 'open')}>
+      <div className="sidebar-top">
+        <a className="brand" href={link([])}><img src="/ui/icon.svg" alt="" />Quorate</a>
+        <Button className="search-button" variant="ghost" icon={searchIcon} label="Search" onClick={onSearch}>
+          <kbd>{SHORTCUT}</kbd>
+        </Button>
+        <Button className="menu-button" variant="ghost" icon={menuIcon} label="Menu" aria-expanded={isOpen}
+          onClick={() => setOpen(!isOpen)} />
+      </div>
+      <nav aria-label="Screens" onClick={() => setOpen(false)}>
+        {GROUPS.map((group) => {
+          const members = screens.filter((screen) => screen.group === group);
+          return members.length > 0 && (
+            <Fragment key={group}>
+              {group && <div className="nav-group" aria-hidden>{group}</div>}
+              <ul aria-label={group || undefined}>
+                {members.map((screen) => (
+                  <li key={screen.path}>
+                    <a href={link([screen.path], period)} aria-current={screen === current ? 'page' : undefined}>
+                      <Icon icon={screen.icon} />{screen.title}
+                    </a>
+                  </li>
+                ))}
+              </ul>
+            </Fragment>
+          );
+        })}
+      </nav>
+      <Account identity={identity} />
+    </header>
+  );
+}

@@ -1,0 +1,138 @@
+// Stacked bars and lines over time. The pointer or the arrow keys show a bucket's values; a click or Enter drills down.
+import { KeyboardEvent, MouseEvent, useEffect, useRef, useState } from 'react';
+import { compact, isCalendarUnit, iso, Params, Period, time, useStore } from '../../lib';
+import { theme } from '../../lib/theme';
+import { classes } from '../classes';
+import { configure, draw, Drawing, Drawn, seriesAt } from './drawing';
+import { Bucket, bucketsOf, Series, valuesIn } from './series';
+
+export interface TimeChartProps {
+  label: string;
+  // To chart another range or bucket than the screen's, pass `{ ...period, bucket: 'day' }`.
+  period: Period;
+  series: Series[];
+  format?(value: number): string;
+  height?: number;
+  empty?: string;
+  // `range` holds the `since` and `until` of the bucket. `series` is set if its part of the bar was clicked.
+  onSelect?(range: Params, series?: Series): void;
+}
+
+const DAY = 86_400_000;
+
+function axisLabels(buckets: Bucket[], { bucket, from, to }: Period): string[] {
+  if (bucket === 'month' || bucket === 'year') return buckets.map((each) => time(each.from, 'month'));
+  if (isCalendarUnit(bucket)) return buckets.map((each) => time(each.from, 'day'));
+  return buckets.map((each) => {
+    const clock = time(each.from, 'clock');
+    if (clock === '00:00') return time(each.from, 'day');
+    return to - from > 2.5 * DAY || (bucket === '30m' && !clock.endsWith('00')) ? '' : clock;
+  });
+}
+
+function bucketTitle({ from, to }: Bucket, { bucket }: Period): string {
+  if (bucket === 'day') return time(from, 'date');
+  if (isCalendarUnit(bucket)) return `${time(from, 'day')} – ${time(to - 1, 'date')}`;
+  return `${time(from)} – ${time(to, 'clock')}`;
+}
+
+const Swatch = ({ color }: { color: string }): JSX.Element =>
+  <span className="swatch" style={{ background: `var(--series-${color})` }} />;
+
+interface TooltipProps { title: string; series: Drawn[]; index: number; format(value: number): string }
+
+function Values({ title, series, index, format }: TooltipProps): JSX.Element {
+  const present = series.filter(({ values }) => (values[index] ?? null) !== null);
+  const bars = present.filter(({ kind }) => kind !== 'line');
+  const total = bars.reduce((sum, { values }) => sum + (values[index] ?? 0), 0);
+  return (
+    <>
+      <strong>{title}</strong>
+      {present.map(({ label, color, values }, i) => (
+        <div key={i}><Swatch color={color} /><span className="grow truncate">{label}</span> {format(values[index] ?? 0)}</div>
+      ))}
+      {bars.length > 1 && <div className="chart-total"><span className="grow">Total</span> {format(total)}</div>}
+      {present.length === 0 && <div className="muted">No data</div>}
+    </>
+  );
+}
+
+export function TimeChart(props: TimeChartProps): JSX.Element {
+  const { label, period, format = compact, height = 200, onSelect } = props;
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const drawing = useRef<Drawing>();
+  const [index, setIndex] = useState(-1);
+  const [hidden, setHidden] = useState<string[]>([]);
+
+  const buckets = bucketsOf(period, props.series);
+  const all = props.series.map((each, i): Drawn =>
+    ({ ...each, color: each.color ?? String((i % 8) + 1), values: valuesIn(buckets, each) }));
+  const series = all.filter((each) => !hidden.includes(each.label));
+  const isEmpty = all.every(({ points }) => points.length === 0);
+  const labels = axisLabels(buckets, period);
+
+  // Drawing is slow, so it depends on the content and not on the identity of the arrays.
+  const content = JSON.stringify([labels, series, useStore(theme)]);
+  useEffect(() => {
+    if (canvas.current) drawing.current = draw(canvas.current, drawing.current, configure(labels, series, format));
+  }, [content]);
+  useEffect(() => {
+    void document.fonts.ready.then(() => drawing.current?.update());
+    return () => {
+      drawing.current?.destroy();
+      drawing.current = undefined;
+    };
+  }, []);
+
+  const select = (at: number, chosen?: Series): void => {
+    const bucket = buckets[at];
+    if (!bucket || isEmpty) return;
+    onSelect?.({ since: iso(Math.max(bucket.from, period.from)), until: iso(bucket.to), tz: period.params.tz }, chosen);
+  };
+  const area = drawing.current?.chartArea;
+  const step = area ? area.width / buckets.length : 0;
+  const indexAt = ({ nativeEvent }: MouseEvent): number =>
+    Number(drawing.current?.scales.x?.getValueForPixel(nativeEvent.offsetX) ?? -1);
+  const click = (event: MouseEvent): void => {
+    const at = indexAt(event);
+    select(at, drawing.current && series[seriesAt(drawing.current, at, event.nativeEvent.offsetY)]);
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const last = buckets.length - 1;
+    const to = { ArrowLeft: index < 0 ? last : index - 1, ArrowRight: index + 1, Home: 0, End: last }[event.key];
+    if (to !== undefined) setIndex(Math.min(last, Math.max(0, to)));
+    else if (event.key === 'Enter') select(index);
+    else return;
+    event.preventDefault();
+  };
+  const toggle = (name: string): void =>
+    setHidden(hidden.includes(name) ? hidden.filter((other) => other !== name) : [...hidden, name]);
+
+  const active = isEmpty ? undefined : buckets[index];
+  const x = (area?.left ?? 0) + index * step;
+  return (
+    <div className="chart" role="group" aria-label={`${label} chart`}>
+      <div className={classes('chart-plot', isEmpty && 'is-empty', onSelect && 'selectable')} style={{ height }}>
+        {active && area && <span className="chart-cursor" style={{ left: x, width: step, top: area.top, height: area.height }} />}
+        <canvas ref={canvas} role="img" tabIndex={isEmpty ? -1 : 0} onClick={click} onKeyDown={onKeyDown}
+          aria-label={`${label}. The arrow keys read the values${onSelect ? ', and Enter shows the details' : ''}.`}
+          onMouseMove={(event) => setIndex(indexAt(event))} onMouseLeave={() => setIndex(-1)} onBlur={() => setIndex(-1)} />
+        <div role="status" className={classes(active && 'chart-tooltip', index * 2 >= buckets.length && 'flipped')}
+          style={{ left: index * 2 >= buckets.length ? x : x + step }}>
+          {active && <Values title={bucketTitle(active, period)} series={series} index={index} format={format} />}
+        </div>
+        {isEmpty && <p className="chart-empty">{props.empty ?? 'No data in this period'}</p>}
+      </div>
+      {!isEmpty && (all.length > 1 || all[0]?.key !== undefined) && (
+        <div className="chart-legend">
+          {all.map((each, i) => (
+            <button key={i} type="button" aria-pressed={!hidden.includes(each.label)} title={each.label}
+              onClick={() => toggle(each.label)}>
+              <Swatch color={each.color} /><span className="truncate">{each.label}</span>
+            </button>
+          ))}
+        </div>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,67 @@
+// Draws a chart with Chart.js. The legend, the tooltip and all input are handled by TimeChart, as accessible HTML.
+import { BarController, BarElement, CategoryScale, Chart, ChartConfiguration, ChartDataset, LinearScale, LineController,
+  LineElement, PointElement } from 'chart.js';
+import { Series } from './series';
+
+Chart.register(BarController, BarElement, CategoryScale, LinearScale, LineController, LineElement, PointElement);
+
+export interface Drawn extends Series { color: string; values: (number | null)[] }
+export type Drawing = Chart<'bar' | 'line', (number | null)[], string>;
+type Configuration = ChartConfiguration<'bar' | 'line', (number | null)[], string>;
+
+const token = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
+
+function dataset({ color, values, kind, dashed, label }: Drawn): ChartDataset<'bar' | 'line', (number | null)[]> {
+  const paint = token(`series-${color}`);
+  const common = { label, data: values, backgroundColor: paint, borderColor: paint };
+  if (kind !== 'line') {
+    return { ...common, type: 'bar', order: 1, stack: 'bars', barPercentage: 0.82, categoryPercentage: 1, maxBarThickness: 48 };
+  }
+  // A value without neighbours has no line, so it is drawn as a dot.
+  const pointRadius = values.map((_, i) => ((values[i - 1] ?? values[i + 1] ?? null) === null ? 2.5 : 0));
+  return { ...common, type: 'line', stack: label, borderWidth: 2, borderDash: dashed ? [5, 4] : [], pointRadius, clip: 4 };
+}
+
+// `labels` has an empty text where the time axis shows nothing.
+export function configure(labels: string[], series: Drawn[], format: (value: number) => string): Configuration {
+  const ticks = { color: token('text-muted'), font: { family: token('font'), size: 11 } };
+  const isWhole = series.every(({ values }) => values.every((value) => Number.isInteger(value ?? 0)));
+  return {
+    type: 'bar',
+    data: { labels, datasets: series.map(dataset) },
+    options: {
+      animation: false,
+      events: [],
+      maintainAspectRatio: false,
+      scales: {
+        x: {
+          stacked: true,
+          grid: { display: false, borderColor: token('border-strong') },
+          ticks: { ...ticks, maxRotation: 0, autoSkipPadding: 28, callback: (index) => labels[Number(index)] || null },
+        },
+        y: {
+          stacked: true,
+          beginAtZero: true,
+          grid: { color: token('border'), drawBorder: false, drawTicks: false },
+          ticks: { ...ticks, padding: 8, maxTicksLimit: 5, precision: isWhole ? 0 : undefined, callback: (v) => format(Number(v)) },
+        },
+      },
+    },
+  };
+}
+
+export function draw(canvas: HTMLCanvasElement, drawing: Drawing | undefined, configuration: Configuration): Drawing {
+  if (!drawing) return new Chart(canvas, configuration);
+  drawing.data = configuration.data;
+  drawing.options = configuration.options ?? {};
+  drawing.update();
+  return drawing;
+}
+
+// Returns the index of the series whose bar is at that height in a bucket, or -1.
+export function seriesAt(drawing: Drawing, bucket: number, y: number): number {
+  return drawing.data.datasets.findIndex((_, i) => {
+    const { type, data } = drawing.getDatasetMeta(i);
+    return type === 'bar' && (data[bucket] as BarElement | undefined)?.inYRange(y);
+  });
+}

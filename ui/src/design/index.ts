@@ -1,0 +1,33 @@
+// The design system. Features import everything from here.
+import './tokens.css';
+import './base.css';
+import './components.css';
+import './input/input.css';
+import './overlay/overlay.css';
+import './table/table.css';
+import './chart/chart.css';
+
+export * from './Button';
+export * from './chart/series';
+export * from './chart/TimeChart';
+export * from './classes';
+export * from './code';
+export * from './feedback';
+export * from './Icon';
+export * from './input/fields';
+export * from './input/FilterBar';
+export * from './input/Form';
+export * from './input/suggestions';
+export * from './input/TimePicker';
+export * from './layout';
+export * from './overlay/Dialog';
+export * from './overlay/FormDialog';
+export * from './overlay/Popover';
+export * from './overlay/SidePanel';
+export * from './overlay/Toasts';
+export * from './table/columns';
+export * from './table/QueryTable';
+export * from './table/Table';
+export * from './table/useVisibleRange';
+export * from './Tabs';
+export * from './values';

@@ -1,0 +1,65 @@
+// Chooses the period and the time zone, and sets `since`, `until` and `tz` in the URL.
+import calendar from 'icons/calendar3.svg';
+import { useMemo, useState } from 'react';
+import { ageLabel, AGES, BROWSER_ZONE, CALENDAR, chooseZone, fromLocalInput, iso, Period, setParams,
+  toLocalInput } from '../../lib';
+import { Popover } from '../overlay/Popover';
+import { Field, Input, Select } from './fields';
+import { Form } from './Form';
+
+type Choose = (since: string, until?: string) => void;
+
+function knownZones(): string[] {
+  const intl = Intl as { supportedValuesOf?(key: string): string[] };
+  return [...new Set([BROWSER_ZONE, 'UTC', ...intl.supportedValuesOf?.('timeZone') ?? []])];
+}
+
+function AbsoluteRange({ period, choose }: { period: Period; choose: Choose }): JSX.Element {
+  const [from, setFrom] = useState(toLocalInput(period.from));
+  const [to, setTo] = useState(toLocalInput(period.to));
+  const submit = async (): Promise<void> => {
+    const [since, until] = [fromLocalInput(from), fromLocalInput(to)];
+    if (!(since < until)) throw new Error('The start must be before the end.');
+    choose(iso(since), iso(until));
+  };
+  return (
+    <Form button="Apply range" onSubmit={submit}>
+      <Field label="From"><Input type="datetime-local" required value={from} onChange={setFrom} /></Field>
+      <Field label="To"><Input type="datetime-local" required value={to} onChange={setTo} /></Field>
+    </Form>
+  );
+}
+
+function Choices({ period, close }: { period: Period; close(): void }): JSX.Element {
+  const zones = useMemo(knownZones, []);
+  const choose: Choose = (since, until) => {
+    close();
+    setParams({ since, until }, { push: true });
+  };
+  const preset = (since: string, label: string): JSX.Element => (
+    <button key={since} type="button" className="menu-item" aria-current={label === period.label}
+      onClick={() => choose(since)}>
+      {label}
+    </button>
+  );
+  return (
+    <div className="time-picker">
+      <div>{AGES.map((age) => preset(age, ageLabel(age)))}</div>
+      <div>{[...CALENDAR].map(([name, { label }]) => preset(name, label))}</div>
+      <div className="stack">
+        <Field label="Time zone"><Select options={zones} value={period.zone} onChange={chooseZone} /></Field>
+        <AbsoluteRange key={period.zone} period={period} choose={choose} />
+      </div>
+    </div>
+  );
+}
+
+export function TimePicker({ period }: { period: Period }): JSX.Element {
+  const city = period.zone.replace(/.*\//, '').replaceAll('_', ' ');
+  const children = <><span className="truncate">{period.label}</span><span className="muted small">{city}</span></>;
+  return (
+    <Popover label="Period" button={{ icon: calendar, label: `Period: ${period.label}, ${period.zone}`, children }}>
+      {(close) => <Choices period={period} close={close} />}
+    </Popover>
+  );
+}

@@ -1,0 +1,99 @@
+// Short forms and confirmations that an event handler opens with one call.
+import { isValidElement, ReactNode, useEffect, useState } from 'react';
+import { refreshAll } from '../../api';
+import { createStore, useStore } from '../../lib';
+import { Button } from '../Button';
+import { Field, Input, Option, Select, TextArea } from '../input/fields';
+import { Form } from '../input/Form';
+import { Dialog } from './Dialog';
+import { toast } from './Toasts';
+
+export interface FormField {
+  name: string;
+  label: string;
+  hint?: ReactNode;
+  initial?: string;
+  placeholder?: string;
+  required?: boolean;
+  // An input type, or `multiline`. A field with `options` is a select.
+  type?: string;
+  options?: readonly Option[];
+}
+
+export interface FormDialogSpec {
+  title: string;
+  text?: ReactNode;
+  fields?: FormField[];
+  button: string;
+  danger?: boolean;
+  // The user has to type this text first. Use the object's name for whatever cannot be undone.
+  confirmWith?: string;
+  // The toast after success.
+  done?: string;
+  // If this returns an element, such as a new secret, the dialog stays open and shows it.
+  run(values: Record<string, string>): Promise<unknown>;
+}
+
+const opened = createStore<{ spec: FormDialogSpec; key: number } | null>(null);
+let lastKey = 0;
+
+export const openDialog = (spec: FormDialogSpec): void => opened.set({ spec, key: ++lastKey });
+
+function Control({ field, value, onChange }: { field: FormField; value: string; onChange(v: string): void }): JSX.Element {
+  const common = { value, onChange, required: field.required };
+  if (field.options) return <Select {...common} options={field.options} />;
+  if (field.type === 'multiline') return <TextArea {...common} placeholder={field.placeholder} />;
+  return <Input {...common} type={field.type} placeholder={field.placeholder} />;
+}
+
+function initialValue({ initial, options }: FormField): string {
+  const first = options?.[0];
+  return initial ?? (typeof first === 'object' ? first.value : first) ?? '';
+}
+
+function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }): JSX.Element {
+  const { fields = [], confirmWith } = spec;
+  const [values, setValues] = useState(() => Object.fromEntries(fields.map((f) => [f.name, initialValue(f)])));
+  const [typed, setTyped] = useState('');
+  const [result, setResult] = useState<JSX.Element>();
+  const submit = async (): Promise<void> => {
+    const outcome = await spec.run(values);
+    refreshAll();
+    if (isValidElement(outcome)) {
+      setResult(outcome);
+      return;
+    }
+    onClose();
+    if (spec.done) toast(spec.done);
+  };
+  if (result) {
+    const done = <Button variant="primary" autoFocus onClick={onClose}>Done</Button>;
+    return <Dialog title={spec.title} onClose={onClose} guarded footer={done}>{result}</Dialog>;
+  }
+  return (
+    <Dialog title={spec.title} onClose={onClose}>
+      {spec.text && <div>{spec.text}</div>}
+      <Form button={spec.button} danger={spec.danger} onSubmit={submit} onCancel={onClose}
+        disabled={confirmWith !== undefined && typed !== confirmWith}>
+        {fields.map((field) => (
+          <Field key={field.name} label={field.label} hint={field.hint}>
+            <Control field={field} value={values[field.name] ?? ''}
+              onChange={(value) => setValues({ ...values, [field.name]: value })} />
+          </Field>
+        ))}
+        {confirmWith !== undefined && (
+          <Field label={`Type ${confirmWith} to confirm`}><Input value={typed} onChange={setTyped} /></Field>
+        )}
+      </Form>
+    </Dialog>
+  );
+}
+
+export function FormDialogs(): JSX.Element | null {
+  const current = useStore(opened);
+  // The next person to log in must not find this dialog.
+  useEffect(() => () => opened.set(null), []);
+  // A late response must not close a dialog that was opened meanwhile.
+  const close = (): void => { if (opened.get() === current) opened.set(null); };
+  return current && <FormDialog key={current.key} spec={current.spec} onClose={close} />;
+}

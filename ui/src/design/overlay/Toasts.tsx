@@ -1,0 +1,32 @@
+import dismiss from 'icons/x-lg.svg';
+import { createStore, useStore } from '../../lib';
+import { Tone } from '../classes';
+import { Icon } from '../Icon';
+
+interface Toast { text: string; tone: Tone }
+
+const toasts = createStore<Toast[]>([]);
+const remove = (gone: Toast): void => toasts.set(toasts.get().filter((other) => other !== gone));
+
+// Reports the outcome of an action. Errors stay longer, because they need to be read.
+export function toast(text: string, tone: Tone = 'good'): void {
+  const added = { text, tone };
+  toasts.set([...toasts.get().slice(-2), added]);
+  setTimeout(() => remove(added), tone === 'good' ? 4000 : 15_000);
+}
+
+export function Toasts(): JSX.Element {
+  return (
+    <div className="toasts" role="status">
+      {useStore(toasts).map((item, i) => (
+        <div key={i} className={`toast tone-${item.tone}`}>
+          <span className="grow">{item.text}</span>
+          <button type="button" className="button ghost compact icon-only" aria-label="Dismiss"
+            onClick={() => remove(item)}>
+            <Icon icon={dismiss} />
+          </button>
+        </div>
+      ))}
+    </div>
+  );
+}

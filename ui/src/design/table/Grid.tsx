@@ -1,0 +1,134 @@
+// The rows and sticky header of a table. Of a long list, only the rows near the viewport are in the document.
+import down from 'icons/arrow-down.svg';
+import up from 'icons/arrow-up.svg';
+import { KeyboardEvent, memo, MouseEvent, ReactNode, useEffect, useRef } from 'react';
+import { navigate, NONE } from '../../lib';
+import { classes, Tone } from '../classes';
+import { Icon } from '../Icon';
+import { Column, sortName } from './columns';
+import { useVisibleRange } from './useVisibleRange';
+
+const ROW_HEIGHT = 38;
+const RENDER_ALL_UP_TO = 60;
+const ROWS_AHEAD = 60;
+
+export interface RowOptions<Row> {
+  rowKey(row: Row): string;
+  // The first column links there, and a click anywhere on the row follows it.
+  href?(row: Row): string | undefined;
+  // The key of the row whose details are open.
+  selected?: string;
+  tone?(row: Row): Tone | undefined;
+}
+
+export interface GridProps<Row> extends RowOptions<Row> {
+  label: string;
+  columns: Column<Row>[];
+  rows: Row[];
+  sort: string;
+  onSort?(sort: string): void;
+  // Called when the user has scrolled close to the last row.
+  onNearEnd?(): void;
+  // A last row that stays in view, by column id.
+  totals?: Record<string, ReactNode>;
+}
+
+const widthOf = <Row,>(column: Column<Row>): number | undefined => column.width ?? (column.numeric ? 108 : undefined);
+
+function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: string): void }): JSX.Element {
+  const { column, sort, onSort } = props;
+  const name = onSort && sortName(column);
+  const order = name === undefined ? undefined : { [name]: 'ascending' as const, [`-${name}`]: 'descending' as const }[sort];
+  const descend = order ? order === 'ascending' : column.numeric;
+  const title = <span className={column.value ? 'truncate' : 'visually-hidden'}>{column.title}</span>;
+  return (
+    <th scope="col" aria-sort={order} className={classes(column.numeric && 'numeric')} style={{ width: widthOf(column) }}>
+      {name === undefined ? title : (
+        <button type="button" onClick={() => onSort?.(descend ? `-${name}` : name)}>
+          {title}{order && <Icon icon={order === 'ascending' ? up : down} />}
+        </button>
+      )}
+    </th>
+  );
+}
+
+function followRowLink(event: MouseEvent, href: string): void {
+  const isOwnAction = (event.target as Element).closest('a, button, input, select, label, dialog, .popover');
+  if (isOwnAction || getSelection()?.isCollapsed === false) return;
+  event.currentTarget.querySelector<HTMLElement>('th a')?.focus({ preventScroll: true });
+  if (event.ctrlKey || event.metaKey) window.open(href);
+  else navigate(href);
+}
+
+interface RowProps<Row> { row: Row; index: number; columns: Column<Row>[]; href?: string; isSelected: boolean; tone?: Tone }
+
+function BodyRow<Row>({ row, index, columns, href, isSelected, tone }: RowProps<Row>): JSX.Element {
+  return (
+    <tr aria-rowindex={index + 2} aria-current={isSelected || undefined}
+      className={classes(href && 'linked', tone && `toned tone-${tone}`)}
+      onClick={href === undefined ? undefined : (event) => followRowLink(event, href)}>
+      {columns.map((column, i) => {
+        const value = column.value?.(row);
+        const shown = column.cell ? column.cell(row) : value;
+        const content = shown === '' || shown === undefined || shown === null
+          ? column.value && <span className="muted">{NONE}</span> : shown;
+        const common = {
+          className: classes(column.numeric && 'numeric', !column.value && 'actions'),
+          title: !column.numeric && typeof value === 'string' ? value.slice(0, 500) : undefined,
+        };
+        if (i > 0) return <td key={column.id} {...common}>{content}</td>;
+        return <th key={column.id} scope="row" {...common}>{href ? <a href={href}>{content}</a> : content}</th>;
+      })}
+    </tr>
+  );
+}
+const MemoRow = memo(BodyRow) as typeof BodyRow;
+
+function moveFocus(event: KeyboardEvent): void {
+  const row = (event.target as Element).matches('th > a') ? (event.target as Element).closest('tr') : null;
+  const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[event.key];
+  const link = next?.querySelector<HTMLElement>('th > a');
+  if (!link) return;
+  event.preventDefault();
+  link.focus();
+}
+
+export function Grid<Row>(props: GridProps<Row>): JSX.Element {
+  const { label, columns, rows, sort, onSort, onNearEnd, totals } = props;
+  const scroller = useRef<HTMLDivElement>(null);
+  const visible = useVisibleRange(scroller, rows.length, ROW_HEIGHT);
+  const [start, end] = rows.length > RENDER_ALL_UP_TO ? visible : [0, rows.length];
+  const isNearEnd = rows.length - end <= (start > 0 ? ROWS_AHEAD : 0);
+  useEffect(() => { if (isNearEnd) onNearEnd?.(); }, [isNearEnd, onNearEnd]);
+  const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * ROW_HEIGHT }} />;
+  const minWidth = columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), 0);
+  return (
+    <div ref={scroller} className="table-scroller" tabIndex={0} role="group" aria-label={`${label} table`}>
+      <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}>
+        <thead>
+          <tr>{columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}</tr>
+        </thead>
+        <tbody onKeyDown={moveFocus}>
+          {spacer(start)}
+          {rows.slice(start, end).map((row, i) => {
+            const key = props.rowKey(row);
+            return (
+              <MemoRow key={key} row={row} index={start + i} columns={columns} href={props.href?.(row)}
+                isSelected={key === props.selected} tone={props.tone?.(row)} />
+            );
+          })}
+          {spacer(rows.length - end)}
+        </tbody>
+        {totals && (
+          <tfoot>
+            <tr>
+              {columns.map(({ id, numeric }, i) => (i === 0
+                ? <th key={id} scope="row">{totals[id] ?? 'Total'}</th>
+                : <td key={id} className={classes(numeric && 'numeric')}>{totals[id]}</td>))}
+            </tr>
+          </tfoot>
+        )}
+      </table>
+    </div>
+  );
+}

@@ -1,0 +1,65 @@
+// A table over the query API. The server sorts, counts and exports, so nothing depends on which rows are loaded.
+import { ReactNode, useRef } from 'react';
+import { collect, Query, useItems, usePages } from '../../api';
+import { count, setParams, useParam } from '../../lib';
+import { classes } from '../classes';
+import { Caveats, Empty, Loading } from '../feedback';
+import { toast } from '../overlay/Toasts';
+import { Column } from './columns';
+import { Grid, RowOptions } from './Grid';
+import { ExportButton, exportRows, useColumnChoice } from './tools';
+
+const MOST_EXPORTED = 100_000;
+
+export interface QueryTableProps<Row> extends RowOptions<Row> {
+  label: string;
+  // Keep this array constant, so that scrolling renders only new rows. A column's `sort` or `id` is a query field.
+  columns: Column<Row>[];
+  query: Query;
+  defaultSort?: string;
+  // Controls at the start of the toolbar, such as a FilterBar.
+  toolbar?: ReactNode;
+  empty?: ReactNode;
+  fill?: boolean;
+}
+
+export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
+  const { label, defaultSort = '-start' } = props;
+  const [columns, chooser] = useColumnChoice(label, props.columns);
+  const sort = useParam('sort') || defaultSort;
+  const query = { ...props.query, sort: [sort] };
+  const root = useRef<HTMLDivElement>(null);
+  // Rows must not move while the user points at one or reads its details.
+  const isPaused = (): boolean => Boolean(props.selected) || root.current?.querySelector('tbody:hover') instanceof Element;
+  const pages = usePages<Row>(query, isPaused);
+  const { items, next } = pages.data ?? {};
+  // Counting can take longer than the first page, so it has a query of its own.
+  const counted = useItems(next ? { ...props.query, with: undefined, limit: 1, total: true } : null).data;
+  const total = next ? counted?.total : items?.length;
+
+  const exportAll = async (): Promise<void> => {
+    const all = await collect<Row>(query, MOST_EXPORTED);
+    exportRows(label, columns, all.items);
+    if (all.next) toast(`The file has only the first ${count(MOST_EXPORTED)} rows. Narrow the period or filter.`, 'warn');
+    else if (all.partial) toast(`The file is incomplete. ${all.warning ?? ''}`, 'warn');
+  };
+  return (
+    <div ref={root} className={classes('table', props.fill && 'fill')}>
+      <div className="table-toolbar row">
+        {props.toolbar}
+        <span className="table-count" role="status" aria-busy={total === undefined && !pages.error}>
+          {total !== undefined && `${next && counted?.partial ? 'At least ' : ''}${count(total)} ${total === 1 ? 'row' : 'rows'}`}
+        </span>
+        {chooser}
+        <ExportButton disabled={!items?.length} onClick={exportAll} />
+      </div>
+      <Caveats of={pages} />
+      {items && items.length > 0 && (
+        <Grid {...props} key={JSON.stringify(query)} columns={columns} rows={items} sort={sort}
+          onSort={(to) => setParams({ sort: to })} onNearEnd={next ? pages.loadMore : undefined} />
+      )}
+      {items?.length === 0 && (props.empty ?? <Empty title="Nothing matches in this period" />)}
+      {!items && !pages.error && <Loading />}
+    </div>
+  );
+}

@@ -1,0 +1,67 @@
+// Components that show one value.
+import { ReactNode } from 'react';
+import { exactMoney, Instant, money, NONE, Numeric, relativeTime, time, TimeStyle, toMs } from '../lib';
+import { classes, Tone } from './classes';
+import { Icon } from './Icon';
+
+export function Badge(props: { tone?: Tone; icon?: string; title?: string; children: ReactNode }): JSX.Element {
+  const { tone = 'neutral', icon, title, children } = props;
+  return (
+    <span className={`badge tone-${tone}`} title={title}>
+      {icon && <Icon icon={icon} />}<span className="truncate">{children}</span>
+    </span>
+  );
+}
+
+// The tooltip has the exact amount. In a table column, the decimal points line up.
+export function Money({ value }: { value: Numeric }): JSX.Element {
+  const text = money(value);
+  const decimals = text.split('.')[1]?.length ?? 2;
+  const title = text === NONE ? undefined : exactMoney(String(value));
+  return <span className={`figure decimals-${decimals}`} title={title}>{text}</span>;
+}
+
+export function Time({ at, style = 'minute' }: { at: Instant; style?: TimeStyle | 'relative' }): JSX.Element {
+  const full = time(at, 'full');
+  if (full === NONE) return <>{NONE}</>;
+  return (
+    <time className="figure" dateTime={new Date(toMs(at)).toISOString()} title={full}>
+      {style === 'relative' ? relativeTime(at) : time(at, style)}
+    </time>
+  );
+}
+
+// `value` is a fraction.
+export function Meter({ value, label, tone = 'accent' }: { value: number; label: string; tone?: Tone }): JSX.Element {
+  const share = Math.min(100, Math.max(0, value * 100 || 0));
+  return (
+    <span className={`meter tone-${tone}`} role="meter" aria-label={label} aria-valuenow={Math.round(share)}
+      aria-valuemin={0} aria-valuemax={100}>
+      <span style={{ width: `${share}%` }} />
+    </span>
+  );
+}
+
+export interface StatProps {
+  label: string;
+  // Undefined while it loads.
+  value: ReactNode;
+  note?: ReactNode;
+  tone?: Tone;
+  href?: string;
+}
+
+// A headline figure. Put several in <Stats>.
+export function Stat({ label, value, note, tone, href }: StatProps): JSX.Element {
+  return (
+    <div className="stat" role="group" aria-label={label} aria-busy={value === undefined}>
+      {href === undefined ? <span className="stat-label">{label}</span> : <a className="stat-label" href={href}>{label}</a>}
+      <strong className={classes('figure', tone && `text-${tone}`)}>{value ?? <span className="skeleton" />}</strong>
+      {note && <span className="muted small">{note}</span>}
+    </div>
+  );
+}
+
+export function Stats({ children }: { children: ReactNode }): JSX.Element {
+  return <div className="stats">{children}</div>;
+}

@@ -1,0 +1,3 @@
+import { Screen } from '../../app/screen';
+
+export const screens: Screen[] = [];

@@ -1,0 +1,119 @@
+// The period that a screen shows, from the URL's `since` and `until`, and its division into buckets.
+import { time } from './format';
+import { Params, usePlace } from './location';
+import { CalendarUnit, currentZone, fromLocalInput, startOf } from './zone';
+
+export interface Period {
+  label: string;
+  // What to send to the server. They stay the same while time passes, so they do not restart a query.
+  since: string;
+  until: string | undefined;
+  zone: string;
+  bucket: string;
+  // Unix milliseconds at the time of rendering.
+  from: number;
+  to: number;
+  // The URL parameters that carry this period to another screen.
+  params: Params;
+}
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+const UNITS: Record<string, [ms: number, name: string]> = {
+  s: [1000, 'second'], m: [MINUTE, 'minute'], h: [HOUR, 'hour'], d: [DAY, 'day'],
+};
+
+export const AGES = ['5m', '15m', '1h', '6h', '24h', '7d', '30d', '90d'];
+export const CALENDAR = new Map<string, { label: string; unit: CalendarUnit; shift: number }>([
+  ['today', { label: 'Today', unit: 'day', shift: 0 }],
+  ['yesterday', { label: 'Yesterday', unit: 'day', shift: -1 }],
+  ['this-week', { label: 'This week', unit: 'week', shift: 0 }],
+  ['last-week', { label: 'Last week', unit: 'week', shift: -1 }],
+  ['this-month', { label: 'This month', unit: 'month', shift: 0 }],
+  ['last-month', { label: 'Last month', unit: 'month', shift: -1 }],
+  ['this-year', { label: 'This year', unit: 'year', shift: 0 }],
+]);
+
+function parseAge(text: string): { ms: number; label: string } | undefined {
+  const [, n, unit = ''] = /^(\d{1,5})([smhd])$/.exec(text) ?? [];
+  const [ms, name] = UNITS[unit] ?? [];
+  if (ms === undefined || name === undefined) return undefined;
+  return { ms: Number(n) * ms, label: n === '1' ? `Last ${name}` : `Last ${Number(n)} ${name}s` };
+}
+
+export const ageLabel = (age: string): string => parseAge(age)?.label ?? age;
+
+function parseTime(text: string, zone: string, now: number): number {
+  const age = parseAge(text);
+  if (age) return now - age.ms;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  if (!/^\d{4}-\d\d-\d\d/.test(text)) return NaN;
+  return /T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : fromLocalInput(text, zone);
+}
+
+const BUCKETS: [name: string, ms: number][] = [
+  ['minute', MINUTE], ['5m', 5 * MINUTE], ['30m', 30 * MINUTE], ['hour', HOUR], ['3h', 3 * HOUR], ['6h', 6 * HOUR],
+  ['day', DAY], ['week', 7 * DAY], ['month', 31 * DAY],
+];
+const MOST_BUCKETS = 95;
+
+function chooseBucket(span: number): string {
+  return BUCKETS.find(([, ms]) => span / ms <= MOST_BUCKETS)?.[0] ?? 'year';
+}
+
+export const iso = (ms: number): string => new Date(ms).toISOString().replace('.000Z', 'Z');
+
+function rangeLabel(from: number, to: number | undefined, zone: string): string {
+  if (to === undefined) return `Since ${time(from)}`;
+  const isMidnight = (ms: number): boolean => startOf('day', ms, zone) === ms;
+  if (isMidnight(from) && isMidnight(to)) {
+    return [...new Set([time(from, 'day'), time(to - 1, 'day')])].join(' – ');
+  }
+  return `${time(from)} – ${time(to, time(from, 'date') === time(to, 'date') ? 'clock' : 'minute')}`;
+}
+
+export function resolvePeriod(since: string, until: string, zone: string, now = Date.now()): Period {
+  const common = { zone, params: { since, until } };
+  const named = CALENDAR.get(since);
+  if (named) {
+    const from = startOf(named.unit, now, zone, named.shift);
+    const to = startOf(named.unit, now, zone, named.shift + 1);
+    return { ...common, label: named.label, since: iso(from), until: iso(to), from, to, bucket: chooseBucket(to - from) };
+  }
+  const from = parseTime(since, zone, now);
+  const to = until === '' ? now : parseTime(until, zone, now);
+  const period = { ...common, since, until: until || undefined, from, to, bucket: chooseBucket(to - from) };
+  // The server refuses such a period and names the cause, which the screen then shows.
+  if (!(from < to)) return { ...period, label: 'Invalid period', from: now - HOUR, to: now, bucket: 'minute' };
+  const age = until === '' ? parseAge(since) : undefined;
+  return { ...period, label: age?.label ?? rangeLabel(from, until === '' ? undefined : to, zone) };
+}
+
+export function usePeriod(fallback = '24h'): Period {
+  const { query } = usePlace();
+  const period = resolvePeriod(query.get('since') ?? fallback, query.get('until') ?? '', currentZone());
+  return { ...period, params: { ...period.params, tz: query.get('tz') ?? '' } };
+}
+
+// The members of a query that select the period.
+export const during = ({ since, until, zone }: Period): Pick<Period, 'since' | 'until' | 'zone'> =>
+  ({ since, until, zone });
+
+export const isCalendarUnit = (bucket: string): bucket is CalendarUnit =>
+  ['day', 'week', 'month', 'year'].includes(bucket);
+
+// Returns the start of each bucket that overlaps the period. Parts of a day count from midnight.
+export function bucketStarts({ from, to, zone, bucket }: Pick<Period, 'from' | 'to' | 'zone' | 'bucket'>): number[] {
+  const starts: number[] = [];
+  if (isCalendarUnit(bucket)) {
+    for (let at = startOf(bucket, from, zone); at < to; at = startOf(bucket, at, zone, 1)) starts.push(at);
+    return starts;
+  }
+  const step = BUCKETS.find(([name]) => name === bucket)?.[1] ?? parseAge(bucket)?.ms ?? HOUR;
+  for (const day of bucketStarts({ from, to, zone, bucket: 'day' })) {
+    const end = Math.min(to, startOf('day', day, zone, 1));
+    for (let at = day; at < end; at += step) if (at + step > from) starts.push(at);
+  }
+  return starts;
+}
