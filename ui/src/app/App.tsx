@@ -1,6 +1,6 @@
 // The shell: the login, the navigation and the screen that the URL names.
 import signpost from 'icons/signpost-split.svg';
-import { MouseEvent, useEffect, useLayoutEffect, useState } from 'react';
+import { useEffect, useLayoutEffect, useState } from 'react';
 import { Identity, useSession } from '../api/session';
 import { Button, Empty, FormDialogs, Page, Toasts } from '../design';
 import { Login } from '../features/login/Login';
@@ -23,11 +23,6 @@ function Content({ screen, name }: { screen?: Screen; name?: string }): JSX.Elem
   );
 }
 
-function skipToContent(event: MouseEvent): void {
-  event.preventDefault();
-  document.querySelector('h1')?.focus();
-}
-
 function Shell({ identity }: { identity: Identity }): JSX.Element {
   const { path } = usePlace();
   const screens = allowedScreens();
@@ -47,7 +42,6 @@ function Shell({ identity }: { identity: Identity }): JSX.Element {
   // A change of zone mounts the screen again, because memoized rows hold formatted times.
   return (
     <div className="shell">
-      <a className="skip-link" href={where} onClick={skipToContent}>Skip to content</a>
       <Sidebar identity={identity} screens={screens} current={screen} onSearch={() => setSearching(true)} />
       <main>
         <ErrorBoundary key={`${where} ${currentZone()}`}><Content screen={screen} name={path[1]} /></ErrorBoundary>

@@ -2,10 +2,10 @@ import logOutIcon from 'icons/box-arrow-right.svg';
 import themeIcon from 'icons/circle-half.svg';
 import menuIcon from 'icons/list.svg';
 import searchIcon from 'icons/search.svg';
-import { Fragment, useEffect, useState } from 'react';
+import { Fragment, MouseEvent, useEffect, useState } from 'react';
 import { actFor, Identity, logOut } from '../api/session';
 import { Button, classes, Icon, Popover, Select } from '../design';
-import { link, usePlace, useStore } from '../lib';
+import { link, linkHere, usePlace, useStore } from '../lib';
 import { chooseTheme, themeChoice } from '../lib/theme';
 import { GROUPS, Screen } from './screen';
 
@@ -43,6 +43,11 @@ function Account({ identity: { name, role, team = '', teams = [] } }: { identity
   );
 }
 
+function skipToContent(event: MouseEvent): void {
+  event.preventDefault();
+  document.querySelector('h1')?.focus();
+}
+
 export interface SidebarProps { identity: Identity; screens: Screen[]; current?: Screen; onSearch(): void }
 
 export function Sidebar({ identity, screens, current, onSearch }: SidebarProps): JSX.Element {
@@ -53,11 +58,11 @@ export function Sidebar({ identity, screens, current, onSearch }: SidebarProps):
   const period = Object.fromEntries(['since', 'until', 'tz'].map((name) => [name, place.query.get(name) ?? '']));
   return (
     <header className={classes('sidebar', isOpen && 'open')}>
+      <a className="skip-link" href={linkHere({})} onClick={skipToContent}>Skip to content</a>
       <div className="sidebar-top">
         <a className="brand" href={link([])}><img src="/ui/icon.svg" alt="" />Quorate</a>
-        <Button className="search-button" variant="ghost" icon={searchIcon} label="Search" onClick={onSearch}>
-          <kbd>{SHORTCUT}</kbd>
-        </Button>
+        <Button className="search-button" variant="ghost" icon={searchIcon} label="Search" onClick={onSearch}
+          aria-keyshortcuts="Control+K Meta+K" data-shortcut={SHORTCUT} />
         <Button className="menu-button" variant="ghost" icon={menuIcon} label="Menu" aria-expanded={isOpen}
           onClick={() => setOpen(!isOpen)} />
       </div>
