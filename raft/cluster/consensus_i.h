@@ -158,6 +158,7 @@ struct consensus {
 
     /* applied */
     struct loop_task applied_task;
+    bool tells_all; /* All nodes are told of the commit at the end of this turn. */
     bool applied_dirty;
     struct arena apply_arena;
 
@@ -336,7 +337,8 @@ void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice bo
 void leader_stamp(struct consensus *c, char *cmd, size_t n);
 void leader_changed(struct consensus *c);
 void leader_sweep(struct consensus *c);
-void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd);
+void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd,
+                    const struct fsm_result *result);
 void leader_on_sync(struct consensus *c, const struct sync_req *r);
 void leader_tell(struct consensus *c);
 /* This node leads, and has applied everything that its log held when it was elected. */

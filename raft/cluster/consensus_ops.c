@@ -210,7 +210,7 @@ static void consensus_op_apply(void *ctx, raft_index index, raft_term term, uint
             arena_deinit(&c->apply_arena);
             arena_init(&c->apply_arena, loop_arena_pool(c->loop));
             if (cmd_decode(data, &c->apply_arena, &cmd, NULL) == 0) {
-                leader_applied(c, index, &cmd);
+                leader_applied(c, index, &cmd, &result);
             }
         }
     }

@@ -224,8 +224,13 @@ static void leader_on_policy_timer(struct timer *t)
     }
 }
 
-void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd)
+void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd,
+                    const struct fsm_result *result)
 {
+    if (cmd->type == CMD_CHILD) {
+        policy_child_applied(c->policy, cmd, result, loop_now_ms(c->loop));
+        c->tells_all = true; /* A new key must work on every node before the next heartbeat. */
+    }
     policy_applied(c->policy, index, cmd, loop_now_ms(c->loop));
     permit_policy_applied(c->permits, cmd, loop_now_ms(c->loop));
 }

@@ -345,8 +345,9 @@ void submit_applied(struct consensus *c, raft_index index, const struct fsm_resu
 /* Whose commands we have applied may apply them too. */
 static void submit_tell_commits(struct consensus *c)
 {
-    bool tell_all = false; /* A gateway gets the entry from whichever server it follows. */
+    bool tell_all = c->tells_all; /* A gateway gets the entry from whichever server it follows. */
 
+    c->tells_all = false;
     LIST_EACH (it, &c->peers.all) {
         struct peer *p = LIST_ENTRY(it, struct peer, link);
         tell_all = tell_all || (p->awaits_commit && p->is_gateway);

@@ -57,6 +57,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
     static const char levels[] = {[CMD_AUTHORED] = CMD_LEVEL_AUTHORED,
                                   [CMD_PERSON] = CMD_LEVEL_PERSON,
                                   [CMD_ITEMS] = CMD_LEVEL_ITEMS,
+                                  [CMD_CHILD] = CMD_LEVEL_CHILD,
                                   [CMD_BACKUP] = BACKUP_LEVEL,
                                   [CMD_MASTER_KEY] = CMD_LEVEL_MASTER_KEY,
                                   [CMD_CONDITION] = CMD_LEVEL_CONDITION,

@@ -75,6 +75,7 @@
 #define CMD_LEVEL_MASTER_KEY 7
 /* Events about other resources than budgets. */
 #define CMD_LEVEL_CONDITION 7
+#define CMD_LEVEL_CHILD     7 /* Child keys. */
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -103,9 +104,10 @@ enum cmd_type {
     CMD_MASTER_KEY = 24,     /* Another master key becomes the active one. */
     CMD_CONDITION = 25,      /* A condition of a resource has begun or ended. */
     CMD_BUDGET_REQUEST = 26, /* Someone asks for more budget, or such a request is decided. */
-    CMD_MCP_LOGIN = 27       /* Users' logins at MCP servers change. */
+    CMD_MCP_LOGIN = 27,      /* Users' logins at MCP servers change. */
+    CMD_CHILD = 28           /* A child key is created, topped up or revoked. */
 };
-#define CMD_TYPE_LAST CMD_MCP_LOGIN
+#define CMD_TYPE_LAST CMD_CHILD
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -117,6 +119,7 @@ enum cmd_type {
 #define CMD_PART_ROWS_BYTES     (1020u << 10)
 #define CMD_PART_ITEMS          4096
 #define CMD_ITEM_BYTES          20
+#define CMD_CHILD_BYTES_MAX     (32u << 10)
 #define CMD_MCP_LOGIN_BYTES_MAX (256u << 10)
 size_t cmd_permit_bytes(const struct permit_op *op);   /* At most. */
 bool cmd_permits_has_room(size_t n_ops, size_t bytes); /* For one more. */
@@ -348,7 +351,8 @@ struct cmd {
         struct cmd_master_key master_key;
         struct cmd_condition condition;
         struct cmd_budget_request budget_request;
-        struct slice items;     /* raft/state/fsm_item.h */
+        struct slice items;     /* struct item_key in raft/state/fsm.h */
+        struct slice child;     /* raft/state/child/child.h */
         struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
     };
 };

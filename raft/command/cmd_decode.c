@@ -525,6 +525,9 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
     case CMD_BUDGET_REQUEST:
         cmd_read_budget_request(c, &ret->budget_request);
         break;
+    case CMD_CHILD:
+        cmd_read_opaque(c, CMD_CHILD_BYTES_MAX, 1, &ret->child);
+        break;
     case CMD_ITEMS:
         cmd_read_opaque(c, CMD_PART_ITEMS * CMD_ITEM_BYTES, CMD_ITEM_BYTES, &ret->items);
         break;

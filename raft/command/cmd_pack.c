@@ -441,6 +441,9 @@ void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
     case CMD_BUDGET_REQUEST:
         cmd_pack_budget_request(k, &c->budget_request);
         break;
+    case CMD_CHILD:
+        cmd_pack_opaque(k, c->child);
+        break;
     case CMD_ITEMS:
         cmd_pack_opaque(k, c->items);
         break;

@@ -3,7 +3,7 @@ q_library(raft_policy
           permit_policy.c
           policy.c
           policy_calendar.c
-          policy_decide.c
+          policy_child.c policy_decide.c
           policy_node.c
           policy_ticket.c
   LINKS base raft_state)

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/policy/policy_i.h"
+#include "raft/state/child/child_tree.h"
 
 #define POLICY_CMD_BYTES  (CMD_BYTES_MAX / 2) /* A command is closed when it may be larger. */
 #define POLICY_ITEM_BYTES 96
@@ -130,7 +131,10 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
 {
     const struct policy_acct *a = strmap_get(&p->accts, slice_of((const char *)&v->acct, 8));
     struct account_node lease = {.G = 0};
-    i128 avail = v->limit - v->posted - v->held - v->presumed;
+    const i128 left = v->limit - v->posted - v->presumed;
+    const struct child_funds funds = policy_is_child(v)
+                                         ? child_tree_funds(fsm_children(p->f), v->acct)
+                                         : (struct child_funds){left - v->held, left};
     bool waits = policy_ticket_waits(p, v->acct, node);
 
     if (a != NULL) {
@@ -143,9 +147,9 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
         .acct = v->acct,
         .wid = v->wid,
         .G = lease.G,
-        .flags = (avail <= 0 || waits ? SYNC_EXHAUSTED : 0u) | (v->live ? 0u : SYNC_FROZEN),
+        .flags = (funds.avail <= 0 || waits ? SYNC_EXHAUSTED : 0u) | (v->live ? 0u : SYNC_FROZEN),
         .keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v),
-        .left = v->live ? i128_max(0, v->limit - v->posted - v->presumed) : 0,
+        .left = v->live ? i128_max(0, funds.left) : 0,
         .limit = v->limit,
         .win_left_ms = v->ends_at_ms == 0 ? -1 : v->ends_at_ms - fsm_now_ms(p->f),
         .resets_at_ms = v->resets_at_ms,
@@ -387,7 +391,7 @@ static void policy_batch_waiters(struct policy *p, struct policy_batch *later, s
         struct policy_acct *a = LIST_ENTRY(it, struct policy_acct, link);
         while ((d = policy_serve(p, a, now_ms, &g)) != NULL) {
             policy_extra(later, arena, d->node, d->inc, a->id, d->wid, g);
-            policy_propose(a, d, g, now_ms);
+            policy_propose(p, a, d, g, now_ms);
             a->waiters_turn = false;
             if (d->need_left > 0) {
                 break; /* It got a part: the rest must come first. */
@@ -442,7 +446,7 @@ void policy_flush(struct policy *p, uint64_t now_ms)
     policy_build(p, now_ms);
     policy_drop_pending(p);
     LIST_EACH (it, &p->waiting) {
-        policy_recall(p, LIST_ENTRY(it, struct policy_acct, link), now_ms);
+        policy_recall(p, LIST_ENTRY(it, struct policy_acct, link), 0, now_ms);
     }
     policy_tickets_recall(p, now_ms);
     if (!list_empty(&p->waiting) || !list_empty(&p->tickets)) {
@@ -470,13 +474,13 @@ static void policy_applied_batch(struct policy *p, const struct cmd *c, uint64_t
 
 /* A limit or what was spent has been changed by hand: nodes that know the account hear of it at
  * once, so that nobody goes on refusing by what was true before. */
-static void policy_tell(struct policy *p, struct slice budget)
+void policy_tell_account(struct policy *p, uint64_t acct)
 {
     struct account_view v;
     const struct policy_acct *a;
     struct sync_grant g;
 
-    if (fsm_account_by_budget(p->f, budget, &v) != 0 || v.pending) {
+    if (fsm_account_by_id(p->f, acct, &v) != 0 || v.pending) {
         return;
     }
     a = strmap_get(&p->accts, slice_of((const char *)&v.acct, sizeof v.acct));
@@ -491,6 +495,15 @@ static void policy_tell(struct policy *p, struct slice budget)
             policy_grant_now(p, &v, d->node, d->inc, &g);
             p->ops->reply(p->arg, d->node, &r);
         }
+    }
+}
+
+static void policy_tell(struct policy *p, struct slice budget)
+{
+    struct account_view v;
+
+    if (fsm_account_by_budget(p->f, budget, &v) == 0) {
+        policy_tell_account(p, v.acct);
     }
 }
 

@@ -44,6 +44,9 @@ void policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms);
 void policy_flush(struct policy *p, uint64_t now_ms);
 /* An entry has been applied (any entry): answers the SYNCs it carried and looks after waiters. */
 void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint64_t now_ms);
+/* In addition, for CMD_CHILD with its result @r: recalls credit, or tells nodes of more. */
+void policy_child_applied(struct policy *p, const struct cmd *c, const struct fsm_result *r,
+                          uint64_t now_ms);
 /* Once per second: fencing and idle work. */
 void policy_tick(struct policy *p, uint64_t now_ms);
 

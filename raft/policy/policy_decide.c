@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
+#include "raft/state/child/child_tree.h"
 
 /* --- accounts and demands --- */
 
@@ -24,8 +25,10 @@ struct policy_acct *policy_acct(struct policy *p, uint64_t id)
     struct policy_acct *a = strmap_get(&p->accts, policy_acct_key(&id));
 
     if (a == NULL) {
+        struct child_node n;
         a = mem_zalloc(sizeof *a);
         a->id = id;
+        a->of_child_key = child_tree_node(fsm_children(p->f), id, &n);
         list_init(&a->demands);
         list_init(&a->waiters);
         list_init(&a->link);
@@ -120,13 +123,15 @@ void policy_forget_old(struct policy *p, uint64_t now_ms)
 
     for (size_t i = 0; (e = strmap_next(&p->accts, &i)) != NULL;) {
         struct policy_acct *a = e->value;
+        const uint64_t forget_ms = a->of_child_key ? POLICY_FORGET_CHILD_MS : POLICY_FORGET_MS;
         LIST_EACH_SAFE (it, &a->demands) {
             struct policy_demand *d = LIST_ENTRY(it, struct policy_demand, link);
-            if (list_empty(&d->wait) && now_ms - d->heard_ms > POLICY_FORGET_MS) {
+            if (list_empty(&d->wait) && now_ms - d->heard_ms > forget_ms) {
                 policy_demand_free(a, d);
             }
         }
-        if (list_empty(&a->demands)) {
+        if (list_empty(&a->demands) && now_ms >= a->pressed_until_ms &&
+            (a->proposed == 0 || now_ms - a->proposed_ms > POLICY_PROPOSED_MS)) {
             (void)strmap_remove(&p->accts, policy_acct_key(&a->id));
             policy_acct_free(a);
         }
@@ -181,11 +186,18 @@ static i128 policy_left(const struct account_view *v)
 
 i128 policy_ample(struct policy *p, const struct account_view *v)
 {
+    if (policy_is_child(v)) {
+        return policy_child_ample(p, v->acct);
+    }
     return policy_left(v) * POLICY_AMPLE_PERCENT / 100 / policy_members(p);
 }
 
-i128 policy_avail(struct policy_acct *a, const struct account_view *v, uint64_t now_ms)
+i128 policy_avail(struct policy *p, struct policy_acct *a, const struct account_view *v,
+                  uint64_t now_ms)
 {
+    if (policy_is_child(v)) {
+        return policy_child_avail(p, a, now_ms);
+    }
     if (now_ms - a->proposed_ms > POLICY_PROPOSED_MS) {
         a->proposed = 0;
     }
@@ -223,6 +235,10 @@ static i128 policy_size(struct policy *p, const struct policy_acct *a,
     if (ask == 0) {
         return 0;
     }
+    if (a->of_child_key) {
+        want = i128_min(ask, i128_max(0, policy_child_ample(p, a->id) - d->free - d->proposed));
+        return want > need && want <= avail ? want : policy_exact(d, need, avail);
+    }
     if (cap < d->wmax) {
         return policy_exact(d, need, avail);
     }
@@ -234,13 +250,13 @@ static i128 policy_size(struct policy *p, const struct policy_acct *a,
     return i128_min(i128_max(cap, i128_min(need, avail)), ask);
 }
 
-void policy_propose(struct policy_acct *a, struct policy_demand *d, i128 g, uint64_t now_ms)
+void policy_propose(struct policy *p, struct policy_acct *a, struct policy_demand *d, i128 g,
+                    uint64_t now_ms)
 {
     d->proposed += g;
     d->need_sent += i128_min(g, d->need_left);
     d->need_left = i128_max(0, d->need_left - g);
-    a->proposed += g;
-    a->proposed_ms = now_ms;
+    policy_add_proposed(p, a, g, now_ms);
     if (d->need_left == 0) {
         policy_unwait(a, d);
     }
@@ -268,9 +284,9 @@ i128 policy_decide(struct policy *p, const struct account_view *v, struct slice 
     /* While a ticket is short of it only what is needed is given, after the tickets had their turn.
      */
     is_next = !v->pending && (list_empty(&a->waiters) || a->waiters.next == &d->wait) &&
-              !policy_ticket_stands(p, a);
-    g = is_next ? policy_size(p, a, d, policy_avail(a, v, now_ms), now_ms) : 0;
-    policy_propose(a, d, g, now_ms);
+              !policy_ticket_stands(p, a) && !policy_is_pressed(p, a, now_ms);
+    g = is_next ? policy_size(p, a, d, policy_avail(p, a, v, now_ms), now_ms) : 0;
+    policy_propose(p, a, d, g, now_ms);
     if (d->need_left > 0) {
         policy_wait(p, a, d, now_ms);
     }
@@ -289,7 +305,7 @@ struct policy_demand *policy_serve(struct policy *p, struct policy_acct *a, uint
         v.pending) {
         return NULL;
     }
-    avail = policy_avail(a, &v, now_ms);
+    avail = policy_avail(p, a, &v, now_ms);
     LIST_EACH (it, &a->waiters) {
         struct policy_demand *d = LIST_ENTRY(it, struct policy_demand, wait);
         *ret_g = policy_exact(d, d->need_left, avail);
@@ -308,7 +324,7 @@ void policy_granted(struct policy *p, uint64_t acct, struct slice node, uint32_t
     i128 granted = i128_min(g, policy_lease_G(p, a, d) - d->G_seen); /* Of several in the batch. */
     i128 for_need = i128_min(g, d->need_sent);
 
-    a->proposed -= i128_min(a->proposed, g);
+    policy_add_proposed(p, a, -g, now_ms);
     d->proposed -= i128_min(d->proposed, g);
     d->need_sent -= for_need;
     if (d->wid != wid) {
@@ -352,31 +368,43 @@ static struct slice policy_alone(const struct policy *p, const struct policy_acc
     return !policy_ticket_stands(p, a) || slice_eq(node, waits) ? waits : slice_of(NULL, 0);
 }
 
-/* Nodes return what is of no use to them: idle credit, and fragments that none of their own parked
- * requests fits into. Where several wait, each could else keep a fragment for ever, while together
- * they are enough for one; a node that waits alone keeps its own and gets the rest. */
-void policy_recall(struct policy *p, struct policy_acct *a, uint64_t now_ms)
+void policy_recall_holders(struct policy *p, uint64_t acct, struct slice except, uint64_t now_ms)
 {
     struct account_node *nodes;
     struct account_view v;
-    struct slice alone;
     size_t n;
 
-    if ((list_empty(&a->waiters) && !policy_ticket_stands(p, a)) ||
-        now_ms - a->recall_ms < POLICY_RECALL_MS || fsm_account_by_id(p->f, a->id, &v) != 0) {
+    if (fsm_account_by_id(p->f, acct, &v) != 0 || v.held == 0) {
         return;
     }
-    a->recall_ms = now_ms;
     nodes = mem_alloc((MEMBERS_MAX + GATEWAYS_MAX) * sizeof *nodes);
-    n = fsm_account_holders(p->f, a->id, nodes, MEMBERS_MAX + GATEWAYS_MAX);
-    alone = policy_alone(p, a);
+    n = fsm_account_holders(p->f, acct, nodes, MEMBERS_MAX + GATEWAYS_MAX);
     for (size_t i = 0; i < n; i++) {
-        const struct sync_recall r = {a->id, v.wid};
-        if (!slice_eq(alone, nodes[i].node)) {
+        const struct sync_recall r = {acct, v.wid};
+        if (!slice_eq(except, nodes[i].node)) {
             /* Nothing is to be added to what will have gone when it arrives. */
-            policy_demand(p, a, nodes[i].node, nodes[i].inc, now_ms)->free = 0;
+            policy_demand(p, policy_acct(p, acct), nodes[i].node, nodes[i].inc, now_ms)->free = 0;
             p->ops->recall(p->arg, nodes[i].node, &r);
         }
     }
     mem_free(nodes);
+}
+
+/* Nodes return what is of no use to them: idle credit, and fragments that none of their own parked
+ * requests fits into. Where several wait, each could else keep a fragment for ever, while together
+ * they are enough for one; a node that waits alone keeps its own and gets the rest. */
+void policy_recall(struct policy *p, struct policy_acct *a, i128 lacks, uint64_t now_ms)
+{
+    if (list_empty(&a->waiters) && !policy_ticket_stands(p, a)) {
+        return;
+    }
+    if (!list_empty(&a->waiters)) {
+        lacks = i128_max(lacks, LIST_FIRST(&a->waiters, struct policy_demand, wait)->need_left);
+    }
+    if ((a->of_child_key && policy_child_press(p, a->id, lacks, now_ms)) ||
+        now_ms - a->recall_ms < POLICY_RECALL_MS) {
+        return;
+    }
+    a->recall_ms = now_ms;
+    policy_recall_holders(p, a->id, policy_alone(p, a), now_ms);
 }

@@ -10,13 +10,14 @@
 
 #define POLICY_PENDING_MAX \
     1024 /* SYNCs waiting for the next batch; more are dropped: nodes repeat. */
-#define POLICY_WAIT_MS       2000  /* A waiter is forgotten: its requests have given up. */
-#define POLICY_RECALL_MS     250   /* Between two recalls of one account. */
-#define POLICY_ACTIVE_MS     5000  /* A node that was heard so recently counts as active. */
-#define POLICY_FORGET_MS     60000 /* Demand unheard for so long is dropped. */
-#define POLICY_PROPOSED_MS   5000  /* Proposed grants that were not applied by then do not count. */
-#define POLICY_NOOP_MS       2000  /* The barrier of a new leader is repeated. */
-#define POLICY_AMPLE_PERCENT 2     /* All nodes together may sit on so much of what is left. */
+#define POLICY_WAIT_MS         2000  /* A waiter is forgotten: its requests have given up. */
+#define POLICY_RECALL_MS       250   /* Between two recalls of one account. */
+#define POLICY_ACTIVE_MS       5000  /* A node that was heard so recently counts as active. */
+#define POLICY_FORGET_MS       60000 /* Demand unheard for so long is dropped. */
+#define POLICY_FORGET_CHILD_MS 3000  /* The same for child keys, which come and go. */
+#define POLICY_PROPOSED_MS     5000 /* Proposed grants that were not applied by then do not count. */
+#define POLICY_NOOP_MS         2000 /* The barrier of a new leader is repeated. */
+#define POLICY_AMPLE_PERCENT   2    /* All nodes together may sit on so much of what is left. */
 
 /* What one node wants of one account. */
 struct policy_demand {
@@ -60,6 +61,8 @@ struct policy_acct {
     struct list got_back;    /* In policy.returns while returned is not 0. */
     i128 proposed, returned; /* returned: by the SYNCs of the batch being made. */
     uint64_t proposed_ms, recall_ms;
+    bool of_child_key;                  /* Then `proposed` includes what is proposed below it. */
+    uint64_t pressed_until_ms;          /* See policy_child.c. */
     const struct policy_demand *ticket; /* Of the first ticket short of it, in that round; */
     uint64_t ticket_round;
     bool ticket_nodes; /* and others are, of other nodes. */
@@ -111,6 +114,18 @@ struct policy_batch {
 
 /* policy.c */
 void policy_batch_add(struct policy_batch *b, const struct cmd_sync *s);
+/* The nodes that know the account hear at once what it has left. */
+void policy_tell_account(struct policy *p, uint64_t acct);
+
+/* policy_child.c */
+bool policy_is_child(const struct account_view *v);
+i128 policy_child_avail(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
+i128 policy_child_ample(struct policy *p, uint64_t no); /* What one node may hold unused. */
+/* Presses the highest account that lacks @need and has credit out below it. False if none does. */
+bool policy_child_press(struct policy *p, uint64_t no, i128 need, uint64_t now_ms);
+/* These two take any account. */
+bool policy_is_pressed(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
+void policy_add_proposed(struct policy *p, struct policy_acct *a, i128 more, uint64_t now_ms);
 
 /* policy_node.c */
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms);
@@ -144,7 +159,8 @@ void policy_returned(struct policy *p, struct policy_acct *a, struct policy_dema
                      i128 known, uint64_t now_ms);
 bool policy_is_gateway(const struct policy *p, struct slice node);
 int64_t policy_members(struct policy *p);
-i128 policy_avail(struct policy_acct *a, const struct account_view *v, uint64_t now_ms);
+i128 policy_avail(struct policy *p, struct policy_acct *a, const struct account_view *v,
+                  uint64_t now_ms);
 i128 policy_ample(struct policy *p, const struct account_view *v);
 /* Takes note of an item's wishes; gives the grant to propose now. */
 i128 policy_decide(struct policy *p, const struct account_view *v, struct slice node, uint32_t inc,
@@ -152,12 +168,15 @@ i128 policy_decide(struct policy *p, const struct account_view *v, struct slice 
 /* The first waiter of @a that can be served, and how much it gets; NULL when none can. */
 struct policy_demand *policy_serve(struct policy *p, struct policy_acct *a, uint64_t now_ms,
                                    i128 *ret_g);
-void policy_propose(struct policy_acct *a, struct policy_demand *d, i128 g, uint64_t now_ms);
+void policy_propose(struct policy *p, struct policy_acct *a, struct policy_demand *d, i128 g,
+                    uint64_t now_ms);
 /* A proposed grant has been applied, perhaps clipped. */
 void policy_granted(struct policy *p, uint64_t acct, struct slice node, uint32_t inc, uint32_t wid,
                     i128 g, uint64_t now_ms);
 void policy_expire_waiters(struct policy *p, uint64_t now_ms);
-void policy_recall(struct policy *p, struct policy_acct *a, uint64_t now_ms);
+/* @lacks: what a ticket lacks of it; 0 if only its waiters are meant. */
+void policy_recall(struct policy *p, struct policy_acct *a, i128 lacks, uint64_t now_ms);
+void policy_recall_holders(struct policy *p, uint64_t acct, struct slice except, uint64_t now_ms);
 void policy_forget_old(struct policy *p, uint64_t now_ms);
 
 #endif /* RAFT_POLICY_I_H_ */

@@ -170,12 +170,13 @@ static bool policy_part(struct policy *p, struct policy_ticket *t, size_t i, uin
     a = policy_acct(p, part->acct);
     part->d = policy_demand(p, a, t->node, t->inc, now_ms);
     part->lacks = i128_max(0, part->w - policy_own(p, part->d));
-    part->is_short = part->lacks > 0 && (v.pending || part->lacks > policy_avail(a, &v, now_ms) ||
-                                         policy_is_others_turn(p, a, now_ms));
+    part->is_short =
+        part->lacks > 0 && (v.pending || part->lacks > policy_avail(p, a, &v, now_ms) ||
+                            policy_is_others_turn(p, a, now_ms));
     if (!part->is_short && part->lacks > 0 && part->lacks < part->w &&
         t->served_ms > part->d->less_ms) {
         /* Smaller requests took of its last grant while that travelled, and will again. */
-        part->lacks += i128_min(part->w, (policy_avail(a, &v, now_ms) - part->lacks) / 2);
+        part->lacks += i128_min(part->w, (policy_avail(p, a, &v, now_ms) - part->lacks) / 2);
     }
     return !part->is_short;
 }
@@ -210,8 +211,7 @@ static void policy_ticket_grant(struct policy *p, struct policy_ticket *t, struc
             s->items[s->n_items++] =
                 (struct cmd_sync_item){.acct = part->acct, .wid = part->d->wid, .g = part->lacks};
             part->d->proposed += part->lacks;
-            a->proposed += part->lacks;
-            a->proposed_ms = now_ms;
+            policy_add_proposed(p, a, part->lacks, now_ms);
             a->waiters_turn = !list_empty(&a->waiters);
         }
     }
@@ -277,7 +277,7 @@ void policy_tickets_recall(struct policy *p, uint64_t now_ms)
         const struct policy_ticket *t = LIST_ENTRY(it, struct policy_ticket, link);
         for (size_t i = 0; i < t->n; i++) {
             if (t->parts[i].is_short) {
-                policy_recall(p, policy_acct(p, t->parts[i].acct), now_ms);
+                policy_recall(p, policy_acct(p, t->parts[i].acct), t->parts[i].lacks, now_ms);
             }
         }
     }

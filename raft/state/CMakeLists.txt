@@ -8,6 +8,9 @@ q_library(raft_state
           fsm_authored.c
           fsm_backup.c
           fsm_changes.c
+          fsm_child.c
+          child/child.c
+          child/child_tree.c
           fsm_each.c
           fsm_each_team.c
           fsm_hook.c

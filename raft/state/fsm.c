@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "raft/state/budget_request/budget_request.h"
+#include "raft/state/child/child.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
@@ -47,6 +48,8 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_CONDITION] = {"condition", 75, 0, fsm_condition_bind, 0},
     [FSM_T_BUDGET_REQUEST] = {"budget request", 76, 0, budget_request_bind, 0},
     [FSM_T_MCP_LOGIN] = {"MCP login", 78, 0, mcp_logins_bind, 0},
+    [FSM_T_CHILD] = {"child key", 100, 0, child_bind, 0},
+    [FSM_X_CHILD] = {"trees of child keys", 101, 0, NULL, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},
@@ -149,6 +152,7 @@ static void fsm_apply_batch(struct fsm *f, const struct cmd *c)
         ledger_fence(f, c->batch.fence[i].node, c->batch.fence[i].inc);
     }
     ledger_sweep(f, LEDGER_SWEEP_ACCOUNTS);
+    fsm_child_sweep(f);
     usage_sweep(f);
 }
 
@@ -171,6 +175,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     }
     ledger_sweep(f, fsm_sweep_accounts(f));
     fsm_each_sweep(f);
+    fsm_child_sweep(f);
     usage_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);
@@ -318,6 +323,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_MCP_LOGIN:
         fsm_mcp_login_apply(f, c, ret);
+        break;
+    case CMD_CHILD:
+        fsm_child_apply(f, c, ret);
         break;
     case CMD_ITEMS:
         fsm_item_apply(f, c->items);

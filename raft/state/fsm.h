@@ -210,6 +210,28 @@ bool fsm_token_find(const struct fsm *f, const uint8_t hash[32], struct token_vi
 int64_t fsm_token_logout_ms(const struct fsm *f, struct slice person);
 bool fsm_token_logout_next(const struct fsm *f, struct token_view *at); /* As fsm_token_next(). */
 uint64_t fsm_token_stamp(const struct fsm *f); /* Changes with every token and logout. */
+
+/* Which teams were given which items of stored responses, by hashes of both.
+ *
+ * Items are too many to be resources. Past ITEMS_MAX the team with the most forgets its oldest, so
+ * one team cannot push out another's. An id can have several owners, since some providers repeat
+ * ids. */
+#define ITEMS_MAX       200000
+#define ITEM_ID_BYTES   12
+#define ITEM_TEAM_BYTES 8
+struct item_key { /* CMD_ITEMS is an array of these. */
+    char id[ITEM_ID_BYTES], team[ITEM_TEAM_BYTES];
+};
+static_assert(sizeof(struct item_key) == CMD_ITEM_BYTES, "the format of CMD_ITEMS");
+struct item_key fsm_item_key(struct slice id, struct slice team); /* Thread: any. */
+enum item_owner { ITEM_UNKNOWN, ITEM_OWN, ITEM_FOREIGN };
+enum item_owner fsm_item_owner(const struct fsm *f, const struct item_key *k);
+
+/* The child keys, to be read with child/child_tree.h. */
+struct child_tree fsm_children(const struct fsm *f);
+/* Until when @root allows a tree that its secret with this @mac created; 0 if it does not. */
+int64_t fsm_child_root_until(const struct spec_key *root, const uint8_t mac[8]);
+
 struct calendar_view {
     uint32_t id;
     struct slice name; /* calendar.h */

@@ -47,6 +47,7 @@ enum fsm_table {
     FSM_T_CONDITION,  /* see fsm_condition.c */
     FSM_T_BUDGET_REQUEST, /* see budget_request/budget_request.c */
     FSM_T_MCP_LOGIN,      /* see mcp/mcp_logins.c */
+    FSM_T_CHILD,          /* see child/child.h */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -57,6 +58,7 @@ enum fsm_table {
     FSM_X_USAGE,          /* table u8, hour, org, team -> how many rows */
     FSM_X_QUOTA,          /* see fsm_quota.c */
     FSM_X_MEMBER,         /* see roster/roster.c */
+    FSM_X_CHILD,          /* see child/child_tree.c */
     FSM_ALL_N_
 };
 
@@ -261,6 +263,13 @@ void fsm_budget_request_apply(struct fsm *f, const struct cmd *c, struct fsm_res
 /* breaker.c */
 int breaker_bind(void *head, struct slice key, struct slice value);
 void breaker_apply(struct fsm *f, const struct cmd *c);
+
+/* fsm_child.c */
+void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+void fsm_child_sweep(struct fsm *f); /* Ends those that have expired, and removes settled ones. */
+/* The key @name has become @root, or has been deleted if that is NULL. */
+void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_key *root);
+int fsm_child_rebuild(struct fsm *f); /* The index. Q_EPROTO if the tables contradict each other. */
 
 /* fsm_hook.c */
 int fsm_hook_bind(void *head, struct slice key, struct slice value);

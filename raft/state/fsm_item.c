@@ -3,8 +3,6 @@
  *   'i' id, team       -> nothing
  *   'o' team, number   -> id            a team's items in the order of their arrival
  *   't' team           -> first, next   the range of these numbers */
-#include "raft/state/fsm_item.h"
-
 #include "base/crypto.h"
 #include "raft/state/fsm_i.h"
 

@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/strmap.h"
+#include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_i.h"
 
 /* A key is charged this much besides its lists, so that revoking or rotating it takes no room. */
@@ -255,6 +256,9 @@ uint64_t fsm_quota_used(const struct fsm *f, struct slice team, enum quota q)
 
     if (team.n == 0 || team.n > NAME_BYTES_MAX) {
         return 0;
+    }
+    if (q == QUOTA_child_keys) {
+        return child_tree_count(fsm_children(f), team, SLICE(""));
     }
     k = fsm_quota_key('u', (int)q, team);
     return q == QUOTA_each_values     ? fsm_each_used(f, team)

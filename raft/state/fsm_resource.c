@@ -412,6 +412,8 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
         fsm_backup_drop(f, op->name);
     } else if (op->kind == KIND_TEAM && op->is_delete) {
         fsm_note_drop_team(f, op->name);
+    } else if (op->kind == KIND_KEY) {
+        fsm_child_follow_root(f, op->name, op->is_delete ? NULL : &s->key);
     }
     if (op->is_delete && f->tables[FSM_T_CONDITION].n > 0) {
         fsm_condition_drop(f, op->kind, op->name);

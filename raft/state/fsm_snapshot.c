@@ -398,7 +398,8 @@ int fsm_rebuild(struct fsm *f, struct errmsg *err)
         errmsg_set(err, "the snapshot's audit log contradicts itself");
         return Q_EPROTO;
     }
-    if (fsm_rebuild_accounts(f) != 0 || fsm_rebuild_leases(f) != 0 || fsm_rebuild_counts(f) != 0) {
+    if (fsm_rebuild_accounts(f) != 0 || fsm_rebuild_leases(f) != 0 || fsm_rebuild_counts(f) != 0 ||
+        fsm_child_rebuild(f) != 0) {
         errmsg_set(err, "the snapshot's tables contradict each other");
         return Q_EPROTO;
     }

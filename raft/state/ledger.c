@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/plant.h"
 #include "raft/command/calendar.h"
+#include "raft/state/child/child_tree.h"
 
 /* --- windows --- */
 
@@ -207,10 +209,23 @@ static void ledger_close_old(struct fsm *f, struct ledger_at *at)
     ledger_account_put(f, &at->a);
 }
 
+i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w)
+{
+    if (!child_is_account(a->budget) || PLANTED(child_unbounded)) {
+        return ledger_avail(w);
+    }
+    fsm_child_books(f, a, w);
+    return child_tree_funds(fsm_children(f), a->id).avail;
+}
+
 void ledger_save(struct fsm *f, struct ledger_at *at)
 {
     ledger_settle_ceil(&at->w);
-    ledger_event_look(f, &at->a, &at->w);
+    if (child_is_account(at->a.budget)) { /* Child keys are too many to have events. */
+        fsm_child_books(f, &at->a, &at->w);
+    } else {
+        ledger_event_look(f, &at->a, &at->w);
+    }
     if (at->is_cur) {
         at->a.cur = at->w;
         ledger_account_put_at(f, &at->a, &at->place);
@@ -464,7 +479,7 @@ static void ledger_post_presumed(struct fsm *f, uint64_t acct, uint32_t wid)
     ledger_save(f, &at);
 }
 
-static void ledger_forget(struct fsm *f, const struct ledger_account *a)
+void ledger_forget(struct fsm *f, const struct ledger_account *a)
 {
     const struct table_rec *rec;
     const uint64_t id = a->id;

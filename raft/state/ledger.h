@@ -147,6 +147,10 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
 void ledger_budget_drop(struct fsm *f, struct slice name);
 uint64_t ledger_budget_account(const struct fsm *f, struct slice name); /* 0: none */
 void ledger_name(struct fsm *f, struct slice name, uint64_t id);
+/* Removes an account that has no earlier windows, with its leases. */
+void ledger_forget(struct fsm *f, const struct ledger_account *a);
+/* What may be granted of the present window @w of @a. A child key's ancestors limit it too. */
+i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w);
 /* Closes what time closes; of @n accounts at a time. */
 void ledger_sweep(struct fsm *f, size_t n);
 
@@ -173,6 +177,9 @@ int ledger_audit_bind(void *head, struct slice key, struct slice value);
 void ledger_audit_add(struct fsm *f, const struct audit_view *a);
 void ledger_audit_index(struct fsm *f, const struct ledger_audit *a);
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* Charges @more to the present window of an account that exists. A negative amount is a refund of
+ * what was charged to window @wid, at or after @from_ms. */
+void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64_t from_ms);
 /* An object that was @old (revision 0: none) becomes @now. The first may refuse; the second
  * puts the bill of a job in the place of its bound. */
 void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource *old,
@@ -264,6 +271,9 @@ void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret
 /* ledger_check.c: recomputes INV-L of one account from its leases; Q_ECORRUPT with a sentence. */
 int ledger_check_account(const struct fsm *f, uint64_t acct, struct errmsg *err);
 int ledger_check(const struct fsm *f, struct errmsg *err);
+
+/* fsm_child.c: brings the sums of a child key's ancestors up to date with its account. */
+void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w);
 
 /* fsm_each.c */
 /* 0, or Q_EINVAL: a budget with `each` counts in the unit that its values have spent in. */

@@ -13,6 +13,7 @@
  * The one correction that nodes make is here too: the bill of a job in place of its bound. */
 #include "base/check.h"
 #include "base/err.h"
+#include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
 #include "raft/state/usage.h"
 
@@ -368,6 +369,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         return;
     }
     if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), &a) ||
+        child_is_account(a.budget) ||
         (!a.live && c->adjust.what != CMD_ADJUST_RESOLVE &&
          !fsm_budget_rests(f, c->adjust.budget))) {
         fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist",
@@ -404,6 +406,29 @@ struct job_hold {
     i128 back; /* What was charged, less what was used. */
 };
 
+/* The account that a hold with this @name is of now; 0 if there is none. That of a child key is
+ * named "@" and its path, since its ancestors take over its spending when it is removed. A budget
+ * that its tree was set aside from is named "@PATH BUDGET", and takes over from the tree's top. */
+static uint64_t adjust_hold_account(const struct fsm *f, struct slice name, uint64_t acct)
+{
+    struct slice path, id;
+    struct child c;
+
+    if (!child_is_account(name)) { /* The account of a value that was idle has a new number. */
+        return spec_is_child(name) ? ledger_budget_account(f, name) : acct;
+    }
+    path = scan_word(&name);
+    path = slice_of(path.p + 1, path.n - 1);
+    name = slice_trim(name);
+    for (acct = 0; path.n > 0;) {
+        const size_t n = slice_find(path, '/');
+        id = slice_of(path.p, slice_find(slice_of(path.p, n), ':'));
+        acct = child_tree_find(fsm_children(f), id, &c) ? child_no(&c) : acct;
+        path = n < path.n ? slice_of(path.p + n + 1, path.n - n - 1) : SLICE("");
+    }
+    return name.n == 0 ? acct : acct == 0 ? ledger_budget_account(f, name) : 0;
+}
+
 /* Cuts the next off spec_job.holds whose budget is still there. */
 static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const struct spec_bill *b,
                              struct job_hold *ret)
@@ -421,9 +446,7 @@ static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const str
             scan_u64(scan_word(&line), INT64_MAX, &acct) == 0 &&
             scan_u64(scan_word(&line), UINT32_MAX, &wid) == 0 &&
             scan_u64(scan_word(&line), INT64_MAX, &amount) == 0 &&
-            /* The account of a value that was idle has a new number. */
-            ledger_account(f, spec_is_child(line) ? ledger_budget_account(f, line) : acct,
-                           &ret->account) &&
+            ledger_account(f, adjust_hold_account(f, line, acct), &ret->account) &&
             ret->account.unit == unit) {
             ret->wid = (uint32_t)wid;
             ret->back = amount - used[unit];
@@ -492,7 +515,8 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
     bool open = ledger_open(f, h->account.id, h->wid, &at);
 
     if (h->back < 0) { /* Soft budgets hold nothing; and truth is truth. */
-        i128 within = at.a.mode == SPEC_MODE_HARD ? i128_min(-h->back, ledger_avail(&at.a.cur)) : 0;
+        i128 within =
+            at.a.mode == SPEC_MODE_HARD ? i128_min(-h->back, ledger_room(f, &at.a, &at.a.cur)) : 0;
         at.is_cur = true;
         at.w = at.a.cur;
         ledger_post(f, &at, within, -h->back - within);
@@ -506,6 +530,11 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
         at.w.overrun = i128_min(at.w.overrun, at.w.posted);
     }
     ledger_save(f, &at);
+}
+
+void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64_t from_ms)
+{
+    adjust_hold(f, &(struct job_hold){{.id = acct}, wid, -more}, from_ms);
 }
 
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,

@@ -1,6 +1,7 @@
 /* SYNC at apply: reports and returns are merged by max(), grants are clipped. */
 #include "base/check.h"
 #include "base/plant.h"
+#include "raft/state/child/child.h"
 #include "raft/state/ledger.h"
 #include "raft/state/usage.h"
 
@@ -68,15 +69,17 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
     }
     if (may_grant && at.is_cur && at.a.live && at.a.mode == SPEC_MODE_HARD && it->g > 0 &&
         at.w.end_ms != LEDGER_PENDING) {
-        g = i128_min(it->g, i128_min(PLANTED(avail_unclipped) ? it->g : ledger_avail(&at.w),
-                                     LEDGER_G_MAX - l.G));
+        g = i128_min(it->g,
+                     i128_min(PLANTED(avail_unclipped) ? it->g : ledger_room(f, &at.a, &at.w),
+                              LEDGER_G_MAX - l.G));
         l.G += i128_max(0, g);
         at.w.held += i128_max(0, g);
         if (g > 0 && spec_is_child(at.a.budget)) {
             ledger_burn_add(f, &at.a, 0); /* A long stream takes more: its value is not idle. */
         }
     }
-    told = it->refused && at.is_cur && ledger_event_refused(f, &at.a, &at.w);
+    told = it->refused && at.is_cur && !child_is_account(at.a.budget) &&
+           ledger_event_refused(f, &at.a, &at.w);
     moved = found ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
                         l.unsure != old.unsure
                   : l.G > 0 || l.O > 0;

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
-#include "raft/state/fsm_item.h"
+#include "raft/state/fsm.h"
 
 #define OWNERS_GROUP_MS  100
 #define OWNERS_SUBMIT_MS 5000 /* A node that stops waits for it. */

@@ -253,6 +253,9 @@ static void largest(struct cmd *c, bool other)
     case CMD_MCP_LOGIN:
         c->mcp_login = text(CMD_MCP_LOGIN_BYTES_MAX);
         break;
+    case CMD_CHILD:
+        c->child = slice_of(arena_zalloc(&arena, CMD_CHILD_BYTES_MAX), CMD_CHILD_BYTES_MAX);
+        break;
     case CMD_ITEMS:
         items(c);
         break;

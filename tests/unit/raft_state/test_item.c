@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/state/fsm_item.h"
+#include "raft/state/fsm.h"
 #include "tests/unit/raft_state/kit.h"
 
 static struct kit kit;

@@ -1,0 +1,575 @@
+/* Child keys: CMD_CHILD, and their end.
+ *
+ *   active --revoked, expired, or its root has ended--> ended --nothing is out--> removed
+ *
+ * Each child has one account, and its requests reserve on that account alone. Its ancestors bound
+ * what the ledger grants of it (child/child_tree.h), so a node cannot leave one of them out. An
+ * ended child's account is frozen. Once nodes have returned its credit, its spending is posted to
+ * its parent's account and nothing else of it remains. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "raft/state/child/child_tree.h"
+#include "raft/state/fsm_quota.h"
+#include "raft/state/ledger.h"
+
+#define CHILD_LINGER_MS   10000           /* Its bill can be read for so long after its end. */
+#define CHILD_PRESUMED_MS (3600ll * 1000) /* A lost node has so long to tell what it spent. */
+#define CHILD_RETRY_MS    2000
+#define CHILD_SWEEP_MAX   1024 /* For each command. */
+#define CHILD_LIFE_MS     (24ll * 3600 * 1000)
+#define CHILD_PAID_BYTES  (2 * PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
+
+static_assert(CHILD_DEPTH_MAX == KEY_DEPTH_MAX, "a key's delegate_depth fits into a path");
+
+struct child_tree fsm_children(const struct fsm *f)
+{
+    return (struct child_tree){&f->tables[FSM_T_CHILD], &f->tables[FSM_X_CHILD]};
+}
+
+/* Makes @c outlive writes to its table. */
+static void child_keep(struct fsm *f, struct child *c)
+{
+    struct slice *texts[] = {&c->root,        &c->terms.name, &c->terms.models,
+                             &c->terms.tools, &c->team,       &c->person,
+                             &c->aliases,     &c->top_ups,    &c->payments};
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        *texts[i] = texts[i]->n > 0 ? arena_slice(&f->arena, *texts[i]) : SLICE("");
+    }
+}
+
+/* Replaces the record of @c, which has been kept. */
+static void child_update(struct fsm *f, const struct child *c)
+{
+    struct child was;
+    const bool found = child_tree_get(fsm_children(f), child_no(c), &was);
+
+    ASSERT(found);
+    child_tree_list(&f->tables[FSM_X_CHILD], &was, false);
+    child_tree_list(&f->tables[FSM_X_CHILD], c, true);
+    child_put(&f->tables[FSM_T_CHILD], c);
+}
+
+/* --- accounts --- */
+
+void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w)
+{
+    const struct child_books books = {a->base, w->posted,   w->overrun,
+                                      w->held, w->presumed, a->live};
+
+    child_tree_set_books(&f->tables[FSM_X_CHILD], a->id, &books);
+}
+
+/* A child's account has one window, number 0, which never ends. */
+static void child_open(struct fsm *f, uint64_t no, struct ledger_at *ret)
+{
+    const bool found = ledger_open(f, no, 0, ret);
+
+    ASSERT(found);
+}
+
+static struct child_node child_node_of(const struct fsm *f, uint64_t no)
+{
+    struct child_node n;
+    const bool found = child_tree_node(fsm_children(f), no, &n);
+
+    ASSERT(found);
+    return n;
+}
+
+/* Fails unless @amount can be taken now. The revision names the account that is short, whose idle
+ * credit the leader then recalls. */
+static bool child_fits(i128 amount, struct child_funds funds, uint64_t acct, struct slice name,
+                       struct fsm_result *ret)
+{
+    if (amount > funds.left) {
+        fsm_result_fail(ret, Q_ENOSPC, "%.*s has too little left to set this amount aside.",
+                        SLICE_FMT(name));
+    } else if (amount > funds.avail) {
+        fsm_result_fail(ret, Q_EAGAIN,
+                        "%.*s cannot set this amount aside while requests in flight reserve it.",
+                        SLICE_FMT(name));
+        ret->revision = acct;
+    }
+    return ret->status == 0;
+}
+
+/* --- setting aside from the root key's budgets --- */
+
+static bool child_budget(const struct fsm *f, struct slice name, struct account_view *ret)
+{
+    return !child_is_account(name) && fsm_account_by_budget(f, name, ret) == 0 &&
+           ret->unit == UNIT_USD;
+}
+
+static bool child_can_pay(struct fsm *f, struct slice payments, i128 amount, struct fsm_result *ret)
+{
+    struct child_payment p;
+    struct account_view v;
+
+    while (ret->status == 0 && child_payment_next(&payments, &p)) {
+        if (child_budget(f, p.budget, &v) && v.mode == SPEC_MODE_HARD) {
+            const i128 left = v.limit - v.posted - v.presumed;
+            const char *name = arena_printf(&f->arena, "The budget %.*s", SLICE_FMT(p.budget));
+            (void)child_fits(amount, (struct child_funds){v.pending ? 0 : left - v.held, left},
+                             v.acct, slice_str(name), ret);
+        }
+    }
+    return ret->status == 0;
+}
+
+/* Charges @more to the budgets that @c is set aside from, or refunds it if it is negative. As for
+ * a job, a refund goes to the window that was charged. The caller stores @c. */
+static void child_pay(struct fsm *f, struct child *c, i128 more)
+{
+    struct slice rest = c->payments;
+    struct child_payment p;
+    struct account_view v;
+    struct buf now;
+
+    if (more == 0 || rest.n == 0) {
+        return;
+    }
+    buf_init(&now, CHILD_PAID_BYTES);
+    while (child_payment_next(&rest, &p)) {
+        if (child_budget(f, p.budget, &v)) {
+            i128 change = i128_max(more, -p.amount);
+            if (more > 0 && p.wid != v.wid) {
+                p = (struct child_payment){p.budget, v.wid, 0};
+            }
+            p.amount = i128_min(p.amount + change, CHILD_AMOUNT_MAX);
+            ledger_correct(f, v.acct, p.wid, change, c->created_ms);
+        }
+        child_payment_add(&now, &p);
+    }
+    c->payments = arena_slice(&f->arena, buf_slice(&now));
+    c->paid = i128_min(c->paid + more, CHILD_AMOUNT_MAX);
+    buf_deinit(&now);
+}
+
+/* Of the budgets that a node has named, those that can be charged, each once. */
+static struct slice child_payments(struct fsm *f, struct slice budgets)
+{
+    uint64_t seen[PATH_BUDGETS_MAX];
+    struct account_view v;
+    struct slice name, all;
+    struct buf out;
+    size_t n = 0;
+
+    buf_init(&out, CHILD_PAID_BYTES);
+    while (n < ARRAY_LEN(seen) && child_list_next(&budgets, &name)) {
+        bool takes = name.n <= NAME_BYTES_MAX && child_budget(f, name, &v) && v.live &&
+                     v.mode == SPEC_MODE_HARD;
+        for (size_t i = 0; takes && i < n; i++) {
+            takes = seen[i] != v.acct;
+        }
+        if (takes) {
+            seen[n++] = v.acct;
+            child_payment_add(&out, &(struct child_payment){name, v.wid, 0});
+        }
+    }
+    all = n > 0 ? arena_slice(&f->arena, buf_slice(&out)) : SLICE("");
+    buf_deinit(&out);
+    return all;
+}
+
+/* Whether @c may set @more aside, from its parent or from its root's budgets. */
+static bool child_can_claim(struct fsm *f, const struct child *c, i128 more, struct fsm_result *ret)
+{
+    const uint64_t parent = c->n_path > 1 ? c->path[c->n_path - 2] : 0;
+
+    return parent == 0 ? child_can_pay(f, c->payments, more, ret)
+                       : child_fits(more, child_tree_funds(fsm_children(f), parent), parent,
+                                    SLICE("The parent key"), ret);
+}
+
+/* --- the end --- */
+
+static void child_end_one(struct fsm *f, struct child *c, enum child_status status)
+{
+    struct ledger_at at;
+
+    c->status = status;
+    c->ended_ms = f->s.now_ms;
+    c->due_ms = f->s.now_ms + CHILD_LINGER_MS;
+    child_open(f, child_no(c), &at);
+    at.a.live = false;
+    ledger_save(f, &at);
+    child_update(f, c);
+}
+
+/* Ends @top, which is active and has been kept, and all below it. */
+static void child_end(struct fsm *f, struct child *top, enum child_status status)
+{
+    struct child_node n;
+
+    for (struct child c = *top; child_next(&f->tables[FSM_T_CHILD], top, &c);) {
+        if (c.status == CHILD_ACTIVE) {
+            child_keep(f, &c);
+            child_end_one(f, &c, status);
+        }
+    }
+    n = child_node_of(f, child_no(top));
+    child_pay(f, top, child_tree_total(&n).used - top->paid);
+    child_end_one(f, top, status);
+}
+
+static bool child_may_go(const struct fsm *f, const struct child *c)
+{
+    const struct child_node n = child_node_of(f, child_no(c));
+    const int64_t age_ms = f->s.now_ms - c->ended_ms;
+    struct child below = *c;
+
+    return c->status != CHILD_ACTIVE && age_ms >= CHILD_LINGER_MS && n.own.held == 0 &&
+           (n.own.presumed == 0 || age_ms >= CHILD_PRESUMED_MS) &&
+           !child_next(&f->tables[FSM_T_CHILD], c, &below);
+}
+
+/* What is still presumed counts as spent. */
+static void child_remove(struct fsm *f, struct child *c)
+{
+    const struct child_node n = child_node_of(f, child_no(c));
+    const i128 spent = n.own.posted + n.own.presumed;
+    char key[CHILD_KEY_BYTES];
+    struct ledger_at at;
+
+    child_pay(f, c, spent - c->paid);
+    child_tree_list(&f->tables[FSM_X_CHILD], c, false);
+    child_tree_remove(&f->tables[FSM_X_CHILD], n.no);
+    (void)table_remove(&f->tables[FSM_T_CHILD], child_key(c, key));
+    child_open(f, n.no, &at);
+    ledger_forget(f, &at.a);
+    if (n.parent != 0 && spent > 0) {
+        i128 within;
+        child_open(f, n.parent, &at);
+        within = at.w.limit - (at.w.posted - at.w.overrun + at.w.held + at.w.presumed);
+        within = i128_max(0, i128_min(within, spent - n.own.overrun));
+        ledger_post(f, &at, within, spent - within);
+        ledger_save(f, &at);
+    }
+}
+
+void fsm_child_sweep(struct fsm *f)
+{
+    struct child c;
+
+    for (size_t i = 0; i < CHILD_SWEEP_MAX && child_tree_due(fsm_children(f), f->s.now_ms, &c);
+         i++) {
+        child_keep(f, &c);
+        if (c.status == CHILD_ACTIVE) {
+            child_end(f, &c, CHILD_EXPIRED);
+        } else if (!child_may_go(f, &c)) {
+            c.due_ms = f->s.now_ms + CHILD_RETRY_MS;
+            child_update(f, &c);
+        } else {
+            child_remove(f, &c);
+            while (c.n_path > 1 && child_tree_get(fsm_children(f), c.path[c.n_path - 2], &c) &&
+                   child_may_go(f, &c)) {
+                child_keep(f, &c);
+                child_remove(f, &c);
+            }
+        }
+    }
+}
+
+/* --- the root key --- */
+
+int64_t fsm_child_root_until(const struct spec_key *root, const uint8_t mac[8])
+{
+    const int64_t expires_ms = root->expires_ms != 0 ? root->expires_ms : INT64_MAX;
+
+    if (root->revoked) {
+        return 0;
+    }
+    if (memcmp(root->mac, mac, 8) == 0) {
+        return expires_ms;
+    }
+    if (memcmp(root->old_mac, mac, 8) == 0) {
+        return root->old_until_ms < expires_ms ? root->old_until_ms : expires_ms;
+    }
+    return 0;
+}
+
+/* A key is rotated when its secret has leaked, so its children end when that secret does. */
+void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_key *root)
+{
+    const struct child all = {.root = name};
+
+    for (struct child c = all; child_next(&f->tables[FSM_T_CHILD], &all, &c);) {
+        const int64_t until_ms = root != NULL ? fsm_child_root_until(root, c.marks.root_mac) : 0;
+        if (c.n_path > 1 || c.status != CHILD_ACTIVE || until_ms >= c.expires_ms) {
+            continue;
+        }
+        child_keep(f, &c);
+        if (until_ms == 0) {
+            child_end(f, &c, CHILD_REVOKED);
+        } else {
+            c.expires_ms = until_ms;
+            child_update(f, &c);
+        }
+    }
+}
+
+/* --- commands --- */
+
+/* Sets the expiry of @c to @life_ms from now, within what its root or its login allows. */
+static void child_set_expiry(const struct fsm *f, struct child *c, const struct spec_key *root,
+                             int64_t life_ms)
+{
+    const bool is_top = c->n_path == 1;
+    const int64_t until_ms = is_top ? fsm_child_root_until(root, c->marks.root_mac) : INT64_MAX;
+
+    if (is_top && c->person.n > 0 && life_ms > CHILD_LOGIN_LIFE_MS_MAX) {
+        life_ms = CHILD_LOGIN_LIFE_MS_MAX;
+    }
+    c->expires_ms = f->s.now_ms + life_ms < until_ms ? f->s.now_ms + life_ms : until_ms;
+}
+
+/* Finds the caller's root, and its own record if it is a child. Fails unless it may delegate. */
+static bool child_caller(struct fsm *f, const struct child_cmd *cmd, struct spec *root,
+                         struct child *self, struct fsm_result *ret)
+{
+    bool may = fsm_spec_of(f, KIND_KEY, cmd->caller.root, root) && root->key.can_delegate &&
+               !root->key.disabled;
+
+    *self = (struct child){.root = cmd->caller.root,
+                           .terms = {.can = CHILD_CAN_ALL, .depth = CHILD_DEPTH_MAX},
+                           .marks = cmd->marks,
+                           .person = cmd->caller.person,
+                           .aliases = cmd->aliases};
+    if (may && cmd->caller.no != 0) {
+        may = child_tree_get(fsm_children(f), cmd->caller.no, self) &&
+              slice_eq(self->root, cmd->caller.root) && self->status == CHILD_ACTIVE;
+    }
+    if (!may || (self->terms.can & CHILD_CAN_DELEGATE) == 0 ||
+        fsm_child_root_until(&root->key, self->marks.root_mac) <= f->s.now_ms) {
+        fsm_result_fail(ret, Q_EPERM, "This key has ended, or may not delegate.");
+        return false;
+    }
+    child_keep(f, self);
+    return true;
+}
+
+static bool child_is_repeat(struct fsm *f, const struct child_cmd *cmd, struct fsm_result *ret)
+{
+    struct child first;
+
+    if (!child_tree_of_request(fsm_children(f), &cmd->marks, &first)) {
+        return false;
+    }
+    ret->revision = child_no(&first);
+    if (memcmp(first.marks.body, cmd->marks.body, sizeof first.marks.body) != 0) {
+        fsm_result_fail(ret, Q_EEXIST, "This request id was used for another request.");
+    } else if (first.status != CHILD_ACTIVE) {
+        fsm_result_fail(ret, Q_ECONFLICT, "The child key has ended.");
+    }
+    return true;
+}
+
+static bool child_has_room(struct fsm *f, const struct child *c, struct fsm_result *ret)
+{
+    const uint64_t most = fsm_quota_limits(f, c->team).of[QUOTA_child_keys];
+
+    if (child_tree_count(fsm_children(f), c->team, c->root) >= most) {
+        fsm_result_fail(ret, Q_EQUOTA,
+                        "The quota child_keys of %" PRIu64 " is used up. Revoke child keys that "
+                        "are no longer needed, or ask your operator to raise it.",
+                        most);
+    }
+    return ret->status == 0;
+}
+
+/* The new child of @parent, which has nothing that its parent lacks. */
+static struct child child_draft(struct fsm *f, const struct child_cmd *cmd,
+                                const struct child *parent, const struct spec_key *root)
+{
+    struct child c = *parent;
+
+    c.path[c.n_path++] = f->s.acct_next + 1;
+    c.terms = cmd->terms;
+    c.terms.can &= parent->terms.can;
+    c.terms.depth = (uint8_t)i128_min(c.terms.depth, parent->terms.depth - 1);
+    if (c.n_path > 1 && parent->terms.tool_allowance == 0) {
+        c.terms.tool_allowance = 0; /* Hosted tools without a bound could overrun the parent. */
+    }
+    c.marks = cmd->marks;
+    memcpy(c.marks.root_mac, parent->marks.root_mac, sizeof c.marks.root_mac);
+    c.team = root->team;
+    c.created_ms = f->s.now_ms;
+    c.expires_ms = 0;
+    if (c.n_path == 1 || cmd->life_ms != 0) {
+        child_set_expiry(f, &c, root, cmd->life_ms != 0 ? cmd->life_ms : CHILD_LIFE_MS);
+    }
+    c.top_ups = SLICE("");
+    c.paid = 0;
+    c.payments = c.n_path == 1 && c.terms.set_aside ? child_payments(f, cmd->budgets) : SLICE("");
+    return c;
+}
+
+static void child_create(struct fsm *f, const struct child_cmd *cmd, struct fsm_result *ret)
+{
+    const struct spec_budget budget = {.limit = cmd->amount, .window = {.every = WINDOW_ONCE}};
+    char name[1 + CHILD_ID_BYTES] = {CHILD_ACCOUNT_MARK};
+    struct child parent, c;
+    struct ledger_at at;
+    struct spec root;
+
+    if (!child_caller(f, cmd, &root, &parent, ret) || child_is_repeat(f, cmd, ret)) {
+        return;
+    }
+    if (parent.terms.depth == 0 || (int64_t)parent.n_path >= root.key.delegate_depth) {
+        fsm_result_fail(ret, Q_EPERM, "This key is at the greatest depth, and may not delegate.");
+        return;
+    }
+    c = child_draft(f, cmd, &parent, &root.key);
+    if (!child_has_room(f, &c, ret) ||
+        (c.terms.set_aside && !child_can_claim(f, &c, cmd->amount, ret))) {
+        return;
+    }
+    child_pay(f, &c, cmd->amount);
+    (void)child_id(&c, name + 1);
+    ledger_budget_set(f, slice_str(name), &budget);
+    child_put(&f->tables[FSM_T_CHILD], &c);
+    child_set_newest(&f->tables[FSM_T_CHILD], child_no(&c));
+    child_tree_add(&f->tables[FSM_X_CHILD], &c);
+    child_open(f, child_no(&c), &at);
+    ledger_save(f, &at);
+    ret->revision = child_no(&c);
+}
+
+static bool child_target(struct fsm *f, const struct child_cmd *cmd, struct child *c,
+                         struct fsm_result *ret)
+{
+    if (!child_tree_find(fsm_children(f), cmd->id, c) ||
+        !child_is_below(c, &cmd->caller, cmd->op == CHILD_REVOKE)) {
+        fsm_result_fail(ret, Q_ENOTFOUND, "There is no such child key.");
+        return false;
+    }
+    child_keep(f, c);
+    ret->revision = child_no(c);
+    return true;
+}
+
+/* Adds the command to those that @c remembers. Returns false if it is among them. */
+static bool child_note_top_up(struct fsm *f, const struct child_cmd *cmd, struct child *c,
+                              struct fsm_result *ret)
+{
+    enum { REQUEST = sizeof cmd->marks.request, ONE = REQUEST + sizeof cmd->marks.body };
+    char *all = arena_alloc(&f->arena, ONE + c->top_ups.n);
+
+    memcpy(all, cmd->marks.request, REQUEST);
+    memcpy(all + REQUEST, cmd->marks.body, ONE - REQUEST);
+    for (size_t at = 0; at + ONE <= c->top_ups.n; at += ONE) {
+        if (memcmp(c->top_ups.p + at, all, REQUEST) != 0) {
+            continue;
+        }
+        if (memcmp(c->top_ups.p + at, all, ONE) != 0) {
+            fsm_result_fail(ret, Q_EEXIST, "This request id was used for another request.");
+        }
+        return false;
+    }
+    memcpy(all + ONE, c->top_ups.p, c->top_ups.n);
+    c->top_ups = slice_of(all, (size_t)i128_min(ONE + c->top_ups.n, ONE * CHILD_TOP_UPS_KEPT));
+    return true;
+}
+
+static void child_top_up(struct fsm *f, const struct child_cmd *cmd, struct fsm_result *ret)
+{
+    struct child caller, c;
+    struct ledger_at at;
+    struct spec root;
+
+    if (!child_caller(f, cmd, &root, &caller, ret) || !child_target(f, cmd, &c, ret) ||
+        (cmd->amount > 0 && !child_note_top_up(f, cmd, &c, ret))) {
+        return;
+    }
+    child_open(f, child_no(&c), &at);
+    if (c.status != CHILD_ACTIVE) {
+        fsm_result_fail(ret, Q_ECONFLICT, "The child key has ended.");
+    } else if (at.a.base + cmd->amount > CHILD_AMOUNT_MAX) {
+        fsm_result_fail(ret, Q_EINVAL, "A child key's amount is at most 1000000 USD.");
+    } else if (!c.terms.set_aside || cmd->amount == 0 || child_can_claim(f, &c, cmd->amount, ret)) {
+        at.a.base = at.w.limit = at.a.base + cmd->amount;
+        ledger_save(f, &at);
+        child_pay(f, &c, cmd->amount);
+        if (cmd->life_ms != 0) {
+            child_set_expiry(f, &c, &root.key, cmd->life_ms);
+        }
+        child_update(f, &c);
+    }
+}
+
+/* Only administrators' revocations are audited: agents' changes would displace all others. */
+static void child_revoke(struct fsm *f, const struct cmd *c, const struct child_cmd *cmd,
+                         struct fsm_result *ret)
+{
+    struct fsm_note note;
+    struct child top;
+
+    if (!child_target(f, cmd, &top, ret) || top.status != CHILD_ACTIVE) {
+        return;
+    }
+    child_end(f, &top, CHILD_REVOKED);
+    if (cmd->caller.root.n == 0 && fsm_note_begin(f, &note, c, "revoke", "child_key", cmd->id)) {
+        jsonw_kslice(&note.w, "root", top.root);
+        fsm_note_end(f, &note);
+    }
+}
+
+void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    struct child_cmd cmd;
+
+    if (f->s.level < CMD_LEVEL_CHILD || child_cmd_read(c->child, &cmd) != 0) {
+        fsm_result_fail(ret, Q_EPROTO, "The command about a child key is malformed.");
+        return;
+    }
+    fsm_child_sweep(f);
+    if (cmd.op == CHILD_CREATE) {
+        child_create(f, &cmd, ret);
+    } else if (cmd.op == CHILD_TOP_UP) {
+        child_top_up(f, &cmd, ret);
+    } else {
+        child_revoke(f, c, &cmd, ret);
+    }
+}
+
+/* --- snapshots --- */
+
+static bool child_rebuild_one(struct fsm *f, const struct child *c)
+{
+    char name[1 + CHILD_ID_BYTES] = {CHILD_ACCOUNT_MARK}, key[CHILD_KEY_BYTES];
+    struct child above = *c;
+    struct ledger_account a;
+
+    (void)child_id(c, name + 1);
+    above.n_path--;
+    if (!ledger_account(f, child_no(c), &a) || !slice_eq(a.budget, slice_str(name)) ||
+        a.every != WINDOW_ONCE || a.cur.wid != 0 || a.live != (c->status == CHILD_ACTIVE) ||
+        (above.n_path > 0 && table_get(&f->tables[FSM_T_CHILD], child_key(&above, key)) == NULL) ||
+        child_tree_get(fsm_children(f), a.id, &above)) {
+        return false;
+    }
+    child_tree_add(&f->tables[FSM_X_CHILD], c);
+    fsm_child_books(f, &a, &a.cur);
+    return true;
+}
+
+int fsm_child_rebuild(struct fsm *f)
+{
+    struct child_node n;
+
+    for (struct child c = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &c);) {
+        if (!child_rebuild_one(f, &c)) {
+            return Q_EPROTO;
+        }
+    }
+    for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
+        if (child_is_account(a.budget) && !child_tree_node(fsm_children(f), a.id, &n)) {
+            return Q_EPROTO;
+        }
+    }
+    return 0;
+}
