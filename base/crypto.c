@@ -274,6 +274,18 @@ int crypto_open(const uint8_t key[32], struct slice aad, struct slice sealed, st
     return rv;
 }
 
+int crypto_open_recent(const uint8_t key[32], struct slice aad, struct slice sealed,
+                       struct buf *out)
+{
+    const unsigned last = atomic_load(&crypto_ring.last);
+    int rv = Q_EPERM;
+
+    for (unsigned slot = atomic_load(&crypto_ring.active); rv == Q_EPERM && slot <= last; slot++) {
+        rv = crypto_ring_open(slot, key, aad, sealed, out);
+    }
+    return rv;
+}
+
 /* --- for somebody else: public key of this text's own | sealed --- */
 
 void crypto_public_key(const uint8_t private_key[32], uint8_t ret[PUBLIC_KEY_BYTES])

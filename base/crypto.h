@@ -40,6 +40,9 @@ int crypto_open(const uint8_t key[32], struct slice aad, struct slice sealed, st
 /* Returns the slot of a later master key, which is added if it is new, or 0 if the ring is full. */
 unsigned crypto_ring_add(const uint8_t master[MASTER_KEY_BYTES]);
 void crypto_ring_activate(unsigned slot);
+/* As crypto_open(), but only with the active slot or a later one. */
+int crypto_open_recent(const uint8_t key[32], struct slice aad, struct slice sealed,
+                       struct buf *out);
 /* Returns true if @sealed opens with the active slot. */
 bool crypto_ring_is_current(const uint8_t key[32], struct slice aad, struct slice sealed);
 

@@ -1,5 +1,6 @@
 #include "node/config.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/http/url.h"
 #include "base/keys/master_keys.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -165,6 +167,31 @@ static int config_check_cluster(struct config_reader *r)
     return 0;
 }
 
+/* Browsers and clients compare it as text, so it gets their spelling. */
+static int config_check_public_url(struct config_reader *r)
+{
+    struct config *c = r->c;
+    struct url u;
+
+    if (c->public_url == NULL) {
+        return c->oidc_login.enabled ? config_refuse(r, "oidc.login.enabled",
+                                                     "requires public_url, the gateway's URL")
+                                     : 0;
+    }
+    if (url_parse(slice_str(c->public_url), &u, NULL) != 0 || u.path[0] != 0) {
+        return config_refuse(r, "public_url", "expected a URL without a path");
+    }
+    if (!u.https && !addr_is_loopback(u.host) && c->oidc_login.enabled) {
+        return config_refuse(r, "public_url", "oidc.login requires https, except on loopback");
+    }
+    for (char *p = u.host; *p != 0; p++) {
+        *p = (char)tolower((unsigned char)*p);
+    }
+    c->public_url = arena_join(&c->arena, u.https ? SLICE("https://") : SLICE("http://"),
+                               url_host_text(u.https, u.host, u.port, &c->arena));
+    return 0;
+}
+
 static int config_check(struct config_reader *r)
 {
     struct config *c = r->c;
@@ -175,7 +202,7 @@ static int config_check(struct config_reader *r)
     if (!r->seen) { /* An empty file: says what it lacks first. */
         return config_document(r, SLICE("{}"), 0, r->err);
     }
-    if (config_check_cluster(r) != 0) {
+    if (config_check_cluster(r) != 0 || config_check_public_url(r) != 0) {
         return Q_EINVAL;
     }
     if ((c->tls_cert == NULL) != (c->tls_key == NULL)) {
@@ -219,6 +246,11 @@ static void config_defaults(struct config *c)
             ? c->advertise_gateway
             : arena_printf(&c->arena, "%s://%s", c->tls_cert != NULL ? "https" : "http",
                            c->listen_gateway);
+    if (c->public_url == NULL) {
+        const struct slice url = slice_str(c->advertise_gateway);
+        c->public_url =
+            arena_strdup(&c->arena, slice_of(url.p, url.n - slice_ends(url, SLICE("/"))));
+    }
 }
 
 static int config_read_file(const char *file, struct buf *out, struct errmsg *err)

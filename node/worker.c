@@ -247,6 +247,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.records_client_ip = n->cfg.records_client_ip;
     w->req.region = slice_str(n->cfg.region);
     w->req.admin_url = n->cfg.advertise_admin;
+    w->req.public_url = n->cfg.public_url;
     w->req.disk_low = &n->disk_low;
     w->req.bodies = &n->bodies;
     w->req.cache = n->cache;

@@ -209,6 +209,14 @@ static int oidc_read_grant(const struct issuer *from, yyjson_val *response, stru
     return 0;
 }
 
+static bool oidc_is_refusal(yyjson_val *response)
+{
+    yyjson_val *error = yyjson_obj_get(response, "error");
+
+    return yyjson_equals_str(error, "invalid_grant") || yyjson_equals_str(error, "access_denied") ||
+           yyjson_equals_str(error, "interaction_required");
+}
+
 static void oidc_on_token(struct issuer_call *c)
 {
     struct oidc_redeem *r = c->owner;
@@ -224,6 +232,7 @@ static void oidc_on_token(struct issuer_call *c)
     } else if (json_parse_loose(buf_slice(&c->body), &doc) != 0) {
         errmsg_set(&r->err, "the issuer returned status %d", c->status);
     } else {
+        r->is_refused = !r->is_unavailable && oidc_is_refusal(yyjson_doc_get_root(doc));
         rv = oidc_read_grant(c->issuer, yyjson_doc_get_root(doc), &arena, &grant, &r->err);
     }
     r->cb(r, rv == 0 ? &grant : NULL);
@@ -413,6 +422,18 @@ const struct oidc_cfg *oidc_cfg(const struct oidc *o)
 bool oidc_refresh(struct oidc *o, struct oidc_wait *w)
 {
     return issuer_refresh(&o->sources[0].issuer, w);
+}
+
+void oidc_discover(struct oidc *o, struct oidc_wait *w)
+{
+    if (oidc_authorize_url(o)[0] != 0 || !oidc_refresh(o, w)) {
+        w->cb(w);
+    }
+}
+
+const struct config_login *oidc_login(const struct oidc *o)
+{
+    return o != NULL ? o->cfg.login : NULL;
 }
 
 const char *oidc_authorize_url(const struct oidc *o)

@@ -37,7 +37,8 @@ struct oidc_cfg { /* The strings must outlive the client. */
     struct tls_ctx *tls; /* May be NULL. The client takes over this reference. */
     /* Pass these to oidc_in_group(). */
     const char *admin_group, *operator_group, *read_group, *analyst_group;
-    const char *team_admin_prefix; /* NULL if no groups map to teams. */
+    const char *team_admin_prefix;    /* NULL if no groups map to teams. */
+    const struct config_login *login; /* NULL unless the gateway grants logins. */
 };
 
 struct oidc;
@@ -47,6 +48,8 @@ void oidc_cancel(struct oidc *o);
 void oidc_free(struct oidc *o); /* Call oidc_cancel() first. */
 
 const struct oidc_cfg *oidc_cfg(const struct oidc *o);
+/* Returns NULL unless the gateway grants logins. @o may be NULL. */
+const struct config_login *oidc_login(const struct oidc *o);
 /* Returns the authorization endpoint, or an empty string before discovery has succeeded. */
 const char *oidc_authorize_url(const struct oidc *o);
 /* Returns why the last refresh failed, or an empty string. */
@@ -54,6 +57,8 @@ const char *oidc_last_error(const struct oidc *o);
 
 /* Runs issuer_refresh() for the issuer that people log in with. */
 bool oidc_refresh(struct oidc *o, struct oidc_wait *w);
+/* Calls @w->cb, possibly before it returns, once discovery has succeeded or failed. */
+void oidc_discover(struct oidc *o, struct oidc_wait *w);
 
 struct oidc_user {               /* Its contents are allocated in the caller's arena. */
     struct person_claims claims; /* Its issued_ms is less than LOGIN_MS_MAX ago. */
@@ -95,6 +100,7 @@ struct oidc_redeem {
     void (*cb)(struct oidc_redeem *r, const struct oidc_grant *grant);
     struct errmsg err;
     bool is_unavailable; /* The issuer did not decide, so a retry may succeed. */
+    bool is_refused;     /* It has refused the person, and not the gateway as its client. */
 };
 /* Exchanges a code or a refresh token for an ID token. Discovery must have succeeded. @r->cb is
  * called unless this fails, which sets `err`. */

@@ -31,6 +31,7 @@ int oidc_config_load(const struct config *cfg, struct loop *loop, struct upstrea
                             .admin_group = cfg->oidc_admin_group,
                             .operator_group = cfg->oidc_operator_group,
                             .team_admin_prefix = cfg->oidc_team_admin_prefix,
+                            .login = cfg->oidc_login.enabled ? &cfg->oidc_login : NULL,
                             .analyst_group = cfg->oidc_analyst_group,
                             .read_group = cfg->oidc_read_group};
     const int rv = oidc_config_read_ca(cfg, &oidc.tls, err);

@@ -62,6 +62,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
                                   [CMD_MASTER_KEY] = CMD_LEVEL_MASTER_KEY,
                                   [CMD_CONDITION] = CMD_LEVEL_CONDITION,
                                   [CMD_MCP_LOGIN] = MCP_LEVEL,
+                                  [CMD_LOGIN] = CMD_LEVEL_LOGIN,
                                   [CMD_BUDGET_REQUEST] = SELF_SERVICE_LEVEL};
 
     if (c->who.n > 0 || c->type >= CMD_TOKEN) {

@@ -76,6 +76,8 @@
 /* Events about other resources than budgets. */
 #define CMD_LEVEL_CONDITION 7
 #define CMD_LEVEL_CHILD     7 /* Child keys. */
+/* The gateway grants logins. */
+#define CMD_LEVEL_LOGIN 7
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -105,9 +107,10 @@ enum cmd_type {
     CMD_CONDITION = 25,      /* A condition of a resource has begun or ended. */
     CMD_BUDGET_REQUEST = 26, /* Someone asks for more budget, or such a request is decided. */
     CMD_MCP_LOGIN = 27,      /* Users' logins at MCP servers change. */
-    CMD_CHILD = 28           /* A child key is created, topped up or revoked. */
+    CMD_CHILD = 28,          /* A child key is created, topped up or revoked. */
+    CMD_LOGIN = 29           /* A login that the gateway has granted changes. */
 };
-#define CMD_TYPE_LAST CMD_CHILD
+#define CMD_TYPE_LAST CMD_LOGIN
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -120,6 +123,7 @@ enum cmd_type {
 #define CMD_PART_ITEMS          4096
 #define CMD_ITEM_BYTES          20
 #define CMD_CHILD_BYTES_MAX     (32u << 10)
+#define CMD_LOGIN_BYTES_MAX     (32u << 10)
 #define CMD_MCP_LOGIN_BYTES_MAX (256u << 10)
 size_t cmd_permit_bytes(const struct permit_op *op);   /* At most. */
 bool cmd_permits_has_room(size_t n_ops, size_t bytes); /* For one more. */
@@ -353,6 +357,7 @@ struct cmd {
         struct cmd_budget_request budget_request;
         struct slice items;     /* struct item_key in raft/state/fsm.h */
         struct slice child;     /* raft/state/child/child.h */
+        struct slice login;     /* raft/state/login/logins.h */
         struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
     };
 };

@@ -531,6 +531,9 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
     case CMD_ITEMS:
         cmd_read_opaque(c, CMD_PART_ITEMS * CMD_ITEM_BYTES, CMD_ITEM_BYTES, &ret->items);
         break;
+    case CMD_LOGIN:
+        cmd_read_opaque(c, CMD_LOGIN_BYTES_MAX, 1, &ret->login);
+        break;
     case CMD_MCP_LOGIN:
         cmd_read_opaque(c, CMD_MCP_LOGIN_BYTES_MAX, 1, &ret->mcp_login);
         break;

@@ -447,6 +447,9 @@ void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
     case CMD_ITEMS:
         cmd_pack_opaque(k, c->items);
         break;
+    case CMD_LOGIN:
+        cmd_pack_opaque(k, c->login);
+        break;
     case CMD_MCP_LOGIN:
         cmd_pack_opaque(k, c->mcp_login);
         break;

@@ -34,6 +34,7 @@ q_library(raft_state
           ledger_rolling.c
           ledger_sync.c
           mcp/mcp_logins.c
+          login/logins.c
           permit.c
           permit_record.c
           roster/roster.c

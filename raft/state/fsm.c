@@ -12,6 +12,7 @@
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
+#include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/usage.h"
 
@@ -50,6 +51,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_MCP_LOGIN] = {"MCP login", 78, 0, mcp_logins_bind, 0},
     [FSM_T_CHILD] = {"child key", 100, 0, child_bind, 0},
     [FSM_X_CHILD] = {"trees of child keys", 101, 0, NULL, 0},
+    [FSM_T_LOGIN] = {"login", 85, 0, logins_bind, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},
@@ -176,6 +178,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     ledger_sweep(f, fsm_sweep_accounts(f));
     fsm_each_sweep(f);
     fsm_child_sweep(f);
+    fsm_token_sweep_logins(f);
     usage_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);
@@ -226,6 +229,7 @@ static void fsm_apply_master_key(struct fsm *f, const struct cmd *c, struct fsm_
     buf_add_u32le(value, next->number);
     buf_add(value, next->check, sizeof next->check);
     fsm_put(f, FSM_T_MASTER_KEY);
+    fsm_token_on_rotation(f);
     if (fsm_note_begin(f, &note, c, "rotate", "cluster", SLICE("master-key"))) {
         jsonw_key(&note.w, "after");
         jsonw_obj(&note.w);
@@ -320,6 +324,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_BUDGET_REQUEST:
         fsm_budget_request_apply(f, c, ret);
+        break;
+    case CMD_LOGIN:
+        fsm_token_apply_login(f, c, ret);
         break;
     case CMD_MCP_LOGIN:
         fsm_mcp_login_apply(f, c, ret);

@@ -232,6 +232,8 @@ struct child_tree fsm_children(const struct fsm *f);
 /* Until when @root allows a tree that its secret with this @mac created; 0 if it does not. */
 int64_t fsm_child_root_until(const struct spec_key *root, const uint8_t mac[8]);
 
+struct table;
+const struct table *fsm_logins(const struct fsm *f); /* For raft/state/login/logins.h. */
 struct calendar_view {
     uint32_t id;
     struct slice name; /* calendar.h */

@@ -48,6 +48,7 @@ enum fsm_table {
     FSM_T_BUDGET_REQUEST, /* see budget_request/budget_request.c */
     FSM_T_MCP_LOGIN,      /* see mcp/mcp_logins.c */
     FSM_T_CHILD,          /* see child/child.h */
+    FSM_T_LOGIN,          /* see login/logins.c */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -219,6 +220,9 @@ uint64_t fsm_each_used(const struct fsm *f, struct slice team); /* In its fulles
 int fsm_token_bind(void *head, struct slice key, struct slice value);
 /* @c has deleted teams: their tokens go, or they would rule the next team of that name. */
 void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c);
+void fsm_token_apply_login(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+void fsm_token_sweep_logins(struct fsm *f);
+void fsm_token_on_rotation(struct fsm *f); /* Of the master key. */
 void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 
 /* fsm_authored.c */

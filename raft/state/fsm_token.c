@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/login/logins.h"
 
 static int token_read(struct slice key, struct slice value, struct token_view *t)
 {
@@ -100,6 +101,72 @@ const char *fsm_token_role_name(enum token_role r)
     return token_role_names[r];
 }
 
+/* --- the logins that the gateway has granted --- */
+
+struct token_logins {
+    struct logins_edit edit; /* First, because the callbacks cast it. */
+    struct fsm *fsm;
+    const struct cmd *cmd;
+};
+
+static void token_note_login(const struct logins_edit *e, const struct login_record *l,
+                             const char *reason)
+{
+    const struct token_logins *t = (const struct token_logins *)e;
+    struct fsm_note n;
+
+    if (fsm_note_begin(t->fsm, &n, t->cmd, reason == NULL ? "login" : "logout", "person",
+                       l->person)) {
+        jsonw_key(&n.w, "after");
+        jsonw_obj(&n.w);
+        jsonw_kslice(&n.w, "client", l->client);
+        if (reason != NULL) {
+            jsonw_kstr(&n.w, "reason", reason);
+        }
+        jsonw_obj_end(&n.w);
+        fsm_note_end(t->fsm, &n);
+    }
+}
+
+static struct slice token_person_of(const struct logins_edit *e, struct slice name)
+{
+    return fsm_person_of_alias(&((const struct token_logins *)e)->fsm->tables[FSM_T_PERSON], name);
+}
+
+static struct token_logins token_logins(struct fsm *f, const struct cmd *c)
+{
+    return (struct token_logins){{&f->tables[FSM_T_LOGIN], f->s.now_ms, &f->value, &f->arena,
+                                  token_note_login, token_person_of},
+                                 f,
+                                 c};
+}
+
+const struct table *fsm_logins(const struct fsm *f)
+{
+    return &f->tables[FSM_T_LOGIN];
+}
+
+void fsm_token_apply_login(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    const struct token_logins logins = token_logins(f, c);
+
+    ret->status = logins_apply(&logins.edit, c->login);
+}
+
+void fsm_token_sweep_logins(struct fsm *f)
+{
+    const struct token_logins logins = token_logins(f, NULL);
+
+    logins_sweep(&logins.edit);
+}
+
+void fsm_token_on_rotation(struct fsm *f)
+{
+    const struct token_logins logins = token_logins(f, NULL);
+
+    logins_on_rotation(&logins.edit);
+}
+
 /* --- CMD_TOKEN --- */
 
 static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
@@ -191,8 +258,12 @@ static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
                           struct fsm_result *ret)
 {
     int64_t before_ms = fsm_token_logout_ms(f, c->token.name);
+    const struct token_logins logins = token_logins(f, c);
     struct fsm_note n;
 
+    if (c->token.is_delete) { /* An admin's logout also ends the logins of agents. */
+        logins_end_person(&logins.edit, c->token.name);
+    }
     if (!token_is_person(c->token.name)) {
         fsm_result_fail(ret, Q_EINVAL, "Expected a person as the audit log names one, with an @.");
     } else if (before_ms == 0 && n_logouts >= LOGOUTS_MAX) {

@@ -203,6 +203,29 @@ static const struct field node_issuer_rows[] = {
 };
 NODE_TABLE(issuer);
 static const struct field node_issuer_item = {.type = FIELD_OBJECT, .table = &node_issuer};
+static const struct field node_login_rows[] = {
+    {"enabled", FIELD_BOOL, FIELD_AT(config, oidc_login.enabled), .otherwise = "false",
+     .doc = "Turns the login on. It requires public_url. Register PUBLIC_URL/oauth/callback as a "
+            "redirect URI of client_id."},
+    {"token_lifetime", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, oidc_login.token_ms),
+     86400000, .otherwise = "15m",
+     .doc = "How long an access token works, and so how long someone keeps access after being "
+            "removed at the identity provider."},
+    {"max_age", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, oidc_login.max_ms), 365 * 86400000ll,
+     .otherwise = "30d", .doc = "How long a login can be refreshed."},
+    {"refresh_grace", FIELD_DURATION, FIELD_AT(config, oidc_login.grace_ms), 300000,
+     .otherwise = "30s",
+     .doc = "How long a replaced refresh token still works, for processes that share a login. A "
+            "later use ends the login."},
+    NODE_TEXT("scope", TEXT, FIELD_FILLED, oidc_login.scope,
+              "The scopes requested from the identity provider. The default is oidc.scope."),
+    {"redirect_uris", FIELD_LIST, FIELD_AT(config, oidc_login.redirect_uris),
+     .read = node_read_texts, .item = &node_text_item, .values = "a list of at most 256 URIs",
+     .doc = "The redirect URIs that clients may register, besides those on loopback."},
+    NODE_TEXT("claude_settings_file", FILE, 0, oidc_login.claude_settings_file,
+              "A JSON file of managed settings, which Claude Code fetches after its login."),
+};
+NODE_TABLE(login);
 static const struct field node_oidc_rows[] = {
     NODE_TEXT("issuer", TEXT, FIELD_REQUIRED | FIELD_FILLED, oidc_issuer,
               "The identity provider's issuer URL, exactly as in its tokens. The admin API accepts "
@@ -245,6 +268,9 @@ static const struct field node_oidc_rows[] = {
               "The group whose members have read-only access. * means everyone who can log in."),
     NODE_TEXT("analyst_group", TEXT, FIELD_FILLED, oidc_analyst_group,
               "The group whose members have read-only access without recorded content."),
+    NODE_SECTION("login", 0, login,
+                 "Lets people log in to the gateway from coding agents and quoratectl, instead of "
+                 "using keys."),
 };
 NODE_TABLE(oidc);
 static const struct field node_vault_rows[] = {
@@ -429,6 +455,9 @@ static const struct field node_rows[] = {
     NODE_SECTION(
         "advertise", 0, advertise,
         "The addresses at which others reach the node, if they differ from listen, as behind NAT."),
+    NODE_TEXT("public_url", URL, 0, public_url,
+              "The URL at which clients and browsers reach the gateway, such as that of its load "
+              "balancer. It has no path, and is the same on all nodes."),
     NODE_SECTION("tls", 0, tls,
                  "Turns on HTTPS for the gateway and the admin API. Without it they serve plain "
                  "HTTP/1.1 and HTTP/2."),

@@ -24,6 +24,14 @@ struct config_issuer {
     bool userinfo;
 };
 
+/* The gateway as an OAuth issuer. */
+struct config_login {
+    bool enabled;
+    uint64_t token_ms, max_ms, grace_ms;
+    const char *scope, *claude_settings_file; /* Each may be NULL. */
+    struct config_texts redirect_uris;
+};
+
 struct config_vault {
     const char *address; /* NULL if Vault is not used. */
     enum { CONFIG_VAULT_TOKEN, CONFIG_VAULT_KUBERNETES, CONFIG_VAULT_APPROLE } auth;
@@ -38,6 +46,7 @@ struct config {
     const char *listen_gateway, *listen_admin, *listen_peer;
     const char *listen_metrics; /* NULL: metrics are served on the admin listener only. */
     const char *advertise_gateway, *advertise_admin, *advertise_peer;
+    const char *public_url;         /* Without a trailing slash. */
     const char *tls_cert, *tls_key; /* NULL: the gateway speaks plain HTTP. */
     const char *peer_ca, *peer_cert, *peer_key;
     enum { CONFIG_ROLE_SERVER, CONFIG_ROLE_GATEWAY } role;
@@ -58,6 +67,7 @@ struct config {
     const char *oidc_ca;
     struct config_issuer *oidc_issuers;
     size_t n_oidc_issuers;
+    struct config_login oidc_login;
     struct ip_ranges trusted_proxies;
     const char *client_ip_header;
     bool records_client_ip;

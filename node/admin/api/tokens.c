@@ -238,9 +238,11 @@ void tokens_delete(struct call *c, struct slice name)
 
 /* --- logins --- */
 
-static void tokens_end_until(struct call *c, struct slice person, int64_t issued_ms)
+static void tokens_end_until(struct call *c, struct slice person, int64_t issued_ms,
+                             bool agents_too)
 {
-    (void)token_edit_new(c, (struct token_edit){.name = person,
+    (void)token_edit_new(c, (struct token_edit){.is_delete = agents_too,
+                                                .name = person,
                                                 .role = TOKEN_LOGOUT,
                                                 .expires_ms = issued_ms + LOGIN_MS_MAX});
     call_to_raft(c, token_run, false);
@@ -252,12 +254,12 @@ void tokens_log_out(struct call *c)
         call_refuse(c, 400, "invalid_request",
                     "An admin token cannot log out. Revoke it with DELETE tokens/NAME.");
     } else {
-        tokens_end_until(c, c->who, c->login_ms);
+        tokens_end_until(c, c->who, c->login_ms, false);
     }
 }
 
 /* The issuer's clock may be ahead of ours. */
 void tokens_end_logins(struct call *c, struct slice person)
 {
-    tokens_end_until(c, person, loop_wall_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000);
+    tokens_end_until(c, person, loop_wall_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000, true);
 }

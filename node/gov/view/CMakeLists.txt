@@ -8,6 +8,7 @@ q_library(node_gov_view
           view_family.c
           view_guards.c
           view_list.c
+          view_logins.c
           view_logouts.c
           view_models.c
           view_names.c

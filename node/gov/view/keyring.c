@@ -238,6 +238,16 @@ enum key_verdict view_key_check(const struct view *v, struct key_memo *memo, str
     return verdict;
 }
 
+bool view_groups_have(const struct view_groups *g, const struct view_key *k)
+{
+    bool is_in = false;
+
+    for (size_t i = 0; i < g->n && !is_in; i++) {
+        is_in = slice_eq(g->groups[i], k->spec.oidc_group);
+    }
+    return is_in;
+}
+
 struct keyring_search {
     const struct view *view;
     struct view_groups *asked;
@@ -251,12 +261,8 @@ static bool keyring_try_group(void *arg, struct pmap_entry *e)
     const struct view_key *k = &((const struct view_key_entry *)(void *)e)->pub;
     struct keyring_search *s = arg;
     struct view_groups *g = s->asked;
-    bool is_in = false;
 
-    for (size_t i = 0; i < g->n && !is_in; i++) {
-        is_in = slice_eq(g->groups[i], k->spec.oidc_group);
-    }
-    if (!is_in || (g->team.n > 0 && !slice_eq(g->team, k->spec.team))) {
+    if (!view_groups_have(g, k) || (g->team.n > 0 && !slice_eq(g->team, k->spec.team))) {
         return true;
     }
     s->verdict = keyring_verdict(s->view, k, true, false, s->now_ms);

@@ -24,6 +24,7 @@
 #include "node/gov/view/view_connection.h"
 #include "node/gov/view/view_i.h"
 #include "raft/state/fsm_quota.h"
+#include "raft/state/login/logins.h"
 
 #define VIEW_FORGETS    512 /* Permits looked at at a time. */
 #define VIEW_STEPS_PAGE 8   /* What it costs to free one. */
@@ -365,7 +366,20 @@ static uint64_t view_revision(const struct view_builder *b, const struct fsm *f)
     for (int k = 0; k < KIND_N_; k++) {
         sum += fsm_kind_revision(f, (enum kind)k);
     }
-    return sum + view_members_stamp(f) + fsm_token_stamp(f);
+    return sum + view_members_stamp(f) + fsm_token_stamp(f) + logins_stamp(fsm_logins(f));
+}
+
+static void view_set_logins(const struct view_builder *b, const struct fsm *f, struct view *v)
+{
+    const uint64_t stamp = logins_stamp(fsm_logins(f));
+
+    v->logins = b->last != NULL && b->last->logins->stamp == stamp ? view_table_ref(b->last->logins)
+                                                                   : view_build_logins(f, stamp);
+    if (b->last != NULL) {
+        memcpy(v->login_key, b->last->login_key, sizeof v->login_key);
+    } else {
+        crypto_derive(b->pepper, "quorate login v1", v->login_key);
+    }
 }
 
 static void view_set_mcp(struct view_builder *b, const struct fsm *f, struct view *v,
@@ -405,7 +419,8 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
         old->limits->stamp == limits && old->guards->stamp == guards &&
         old->enforces_quotas == fsm_quota_enforced(f) && old->members->stamp == members &&
         old->logouts->stamp == logouts && old->mcp->stamp == mcp &&
-        old->settings->stamp == settings && old->level == fsm_level(f)) {
+        old->settings->stamp == settings && old->logins->stamp == logins_stamp(fsm_logins(f)) &&
+        old->level == fsm_level(f)) {
         return NULL;
     }
     b->scope.changed = false;
@@ -443,6 +458,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->settings = SHARED(settings, settings) ? view_table_ref(old->settings)
                                              : view_build_zone(f, settings, &v->zone);
     view_set_mcp(b, f, v, mcp);
+    view_set_logins(b, f, v);
 #undef SHARED
     view_unref(b->last);
     b->last = v;

@@ -98,6 +98,8 @@ struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_
 
 /* keyring.c: whether the MAC is that of a key from another gateway. */
 bool view_mac_is_brought(const uint8_t mac[32]);
+/* Whether the oidc_group of @k is one of the groups. */
+bool view_groups_have(const struct view_groups *g, const struct view_key *k);
 
 /* --- view_scope.c --- */
 struct view_scope {
@@ -164,13 +166,13 @@ struct view {
     _Atomic uint32_t refs;
     uint64_t epoch;
     struct view_table *providers, *models, *routes, *limits, *guards, *members, *logouts, *mcp;
-    struct view_table *settings;
+    struct view_table *settings, *logins;
     const struct view_zone *zone; /* In `settings`; NULL for UTC. */
     struct view_scope scope;
     uint32_t level;
     bool enforces_quotas;
     uint8_t pepper[32];
-    uint8_t mcp_key[32];
+    uint8_t mcp_key[32], login_key[32];
 };
 
 /* --- view_pass.c: what opens a provider's account from here --- */
@@ -215,6 +217,8 @@ struct view_table *view_build_guards(const struct fsm *f, const struct view_tabl
                                      uint64_t stamp);
 /* view_logouts.c */
 struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp);
+/* view_logins.c */
+struct view_table *view_build_logins(const struct fsm *f, uint64_t stamp);
 /* view_zone.c */
 struct view_table *view_build_zone(const struct fsm *f, uint64_t stamp,
                                    const struct view_zone **ret);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/auth/jwt.h"
+#include "node/auth/oauth/access.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/signed_url.h"
 
@@ -134,7 +135,7 @@ static bool req_is_no_key(struct slice key)
 static void req_vendor_key(struct req *r, const struct presented *p)
 {
     for (size_t i = 0; i < p->n_others; i++) {
-        if (p->vendors[i] && !req_is_no_key(p->others[i]) &&
+        if (p->vendors[i] && !req_is_no_key(p->others[i]) && !access_is_token(p->others[i]) &&
             !slice_eq(p->others[i], r->caller.vendor_key)) {
             r->caller.several_vendor_keys =
                 r->caller.several_vendor_keys || r->caller.vendor_key.n > 0;
@@ -164,22 +165,28 @@ static enum step_result req_auth_refused(struct req *r, enum key_verdict v)
                     "The API key is not valid. Send a Quorate key (qk-...) as a bearer token.");
 }
 
-/* No key was accepted, for the reason @v. A JWT may stand in for one. */
+/* No key was accepted, for the reason @v. A JWT or an access token may stand in for one. */
 static enum step_result req_auth_other(struct req *r, struct presented *p, enum key_verdict v)
 {
     struct slice token = SLICE("");
     enum step_result next;
 
     for (size_t i = 0; i < p->n_others; i++) {
-        if (jwt_is_compact(p->others[i])) {
+        if (access_is_token(p->others[i])) {
+            token = p->others[i];
+        } else if (jwt_is_compact(p->others[i])) {
             token = token.n > 0 ? token : p->others[i];
             p->vendors[i] = false; /* A JWT is never forwarded to a provider. */
         }
     }
-    if (token.n == 0 || p->key.n > 0 || r->worker->oidc == NULL || !view_has_groups(r->view)) {
+    if (p->key.n == 0 && access_is_token(token)) {
+        next = auth_login(r, token, &v);
+    } else if (p->key.n == 0 && token.n > 0 && r->worker->oidc != NULL &&
+               view_has_groups(r->view)) {
+        next = auth_jwt(r, token, &v);
+    } else {
         return req_auth_refused(r, v);
     }
-    next = auth_jwt(r, token, &v);
     return next == STEP_NEXT && v != KEY_OK ? req_auth_refused(r, v) : next;
 }
 

@@ -1,7 +1,8 @@
-/* Authentication with a JWT, the part of the auth step that auth.c leaves to auth_jwt.c. */
+/* Authentication with tokens, the parts of the auth step that auth.c leaves to other files. */
 #ifndef NODE_PIPELINE_REQUEST_AUTH_H_
 #define NODE_PIPELINE_REQUEST_AUTH_H_
 
+#include "node/gov/view/view_logouts.h"
 #include "node/pipeline/request/req.h"
 
 /* Verifies @token. On STEP_NEXT, @ret is the verdict on the key that the token stands for. */
@@ -9,5 +10,12 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
 /* Whether the request is waiting for the issuer's signing keys. */
 bool auth_jwt_is_waiting(const struct req *r);
 void auth_jwt_cancel(struct req *r);
+/* Makes @person the user of a request whose key has the verdict @v. */
+void auth_set_person(struct req *r, const struct view_person *person, enum key_verdict v);
+
+/* As auth_jwt(), for an access token that the gateway has issued. It never waits. */
+enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret);
+/* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */
+const char *auth_challenge(struct req *r);
 
 #endif /* NODE_PIPELINE_REQUEST_AUTH_H_ */

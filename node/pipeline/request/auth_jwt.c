@@ -106,6 +106,16 @@ static enum step_result req_jwt_refuse(struct req *r, const char *why)
     return req_fail(r, 401, "invalid_api_key", "The token was rejected: %s.", why);
 }
 
+void auth_set_person(struct req *r, const struct view_person *person, enum key_verdict v)
+{
+    r->caller.subject = person->name;
+    if (v == KEY_OK && r->caller.key->user.n == 0) { /* Otherwise the key names the user. */
+        r->caller.attribution.aliases =
+            arena_dup(r->arena, person->aliases, sizeof person->aliases);
+        r->caller.attribution.n_aliases = person->n_aliases;
+    }
+}
+
 enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *ret)
 {
     struct view_groups groups = {.team = req_own_header(r, "x-quorate-team")};
@@ -138,10 +148,6 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
                                               "none of its groups is the oidc_group of a key%s",
                                               oidc_groups_hint(&who)));
     }
-    r->caller.subject = person.name;
-    if (*ret == KEY_OK && r->caller.key->user.n == 0) { /* Otherwise the key names the user. */
-        r->caller.attribution.aliases = arena_dup(r->arena, person.aliases, sizeof person.aliases);
-        r->caller.attribution.n_aliases = person.n_aliases;
-    }
+    auth_set_person(r, &person, *ret);
     return STEP_NEXT;
 }

@@ -1,6 +1,7 @@
 /* Responses that the gateway writes itself, errors, and the headers that every response has. */
 #include "base/check.h"
 #include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/auth.h"
 
 /* Reports what is left of the tightest hard dollar budget, rounded down to a millionth. A request
  * that failed before attribution reports on the budgets of its key. */
@@ -152,7 +153,7 @@ void req_send_error(struct req *r)
                         arena_u64(r->arena, s < RETRY_AFTER_S_MAX ? s : RETRY_AFTER_S_MAX));
     }
     if (e->http == 401) {
-        headers_add_static(&h, SLICE("www-authenticate"), SLICE("Bearer realm=\"quorate\""));
+        headers_add_str(&h, "www-authenticate", auth_challenge(r));
     }
     if (e->allow != NULL) {
         headers_add_str(&h, "allow", e->allow);

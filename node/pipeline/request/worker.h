@@ -71,6 +71,7 @@ struct req_worker {
     /* The node's configuration and state. */
     struct slice node, region; /* The node's name and region. */
     const char *admin_url;     /* Where browsers reach the dashboard, without "/ui/". */
+    const char *public_url;    /* Where clients reach the gateway, without a trailing slash. */
     uint64_t quiet_ms; /* A stream gets a keep-alive after this much silence; 0 means never. */
     uint64_t body_bytes_max;
     bool records_client_ip;
@@ -107,6 +108,7 @@ struct req_worker {
     struct list drains; /* Attempts whose client has disconnected, oldest first. */
     size_t n_open, n_drains;
     size_t n_background; /* Sessions and calls to other threads, which can outlive a request. */
+    size_t n_callbacks;  /* Those of them that redeem a code at the identity provider. */
     void (*idle_cb)(void *arg);
     void *idle_arg;
 };

@@ -1,0 +1,84 @@
+#include "node/endpoints/oauth/provider.h"
+
+#include "base/check.h"
+#include "node/gov/lease/learn.h"
+#include "node/gov/view/view_logouts.h"
+
+static void provider_end(struct provider_check *c, enum provider_verdict verdict, const char *why)
+{
+    c->verdict = verdict;
+    c->why = arena_strdup(&c->visit->arena, slice_str(why));
+    c->done(c);
+}
+
+static void provider_confirm(void *check)
+{
+    provider_end(check, PROVIDER_CONFIRMED, "");
+}
+
+static void provider_verify(struct oidc_wait *wait)
+{
+    struct provider_check *c = CONTAINER_OF(wait, struct provider_check, wait);
+    struct visit *v = c->visit;
+    struct errmsg err = {{0}};
+    struct view_person person;
+    const int rv = oidc_user(v->worker->oidc, c->token, OIDC_LOGIN, &v->arena, &c->user, &err);
+
+    c->wait.cb = provider_verify;
+    if (rv == Q_EAGAIN && c->n_fetches++ < OIDC_FETCHES_MAX && oidc_fetch(&c->user, &c->wait)) {
+        return;
+    }
+    if (rv != 0 || !c->user.is_from_login_issuer) {
+        provider_end(c, PROVIDER_FAILED,
+                     arena_printf(&v->arena, "the ID token was rejected: %s",
+                                  rv != 0 ? err.text : "it is from a different issuer"));
+        return;
+    }
+    view_person(v->view, &c->user.claims, &v->arena, &person);
+    c->person = person.name;
+    c->subject = c->user.claims.subject;
+    c->groups = (struct view_groups){.groups = c->user.groups.v, .n = c->user.groups.n};
+    if (person.has_news) {
+        (void)learn_person(v->worker->gov, &person.news, provider_confirm, c);
+    } else {
+        provider_confirm(c);
+    }
+}
+
+static void provider_on_grant(struct oidc_redeem *r, const struct oidc_grant *grant)
+{
+    struct provider_check *c = CONTAINER_OF(r, struct provider_check, redeem);
+    struct arena *a = &c->visit->arena;
+
+    if (grant == NULL) {
+        provider_end(c, r->is_refused ? PROVIDER_REFUSED : PROVIDER_FAILED, r->err.text);
+        return;
+    }
+    if (grant->refresh_token.n > 0) {
+        c->refresh_token = arena_slice(a, grant->refresh_token);
+    }
+    c->token = arena_slice(a, grant->token);
+    provider_verify(&c->wait);
+}
+
+static void provider_redeem(struct oidc_wait *wait)
+{
+    struct provider_check *c = CONTAINER_OF(wait, struct provider_check, wait);
+    struct oidc *o = c->visit->worker->oidc;
+
+    c->redeem.cb = provider_on_grant;
+    if (oidc_authorize_url(o)[0] == 0) {
+        provider_end(
+            c, PROVIDER_FAILED,
+            arena_printf(&c->visit->arena, "the issuer is unavailable: %s", oidc_last_error(o)));
+    } else if (oidc_redeem(o, &c->redeem) != 0) {
+        provider_end(c, PROVIDER_FAILED, c->redeem.err.text);
+    }
+}
+
+void provider_check(struct provider_check *c)
+{
+    c->refresh_token = c->redeem.refresh_token.n > 0 ? c->redeem.refresh_token : SLICE("");
+    c->wait.cb = provider_redeem;
+    oidc_discover(c->visit->worker->oidc, &c->wait);
+}

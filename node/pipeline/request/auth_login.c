@@ -1,0 +1,87 @@
+/* An access token of the gateway's own issuer (node/endpoints/oauth/) can stand in for a key. It
+ * names the key and the user, and is checked against the view alone. */
+#include "base/metrics.h"
+#include "node/auth/oauth/access.h"
+#include "node/auth/oidc.h"
+#include "node/gov/view/view_logins.h"
+#include "node/pipeline/request/auth.h"
+
+static enum step_result login_refuse(struct req *r, const char *code, const char *message)
+{
+    metric_inc(METRIC_auth_refused_total);
+    return req_fail(r, 401, code, "%s", message);
+}
+
+/* A refresh cannot help, and without the header Claude Code would retry for minutes. */
+static enum step_result login_refuse_for_good(struct req *r, const char *code, const char *message)
+{
+    (void)login_refuse(r, code, message);
+    r->error.should_retry = 0;
+    return STEP_REFUSED;
+}
+
+/* The node's own requests, such as a guardrail's, have no address and may go to any path. */
+static bool login_reaches(const struct req *r, struct slice audience)
+{
+    const struct exchange_request *q = exchange_request(r->exchange);
+
+    return q->client_ip.n == 0 || access_covers(audience, q->path);
+}
+
+enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret)
+{
+    const struct config_login *cfg = oidc_login(r->worker->oidc);
+    const int64_t now_ms = loop_wall_ms(r->worker->loop);
+    const struct view_key *key;
+    struct oauth_sealer sealer;
+    struct view_person person;
+    struct access_token t;
+    int rv;
+
+    if (cfg == NULL) {
+        return login_refuse_for_good(r, "invalid_api_key", "This gateway does not accept logins.");
+    }
+    sealer = view_sealer(r->view, now_ms, cfg->token_ms);
+    rv = access_open(&sealer, token, &t, r->arena);
+    if (rv == Q_EPERM) {
+        return login_refuse(r, "invalid_api_key", "The access token is not valid. Log in again.");
+    }
+    if (view_login_has_ended(r->view, t.login)) {
+        return login_refuse_for_good(r, "key_revoked", "This login has ended. Log in again.");
+    }
+    if (rv != 0) {
+        return login_refuse(r, "key_expired", "The access token has expired. Refresh it.");
+    }
+    if (!login_reaches(r, t.audience)) {
+        return login_refuse_for_good(
+            r, "invalid_api_key",
+            arena_printf(r->arena, "The access token is only for %.*s.", SLICE_FMT(t.audience)));
+    }
+    key = view_key_find(r->view, t.key);
+    if (key == NULL || !slice_eq(key->spec.oidc_group, t.group)) {
+        return login_refuse(r, "key_expired",
+                            "The key of your group has changed. Refresh the access token.");
+    }
+    *ret = view_key_of_id(r->view, t.key, now_ms, &r->caller.key);
+    view_person(r->view,
+                &(struct person_claims){.name = t.user,
+                                        .address = t.user,
+                                        .subject = SLICE(""),
+                                        .subject_name = SLICE(""),
+                                        .login = SLICE("")},
+                r->arena, &person);
+    auth_set_person(r, &person, *ret);
+    return STEP_NEXT;
+}
+
+const char *auth_challenge(struct req *r)
+{
+    const struct slice path = exchange_request(r->exchange)->path;
+
+    return oidc_login(r->worker->oidc) != NULL && access_is_audience(path)
+               ? arena_printf(r->arena,
+                              "Bearer realm=\"quorate\", "
+                              "resource_metadata=\"%s/.well-known/oauth-protected-resource%.*s\"",
+                              r->worker->public_url, SLICE_FMT(path))
+               : "Bearer realm=\"quorate\"";
+}
