@@ -1,0 +1,149 @@
+// Builds a form from a schema. Objects and lists nest to any depth.
+import upIcon from 'icons/arrow-up.svg';
+import downIcon from 'icons/chevron-down.svg';
+import rightIcon from 'icons/chevron-right.svg';
+import addIcon from 'icons/plus-lg.svg';
+import removeIcon from 'icons/x-lg.svg';
+import { useContext, useEffect, useState } from 'react';
+import { Button } from '../../../design';
+import { ChoicesControl, Group, LinesControl, PairsControl, unlessEmpty, YamlControl } from './collections';
+import { ControlProps, FormContext, useProblem } from './context';
+import { withMember } from './draft';
+import { BooleanControl, ScalarControl, SecretControl } from './scalars';
+import { applies, blank, commonFields, FieldSchema, labelOf } from './schema';
+import { isScalar, isSpec, Spec, Value } from './values';
+
+const TAG = 'tag.';
+const WORD_LISTS: Record<string, string[]> = { 'key.can': ['read', 'prompts', 'delete'] };
+
+// The members "tag.NAME" of an object are edited together, as a map.
+function memberOf(spec: Spec, field: FieldSchema): Value | undefined {
+  if (field.type !== 'tags') return spec[field.name];
+  const tags = Object.entries(spec).filter(([name]) => name.startsWith(TAG));
+  return tags.length > 0 ? Object.fromEntries(tags.map(([name, value]) => [name.slice(TAG.length), value])) : undefined;
+}
+
+function withField(spec: Spec, field: FieldSchema, value: Value | undefined): Spec {
+  if (field.type !== 'tags') return withMember(spec, field.name, value);
+  return Object.fromEntries([
+    ...Object.entries(spec).filter(([name]) => !name.startsWith(TAG)),
+    ...Object.entries(isSpec(value) ? value : {}).map(([name, text]) => [TAG + name, text]),
+  ]);
+}
+
+export function ObjectFields({ field, path, place, value, onChange }: Omit<ControlProps, 'label' | 'siblings'>): JSX.Element {
+  const spec = isSpec(value) ? value : {};
+  const all = field.fields ?? [];
+  const vendor = useContext(FormContext).vendors.find(({ name }) => name === spec.vendor);
+  const scope = { ...(vendor && { dialect: vendor.dialect, base_url: vendor.base_url ?? 'https://' }), ...spec };
+  const { text: error, below } = useProblem(path);
+  const failed = all.find((f) => (f.type === 'tags' ? below[0] === 'tag' : f.name === below[0]));
+  const isSet = (f: FieldSchema): boolean => memberOf(spec, f) !== undefined;
+  // A field stays where it first appeared, so that it does not move while it is edited.
+  const [first] = useState(() => new Set([...commonFields(place, all), ...all.filter(isSet)]));
+  const [isOpen, setOpen] = useState(false);
+  const isShown = (f: FieldSchema): boolean => applies(f, all, scope) || isSet(f) || f === failed;
+  const advanced = all.filter((f) => !first.has(f) && isShown(f));
+  const hidesError = failed !== undefined && !first.has(failed);
+  useEffect(() => { if (hidesError) setOpen(true); }, [hidesError]);
+
+  const controls = (fields: FieldSchema[]): JSX.Element => (
+    <div className="field-grid">
+      {fields.map((f) => (
+        <Control key={f.name} field={f} label={labelOf(f.name)} value={memberOf(spec, f)} siblings={spec}
+          path={`${path}.${f.type === 'tags' ? 'tag' : f.name}`} place={`${place}.${f.name}`}
+          onChange={(next) => onChange(withField(spec, f, next))} />
+      ))}
+    </div>
+  );
+  const isExpanded = isOpen || hidesError;
+  return (
+    <>
+      {error && !failed && <p className="text-bad small" role="alert">{[below.join('.'), error].filter(Boolean).join(': ')}</p>}
+      {controls([...first].filter(isShown))}
+      {advanced.length > 0 && (
+        <Button variant="ghost" small className="disclosure" icon={isExpanded ? downIcon : rightIcon}
+          aria-expanded={isExpanded} onClick={() => setOpen(!isExpanded)}>
+          {path === 'spec' ? 'Advanced' : 'More options'}
+        </Button>
+      )}
+      {isExpanded && controls(advanced)}
+    </>
+  );
+}
+
+// An optional object is absent until it is added, because even an empty one can turn a feature on.
+function ObjectControl(props: ControlProps): JSX.Element {
+  const { field, label, path, value, onChange } = props;
+  const { text: error } = useProblem(path);
+  const isPresent = value !== undefined || field.required;
+  const action = isPresent
+    ? <Button small variant="ghost" label={`Remove ${label}`} onClick={() => onChange(undefined)}>Remove</Button>
+    : <Button small icon={addIcon} label={`Add ${label}`} onClick={() => onChange(blank(field))}>Add</Button>;
+  return (
+    <Group label={label} hint={field.description} error={isPresent ? undefined : error} boxed
+      action={!field.required && action}>
+      {isPresent && <ObjectFields {...props} />}
+    </Group>
+  );
+}
+
+function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element {
+  const { field, item, label, path, value, onChange } = props;
+  const items = Array.isArray(value) ? value : [];
+  const { text: error, below } = useProblem(path);
+  // Controls keep state, so they are mounted again when the items change places.
+  const [generation, setGeneration] = useState(0);
+  const rearrange = (next: Value[]): void => {
+    setGeneration(generation + 1);
+    onChange(unlessEmpty(next));
+  };
+  const add = <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => onChange([...items, blank(item)])}>Add</Button>;
+  return (
+    <Group label={label} hint={field.description} error={Number(below[0]) < items.length ? undefined : error} action={add}>
+      {items.map((member, i) => {
+        const name = `${label.replace(/s$/, '')} ${i + 1}`;
+        const others = items.filter((_, other) => other !== i);
+        const inner = {
+          ...props, field: item, label: name, path: `${path}.${i}`, value: member,
+          onChange: (next: Value | undefined) => onChange(items.map((old, at) => (at === i ? next ?? blank(item) : old))),
+        };
+        const actions = (
+          <>
+            {i > 0 && (
+              <Button small variant="ghost" icon={upIcon} label={`Move ${name} up`}
+                onClick={() => rearrange([...others.slice(0, i - 1), member, ...others.slice(i - 1)])} />
+            )}
+            <Button small variant="ghost" icon={removeIcon} label={`Remove ${name}`} onClick={() => rearrange(others)} />
+          </>
+        );
+        return item.type === 'object' && isSpec(member)
+          ? <Group key={`${generation} ${i}`} label={name} boxed action={actions}><ObjectFields {...inner} /></Group>
+          : <div key={`${generation} ${i}`} className="row nowrap list-item"><Control {...inner} />{actions}</div>;
+      })}
+    </Group>
+  );
+}
+
+function ListControl(props: ControlProps & { item: FieldSchema }): JSX.Element {
+  const { item, place, value = [] } = props;
+  if (!Array.isArray(value) || item.type === 'map') return <YamlControl {...props} />;
+  if (['object', 'secret', 'reference'].includes(item.type)) return <ItemsControl {...props} />;
+  if (!value.every((member) => isScalar(member) && !String(member).includes('\n'))) return <YamlControl {...props} />;
+  const words = item.values ?? WORD_LISTS[place];
+  return words ? <ChoicesControl {...props} words={words} /> : <LinesControl {...props} />;
+}
+
+function Control(props: ControlProps): JSX.Element {
+  const { field, value } = props;
+  const isObject = value === undefined || isSpec(value);
+  if (field.type === 'secret') return <SecretControl {...props} />;
+  if (field.item) return <ListControl {...props} item={field.item} />;
+  if (field.type === 'object') return isObject ? <ObjectControl {...props} /> : <YamlControl {...props} />;
+  if (field.type === 'tags' || field.type === 'map') {
+    const hasTexts = field.type === 'tags' || /and their (texts|digests)/.test(field.expects ?? '');
+    return isObject && hasTexts ? <PairsControl {...props} /> : <YamlControl {...props} />;
+  }
+  if (!isScalar(value)) return <YamlControl {...props} />;
+  return field.type === 'boolean' ? <BooleanControl {...props} /> : <ScalarControl {...props} />;
+}

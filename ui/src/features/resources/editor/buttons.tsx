@@ -1,0 +1,60 @@
+// Buttons that open the editor, and the one that deletes a resource.
+import editIcon from 'icons/pencil.svg';
+import addIcon from 'icons/plus-lg.svg';
+import deleteIcon from 'icons/trash3.svg';
+import { useState } from 'react';
+import { call, hasRole } from '../../../api';
+import { Button, ButtonProps, openDialog } from '../../../design';
+import { resourcePath } from './requests';
+import { ResourceEditor, ResourceEditorProps } from './ResourceEditor';
+import { labelOf, wordsOf } from './schema';
+
+const TEAM_KINDS = ['key', 'user', 'budget', 'limit'];
+
+export const mayWrite = (kind: string): boolean => hasRole('admin') || (hasRole('team') && TEAM_KINDS.includes(kind));
+
+type OpenerProps = Omit<ResourceEditorProps, 'onClose'> & Pick<ButtonProps, 'small' | 'variant' | 'children'>;
+
+// With a name it edits that resource, and without one it creates a resource. A small one shows only an icon.
+export function EditorButton({ small, variant, children, ...editor }: OpenerProps): JSX.Element | null {
+  const [isOpen, setOpen] = useState(false);
+  const { kind, name } = editor;
+  if (!mayWrite(kind)) return null;
+  const look: ButtonProps = name === undefined
+    ? { icon: addIcon, variant: variant ?? (small ? undefined : 'primary'), children: children ?? `New ${wordsOf(kind)}` }
+    : { icon: editIcon, variant: small ? 'ghost' : variant, children: children ?? (small ? undefined : 'Edit') };
+  return (
+    <>
+      <Button {...look} small={small} label={look.children ? undefined : `Edit ${name ?? ''}`} onClick={() => setOpen(true)} />
+      {isOpen && <ResourceEditor {...editor} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+const CONSEQUENCES: Record<string, string> = {
+  key: 'Requests with this key will be rejected.',
+  mcp_server: 'Its tools stop working for every key.',
+  provider: 'Its stored credentials are deleted too.',
+  route: 'Clients can no longer request a model by this name.',
+  team: 'Its admin tokens are deleted too.',
+};
+
+export interface DeleteButtonProps { kind: string; name: string; small?: boolean; onDeleted?(): void }
+
+export function DeleteButton({ kind, name, small, onDeleted }: DeleteButtonProps): JSX.Element | null {
+  const confirm = (): void => openDialog({
+    title: `Delete ${wordsOf(kind)} ${name}`,
+    text: `${CONSEQUENCES[kind] ?? ''} This cannot be undone.`,
+    button: `Delete ${wordsOf(kind)}`,
+    danger: true,
+    confirmWith: name,
+    done: `${labelOf(kind)} ${name} deleted`,
+    run: async () => {
+      await call('DELETE', resourcePath(kind, name));
+      onDeleted?.();
+    },
+  });
+  if (!mayWrite(kind)) return null;
+  if (small) return <Button small variant="ghost" icon={deleteIcon} label={`Delete ${name}`} onClick={confirm} />;
+  return <Button icon={deleteIcon} onClick={confirm}>Delete</Button>;
+}

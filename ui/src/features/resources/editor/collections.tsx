@@ -1,0 +1,114 @@
+// Controls for lists of plain values, maps and free-form JSON.
+import addIcon from 'icons/plus-lg.svg';
+import removeIcon from 'icons/x-lg.svg';
+import { ReactNode } from 'react';
+import { messageOf } from '../../../api';
+import { Button, Checkbox, classes, Field, Input, TextArea } from '../../../design';
+import { ControlProps, described, useProblem, useTyped } from './context';
+import { readScalar } from './scalars';
+import { isSpec, parseYaml, Spec, toYaml, Value } from './values';
+
+export interface GroupProps { label: string; hint?: string; error?: string; action?: ReactNode; boxed?: boolean; children?: ReactNode }
+
+export function Group({ label, hint, error, action, boxed, children }: GroupProps): JSX.Element {
+  return (
+    <div role="group" aria-label={label} className={classes('field-group whole-row', boxed && 'boxed')}>
+      <div className="row nowrap">
+        <div className="grow">
+          <span className="field-group-label">{label}</span>
+          {hint && <p className="muted small">{described(hint)}</p>}
+        </div>
+        {action}
+      </div>
+      {error && <p className="text-bad small" role="alert">{error}</p>}
+      {children}
+    </div>
+  );
+}
+
+const listOf = (value: Value | undefined): Value[] => (Array.isArray(value) ? value : []);
+export const unlessEmpty = (items: Value[]): Value[] | undefined => (items.length > 0 ? items : undefined);
+
+export function ChoicesControl(props: ControlProps & { words: string[] }): JSX.Element {
+  const { field, label, path, value, words, onChange } = props;
+  const chosen = listOf(value).map(String);
+  const toggle = (word: string, on: boolean): void =>
+    onChange(unlessEmpty(on ? [...chosen, word] : chosen.filter((other) => other !== word)));
+  return (
+    <Group label={label} hint={field.description} error={useProblem(path).text}>
+      <div className="row choices">
+        {[...new Set([...words, ...chosen])].map((word) => (
+          <Checkbox key={word} checked={chosen.includes(word)} onChange={(on) => toggle(word, on)}>{word}</Checkbox>
+        ))}
+      </div>
+    </Group>
+  );
+}
+
+export function LinesControl(props: ControlProps): JSX.Element {
+  const { field, label, path, value } = props;
+  const [text, setText] = useTyped(props, () => listOf(value).join('\n'), (typed) => unlessEmpty(
+    typed.split('\n').filter((line) => line.trim() !== '').map((line) => readScalar(field.item ?? field, line))));
+  const { text: error, below: [index] } = useProblem(path);
+  const item = listOf(value)[Number(index)];
+  return (
+    <Field label={label} hint={described(field.description)} className="whole-row"
+      error={error && (item === undefined ? error : `${String(item)}: ${error}`)}>
+      <TextArea className="mono" rows={Math.min(10, Math.max(2, text.split('\n').length))} placeholder="One per line"
+        value={text} onChange={setText} />
+    </Field>
+  );
+}
+
+type Pair = [name: string, value: string];
+
+export function PairsControl(props: ControlProps): JSX.Element {
+  const { field, label, path, value } = props;
+  const [pairs, setPairs] = useTyped<Pair[]>(props,
+    () => Object.entries(isSpec(value) ? value : {}).map(([name, text]) => [name, String(text)]),
+    (typed) => {
+      const filled = typed.filter((pair) => pair.join('') !== '');
+      return filled.length > 0 ? Object.fromEntries(filled) as Spec : undefined;
+    });
+  const repeated = pairs.find(([name], i) => name !== '' && pairs.findIndex(([other]) => other === name) < i)?.[0];
+  const set = (at: number, pair: Pair): void => setPairs(pairs.map((old, i) => (i === at ? pair : old)));
+  const add = <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => setPairs([...pairs, ['', '']])}>Add</Button>;
+  const error = useProblem(path).text;
+  return (
+    <Group label={label} hint={field.description} error={repeated ? `${repeated} appears twice.` : error} action={add}>
+      {pairs.map(([name, text], i) => (
+        <div key={i} className="row nowrap">
+          <Input className="grow" aria-label={`Name ${i + 1}`} placeholder="Name" value={name}
+            data-unreadable={name === repeated || undefined} onChange={(typed) => set(i, [typed, text])} />
+          <Input className="grow" aria-label={`Value ${i + 1}`} placeholder="Value" value={text}
+            onChange={(typed) => set(i, [name, typed])} />
+          <Button variant="ghost" icon={removeIcon} label={`Remove row ${i + 1}`}
+            onClick={() => setPairs(pairs.filter((_, other) => other !== i))} />
+        </div>
+      ))}
+    </Group>
+  );
+}
+
+function tryYaml(text: string): { value?: Value; error?: string } {
+  try {
+    return { value: parseYaml(text) };
+  } catch (error) {
+    return { value: text, error: messageOf(error) };
+  }
+}
+
+// For free-form fields, and for values whose shape fits no other control.
+export function YamlControl(props: ControlProps): JSX.Element {
+  const { field, label, path, value } = props;
+  const [text, setText] = useTyped(props, () => (value === undefined ? '' : toYaml(value).trimEnd()),
+    (typed) => tryYaml(typed).value);
+  const { error } = tryYaml(text);
+  const problem = useProblem(path);
+  return (
+    <Field label={label} hint={described(field.description)} error={error ?? problem.text} className="whole-row">
+      <TextArea className="mono" rows={Math.min(14, Math.max(3, text.split('\n').length))} placeholder="YAML or JSON"
+        data-unreadable={error && true} value={text} onChange={setText} />
+    </Field>
+  );
+}

@@ -1,0 +1,72 @@
+// Pure operations on a resource that is being edited.
+import { KindSchema, mapFields, rootOf } from './schema';
+import { isSame, isSpec, parseYaml, Spec, toYaml, Value } from './values';
+
+export interface Draft { name: string; spec: Spec }
+export interface Problem { path: string; text: string }
+
+export function withMember(spec: Spec, name: string, value: Value | undefined): Spec {
+  if (value !== undefined) return { ...spec, [name]: value };
+  return Object.fromEntries(Object.entries(spec).filter(([other]) => other !== name));
+}
+
+// The server shows a stored secret as "sealed:FINGERPRINT", and keeps it if it gets that text back.
+export const isSealed = (v: Value | undefined): boolean => typeof v === 'string' && v.startsWith('sealed:');
+
+const secretText = (v: Value): Value | undefined => (isSpec(v) ? v.value : v);
+const placeholder = (path: string): string => `(hidden ${path})`;
+
+// A secret that was typed but not saved yet appears as a placeholder.
+export function draftToYaml(kind: KindSchema, { name, spec }: Draft): string {
+  const masked = mapFields(rootOf(kind), spec, (field, value, path) => {
+    const isPlain = field.type === 'secret' && secretText(value) && !isSealed(secretText(value));
+    return isPlain ? { value: placeholder(path) } : value;
+  });
+  return toYaml({ kind: kind.name, name, spec: masked });
+}
+
+// `source` is the draft from which the text was made. It holds the secrets that placeholders stand for.
+export function draftFromYaml(kind: KindSchema, text: string, source: Draft): Draft {
+  const file = parseYaml(text);
+  if (!isSpec(file)) throw new Error('Expected kind, name and spec.');
+  const unknown = Object.keys(file).find((key) => !['kind', 'name', 'spec', 'revision'].includes(key));
+  if (unknown !== undefined) throw new Error(`${unknown} is not kind, name or spec. Indent it below spec.`);
+  if (String(file.kind).toLowerCase() !== kind.name) throw new Error(`Expected kind: ${kind.name}.`);
+  const spec = file.spec ?? {};
+  if (!isSpec(spec)) throw new Error('Expected fields below spec.');
+
+  const secrets = new Map<Value | undefined, Value>();
+  mapFields(rootOf(kind), source.spec, (field, value, path) => {
+    if (field.type === 'secret') secrets.set(placeholder(path), value);
+    return value;
+  });
+  const restored = mapFields(rootOf(kind), spec, (field, value) => (
+    field.type === 'secret' ? secrets.get(secretText(value)) ?? value : value));
+  return { name: String(file.name ?? ''), spec: restored as Spec };
+}
+
+// Applies the changes from `base` to `mine` on top of `theirs`. Where both changed a value, mine wins.
+export function rebase(base: Value | undefined, mine: Value | undefined, theirs: Value | undefined): Value | undefined {
+  if (isSame(base, mine)) return theirs;
+  if (!isSpec(mine) || !isSpec(theirs)) return mine;
+  const was = isSpec(base) ? base : {};
+  return Object.keys({ ...theirs, ...mine })
+    .reduce((spec, name) => withMember(spec, name, rebase(was[name], mine[name], theirs[name])), {});
+}
+
+const sentence = (text: string): string => text.replace(/^./, (c) => c.toUpperCase()).replace(/[^.]$/, '$&.');
+
+// Finds the field that an error is about. The path is '' if there is none.
+export function locate(kind: KindSchema, spec: Spec, error: { message: string; field?: string }): Problem {
+  const { message, field } = error;
+  if (field) return { path: field, text: sentence(message.slice(message.indexOf(`${field}: `) + field.length + 2)) };
+  const [, missingKind, missingName] = /it refers to (\w+) (.+), which does not exist/.exec(message) ?? [];
+  let problem = { path: '', text: sentence(message) };
+  mapFields(rootOf(kind), spec, (f, value, path) => {
+    if (problem.path === '' && f.type === 'reference' && f.kind === missingKind && value === missingName) {
+      problem = { path, text: `The ${missingKind} ${missingName} does not exist.` };
+    }
+    return value;
+  });
+  return problem;
+}
