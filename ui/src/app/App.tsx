@@ -4,7 +4,7 @@ import { useEffect, useLayoutEffect, useState } from 'react';
 import { Identity, useSession } from '../api/session';
 import { Button, Empty, FormDialogs, Page, Toasts } from '../design';
 import { Login } from '../features/login/Login';
-import { currentZone, link, usePlace } from '../lib';
+import { link, usePlace } from '../lib';
 import { ErrorBoundary } from './ErrorBoundary';
 import { Screen } from './screen';
 import { allowedScreens } from './screens';
@@ -39,12 +39,11 @@ function Shell({ identity }: { identity: Identity }): JSX.Element {
     window.addEventListener('keydown', shortcut);
     return () => window.removeEventListener('keydown', shortcut);
   }, []);
-  // A change of zone mounts the screen again, because memoized rows hold formatted times.
   return (
     <div className="shell">
       <Sidebar identity={identity} screens={screens} current={screen} onSearch={() => setSearching(true)} />
       <main>
-        <ErrorBoundary key={`${where} ${currentZone()}`}><Content screen={screen} name={path[1]} /></ErrorBoundary>
+        <ErrorBoundary key={where}><Content screen={screen} name={path[1]} /></ErrorBoundary>
       </main>
       {isSearching && <Search screens={screens} onClose={() => setSearching(false)} />}
       <FormDialogs />

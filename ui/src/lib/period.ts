@@ -20,6 +20,7 @@ export interface Period {
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
+const LAST_TIME = Date.UTC(2200, 0);
 const UNITS: Record<string, [ms: number, name: string]> = {
   s: [1000, 'second'], m: [MINUTE, 'minute'], h: [HOUR, 'hour'], d: [DAY, 'day'],
 };
@@ -46,7 +47,7 @@ export const ageLabel = (age: string): string => parseAge(age)?.label ?? age;
 
 function parseTime(text: string, zone: string, now: number): number {
   const age = parseAge(text);
-  if (age) return now - age.ms;
+  if (age) return Math.max(0, now - age.ms);
   if (/^\d{1,15}$/.test(text)) return Number(text);
   if (!/^\d{4}-\d\d-\d\d/.test(text)) return NaN;
   return /T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : fromLocalInput(text, zone);
@@ -84,8 +85,10 @@ export function resolvePeriod(since: string, until: string, zone: string, now = 
   const from = parseTime(since, zone, now);
   const to = until === '' ? now : parseTime(until, zone, now);
   const period = { ...common, since, until: until || undefined, from, to, bucket: chooseBucket(to - from) };
-  // The server refuses such a period and names the cause, which the screen then shows.
-  if (!(from < to)) return { ...period, label: 'Invalid period', from: now - HOUR, to: now, bucket: 'minute' };
+  // The server still gets the text, so that the screen shows its reason for refusing it.
+  if (!(from >= 0 && from < to && to <= LAST_TIME)) {
+    return { ...period, label: 'Invalid period', from: now - HOUR, to: now, bucket: 'minute' };
+  }
   const age = until === '' ? parseAge(since) : undefined;
   return { ...period, label: age?.label ?? rangeLabel(from, until === '' ? undefined : to, zone) };
 }

@@ -2,7 +2,7 @@
 import down from 'icons/arrow-down.svg';
 import up from 'icons/arrow-up.svg';
 import { KeyboardEvent, memo, MouseEvent, ReactNode, useEffect, useRef } from 'react';
-import { navigate, NONE } from '../../lib';
+import { currentZone, navigate, NONE } from '../../lib';
 import { classes, Tone } from '../classes';
 import { Icon } from '../Icon';
 import { Column, sortName } from './columns';
@@ -108,7 +108,8 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
         <thead>
           <tr>{columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}</tr>
         </thead>
-        <tbody onKeyDown={moveFocus}>
+        {/* Memoized rows hold formatted times, so they start over in another zone. */}
+        <tbody key={currentZone()} onKeyDown={moveFocus}>
           {spacer(start)}
           {rows.slice(start, end).map((row, i) => {
             const key = props.rowKey(row);

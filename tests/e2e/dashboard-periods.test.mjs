@@ -1,0 +1,63 @@
+// Tests the dashboard's calendar arithmetic, formats and list search. They need neither a cluster nor a browser.
+import assert from 'node:assert';
+import { execFileSync } from 'node:child_process';
+import path from 'node:path';
+import test from 'node:test';
+
+const input = ['lib/index', 'design/table/columns'].map((file) => `export * from './${file}';`).join('');
+const page = 'const location = { hash: "#/?tz=Asia/Tokyo" }, window = new EventTarget(), localStorage = { getItem: () => null };';
+const bundle = execFileSync('esbuild', ['--bundle', '--format=esm', `--banner:js=${page}`],
+  { input, cwd: path.resolve(import.meta.dirname, '../../ui/src'), env: { ...process.env, NODE_PATH: '/usr/share/nodejs' } });
+const ui = await import(`data:text/javascript;base64,${bundle.toString('base64')}`);
+
+const ZONES = ['UTC', 'Asia/Tokyo', 'Asia/Kathmandu', 'Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Lord_Howe', 'Pacific/Kiritimati'];
+const HOUR = 3600000;
+
+test('a day starts at the first instant with its date, also where a change of the clocks skips or repeats midnight', () => {
+  for (const timeZone of ZONES) {
+    const date = new Intl.DateTimeFormat('en-CA', { timeZone });
+    for (let at = Date.UTC(2026, 0); at < Date.UTC(2027, 0); at += 19 * HOUR) {
+      const [start, next] = [0, 1].map((shift) => ui.startOf('day', at, timeZone, shift));
+      const dates = [start - 1, start, next - 1, next].map((ms) => date.format(ms) === date.format(at));
+      assert.deepEqual(dates, [false, true, true, false], `${timeZone} ${new Date(at).toISOString()}`);
+    }
+  }
+});
+
+test('calendar periods are half-open in the chosen zone', () => {
+  const range = (since, zone, now) => { const p = ui.resolvePeriod(since, '', zone, Date.parse(now)); return `${p.since} ${p.until} ${p.bucket}`; };
+  assert.equal(range('last-month', 'Asia/Tokyo', '2026-12-31T15:00:00Z'), '2026-11-30T15:00:00Z 2026-12-31T15:00:00Z day');
+  assert.equal(range('last-month', 'UTC', '2026-12-31T15:00:00Z'), '2026-11-01T00:00:00Z 2026-12-01T00:00:00Z day');
+  assert.equal(range('this-week', 'Europe/Berlin', '2026-03-29T12:00:00Z'), '2026-03-22T23:00:00Z 2026-03-29T22:00:00Z 3h');
+});
+
+test('any period in a URL gives a bounded number of buckets that cover it', () => {
+  const texts = ['', '5m', '0m', '24h', '99999d', '2026-03-29', '2026-03-29T02:30', '2026-13-45', '2026-03-01T00:00:00+09:00', '0', '1774000000000',
+    '999999999999999', '0001-01-01', '9999-12-31', 'constructor', 'today', 'this-year', '-1', '1e9'];
+  for (const zone of ZONES.slice(2, 5)) {
+    for (const [since, until] of texts.flatMap((a) => texts.map((b) => [a, b]))) {
+      const period = ui.resolvePeriod(since, until, zone, Date.UTC(2026, 2, 29, 12));
+      const starts = ui.bucketStarts(period);
+      const what = `${since}..${until} in ${zone}`;
+      assert.ok(starts.length > 0 && starts.length <= 400, `${what}: ${starts.length} buckets`);
+      assert.ok(starts[0] <= period.from && starts.every((at, i) => at < (starts[i + 1] ?? period.to)), what);
+    }
+  }
+});
+
+test('figures are rounded without misleading', () => {
+  assert.deepEqual(['0', '0.05989105', '0.00000001', '0.5', '1234.567', '-3', null, ''].map(ui.money), ['$0.00', '$0.0599', '<$0.0001', '$0.50', '$1,234.57', '-$3.00', '–', '–']);
+  assert.equal(ui.exactMoney('1004.998800'), '$1,004.9988');
+  assert.deepEqual([0, 0.0001, 0.0591, 0.9999, 1, 6].map(ui.percent), ['0%', '<0.1%', '5.9%', '>99.9%', '100%', '600%']);
+  assert.deepEqual([120, 999600, 90e6].map((us) => ui.duration(us).replace('\u00a0', ' ')), ['0.12 ms', '1 s', '1.5 min']);
+  assert.equal(ui.time('2026-03-31T15:00:00Z', 'date'), 'Apr 1, 2026');
+});
+
+test('a complete list is searched by words, patterns and comparisons, and sorted by number', () => {
+  const rows = [['search-eu', '9'], ['search us', '80'], ['legal', '100.5']];
+  const columns = [{ id: 'name', value: (row) => row[0] }, { id: 'used', numeric: true, value: (row) => row[1] }];
+  const found = (search) => ui.searchRows(rows, columns, search).map(([name]) => name).join();
+  assert.deepEqual(['EU', 'name=s*h*u*', 'name!=search*', 'used>=80', 'used<80', 'name="search us"', 'name=legal*legal', '(['].map(found),
+    ['search-eu', 'search-eu,search us', 'legal', 'search us,legal', 'search-eu', 'search us', '', '']);
+  assert.deepEqual(ui.sortRows(rows, columns, '-used').map(([, used]) => used), ['100.5', '80', '9']);
+});
