@@ -1,0 +1,77 @@
+// A session as a chat. Each trace is a turn, which shows only what is new.
+import { useMemo } from 'react';
+import { Query, term, usePages } from '../../api';
+import { Button, Loaded, Money, Time } from '../../design';
+import { count, duration, link, plural } from '../../lib';
+import { Conversation, MediaTeam, Message, toMessages, withoutHistory } from '../conversation';
+import { ErrorsBadge, linkTo, ScoreBadges } from './badges';
+import { Figures } from './details/Figures';
+import { Scores } from './details/Scores';
+import { costOf, nameOf, tokensOf } from './record';
+import { Totals } from './types';
+
+// A turn can have 8 MiB of content, and a response at most 64 MiB.
+const TURNS_AT_ONCE = 7;
+
+function Turn({ trace, number, messages }: { trace: Totals; number: number; messages: Message[] }): JSX.Element {
+  return (
+    <li className="stack tight">
+      <div className="row small">
+        <strong>Turn {number}</strong>
+        <a className="truncate" href={link(['traces', trace.id], { team: trace.team })}>{nameOf(trace)}</a>
+        {trace.errors > 0 && <ErrorsBadge of={trace} />}
+        <ScoreBadges scores={trace.scores} />
+        <span className="grow" />
+        <span className="muted"><Time at={trace.at_us / 1000} style="second" /></span>
+        <span className="muted">· {duration(trace.total_us)} · <Money value={costOf(trace)} /></span>
+      </div>
+      {messages.length > 0 ? <Conversation messages={messages} /> : (
+        <p className="exchange-value muted">
+          {trace.content_hidden ? 'Your role cannot read recorded content.' : 'No input or output was recorded.'}
+        </p>
+      )}
+    </li>
+  );
+}
+
+export function SessionChat({ session }: { session: Totals }): JSX.Element {
+  const { id, team } = session;
+  const query: Query = {
+    from: 'traces', filter: [term('session', id), term('team', team)], sort: ['start'], with: ['content', 'scores'],
+    limit: TURNS_AT_ONCE,
+  };
+  // Content is large, so it is loaded again only when the session has grown.
+  const pages = usePages<Totals>(query, (): boolean => Boolean(pages.data?.next) || session.span_count === spansLoaded);
+  const traces = pages.data?.items;
+  const spansLoaded: number = traces?.reduce((sum, trace) => sum + trace.span_count, 0) ?? 0;
+  const turns = useMemo(() => withoutHistory((traces ?? []).map(({ input, output, metadata }) =>
+    ({ input: toMessages(input, 'input', metadata), output: toMessages(output, 'output', metadata) }))), [traces]);
+  const ownScores = session.scores?.filter((score) => !score.trace) ?? [];
+  return (
+    <MediaTeam.Provider value={team}>
+      <Figures items={[
+        ['Started', <Time key="start" at={session.at_us / 1000} />],
+        ['Turns', count(session.traces)],
+        ['Cost', <Money key="cost" value={costOf(session)} />],
+        ['Tokens', count(tokensOf(session))],
+        ['Team', linkTo('teams', team)],
+        ['User', linkTo('users', session.user)],
+      ]} />
+      {ownScores.length > 0 && <Scores scores={ownScores} />}
+      <Loaded of={pages}>
+        {({ items, next }) => (
+          <>
+            <ol className="turns" aria-label="Turns">
+              {items.map((trace, i) => <Turn key={trace.id} trace={trace} number={i + 1} messages={turns[i] ?? []} />)}
+            </ol>
+            {next && (
+              <Button onClick={pages.loadMore}>
+                Show later ({plural(Math.max(1, session.traces - items.length), 'turn')})
+              </Button>
+            )}
+          </>
+        )}
+      </Loaded>
+    </MediaTeam.Provider>
+  );
+}

@@ -1,0 +1,57 @@
+// The totals and the histogram above a list. The server computes them over everything that matches.
+import { allOf, Query, useGroups } from '../../api';
+import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
+import { count, duration, NONE, percent, Period, setParams, useParam } from '../../lib';
+
+export interface SummaryProps {
+  // What the list holds, such as "Requests".
+  label: string;
+  query: Query;
+  period: Period;
+}
+
+export const wantsErrors = (filter: string): boolean => /(^|\s)error=true(\s|$)/.test(filter);
+
+export function Summary({ label, query, period }: SummaryProps): JSX.Element {
+  const holdsTraces = query.from === 'sessions' || query.from === 'users';
+  const last = holdsTraces ? 'sum(traces)' : 'p95(latency)';
+  const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last] });
+  const history = useGroups({ ...query, bucket: period.bucket, group: ['error'], limit: 2000 });
+  const filter = useParam('filter');
+
+  const group = totals.data && (totals.data.groups[0] ?? { 'count': 0, 'sum(error)': 0, 'sum(cost)': 0 });
+  const show = <T,>(measure: string, format: (value: number | null) => T): T | string | undefined =>
+    (group ? format((group[measure] ?? null) as number | null) : totals.error && NONE);
+  const failed = Number(group?.['sum(error)'] ?? 0);
+  const part = (error: boolean, name: string, color: string) => ({
+    ...seriesOf(history.data?.groups.filter((each) => each.error === error) ?? [], 'count', name),
+    key: String(error),
+    color,
+  });
+  const failedLabel = query.from === 'requests' || query.from === 'records' ? 'Errors' : 'With errors';
+  // The table reports a refused filter, which all three queries share.
+  const doubtful = [totals, history].find(({ data, error }) => data?.partial ?? (error && error.status >= 429));
+  return (
+    <>
+      {doubtful && <Caveats of={doubtful} />}
+      <div className="list-summary">
+        <Stats>
+          <Stat label={label} value={show('count', count)} />
+          <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
+            note={failed > 0 && percent(failed / Number(group?.count))} />
+          <Stat label="Cost" value={show('sum(cost)', (value) => <Money value={value} />)} />
+          <Stat label={holdsTraces ? 'Traces' : 'p95 latency'} value={show(last, holdsTraces ? count : duration)} />
+        </Stats>
+        <Card>
+          <TimeChart label={holdsTraces ? `${label} by first activity` : label} period={period} height={96}
+            series={[part(false, 'No errors', '1'), part(true, failedLabel, 'bad')]}
+            empty={history.data || history.error ? undefined : ''}
+            onSelect={(range, series) => {
+              const narrows = series?.key === 'true' && !wantsErrors(filter);
+              setParams({ ...range, filter: narrows ? allOf(filter, 'error=true') : filter }, { push: true });
+            }} />
+        </Card>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,58 @@
+// Small marks that say what a record is and how it ended.
+import retriever from 'icons/book.svg';
+import span from 'icons/braces.svg';
+import evaluator from 'icons/check2-square.svg';
+import embedding from 'icons/grid-3x3-gap.svg';
+import event from 'icons/lightning.svg';
+import agent from 'icons/robot.svg';
+import guardrail from 'icons/shield-check.svg';
+import generation from 'icons/stars.svg';
+import tool from 'icons/wrench.svg';
+import { ReactNode } from 'react';
+import { hasRole } from '../../api';
+import { Badge, Icon } from '../../design';
+import { asText, decimal, link, Params, plural } from '../../lib';
+import { isError, typeOf } from './record';
+import { Row, Totals } from './types';
+
+const ICONS = new Map(Object.entries({ agent, embedding, evaluator, event, generation, guardrail, retriever, tool }));
+
+export function KindIcon({ row }: { row: Row }): JSX.Element {
+  const type = typeOf(row);
+  const icon = ICONS.get(type) ?? span;
+  return <span className="kind-icon" data-kind={type} title={type} aria-hidden><Icon icon={icon} /></span>;
+}
+
+export function StatusBadge({ row }: { row: Row }): JSX.Element {
+  if (isError(row)) return <Badge tone="bad">{row.status >= 400 ? row.status : 'Error'}</Badge>;
+  if (row.code === 'warning') return <Badge tone="warn">Warning</Badge>;
+  return <Badge tone="good">{row.status || 'OK'}</Badge>;
+}
+
+export function ErrorsBadge({ of }: { of: Totals }): JSX.Element {
+  return of.errors > 0 ? <Badge tone="bad">{plural(of.errors, 'error')}</Badge> : <Badge tone="good">OK</Badge>;
+}
+
+// A score has its type in `model_asked`, and its value in `output`.
+export function scoreValue(score: Row): string {
+  if (score.model_asked === 'BOOLEAN') return String(Number(score.output) !== 0);
+  return score.model_asked === 'NUMERIC' ? decimal(String(score.output)) : asText(score.output).slice(0, 500);
+}
+
+const MOST_BADGES = 4;
+
+export function ScoreBadges({ scores = [] }: { scores?: Row[] }): JSX.Element {
+  return (
+    <>
+      {scores.slice(0, MOST_BADGES).map((score) => (
+        <Badge key={score.id} tone="accent" title={score.why}>{score.name} {scoreValue(score).slice(0, 24)}</Badge>
+      ))}
+      {scores.length > MOST_BADGES && <Badge>+{scores.length - MOST_BADGES}</Badge>}
+    </>
+  );
+}
+
+// Links to the screen of a team, user, session or trace. A key holder can open none of them.
+export function linkTo(screen: string, name: string | undefined, params?: Params): ReactNode {
+  return name && (hasRole('self') ? name : <a href={link([screen, name], params)}><bdi>{name}</bdi></a>);
+}

@@ -1,0 +1,58 @@
+// Everything about one request or span. What went wrong comes first, so that it needs no click.
+import { hasRole, term, useItems } from '../../../api';
+import { Loaded, Loading, Money, Tabs } from '../../../design';
+import { count, duration, setParams, useParam } from '../../../lib';
+import { costOf, servedBy, tokensOf } from '../record';
+import { Row } from '../types';
+import { Figures } from './Figures';
+import { Problems } from './Problems';
+import { Scores } from './Scores';
+import { ContentTab, DetailsTab, hasContent, MetadataTab } from './tabs';
+
+export interface RecordDetailsProps {
+  row: Row;
+  // The row does not have its content yet.
+  isLoading?: boolean;
+  // The trace's own scores, which its root span shows too.
+  moreScores?: Row[];
+}
+
+function CallFigures({ row }: { row: Row }): JSX.Element {
+  const isEstimate = Number(row.cost_usd) === 0 && row.estimated_cost_usd !== undefined;
+  return (
+    <Figures items={[
+      ['Latency', duration(Math.max(row.total_us, row.first_byte_us))],
+      ['First token', row.stream && row.first_byte_us > 0 && duration(row.first_byte_us)],
+      ['Tokens', tokensOf(row) > 0 && `${count(row.input_tokens)} in, ${count(row.output_tokens)} out`],
+      [isEstimate ? 'Estimated cost' : 'Cost', Number(costOf(row)) > 0 && <Money value={costOf(row)} />],
+      ['Served by', row.cache_hit ? 'Cache' : servedBy(row)],
+    ]} />
+  );
+}
+
+export function RecordDetails({ row, isLoading = false, moreScores = [] }: RecordDetailsProps): JSX.Element {
+  const mayScore = !hasRole('self');
+  const filter = [term('id', row.id), term('team', row.team), row.trace && term('trace', row.trace)];
+  const scored = useItems<Row>(mayScore ? { from: 'records', filter, with: ['scores'] } : null, { every: 15_000 });
+  const scores = [...new Map([...moreScores, ...scored.data?.items[0]?.scores ?? []].map((s) => [s.id, s])).values()];
+  const options = [
+    { value: 'content', label: 'Content' },
+    { value: 'details', label: 'Details' },
+    { value: 'metadata', label: 'Metadata' },
+    ...(mayScore ? [{ value: 'scores', label: scores.length > 0 ? `Scores (${scores.length})` : 'Scores' }] : []),
+  ];
+  const chosen = useParam('tab');
+  const usual = isLoading || hasContent(row) ? 'content' : 'details';
+  const tab = options.find(({ value }) => value === chosen)?.value ?? usual;
+  return (
+    <div className="stack record-details">
+      <CallFigures row={row} />
+      <Problems row={row} />
+      <Tabs label="Record" options={options} value={tab} onChange={(to) => setParams({ tab: to })} />
+      {tab === 'content' && (isLoading ? <Loading /> : <ContentTab row={row} />)}
+      {tab === 'details' && <DetailsTab row={row} />}
+      {tab === 'metadata' && <MetadataTab row={row} />}
+      {tab === 'scores' && <Loaded of={scored}>{() => <Scores scores={scores} />}</Loaded>}
+    </div>
+  );
+}

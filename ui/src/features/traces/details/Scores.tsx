@@ -1,0 +1,26 @@
+import star from 'icons/star.svg';
+import { Badge, Empty, Time } from '../../../design';
+import { scoreValue } from '../badges';
+import { Row } from '../types';
+
+export function Scores({ scores }: { scores: Row[] }): JSX.Element {
+  if (scores.length === 0) {
+    return <Empty icon={star} title="No scores">Scores come from evaluators, reviewers and your application.</Empty>;
+  }
+  return (
+    <ul className="entries" aria-label="Scores">
+      {scores.map((score) => (
+        <li key={score.id}>
+          <div className="row nowrap">
+            <strong className="truncate">{score.name}</strong>
+            {score.code === 'error' ? <Badge tone="bad">Failed</Badge>
+              : <Badge tone="accent">{scoreValue(score)}</Badge>}
+            <span className="grow" />
+            <span className="muted"><Time at={score.at_us / 1000} /></span>
+          </div>
+          {score.why && <p className="error-text muted">{score.why}</p>}
+        </li>
+      ))}
+    </ul>
+  );
+}

@@ -1,0 +1,65 @@
+// What a record says about itself, in the same terms as the query API.
+import { fields, firstText, list } from '../conversation/read/json';
+import { Failure, Row, SpanEvent } from './types';
+
+// Where a request lists the attempts that another one followed. Older records have nothing else.
+export const ATTEMPTS_KEY = 'quorate.attempts';
+
+export const isError = (row: Row): boolean => row.status >= 400 || (row.code !== '' && row.code !== 'warning');
+
+export const isRequest = (row: Row): boolean => row.kind === 'request';
+
+export const servedBy = (row: Row): string => (row.provider === '' ? row.model : `${row.provider}/${row.model}`);
+
+export const nameOf = (row: Row): string => row.name || row.model_asked || servedBy(row) || row.rpc_method || row.kind;
+
+export const costOf = (row: Row): string => (Number(row.cost_usd) > 0 ? row.cost_usd : row.estimated_cost_usd ?? '0');
+
+export const tokensOf = (row: Row): number => row.input_tokens + row.output_tokens;
+
+// The kind that decides a span's icon and color.
+export function typeOf(row: Row): string {
+  if (!isRequest(row)) return row.kind;
+  return row.rpc_method ? 'tool' : 'generation';
+}
+
+// One line that says why a record failed, in the provider's words if there are any.
+export function errorText(row: Row): string {
+  const last = row.failures?.[row.failures.length - 1];
+  return (last?.attempt === row.attempts && last.message) || row.why || row.code;
+}
+
+export interface Attempt { number: number; target: string; took_us: number; failure: Failure | undefined }
+
+export function attemptsOf(row: Row): Attempt[] {
+  const earlier = list(fields(row.metadata)[ATTEMPTS_KEY]).map(fields);
+  let start = 0;
+  return Array.from({ length: row.attempts }, (_, i) => {
+    const old = earlier[i];
+    const failure = row.failures?.filter((one) => one.attempt === i + 1).pop() ?? (old && {
+      attempt: i + 1, provider: firstText(old.provider), model: firstText(old.model), status: 0,
+      code: firstText(old.error), reason: '', end_us: Number(old.end_us) || 0,
+    });
+    const end = failure?.end_us ?? row.total_us;
+    const took_us = Math.max(0, end - start);
+    start = end;
+    const target = failure ? `${failure.provider}/${failure.model}` : servedBy(row);
+    return { number: i + 1, target, took_us, failure };
+  });
+}
+
+export const eventsOf = (row: Row): SpanEvent[] => list(row.events).map(fields).map((event) => ({
+  name: firstText(event.name), time_us: Number(event.time_us) || 0, attributes: fields(event.attributes),
+}));
+
+export interface Exception { type: string; message: string; stack: string }
+
+// Events expire with the content, but the metadata repeats the last exception.
+export function exceptionsOf(row: Row): Exception[] {
+  const thrown = eventsOf(row).filter((event) => event.name === 'exception').map((event) => fields(event.attributes));
+  return (thrown.length > 0 ? thrown : [fields(row.metadata)]).map((attributes) => ({
+    type: firstText(attributes['exception.type']),
+    message: firstText(attributes['exception.message']),
+    stack: firstText(attributes['exception.stacktrace']),
+  })).filter(({ type, message, stack }) => type + message + stack !== '');
+}

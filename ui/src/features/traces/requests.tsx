@@ -1,0 +1,98 @@
+// The list of requests, and one request in a side panel or on its own page.
+import traceIcon from 'icons/diagram-3.svg';
+import searchIcon from 'icons/search.svg';
+import { useEffect } from 'react';
+import { apiPath, call, hasRole, Items, mayChange, Remote, runQuery, Source, term, useRemote } from '../../api';
+import { Button, Card, Empty, Loaded, Page, Segmented, SidePanel, TimePicker } from '../../design';
+import { link, navigate, Period, setParams, useParam, usePeriod } from '../../lib';
+import { StatusBadge } from './badges';
+import { FAILURE_COLUMNS, REQUEST_COLUMNS, SPAN_COLUMNS } from './columns';
+import { RecordActions } from './details/RecordActions';
+import { RecordDetails } from './details/RecordDetails';
+import { List, OpenAsPage, Opened } from './List';
+import { isRequest, nameOf } from './record';
+import { wantsErrors } from './Summary';
+import { Row } from './types';
+
+const SOURCES = [{ value: 'requests', label: 'Requests' }, { value: 'records', label: 'With spans' }] as const;
+
+const traceLink = (row: Row): string => link(['traces', row.trace ?? ''], { team: row.team, span: row.id });
+
+const TraceButton = ({ row }: { row: Row }): JSX.Element | null =>
+  (row.trace && !hasRole('self') ? <Button small icon={traceIcon} href={traceLink(row)}>View trace</Button> : null);
+
+function RequestPanel({ id, team, source, onClose }: Opened & { source: Source }): JSX.Element {
+  const filter = [term('id', id), team && term('team', team)];
+  const found = useRemote<Items<Row>>(`${source} ${filter.join(' ')}`, async (signal) =>
+    ({ data: await runQuery({ from: source, filter, with: ['content'], limit: 1 }, signal) }), { every: 0 });
+  const row = found.data?.items[0];
+  const actions = row && (
+    <>
+      <TraceButton row={row} />
+      <RecordActions row={row} />
+      {!hasRole('self') && <OpenAsPage href={link(['requests', id])} />}
+    </>
+  );
+  return (
+    <SidePanel title={row ? nameOf(row) : 'Request'} status={row && <StatusBadge row={row} />} actions={actions}
+      onClose={onClose}>
+      <Loaded of={found}>
+        {() => (row ? <RecordDetails key={id} row={row} />
+          : <Empty icon={searchIcon} title="This request was not found">It may have expired or been erased.</Empty>)}
+      </Loaded>
+    </SidePanel>
+  );
+}
+
+export interface RequestListProps {
+  // Applies besides the user's filter.
+  filter?: string;
+  // The default is that of usePeriod().
+  period?: Period;
+  // Offers to list the spans of applications too.
+  withSpans?: boolean;
+}
+
+// The totals, the table and the side panel. Put it in a <Page fill> that has a <TimePicker>.
+export function RequestList({ filter, period, withSpans = false }: RequestListProps): JSX.Element {
+  const defaultPeriod = usePeriod();
+  const source = useParam('from') === 'records' && withSpans ? 'records' : 'requests';
+  const columns = wantsErrors(useParam('filter')) ? FAILURE_COLUMNS : REQUEST_COLUMNS;
+  const controls = withSpans && (
+    <Segmented label="Show" options={SOURCES} value={source}
+      onChange={(to) => setParams({ from: to === 'records' ? to : '' }, { push: true })} />
+  );
+  const empty = (
+    <Empty title="No requests in this period"
+      action={mayChange() && !filter && <Button href={link(['setup'])}>Send a first request</Button>}>
+      Requests appear here a second after they pass through the gateway.
+    </Empty>
+  );
+  return (
+    <List label={source === 'records' ? 'Spans' : 'Requests'} source={source} period={period ?? defaultPeriod}
+      scope={filter} columns={source === 'records' ? SPAN_COLUMNS : columns} controls={controls} empty={empty}
+      panel={(opened) => <RequestPanel {...opened} source={source} />} />
+  );
+}
+
+export function Requests(): JSX.Element {
+  return <Page fill title="Requests" actions={<TimePicker period={usePeriod()} />}><RequestList withSpans /></Page>;
+}
+
+// A node returns a request that it has just served from memory, without a kind, user, trace or content.
+type Recalled = Omit<Row, 'kind' | 'at_us'> & { kind?: string; at_us?: number; at: string };
+
+export function RequestPage({ name }: { name: string }): JSX.Element {
+  const found: Remote<Recalled> = useRemote(name, async (signal, isPoll) => (isPoll && found.data?.kind ? undefined
+    : { data: await call<Recalled>('GET', apiPath(['requests', name]), undefined, { signal }) }), { every: 1000 });
+  const row = found.data && { kind: 'request', at_us: Date.parse(found.data.at) * 1000, ...found.data } as Row;
+  const viewer = row?.trace && !isRequest(row) ? traceLink(row) : undefined;
+  useEffect(() => { if (viewer) navigate(viewer, { replace: true }); }, [viewer]);
+  return (
+    <Page title={name} parent={{ title: 'Requests', href: link(['requests']) }}
+      status={row && <StatusBadge row={row} />}
+      actions={row && <><TraceButton row={row} /><RecordActions row={row} /></>}>
+      <Loaded of={found}>{() => row && !viewer && <Card className="reading"><RecordDetails row={row} /></Card>}</Loaded>
+    </Page>
+  );
+}

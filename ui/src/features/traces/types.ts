@@ -1,0 +1,79 @@
+// What the admin API returns for requests, spans, traces, sessions and users. Times are microseconds.
+
+export interface Failure {
+  attempt: number;
+  provider: string;
+  model: string;
+  status: number;
+  code: string;
+  reason: string;
+  message?: string; // The provider's own words.
+  end_us: number;
+}
+
+export interface Finding { guardrail: string; in: string; action: string; what: string; where: string; count: number }
+
+export interface SpanEvent { name: string; time_us: number; attributes?: Record<string, unknown> }
+
+// A gateway request, a span or a score.
+export interface Row {
+  id: string;
+  kind: string;
+  at_us: number;
+  seen_us: number;
+  total_us: number;
+  first_byte_us: number;
+  overhead_us: number;
+  team: string;
+  key: string;
+  name?: string;
+  trace?: string;
+  parent?: string;
+  user?: string;
+  session?: string;
+  node?: string;
+  source?: string;
+  agent?: string;
+  rpc_method?: string;
+  client_ip?: string;
+  environment?: string;
+  release?: string;
+  project?: string;
+  prompt?: string;
+  prompt_version?: number;
+  model_asked: string;
+  provider: string;
+  model: string;
+  status: number;
+  code: string;
+  why: string;
+  chosen?: string;
+  attempts: number;
+  failures?: Failure[];
+  findings?: Finding[];
+  stream: boolean;
+  client_left: boolean;
+  input_tokens: number;
+  output_tokens: number;
+  cached_tokens: number;
+  cost_usd: string;
+  estimated_cost_usd?: string;
+  tags?: unknown;
+  metadata?: unknown;
+  details?: unknown;
+  links?: unknown;
+  events?: unknown;
+  input?: unknown;
+  output?: unknown;
+  cache_hit?: boolean;
+  cache_savings_usd?: string;
+  budget?: string;
+  cut?: boolean;
+  content_hidden?: boolean;
+  scores?: Row[];
+}
+
+// A trace, a session or a user, with totals over its records.
+export interface Totals extends Row { traces: number; span_count: number; errors: number }
+
+export interface Trace extends Totals { spans: Row[] }
