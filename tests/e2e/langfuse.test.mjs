@@ -260,4 +260,8 @@ test("an SDK's links lead to the dashboard", async () => {
   assert.equal(await target('traces/a%2Fb%0D%0A'), `${dashboard}/traces/a%2Fb%0D%0A?team=dev`);
   assert.equal(await target('datasets/sums/runs/1'), `${dashboard}/datasets/sums?team=dev`);
   assert.equal(await target('experiments/results?baseline=e1'), `${dashboard}/requests?q=kind%3Dspan+e1`);
+  for (const [kind, screen] of [['traces', 'traces'], ['spans', 'requests'], ['sessions', 'sessions']]) {
+    const phoenix = await fetch(`${url}/redirects/${kind}/a%2Fb%0D%0A`, { redirect: 'manual' });
+    assert.equal(phoenix.headers.get('location'), `${dashboard}/${screen}/a%2Fb%0D%0A`);
+  }
 });

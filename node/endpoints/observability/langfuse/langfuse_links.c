@@ -1,5 +1,5 @@
-/* Langfuse's SDKs build links to its web interface from their base URL, which is the gateway's. The
- * links are redirected to the dashboard, which authenticates the reader. */
+/* Clients of Langfuse and Phoenix build links to a web interface from their base URL, which is the
+ * gateway's. The links are redirected to the dashboard, which authenticates the reader. */
 #include "base/crypto.h"
 #include "node/pipeline/request/worker.h"
 #include "node/telemetry/formats/url_params.h"
@@ -38,6 +38,17 @@ static void link_base(struct buf *out, const char *admin_url, struct slice autho
                port);
 }
 
+static void link_redirect(struct exchange *e, struct buf *url)
+{
+    struct arena *a = exchange_arena(e);
+    struct headers h;
+
+    headers_init(&h, a);
+    headers_add_static(&h, SLICE("location"), arena_slice(a, buf_slice(url)));
+    buf_deinit(url);
+    exchange_reply(e, 302, NULL, SLICE(""), &h);
+}
+
 static void link_serve(struct exchange *e, struct req_worker *w)
 {
     const struct exchange_request *q = exchange_request(e);
@@ -46,7 +57,6 @@ static void link_serve(struct exchange *e, struct req_worker *w)
     const struct slice screen = link_segment(&path);
     const struct slice id = link_segment(&path);
     struct arena *a = exchange_arena(e);
-    struct headers h;
     struct buf url;
 
     buf_init(&url, LINK_BYTES_MAX);
@@ -62,10 +72,24 @@ static void link_serve(struct exchange *e, struct req_worker *w)
         buf_add_str(&url, "?team=");
         url_params_encode(percent_decode(a, team), &url);
     }
-    headers_init(&h, a);
-    headers_add_static(&h, SLICE("location"), arena_slice(a, buf_slice(&url)));
-    buf_deinit(&url);
-    exchange_reply(e, 302, NULL, SLICE(""), &h);
+    link_redirect(e, &url);
+}
+
+static void link_serve_phoenix(struct exchange *e, struct req_worker *w)
+{
+    const struct exchange_request *q = exchange_request(e);
+    const size_t prefix = strlen("/redirects/");
+    struct slice path = slice_of(q->path.p + prefix, q->path.n - prefix);
+    const struct slice kind = link_segment(&path);
+    const struct slice screen = slice_eq(kind, SLICE("spans")) ? SLICE("requests") : kind;
+    struct buf url;
+
+    buf_init(&url, LINK_BYTES_MAX);
+    link_base(&url, w->admin_url, q->authority);
+    buf_printf(&url, "/ui/#/%.*s/", SLICE_FMT(screen));
+    url_params_encode(percent_decode(exchange_arena(e), link_segment(&path)), &url);
+    link_redirect(e, &url);
 }
 
 const struct handler langfuse_link_handler = {.serve = link_serve, .shares_path = true};
+const struct handler phoenix_link_handler = {.serve = link_serve_phoenix, .shares_path = true};
