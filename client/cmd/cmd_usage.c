@@ -212,6 +212,23 @@ static int usage_read_head(const struct cli *cli, yyjson_val *root, struct usage
     return warning[0] != 0 ? cli_fail(CLI_OK, "warning: %s", warning) : CLI_OK;
 }
 
+/* Without a row the columns are unknown, so this prints the node's file for an empty period. */
+static int usage_show_empty_focus(struct cli *cli)
+{
+    struct http_call c = {.method = "GET",
+                          .path = "/admin/v1/usage?format=focus_csv&from=2000-01-01&to=2000-01-02"};
+    struct errmsg err = {{0}};
+    int rc;
+
+    rc = http_call(&cli->http, &c, &err);
+    rc = rc != 0 ? cli_fail_err(rc, &err) : c.status != 200 ? cli_fail_reply(cli, &c) : CLI_OK;
+    if (rc == CLI_OK) {
+        output_flush(&c.reply);
+    }
+    http_call_deinit(&c);
+    return rc;
+}
+
 /* One page after the other: neither side holds more than one. */
 static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *question)
 {
@@ -233,8 +250,12 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
                        : cli_get(cli, path.p, &doc);
         rc = rc == CLI_OK && first ? usage_read_head(cli, yyjson_doc_get_root(doc), by) : rc;
         if (rc == CLI_OK) {
-            yyjson_val *root = yyjson_doc_get_root(doc);
-            usage_show(cli, by, yyjson_obj_get(root, "rows"), first);
+            yyjson_val *root = yyjson_doc_get_root(doc), *rows = yyjson_obj_get(root, "rows");
+            if (first && yyjson_arr_size(rows) == 0 && usage_output_is(cli, "focus")) {
+                rc = usage_show_empty_focus(cli);
+            } else {
+                usage_show(cli, by, rows, first);
+            }
             (void)snprintf(next, sizeof next, "%s", cli_text(root, "next", ""));
             first = false;
         }

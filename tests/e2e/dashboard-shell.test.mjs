@@ -122,7 +122,7 @@ test('the shell and the shared components', { skip }, async (t) => {
       await tab.getByLabel('From', { exact: true }).fill('2026-03-01T00:00');
       await tab.getByLabel('To', { exact: true }).fill('2026-04-01T00:00');
       await p.press('Apply range');
-      await tab.getByRole('button', { name: `Period: Mar 1 – Mar 31, ${zone}` }).waitFor();
+      await tab.getByRole('button', { name: `Period: Mar 1 – Mar 31 ${zone.split('/')[1].replace('_', ' ')}` }).waitFor();
       assert.ok(decodeURIComponent(tab.url()).includes(`since=${since}`), tab.url());
     }
     await tab.getByRole('navigation').getByRole('link', { name: 'Traces' }).click();

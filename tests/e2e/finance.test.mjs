@@ -89,5 +89,7 @@ test('usage for finance', async (t) => {
       assert.ok(Date.parse(row.ChargePeriodStart) <= ended && began < Date.parse(row.ChargePeriodEnd));
       assert.match(dayIn(ZONE, Date.parse(row.BillingPeriodEnd)), /-01$/);
     }
+    const empty = await cluster.ctl('usage', '--filter', 'team=none', '-o', 'focus');
+    assert.equal(empty.out.trim(), Object.keys(rows[0]).join());
   });
 });

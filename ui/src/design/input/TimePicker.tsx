@@ -56,9 +56,14 @@ function Choices({ period, close }: { period: Period; close(): void }): JSX.Elem
 
 export function TimePicker({ period }: { period: Period }): JSX.Element {
   const city = period.zone.replace(/.*\//, '').replaceAll('_', ' ');
-  const children = <><span className="truncate">{period.label}</span><span className="muted small">{city}</span></>;
+  const children = (
+    <>
+      <span className="visually-hidden">Period:</span> <span className="truncate">{period.label}</span>{' '}
+      <span className="muted small" title={period.zone}>{city}</span>
+    </>
+  );
   return (
-    <Popover label="Period" button={{ icon: calendar, label: `Period: ${period.label}, ${period.zone}`, children }}>
+    <Popover label="Period" button={{ icon: calendar, children }}>
       {(close) => <Choices period={period} close={close} />}
     </Popover>
   );
