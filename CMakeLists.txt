@@ -97,6 +97,7 @@ set(Q_FOLDERS
     node/admin/describe
     node/secrets
     node/admin/alerts
+    node/admin/self
     node/admin/api
     node
     client)

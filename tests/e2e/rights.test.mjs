@@ -77,6 +77,20 @@ test('an API key cannot use the admin API, and needs permissions to read or writ
   for (const token of [viewer, lead]) assert.equal((await chat(token, 'x')).status, 401, 'and an admin token is no key');
 });
 
+test('with self-service, an API key is refused on every route that is not listed for it', async (t) => {
+  await cluster.admin('PUT', 'settings/self_service', { enabled: true });
+  t.after(() => cluster.admin('DELETE', 'settings/self_service'));
+  const reads = ['whoami', 'gateway', 'usage', 'query', 'query/fields', 'query/values', 'self', 'self/models'];
+  const listed = [...reads.map((where) => `GET ${where}`), 'POST query', 'POST logout', 'POST self/keys', 'DELETE self/keys/*',
+    'POST self/budget_requests', 'DELETE self/budget_requests/*'];
+  assert.deepEqual(CALLS.filter((c) => c.rest.includes('MAY_SELF')).map((c) => `${c.method} ${c.where}`).sort(), listed.toSorted());
+  assert.deepEqual(await walk(key, (call, status, text) => !/private|plain/.test(text)
+    && (call === 'GET self/models' || !text.includes('theirs')) // Routes belong to no team.
+    && (listed.includes(call) ? status < 500 && !text.includes('only use self-service') : status === 403)), []);
+  assert.equal((await ask(key, 'POST', 'apply?dry_run=true', { resources: [] })).status, 403);
+  assert.equal((await ask(key, 'POST', 'cluster')).status, 403, 'also with the method that version 0.1 accepts');
+});
+
 test('a viewer can read everything but snapshots and secrets, and can change nothing', async () => {
   const may = (call) => (call.startsWith('GET ') && call !== 'GET snapshot') || call === 'POST logout' || call === 'POST query';
   assert.deepEqual(await walk(viewer, (call, status) => (may(call) ? ![401, 403].includes(status) : status === 403)), []);

@@ -34,8 +34,7 @@ static void adjust_done(struct submit *s)
     call_answer(c, 200);
 }
 
-/* "+50usd", "-0.5", "1000": an amount in the unit of the budget. */
-static bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
+bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
 {
     struct slice unit = slice_str(unit_name(u));
     bool minus = slice_starts(text, SLICE("-"));

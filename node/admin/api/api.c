@@ -539,10 +539,10 @@ void api_on_request(struct exchange *e, void *arg)
     }
     who = auth_bearer(a, q, hash);
     if (who == AUTH_NOBODY && !login_is_path(q->path)) {
-        exchange_reply(e, 401, "application/json",
-                       SLICE("{\"error\":{\"code\":\"unauthorized\",\"message\":\"Send the admin "
-                             "token as a bearer token.\"}}\n"),
-                       NULL);
+        exchange_reply(
+            e, 401, "application/json",
+            SLICE("{\"error\":{\"code\":\"unauthorized\",\"message\":\"" AUTH_EXPECTED "\"}}\n"),
+            NULL);
         return;
     }
     c = call_new(a, e);
@@ -554,10 +554,12 @@ void api_on_request(struct exchange *e, void *arg)
     c->query = arena_slice(&c->arena, q->query);
     c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
     c->is_login = login_is_path(q->path);
-    c->is_verifying = !c->is_login && (who == AUTH_NAMED || who == AUTH_PERSON);
+    c->is_verifying = !c->is_login && who != AUTH_ADMIN;
     exchange_accept(e, &api_exchange_ops, c);
     if (c->is_verifying && who == AUTH_NAMED) {
         auth_verify(c);
+    } else if (c->is_verifying && who == AUTH_KEY) {
+        auth_verify_key(c, auth_token(q));
     } else if (c->is_verifying) {
         login_verify(c, auth_token(q));
     }

@@ -57,7 +57,7 @@ struct call {
     struct slice within;                /* The team that this call is restricted to; "" if none. */
     int64_t login_ms;                   /* When the person logged in; 0 for an admin token. */
     const struct person_claims *claims; /* Of that person's token. */
-    /* Who the caller is for self-service (../self/caller.h); NULL for an admin token. */
+    /* The caller, for self-service (../self/caller.h). NULL if that is off, or for a token. */
     struct self_caller *self;
     bool is_self; /* The role `self`: only MAY_SELF routes, and no content, as for an analyst. */
     struct subrequest *inner; /* playground.c: the request in flight to the gateway. */
@@ -175,6 +175,7 @@ void playground_try(struct call *c, struct slice name);
 
 /* auth.c */
 #define AUTH_TOKEN_BYTES 42 /* Includes the terminating NUL. */
+#define AUTH_EXPECTED    "Send the admin token as a bearer token."
 /* Generates a named token and its SHA-256. */
 void auth_token_make(char text[AUTH_TOKEN_BYTES], uint8_t hash[32]);
 /* Classifies the bearer token by its format and returns its SHA-256. */
@@ -184,6 +185,8 @@ enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
 struct slice auth_token(const struct exchange_request *q);
 /* Verifies the token, then calls api_go_on() or rejects the call. */
 void auth_verify(struct call *c);
+/* The same for a bearer token that may be an API key. */
+void auth_verify_key(struct call *c, struct slice token);
 void auth_whoami(struct call *c);
 /* login.c: validates a token of the OIDC issuer, then calls auth_verify() or rejects the call. */
 void login_verify(struct call *c, struct slice token);
@@ -266,6 +269,9 @@ void keys_post(struct call *c, struct slice rest);
 void budgets_status(struct call *c, struct slice name);
 void budgets_values(struct call *c, struct slice name);
 void budgets_history(struct call *c, struct slice name);
+struct self_budgets;
+void budgets_write_own(struct call *c, const struct self_budgets *own,
+                       struct jsonw *w); /* Raft loop. */
 /* drill.c */
 void drill_post(struct call *c, struct slice provider);
 /* routes.c */
@@ -299,6 +305,8 @@ void usage_get(struct call *c);
 void members_post(struct call *c, struct slice action);
 const char *members_wish_text(enum member_wish w);
 /* adjust.c */
+/* Parses "+50usd", "-0.5" or "1000" as an amount in the unit of a budget. */
+bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret);
 void adjust_post(struct call *c, struct slice name);
 void adjust_override(struct call *c, struct slice name);
 void adjust_resolve(struct call *c, struct slice name);

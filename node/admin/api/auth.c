@@ -1,14 +1,16 @@
 /* Authenticates admin calls by the token in this node's configuration, or by a named token
  * (raft/state/fsm_token.c). The worker checks only the format of a named token, and the Raft loop
  * looks it up while the body arrives. An unknown token is looked up again after a barrier, since
- * another node may have just created it. */
+ * another node may have just created it. If self-service is on, an API key is accepted too. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/crypto.h"
 #include "base/file/textfile.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/self/caller.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oidc.h"
 #include "node/gov/lease/learn.h"
@@ -18,6 +20,7 @@
 #define AUTH_PREFIX         "qt-"
 #define AUTH_SECRET_CHARS   32
 #define AUTH_CRC_CHARS      6
+#define AUTH_KEY_BYTES_MAX  1024
 
 _Static_assert(sizeof AUTH_PREFIX + AUTH_SECRET_CHARS + AUTH_CRC_CHARS == AUTH_TOKEN_BYTES,
                "what the header promises");
@@ -69,7 +72,10 @@ enum auth_who auth_bearer(const struct api *a, const struct exchange_request *q,
     if (auth_is_named_token(token)) {
         return AUTH_NAMED;
     }
-    return a->cfg.oidc != NULL && jwt_is_compact(token) ? AUTH_PERSON : AUTH_NOBODY;
+    if (a->cfg.oidc != NULL && jwt_is_compact(token)) {
+        return AUTH_PERSON;
+    }
+    return token.n <= AUTH_KEY_BYTES_MAX ? AUTH_KEY : AUTH_NOBODY; /* Imported keys are any text. */
 }
 
 /* --- named tokens --- */
@@ -135,6 +141,24 @@ static void auth_run(struct call *c)
     }
 }
 
+/* --- people --- */
+
+/* Completes c->self. Without self-service, someone who has no role is refused. */
+static void auth_accept_person(struct call *c, const struct view *view,
+                               const struct view_person *person)
+{
+    struct self_caller *self = c->self;
+
+    if (view != NULL && self_is_enabled(consensus_fsm(c->api->cfg.consensus), &c->arena, NULL)) {
+        self->user = person->name;
+        self->aliases = arena_dup(&c->arena, person->aliases, sizeof person->aliases);
+        self->n_aliases = person->n_aliases;
+    } else {
+        c->self = NULL;
+    }
+    auth_accept(c);
+}
+
 /* The view knows all names of a person. It may lag, so the state is asked too. */
 static void auth_run_person(struct call *c)
 {
@@ -143,6 +167,10 @@ static void auth_run_person(struct call *c)
     struct view_person person = {.name = c->who};
     int64_t ends_ms = c->login_ms + LOGIN_MS_MAX;
 
+    if (c->is_self && (view == NULL || !self_is_enabled(f, &c->arena, NULL))) {
+        call_error(c, 401, "unauthorized", "The login was rejected: %s.", c->self->refusal);
+        return;
+    }
     if (view != NULL) {
         view_person(view, c->claims, &c->arena, &person);
     }
@@ -154,13 +182,71 @@ static void auth_run_person(struct call *c)
         ends_ms <= fsm_token_logout_ms(f, c->claims->name)) {
         call_error(c, 401, "token_expired", "This session has ended. Log in again.");
     } else {
-        auth_accept(c);
+        auth_accept_person(c, view, &person);
     }
 }
 
 void auth_verify(struct call *c)
 {
     call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
+}
+
+/* --- API keys --- */
+
+struct auth_key { /* In the call's arena. */
+    char *secret;
+    struct slice client_ip;
+};
+
+static bool auth_allows_address(const struct view *view, const struct self_caller *self,
+                                struct slice text)
+{
+    const struct ip_ranges *allowed = &view_key_find(view, self->key)->spec.allowed_ips;
+    struct ip address;
+
+    return allowed->n == 0 || (ip_parse(text, &address) && ip_ranges_contain(allowed, &address));
+}
+
+static void auth_run_key(struct call *c)
+{
+    const struct auth_key *sent = (const struct auth_key *)(void *)c->ops;
+    const struct self_world w = {consensus_fsm(c->api->cfg.consensus), gov_newest(c->api->cfg.gov),
+                                 clock_wall_ms(clock_system()), &c->arena};
+    struct self_caller self;
+    const struct view_key *key;
+    const enum key_verdict v =
+        w.view != NULL ? self_caller_of_key(&w, slice_str(sent->secret), &self, &key) : KEY_UNKNOWN;
+
+    mem_wipe(sent->secret, strlen(sent->secret));
+    c->ops = NULL;
+    if (v == KEY_MALFORMED || v == KEY_UNKNOWN) {
+        call_error(c, 401, "unauthorized", AUTH_EXPECTED);
+    } else if (!self_is_enabled(w.fsm, w.arena, NULL)) {
+        call_error(c, 401, "unauthorized",
+                   "This is an API key, and self-service is turned off. " AUTH_EXPECTED);
+    } else if (v != KEY_OK) {
+        call_error(c, 401, "unauthorized", "This API key %s.",
+                   v == KEY_EXPIRED ? "has expired" : "has been revoked or disabled");
+    } else if (!auth_allows_address(w.view, &self, sent->client_ip)) {
+        call_error(c, 403, "ip_not_allowed", "This key may not be used from the address %.*s.",
+                   SLICE_FMT(sent->client_ip));
+    } else {
+        c->who = slice_str(arena_printf(&c->arena, "key %.*s", SLICE_FMT(key->id)));
+        c->self = arena_dup(&c->arena, &self, sizeof self);
+        auth_accept(c);
+    }
+}
+
+void auth_verify_key(struct call *c, struct slice token)
+{
+    struct auth_key *sent = arena_alloc(&c->arena, sizeof *sent);
+
+    sent->secret = arena_strdup(&c->arena, token);
+    sent->client_ip = arena_slice(&c->arena, exchange_request(c->exchange)->client_ip);
+    c->ops = (struct cmd_resource_op *)(void *)sent;
+    c->role = TOKEN_ANALYST;
+    c->is_self = true;
+    call_to_raft(c, auth_run_key, false);
 }
 
 void auth_whoami(struct call *c)
@@ -170,7 +256,10 @@ void auth_whoami(struct call *c)
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_kslice(&w, "name", c->who);
-    jsonw_kstr(&w, "role", fsm_token_role_name(c->role));
+    jsonw_kstr(&w, "role", c->is_self ? "self" : fsm_token_role_name(c->role));
+    if (c->self != NULL) {
+        jsonw_kbool(&w, "self_service", true);
+    }
     if (c->n_teams > 0) {
         jsonw_kslice(&w, "team", c->team);
         jsonw_key(&w, "teams");

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/self/entitlements.h"
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
@@ -335,6 +336,52 @@ static void budget_run_statuses(struct call *c)
     page_end(&page, &r.w);
     jsonw_obj_end(&r.w);
     budget_report_end(&r);
+}
+
+/* --- self-service --- */
+
+static void budget_own_json(struct budget_report *r, const struct self_budget *b, struct jsonw *w)
+{
+    const struct spec_budget *spec = &b->spec;
+    char window[WINDOW_TEXT_BYTES];
+    struct account_view a;
+    const bool has_account = fsm_account_by_budget(r->fsm, b->name, &a) == 0;
+
+    if (!has_account) {
+        a = (struct account_view){.unit = spec->unit, .limit = spec->limit};
+    } else if (!a.live && a.override_until_ms == 0) {
+        a.limit = spec->limit; /* An idle account gets a new limit only when it is used again. */
+    }
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", b->name);
+    jsonw_kbool(w, "shared", b->value.n + spec->match.user.n + spec->match.key.n == 0);
+    jsonw_kstr(w, "unit", unit_name(spec->unit));
+    jsonw_kstr(w, "mode", spec_mode_name(spec->mode));
+    jsonw_kstr(w, "window", window_text(spec->window.every, spec->window.rolling_ms, window));
+    budget_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
+    budget_time(w, "changed_at", budget_changed_ms(r, b->name));
+    jsonw_kbool(w, "refusing", has_account && budget_is_refusing(r, &a));
+    if (b->shows_amounts) {
+        budget_amount(w, "limit", a.limit, a.unit);
+        budget_amount(w, "spent", a.posted, a.unit);
+        budget_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
+        jsonw_ku64(w, "used_percent", budget_percent(&a));
+    }
+    jsonw_obj_end(w);
+}
+
+void budgets_write_own(struct call *c, const struct self_budgets *own, struct jsonw *w)
+{
+    struct budget_report r;
+
+    budget_report_begin(&r, c);
+    jsonw_arr(w);
+    for (size_t i = 0; i < own->n; i++) {
+        budget_own_json(&r, &own->v[i], w);
+    }
+    jsonw_arr_end(w);
+    strmap_deinit(&r.left);
+    strmap_deinit(&r.changed);
 }
 
 /* --- history --- */

@@ -11,7 +11,8 @@ enum {
     MAY_RUN = 1 << TOKEN_OPERATOR,
     MAY_CONTENT = 1 << TOKEN_READ | MAY_RUN,
     MAY_READ = 1 << TOKEN_ANALYST | MAY_CONTENT,
-    MAY_TEAM = 1 << TOKEN_TEAM
+    MAY_TEAM = 1 << TOKEN_TEAM,
+    MAY_SELF = 1 << TOKEN_ROLE_N_
 };
 
 static void dispatch_describe(struct call *c)
@@ -89,6 +90,9 @@ static bool dispatch_allows(struct call *c, const struct dispatch_row *row)
         row->plain == resources_apply && slice_eq(call_param(c, "dry_run"), SLICE("true"));
     unsigned who = MAY_ADMIN | row->who | (checks ? MAY_READ : 0);
 
+    if (c->is_self) {
+        return (row->who & MAY_SELF) != 0;
+    }
     if (c->role != TOKEN_TEAM && (who & 1u << c->role) != 0) {
         return true;
     }
@@ -104,6 +108,10 @@ static void dispatch_forbid(struct call *c)
                                                  : "read";
     struct slice team = c->role == TOKEN_OPERATOR ? SLICE("") : c->team;
 
+    if (c->is_self) {
+        call_refuse(c, 403, "forbidden", "%.*s may only use self-service.", SLICE_FMT(c->who));
+        return;
+    }
     call_refuse(c, 403, "forbidden", "%s%.*s may only %s%.*s.",
                 c->login_ms > 0 ? "" : "The admin token ", SLICE_FMT(c->who), may, SLICE_FMT(team));
 }

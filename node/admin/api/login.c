@@ -10,6 +10,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/self/caller.h"
 #include "node/auth/oidc.h"
 
 #define LOGIN_REFRESH_PLACE SLICE("oidc refresh token")
@@ -71,11 +72,21 @@ static int login_rights(struct login *l, const struct oidc_user *who, struct err
     if (cfg->team_admin_prefix != NULL) {
         login_teams(l, who, slice_str(cfg->team_admin_prefix));
     }
-    if (c->role == TOKEN_TEAM && c->team.n == 0) {
-        errmsg_set(err, "%.*s is in no group that has access%s%s", SLICE_FMT(c->who),
-                   l->team.n > 0 ? " to that team" : "", oidc_groups_hint(who));
+    c->self = arena_alloc(&c->arena, sizeof *c->self);
+    *c->self = (struct self_caller){
+        .groups = who->groups.v, .n_groups = who->groups.n, .key = SLICE(""), .team = SLICE("")};
+    if (c->role != TOKEN_TEAM || c->team.n > 0) {
+        return 0;
+    }
+    errmsg_set(err, "%.*s is in no group that has access%s%s", SLICE_FMT(c->who),
+               l->team.n > 0 ? " to that team" : "", oidc_groups_hint(who));
+    if (c->n_teams > 0) {
         return Q_EPERM;
     }
+    /* Only the Raft loop knows whether self-service is on. */
+    c->self->refusal = arena_strdup(&c->arena, slice_str(err->text));
+    c->role = TOKEN_ANALYST;
+    c->is_self = true;
     return 0;
 }
 

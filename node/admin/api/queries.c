@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/admin/self/scope.h"
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/output.h"
@@ -41,6 +42,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
         return;
     }
     r.input = r.why = r.events = r.links = r.failures = r.findings = r.details = SLICE("");
+    r.client_ip = c->is_self ? SLICE("") : r.client_ip; /* Others may hold the same key. */
     r.output = is_figure ? r.output : SLICE("");
     r.meta = r.kind == ROW_REQUEST && r.source.n == 0 && (r.flags & PAIRING_JOINED) == 0
                  ? r.meta
@@ -68,21 +70,31 @@ static bool queries_read_content(const struct statement *s)
     return (tags & hidden) != 0;
 }
 
-/* Refuses the query in c->out if an analyst may not run it. */
+/* Refuses the query in c->out if an analyst may not run it. For self-service, it also restricts the
+ * query to the caller's own requests. */
 static bool queries_allow_analyst(struct call *c)
 {
-    const struct slice json = c->out.n > 0 ? buf_slice(&c->out) : SLICE("{}");
     struct errmsg err = {{0}};
+    int rv = c->is_self ? self_scope_apply(c->self, &c->out, &err) : 0;
+    bool is_in_scope = true, allows = false;
     struct statement s;
-    int rv = statement_read(&s, json, (uint64_t)clock_wall_ms(clock_system()) * 1000, &err);
-    const bool allows = rv == 0 && !queries_read_content(&s);
 
-    statement_end(&s);
+    if (rv == 0) {
+        rv = statement_read(&s, c->out.n > 0 ? buf_slice(&c->out) : SLICE("{}"),
+                            (uint64_t)clock_wall_ms(clock_system()) * 1000, &err);
+        is_in_scope = rv != 0 || !c->is_self || self_scope_allows(&s);
+        allows = rv == 0 && is_in_scope && !queries_read_content(&s);
+        statement_end(&s);
+    }
     if (!allows) {
         buf_clear(&c->out);
     }
     if (rv != 0) {
         call_refuse(c, 400, "invalid_request", "%s", err.text);
+    } else if (!is_in_scope) {
+        call_refuse(c, 403, "forbidden",
+                    "%.*s may only query `requests`, without traces, scores and client addresses.",
+                    SLICE_FMT(c->who));
     } else if (!allows) {
         call_refuse(c, 403, "forbidden",
                     "%.*s may not query recorded content, messages or the metadata of spans.",

@@ -98,15 +98,15 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
 }
 
 /* Some key permissions reach beyond the team: shared prompts, the organization's amounts, a group's
- * logins, and provider keys outside any budget. A team admin can only revoke or delete such a
- * key. */
+ * logins, provider keys outside any budget, and acting as a person. A team admin can only revoke or
+ * delete such a key. */
 static bool subtree_may_write(const struct call *c, const struct spec *s)
 {
     const struct spec_key *k = &s->key;
 
     return subtree_may_replace(c, s) &&
            (s->kind != KIND_KEY ||
-            (!k->can_prompts && !k->see_amounts && k->oidc_group.n == 0 &&
+            (!k->can_prompts && !k->see_amounts && k->oidc_group.n == 0 && k->personal.key.n == 0 &&
              k->byok == SPEC_BYOK_REFUSE && subtree_may_name(c, KIND_USER, k->user)));
 }
 
@@ -154,6 +154,14 @@ bool subtree_may_touch(struct call *c, enum kind k, struct slice name)
     return true;
 }
 
+bool subtree_may_raise(const struct call *c, struct slice name)
+{
+    struct resource r;
+
+    return subtree_find(c, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &r) &&
+           subtree_test(c, &r, subtree_may_replace);
+}
+
 /* A budget created under a deleted budget's name inherits its account, whichever team had it. */
 static bool subtree_inherits(const struct call *c, const struct cmd_resource_op *op)
 {
@@ -166,7 +174,7 @@ static bool subtree_inherits(const struct call *c, const struct cmd_resource_op 
 
 bool subtree_may_change(struct call *c)
 {
-    for (size_t i = 0; i < c->n_ops && c->within.n > 0; i++) {
+    for (size_t i = 0; i < c->n_ops && c->within.n > 0 && !c->is_own_change; i++) {
         struct cmd_resource_op *op = &c->ops[i];
         struct resource old, next = {.kind = op->kind, .name = op->name, .spec = op->spec};
         int64_t checked = subtree_find(c, op->kind, op->name, &old) ? (int64_t)old.revision : 0;

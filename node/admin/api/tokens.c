@@ -77,27 +77,42 @@ static struct token_edit *token_edit_of(struct call *c)
     return (struct token_edit *)(void *)c->ops;
 }
 
+static void token_answer_ended(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->wanted);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
 static void token_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
     const struct token_edit *e = token_edit_of(c);
-    bool ends = e->is_delete || e->role == TOKEN_LOGOUT;
     struct jsonw w;
 
     if (s->result.status != 0) {
         call_result(c, &s->result);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    if (ends) {
-        jsonw_kslice(&w, "name", e->name);
+    c->wanted = e->name;
+    /* Personal keys go only after the sessions, so that the person cannot create another one. */
+    if (e->is_delete && e->role == TOKEN_LOGOUT) {
+        buf_clear(&c->cmd);
+        self_keys_end(c, e->name, token_answer_ended);
+    } else if (e->is_delete || e->role == TOKEN_LOGOUT) {
+        token_answer_ended(c);
     } else {
+        jsonw_init(&w, &c->out);
+        jsonw_obj(&w);
         token_members(&w, e->name, e->role, e->team, e->expires_ms);
         jsonw_kstr(&w, "secret", c->key_text);
+        jsonw_obj_end(&w);
+        call_answer(c, 201);
     }
-    jsonw_obj_end(&w);
-    call_answer(c, ends ? 200 : 201);
 }
 
 static void token_run(struct call *c)
@@ -252,7 +267,9 @@ void tokens_log_out(struct call *c)
 {
     if (c->login_ms == 0) {
         call_refuse(c, 400, "invalid_request",
-                    "An admin token cannot log out. Revoke it with DELETE tokens/NAME.");
+                    c->is_self
+                        ? "An API key has no session to end."
+                        : "An admin token cannot log out. Revoke it with DELETE tokens/NAME.");
     } else {
         tokens_end_until(c, c->who, c->login_ms, false);
     }

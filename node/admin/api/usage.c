@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/self/scope.h"
 #include "node/admin/usage/focus.h"
 #include "node/admin/usage/period.h"
 #include "node/admin/usage/usage_csv.h"
@@ -49,7 +50,7 @@ struct usage_by {
     struct slice wanted; /* Of a filter. */
 };
 struct usage_query {
-    struct usage_by by[FOCUS_VALUES], filter[USAGE_FILTER_MAX + 1]; /* And a team admin's team. */
+    struct usage_by by[FOCUS_VALUES], filter[USAGE_FILTER_MAX + SELF_SCOPE_TERMS];
     size_t n_by, n_filter;
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
@@ -568,15 +569,17 @@ void usage_get(struct call *c)
 {
     struct usage_query *q = arena_zalloc(&c->arena, sizeof *q);
     const char *wrong = usage_parse(c, q);
+    struct spec_kv scope[SELF_SCOPE_TERMS] = {{SLICE("team"), c->within}};
+    const size_t n_scope = c->is_self ? self_scope_terms(c->self, scope) : c->within.n > 0;
     const struct usage_found *kept = NULL;
 
     if (wrong != NULL) {
         call_refuse(c, 400, "invalid_request", "%s", wrong);
         return;
     }
-    if (c->within.n > 0) {
-        (void)usage_parse_field(SLICE("team"), &q->filter[q->n_filter]);
-        q->filter[q->n_filter++].wanted = c->within;
+    for (size_t i = 0; i < n_scope; i++) {
+        (void)usage_parse_field(scope[i].key, &q->filter[q->n_filter]);
+        q->filter[q->n_filter++].wanted = scope[i].value;
     }
     if (!usage_question(q, &c->arena)) {
         call_refuse(c, 400, "invalid_request", "The parameters are too long.");

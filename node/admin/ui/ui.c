@@ -52,8 +52,17 @@ static void ui_send(struct exchange *e, const struct ui_file *f)
 
 bool ui_serve(struct exchange *e)
 {
-    const struct ui_file *f = ui_find(exchange_request(e)->path);
+    const struct exchange_request *q = exchange_request(e);
+    const struct ui_file *f = ui_find(q->path);
+    struct headers h;
 
+    if (f == NULL && (slice_eq(q->path, SLICE("/")) || slice_eq(q->path, SLICE("/ui"))) &&
+        (slice_eq(q->method, SLICE("GET")) || slice_eq(q->method, SLICE("HEAD")))) {
+        headers_init(&h, exchange_arena(e));
+        headers_add_str(&h, "location", "/ui/");
+        exchange_reply(e, 302, "text/plain", SLICE("The dashboard is at /ui/.\n"), &h);
+        return true;
+    }
     if (f != NULL) {
         ui_send(e, f);
     }

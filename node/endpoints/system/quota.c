@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "node/gov/view/view_personal.h"
 
 #define QUOTA_BYTES_MAX (1u << 20)
 
@@ -15,14 +16,6 @@ struct quota_request {
     struct gov_quota *pending; /* The lookup on the raft loop, or NULL. */
     bool truncated;            /* More budgets apply than can be listed. */
 };
-
-static bool quota_is_own(const struct view_key *k, const struct spec_match *m)
-{
-    struct slice user = k->user.n > 0 ? k->user : k->spec.pin_user;
-
-    return k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
-           (m->user.n > 0 && slice_eq(m->user, user));
-}
 
 static void quota_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
 {
@@ -61,7 +54,7 @@ static void quota_budget(struct jsonw *w, const struct view_key *k, const struct
     if (b->tool_allowance > 0) {
         jsonw_kbool(w, "hosted_tools", true);
     }
-    if (l->known && quota_is_own(k, &b->match)) {
+    if (l->known && view_personal_sees(k, view_personal_user(k), &b->match)) {
         quota_amount(w, "limit", l->limit, b->unit);
         quota_amount(w, "remaining", i128_max(0, l->left), b->unit);
     } else {

@@ -16,6 +16,7 @@ q_library(node_gov_view
           view_pass.c
           view_path.c
           view_permits.c
+          view_personal.c
           view_prices.c
           view_profile.c
           view_route.c

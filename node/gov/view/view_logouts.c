@@ -129,15 +129,28 @@ static struct slice logouts_address(const struct person_claims *c, const struct 
                                                             : c->login;
 }
 
-static void logouts_gather_aliases(const struct view_table *t, const struct person_claims *c,
-                                   struct arena *a, struct view_person *p)
+static void logouts_add_known(const struct view_table *t, struct arena *a, struct view_person *p)
 {
-    const struct slice own[CMD_PERSON_ALIASES] = {c->name, c->subject_name, c->login};
     const struct logouts_alias *known = logouts_get(t, LOGOUTS_ALIASES, p->name);
 
     for (; known != NULL && p->n_aliases < VIEW_ALIASES_MAX; known = known->next) {
         (void)logouts_add_alias(p, known->name, a);
     }
+}
+
+void view_person_named(const struct view *v, struct slice name, struct arena *a,
+                       struct view_person *ret)
+{
+    *ret = (struct view_person){.name = arena_slice(a, name)};
+    logouts_add_known(v->logouts, a, ret);
+}
+
+static void logouts_gather_aliases(const struct view_table *t, const struct person_claims *c,
+                                   struct arena *a, struct view_person *p)
+{
+    const struct slice own[CMD_PERSON_ALIASES] = {c->name, c->subject_name, c->login};
+
+    logouts_add_known(t, a, p);
     for (size_t i = 0; i < CMD_PERSON_ALIASES; i++) {
         bool is_news = logouts_add_alias(p, own[i], a) && p->n_aliases <= VIEW_ALIASES_MAX &&
                        logouts_get(t, LOGOUTS_ALIAS, own[i]) == NULL;

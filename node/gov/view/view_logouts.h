@@ -21,5 +21,8 @@ struct view_person {
 /* The texts of @ret are in @claims or in @a. */
 void view_person(const struct view *v, const struct person_claims *claims, struct arena *a,
                  struct view_person *ret);
+/* The same for a person who is known only by @name. It sets the name and the aliases. */
+void view_person_named(const struct view *v, struct slice name, struct arena *a,
+                       struct view_person *ret);
 
 #endif /* NODE_GOV_VIEW_LOGOUTS_H_ */

@@ -9,6 +9,8 @@
 #include "base/metrics.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oauth/access.h"
+#include "node/gov/view/view_logouts.h"
+#include "node/gov/view/view_personal.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/signed_url.h"
 
@@ -123,6 +125,27 @@ static enum key_verdict req_key_check(struct req *r, struct presented *p)
         p->vendors[i] = p->vendors[i] && (v == KEY_UNKNOWN || v == KEY_MALFORMED);
     }
     return v;
+}
+
+/* A personal key is replaced with the key that it stands for, like a JWT. */
+static enum key_verdict req_key_personal(struct req *r)
+{
+    const struct view_key *personal = r->caller.key;
+    enum key_verdict v;
+    struct view_person person;
+
+    r->caller.key = NULL;
+    v = view_personal_source(r->view, personal, loop_wall_ms(r->worker->loop), &r->caller.key);
+    if (v != KEY_OK) {
+        return v;
+    }
+    view_person_named(r->view, personal->spec.personal.user, r->arena, &person);
+    r->caller.subject = person.name;
+    if (personal->spec.personal.group.n > 0) {
+        r->caller.attribution.aliases = arena_dup(r->arena, person.aliases, sizeof person.aliases);
+        r->caller.attribution.n_aliases = person.n_aliases;
+    }
+    return KEY_OK;
 }
 
 /* Recognizes the placeholder that an SDK sends when it was given no key. */
@@ -261,6 +284,9 @@ static enum step_result req_auth(struct req *r)
         return req_fail(r, 401, "invalid_api_key", "Two different API keys were sent; send one.");
     }
     v = req_key_check(r, &p);
+    if (v == KEY_OK && r->caller.key->spec.personal.key.n > 0) {
+        v = req_key_personal(r);
+    }
     if (v != KEY_OK) {
         enum step_result next = req_auth_other(r, &p, v);
         if (next != STEP_NEXT) {

@@ -1,6 +1,7 @@
 q_test(raft_audit SOURCES test_audit.c kit.c LINKS raft_core)
 q_test(raft_authored SOURCES test_authored.c kit.c LINKS raft_core)
 q_test(raft_budget SOURCES test_budget.c kit.c LINKS raft_core)
+q_test(raft_budget_request SOURCES test_budget_request.c kit.c LINKS raft_core)
 q_test(raft_cmd SOURCES test_cmd.c LINKS raft_core)
 q_test(raft_cmd_largest SOURCES test_cmd_largest.c LINKS raft_core)
 q_test(raft_condition SOURCES test_condition.c kit.c LINKS raft_core)

@@ -1,0 +1,126 @@
+#include "node/admin/self/caller.h"
+
+#include "node/gov/view/view_logouts.h"
+#include "raft/state/fsm_person.h"
+
+bool self_is_enabled(const struct fsm *f, struct arena *a, struct spec_setting *ret)
+{
+    struct errmsg err = {{0}};
+    struct resource r;
+    struct spec s;
+
+    if (!fsm_get(f, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &r) ||
+        spec_parse(KIND_SETTING, r.name, r.spec, a, &s, &err) != 0) {
+        return false;
+    }
+    if (ret != NULL) {
+        *ret = s.setting;
+    }
+    return s.setting.enabled;
+}
+
+static void caller_describe(const struct self_world *w, const struct view_key *presented,
+                            const struct view_key *key, struct self_caller *ret)
+{
+    struct view_person person;
+
+    ret->key = arena_slice(w->arena, key->id);
+    ret->team = arena_slice(w->arena, key->spec.team);
+    ret->is_personal = presented != key;
+    ret->user = arena_slice(w->arena, ret->is_personal ? presented->spec.personal.user
+                                                       : view_personal_user(key));
+    view_personal_tie(key->spec.mac, ret->tie);
+    if (ret->is_personal && key->spec.oidc_group.n > 0) {
+        view_person_named(w->view, ret->user, w->arena, &person);
+        ret->aliases = arena_dup(w->arena, person.aliases, sizeof person.aliases);
+        ret->n_aliases = person.n_aliases;
+    }
+}
+
+enum key_verdict self_caller_of_key(const struct self_world *w, struct slice secret,
+                                    struct self_caller *ret, const struct view_key **ret_key)
+{
+    struct key_memo *memo = key_memo_new();
+    const struct view_key *key = NULL, *again;
+    enum key_verdict v = view_key_check(w->view, memo, secret, w->now_ms, &key);
+
+    *ret = (struct self_caller){.is_personal = false};
+    *ret_key = key;
+    if (v == KEY_OK && key->child != NULL) {
+        v = KEY_UNKNOWN;
+    }
+    if (v == KEY_OK) { /* An old secret is one that will be revoked when the overlap ends. */
+        ret->has_old_secret =
+            view_key_check(w->view, memo, secret, key->spec.old_until_ms, &again) == KEY_REVOKED;
+    }
+    key_memo_free(memo);
+    if (v == KEY_OK && key->spec.personal.key.n > 0) {
+        v = view_personal_source(w->view, *ret_key, w->now_ms, &key);
+    }
+    if (v == KEY_OK) {
+        caller_describe(w, *ret_key, key, ret);
+    }
+    return v;
+}
+
+struct slice self_person_of(const struct self_world *w, struct slice name)
+{
+    for (struct person_record r = {0}; fsm_person_next(w->fsm, &r);) {
+        if (!r.is_link && slice_eq(r.name, name)) {
+            return arena_slice(w->arena, r.person);
+        }
+    }
+    return name;
+}
+
+static void caller_add_key(struct self_keys *keys, const struct view_key *key)
+{
+    for (size_t i = 0; i < keys->n; i++) {
+        if (slice_eq(keys->v[i]->id, key->id)) {
+            return;
+        }
+    }
+    if (keys->n < SELF_KEYS_MAX) {
+        keys->v[keys->n++] = key;
+    }
+}
+
+/* The gateway picks one key in each team, so each group only suggests a team. */
+static void caller_add_group_keys(const struct self_world *w, const struct self_caller *who,
+                                  struct self_keys *ret)
+{
+    for (size_t i = 0; i < who->n_groups; i++) {
+        struct view_groups one = {.groups = &who->groups[i], .n = 1, .team = SLICE("")};
+        struct view_groups all = {.groups = who->groups, .n = who->n_groups};
+        const struct view_key *key;
+
+        if (view_key_of_groups(w->view, &one, w->now_ms, &key) == KEY_OK) {
+            all.team = key->spec.team;
+            (void)view_key_of_groups(w->view, &all, w->now_ms, &key);
+            caller_add_key(ret, key);
+        }
+    }
+}
+
+void self_caller_keys(const struct self_world *w, const struct self_caller *who,
+                      struct self_keys *ret)
+{
+    const struct view_key *key;
+    struct slice id = SLICE("");
+
+    ret->n = 0;
+    if (who->key.n > 0) {
+        if (view_key_of_id(w->view, who->key, w->now_ms, &key) == KEY_OK &&
+            slice_eq(key->spec.team, who->team)) {
+            caller_add_key(ret, key);
+        }
+        return;
+    }
+    caller_add_group_keys(w, who, ret);
+    while (ret->n < SELF_KEYS_MAX &&
+           fsm_referrer_next(w->fsm, KIND_USER, who->user, KIND_KEY, &id)) {
+        if (view_key_of_id(w->view, id, w->now_ms, &key) == KEY_OK) {
+            caller_add_key(ret, key);
+        }
+    }
+}

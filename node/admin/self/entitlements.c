@@ -1,0 +1,179 @@
+#include "node/admin/self/entitlements.h"
+
+/* --- budgets --- */
+
+struct budget_search {
+    const struct self_world *world;
+    const struct self_caller *who;
+    const struct view_key *key;
+    struct self_budgets *found;
+};
+
+static void budgets_add(const struct budget_search *s, struct self_budget b, bool is_own_share)
+{
+    struct self_budgets *found = s->found;
+
+    /* Without a key, a budget of a model or a provider is not the person's business. */
+    if (s->key->id.n == 0 && b.spec.match.user.n == 0 && !is_own_share) {
+        return;
+    }
+    b.team = s->key->spec.team;
+    b.shows_amounts = is_own_share || view_personal_sees(s->key, s->who->user, &b.spec.match);
+    for (size_t i = 0; i < s->who->n_aliases; i++) {
+        b.shows_amounts = b.shows_amounts || slice_eq(b.spec.match.user, s->who->aliases[i]);
+    }
+    for (size_t i = 0; i < found->n; i++) {
+        if (slice_eq(found->v[i].name, b.name)) {
+            found->v[i].shows_amounts = found->v[i].shows_amounts || b.shows_amounts;
+            return;
+        }
+    }
+    if (found->n < SELF_BUDGETS_MAX) {
+        found->v[found->n++] = b;
+    }
+}
+
+static bool budgets_read(const struct self_world *w, struct slice name, struct spec_budget *ret)
+{
+    struct errmsg err = {{0}};
+    struct resource r;
+    struct spec s;
+
+    if (!fsm_get(w->fsm, KIND_BUDGET, name, &r) ||
+        spec_parse(KIND_BUDGET, name, r.spec, w->arena, &s, &err) != 0) {
+        return false;
+    }
+    *ret = s.budget;
+    return true;
+}
+
+/* The value that a child of a budget with `each` is for. */
+static struct slice budgets_value(const struct self_world *w, const struct spec_budget *child)
+{
+    const struct spec_match *m = &child->match;
+    struct spec_budget parent;
+
+    if (!budgets_read(w, child->of, &parent)) {
+        return SLICE("");
+    }
+    for (size_t i = 0; i < m->n_tags && slice_starts(parent.each, SLICE("tag.")); i++) {
+        if (slice_eq(m->tags[i].key, slice_of(parent.each.p + 4, parent.each.n - 4))) {
+            return m->tags[i].value;
+        }
+    }
+    return slice_eq(parent.each, SLICE("user"))  ? m->user
+           : slice_eq(parent.each, SLICE("key")) ? m->key
+                                                 : m->session;
+}
+
+static void budgets_of_key(const struct budget_search *s)
+{
+    const struct self_world *w = s->world;
+    const struct view_facts facts = {.user = s->who->user,
+                                     .session = s->key->spec.pin_session,
+                                     .tags = s->key->spec.pin_tags,
+                                     .n_tags = s->key->spec.n_pin_tags,
+                                     .aliases = s->who->aliases,
+                                     .n_aliases = s->who->n_aliases};
+    struct view_each idle[VIEW_EACH_MAX];
+    const size_t n_idle = view_each_lacking(w->view, s->key, &facts, idle);
+    struct view_path path;
+
+    (void)view_budgets_of(w->view, s->key, &facts, &path);
+    for (size_t i = 0; i < path.n; i++) {
+        const struct view_budget *v = path.budgets[i];
+        struct self_budget b = {v->name, v->name, SLICE(""), .spec = v->spec};
+
+        if (v->spec.of.n > 0) {
+            b.parent = v->spec.of;
+            b.value = budgets_value(w, &v->spec);
+        }
+        budgets_add(s, b, false);
+    }
+    for (size_t i = 0; i < n_idle; i++) { /* They have no budget of their own at the moment. */
+        struct self_budget b = {.name = fsm_each_name(w->arena, idle[i].name, idle[i].value),
+                                .parent = idle[i].name,
+                                .value = idle[i].value};
+
+        if (idle[i].kind == KIND_BUDGET && budgets_read(w, b.parent, &b.spec)) {
+            budgets_add(
+                s, b, slice_eq(b.spec.each, SLICE("user")) || slice_eq(b.spec.each, SLICE("key")));
+        }
+    }
+}
+
+struct self_budgets *self_budgets_find(const struct self_world *w, const struct self_caller *who)
+{
+    const struct view_key none = {
+        .id = SLICE(""), .user = SLICE(""), .spec = {.team = SLICE(""), .pin_session = SLICE("")}};
+    struct budget_search s = {w, who, &none, arena_zalloc(w->arena, sizeof *s.found)};
+    struct self_keys keys;
+
+    self_caller_keys(w, who, &keys);
+    if (keys.n == 0 && who->key.n == 0) {
+        budgets_of_key(&s);
+    }
+    for (size_t i = 0; i < keys.n; i++) {
+        s.key = keys.v[i];
+        budgets_of_key(&s);
+    }
+    return s.found;
+}
+
+/* --- models --- */
+
+struct model_listing {
+    const struct self_world *world;
+    struct self_keys keys;
+    struct jsonw *out;
+};
+
+static void models_write_price(struct jsonw *out, const char *key, int64_t pusd)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (pusd >= 0) { /* Picodollars for a token are microdollars for a million. */
+        jsonw_kstr(out, key, amount_text(pusd, 6, text));
+    }
+}
+
+static bool models_write_one(void *arg, struct slice id, struct slice owner)
+{
+    const struct model_listing *l = arg;
+    const bool is_route = view_route_find(l->world->view, id) != NULL;
+    const struct spec_model *m = NULL;
+    bool is_allowed = false;
+
+    for (size_t i = 0; i < l->keys.n && !is_allowed; i++) {
+        is_allowed = view_key_allows_model(l->keys.v[i], id);
+    }
+    if (!is_allowed) {
+        return true;
+    }
+    if (!is_route && owner.n < id.n) {
+        m = view_model_find(l->world->view, owner, slice_of(id.p + owner.n + 1, id.n - owner.n - 1),
+                            l->world->now_ms);
+    }
+    jsonw_obj(l->out);
+    jsonw_kslice(l->out, "id", id);
+    jsonw_kstr(l->out, "type", is_route ? "route" : "model");
+    if (m != NULL) {
+        models_write_price(l->out, "input_usd_per_million", m->price.input_pusd);
+        models_write_price(l->out, "output_usd_per_million", m->price.output_pusd);
+    }
+    if (m != NULL && m->max_input_tokens > 0) {
+        jsonw_ki64(l->out, "max_input_tokens", m->max_input_tokens);
+    }
+    jsonw_obj_end(l->out);
+    return true;
+}
+
+void self_models_write(const struct self_world *w, const struct self_caller *who, struct jsonw *out)
+{
+    struct model_listing l = {.world = w, .out = out};
+
+    self_caller_keys(w, who, &l.keys);
+    jsonw_arr(out);
+    view_models_each(w->view, models_write_one, &l);
+    jsonw_arr_end(out);
+}

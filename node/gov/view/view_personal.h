@@ -1,0 +1,30 @@
+/* Personal keys, and what a key's holder may know of budgets. Thread: any. */
+#ifndef NODE_GOV_VIEW_VIEW_PERSONAL_H_
+#define NODE_GOV_VIEW_VIEW_PERSONAL_H_
+
+#include "node/gov/view/view.h"
+
+/* Returns the user that @k is bound to, or "". */
+static inline struct slice view_personal_user(const struct view_key *k)
+{
+    return k->user.n > 0 ? k->user : k->spec.pin_user;
+}
+
+/* Identifies a secret by a part of its MAC, which reveals nothing without the master key. */
+void view_personal_tie(const uint8_t mac[32], char ret[SPEC_PERSONAL_TIE_CHARS + 1]);
+/* Finds the key that the personal key @k stands for. It is KEY_REVOKED once that key is gone, has
+ * another secret or team, or is no longer the person's. */
+enum key_verdict view_personal_source(const struct view *v, const struct view_key *k,
+                                      int64_t now_ms, const struct view_key **ret);
+
+/* Returns whether @user, who holds @k, may see the amounts of a budget that applies to them. A
+ * wider budget (an org, a model, a user named only in a header) reveals what others spend, so it
+ * needs `see_amounts`. */
+static inline bool view_personal_sees(const struct view_key *k, struct slice user,
+                                      const struct spec_match *m)
+{
+    return k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
+           (m->user.n > 0 && slice_eq(m->user, user));
+}
+
+#endif /* NODE_GOV_VIEW_VIEW_PERSONAL_H_ */
