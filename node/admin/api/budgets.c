@@ -157,12 +157,15 @@ static bool budget_is_refusing(const struct budget_report *r, const struct accou
                                     left <= budget_noted(&r->left, a->budget, a->limit / 10)));
 }
 
-static int64_t budget_changed_ms(const struct budget_report *r, struct slice name)
+/* Returns when the budget was last edited, adjusted, overridden or reset. */
+static int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a)
 {
+    const struct slice name = a->budget;
     struct resource own = {.changed_ms = 0};
 
     (void)fsm_get(r->fsm, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &own);
-    return (int64_t)i128_max(own.changed_ms, budget_noted(&r->changed, name, 0));
+    return (int64_t)i128_max(i128_max(own.changed_ms, budget_history_start_ms(r->fsm, a)),
+                             budget_noted(&r->changed, name, 0));
 }
 
 static void budget_json(struct budget_report *r, const struct account_view *a)
@@ -192,7 +195,7 @@ static void budget_json(struct budget_report *r, const struct account_view *a)
                   a->unit); /* Of others the ledger counts all as beyond credit: none is granted. */
     budget_burn(w, a);
     budget_time(w, "resets_at", a->pending ? 0 : a->resets_at_ms);
-    budget_time(w, "changed_at", budget_changed_ms(r, name));
+    budget_time(w, "changed_at", budget_changed_ms(r, a));
     jsonw_kbool(w, "refusing", budget_is_refusing(r, a));
     budget_nodes(r->call, w, a);
     jsonw_obj_end(w);

@@ -137,7 +137,8 @@ static void put(struct fixture *d, uint32_t no, size_t n, int64_t until_ms)
         a->fixture = d;
         a->job.until_ms = until_ms;
         a->job.done = on_written;
-        a->job.source = (struct cache_source){.provider = "p", .model = "m", .at_ms = 5};
+        a->job.source =
+            (struct cache_source){.provider = "p", .model = "m", .at_ms = 5, .cost_pusd = no};
         name_key(no, a->job.key);
         buf_init(&a->job.text, CACHE_ENTRY_BYTES);
         make_text(no, n, &a->job.text);
@@ -176,6 +177,7 @@ static bool is_cached(struct fixture *d, uint32_t no, size_t n)
         assert_true(slice_eq(buf_slice(&a.job.text), buf_slice(&want)));
         assert_string_equal(a.job.source.model, "m");
         assert_int_equal(a.job.source.at_ms, 5);
+        assert_int_equal(a.job.source.cost_pusd, no);
     }
     buf_deinit(&a.job.text);
     buf_deinit(&want);

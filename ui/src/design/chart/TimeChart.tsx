@@ -14,6 +14,7 @@ export interface TimeChartProps {
   format?(value: number): string;
   height?: number;
   empty?: string;
+  loading?: boolean;
   // `range` holds the `since` and `until` of the bucket. `series` is set if its part of the bar was clicked.
   onSelect?(range: Params, series?: Series): void;
 }
@@ -111,7 +112,7 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
   const active = isEmpty ? undefined : buckets[index];
   const x = (area?.left ?? 0) + index * step;
   return (
-    <div className="chart" role="group" aria-label={`${label} chart`}>
+    <div className="chart" role="group" aria-label={`${label} chart`} aria-busy={props.loading}>
       <div className={classes('chart-plot', isEmpty && 'is-empty', onSelect && 'selectable')} style={{ height }}>
         {active && area && <span className="chart-cursor" style={{ left: x, width: step, top: area.top, height: area.height }} />}
         <canvas ref={canvas} role="img" tabIndex={isEmpty ? -1 : 0} onClick={click} onKeyDown={onKeyDown}
@@ -121,7 +122,7 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
           style={{ left: index * 2 >= buckets.length ? x : x + step }}>
           {active && <Values title={bucketTitle(active, period)} series={series} index={index} format={format} />}
         </div>
-        {isEmpty && <p className="chart-empty">{props.empty ?? 'No data in this period'}</p>}
+        {isEmpty && <p className="chart-empty">{props.loading ? 'Loading…' : props.empty ?? 'No data in this period'}</p>}
       </div>
       {!isEmpty && (all.length > 1 || all[0]?.key !== undefined) && (
         <div className="chart-legend">

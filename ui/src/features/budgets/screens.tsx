@@ -1,3 +1,21 @@
-import { Screen } from '../../app/screen';
+import speedometer from 'icons/speedometer2.svg';
+import wallet from 'icons/wallet2.svg';
+import { Screen, TEAM_ROLES } from '../../app/screen';
+import { BudgetScreen } from './BudgetScreen';
+import { BudgetsScreen } from './BudgetsScreen';
+import { LimitsScreen } from './LimitsScreen';
 
-export const screens: Screen[] = [];
+const common = { group: 'Spend', roles: TEAM_ROLES } as const;
+
+export const screens: Screen[] = [
+  {
+    ...common,
+    path: 'budgets',
+    title: 'Budgets',
+    icon: wallet,
+    List: BudgetsScreen,
+    Detail: BudgetScreen,
+    searchable: 'budgets',
+  },
+  { ...common, path: 'limits', title: 'Rate limits', icon: speedometer, List: LimitsScreen, searchable: 'limits' },
+];

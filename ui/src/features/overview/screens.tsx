@@ -1,3 +1,7 @@
-import { Screen } from '../../app/screen';
+import icon from 'icons/grid-1x2.svg';
+import { Screen, TEAM_ROLES } from '../../app/screen';
+import { OverviewScreen } from './OverviewScreen';
 
-export const screens: Screen[] = [];
+export const screens: Screen[] = [
+  { path: 'overview', title: 'Overview', icon, group: '', roles: TEAM_ROLES, List: OverviewScreen },
+];

@@ -1,0 +1,155 @@
+// One budget, or one value of a budget with `each`.
+import { ReactNode } from 'react';
+import { apiPath, mayOperate, Remote, Resource, term, useApi } from '../../api';
+import { Badge, Button, Card, Facts, Loaded, Notice, Page, Stat, Stats, Time } from '../../design';
+import { amount, exactMoney, link, percent, relativeTime } from '../../lib';
+import { adjust, clearOverride, override, resolve } from './actions';
+import { EditButtons } from './EditButtons';
+import { HistoryChart } from './HistoryChart';
+import { describeMatch, matchOf } from './scope';
+import { BudgetSpec, BudgetStatus, healthOf, perWindow, runsOut, shareOf, useRefusals } from './status';
+import { Changes, NodeCredits, PastWindows } from './tables';
+import { History } from './useSpending';
+import { ValuesScreen } from './ValuesScreen';
+
+const exactly = (value: string, unit: string): string => (unit === 'usd' ? exactMoney(value) : amount(value, unit));
+
+function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boolean }): JSX.Element {
+  const { unit, limit, spent, left, window, burn_per_hour: burn, resets_at: resetsAt } = budget;
+  const end = Number(left) <= 0 || isRefusing ? 'Now' : (runsOut(budget) ?? 'Not in this window');
+  const resets = resetsAt && !window.startsWith('rolling') && `Resets ${relativeTime(resetsAt)}`;
+  return (
+    <Stats>
+      <Stat label="Spent" value={amount(spent, unit)} note={`${percent(shareOf(budget))} of the limit`} />
+      <Stat label="Left" value={amount(left, unit)} tone={isRefusing ? 'bad' : undefined} note={resets} />
+      <Stat label="Limit" value={amount(limit, unit)} note={budget.override_until ? 'Overridden' : perWindow(window)} />
+      <Stat
+        label="Runs out"
+        value={end.replace(/^\w/, (c) => c.toUpperCase())}
+        note={`At the current rate of ${amount(burn, unit)} per hour`}
+      />
+    </Stats>
+  );
+}
+
+function Details({ budget, spec }: { budget: BudgetStatus; spec: BudgetSpec }): JSX.Element {
+  const { name, unit, unconfirmed } = budget;
+  const ifAny = (value: string): ReactNode => Number(value) > 0 && amount(value, unit);
+  const resolveButton = mayOperate() && (
+    <Button small onClick={() => resolve(budget)}>
+      Resolve
+    </Button>
+  );
+  return (
+    <Card title="Details">
+      <Facts
+        items={[
+          ['Applies to', describeMatch(matchOf(name, spec) ?? spec.match)],
+          ['Mode', budget.mode],
+          ['Configured limit', `${amount(budget.stated_limit ?? budget.limit, unit)} ${perWindow(budget.window)}`],
+          ['Override ends', budget.override_until && <Time at={budget.override_until} />],
+          [
+            budget.window.startsWith('rolling') ? 'Frees up from' : 'Resets',
+            budget.resets_at && <Time at={budget.resets_at} />,
+          ],
+          ['Time zone', spec.window.tz],
+          ['Alerts at', spec.alerts?.map((at) => `${at}%`).join(', ')],
+          ['Exactly spent', exactly(budget.spent, unit)],
+          ['Exactly left', exactly(budget.left, unit)],
+          ['Held by nodes', amount(budget.held, unit)],
+          ['Presumed', ifAny(budget.presumed)],
+          ['Overrun', ifAny(budget.overrun)],
+          [
+            'Unconfirmed',
+            ifAny(unconfirmed) && (
+              <span className="row">
+                {ifAny(unconfirmed)}
+                {resolveButton}
+              </span>
+            ),
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Refusing({ name }: { name: string }): JSX.Element {
+  const href = link(['requests'], { filter: term('budget', name) });
+  return (
+    <Notice
+      tone="bad"
+      action={
+        <Button small href={href}>
+          View refused requests
+        </Button>
+      }>
+      This budget is refusing requests, because too little is left for what they may cost.
+    </Notice>
+  );
+}
+
+function Actions({ budget }: { budget: BudgetStatus }): JSX.Element | null {
+  return !mayOperate() ? null : (
+    <>
+      <Button onClick={() => adjust(budget)}>Adjust</Button>
+      {budget.override_until && <Button onClick={() => clearOverride(budget)}>Clear override</Button>}
+      <Button onClick={() => override(budget)}>Override limit</Button>
+    </>
+  );
+}
+
+function SingleBudget({ name, resource }: { name: string; resource: Remote<Resource<BudgetSpec>> }): JSX.Element {
+  const spec = resource.data?.spec;
+  const status = useApi<BudgetStatus>(spec ? apiPath(['budgets', name, 'status']) : null, { every: 3000 });
+  const past = useApi<History>(status.data ? apiPath(['budgets', name, 'history']) : null);
+  const refusals = useRefusals();
+  const health = status.data && healthOf(status.data, refusals);
+  const isRefusing = health?.tone === 'bad';
+  const owner = spec?.each && resource.data?.name;
+  const history = past.data;
+  return (
+    <Page
+      title={name}
+      parent={{ title: owner || 'Budgets', href: link(owner ? ['budgets', owner] : ['budgets']) }}
+      status={health && <Badge tone={health.tone}>{health.label}</Badge>}
+      actions={
+        status.data && (
+          <>
+            <Actions budget={status.data} />
+            {!owner && <EditButtons name={name} />}
+          </>
+        )
+      }>
+      <Loaded of={resource.error && !spec ? { error: resource.error } : status}>
+        {(budget) =>
+          spec && (
+            <>
+              {isRefusing && <Refusing name={name} />}
+              <Figures budget={budget} isRefusing={isRefusing} />
+              <div className="budget-columns">
+                {history ? (
+                  <HistoryChart budget={budget} history={history} match={matchOf(name, spec)} isRefusing={isRefusing} />
+                ) : (
+                  <Card title="This window">
+                    <Loaded of={past}>{() => null}</Loaded>
+                  </Card>
+                )}
+                <Details budget={budget} spec={spec} />
+              </div>
+              {history && history.windows.length > 0 && <PastWindows windows={history.windows} unit={budget.unit} />}
+              {history && history.changes.length > 0 && <Changes changes={history.changes} unit={budget.unit} />}
+              <NodeCredits budget={budget} />
+            </>
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}
+
+export function BudgetScreen({ name }: { name: string }): JSX.Element {
+  const resource = useApi<Resource<BudgetSpec>>(apiPath(['budgets', name.split('/')[0] ?? '']), { every: 30_000 });
+  if (resource.data?.spec.each && !name.includes('/')) return <ValuesScreen name={name} spec={resource.data.spec} />;
+  return <SingleBudget name={name} resource={resource} />;
+}

@@ -1,0 +1,95 @@
+import { ReactNode } from 'react';
+import { Badge, Column, Meter, Money, Table, Time } from '../../design';
+import { amount, compact, link, percent, plural } from '../../lib';
+import { meterTone } from './BudgetMeter';
+import { BudgetEntry, perWindow, runsOut, shareOf } from './status';
+
+export function Amount({ value, unit }: { value: string; unit: string }): JSX.Element {
+  if (unit === 'usd') return <Money value={value} />;
+  const short = unit === 'requests' ? 'req' : 'tok';
+  return (
+    <span className="figure" title={amount(value, unit)}>
+      {compact(value)} <span className="muted small">{short}</span>
+    </span>
+  );
+}
+
+function amountColumn(id: string, title: string, get: (entry: BudgetEntry) => string | undefined): Column<BudgetEntry> {
+  const cell = (entry: BudgetEntry): ReactNode => get(entry) && <Amount value={get(entry) ?? ''} unit={entry.unit} />;
+  return { id, title, numeric: true, value: get, cell };
+}
+
+function usedCell({ status, health, values }: BudgetEntry): ReactNode {
+  return (
+    status && (
+      <span
+        className="budget-used"
+        title={values && `The most used of ${plural(values.values, 'value')}: ${status.name}`}>
+        <Meter label="Share that is spent" value={shareOf(status)} tone={meterTone(health)} />
+        <span>{percent(shareOf(status))}</span>
+      </span>
+    )
+  );
+}
+
+// The amounts of a budget with `each` that do not add up are left out.
+const own = (entry: BudgetEntry): BudgetEntry['status'] => (entry.values ? undefined : entry.status);
+
+const COLUMNS: Column<BudgetEntry>[] = [
+  { id: 'name', title: 'Budget', value: (entry) => entry.name },
+  {
+    id: 'state',
+    title: 'State',
+    width: 120,
+    value: (entry) => entry.health.label,
+    cell: ({ health }) => <Badge tone={health.tone}>{health.label}</Badge>,
+  },
+  { id: 'used', title: 'Used', width: 164, value: (entry) => entry.status?.used_percent ?? 0, cell: usedCell },
+  amountColumn('spent', 'Spent', (entry) => entry.spent),
+  { ...amountColumn('held', 'Held', (entry) => own(entry)?.held), hidden: true },
+  amountColumn('left', 'Left', (entry) => own(entry)?.left),
+  amountColumn('limit', 'Limit', (entry) => entry.limit),
+  {
+    id: 'window',
+    title: 'Window',
+    width: 152,
+    value: ({ window, values }) => `${perWindow(window)}${values ? `, each ${values.each}` : ''}`,
+  },
+  { id: 'mode', title: 'Mode', width: 76, value: (entry) => entry.mode },
+  {
+    id: 'end',
+    title: 'Runs out',
+    width: 124,
+    value: (entry) => own(entry)?.exhausted_at,
+    cell: (entry) => (entry.health.tone !== 'bad' && entry.status && !entry.values ? runsOut(entry.status) : undefined),
+  },
+  {
+    id: 'resets',
+    title: 'Resets',
+    width: 124,
+    hidden: true,
+    value: (entry) => entry.status?.resets_at,
+    cell: (entry) => <Time at={entry.status?.resets_at} />,
+  },
+  { id: 'unit', title: 'Unit', width: 110, hidden: true, value: (entry) => entry.unit },
+];
+
+export interface BudgetTableProps {
+  label: string;
+  rows: BudgetEntry[];
+  empty: ReactNode;
+  toolbar?: ReactNode;
+}
+
+export function BudgetTable(props: BudgetTableProps): JSX.Element {
+  return (
+    <Table
+      {...props}
+      main
+      columns={COLUMNS}
+      rowKey={(entry) => entry.name}
+      href={(entry) => link(['budgets', entry.name])}
+      tone={({ health }) => (health.tone === 'bad' ? 'bad' : undefined)}
+    />
+  );
+}

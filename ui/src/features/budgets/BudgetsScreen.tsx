@@ -1,0 +1,23 @@
+import wallet from 'icons/wallet2.svg';
+import { seesAll } from '../../api';
+import { Empty, Loaded, Page } from '../../design';
+import { EditorButton } from '../resources';
+import { BudgetTable } from './BudgetTable';
+import { useBudgets } from './status';
+
+export function BudgetsScreen(): JSX.Element {
+  const budgets = useBudgets();
+  const defaults = { unit: 'usd', window: { every: 'month' } };
+  const empty = (
+    <Empty icon={wallet} title={seesAll() ? 'No budgets yet' : 'This team has no budget of its own'}>
+      {seesAll()
+        ? 'Spending is unlimited. A budget caps what a team, key, user or model may spend, across all nodes.'
+        : 'Any budgets of the organisation still apply.'}
+    </Empty>
+  );
+  return (
+    <Page title="Budgets" actions={<EditorButton kind="budget" initial={defaults} />}>
+      <Loaded of={budgets}>{(rows) => <BudgetTable label="Budgets" rows={rows} empty={empty} />}</Loaded>
+    </Page>
+  );
+}

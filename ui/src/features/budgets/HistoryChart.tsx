@@ -1,0 +1,94 @@
+// What a budget had spent at each point of its window, and forecasts up to the window's end.
+import { Card, Caveats, Series, TimeChart } from '../../design';
+import {
+  amount,
+  bucketStarts,
+  compact,
+  currentZone,
+  iso,
+  link,
+  money,
+  navigate,
+  Period,
+  resolvePeriod,
+  startOf,
+  toMs,
+} from '../../lib';
+import { HOUR } from '../usage';
+import { Curve, curveOf, forecastOf, Point } from './curve';
+import { Match, recordFilter } from './scope';
+import { BudgetStatus } from './status';
+import { History, useSpending } from './useSpending';
+
+const DAYS_WITHOUT_WINDOW = 60;
+// Sums and usage reach the server a moment apart, so a small difference means nothing.
+const TOLERANCE = 0.02;
+
+function periodOf(budget: BudgetStatus, history: History): Period {
+  const zone = currentZone();
+  const from = history.starts_at ? toMs(history.starts_at) : startOf('day', Date.now(), zone, -DAYS_WITHOUT_WINDOW);
+  const hasEnd = budget.resets_at !== null && !budget.window.startsWith('rolling');
+  const period = resolvePeriod(iso(from), hasEnd ? (budget.resets_at ?? '') : '', zone);
+  return period.bucket === '30m' ? { ...period, bucket: 'hour' } : period;
+}
+
+// Returns the mean rate since spending began, once it has gone on for three buckets.
+function averageRate({ points, undated }: Curve, spent: number, now: number): number {
+  const first = points.findIndex(([, value]) => value > undated);
+  const since = points[first]?.[0];
+  return since === undefined || points.length - first < 3 ? 0 : Math.max(0, spent - undated) / (now - since);
+}
+
+function seriesFor(budget: BudgetStatus, curve: Curve, period: Period, isRefusing: boolean): Series[] {
+  const [now, spent, limit] = [Date.now(), Number(budget.spent), Number(budget.limit)];
+  const starts = bucketStarts(period);
+  const forecast = (label: string, color: string, perMs: number): Series[] => {
+    if (perMs <= 0 || isRefusing || period.until === undefined) return [];
+    const cap = budget.mode === 'hard' ? limit : 2 * Math.max(limit, spent);
+    return [
+      { label, color, kind: 'line', dashed: true, points: forecastOf(spent, perMs, now, [...starts, period.to], cap) },
+    ];
+  };
+  return [
+    { label: 'Spent so far', color: '1', points: curve.points },
+    ...forecast('Forecast at the average rate', '2', averageRate(curve, spent, now)),
+    ...forecast('Forecast at the current rate', '3', Number(budget.burn_per_hour) / HOUR),
+    { label: 'Current limit', color: 'bad', kind: 'line', points: starts.map((at): Point => [at, limit]) },
+  ];
+}
+
+export interface HistoryChartProps {
+  budget: BudgetStatus;
+  history: History;
+  match?: Match;
+  isRefusing: boolean;
+}
+
+export function HistoryChart({ budget, history, match, isRefusing }: HistoryChartProps): JSX.Element {
+  const period = periodOf(budget, history);
+  const spending = useSpending(budget, history, match, period);
+  const begun = bucketStarts(period).filter((at, i) => i === 0 || at <= Date.now());
+  const curve = spending.data && curveOf(Number(budget.spent), begun, spending.data);
+  const filter = match && recordFilter(match);
+  const title = budget.window === 'once' ? `The last ${DAYS_WITHOUT_WINDOW} days` : 'This window';
+  return (
+    <Card title={title} description="Each bar is all that was spent up to its end.">
+      <Caveats of={spending} />
+      <TimeChart
+        label="Budget history"
+        period={period}
+        height={240}
+        format={budget.unit === 'usd' ? money : compact}
+        series={curve ? seriesFor(budget, curve, period, isRefusing) : []}
+        loading={!curve && !spending.error}
+        onSelect={filter === undefined ? undefined : (range) => navigate(link(['requests'], { ...range, filter }))}
+      />
+      {curve && curve.undated > TOLERANCE * Number(budget.spent) && (
+        <p className="muted small">
+          {amount(curve.undated, budget.unit)} cannot be dated from the stored usage and records, and is drawn from the
+          start.
+        </p>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,125 @@
+// Rate limits. They show the shares that the leader has leased to nodes, whether or not these are used yet.
+import icon from 'icons/speedometer2.svg';
+import { Resource, seesAll, useList } from '../../api';
+import { Column, Empty, Loaded, Meter, Page, Table } from '../../design';
+import { count, duration } from '../../lib';
+import { DeleteButton, EditorButton } from '../resources';
+
+interface Limit {
+  name: string;
+  of: string;
+  each?: string;
+  rate: string;
+  limit: number;
+  held: number;
+  free: number;
+  resets_after_ms: number | null;
+  nodes: { node: string; held: number; closing: boolean }[];
+}
+
+const heldCell = ({ held, limit, free }: Limit): JSX.Element => (
+  <span className="budget-used">
+    <Meter label="Share that nodes hold" value={held / limit} tone={free === 0 ? 'warn' : 'accent'} />
+    <span>{count(held)}</span>
+  </span>
+);
+
+const resetText = (ms: number | null): string => (ms === null ? 'request ends' : duration(ms * 1000));
+
+// A value of a limit with `each` is changed through that limit.
+function actionsCell({ of, name }: Limit): JSX.Element | false {
+  const owner = of === 'limit' ? name.split('/')[0] : undefined;
+  return (
+    owner !== undefined && (
+      <>
+        <EditorButton small kind="limit" name={owner} />
+        <DeleteButton small kind="limit" name={owner} />
+      </>
+    )
+  );
+}
+
+// Limits with `each` hold nothing themselves, so the status lists only their active values.
+function rowsOfEach({ name, spec }: Resource<Record<string, unknown>>): Limit[] {
+  const rates =
+    typeof spec.each === 'string' ? Object.entries(spec).filter(([rate]) => /_per_|^concurrency$/.test(rate)) : [];
+  return rates.map(([rate, limit]) => ({
+    name,
+    of: 'limit',
+    rate,
+    limit: Number(limit),
+    each: String(spec.each),
+    held: 0,
+    free: 0,
+    resets_after_ms: null,
+    nodes: [],
+  }));
+}
+
+const COLUMNS: Column<Limit>[] = [
+  { id: 'name', title: 'Limit', value: (row) => row.name },
+  { id: 'of', title: 'Kind', width: 96, value: (row) => (row.each ? `each ${row.each}` : row.of) },
+  { id: 'limit', title: 'Maximum', numeric: true, value: (row) => row.limit, cell: (row) => count(row.limit) },
+  { id: 'rate', title: 'Unit', width: 184, value: (row) => row.rate.replaceAll('_', ' ') },
+  {
+    id: 'held',
+    title: 'Held by nodes',
+    width: 168,
+    value: (row) => row.held,
+    cell: (row) => (row.each ? '' : heldCell(row)),
+  },
+  {
+    id: 'free',
+    title: 'Free',
+    numeric: true,
+    value: (row) => row.free,
+    cell: (row) => (row.each ? '' : count(row.free)),
+  },
+  {
+    id: 'nodes',
+    title: 'Share by node',
+    value: (row) =>
+      row.nodes.map(({ node, held, closing }) => `${node}: ${count(held)}${closing ? ' (closing)' : ''}`).join(', '),
+  },
+  {
+    id: 'back',
+    title: 'Resets after',
+    width: 116,
+    value: (row) => row.resets_after_ms ?? 0,
+    cell: (row) => (row.each ? '' : resetText(row.resets_after_ms)),
+  },
+  { id: 'actions', title: 'Actions', width: 84, cell: actionsCell },
+];
+
+export function LimitsScreen(): JSX.Element {
+  const limits = useList<Limit>('status/limits', { every: 2000 });
+  const specs = useList<Resource<Record<string, unknown>>>('limits', { every: 30_000 });
+  const withEach = specs.data?.flatMap(rowsOfEach) ?? [];
+  const empty = (
+    <Empty icon={icon} title={seesAll() ? 'No rate limits yet' : 'This team has no rate limit of its own'}>
+      {seesAll()
+        ? 'A rate limit caps requests, tokens or concurrent calls for a team, key, user or model, across all nodes.'
+        : 'Any limits of the organisation still apply.'}
+    </Empty>
+  );
+  return (
+    <Page
+      title="Rate limits"
+      description="Nodes lease shares of each limit ahead of time, so a held share may be unused."
+      actions={<EditorButton kind="limit" />}>
+      <Loaded of={limits}>
+        {(rows) => (
+          <Table
+            main
+            label="Rate limits"
+            columns={COLUMNS}
+            rows={[...withEach, ...rows]}
+            defaultSort="name"
+            empty={empty}
+            rowKey={(row) => `${row.of} ${row.name} ${row.rate}`}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}

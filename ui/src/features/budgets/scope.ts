@@ -1,0 +1,45 @@
+// Translates what a budget matches into the filters of usage reports and of request records.
+import { term } from '../../api';
+import { BudgetSpec } from './status';
+
+export type Match = Record<string, string>;
+
+// Returns undefined for a value of `each` that appears in the name only as a hash.
+export function matchOf(name: string, spec: BudgetSpec): Match | undefined {
+  const value = name.slice(name.indexOf('/') + 1);
+  if (!spec.each || value === name) return spec.match;
+  return value.startsWith('~') ? undefined : { ...spec.match, [spec.each]: value };
+}
+
+export const describeMatch = (match: Match): string =>
+  Object.entries(match)
+    .map((pair) => pair.join(' '))
+    .join(', ');
+
+// Usage has no sessions, and no names of routes.
+export function usageFilter(match: Match): string[] | undefined {
+  const pairs = Object.entries(match);
+  const isKnown = pairs.every(([name, value]) => name !== 'model' && name !== 'session' && !value.includes(','));
+  return isKnown ? pairs.map((pair) => pair.join('=')) : undefined;
+}
+
+const patternTerm = (field: string, pattern: string): string =>
+  /^[\w.@:/*-]+$/.test(pattern) ? `${field}=${pattern}` : term(field, pattern);
+
+function modelFilter(pattern: string): string {
+  const slash = pattern.indexOf('/');
+  const choices = [patternTerm('model_asked', pattern), patternTerm('model', pattern)];
+  if (slash > 0) {
+    const [provider, model] = [pattern.slice(0, slash), pattern.slice(slash + 1)];
+    choices.push(`(${patternTerm('provider', provider)} ${patternTerm('model', model)})`);
+  }
+  return `(${choices.join(' or ')})`;
+}
+
+// Records have no organisation.
+export function recordFilter(match: Match): string | undefined {
+  if ('org' in match) return undefined;
+  return Object.entries(match)
+    .map(([name, value]) => (name === 'model' ? modelFilter(value) : term(name, value)))
+    .join(' ');
+}

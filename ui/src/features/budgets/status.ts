@@ -1,0 +1,138 @@
+// The state of budgets, and which of them need attention. See docs/budgets.md.
+import { Remote, useGroups, useList } from '../../api';
+import { Tone } from '../../design';
+import { relativeTime, toMs } from '../../lib';
+
+export interface NodeCredit {
+  node: string;
+  incarnation: number;
+  granted: string;
+  settled: string;
+  returned: string;
+  held: string;
+  presumed: string;
+}
+
+interface Terms {
+  name: string;
+  unit: string;
+  mode: string;
+  window: string;
+  limit: string;
+  spent: string;
+}
+
+export interface BudgetStatus extends Terms {
+  stated_limit?: string;
+  override_until?: string;
+  unconfirmed: string;
+  used_percent: number;
+  held: string;
+  presumed: string;
+  left: string;
+  overrun: string;
+  burn_per_hour: string;
+  exhausted_at: string | null;
+  resets_at: string | null;
+  changed_at: string | null;
+  refusing: boolean;
+  nodes: NodeCredit[];
+}
+
+// A budget with `each`. `limit` is that of one value, and `spent` the sum of all.
+export interface BudgetValues extends Terms {
+  each: string;
+  values: number;
+  refusing_values: number;
+  items: BudgetStatus[];
+}
+
+export interface BudgetSpec {
+  match: Record<string, string>;
+  each?: string;
+  window: { tz?: string };
+  alerts?: number[];
+}
+
+export interface Health {
+  label: string;
+  tone: Tone;
+  rank: number;
+}
+const REFUSING: Health = { label: 'Refusing', tone: 'bad', rank: 4 };
+const EXCEEDED: Health = { label: 'Exceeded', tone: 'warn', rank: 3 };
+const RUNNING_OUT: Health = { label: 'Running out', tone: 'warn', rank: 2 };
+const FINE: Health = { label: 'OK', tone: 'good', rank: 1 };
+const IDLE: Health = { label: 'Idle', tone: 'neutral', rank: 0 };
+
+const SOON_MS = 86_400_000;
+export const REFUSALS_SINCE = '5m';
+
+// When each budget last refused a request, in Unix milliseconds. A large request fails long before nothing is left.
+export type Refusals = Map<string, number>;
+
+export function useRefusals(): Refusals | undefined {
+  const { data, error } = useGroups({
+    from: 'requests',
+    since: REFUSALS_SINCE,
+    filter: ['budget=*'],
+    group: ['budget'],
+    measures: ['max(start)'],
+  });
+  if (!data && !error) return undefined;
+  return new Map(data?.groups.map((group) => [String(group.budget), Number(group['max(start)']) / 1000]));
+}
+
+// `changed_at` is rounded down to the second.
+const refusedSinceChange = (status: BudgetStatus, refusals?: Refusals): boolean =>
+  (refusals?.get(status.name) ?? 0) >= (toMs(status.changed_at) || 0) + 1000;
+
+export function healthOf(status: BudgetStatus, refusals?: Refusals): Health {
+  if (status.refusing || (status.mode === 'hard' && refusedSinceChange(status, refusals))) return REFUSING;
+  if (Number(status.left) <= 0) return EXCEEDED;
+  return status.used_percent >= 80 || toMs(status.exhausted_at) < Date.now() + SOON_MS ? RUNNING_OUT : FINE;
+}
+
+export function healthOfValues({ name, items }: BudgetValues, refusals?: Refusals): Health {
+  const isListed = (value: string): boolean => items.some((item) => item.name === value);
+  if ([...(refusals?.keys() ?? [])].some((value) => value.startsWith(`${name}/`) && !isListed(value))) return REFUSING;
+  return items.map((item) => healthOf(item, refusals)).reduce((a, b) => (b.rank > a.rank ? b : a), IDLE);
+}
+
+// One line of a list of budgets. For a budget with `each`, `status` is that of its most used value, if it has one.
+export interface BudgetEntry extends Terms {
+  health: Health;
+  status?: BudgetStatus;
+  values?: BudgetValues;
+}
+
+export function entryOf(item: BudgetStatus | BudgetValues, refusals?: Refusals): BudgetEntry {
+  return 'each' in item
+    ? { ...item, health: healthOfValues(item, refusals), status: item.items[0], values: item }
+    : { ...item, health: healthOf(item, refusals), status: item };
+}
+
+export const shareOf = (status?: Pick<Terms, 'spent' | 'limit'>): number =>
+  status && Number(status.limit) === 0 ? 1 : Number(status?.spent) / Number(status?.limit) || 0;
+
+export const urgencyOf = (entry: BudgetEntry): number =>
+  entry.health.rank + Math.min(0.99, shareOf(entry.status) / 100);
+
+// All budgets, the most urgent first.
+export function useBudgets(): Remote<BudgetEntry[]> {
+  const list = useList<BudgetStatus | BudgetValues>('status/budgets?each=true&limit=1000');
+  const refusals = useRefusals();
+  const data = list.data?.map((item) => entryOf(item, refusals)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  return { ...list, data };
+}
+
+export function perWindow(window: string): string {
+  if (window === 'once') return 'in total';
+  return window.startsWith('rolling ') ? `in any ${window.slice('rolling '.length)}` : `per ${window}`;
+}
+
+// The forecast dates from the last report of a node, so it can lie just in the past.
+export function runsOut({ exhausted_at: at }: BudgetStatus): string | undefined {
+  if (at === null) return undefined;
+  return toMs(at) < Date.now() + 60_000 ? 'within a minute' : relativeTime(at);
+}

@@ -1,0 +1,94 @@
+// The figures at the top of the overview.
+import { Group, Groups, Remote } from '../../api';
+import { Money, Stat, Stats } from '../../design';
+import { compact, count, duration, link, NONE, Numeric, percent, Period, plural } from '../../lib';
+import { Report, spendNote } from '../usage';
+import { ANSWERED, requestsLink, STREAMED, useRequests } from './scope';
+
+export const TOTALS = [
+  'count',
+  'sum(error)',
+  'sum(gateway_cost)',
+  'sum(tokens)',
+  'sum(cache_hit)',
+  'sum(cache_savings)',
+  'min(start)',
+];
+
+const figure = (group: Group | undefined, measure: string): Numeric => group?.[measure] as Numeric;
+
+// Undefined means that it is still loading.
+const firstGroup = ({ data, error }: Remote<Groups>): Group | undefined =>
+  data?.groups[0] ?? (data || error ? {} : undefined);
+
+function SpeedStat(props: { label: string; field: string; filter: string; period: Period; none: string }): JSX.Element {
+  const { label, field, filter, period } = props;
+  const group = firstGroup(useRequests(period, { filter: [filter], measures: [`p50(${field})`, `p95(${field})`] }));
+  const p95 = figure(group, `p95(${field})`);
+  return (
+    <Stat
+      label={label}
+      value={group && duration(figure(group, `p50(${field})`))}
+      note={group && (p95 === null || p95 === undefined ? props.none : `${duration(p95)} at p95`)}
+      href={requestsLink({ ...period.params, sort: `-${field}` }, filter)}
+    />
+  );
+}
+
+// `usage` is given if the spend comes from there.
+export function Headline({
+  period,
+  totals,
+  usage,
+}: {
+  period: Period;
+  totals: Remote<Groups>;
+  usage?: Remote<Report>;
+}): JSX.Element {
+  const all = firstGroup(totals);
+  const [requests, errors, hits] = ['count', 'sum(error)', 'sum(cache_hit)'].map((name) =>
+    Number(figure(all, name) ?? 0),
+  );
+  const billed = usage?.data?.total;
+  const spend = usage ? (billed?.cost_usd ?? (usage.error && NONE)) : all && (figure(all, 'sum(gateway_cost)') ?? NONE);
+  const tokens = billed ? billed.input_tokens + billed.output_tokens : figure(all, 'sum(tokens)');
+  const perMinute = (requests ?? 0) / ((Math.min(Date.now(), period.to) - period.from) / 60_000);
+  const rate = perMinute >= 1 ? `${compact(perMinute)} per minute` : `${compact(perMinute * 60)} per hour`;
+  return (
+    <Stats>
+      <Stat
+        label="Spend"
+        value={spend === undefined ? undefined : <Money value={spend} />}
+        href={link(['usage'], period.params)}
+        note={spend !== undefined && ((billed && spendNote(billed)) ?? `${compact(tokens)} tokens`)}
+      />
+      <Stat
+        label="Requests"
+        value={all && count(figure(all, 'count'))}
+        note={totals.data && rate}
+        href={requestsLink(period.params)}
+      />
+      <Stat
+        label="Errors"
+        value={all && count(figure(all, 'sum(error)'))}
+        tone={errors ? 'bad' : undefined}
+        note={requests ? `${percent((errors ?? 0) / requests)} of requests` : undefined}
+        href={requestsLink(period.params, 'error=true')}
+      />
+      <SpeedStat label="Latency (p50)" field="latency" filter={ANSWERED} period={period} none="No responses" />
+      <SpeedStat
+        label="Time to first token (p50)"
+        field="first_byte"
+        filter={STREAMED}
+        period={period}
+        none="No streams"
+      />
+      <Stat
+        label="Cache savings"
+        value={all && <Money value={figure(all, 'sum(cache_savings)')} />}
+        note={totals.data && `${plural(hits ?? 0, 'hit')} + prompt caching`}
+        href={requestsLink(period.params, 'cache_savings>0')}
+      />
+    </Stats>
+  );
+}

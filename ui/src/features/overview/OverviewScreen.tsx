@@ -1,0 +1,118 @@
+import rocket from 'icons/rocket-takeoff.svg';
+import { Groups, mayChange, Remote, seesAll, useApi, useItems, useList } from '../../api';
+import { Badge, Button, Card, Caveats, Empty, Notice, Page, TimePicker } from '../../design';
+import { link, Period, time, usePeriod } from '../../lib';
+import { useBudgets } from '../budgets';
+import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
+import { Attention, BudgetsCard, ClusterCard, EventsCard } from './cards';
+import { ErrorsChart, LatencyChart, RequestsChart, SpendChart, useTraffic } from './charts';
+import { Headline, TOTALS } from './Headline';
+import { budgetProblems, Cluster, clusterProblems, providerProblems, TargetHealth } from './problems';
+import { TopErrors, TopSpenders } from './rankings';
+import { spendsFromRecords, useRequests, withBuckets } from './scope';
+import './overview.css';
+
+// Whether no request has ever reached this cluster. It asks only if the period has none.
+function useIsUnused(totals: Remote<Groups>): boolean {
+  const isQuiet = totals.data !== undefined && !totals.data.groups[0]?.count;
+  const usage = useApi<Report>(isQuiet ? 'usage?by=team&limit=1' : null);
+  const records = useItems(isQuiet ? { from: 'records', limit: 1 } : null);
+  return usage.data?.rows.length === 0 && records.data?.items.length === 0 && !records.data.partial;
+}
+
+function Welcome(): JSX.Element {
+  const action = mayChange() && (
+    <Button variant="primary" href={link(['setup'])}>
+      Set up Quorate
+    </Button>
+  );
+  return (
+    <Card className="overview-welcome">
+      <Empty icon={rocket} title="No requests yet" action={action}>
+        Add a provider, create a key and send a request. Spend, errors and latency then appear here within seconds.
+      </Empty>
+    </Card>
+  );
+}
+
+// Usage is kept longer than records. This says so if the period has usage from before its first record.
+function RetentionNotice({
+  period,
+  totals,
+  usage,
+}: {
+  period: Period;
+  totals?: Groups;
+  usage?: Report;
+}): JSX.Element | null {
+  if (!totals || !usage?.rows[0] || totals.partial) return null;
+  const unit = timeDimension(period);
+  const firstUsage = bucketFinder({ ...period, bucket: unit })(usage.rows[0]);
+  const firstRecord = Number(totals.groups[0]?.['min(start)'] ?? Infinity) / 1000;
+  // The first hour or day can hold usage from before the period.
+  const margin = (unit === 'day' ? DAY : DAY / 24) * (firstUsage < period.from ? 2 : 1);
+  if (Math.min(firstRecord, period.to + 1) <= firstUsage + margin) return null;
+  return (
+    <Notice tone="neutral">
+      Spend covers the whole period. The other figures come from request records, and
+      {Number.isFinite(firstRecord) ? ` those before ${time(firstRecord)}` : ' those of this period'} are no longer
+      stored.
+    </Notice>
+  );
+}
+
+export function OverviewScreen(): JSX.Element {
+  const period = withBuckets(usePeriod());
+  const budgets = useBudgets();
+  const cluster = useApi<Cluster>(seesAll() ? 'cluster' : null);
+  const targets = useList<TargetHealth>(seesAll() ? 'health' : null);
+  const totals = useRequests(period, { measures: TOTALS });
+  const traffic = useTraffic(period);
+  const unit = timeDimension(period);
+  const isExact = spendsFromRecords(period);
+  const usage = useReport(period, isExact ? null : { by: [unit], sort: unit, limit: 1 });
+  const isUnused = useIsUnused(totals);
+
+  const problems = [
+    ...(budgets.data?.flatMap(budgetProblems) ?? []),
+    ...(cluster.data ? clusterProblems(cluster.data) : []),
+    ...(targets.data?.flatMap(providerProblems) ?? []),
+  ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
+  const isKnown = budgets.data && (!seesAll() || (cluster.data && targets.data));
+  const doubtful = [usage, totals, budgets].find((remote) => remote.error ?? remote.stale) ?? totals;
+  return (
+    <Page
+      title="Overview"
+      actions={<TimePicker period={period} />}
+      status={isKnown && problems.length === 0 && !doubtful.error && <Badge tone="good">Healthy</Badge>}>
+      {problems.length > 0 && <Attention problems={problems} />}
+      <Caveats of={doubtful} />
+      {isUnused ? (
+        <Welcome />
+      ) : (
+        <>
+          <RetentionNotice period={period} totals={totals.data} usage={usage.data} />
+          <Headline period={period} totals={totals} usage={isExact ? undefined : usage} />
+          <div className="overview-grid">
+            <SpendChart period={period} />
+            <BudgetsCard budgets={budgets} />
+            <RequestsChart period={period} traffic={traffic} />
+            <ErrorsChart period={period} traffic={traffic} />
+            <LatencyChart period={period} />
+            <TopSpenders period={period} by="team" />
+            <TopSpenders period={period} by="model" />
+            <TopSpenders period={period} by="user" />
+            <TopErrors period={period} />
+            {seesAll() && (
+              <>
+                <EventsCard />
+                <ClusterCard cluster={cluster} />
+              </>
+            )}
+          </div>
+          {usage.data?.warning && <p className="muted small">{usage.data.warning}</p>}
+        </>
+      )}
+    </Page>
+  );
+}

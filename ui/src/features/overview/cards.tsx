@@ -1,0 +1,144 @@
+// The cards that show the present state, whatever the period.
+import chevron from 'icons/chevron-right.svg';
+import { useState } from 'react';
+import { Paged, Remote, useApi } from '../../api';
+import { Badge, Button, Card, Icon, Time } from '../../design';
+import { amount, count, link } from '../../lib';
+import { BudgetEntry, BudgetMeter } from '../budgets';
+import { Cluster, Problem } from './problems';
+import { Blank, blank } from './scope';
+
+const PROBLEMS_SHOWN = 3;
+const BUDGETS_SHOWN = 5;
+const EVENTS_SHOWN = 6;
+
+export const None = ({ loading, empty }: Blank): JSX.Element => (
+  <p className="overview-none" aria-busy={loading}>
+    {loading ? 'Loading…' : empty}
+  </p>
+);
+
+export function Attention({ problems }: { problems: Problem[] }): JSX.Element {
+  const [showsAll, setShowsAll] = useState(false);
+  const least = Math.max(PROBLEMS_SHOWN, Math.min(10, problems.filter(({ tone }) => tone === 'bad').length));
+  return (
+    <section className="attention" aria-label="Needs attention">
+      <ul>
+        {problems.slice(0, showsAll ? undefined : least).map(({ tone, label, text, href }) => (
+          <li key={text} className={`tone-${tone}`}>
+            <a href={href}>
+              <Badge tone={tone}>{label}</Badge>
+              <span className="grow">{text}</span>
+              <Icon icon={chevron} />
+            </a>
+          </li>
+        ))}
+      </ul>
+      {problems.length > least && (
+        <Button variant="ghost" small onClick={() => setShowsAll(!showsAll)}>
+          {showsAll ? 'Show fewer' : `Show ${count(problems.length - least)} more`}
+        </Button>
+      )}
+    </section>
+  );
+}
+
+export function BudgetsCard({ budgets }: { budgets: Remote<BudgetEntry[]> }): JSX.Element {
+  const shown = budgets.data?.slice(0, BUDGETS_SHOWN) ?? [];
+  const all = (
+    <Button variant="ghost" small href={link(['budgets'])} label="View all: Budgets">
+      View all
+    </Button>
+  );
+  return (
+    <Card title="Budgets" actions={all} className="overview-budgets">
+      {shown.length === 0 && <None {...blank(budgets, 'No budgets yet')} />}
+      {shown.map((entry) => (
+        <BudgetMeter
+          key={entry.name}
+          brief
+          budget={entry.status ?? entry}
+          health={entry.health}
+          href={link(['budgets', entry.name])}
+        />
+      ))}
+    </Card>
+  );
+}
+
+interface ClusterEvent {
+  id: string;
+  type: string;
+  at: string;
+  budget?: string;
+  alert?: string;
+  name?: string;
+  unit?: string;
+  spent?: string;
+  limit?: string;
+}
+
+function EventLine({ event }: { event: ClusterEvent }): JSX.Element {
+  const { type, at, budget, unit = '', spent, limit } = event;
+  const subject = budget ?? event.alert ?? event.name;
+  const title = spent === undefined ? undefined : `${amount(spent, unit)} spent of ${amount(limit, unit)}`;
+  return (
+    <li className="row nowrap" title={title}>
+      <span className="truncate grow">
+        {type.replace(/[._]/g, ' ').replace(/^\w/, (letter) => letter.toUpperCase())}
+        {subject && ': '}
+        {budget ? <a href={link(['budgets', budget])}>{budget}</a> : subject}
+      </span>
+      <span className="muted small">
+        <Time at={at} style="relative" />
+      </span>
+    </li>
+  );
+}
+
+export function EventsCard(): JSX.Element {
+  const events = useApi<Paged<ClusterEvent>>('events?follow=false', { every: 30_000 });
+  const latest = events.data?.items.slice(-EVENTS_SHOWN).reverse() ?? [];
+  return (
+    <Card title="Recent events">
+      {latest.length === 0 ? (
+        <None {...blank(events, 'No recent events')} />
+      ) : (
+        <ul className="overview-list">
+          {latest.map((event) => (
+            <EventLine key={event.id} event={event} />
+          ))}
+        </ul>
+      )}
+    </Card>
+  );
+}
+
+export function ClusterCard({ cluster }: { cluster: Remote<Cluster> }): JSX.Element {
+  const { members = [], leader } = cluster.data ?? {};
+  const connected = members.filter((member) => member.connected);
+  const shown = [...members.filter((member) => !member.connected), ...connected].slice(0, EVENTS_SHOWN);
+  const all = (
+    <Button variant="ghost" small href={link(['cluster'])}>
+      {count(connected.length)} of {count(members.length)} connected
+    </Button>
+  );
+  return (
+    <Card title="Nodes" actions={cluster.data && all}>
+      {shown.length === 0 ? (
+        <None {...blank(cluster, '')} />
+      ) : (
+        <ul className="overview-list">
+          {shown.map(({ name, role, connected: isUp }) => (
+            <li key={name} className="row nowrap">
+              <span className="truncate grow">
+                {name} <span className="muted">{name === leader ? 'leader' : role}</span>
+              </span>
+              <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>
+            </li>
+          ))}
+        </ul>
+      )}
+    </Card>
+  );
+}

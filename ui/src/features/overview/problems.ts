@@ -1,0 +1,70 @@
+// Finds what needs attention among budgets, nodes and providers.
+import { amount, link, percent, relativeTime } from '../../lib';
+import { BudgetEntry, runsOut, shareOf } from '../budgets';
+
+export interface Cluster {
+  node: string;
+  leader: string;
+  warnings: string[];
+  members: { name: string; role: string; connected: boolean }[];
+}
+export interface TargetHealth {
+  name: string;
+  state: string;
+}
+export interface Problem {
+  tone: 'bad' | 'warn';
+  label: string;
+  text: string;
+  href: string;
+}
+
+function budgetText({ name, health, status, values }: BudgetEntry): string | undefined {
+  if (health.tone === 'bad' && values) return `Budget ${name} is refusing the requests of at least one ${values.each}.`;
+  if (!status || health.rank < 2) return undefined;
+  if (health.tone === 'bad') {
+    const resets =
+      status.resets_at && !status.window.startsWith('rolling') ? ` It resets ${relativeTime(status.resets_at)}.` : '';
+    return `Budget ${name} is refusing requests.${resets}`;
+  }
+  const end = runsOut(status);
+  const forecast = end ? `, and will run out ${end} at the current rate` : '';
+  return `Budget ${status.name} is at ${percent(shareOf(status))} of its limit${forecast}.`;
+}
+
+export function budgetProblems(entry: BudgetEntry): Problem[] {
+  const { name, health, status, unit } = entry;
+  const href = link(['budgets', name]);
+  const text = budgetText(entry);
+  const presumed = `${amount(status?.presumed, unit)} of ${name} count as spent by a lost node.`;
+  return [
+    ...(text
+      ? [{ tone: health.tone === 'bad' ? ('bad' as const) : ('warn' as const), label: health.label, text, href }]
+      : []),
+    ...(Number(status?.presumed) > 0 ? [{ tone: 'warn' as const, label: 'Presumed', text: presumed, href }] : []),
+  ];
+}
+
+export function clusterProblems({ leader, warnings, members }: Cluster): Problem[] {
+  const href = link(['cluster']);
+  const leaderless: Problem = {
+    tone: 'bad',
+    label: 'No leader',
+    text: 'Changes are blocked, and nodes cannot get more budget credit.',
+    href,
+  };
+  return [
+    ...(leader === '' ? [leaderless] : []),
+    ...members
+      .filter(({ connected }) => !connected)
+      .map(({ name }): Problem => ({ tone: 'bad', label: 'Down', text: `Node ${name} is unreachable.`, href })),
+    ...warnings.map((text): Problem => ({ tone: 'warn', label: 'Cluster', text, href })),
+  ];
+}
+
+export function providerProblems({ name, state }: TargetHealth): Problem[] {
+  const href = link(['providers'], { q: name.split('/')[0] });
+  if (state === 'open')
+    return [{ tone: 'bad', label: 'Failing', text: `The circuit breaker of ${name} is open.`, href }];
+  return state === 'ok' ? [] : [{ tone: 'warn', label: 'Provider', text: `${name} is ${state}.`, href }];
+}

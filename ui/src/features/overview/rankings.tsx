@@ -1,0 +1,105 @@
+// The lists of who spends most, and of why requests fail.
+import { Remote, term } from '../../api';
+import { Button, Card, Tone } from '../../design';
+import { count, link, money, Period } from '../../lib';
+import { useReport } from '../usage';
+import { causeOf } from './causes';
+import { None } from './cards';
+import { Blank, blank, requestsLink, spendsFromRecords, useRequests } from './scope';
+
+const MOST = 6;
+
+interface Rank {
+  label: string;
+  value: number;
+  href: string;
+}
+interface RankingProps extends Blank {
+  title: string;
+  ranks?: Rank[];
+  format(value: number): string;
+  all: string;
+  tone?: Tone;
+}
+
+function Ranking({ title, ranks = [], format, all, tone = 'accent', ...rest }: RankingProps): JSX.Element {
+  const most = Math.max(...ranks.map(({ value }) => value));
+  return (
+    <Card
+      title={title}
+      actions={
+        <Button variant="ghost" small href={all} label={`View all: ${title}`}>
+          View all
+        </Button>
+      }>
+      {ranks.length === 0 && <None {...rest} />}
+      {ranks.length > 0 && (
+        <ol className={`ranking tone-${tone}`}>
+          {ranks.map(({ label, value, href }) => (
+            <li key={href}>
+              <a href={href} title={label}>
+                <span className="ranking-bar" style={{ width: `${(value / most) * 100 || 0}%` }} />
+                <span className="truncate grow">{label}</span> <span className="figure">{format(value)}</span>
+              </a>
+            </li>
+          ))}
+        </ol>
+      )}
+    </Card>
+  );
+}
+
+export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'model' | 'user' }): JSX.Element {
+  const isExact = spendsFromRecords(period);
+  const cost = 'sum(gateway_cost)';
+  // One more than is shown, because the traffic that names nobody is left out.
+  const limit = MOST + 1;
+  const query = { filter: ['provider=*'], group: [by], measures: [cost], sort: [`-${cost}`], limit };
+  const records = useRequests(period, isExact ? query : null);
+  const usage = useReport(period, isExact ? null : { by: [by], limit });
+  const source: Remote<unknown> = isExact ? records : usage;
+  const sums =
+    records.data?.groups.map((group) => [group[by], group[cost]]) ??
+    usage.data?.rows.map((row) => [row[by], row.cost_usd]);
+  const ranks = sums
+    ?.filter(([name]) => name)
+    .slice(0, MOST)
+    .map(([name, value]) => ({
+      label: String(name),
+      value: Number(value),
+      href: requestsLink(period.params, term(by, String(name))),
+    }));
+  const none =
+    by === 'user' ? 'No request named a user. Send x-quorate-user to see who spends what.' : 'No spend in this period';
+  return (
+    <Ranking
+      title={`Top ${by}s`}
+      ranks={ranks}
+      format={money}
+      all={link(['usage'], { ...period.params, by })}
+      {...blank(source, none)}
+    />
+  );
+}
+
+export function TopErrors({ period }: { period: Period }): JSX.Element {
+  const causes = useRequests(period, { filter: ['error=true'], group: ['code'], sort: ['-count'], limit: MOST });
+  const ranks = causes.data?.groups.map((group) => {
+    const code = String(group.code ?? '');
+    return {
+      label: causeOf(code),
+      value: Number(group.count),
+      href: requestsLink(period.params, 'error=true', term('code', code)),
+    };
+  });
+  return (
+    <Ranking
+      title="Top errors"
+      ranks={ranks}
+      format={count}
+      tone="bad"
+      all={requestsLink(period.params, 'error=true')}
+      {...blank(causes, 'No errors in this period')}
+    />
+  );
+}

@@ -1,0 +1,120 @@
+import downloadIcon from 'icons/download.svg';
+import { download } from '../../api';
+import { Button, Card, Caveats, Money, Notice, Page, Series, Stat, Stats, TimeChart, TimePicker } from '../../design';
+import {
+  compact,
+  count,
+  linkHere,
+  money,
+  navigate,
+  NONE,
+  Params,
+  percent,
+  Period,
+  time,
+  toLocalInput,
+  useParam,
+  usePeriod,
+} from '../../lib';
+import { Grouping, isTime, narrowed, titleOf, useGrouping } from './grouping';
+import { GroupingBar } from './GroupingBar';
+import { chartPeriod, reportPath, reportStart, spendNote, Sums, useReport } from './report';
+import { PAGE_SIZE, UsageTable } from './UsageTable';
+import { useSpendSeries } from './useSpendSeries';
+import './usage.css';
+
+// The names that earlier versions put in links.
+const currentSort = (sort: string): string =>
+  sort.replace(/^(-?)cost$/, '$1cost_usd').replace(/^(-?)unpriced$/, '$1unpriced_requests');
+
+function Totals({ total, failed }: { total?: Sums; failed: boolean }): JSX.Element {
+  const missing = failed ? NONE : undefined;
+  const cached =
+    total && total.input_tokens > 0 && `${percent(total.cached_tokens / total.input_tokens)} from prompt caches`;
+  return (
+    <Stats>
+      <Stat label="Spend" value={total ? <Money value={total.cost_usd} /> : missing} note={total && spendNote(total)} />
+      <Stat
+        label="Calls to providers"
+        value={total ? count(total.requests) : missing}
+        note={total && `${count(total.errors)} failed, retries included`}
+      />
+      <Stat label="Input tokens" value={total ? compact(total.input_tokens) : missing} note={cached} />
+      <Stat label="Output tokens" value={total ? compact(total.output_tokens) : missing} />
+    </Stats>
+  );
+}
+
+function SpendCard({
+  period,
+  grouping,
+  isSearching,
+}: {
+  period: Period;
+  grouping: Grouping;
+  isSearching: boolean;
+}): JSX.Element {
+  const dimension = grouping.by.find((name) => !isTime(name));
+  const buckets = chartPeriod(period);
+  const { data, error } = useSpendSeries(buckets, isSearching ? null : dimension, grouping.only);
+  const empty = isSearching
+    ? 'A search has no chart. Click a value in the table to chart it.'
+    : 'No spend in this period';
+  const select = (range: Params, series?: Series): void => {
+    if (dimension && series?.key) navigate(narrowed(grouping, dimension, series.key) ?? location.hash);
+    navigate(linkHere({ ...range, page: '' }), { replace: Boolean(dimension && series?.key) });
+  };
+  return (
+    <Card
+      title={dimension ? `Spend by ${titleOf(dimension).replace(/^\w/, (c) => c.toLowerCase())}` : 'Spend over time'}>
+      <TimeChart
+        label="Spend"
+        period={buckets}
+        series={data ?? []}
+        format={money}
+        height={180}
+        onSelect={select}
+        loading={!isSearching && !data && !error}
+        empty={error?.message ?? empty}
+      />
+    </Card>
+  );
+}
+
+export function UsageScreen(): JSX.Element {
+  const period = usePeriod('30d');
+  const grouping = useGrouping();
+  const search = useParam('q');
+  const sort = currentSort(useParam('sort')) || '-cost_usd';
+  const page = Math.max(1, Math.floor(Number(useParam('page'))) || 1);
+  const question = { ...grouping, search, sort };
+  const report = useReport(period, { ...question, offset: (page - 1) * PAGE_SIZE, limit: PAGE_SIZE });
+
+  const start = reportStart(period);
+  const days = [start, period.to - 1].map((at) => toLocalInput(at).slice(0, 10)).join('-to-');
+  const exportCsv = (): Promise<void> => download(reportPath(period, question, 'csv'), `usage-${days}.csv`);
+  const exportFocus = (): Promise<void> =>
+    download(reportPath(period, { by: [], only: grouping.only }, 'focus_csv'), `focus-${days}.csv`);
+  const actions = (
+    <>
+      <TimePicker period={period} />
+      <Button icon={downloadIcon} onClick={exportCsv}>
+        Export CSV
+      </Button>
+      <Button icon={downloadIcon} onClick={exportFocus} disabled={search !== ''}>
+        Export FOCUS
+      </Button>
+    </>
+  );
+  const description = `From ${time(start)} to ${period.until ? time(period.to) : 'now'}, ${period.zone}`;
+  return (
+    <Page title="Usage" description={description} actions={actions}>
+      <GroupingBar {...grouping} />
+      <Caveats of={report} />
+      {report.data?.warning && <Notice tone="warn">{report.data.warning}</Notice>}
+      <Totals total={report.data?.total} failed={Boolean(report.error)} />
+      <SpendCard period={period} grouping={grouping} isSearching={search !== ''} />
+      <UsageTable report={report} grouping={grouping} search={search} sort={sort} page={page} />
+    </Page>
+  );
+}

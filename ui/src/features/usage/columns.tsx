@@ -1,0 +1,68 @@
+import { ReactNode } from 'react';
+import { Column, Meter, Money, Time } from '../../design';
+import { count, percent } from '../../lib';
+import { Grouping, narrowed, titleOf } from './grouping';
+import { Sums, UsageRow } from './report';
+
+const SUMS: { id: keyof Sums; title: string; width?: number; hidden?: boolean }[] = [
+  { id: 'cost_usd', title: 'Spend', width: 124 },
+  { id: 'requests', title: 'Calls', width: 96 },
+  { id: 'errors', title: 'Failed', width: 84 },
+  { id: 'input_tokens', title: 'Input tokens', width: 124 },
+  { id: 'cached_tokens', title: 'Cached tokens', width: 132 },
+  { id: 'output_tokens', title: 'Output tokens', width: 132 },
+  { id: 'cache_write_tokens', title: 'Cache write tokens', width: 156, hidden: true },
+  { id: 'cache_write_usd', title: 'Cache writes', width: 124, hidden: true },
+  { id: 'tool_fees_usd', title: 'Tool fees', hidden: true },
+  { id: 'unconfirmed_usd', title: 'Unconfirmed', width: 124, hidden: true },
+  { id: 'unpriced_requests', title: 'Unpriced', hidden: true },
+];
+
+const sumCell = (sums: Sums, id: keyof Sums): ReactNode =>
+  id.endsWith('_usd') ? <Money value={sums[id]} /> : count(sums[id]);
+
+export const totalsOf = (total: Sums): Record<string, ReactNode> =>
+  Object.fromEntries(SUMS.map(({ id }) => [id, sumCell(total, id)]));
+
+function dimensionColumn(grouping: Grouping, id: string): Column<UsageRow> {
+  const cell = (row: UsageRow): ReactNode => {
+    const value = String(row[id] ?? '');
+    if (value === '') return <span className="muted">(none)</span>;
+    const text = id === 'hour' ? <Time at={value} /> : value;
+    const href = narrowed(grouping, id, value);
+    return href === undefined ? (
+      text
+    ) : (
+      <a className="usage-value" href={href}>
+        {text}
+      </a>
+    );
+  };
+  return { id, title: titleOf(id), value: (row) => row[id], cell };
+}
+
+function shareColumn(total: Sums | undefined): Column<UsageRow> {
+  const share = (row: UsageRow): number => Number(row.cost_usd) / Number(total?.cost_usd) || 0;
+  const cell = (row: UsageRow): ReactNode => (
+    <span className="usage-share">
+      <Meter label="Share of spend" value={share(row)} />
+      <span>{percent(share(row))}</span>
+    </span>
+  );
+  return { id: 'share', title: 'Share of spend', width: 168, sort: false, value: share, cell };
+}
+
+export function usageColumns(grouping: Grouping, total: Sums | undefined): Column<UsageRow>[] {
+  const sums = SUMS.map((sum): Column<UsageRow> => ({
+    ...sum,
+    numeric: true,
+    value: (row) => row[sum.id],
+    cell: (row) => sumCell(row, sum.id),
+  }));
+  return [
+    ...grouping.by.map((id) => dimensionColumn(grouping, id)),
+    ...sums.slice(0, 1),
+    shareColumn(total),
+    ...sums.slice(1),
+  ];
+}
