@@ -5,7 +5,7 @@ import { Button, Code, Dialog, Diff, Field, Input, Loaded, Notice, Segmented, Te
 import { described, FormContext } from './context';
 import { ModelInput } from './pickers';
 import { readResource, Saved } from './requests';
-import { KindSchema, labelOf, rootOf, useSchema, Vendor, wordsOf } from './schema';
+import { belongsTo, KindSchema, labelOf, rootOf, useSchema, Vendor, wordsOf } from './schema';
 import { ObjectFields } from './SpecForm';
 import { Editing, Start, useEditing } from './useEditing';
 import { isSame, Spec, toYaml } from './values';
@@ -38,14 +38,17 @@ export function NewSecret({ secret, label }: { secret: string; label: string }):
 function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[]; editing: Editing }): JSX.Element {
   const { draft, problem, change } = editing;
   const name = { value: draft.name, onChange: (text: string) => change({ draft: { ...draft, name: text } }) };
+  const fields = kind.fields.filter((field) => kind.name !== 'setting' || belongsTo(draft.name, field));
   return (
     <FormContext.Provider value={{ problem, vendors }}>
       {!editing.base && (
         <Field label="Name" error={problem?.path === 'name' ? problem.text : undefined}>
-          {kind.name === 'model' ? <ModelInput {...name} placeholder="provider/model" /> : <Input {...name} />}
+          {kind.name === 'model'
+            ? <ModelInput {...name} placeholder="provider/model" />
+            : <Input {...name} placeholder={kind.name === 'setting' ? 'reporting or self_service' : undefined} />}
         </Field>
       )}
-      <ObjectFields field={rootOf(kind)} path="spec" place={kind.name} value={draft.spec}
+      <ObjectFields key={kind.name === 'setting' ? draft.name : ''} field={rootOf({ ...kind, fields })} path="spec" place={kind.name} value={draft.spec}
         onChange={(spec) => change({ draft: { ...draft, spec: spec as Spec } })} />
     </FormContext.Provider>
   );

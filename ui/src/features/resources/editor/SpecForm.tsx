@@ -14,7 +14,10 @@ import { applies, blank, commonFields, FieldSchema, labelOf } from './schema';
 import { isScalar, isSpec, Spec, Value } from './values';
 
 const TAG = 'tag.';
-const WORD_LISTS: Record<string, string[]> = { 'key.can': ['read', 'prompts', 'delete'] };
+
+// Some lists of texts take only a few words, which they name as "read, prompts or delete".
+const wordsIn = ({ values, expects = '' }: FieldSchema): string[] | undefined =>
+  values ?? (/^\w+(, \w+)+ or \w+$/.test(expects) ? expects.split(/, | or /) : undefined);
 
 // The members "tag.NAME" of an object are edited together, as a map.
 function memberOf(spec: Spec, field: FieldSchema): Value | undefined {
@@ -126,11 +129,11 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
 }
 
 function ListControl(props: ControlProps & { item: FieldSchema }): JSX.Element {
-  const { item, place, value = [] } = props;
+  const { item, value = [] } = props;
   if (!Array.isArray(value) || item.type === 'map') return <YamlControl {...props} />;
   if (['object', 'secret', 'reference'].includes(item.type)) return <ItemsControl {...props} />;
   if (!value.every((member) => isScalar(member) && !String(member).includes('\n'))) return <YamlControl {...props} />;
-  const words = item.values ?? WORD_LISTS[place];
+  const words = wordsIn(item);
   return words ? <ChoicesControl {...props} words={words} /> : <LinesControl {...props} />;
 }
 
@@ -141,7 +144,7 @@ function Control(props: ControlProps): JSX.Element {
   if (field.item) return <ListControl {...props} item={field.item} />;
   if (field.type === 'object') return isObject ? <ObjectControl {...props} /> : <YamlControl {...props} />;
   if (field.type === 'tags' || field.type === 'map') {
-    const hasTexts = field.type === 'tags' || /and their (texts|digests)/.test(field.expects ?? '');
+    const hasTexts = field.type === 'tags' || /and their (texts|digests)|each with a text/.test(field.expects ?? '');
     return isObject && hasTexts ? <PairsControl {...props} /> : <YamlControl {...props} />;
   }
   if (!isScalar(value)) return <YamlControl {...props} />;

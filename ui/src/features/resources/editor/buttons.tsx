@@ -39,10 +39,8 @@ const CONSEQUENCES: Record<string, string> = {
   team: 'Its admin tokens are deleted too.',
 };
 
-export interface DeleteButtonProps { kind: string; name: string; small?: boolean; onDeleted?(): void }
-
-export function DeleteButton({ kind, name, small, onDeleted }: DeleteButtonProps): JSX.Element | null {
-  const confirm = (): void => openDialog({
+export function confirmDeletion(kind: string, name: string, onDeleted?: () => void): void {
+  openDialog({
     title: `Delete ${wordsOf(kind)} ${name}`,
     text: `${CONSEQUENCES[kind] ?? ''} This cannot be undone.`,
     button: `Delete ${wordsOf(kind)}`,
@@ -54,6 +52,12 @@ export function DeleteButton({ kind, name, small, onDeleted }: DeleteButtonProps
       onDeleted?.();
     },
   });
+}
+
+export interface DeleteButtonProps { kind: string; name: string; small?: boolean; onDeleted?(): void }
+
+export function DeleteButton({ kind, name, small, onDeleted }: DeleteButtonProps): JSX.Element | null {
+  const confirm = (): void => confirmDeletion(kind, name, onDeleted);
   if (!mayWrite(kind)) return null;
   if (small) return <Button small variant="ghost" icon={deleteIcon} label={`Delete ${name}`} onClick={confirm} />;
   return <Button icon={deleteIcon} onClick={confirm}>Delete</Button>;

@@ -93,6 +93,10 @@ export function blank(field: FieldSchema): Value {
   return Object.fromEntries(needed.map((f) => [f.name, blank(f)]));
 }
 
+// The fields of the kind "setting" are divided among its resources. Those of all but one say so in their description.
+export const belongsTo = (setting: string, { description = '' }: FieldSchema): boolean =>
+  (/^For (\w+): /.exec(description)?.[1] ?? 'reporting') === setting;
+
 export const rootOf = (kind: KindSchema): FieldSchema => ({ name: kind.name, type: 'object', fields: kind.fields });
 
 type Visit = (field: FieldSchema, value: Value, path: string) => Value;

@@ -1,0 +1,96 @@
+// The model catalog: what the configured providers offer, at which price and with which capabilities.
+import icon from 'icons/cpu.svg';
+import { apiPath, Paged, useApi } from '../../../api';
+import { Badge, Card, Column, Empty, Facts, Loaded, Money, Page, SidePanel, Table } from '../../../design';
+import { compact, count, link, linkHere, setParams, useParam } from '../../../lib';
+import { DeleteButton, EditorButton } from '../editor/buttons';
+import { labelOf, wordsOf } from '../editor/schema';
+
+export interface Model {
+  name: string;
+  has_resource?: boolean;
+  input_usd_per_mtok?: string;
+  output_usd_per_mtok?: string;
+  cache_read_usd_per_mtok?: string;
+  max_input_tokens?: number;
+  max_output_tokens?: number;
+  source?: string;
+  date?: string;
+  capabilities?: string[];
+  profile?: { name: string; value: string }[];
+}
+
+const PRICES = [
+  ['input_usd_per_mtok', 'Input'], ['output_usd_per_mtok', 'Output'], ['cache_read_usd_per_mtok', 'Cached'],
+] as const;
+const LIMITS = [['max_input_tokens', 'Context'], ['max_output_tokens', 'Max output']] as const;
+const CAPABILITIES: Record<string, string> = { structured_output: 'schema', prompt_cache: 'caching', web_search: 'search' };
+
+const sourceOf = ({ source }: Model): string => (source === 'model' ? 'custom' : source ?? 'no price');
+
+const COLUMNS: Column<Model>[] = [
+  { id: 'name', title: 'Model', value: (m) => m.name },
+  { id: 'provider', title: 'Provider', hidden: true, value: (m) => m.name.split('/')[0] },
+  ...PRICES.map(([field, title]): Column<Model> => ({
+    id: title.toLowerCase(), title, exportTitle: `${title}, USD per million tokens`, numeric: true, width: 96,
+    value: (m) => m[field], cell: (m) => <Money value={m[field]} />,
+  })),
+  ...LIMITS.map(([field, title]): Column<Model> => ({
+    id: field, title, numeric: true, value: (m) => m[field], cell: (m) => compact(m[field]),
+  })),
+  {
+    id: 'capabilities', title: 'Capabilities', width: 290, value: (m) => m.capabilities?.map(wordsOf).join(', '),
+    cell: (m) => m.capabilities?.map((name) => <Badge key={name} title={labelOf(name)}>{CAPABILITIES[name] ?? name}</Badge>),
+  },
+  {
+    id: 'source', title: 'Price source', width: 116, value: sourceOf,
+    cell: (m) => (m.source === undefined ? <Badge tone="warn">no price</Badge> : sourceOf(m)),
+  },
+];
+
+function ModelPanel({ model }: { model: Model }): JSX.Element {
+  const { name } = model;
+  const details = useApi<Paged<Model>>(apiPath(['prices'], { model: name }), { every: 0 });
+  const known = [...PRICES, ...LIMITS].map(([field]) => [field, model[field]]).filter(([, value]) => value !== undefined);
+  const actions = model.has_resource
+    ? <><EditorButton kind="model" name={name} /><DeleteButton kind="model" name={name} /></>
+    : <EditorButton kind="model" initialName={name} initial={Object.fromEntries(known) as object}>Set a custom price</EditorButton>;
+  return (
+    <SidePanel title={name} actions={actions} onClose={() => setParams({ open: '' })}>
+      <Card title="Prices and limits">
+        <Facts items={[
+          ...PRICES.map(([field, title]): [string, string] => [title, model[field] ? `$${model[field]} per million tokens` : '']),
+          ...LIMITS.map(([field, title]): [string, string] => [title, model[field] ? `${count(model[field])} tokens` : '']),
+          ['Price source', [sourceOf(model), model.date].filter(Boolean).join(', ')],
+        ]} />
+      </Card>
+      <Card title="Profile" description="Which requests the gateway assumes that the model accepts.">
+        <Loaded of={details}>{({ items: [found] }) => (found?.profile
+          ? <Facts items={found.profile.map((setting) => [labelOf(setting.name), setting.value.replaceAll(',', ', ')])} />
+          : <p className="muted">Nothing is known about this model.</p>
+        )}</Loaded>
+      </Card>
+    </SidePanel>
+  );
+}
+
+export function Models(): JSX.Element {
+  const catalog = useApi<Paged<Model>>('prices?all=true', { every: 0 });
+  const openName = useParam('open');
+  const open = catalog.data?.items.find(({ name }) => name === openName);
+  const empty = (
+    <Empty icon={icon} title="No models yet">
+      The models of a known vendor appear once you <a href={link(['providers'])}>add it as a provider</a>.
+    </Empty>
+  );
+  return (
+    <Page fill title="Models" description="The models of your providers. Prices are in USD per million tokens."
+      actions={<EditorButton kind="model">Set a custom price</EditorButton>}>
+      <Loaded of={catalog}>{({ items }) => (
+        <Table main fill label="Models" columns={COLUMNS} rows={items} rowKey={(m) => m.name} defaultSort="name"
+          href={(m) => linkHere({ open: m.name })} selected={openName} empty={empty} />
+      )}</Loaded>
+      {open && <ModelPanel key={open.name} model={open} />}
+    </Page>
+  );
+}

@@ -1,0 +1,154 @@
+import icon from 'icons/plug.svg';
+import { useMemo } from 'react';
+import { apiPath, mayChange, mayOperate, Paged, refreshAll, Remote, Resource, useApi } from '../../../api';
+import { Badge, Button, Card, Column, Facts, Loaded, Notice, Page, Select, Series, Time, TimeChart,
+  TimePicker } from '../../../design';
+import { count, fromLocalInput, link, percent, Period, plural, setParams, useParam, usePeriod } from '../../../lib';
+import { EditorButton } from '../editor/buttons';
+import { useSchema } from '../editor/schema';
+import { ResourcePage } from '../ResourcePage';
+import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
+import { HealthBadge, HealthCard, openDrill, openTest, setDrill, useHealth, worstState } from './health';
+
+interface ProviderSpec {
+  dialect?: string;
+  base_url?: string;
+  region?: string;
+  labels?: string[];
+  drill?: { fault: string; percent?: number; until: string };
+}
+type Provider = Resource<ProviderSpec>;
+interface Usage { provider: string; hour?: string; day?: string; requests: number; errors: number }
+
+const isDrilling = ({ spec }: Provider): boolean => Date.parse(spec.drill?.until ?? '') > Date.now();
+
+// Usage reports count a call that failed at the provider even if a fallback rescued its request.
+function useCalls(period: Period, by: string, provider?: string): Remote<{ rows: Usage[]; total: Usage }> {
+  const filter = provider && `provider=${provider}`;
+  const params = { by, filter, since: period.since, until: period.until, tz: period.zone, total: 'true', limit: 10000 };
+  return useApi(apiPath(['usage'], params), { every: 15_000 });
+}
+
+function History({ period, provider }: { period: Period; provider: string }): JSX.Element {
+  const bucket = period.to - period.from > 8 * 86_400_000 ? 'day' : 'hour';
+  const calls = useCalls(period, bucket, provider);
+  return (
+    <Loaded of={calls}>{({ rows, total }) => {
+      const points = (read: (row: Usage) => number): Series['points'] => rows.map((row) => (
+        [row.hour === undefined ? fromLocalInput(row.day ?? '', period.zone) : Date.parse(row.hour), read(row)]));
+      return (
+        <>
+          <p className="muted">{provider}: {count(total.errors)} of {plural(total.requests, 'request')} failed</p>
+          <TimeChart label="Calls" period={{ ...period, bucket }} series={[
+            { label: 'Succeeded', points: points((row) => row.requests - row.errors) },
+            { label: 'Failed', color: 'bad', points: points((row) => row.errors) },
+          ]} />
+        </>
+      );
+    }}</Loaded>
+  );
+}
+
+export function Providers(): JSX.Element {
+  const period = usePeriod('24h');
+  const health = useHealth();
+  const usage = useCalls(period, 'provider').data?.rows;
+  const called = usage?.map((row) => row.provider).filter(Boolean) ?? [];
+  const charted = useParam('of') || called[0];
+  const columns = useMemo((): Column<Provider>[] => {
+    const of = (p: Provider): Usage | undefined => usage?.find((row) => row.provider === p.name);
+    const requests = (p: Provider): number | undefined => usage && (of(p)?.requests ?? 0);
+    const failed = (p: Provider): number | undefined => (requests(p) ? (of(p)?.errors ?? 0) / (requests(p) ?? 1) : undefined);
+    const state = (p: Provider): string | undefined => worstState(health.data, p.name);
+    return [
+      nameColumn('Provider'),
+      {
+        id: 'state', title: 'State', width: 170, value: state,
+        cell: (p) => (isDrilling(p) ? <Badge tone="warn">drill</Badge> : <HealthBadge state={state(p)} />),
+      },
+      { id: 'vendor', title: 'API', width: 110, value: (p) => p.spec.dialect },
+      { id: 'url', title: 'Base URL', width: 280, value: (p) => p.spec.base_url },
+      { id: 'region', title: 'Region', width: 110, value: (p) => p.spec.region },
+      { id: 'labels', title: 'Labels', hidden: true, value: (p) => p.spec.labels?.join(', ') },
+      { id: 'requests', title: 'Requests', numeric: true, value: requests, cell: (p) => count(requests(p)) },
+      { id: 'failed', title: 'Failed', numeric: true, value: failed, cell: (p) => percent(failed(p)) },
+    ];
+  }, [health.data, usage]);
+  const about = (
+    <>
+      A provider is an account with a vendor, or a server of your own. Until you add one, only the simulated
+      provider sim is available. {mayChange() && <a href={link(['setup'])}>Start the guided setup.</a>}
+    </>
+  );
+  return (
+    <Page title="Providers" actions={<><TimePicker period={period} /><EditorButton kind="provider" /></>}>
+      <ResourceTable kind="provider" icon={icon} about={about} columns={columns} href={(p) => link(['providers', p.name], period.params)} />
+      {charted !== undefined && (
+        <Card title="History"
+          actions={<Select aria-label="Provider" options={called} value={charted} onChange={(of) => setParams({ of })} />}>
+          <History period={period} provider={charted} />
+        </Card>
+      )}
+      <HealthCard health={health} />
+    </Page>
+  );
+}
+
+interface Credential { provider: string; credential: string; state: string; why?: string }
+
+function Credentials({ provider }: { provider: string }): JSX.Element {
+  const status = useApi<Paged<Credential>>('status/providers');
+  return (
+    <Card title="Credentials" description="As this node sees them.">
+      <Loaded of={status}>{({ items }) => {
+        const own = items.filter((item) => item.provider === provider);
+        if (own.length === 0) return <p className="muted">This provider has no credential.</p>;
+        return (
+          <Facts items={own.map(({ credential, state, why }) => (
+            [credential, <><Badge tone={state === 'ok' ? 'good' : 'bad'}>{state}</Badge> {why}</>]))} />
+        );
+      }}</Loaded>
+    </Card>
+  );
+}
+
+function DrillNotice({ provider }: { provider: Provider }): JSX.Element | null {
+  const { drill } = provider.spec;
+  if (!drill || !isDrilling(provider)) return null;
+  const end = (): Promise<void> => setDrill(provider.name, { fault: 'none' }).then(refreshAll);
+  return (
+    <Notice tone="warn" action={mayOperate() && <Button small onClick={end}>End the drill</Button>}>
+      A drill gives {drill.percent ?? 100}% of requests the fault “{drill.fault}” until <Time at={drill.until} style="second" />.
+    </Notice>
+  );
+}
+
+export function ProviderDetail({ name }: { name: string }): JSX.Element {
+  const period = usePeriod('24h');
+  const health = useHealth();
+  const faults = useSchema().data?.kinds.find((kind) => kind.name === 'provider')?.fields
+    .find((field) => field.name === 'drill')?.fields?.find((field) => field.name === 'fault')?.values;
+  const actions = (): JSX.Element => (
+    <>
+      <Button href={link(['models'], { q: `provider=${name}` })}>Models</Button>
+      {mayOperate() && <Button onClick={() => openTest(name)}>Test</Button>}
+      {mayOperate() && faults && <Button onClick={() => openDrill(name, faults)}>Drill</Button>}
+    </>
+  );
+  return (
+    <ResourcePage<ProviderSpec> kind="provider" name={name} parent={{ title: 'Providers', path: 'providers' }}
+      status={() => <HealthBadge state={worstState(health.data, name)} />} actions={actions}>
+      {(provider) => (
+        <>
+          <DrillNotice provider={provider} />
+          <Card title="History" actions={<TimePicker period={period} />}><History period={period} provider={name} /></Card>
+          <HealthCard health={health} provider={name} />
+          <div className="grid">
+            <Credentials provider={name} />
+            <Card title="Definition"><Definition resource={provider} /></Card>
+          </div>
+        </>
+      )}
+    </ResourcePage>
+  );
+}

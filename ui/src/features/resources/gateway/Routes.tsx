@@ -1,0 +1,163 @@
+import icon from 'icons/signpost-2.svg';
+import { useState } from 'react';
+import { apiPath, Paged, Resource, term, useApi, useGroups } from '../../../api';
+import { Badge, Card, Checkbox, Column, Empty, Field, Input, Loaded, Meter, Page, Table, TimePicker,
+  useSettled } from '../../../design';
+import { count, during, link, percent, plural, usePeriod } from '../../../lib';
+import { EditorButton } from '../editor/buttons';
+import { ResourcePicker } from '../editor/pickers';
+import { ResourcePage } from '../ResourcePage';
+import { Definition, nameColumn, ResourceTable, summary } from '../ResourceTable';
+import { HealthBadge, useHealth } from './health';
+
+interface Target { provider?: string; model?: string; route?: string; weight?: number; when?: object }
+interface RouteSpec { targets: Target[]; fallbacks?: Target[]; strategy?: string; cache?: { ttl?: string } }
+type Route = Resource<RouteSpec>;
+
+const STRATEGIES: Record<string, string> = {
+  weighted: 'by weight',
+  priority: 'first healthy target',
+  latency: 'lowest latency',
+  cost: 'lowest cost',
+  least_busy: 'least busy',
+  headroom: 'most rate limit headroom',
+};
+
+const strategyOf = ({ strategy = 'weighted' }: RouteSpec): string => STRATEGIES[strategy] ?? strategy;
+const nameOf = (t: Target): string => (t.route === undefined ? `${t.provider ?? ''}/${t.model ?? '*'}` : `route ${t.route}`);
+
+// With conditions, the split differs from one request to the next, so there is no share to state.
+function shareOf({ targets, strategy = 'weighted' }: RouteSpec, { weight = 1 }: Target): number | undefined {
+  if (strategy !== 'weighted' || targets.some((t) => t.when)) return undefined;
+  return weight / (targets.reduce((sum, t) => sum + (t.weight ?? 1), 0) || 1);
+}
+
+const targetsOf = ({ spec }: Route): string => spec.targets.map((t) => {
+  const share = spec.targets.length > 1 ? shareOf(spec, t) : undefined;
+  return share === undefined ? nameOf(t) : `${nameOf(t)} (${percent(share)})`;
+}).join(', ');
+
+const COLUMNS: Column<Route>[] = [
+  { ...nameColumn('Route'), width: 170 },
+  { id: 'target', title: 'Targets', value: targetsOf },
+  { id: 'fallbacks', title: 'Fallbacks', width: 240, value: (r) => r.spec.fallbacks?.map(nameOf).join(', ') },
+  { id: 'strategy', title: 'Strategy', width: 170, value: (r) => strategyOf(r.spec) },
+  { id: 'cache', title: 'Cache', width: 80, value: (r) => r.spec.cache && (r.spec.cache.ttl ?? 'on') },
+];
+
+export function Routes(): JSX.Element {
+  return (
+    <Page title="Routes" description="Model names that you define, with load balancing, failover and caching."
+      actions={<EditorButton kind="route" />}>
+      <ResourceTable kind="route" icon={icon} columns={COLUMNS} href={(r) => link(['routes', r.name])}
+        about="Without a route, clients request models as provider/model." />
+    </Page>
+  );
+}
+
+interface Line { key: string; target: Target; role: string }
+
+function linesOf(spec: RouteSpec): Line[] {
+  const role = (t: Target): string => {
+    const share = shareOf(spec, t);
+    return share === undefined ? 'chosen by the strategy' : `${percent(share)} of requests`;
+  };
+  return [
+    ...spec.targets.map((target, i) => ({ key: `target ${i}`, target, role: role(target) })),
+    ...(spec.fallbacks ?? []).map((target, i) => ({ key: `fallback ${i}`, target, role: `fallback ${i + 1}` })),
+  ];
+}
+
+function Targets({ route }: { route: Route }): JSX.Element {
+  const period = usePeriod('24h');
+  const health = useHealth().data;
+  // A route's name has no character that needs quotes, and its * has to stay a wildcard.
+  const asked = route.name.includes('*') ? `model_asked=${route.name}` : term('model_asked', route.name);
+  const query = { from: 'requests' as const, ...during(period), filter: [asked, 'error=false', 'attempts>0'] };
+  const traffic = useGroups({ ...query, group: ['provider', 'model'] }, { every: 15_000 });
+  const groups = traffic.data?.groups ?? [];
+  const total = groups.reduce((sum, group) => sum + Number(group.count), 0);
+  const served = ({ target: t }: Line): number | undefined => (t.route !== undefined ? undefined : groups
+    .filter((g) => g.provider === t.provider && (t.model === undefined || t.model.includes('*') || g.model === t.model))
+    .reduce((sum, group) => sum + Number(group.count), 0));
+  const state = ({ target }: Line): string | undefined => health?.find((h) => h.name === nameOf(target))?.state;
+  const columns: Column<Line>[] = [
+    { id: 'target', title: 'Target', value: (line) => nameOf(line.target) },
+    { id: 'role', title: 'Configured', width: 180, value: (line) => line.role },
+    { id: 'when', title: 'Conditions', value: (line) => summary(line.target.when) },
+    { id: 'state', title: 'State', width: 170, value: state, cell: (line) => state(line) && <HealthBadge state={state(line)} /> },
+    { id: 'served', title: 'Served', numeric: true, value: served, cell: (line) => count(served(line)) },
+    {
+      id: 'share', title: 'Share', width: 160, value: served,
+      cell: (line) => <Meter value={(served(line) ?? 0) / total} label={`Share of ${nameOf(line.target)}`} />,
+    },
+  ];
+  return (
+    <Card flush title="Targets" actions={<TimePicker period={period} />}
+      description={traffic.data && `Providers served ${plural(total, 'request')} for this route.`}>
+      <Loaded of={traffic}>{() => (
+        <Table label="Targets" columns={columns} rows={linesOf(route.spec)} rowKey={(line) => line.key}
+          href={({ target: t }) => (t.route === undefined ? undefined : link(['routes', t.route]))} />
+      )}</Loaded>
+    </Card>
+  );
+}
+
+interface Step { target: string; why: string }
+
+function Explanation({ steps }: { steps: Step[] }): JSX.Element {
+  if (steps.length === 0) return <Empty title="No target would be tried" />;
+  return (
+    <ol className="route-plan" aria-label="Plan">
+      {steps.map(({ target, why }, i) => {
+        const [, order, reason = why] = /^(\d+): (.*)/.exec(why) ?? [];
+        return (
+          <li key={i} className="row">
+            <Badge tone={order ? 'accent' : 'neutral'}>{order ?? 'skipped'}</Badge>
+            <strong>{target}</strong> <span className="muted">{reason}</span>
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+function Explain({ name }: { name: string }): JSX.Element {
+  const [request, setRequest] = useState<Record<string, string>>({});
+  const plan = useApi<Paged<Step>>(useSettled(apiPath(['routes', name, 'explain'], request)), { every: 0 });
+  const bind = (param: string): { value: string; onChange(value: string): void } => (
+    { value: request[param] ?? '', onChange: (value) => setRequest({ ...request, [param]: value }) });
+  const flag = (param: string, label: string): JSX.Element => (
+    <Checkbox checked={request[param] === 'true'} onChange={(on) => bind(param).onChange(on ? 'true' : '')}>{label}</Checkbox>
+  );
+  return (
+    <Card title="Explain" description="The targets that such a request would try now, in order. Nothing is sent.">
+      <div className="field-grid">
+        <Field label="Team"><ResourcePicker kind="team" placeholder="Any" {...bind('team')} /></Field>
+        <Field label="User"><Input {...bind('user')} /></Field>
+        <Field label="Tags"><Input placeholder="app=chat,tier=gold" {...bind('tag')} /></Field>
+        <Field label="Prompt tokens"><Input inputMode="numeric" {...bind('prompt')} /></Field>
+        {name.includes('*') && <Field label="Requested model"><Input {...bind('model')} /></Field>}
+      </div>
+      <div className="row">{flag('tools', 'With tools')}{flag('media', 'With images, audio or documents')}</div>
+      <Loaded of={plan}>{({ items }) => <Explanation steps={items} />}</Loaded>
+    </Card>
+  );
+}
+
+export function RouteDetail({ name }: { name: string }): JSX.Element {
+  return (
+    <ResourcePage<RouteSpec> kind="route" name={name} parent={{ title: 'Routes', path: 'routes' }}
+      status={({ spec }) => <><Badge>{strategyOf(spec)}</Badge>{spec.cache && <Badge tone="accent">cached</Badge>}</>}>
+      {(route) => (
+        <>
+          <Targets route={route} />
+          <div className="grid">
+            <Explain key={route.revision} name={name} />
+            <Card title="Definition"><Definition resource={route} /></Card>
+          </div>
+        </>
+      )}
+    </ResourcePage>
+  );
+}

@@ -1,0 +1,109 @@
+// The state of providers and their models, and the tools that test it.
+import { useMemo } from 'react';
+import { apiPath, call, Paged, Remote, useList } from '../../../api';
+import { Badge, Card, Column, Empty, Loaded, Notice, openDialog, Table, Tone } from '../../../design';
+import { count, duration, NONE } from '../../../lib';
+
+export interface Health {
+  name: string;
+  state: string;
+  good: number;
+  bad: number;
+  pause_ms: number;
+  open_in: { region: string; next_ms: number }[];
+}
+
+const STATES: Record<string, [string, Tone]> = {
+  'ok': ['healthy', 'good'],
+  'open': ['circuit breaker open', 'bad'],
+  'probing': ['probing', 'warn'],
+  'recovering': ['recovering', 'warn'],
+  'paused': ['cooling down', 'warn'],
+  'failing here': ['failing on this node', 'warn'],
+};
+
+export const useHealth = (): Remote<Health[]> => useList<Health>('health', { every: 2000 });
+export const isOfProvider = ({ name }: Health, provider: string): boolean => name.split('/')[0] === provider;
+
+export function worstState(all: Health[] | undefined, provider: string): string | undefined {
+  const states = all?.filter((health) => isOfProvider(health, provider)).map(({ state }) => state) ?? [];
+  return states.find((state) => state === 'open') ?? states.find((state) => state !== 'ok') ?? states[0];
+}
+
+export function HealthBadge({ state }: { state?: string }): JSX.Element {
+  const [text, tone] = state === undefined ? ['no recent calls'] : STATES[state] ?? [state];
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+const breakers = ({ open_in: regions }: Health): string => regions.map(({ region, next_ms: ms }) => (
+  `${region || 'all regions'}${ms > 0 ? `, next probe in ${duration(ms * 1000)}` : ''}`)).join('; ');
+
+const COLUMNS: Column<Health>[] = [
+  { id: 'name', title: 'Model', value: (h) => h.name },
+  { id: 'state', title: 'State', width: 170, value: (h) => h.state, cell: (h) => <HealthBadge state={h.state} /> },
+  { id: 'good', title: 'Successes', numeric: true, value: (h) => h.good, cell: (h) => count(h.good) },
+  { id: 'bad', title: 'Failures', numeric: true, value: (h) => h.bad, cell: (h) => count(h.bad) },
+  {
+    id: 'pause', title: 'Cooldown', numeric: true, value: (h) => h.pause_ms,
+    cell: (h) => (h.pause_ms > 0 ? duration(h.pause_ms * 1000) : NONE),
+  },
+  { id: 'regions', title: 'Breaker open in', value: breakers },
+];
+
+export function HealthCard({ health, provider }: { health: Remote<Health[]>; provider?: string }): JSX.Element {
+  const rows = useMemo(() => health.data?.filter((row) => !provider || isOfProvider(row, provider)), [health, provider]);
+  return (
+    <Card flush title="Health" description="Calls in the last ten seconds, from all nodes.">
+      <Loaded of={{ ...health, data: rows }}>{(all) => (
+        <Table label="Model health" columns={COLUMNS} rows={all} rowKey={(h) => h.name} defaultSort="-bad"
+          empty={<Empty title="No model has been called yet">The built-in sim provider is not listed.</Empty>} />
+      )}</Loaded>
+    </Card>
+  );
+}
+
+export interface TestResult { credential: string; good: boolean; says: string }
+
+export async function testProvider(name: string, model?: string): Promise<TestResult[]> {
+  return (await call<Paged<TestResult>>('POST', apiPath(['providers', name, 'test'], { model }))).items;
+}
+
+export function TestResults({ results }: { results: TestResult[] }): JSX.Element {
+  return (
+    <>
+      {results.map(({ credential, good, says }, i) => (
+        <Notice key={i} tone={good ? 'good' : 'bad'}>
+          <strong>Test {good ? 'passed' : 'failed'}{results.length > 1 && ` for ${credential}`}:</strong> {says}.
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+export function openTest(name: string): void {
+  openDialog({
+    title: `Test ${name}`,
+    text: 'This checks the connection and each credential from this node, at no cost.',
+    fields: [{ name: 'model', label: 'Model', hint: 'Optional. Also checks that the provider has this model.' }],
+    button: 'Run the test',
+    run: async ({ model }) => <TestResults results={await testProvider(name, model)} />,
+  });
+}
+
+export const setDrill = (name: string, drill: Record<string, string>): Promise<unknown> =>
+  call('POST', apiPath(['providers', name, 'drill']), drill);
+
+export function openDrill(name: string, faults: string[]): void {
+  openDialog({
+    title: `Start a failover drill for ${name}`,
+    text: 'Real requests to this provider get the fault, so that you can watch routes fail over.',
+    fields: [
+      { name: 'fault', label: 'Fault', options: faults, hint: 'A connection failure, a delay of 5 s, or an HTTP status.' },
+      { name: 'percent', label: 'Percentage of requests', initial: '100', required: true },
+      { name: 'for', label: 'Duration', initial: '60s', required: true, hint: 'The drill then ends by itself.' },
+    ],
+    button: 'Start the drill',
+    danger: true,
+    run: (values) => setDrill(name, values),
+  });
+}

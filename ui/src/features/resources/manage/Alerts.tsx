@@ -1,0 +1,101 @@
+// Alerts with their state, and the webhooks that deliver their events.
+import icon from 'icons/bell.svg';
+import { useMemo } from 'react';
+import { apiPath, Paged, Resource, useApi } from '../../../api';
+import { Badge, Card, Caveats, Column, Loaded, Notice, Table, Time, Tone } from '../../../design';
+import { count, plural } from '../../../lib';
+import { EditorButton } from '../editor/buttons';
+import { TabbedPage } from '../ResourcePage';
+import { nameColumn, ResourceTable, summary } from '../ResourceTable';
+
+interface AlertSpec {
+  measure: string;
+  above?: string | number;
+  below?: string | number;
+  filter?: string;
+  group_by?: string;
+  window?: string;
+}
+type Alert = Resource<AlertSpec>;
+interface Firing { since: string; group?: object; value?: string | number | null; count?: number }
+interface Status { name: string; state: string; firing: Firing[]; error?: string }
+
+const TONES: Record<string, Tone> = { firing: 'bad', error: 'warn', ok: 'good' };
+
+const conditionOf = ({ spec: { measure, above, below } }: Alert): string =>
+  `${measure} ${above === undefined ? `< ${below ?? ''}` : `> ${above}`}`;
+
+function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
+  if (!status) return null;
+  const columns: Column<Firing>[] = [
+    { id: 'group', title: 'Group', value: (f) => summary(f.group) || 'all' },
+    { id: 'value', title: 'Value', numeric: true, value: (f) => f.value },
+    { id: 'count', title: 'Rows', numeric: true, value: (f) => f.count, cell: (f) => count(f.count) },
+    { id: 'since', title: 'Since', width: 150, value: (f) => f.since, cell: (f) => <Time at={f.since} /> },
+  ];
+  return (
+    <>
+      {status.error && <Notice tone="warn">It could not be evaluated in full: {status.error}</Notice>}
+      {status.state === 'ok' && <Notice tone="good">This alert is not firing.</Notice>}
+      {status.firing.length > 0 && (
+        <Card flush title="Firing" description="The values are those at the time when each group began to fire.">
+          <Table label="Firing groups" columns={columns} rows={status.firing} rowKey={(f) => summary(f.group)} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function AlertTable(): JSX.Element {
+  const statuses = useApi<Paged<Status>>('status/alerts');
+  const byName = useMemo(() => new Map(statuses.data?.items.map((status) => [status.name, status])), [statuses.data]);
+  const columns = useMemo((): Column<Alert>[] => {
+    const badge = (status?: Status): JSX.Element | undefined => status && (
+      <Badge tone={TONES[status.state]}>{status.state}{status.firing.length > 1 && ` (${count(status.firing.length)})`}</Badge>
+    );
+    return [
+      nameColumn('Alert'),
+      { id: 'state', title: 'State', width: 110, value: (a) => byName.get(a.name)?.state, cell: (a) => badge(byName.get(a.name)) },
+      { id: 'condition', title: 'Condition', value: conditionOf },
+      { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
+      { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },
+      { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.window ?? '5m' },
+    ];
+  }, [byName]);
+  return (
+    <>
+      {statuses.error && <Caveats of={statuses} />}
+      <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state"
+        about="An alert watches a measure, such as the error rate or the cost, and notifies your webhooks."
+        tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}
+        details={(a) => <FiringGroups status={byName.get(a.name)} />} />
+    </>
+  );
+}
+
+const WEBHOOKS: Column<Resource<{ url: string; format?: string; events?: string[] }>>[] = [
+  nameColumn('Webhook'),
+  { id: 'url', title: 'URL', value: (w) => w.spec.url },
+  { id: 'format', title: 'Format', width: 90, value: (w) => w.spec.format ?? 'json' },
+  { id: 'events', title: 'Events', value: (w) => w.spec.events?.join(', ') ?? 'all' },
+];
+
+function Delivery({ name }: { name: string }): JSX.Element {
+  const status = useApi<{ told: number; newest: number }>(apiPath(['webhooks', name, 'status']));
+  return (
+    <Loaded of={status}>{({ told, newest }) => (told < newest
+      ? <Notice tone="warn">Delivery is {plural(newest - told, 'event')} behind.</Notice>
+      : <Notice tone="good">No event is waiting for delivery.</Notice>
+    )}</Loaded>
+  );
+}
+
+export function Alerts(): JSX.Element {
+  const webhooks = <ResourceTable kind="webhook" columns={WEBHOOKS} details={({ name }) => <Delivery name={name} />} />;
+  return (
+    <TabbedPage title="Alerts" path="alerts" tabs={[
+      { value: 'alerts', label: 'Alerts', actions: <EditorButton kind="alert" />, content: <AlertTable /> },
+      { value: 'webhooks', label: 'Webhooks', actions: <EditorButton kind="webhook" />, content: webhooks },
+    ]} />
+  );
+}

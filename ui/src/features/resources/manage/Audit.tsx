@@ -1,0 +1,99 @@
+import icon from 'icons/journal-text.svg';
+import { apiPath, useApi } from '../../../api';
+import { Badge, Button, Column, Diff, Empty, Facts, Loaded, Notice, Page, SidePanel, Table, Time,
+  Tone } from '../../../design';
+import { amount, count, linkHere, setParams, time, useParam } from '../../../lib';
+import { wordsOf } from '../editor/schema';
+import { isSpec, toYaml, Value } from '../editor/values';
+import { summary } from '../ResourceTable';
+
+interface Change {
+  no: number;
+  at: string;
+  who: string;
+  what: string;
+  kind: string;
+  name: string;
+  before?: Value;
+  after?: Value;
+  reason?: string;
+  amount?: string;
+  unit?: string;
+  until?: string;
+}
+
+const PAGE = 2000;
+const TONES: Record<string, Tone> = { create: 'good', delete: 'bad', revoke: 'bad' };
+
+function describe(change: Change): string {
+  if (change.amount !== undefined) {
+    return amount(change.amount, change.unit ?? '') + (change.until ? ` until ${time(change.until)}` : '');
+  }
+  const [before = '', after = ''] = [change.before, change.after].map((side) => summary(isSpec(side) ? side : undefined));
+  return before && after ? `${before} → ${after}` : before || after;
+}
+
+const COLUMNS: Column<Change>[] = [
+  { id: 'at', title: 'Time', width: 160, value: (c) => c.at, cell: (c) => <Time at={c.at} style="second" /> },
+  { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
+  { id: 'who', title: 'Actor', width: 150, value: (c) => c.who },
+  { id: 'what', title: 'Action', width: 120, value: (c) => c.what, cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge> },
+  { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
+  { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
+  { id: 'change', title: 'Change', value: describe },
+  { id: 'reason', title: 'Reason', width: 150, value: (c) => c.reason },
+];
+
+function ChangePanel({ change }: { change: Change }): JSX.Element {
+  const text = (side?: Value): string => (isSpec(side) && Object.keys(side).length > 0 ? toYaml(side) : '');
+  const [before, after] = [text(change.before), text(change.after)];
+  return (
+    <SidePanel title={`Entry ${change.no}`} onClose={() => setParams({ open: '' })}>
+      <Facts items={[
+        ['Time', <Time at={change.at} style="full" />],
+        ['Actor', change.who],
+        ['Action', `${wordsOf(change.what)} ${wordsOf(change.kind)} ${change.name}`],
+        change.amount !== undefined && ['Amount', describe(change)],
+        ['Reason', change.reason],
+      ]} />
+      {before + after !== '' && <Diff label="Changes" before={before} after={after} />}
+    </SidePanel>
+  );
+}
+
+function Entries({ rows, before }: { rows: Change[]; before: number }): JSX.Element {
+  const openNo = useParam('open');
+  const open = rows.find(({ no }) => String(no) === openNo);
+  const first = rows[0]?.no ?? 1;
+  const hasOlder = first > 1 && rows.length >= PAGE;
+  const pages = (
+    <>
+      {before > 0 && <Button small href={linkHere({ before: '' })}>Newest</Button>}
+      {hasOlder && <Button small href={linkHere({ before: String(first) })}>Older</Button>}
+    </>
+  );
+  return (
+    <>
+      {(before > 0 || hasOlder) && (
+        <Notice action={pages}>Searching and sorting cover the {count(rows.length)} entries on this page.</Notice>
+      )}
+      <Table main fill label="Changes" columns={COLUMNS} rows={rows} rowKey={(c) => String(c.no)} defaultSort="-no"
+        href={(c) => linkHere({ open: String(c.no) })} selected={openNo} empty={<Empty icon={icon} title="No changes yet" />} />
+      {open && <ChangePanel key={open.no} change={open} />}
+    </>
+  );
+}
+
+export function Audit(): JSX.Element {
+  const before = Math.max(0, Math.floor(Number(useParam('before'))) || 0);
+  const range = before > 0 ? { after: Math.max(0, before - 1 - PAGE) } : { newest: PAGE };
+  const log = useApi<{ changes: Change[] }>(apiPath(['audit'], { ...range, limit: PAGE }), { every: 15_000 });
+  const description = <>Every change through the admin API. <code>quoratectl audit verify</code> proves that none was altered.</>;
+  return (
+    <Page fill title="Audit log" description={description}>
+      <Loaded of={log}>{({ changes }) => (
+        <Entries before={before} rows={before > 0 ? changes.filter(({ no }) => no < before) : changes} />
+      )}</Loaded>
+    </Page>
+  );
+}

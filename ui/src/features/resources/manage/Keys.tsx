@@ -1,0 +1,169 @@
+// API keys: their table, and the dialogs that create, rotate and revoke them.
+import icon from 'icons/key.svg';
+import addIcon from 'icons/plus-lg.svg';
+import { useMemo, useState } from 'react';
+import { apiPath, call, identity, mayChange, mayManage, mayOperate, Resource, useList } from '../../../api';
+import { Badge, Button, Column, Empty, Field, FormField, Loaded, Menu, openDialog, Table, Time } from '../../../design';
+import { Snippets } from '../../setup';
+import { confirmDeletion, EditorButton } from '../editor/buttons';
+import { ModelInput } from '../editor/pickers';
+import { NewSecret } from '../editor/ResourceEditor';
+
+export interface KeySpec {
+  team?: string;
+  user?: string;
+  oidc_group?: string;
+  models?: string[];
+  can?: string[];
+  expires?: string;
+  revoked?: boolean;
+  disabled?: boolean;
+  see_amounts?: boolean;
+  byok?: string;
+  personal?: { user: string };
+}
+export type Key = Resource<KeySpec>;
+
+export function stateOf({ spec }: Key): string {
+  if (spec.revoked) return 'revoked';
+  if (Date.parse(spec.expires ?? '') <= Date.now()) return 'expired';
+  return spec.disabled ? 'disabled' : 'valid';
+}
+
+const RIGHTS: Record<string, string> = {
+  read: 'read records', prompts: 'read records, change prompts', delete: 'delete records', delegate: 'create child keys',
+};
+const accessOf = (can: string[] = []): string =>
+  [...new Set(['call models', ...can.flatMap((right) => (RIGHTS[right] ?? right).split(', '))])].join(', ');
+
+// Only an admin may edit a key whose permissions go beyond what a team admin can grant.
+function mayEdit(key: KeySpec): boolean {
+  const isPrivileged = key.can?.includes('prompts') || key.see_amounts || key.byok === 'allow' || key.oidc_group;
+  return !key.revoked && (isPrivileged ? mayChange() : mayManage(key.team ?? ''));
+}
+
+function NewKey({ secret, models }: { secret: string; models: string[] }): JSX.Element {
+  const [model, setModel] = useState(models.find((name) => !name.includes('*')) ?? '');
+  return (
+    <>
+      <NewSecret secret={secret} label="Key secret" />
+      <details>
+        <summary>Code that uses this key</summary>
+        <div className="stack key-snippets">
+          <Field label="Model"><ModelInput value={model} placeholder="provider/model" onChange={setModel} /></Field>
+          <Snippets secret={secret} model={model || 'provider/model'} />
+        </div>
+      </details>
+    </>
+  );
+}
+
+function openCreation(team: string | undefined, teams: string[]): void {
+  const rights = mayChange() ? ['', 'read', 'prompts'] : ['', 'read'];
+  const fields: FormField[] = [
+    { name: 'name', label: 'Name', hint: 'Optional, and not secret: it appears in logs and usage reports.' },
+    ...team === undefined ? [{ name: 'team', label: 'Team', options: teams }] : [],
+    { name: 'user', label: 'User', hint: 'Optional. An existing user to bind the key to.' },
+    { name: 'models', label: 'Models', placeholder: 'All models', hint: 'Separated by commas, such as openai/*, smart.' },
+    { name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })) },
+    { name: 'expires', label: 'Expires after', placeholder: 'Never', hint: 'A duration such as 90d.' },
+  ];
+  openDialog({
+    title: team === undefined ? 'New key' : `New key for ${team}`,
+    fields,
+    button: 'Create',
+    run: async (values) => {
+      const models = (values.models ?? '').split(/[\s,]+/).filter(Boolean);
+      const all = Object.entries({ team, ...values, models, can: values.can ? [values.can] : [] });
+      const body = Object.fromEntries(all.filter(([, value]) => value?.length));
+      const { secret } = await call<{ secret: string }>('POST', 'keys', body);
+      return <NewKey secret={secret} models={models} />;
+    },
+  });
+}
+
+export function NewKeyButton({ team: given }: { team?: string }): JSX.Element | null {
+  const team = given ?? (mayChange() ? undefined : identity()?.team);
+  const teams = useList<Resource<unknown>>(team === undefined && mayChange() ? 'teams' : null, { every: 0 }).data;
+  if (!mayManage(team ?? '')) return null;
+  return (
+    <Button variant="primary" icon={addIcon} disabled={team === undefined && !teams}
+      onClick={() => openCreation(team, teams?.map(({ name }) => name) ?? [])}>
+      New key
+    </Button>
+  );
+}
+
+function openRotation({ name }: Key): void {
+  openDialog({
+    title: `Rotate the secret of ${name}`,
+    fields: [{
+      name: 'overlap', label: 'Old secret stays valid for', initial: '24h', required: true,
+      hint: 'Use 0s to invalidate it immediately.',
+    }],
+    button: 'Rotate',
+    confirmWith: name,
+    run: async (values) => {
+      const { secret } = await call<{ secret: string }>('POST', apiPath(['keys', name, 'rotate']), values);
+      return <NewSecret secret={secret} label="Key secret" />;
+    },
+  });
+}
+
+function openRevocation({ name }: Key): void {
+  openDialog({
+    title: `Revoke ${name}`,
+    text: 'Requests with this key will be rejected. This cannot be undone.',
+    button: 'Revoke key',
+    danger: true,
+    confirmWith: name,
+    done: `Key ${name} revoked`,
+    run: () => call('POST', apiPath(['keys', name, 'revoke']), {}),
+  });
+}
+
+function Actions({ of: key }: { of: Key }): JSX.Element {
+  const isManaged = mayManage(key.spec.team ?? '');
+  return (
+    <>
+      {mayEdit(key.spec) && <EditorButton small kind="key" name={key.name} />}
+      <Menu label={`Actions for ${key.name}`} items={[
+        mayEdit(key.spec) && { label: 'Rotate', run: () => openRotation(key) },
+        !key.spec.revoked && (isManaged || mayOperate()) && { label: 'Revoke', danger: true, run: () => openRevocation(key) },
+        isManaged && { label: 'Delete', danger: true, run: () => confirmDeletion('key', key.name) },
+      ]} />
+    </>
+  );
+}
+
+const userOf = ({ spec }: Key): string | undefined =>
+  spec.user ?? spec.personal?.user ?? (spec.oidc_group && `group ${spec.oidc_group}`);
+
+const COLUMNS: Column<Key>[] = [
+  { id: 'name', title: 'Key', value: (k) => k.name },
+  {
+    id: 'state', title: 'State', width: 100, value: stateOf,
+    cell: (k) => <Badge tone={stateOf(k) === 'valid' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
+  },
+  { id: 'team', title: 'Team', value: (k) => k.spec.team },
+  { id: 'user', title: 'User', value: userOf },
+  { id: 'can', title: 'Access', value: (k) => accessOf(k.spec.can) },
+  { id: 'models', title: 'Models', value: (k) => k.spec.models?.join(', ') ?? 'all' },
+  {
+    id: 'expires', title: 'Expires', width: 150, value: (k) => k.spec.expires ?? 'never',
+    cell: (k) => (k.spec.expires ? <Time at={k.spec.expires} /> : 'never'),
+  },
+  { id: 'actions', title: 'Actions', width: 88, cell: (k) => <Actions of={k} /> },
+];
+const TEAM_COLUMNS = COLUMNS.filter(({ id }) => id !== 'team');
+
+export function KeyTable({ team }: { team?: string }): JSX.Element {
+  const keys = useList<Key>('keys');
+  const rows = useMemo(() => keys.data?.filter((k) => team === undefined || k.spec.team === team), [keys.data, team]);
+  return (
+    <Loaded of={{ ...keys, data: rows }}>{(all) => (
+      <Table main label="Keys" columns={team === undefined ? COLUMNS : TEAM_COLUMNS} rows={all} rowKey={(k) => k.name}
+        defaultSort="name" empty={<Empty icon={icon} title="No keys yet">Clients need a key to send requests.</Empty>} />
+    )}</Loaded>
+  );
+}

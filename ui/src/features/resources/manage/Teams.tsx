@@ -1,0 +1,146 @@
+import icon from 'icons/people.svg';
+import { useMemo } from 'react';
+import { apiPath, call, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
+import { Badge, Button, Card, Column, Facts, Loaded, Meter, Notice, openDialog, Table } from '../../../design';
+import { bytes, count, link, navigate } from '../../../lib';
+import { EditorButton } from '../editor/buttons';
+import { labelOf } from '../editor/schema';
+import { ResourcePage, TabbedPage } from '../ResourcePage';
+import { nameColumn, ResourceTable } from '../ResourceTable';
+import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
+
+interface TeamSpec { org?: string; blocked?: boolean; record_content?: boolean; require_targets?: string[]; tools?: string[] }
+type Team = Resource<TeamSpec>;
+
+const TITLE = 'Teams and keys';
+
+const State = ({ spec }: { spec: TeamSpec }): JSX.Element =>
+  <Badge tone={spec.blocked ? 'bad' : 'good'}>{spec.blocked ? 'blocked' : 'active'}</Badge>;
+
+const recorded = (spec: TeamSpec): string => (spec.record_content ? 'metadata and content' : 'metadata only');
+
+function TeamTable(): JSX.Element {
+  const keys = useList<Key>('keys', { every: 15_000 }).data;
+  const columns = useMemo((): Column<Team>[] => {
+    const counts = new Map<string | undefined, number>();
+    for (const key of keys ?? []) if (stateOf(key) === 'valid') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
+    const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
+    return [
+      nameColumn('Team'),
+      { id: 'state', title: 'State', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'), cell: (t) => <State spec={t.spec} /> },
+      { id: 'org', title: 'Organization', value: (t) => t.spec.org },
+      { id: 'records', title: 'Records', value: (t) => recorded(t.spec) },
+      { id: 'keys', title: 'Valid keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
+    ];
+  }, [keys]);
+  return <ResourceTable kind="team" icon={icon} columns={columns} href={(t) => link(['teams', t.name])} />;
+}
+
+const USERS: Column<Resource<{ team?: string }>>[] = [nameColumn('User'), { id: 'team', title: 'Team', value: (u) => u.spec.team }];
+const ORGS = [nameColumn('Organization')];
+
+export function Teams({ tab }: { tab?: string }): JSX.Element {
+  const newTeam = <EditorButton kind="team" onSaved={(name) => navigate(link(['teams', name]))} />;
+  const orgs = {
+    value: 'orgs', label: 'Organizations', actions: <EditorButton kind="org" />, content: <ResourceTable kind="org" columns={ORGS} />,
+  };
+  return (
+    <TabbedPage title={TITLE} path="teams" initial={tab} tabs={[
+      { value: 'teams', label: 'Teams', actions: newTeam, content: <TeamTable /> },
+      { value: 'keys', label: 'Keys', actions: <NewKeyButton />, content: <KeyTable /> },
+      { value: 'users', label: 'Users', actions: <EditorButton kind="user" />, content: <ResourceTable kind="user" columns={USERS} /> },
+      ...seesAll() ? [orgs] : [],
+    ]} />
+  );
+}
+
+interface Quota { quota: string; unit: string; used: number; limit: number; state: string }
+
+const sized = ({ unit }: Quota, n: number): string => (unit === 'bytes' ? bytes(n) : count(n));
+
+const QUOTAS: Column<Quota>[] = [
+  { id: 'quota', title: 'Quota', value: (q) => labelOf(q.quota) },
+  { id: 'used', title: 'Used', numeric: true, value: (q) => q.used, cell: (q) => sized(q, q.used) },
+  { id: 'limit', title: 'Limit', numeric: true, value: (q) => q.limit, cell: (q) => sized(q, q.limit) },
+  {
+    id: 'share', title: 'Share', width: 120, value: (q) => q.used / (q.limit || 1),
+    cell: (q) => <Meter value={q.used / q.limit} label={labelOf(q.quota)} tone={q.state === 'ok' ? 'accent' : 'bad'} />,
+  },
+];
+
+function openEnforcement(): void {
+  openDialog({
+    title: 'Enforce quotas',
+    text: 'This applies to all teams. A team that has reached a quota can add nothing more of that kind.',
+    button: 'Enforce',
+    run: () => call('PUT', 'quotas', { enforced: true }),
+  });
+}
+
+function Quotas({ team }: { team: string }): JSX.Element {
+  const status = useApi<{ quotas: { enforced: boolean; items: Quota[] } }>(apiPath(['teams', team], { quotas: 'true' }));
+  return (
+    <Card flush title="Quotas" description="What the team may store and send. They are among its advanced settings.">
+      <Loaded of={status}>{({ quotas: { enforced, items } }) => (
+        <>
+          {!enforced && (
+            <Notice tone="warn" action={mayChange() && <Button small onClick={openEnforcement}>Enforce</Button>}>
+              This cluster does not enforce quotas.
+            </Notice>
+          )}
+          <Table label="Quotas" columns={QUOTAS} rows={items} rowKey={(q) => q.quota} defaultSort="-share" />
+        </>
+      )}</Loaded>
+    </Card>
+  );
+}
+
+function openBlocking({ name, spec: { blocked } }: Team): void {
+  const verb = blocked ? 'Unblock' : 'Block';
+  openDialog({
+    title: `${verb} ${name}`,
+    text: blocked ? 'The team’s keys will work again.' : 'All requests with the team’s keys are rejected until you unblock it.',
+    button: `${verb} team`,
+    danger: !blocked,
+    confirmWith: blocked ? undefined : name,
+    run: () => call('PATCH', apiPath(['teams', name]), { blocked: blocked ? null : true }),
+  });
+}
+
+function About({ team: { name, spec } }: { team: Team }): JSX.Element {
+  const budgets = useList<Resource<{ match: { team?: string } }>>('budgets', { every: 15_000 }).data
+    ?.filter((budget) => budget.spec.match.team === name);
+  const links = budgets?.map((budget) => <a key={budget.name} href={link(['budgets', budget.name])}>{budget.name}</a>);
+  return (
+    <Card title="Team" actions={<EditorButton small kind="budget" initial={{ match: { team: name } }} />}>
+      <Facts items={[
+        ['Organization', spec.org],
+        ['Records', recorded(spec)],
+        ['Allowed targets', spec.require_targets?.join(', ') || 'all'],
+        ['MCP tools', spec.tools?.join(', ') || 'none'],
+        ['Budgets', links && (links.length > 0 ? <span className="row">{links}</span> : 'none')],
+        ['Usage', <a href={link(['usage'], { by: 'key,model', only: `team=${name}` })}>By key and model</a>],
+      ]} />
+    </Card>
+  );
+}
+
+export function TeamDetail({ name }: { name: string }): JSX.Element {
+  const actions = (team: Team): JSX.Element => (
+    <>
+      <NewKeyButton team={name} />
+      {mayChange() && <Button onClick={() => openBlocking(team)}>{team.spec.blocked ? 'Unblock' : 'Block'}</Button>}
+    </>
+  );
+  return (
+    <ResourcePage<TeamSpec> kind="team" name={name} parent={{ title: TITLE, path: 'teams' }} actions={actions}
+      status={({ spec }) => <State spec={spec} />}>
+      {(team) => (
+        <>
+          <KeyTable team={name} />
+          <div className="grid top"><About team={team} /><Quotas team={name} /></div>
+        </>
+      )}
+    </ResourcePage>
+  );
+}

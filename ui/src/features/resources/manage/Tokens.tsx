@@ -1,0 +1,96 @@
+// Admin tokens: who may use the dashboard and quoratectl.
+import icon from 'icons/person-badge.svg';
+import addIcon from 'icons/plus-lg.svg';
+import deleteIcon from 'icons/trash3.svg';
+import { apiPath, call, mayChange, useList } from '../../../api';
+import { Button, Column, Empty, Loaded, openDialog, Table, Time } from '../../../design';
+import { NewSecret } from '../editor/ResourceEditor';
+
+interface Token { name: string; role: string; team?: string; created: string; expires: string | null }
+
+const ROLES: Record<string, string> = {
+  read: 'read-only', analyst: 'read-only, without content', team: 'team admin', operator: 'operator', admin: 'admin',
+};
+
+function openCreation(): void {
+  openDialog({
+    title: 'New admin token',
+    fields: [
+      { name: 'name', label: 'Name', required: true, hint: 'The person or service, as shown in the audit log.' },
+      {
+        name: 'role', label: 'Role', options: Object.entries(ROLES).map(([value, label]) => ({ value, label })),
+        hint: 'An operator can change cluster membership, adjust budgets and revoke keys.',
+      },
+      { name: 'team', label: 'Team', hint: 'Only for a team admin, who manages its keys, users and records.' },
+      { name: 'expires', label: 'Expires after', initial: '90d', placeholder: 'Never' },
+    ],
+    button: 'Create',
+    run: async (values) => {
+      const body = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
+      return <NewSecret secret={(await call<{ secret: string }>('POST', 'tokens', body)).secret} label="New token" />;
+    },
+  });
+}
+
+function openDeletion({ name }: Token): void {
+  openDialog({
+    title: `Delete the token ${name}`,
+    text: 'Anyone who uses this token is logged out.',
+    button: 'Delete token',
+    danger: true,
+    confirmWith: name,
+    run: () => call('DELETE', apiPath(['tokens', name])),
+  });
+}
+
+function openLogout(): void {
+  openDialog({
+    title: 'Log out a user',
+    text: 'Ends a user’s single sign-on sessions. They can log in again after a minute, unless you remove them from '
+      + 'their groups at the identity provider.',
+    fields: [{ name: 'person', label: 'User', required: true, hint: 'As shown in the audit log, usually an email address.' }],
+    button: 'End sessions',
+    danger: true,
+    done: 'The sessions have ended',
+    run: ({ person = '' }) => call('DELETE', apiPath(['logins', person])),
+  });
+}
+
+const COLUMNS: Column<Token>[] = [
+  { id: 'name', title: 'Name', value: (t) => t.name },
+  { id: 'role', title: 'Role', value: (t) => (t.team ? `team admin of ${t.team}` : ROLES[t.role] ?? t.role) },
+  { id: 'created', title: 'Created', width: 160, value: (t) => t.created, cell: (t) => <Time at={t.created} /> },
+  {
+    id: 'expires', title: 'Expires', width: 160, value: (t) => t.expires ?? 'never',
+    cell: (t) => (t.expires ? <Time at={t.expires} /> : 'never'),
+  },
+  {
+    id: 'actions', title: 'Actions', width: 56,
+    cell: (t) => mayChange() && (
+      <Button small variant="ghost" icon={deleteIcon} label={`Delete ${t.name}`} onClick={() => openDeletion(t)} />
+    ),
+  },
+];
+
+export function TokenActions(): JSX.Element | null {
+  if (!mayChange()) return null;
+  return (
+    <>
+      <Button onClick={openLogout}>Log out a user</Button>
+      <Button variant="primary" icon={addIcon} onClick={openCreation}>New token</Button>
+    </>
+  );
+}
+
+export function TokenTable(): JSX.Element {
+  const empty = (
+    <Empty icon={icon} title="Only the token in the nodes’ configuration exists">
+      Create one for each person, so that the audit log shows who made each change.
+    </Empty>
+  );
+  return (
+    <Loaded of={useList<Token>('tokens')}>{(rows) => (
+      <Table main label="Admin tokens" columns={COLUMNS} rows={rows} rowKey={(t) => t.name} defaultSort="name" empty={empty} />
+    )}</Loaded>
+  );
+}
