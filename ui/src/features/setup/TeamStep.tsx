@@ -1,0 +1,89 @@
+// The second step: create a team, its budget and its key in one atomic change.
+import { useState } from 'react';
+import { apiPath, call, Paged, refreshAll, useApi } from '../../api';
+import { Checkbox, Field, Form, Input, Loaded, useSettled } from '../../design';
+import { currentZone } from '../../lib';
+import { Model, Suggesting } from '../resources';
+
+export interface Access { team: string; limit: string; key: string; secret: string; model: string; warnings: string[] }
+
+// Inexpensive chat models, of which the first that the provider has is proposed.
+const PROPOSED = ['gpt-4o-mini', 'claude-haiku-4-5', 'gemini-2.5-flash', 'mistral-small-latest', 'deepseek-chat'];
+
+interface Declared { kind: string; name: string; spec: object }
+interface Preview { resources: (Declared & { was: object | null })[] }
+interface Applied { keys: [{ secret: string }]; warnings?: string[] }
+
+async function create(resources: Declared[]): Promise<Applied> {
+  const preview = await call<Preview>('POST', 'apply?dry_run=true', { resources });
+  const taken = preview.resources.find(({ was }) => was !== null);
+  if (taken) throw new Error(`The ${taken.kind} ${taken.name} already exists. Choose another name.`);
+  return call<Applied>('POST', 'apply', { resources });
+}
+
+const pathOf = (model: string): string => apiPath(['prices'], { model });
+const hasPrice = ({ items }: Paged<Model>): boolean => items[0]?.input_usd_per_mtok !== undefined;
+
+interface Props { provider: string; models: string[]; onDone(access: Access): void }
+
+function TeamForm({ provider, models, onDone }: Props): JSX.Element {
+  const [values, setValues] = useState<Record<string, string>>({
+    team: 'my-team', limit: '100', model: provider === 'sim' ? 'echo' : PROPOSED.find((m) => models.includes(m)) ?? '',
+  });
+  const [isBounded, setBounded] = useState(true);
+  const { team = '', limit = '', key = `${team}-key`, input, output } = values;
+  const model = `${provider}/${values.model?.trim() ?? ''}`;
+  const settled = useSettled(model);
+  const price = useApi<Paged<Model>>(settled.endsWith('/') ? null : pathOf(settled), { every: 0 }).data;
+  const bind = (name: string, value = values[name] ?? ''): { value: string; onChange(text: string): void; required: true } =>
+    ({ value, required: true, onChange: (text) => setValues({ ...values, [name]: text }) });
+
+  const submit = async (): Promise<void> => {
+    const needsPrice = !hasPrice(await call('GET', pathOf(model)));
+    if (needsPrice && !(input && output)) throw new Error(`Enter the prices of ${model}, which the budget needs.`);
+    const prices = { input_usd_per_mtok: input, output_usd_per_mtok: output, reasoning_bounded: isBounded };
+    const window = { every: 'month', tz: currentZone() };
+    const { keys: [{ secret }], warnings = [] } = await create([
+      ...needsPrice ? [{ kind: 'model', name: model, spec: prices }] : [],
+      { kind: 'team', name: team, spec: {} },
+      // Without clamp, a coding agent's large max_tokens would be rejected while much of the budget is left.
+      { kind: 'budget', name: `${team}-month`, spec: { match: { team }, unit: 'usd', limit, window, clamp: true } },
+      { kind: 'key', name: key, spec: { team } },
+    ]);
+    refreshAll();
+    onDone({ team, limit, key, secret, model, warnings });
+  };
+  return (
+    <Form button="Create team and key" onSubmit={submit}>
+      <div className="setup-fields">
+        <Field label="Team name" hint="A team owns keys and is charged for their requests."><Input {...bind('team')} /></Field>
+        <Field label="Monthly budget in USD" hint="A hard limit. Requests that could exceed it are rejected.">
+          <Input inputMode="decimal" {...bind('limit')} />
+        </Field>
+        <Field label="Key name" hint="Not secret: it appears in logs and usage reports."><Input {...bind('key', key)} /></Field>
+        <Field label="Model" hint="For the first request. The key can use all models.">
+          <Suggesting options={models} {...bind('model')} />
+        </Field>
+        {price && !hasPrice(price) && (
+          <>
+            <Field label="Input price" hint="No price is known for this model. In USD per million tokens.">
+              <Input inputMode="decimal" {...bind('input')} />
+            </Field>
+            <Field label="Output price" hint="In USD per million tokens."><Input inputMode="decimal" {...bind('output')} /></Field>
+            <Checkbox checked={isBounded} onChange={setBounded}>max_tokens also limits its reasoning, or it has none</Checkbox>
+          </>
+        )}
+      </div>
+    </Form>
+  );
+}
+
+export function TeamStep({ provider, onDone }: Omit<Props, 'models'>): JSX.Element {
+  const prefix = `${provider}/`;
+  return (
+    <Loaded of={useApi<Paged<Model>>('prices?all=true', { every: 0 })}>{({ items }) => (
+      <TeamForm provider={provider} onDone={onDone}
+        models={items.filter(({ name }) => name.startsWith(prefix)).map(({ name }) => name.slice(prefix.length))} />
+    )}</Loaded>
+  );
+}
