@@ -231,6 +231,12 @@ static int budget_value_compare(const void *x, const void *y)
                                             : (a->acct > b->acct) - (a->acct < b->acct);
 }
 
+/* An idle account gets a new limit only when it is used again. */
+static void budget_update_idle(struct account_view *a, const struct spec_budget *spec)
+{
+    a->limit = !a->live && a->override_until_ms == 0 ? spec->limit : a->limit;
+}
+
 /* Writes the totals of the values that start with @prefix, and the first @limit of them. */
 static void budget_values_json(struct budget_report *r, const struct spec *s, struct slice name,
                                struct slice prefix, size_t limit)
@@ -249,6 +255,7 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
         if (a.unit != b->unit || (!a.live && a.posted == 0 && a.override_until_ms == 0)) {
             continue;
         }
+        budget_update_idle(&a, b);
         values = n < max ? values : mem_realloc(values, (max *= 2) * sizeof *values);
         values[n] =
             (struct budget_value){a.acct, budget_percent(&a), a.posted, budget_is_refusing(r, &a)};
@@ -270,6 +277,7 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
     jsonw_arr(w);
     for (size_t i = 0; i < n && i < limit; i++) {
         (void)fsm_account_by_id(r->fsm, values[i].acct, &a);
+        budget_update_idle(&a, b);
         budget_json(r, &a);
     }
     jsonw_arr_end(w);
@@ -352,9 +360,8 @@ static void budget_own_json(struct budget_report *r, const struct self_budget *b
 
     if (!has_account) {
         a = (struct account_view){.unit = spec->unit, .limit = spec->limit};
-    } else if (!a.live && a.override_until_ms == 0) {
-        a.limit = spec->limit; /* An idle account gets a new limit only when it is used again. */
     }
+    budget_update_idle(&a, spec);
     jsonw_obj(w);
     jsonw_kslice(w, "name", b->name);
     jsonw_kbool(w, "shared", b->value.n + spec->match.user.n + spec->match.key.n == 0);
@@ -362,7 +369,7 @@ static void budget_own_json(struct budget_report *r, const struct self_budget *b
     jsonw_kstr(w, "mode", spec_mode_name(spec->mode));
     jsonw_kstr(w, "window", window_text(spec->window.every, spec->window.rolling_ms, window));
     budget_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
-    budget_time(w, "changed_at", budget_changed_ms(r, b->name));
+    budget_time(w, "changed_at", has_account ? budget_changed_ms(r, &a) : 0);
     jsonw_kbool(w, "refusing", has_account && budget_is_refusing(r, &a));
     if (b->shows_amounts) {
         budget_amount(w, "limit", a.limit, a.unit);
