@@ -22,6 +22,9 @@ int cmd_key_create(struct cli *cli);
 /* Creates the key that the flags describe, and gives the node's response. */
 int cmd_key_request(struct cli *cli, yyjson_doc **ret);
 int cmd_connect(struct cli *cli);
+int cmd_login(struct cli *cli);
+int cmd_login_end(struct cli *cli);
+int cmd_login_print(struct cli *cli);
 int cmd_key_list(struct cli *cli);
 int cmd_key_rotate(struct cli *cli);
 int cmd_key_revoke(struct cli *cli);

@@ -60,7 +60,7 @@ static int files_edit(const char *path, const struct agents_file *f, struct buf 
 }
 
 /* The file holds a key, so only its owner may read it, which is how mkstemp() creates it. */
-static int files_store(struct arena *a, const char *path, struct slice text)
+int files_store(struct arena *a, const char *path, struct slice text)
 {
     char *temporary = arena_printf(a, "%s.XXXXXX", path);
     const int fd = mkstemp(temporary);
@@ -79,7 +79,7 @@ static int files_store(struct arena *a, const char *path, struct slice text)
     return rc;
 }
 
-static int files_make_directory(struct arena *a, const char *directory)
+int files_make_directory(struct arena *a, const char *directory)
 {
     char *path = arena_printf(a, "%s/", directory);
 

@@ -10,4 +10,8 @@ int files_check(const struct agents_plan *p);
 /* Replaces each file atomically, and keeps its first version as FILE.before-quorate. */
 int files_merge(const struct agents_plan *p);
 
+/* Replaces the file atomically. Only its owner can read it. */
+int files_store(struct arena *a, const char *path, struct slice text);
+int files_make_directory(struct arena *a, const char *directory); /* And its parents. */
+
 #endif /* CLIENT_CONNECT_FILES_H_ */

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/auth/claude_settings.h"
 
 static int oidc_config_read_ca(const struct config *cfg, struct tls_ctx **ret, struct errmsg *err)
 {
@@ -69,6 +70,11 @@ static int oidc_config_check_files(const struct config *cfg, struct errmsg *err)
     if (rv == 0 && cfg->oidc_client_secret_file != NULL) {
         rv = oidc_read_secret(cfg->oidc_client_secret_file, text, &secret, err);
         mem_wipe(text, sizeof text);
+    }
+    if (rv == 0 && cfg->oidc_login.claude_settings_file != NULL) {
+        struct buf response;
+        rv = claude_settings_read(cfg->oidc_login.claude_settings_file, &response, err);
+        buf_deinit(&response);
     }
     return rv;
 }

@@ -6,9 +6,8 @@
 #include "node/gov/view/view_logins.h"
 #include "raft/state/login/logins.h"
 
-#define VISIT_COOKIE       "quorate-browser"
-#define VISIT_COOKIE_BYTES 64
-#define VISIT_ERROR_BYTES  4096
+#define VISIT_COOKIE      "quorate-browser"
+#define VISIT_ERROR_BYTES 4096
 
 static void visit_free(struct visit *v)
 {
@@ -83,33 +82,43 @@ static bool visit_is_https(const struct visit *v)
 /* The prefix keeps other hosts of the domain from setting the cookie. */
 static const char *visit_cookie_name(const struct visit *v)
 {
-    return visit_is_https(v) ? "__Host-" VISIT_COOKIE "=" : VISIT_COOKIE "=";
+    return visit_is_https(v) ? "__Host-" VISIT_COOKIE : VISIT_COOKIE;
 }
 
-static void visit_read_cookies(struct visit *v, struct slice rest)
+static struct slice visit_find_cookie(struct slice rest, struct slice name)
 {
-    const struct slice name = slice_str(visit_cookie_name(v));
-
     while (rest.n > 0) {
         const size_t end = slice_find(rest, ';');
         const struct slice pair = slice_trim(slice_of(rest.p, end));
-        if (slice_starts(pair, name) && pair.n > name.n && pair.n <= name.n + VISIT_COOKIE_BYTES) {
-            v->browser =
-                oauth_pkce_challenge(slice_of(pair.p + name.n, pair.n - name.n), &v->arena);
+        if (pair.n > name.n && slice_starts(pair, name) && pair.p[name.n] == '=') {
+            return slice_of(pair.p + name.n + 1, pair.n - name.n - 1);
         }
         rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
+    return SLICE("");
+}
+
+/* HTTP/2 clients may send each cookie in a header of its own. */
+struct slice visit_cookie(const struct visit *v, const char *name)
+{
+    const struct headers *h = &exchange_request(v->exchange)->headers;
+    struct slice value = SLICE("");
+
+    for (size_t i = 0; i < h->n && value.n == 0; i++) {
+        if (slice_eq(h->v[i].name, SLICE("cookie"))) {
+            value = visit_find_cookie(h->v[i].value, slice_str(name));
+        }
+    }
+    return value;
 }
 
 static void visit_read_headers(struct visit *v, const struct headers *h)
 {
-    for (size_t i = 0; i < h->n; i++) {
-        if (slice_eq(h->v[i].name, SLICE("cookie"))) {
-            visit_read_cookies(v, h->v[i].value);
-        } else if (v->is_post && slice_eq(h->v[i].name, SLICE("origin"))) {
-            v->is_foreign = !slice_ieq(h->v[i].value, slice_str(v->worker->public_url));
-        }
-    }
+    const struct slice secret = visit_cookie(v, visit_cookie_name(v));
+
+    v->browser = secret.n > 0 ? oauth_pkce_challenge(secret, &v->arena) : SLICE("");
+    v->is_foreign = v->is_post && headers_has(h, "origin") &&
+                    !slice_ieq(headers_get(h, "origin"), slice_str(v->worker->public_url));
 }
 
 struct slice visit_browser(struct visit *v)
@@ -118,7 +127,7 @@ struct slice visit_browser(struct visit *v)
         const struct slice secret = oauth_random(&v->arena);
         v->browser = oauth_pkce_challenge(secret, &v->arena);
         headers_add_str(&v->headers, "set-cookie",
-                        arena_printf(&v->arena, "%s%.*s; Path=/; HttpOnly; SameSite=Lax%s",
+                        arena_printf(&v->arena, "%s=%.*s; Path=/; HttpOnly; SameSite=Lax%s",
                                      visit_cookie_name(v), SLICE_FMT(secret),
                                      visit_is_https(v) ? "; Secure" : ""));
     }

@@ -33,6 +33,8 @@ struct visit {
 void visit_start(struct exchange *e, struct req_worker *w, void (*run)(struct visit *v));
 /* Returns "" if the parameter is absent. */
 struct slice visit_param(const struct visit *v, const char *name);
+/* The same for a cookie. It may be called only before the first wait. */
+struct slice visit_cookie(const struct visit *v, const char *name);
 
 /* Returns a value that identifies the browser, for sealing into a link or a form. The response
  * sets the cookie behind it. */

@@ -37,7 +37,7 @@ static void quota_time(struct jsonw *w, const char *key, int64_t at_ms)
     }
 }
 
-static void quota_budget(struct jsonw *w, const struct view_key *k, const struct gov_quota_line *l)
+static void quota_budget(struct jsonw *w, const struct req *r, const struct gov_quota_line *l)
 {
     const struct spec_budget *b = &l->budget->spec;
     char window[WINDOW_TEXT_BYTES];
@@ -54,7 +54,7 @@ static void quota_budget(struct jsonw *w, const struct view_key *k, const struct
     if (b->tool_allowance > 0) {
         jsonw_kbool(w, "hosted_tools", true);
     }
-    if (l->known && view_personal_sees(k, view_personal_user(k), &b->match)) {
+    if (l->known && view_personal_sees(r->caller.key, req_bound_user(r), &b->match)) {
         quota_amount(w, "limit", l->limit, b->unit);
         quota_amount(w, "remaining", i128_max(0, l->left), b->unit);
     } else {
@@ -115,7 +115,7 @@ void quota_write(const struct req *r, const struct gov_quota_line *lines, size_t
     jsonw_key(&w, "budgets");
     jsonw_arr(&w);
     for (size_t i = 0; i < n; i++) {
-        quota_budget(&w, r->caller.key, &lines[i]);
+        quota_budget(&w, r, &lines[i]);
     }
     jsonw_arr_end(&w);
     if (truncated) {

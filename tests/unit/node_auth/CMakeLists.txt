@@ -1,1 +1,2 @@
 q_test(login_jwt SOURCES test_jwt.c LINKS node_auth)
+q_test(login_oauth SOURCES test_oauth.c LINKS node_auth)

@@ -1,0 +1,338 @@
+// The gateway as an OAuth issuer, in front of a real OpenID provider. Each request goes to another node, one of them gateway-only.
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import http from 'node:http';
+import os from 'node:os';
+import path from 'node:path';
+import test from 'node:test';
+import { chromium } from 'playwright-core';
+import { Browser } from './lib/browser.mjs';
+import { chat, chatProvider, listen, metric, teamKey } from './lib/chat.mjs';
+import { binary } from './lib/cluster.mjs';
+import { identityProvider, loginCluster } from './lib/idp.mjs';
+import { BROWSER } from './lib/page.mjs';
+
+const DEVICE_GRANT = 'urn:ietf:params:oauth:grant-type:device_code';
+const REDIRECT = 'http://127.0.0.1:9/callback'; // Never opened.
+const SETTINGS = '\ufeff{"permissions": {"deny": ["WebFetch"], "allow": []},\r\n "cleanupPeriodDays": 7, "env": {"NOTE": "é \\"x\\""}}';
+const sha256 = (text, encoding) => crypto.createHash('sha256').update(text).digest(encoding);
+
+let cluster, url, idp, brief, dir;
+
+async function post(where, form, base = url) {
+  const r = await fetch(`${base}${where}`, { method: 'POST', body: new URLSearchParams(form) }), text = await r.text();
+  return { status: r.status, ...(text && JSON.parse(text)) };
+}
+const get = (where, token, base = url) => fetch(`${base}${where}`, { headers: token ? { authorization: `Bearer ${token}` } : {} });
+const refresh = (tokens, more = {}, base = url) => post('/oauth/token', { grant_type: 'refresh_token', refresh_token: tokens.refresh_token, ...more }, base);
+const refusal = (r) => [r.status, r.error];
+const statusOf = async (tokens, node) => (await chat(node, tokens.access_token, 'p/m')).status;
+const everywhere = (tokens, status) => Promise.all(cluster.nodes.map((n) => cluster.until(`${n.name} returns ${status}`, async () => await statusOf(tokens, n) === status)));
+
+async function register(metadata = {}) {
+  const r = await fetch(`${url}/oauth/register`, { method: 'POST', headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ client_name: 'Editor', redirect_uris: ['http://127.0.0.1/callback'], ...metadata }) });
+  return { status: r.status, ...await r.json() };
+}
+
+const poll = (device, base = url) => post('/oauth/token', { grant_type: DEVICE_GRANT, device_code: device.device_code }, base);
+const settled = (device, base) => cluster.until('the code is answered', () => poll(device, base).then((r) => r.error !== 'authorization_pending' && r));
+
+// Logs in as Claude Code does.
+async function logIn(name, fields = {}, base = url) {
+  const device = await post('/oauth/device/code', { surface: 'claude_code' }), browser = new Browser();
+  const done = await browser.submit(await browser.logIn(device.verification_uri_complete, name), { answer: 'allow', ...fields });
+  assert.match(done.html, /You are logged in/);
+  const tokens = await settled(device, base);
+  assert.equal(tokens.status, 200, JSON.stringify(tokens));
+  return { ...tokens, device };
+}
+
+function authorizeUrl(clientId, more = {}) {
+  const verifier = crypto.randomBytes(32).toString('base64url');
+  const query = { response_type: 'code', client_id: clientId, redirect_uri: REDIRECT, state: 'a&b c', code_challenge_method: 'S256', code_challenge: sha256(verifier, 'base64url'), ...more };
+  return { verifier, address: `${url}/oauth/authorize?${new URLSearchParams(query)}` };
+}
+
+// Runs the code flow up to the redirect, and returns the form that redeems the code.
+async function authorize(name, more = {}) {
+  const { client_id: clientId } = await register(), { verifier, address } = authorizeUrl(clientId, more), browser = new Browser(REDIRECT);
+  const back = (await browser.submit(await browser.logIn(address, name), { answer: 'allow' })).url.searchParams;
+  assert.deepEqual([back.get('state'), back.get('iss')], ['a&b c', url]);
+  return { grant_type: 'authorization_code', code: back.get('code'), code_verifier: verifier, client_id: clientId, redirect_uri: REDIRECT };
+}
+
+const listTools = (where, token) => fetch(`${url}${where}`, { method: 'POST', body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'initialize',
+  params: { protocolVersion: '2025-11-25', capabilities: {}, clientInfo: { name: 'test', version: '1' } } }),
+headers: { 'content-type': 'application/json', 'accept': 'application/json, text/event-stream', ...(token && { authorization: `Bearer ${token}` }) } });
+
+function ctl(...args) {
+  let child;
+  const done = new Promise((ok) => {
+    child = execFile(process.env.QUORATECTL ?? path.join(path.dirname(binary), 'quoratectl'), args, { env: { HOME: dir } }, (e, out, err) => ok({ code: e ? e.code : 0, out, err }));
+  });
+  return Object.assign(done, { child });
+}
+
+async function startCluster(t) {
+  dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-login-'));
+  t.after(() => fs.rmSync(dir, { recursive: true }));
+  fs.writeFileSync(path.join(dir, 'settings.json'), SETTINGS);
+  const people = Object.fromEntries(['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gus', 'hal', 'transient'].map((name) => [name, ['dev']]));
+  let pool;
+  ({ cluster, url, pool } = await loginCluster(t, async (front) => {
+    idp = await identityProvider(t, front, { ...people, both: ['dev', 'ops'], guest: ['guests'], thrifty: ['ops'] });
+    return idp.config({ redirect_uris: ['editor://login'], claude_settings_file: path.join(dir, 'settings.json') });
+  }, { nodes: 2 }));
+  await teamKey(cluster);
+  await cluster.apply((await chatProvider(t)).resource('p'), { kind: 'team', name: 'a', spec: { tools: ['quorate'] } }, { kind: 'team', name: 'b', spec: {} },
+    { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_output_tokens: 10 } },
+    { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev' } }, { kind: 'key', name: 'ops', spec: { team: 'b', oidc_group: 'ops' } });
+  pool.nodes.push(await cluster.addGateway('g1'));
+  // This node is not behind the balancer. Its tokens expire at once, it has no grace, and it believes that it has HTTPS.
+  cluster.settings.more = cluster.settings.more.replace('"enabled":true', '$&,"token_lifetime":"2s","refresh_grace":"0s"').replace('public_url: http:', 'public_url: https:');
+  brief = cluster.gatewayUrl(await cluster.addGateway('g2'));
+  await cluster.ready();
+}
+
+const cases = {
+  async 'the device flow gives tokens that work on every node, once a person has allowed it'() {
+    const metadata = await (await get('/.well-known/oauth-authorization-server')).json();
+    assert.deepEqual([metadata.issuer, metadata.device_authorization_endpoint, metadata.token_endpoint], [url, `${url}/oauth/device/code`, `${url}/oauth/token`]);
+    const device = await post('/oauth/device/code', { surface: 'claude_code' }), browser = new Browser();
+    const consent = await browser.logIn(device.verification_uri, 'ann');
+    assert.deepEqual(refusal(await poll(device)), [400, 'authorization_pending']);
+    const wrong = await browser.submit(consent, { answer: 'allow', user_code: '"><b>' });
+    assert.match(wrong.html, /This code is wrong.*value="&#34;&#62;&#60;b&#62;"/);
+    const typed = { answer: 'allow', user_code: device.user_code.toLowerCase().replaceAll('-', ' ') };
+    assert.equal((await browser.submit(wrong, typed)).status, 200);
+    assert.equal((await browser.submit(wrong, typed)).status, 409);
+    const tokens = await settled(device);
+    assert.deepEqual([tokens.token_type, tokens.email, tokens.team], ['Bearer', 'ann@corp.example', 'a']);
+    for (const n of cluster.nodes) assert.equal(await statusOf(tokens, n), 200, n.name);
+    assert.deepEqual(refusal(await settled(device)), [400, 'invalid_grant']);
+    const entry = (await cluster.admin('GET', 'audit')).changes.at(-1);
+    assert.deepEqual([entry.who, entry.what, entry.after], ['ann@corp.example', 'login', { client: 'Claude Code' }]);
+  },
+
+  async 'a denial, a person without a key, and a team that is not theirs give no tokens'() {
+    const device = await post('/oauth/device/code', {}), browser = new Browser();
+    const refused = await new Browser().logIn(device.verification_uri_complete, 'guest');
+    assert.deepEqual([refused.status, /guest@corp.example has no access/.test(refused.html)], [403, true]);
+    const consent = await browser.logIn(device.verification_uri_complete, 'ann');
+    assert.equal((await browser.submit(consent, { answer: 'allow', team: 'b' })).status, 400);
+    await browser.submit(consent, { answer: 'deny' });
+    assert.deepEqual(refusal(await settled(device)), [400, 'access_denied']);
+  },
+
+  async 'the consent page cannot be framed, scripted or answered by another browser or site'() {
+    const { client_id: clientId } = await register({ client_name: '<script>alert(1)</script>' }), browser = new Browser(REDIRECT);
+    const consent = await browser.logIn(authorizeUrl(clientId).address, 'ann');
+    assert.match(consent.headers.get('content-security-policy'), /^default-src 'none'; style-src 'sha256-[^ ]+'; form-action 'self' http:\/\/127.0.0.1:9; base-uri 'none'; frame-ancestors 'none'$/);
+    assert.ok(!consent.html.includes('<script'));
+    assert.equal((await new Browser().submit(consent, { answer: 'allow' })).status, 403);
+    assert.equal((await new Browser().open(consent.url)).status, 403, 'nor can it return from the identity provider');
+    assert.equal((await browser.submit(consent, { answer: 'allow' }, { origin: idp.issuer })).status, 403);
+    assert.equal((await browser.submit(consent, { answer: 'allow', ticket: consent.url.searchParams.get('state') })).status, 400);
+    assert.equal((await browser.submit(consent, { answer: 'deny' })).url.searchParams.get('error'), 'access_denied');
+    const secure = await fetch(`${brief}/oauth/device`, { redirect: 'manual' });
+    assert.match(secure.headers.get('set-cookie'), /^__Host-quorate-browser=\w{43}; Path=\/; HttpOnly; SameSite=Lax; Secure$/);
+  },
+
+  async 'a foreign redirect is refused at registration and at authorization'() {
+    const foreign = `${idp.issuer.replace('http:', 'https:')}/callback`;
+    for (const uri of [foreign, 'javascript:alert(1)', 'http://127.0.0.1@127.0.0.2/', 'http://127.0.0.1/#x']) {
+      assert.deepEqual(refusal(await register({ redirect_uris: [uri] })), [400, 'invalid_redirect_uri'], uri);
+    }
+    const client = await register({ redirect_uris: [foreign, 'editor://login', 'http://127.0.0.1/callback'] });
+    assert.deepEqual(client.redirect_uris, ['editor://login', 'http://127.0.0.1/callback']);
+    for (const more of [{ redirect_uri: foreign }, { redirect_uri: `${REDIRECT}/other` }, { client_id: client.client_id.slice(4) }]) {
+      const r = await fetch(authorizeUrl(client.client_id, more).address, { redirect: 'manual' });
+      assert.deepEqual([r.status, r.headers.get('location')], [400, null]);
+    }
+    for (const [more, error] of [[{ code_challenge_method: 'plain' }, 'invalid_request'], [{ response_type: 'token' }, 'unsupported_response_type'], [{ resource: `${idp.issuer}/mcp` }, 'invalid_target']]) {
+      assert.equal((await new Browser(REDIRECT).open(authorizeUrl(client.client_id, more).address)).url.searchParams.get('error'), error);
+    }
+  },
+
+  async 'a code needs its verifier, client and redirect, and its reuse ends the login'() {
+    const form = await authorize('bob');
+    for (const wrong of [{ code_verifier: 'x'.repeat(43) }, { code_verifier: '' }, { client_id: (await register()).client_id }, { redirect_uri: `${REDIRECT}2` }]) {
+      assert.deepEqual(refusal(await post('/oauth/token', { ...form, ...wrong })), [400, 'invalid_grant'], JSON.stringify(wrong));
+    }
+    const tokens = await post('/oauth/token', form);
+    await everywhere(tokens, 200);
+    assert.deepEqual(refusal(await refresh(tokens, { client_id: 'quoratectl' })), [400, 'invalid_grant']);
+    assert.deepEqual(refusal(await post('/oauth/token', form)), [400, 'invalid_grant']);
+    await everywhere(tokens, 401);
+  },
+
+  async 'an MCP client discovers the issuer, and its token works only for its resource'() {
+    const challenge = (await listTools('/mcp/quorate')).headers.get('www-authenticate');
+    const { resource, authorization_servers: servers } = await (await fetch(/resource_metadata="(.*)"/.exec(challenge)[1])).json();
+    assert.deepEqual([resource, servers], [`${url}/mcp/quorate`, [url]]);
+    const form = await authorize('bob', { resource });
+    assert.deepEqual(refusal(await post('/oauth/token', { ...form, resource: url })), [400, 'invalid_target']);
+    const tokens = await post('/oauth/token', { ...form, resource }), next = await refresh(tokens, { client_id: form.client_id });
+    for (const { access_token: token } of [tokens, next]) {
+      assert.equal((await listTools('/mcp/quorate', token)).status, 200);
+      for (const other of ['/mcp', '/mcp/quorate2', '/v1/chat/completions']) assert.equal((await listTools(other, token)).status, 401, other);
+    }
+    assert.deepEqual(refusal(await refresh(next, { client_id: form.client_id, resource: `${url}/mcp` })), [400, 'invalid_target']);
+    for (const token of [next.refresh_token, next.refresh_token.replace('qrefresh', 'qlogin')]) assert.equal((await listTools('/mcp/quorate', token)).status, 401);
+  },
+
+  async 'processes share a refresh, and a later replay ends the login'() {
+    const first = await logIn('cy'), before = idp.refreshes;
+    const all = await Promise.all(Array.from({ length: 6 }, () => refresh(first)));
+    assert.deepEqual([all.map((r) => r.status), idp.refreshes - before], [Array(6).fill(200), 1]);
+    const last = await refresh(all[4]);
+    assert.equal(await statusOf(last, cluster.nodes[0]), 200);
+    assert.deepEqual(refusal(await refresh(all[0], {}, brief)), [401, 'invalid_grant']);
+    await everywhere(last, 401);
+    assert.deepEqual(refusal(await refresh(last)), [401, 'invalid_grant']);
+    assert.equal(await metric(cluster, cluster.nodes.at(-1), 'login_replays_total'), 1);
+  },
+
+  async 'someone who is removed, or leaves the group, loses access within the lifetime of a token'() {
+    const dee = await logIn('dee', {}, brief), eve = await logIn('eve');
+    assert.ok(dee.expires_in <= 2);
+    delete idp.groups.dee;
+    idp.groups.eve = ['ops'];
+    await everywhere(dee, 401);
+    for (const tokens of [dee, eve]) assert.deepEqual(refusal(await refresh(tokens)), [401, 'invalid_grant']);
+    await everywhere(eve, 401);
+  },
+
+  async 'a failure of the identity provider ends no login'() {
+    const tokens = await logIn('fay');
+    for (const failure of [[502, 'server_error'], [401, 'invalid_client']]) {
+      idp.failure = failure;
+      assert.deepEqual(refusal(await refresh(tokens).finally(() => { idp.failure = null; })), [503, 'temporarily_unavailable']);
+    }
+    assert.equal(await statusOf(tokens, cluster.nodes[1]), 200);
+    assert.equal((await refresh(tokens, {}, brief)).status, 200);
+    const once = await logIn('transient');
+    assert.deepEqual([await statusOf(once, cluster.nodes[0]), once.refresh_token], [200, undefined]);
+  },
+
+  async 'revocation ends one login, and an admin ends all of a person'() {
+    const [one, two, three] = [await logIn('gus'), await logIn('gus'), await logIn('gus')];
+    for (const token of [one.access_token, one.refresh_token, 'nonsense']) assert.equal((await post('/oauth/revoke', { token })).status, 200);
+    await everywhere(one, 401);
+    assert.equal((await get('/v1/models', one.access_token)).headers.get('x-should-retry'), 'false');
+    assert.equal(await statusOf(two, cluster.nodes[0]), 200);
+    assert.equal((await cluster.ctl('token', 'delete', 'Gus@corp.example')).code, 0);
+    for (const tokens of [two, three]) await everywhere(tokens, 401);
+    assert.deepEqual(refusal(await refresh(three)), [401, 'invalid_grant']);
+  },
+
+  async 'a login has the team that was chosen, its key\'s state, and a budget of its own'() {
+    const window = { every: 'month' }, match = { team: 'b' };
+    await cluster.apply({ kind: 'budget', name: 'turns', spec: { match, each: 'user', unit: 'requests', limit: 1, window } },
+      { kind: 'budget', name: 'pocket', spec: { match: { user: 'both@corp.example' }, unit: 'usd', limit: 12.5, window } });
+    const both = await logIn('both', { team: 'b' }), thrifty = await logIn('thrifty'), [n1] = cluster.nodes;
+    const usage = await cluster.until('the budget is known', async () => (await (await get('/api/oauth/usage', both.access_token)).json()).extra_usage);
+    assert.deepEqual([both.team, usage.monthly_limit, usage.used_credits], ['b', 1250, 0]);
+    assert.equal(await statusOf(thrifty, n1), 200);
+    assert.match((await chat(n1, thrifty.access_token, 'p/m', { headers: { 'x-quorate-user': 'other' } })).text, /budget_exceeded/);
+    assert.equal(await statusOf(both, n1), 200);
+    await cluster.apply({ kind: 'key', name: 'ops', spec: { team: 'b', oidc_group: 'ops', disabled: true } });
+    const next = await refresh(both);
+    await cluster.until('the key is disabled', async () => /key is disabled/.test((await chat(n1, next.access_token, 'p/m')).text));
+  },
+
+  async 'managed settings have the checksum of their sorted form'() {
+    const { access_token: token } = await logIn('ann'), { checksum, settings } = await (await get('/managed/settings', token)).json();
+    assert.deepEqual(settings, JSON.parse(SETTINGS.slice(1)));
+    assert.equal(checksum, `sha256:${sha256('{"cleanupPeriodDays":7,"env":{"NOTE":"é \\"x\\""},"permissions":{"allow":[],"deny":["WebFetch"]}}', 'hex')}`);
+    assert.equal((await get('/managed/settings')).status, 401);
+    fs.writeFileSync(path.join(dir, 'settings.json'), '[');
+    assert.equal((await get('/managed/settings', token).finally(() => fs.writeFileSync(path.join(dir, 'settings.json'), SETTINGS))).status, 503);
+  },
+
+  async 'bad requests are refused with their cause'() {
+    assert.deepEqual(refusal(await post('/oauth/token', { grant_type: 'password' })), [400, 'unsupported_grant_type']);
+    assert.deepEqual(refusal(await post('/oauth/token', [['grant_type', 'a'], ['grant_type', 'b']])), [400, 'invalid_request']);
+    assert.deepEqual(refusal(await post('/oauth/token', { code: 'x'.repeat(70000) })), [413, 'invalid_request']);
+    assert.deepEqual(refusal(await post('/oauth/device/code', { client_id: 'unknown' })), [400, 'invalid_client']);
+    assert.deepEqual(refusal(await post('/oauth/register', {})), [400, 'invalid_client_metadata']);
+    assert.equal((await get('/oauth/token')).status, 405);
+  },
+
+  async 'a node does not start with a login that cannot work'() {
+    const good = fs.readFileSync(path.join(cluster.dir, 'n1.yaml'), 'utf8'), file = path.join(cluster.dir, 'bad.yaml');
+    for (const [from, to, why] of [[/^public_url.*/m, '', /oidc.login.enabled: requires public_url/], [/^public_url.*/m, '$&/path', /without a path/],
+      [path.join(dir, 'settings.json'), 'admin.token', /claude_settings_file/]]) {
+      fs.writeFileSync(file, good.replace(from, to));
+      assert.match(await new Promise((ok) => { execFile(binary, ['--config', file, '--check'], (e, out, err) => ok(e && out + err)); }), why);
+    }
+  },
+
+  async 'quoratectl logs in, gives many processes a token at once, and logs out'() {
+    const file = path.join(dir, '.config/quorate/login.json'), browser = new Browser();
+    assert.deepEqual(await ctl('token', 'print'), { code: 1, out: '', err: "quoratectl: not logged in. Run 'quoratectl login'\n" });
+    assert.match((await ctl('login', '--url', `http://127.0.0.1:${cluster.nodes[0].admin}`)).err, /does not offer logins/);
+    const login = ctl('login', '--url', `${url}/v1`);
+    const link = await new Promise((ok) => { login.child.stderr.on('data', (text) => ok(/http\S+/.exec(text)[0])); });
+    await browser.submit(await browser.logIn(link, 'hal'), { answer: 'allow' });
+    assert.equal((await login).out, `Logged in to ${url} as hal@corp.example, for the team a.\n`);
+    assert.equal(fs.statSync(file).mode & 0o777, 0o600);
+    const stored = JSON.parse(fs.readFileSync(file, 'utf8')), before = idp.refreshes;
+    fs.writeFileSync(file, JSON.stringify({ ...stored, issued_ms: 0, expires_ms: 1 }));
+    const printed = new Set((await Promise.all(Array.from({ length: 5 }, () => ctl('token', 'print')))).map((r) => r.out.trim()));
+    const tokens = { access_token: [...printed][0] };
+    assert.deepEqual([printed.size, idp.refreshes - before, printed.has(stored.access_token), await statusOf(tokens, cluster.nodes[0])], [1, 1, false, 200]);
+    assert.match((await ctl('token', 'print', '--url', brief)).err, /logged in to .*, not to /);
+    assert.deepEqual([(await ctl('logout')).code, fs.existsSync(file)], [0, false]);
+    await everywhere(tokens, 401);
+  },
+
+  async 'a real browser shows the consent page and follows it back to the client'(t) {
+    if (!BROWSER) return t.skip('no browser is installed');
+    const redirect = `http://127.0.0.1:${await listen(t, http.createServer((q, r) => r.end('done')))}/callback`, login = new Browser();
+    const { address } = authorizeUrl((await register()).client_id, { redirect_uri: redirect, resource: `${url}/mcp` });
+    await login.logIn(address, 'ann'); // Its cookies save the browser the identity provider's pages, which load a web font.
+    const browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-gpu'] });
+    t.after(() => browser.close());
+    const tab = await browser.newPage(), complaints = [];
+    const cookies = [...login.cookies.get(new URL(idp.issuer).port).values()].map((pair) => ({ name: pair.split('=')[0], value: pair.slice(pair.indexOf('=') + 1), url: idp.issuer }));
+    await tab.context().addCookies(cookies.filter((c) => c.value));
+    tab.on('console', (line) => { if (/Content Security Policy/.test(line.text())) complaints.push(line.text()); });
+    await tab.goto(address);
+    await tab.getByText('asks to use your MCP tools').waitFor();
+    if (process.env.QUORATE_SHOTS) await tab.screenshot({ path: path.join(process.env.QUORATE_SHOTS, 'consent.png') });
+    await tab.getByRole('button', { name: 'Allow' }).click();
+    await tab.waitForURL(`${redirect}?code=*`);
+    return assert.deepEqual(complaints, []);
+  },
+
+  async 'logins survive a rotation of the master key, which retires the old key for access tokens'() {
+    const tokens = await logIn('ann'), form = await authorize('bob');
+    await cluster.ctlOffline('master-key', 'add', path.join(cluster.dir, 'master.key'));
+    await cluster.until('the key is rotated', async () => (await cluster.ctl('master-key', 'rotate')).code === 0);
+    for (const n of cluster.nodes.slice(0, 3)) await cluster.until('the old token works', async () => await statusOf(tokens, n) === 200);
+    await cluster.until('it stops one lifetime later', async () => await statusOf(tokens, cluster.nodes.at(-1)) === 401);
+    await everywhere(await refresh(tokens), 200);
+    await everywhere(await post('/oauth/token', form), 200);
+  },
+
+  async 'without a quorum, access tokens work and strangers are answered, but nothing is refreshed'() {
+    const tokens = await logIn('ann'), [n1, n2] = cluster.nodes;
+    await cluster.kill(n2);
+    const device = await post('/oauth/device/code', {});
+    assert.deepEqual([device.status, (await register()).status, (await poll(device)).error], [200, 201, 'authorization_pending']);
+    assert.equal((await get('/v1/models', tokens.access_token)).status, 200);
+    assert.deepEqual(refusal(await refresh(tokens, {}, cluster.gatewayUrl(n1))), [503, 'temporarily_unavailable']);
+    cluster.run(n2);
+    await cluster.until('the login is refreshed', async () => (await refresh(tokens)).status === 200);
+    for (const name of cluster.names) assert.doesNotMatch(cluster.log(name), /qlogin-|qrefresh-/);
+  },
+};
+
+test('logins for agents', { timeout: 480000 }, async (t) => {
+  await startCluster(t);
+  for (const [name, run] of Object.entries(cases)) await t.test(name, run);
+});
