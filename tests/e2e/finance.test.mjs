@@ -78,7 +78,7 @@ test('usage for finance', async (t) => {
   await t.test('the FOCUS export has the mandatory columns and adds up', async () => {
     const rows = parseCsv((await cluster.ctl('usage', '--filter', 'team=books', '-o', 'focus')).out);
     assert.deepEqual(rows.map((r) => [r.ProviderName, r.BilledCost, r.PricingQuantity, r.Tags, r.x_User]).sort(),
-      [['a', '3.53', '3000', '{"app":"chat"}', "'=1+1"], ['o', '1', '1000', '{"app":"chat"}', "'=1+1"]]);
+      [['a', '3.53', '3000.0', '{"app":"chat"}', "'=1+1"], ['o', '1', '1000.0', '{"app":"chat"}', "'=1+1"]]);
     for (const row of rows) {
       for (const name of ['BillingAccountId', 'BillingAccountName', 'BillingCurrency', 'ChargeCategory', 'ChargeDescription', 'ContractedCost', 'EffectiveCost',
         'InvoiceIssuerName', 'ListCost', 'PricingUnit', 'PublisherName', 'ServiceCategory', 'ServiceName']) assert.ok(row[name], name);

@@ -1,5 +1,8 @@
 #include "node/admin/usage/focus.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/spec/spec.h"
@@ -96,10 +99,14 @@ static void focus_service(const struct slice *v, const struct usage_sums *s, str
     const struct slice provider = v[FOCUS_PROVIDER].n > 0 ? v[FOCUS_PROVIDER] : SLICE("unknown");
     const uint64_t tokens = s->input_tokens + s->output_tokens;
     const char *unit = tokens > 0 ? "Tokens" : "Requests";
+    char quantity[AMOUNT_TEXT_BYTES];
 
+    /* FOCUS requires decimals, and readers of CSV infer a column's type from its values. */
+    (void)snprintf(quantity, sizeof quantity, "%" PRIu64 ".0", tokens > 0 ? tokens : s->requests);
     for (size_t i = 0; i < ARRAY_LEN(sellers); i++) {
         focus_text(w, sellers[i], provider);
     }
+    focus_text(w, "InvoiceId", SLICE(""));
     jsonw_kstr(w, "ServiceCategory", "AI and Machine Learning");
     jsonw_kstr(w, "ServiceSubcategory", "Generative AI");
     jsonw_kstr(w, "ChargeCategory", "Usage");
@@ -107,9 +114,9 @@ static void focus_service(const struct slice *v, const struct usage_sums *s, str
     focus_text(w, "ChargeDescription",
                v[FOCUS_MODEL].n > 0 ? v[FOCUS_MODEL] : SLICE("Charges recovered after a crash"));
     jsonw_kstr(w, "ChargeFrequency", "Usage-Based");
-    jsonw_ku64(w, "ConsumedQuantity", tokens > 0 ? tokens : s->requests);
+    jsonw_kstr(w, "ConsumedQuantity", quantity);
     jsonw_kstr(w, "ConsumedUnit", unit);
-    jsonw_ku64(w, "PricingQuantity", tokens > 0 ? tokens : s->requests);
+    jsonw_kstr(w, "PricingQuantity", quantity);
     jsonw_kstr(w, "PricingUnit", unit);
 }
 
