@@ -66,10 +66,10 @@ test('Keycloak', { skip: keycloakMissing, timeout: 840000 }, async (t) => {
     await p.tab.locator('#password').fill('password');
     await p.tab.locator('#kc-login').click();
     await p.sees('alice@corp.example');
-    const stored = () => p.tab.evaluate('sessionStorage.getItem("quorate.token")'), before = await stored();
-    await p.tab.clock.fastForward(240000);
-    await c.until('the token is replaced', async () => await stored() !== before);
-    assert.equal((await admin(n2, 'whoami', await stored())).role, 'admin');
+    const sent = async (differs = () => true) => (await p.tab.waitForRequest((r) => r.headers().authorization && differs(r.headers().authorization))).headers().authorization;
+    const [before] = await Promise.all([sent(), p.tab.reload()]);
+    const [replaced] = await Promise.all([sent((header) => header !== before), p.tab.clock.fastForward(240000).then(() => p.tab.reload())]);
+    assert.equal((await admin(n2, 'whoami', replaced.slice('Bearer '.length))).role, 'admin');
     p.wrong.length = 0; // Ignore warnings from Keycloak's pages.
   });
 

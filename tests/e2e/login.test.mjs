@@ -24,7 +24,9 @@ test('a user logs in at the identity provider, returns to the same view, and is 
   const url = `http://127.0.0.1:${cluster.nodes[0].admin}`;
   await cluster.until('roles and the audit log are known', () => cluster.admin('POST', 'tokens', { name: 'oncall', role: 'operator' }));
   const provider = new Provider(issuer, {
-    clients: [{ client_id: 'quorate', token_endpoint_auth_method: 'none', redirect_uris: [`${url}/ui/`], grant_types: ['authorization_code'], response_types: ['code'] }],
+    clients: [{ client_id: 'quorate', token_endpoint_auth_method: 'none', redirect_uris: [`${url}/ui/`], grant_types: ['authorization_code', 'refresh_token'], response_types: ['code'] }],
+    issueRefreshToken: () => true,
+    rotateRefreshToken: true, // Using one twice then revokes the login.
     pkce: { required: () => true },
     scopes: ['openid', 'email', 'groups'],
     claims: { openid: ['sub'], email: ['email', 'email_verified'], groups: ['groups'] },
@@ -33,9 +35,15 @@ test('a user logs in at the identity provider, returns to the same view, and is 
   });
   answer = provider.callback();
 
+  const refreshes = [];
+  provider.on('grant.success', (ctx) => { if (ctx.oidc.params.grant_type === 'refresh_token') refreshes.push('granted'); });
+  provider.on('grant.error', (ctx, error) => refreshes.push(error.message));
+
+  const p = await Page.open(t, url), context = p.tab.context();
+  await context.route((to) => to.hostname !== '127.0.0.1', (route) => route.abort()); // The provider's form loads a web font.
   const visit = async (who) => {
-    const p = await Page.open(t, url);
-    await p.tab.route((to) => to.hostname !== '127.0.0.1', (route) => route.abort()); // Its form loads a web font.
+    await context.clearCookies();
+    await p.tab.goto('about:blank');
     await p.tab.goto(`${url}/ui/#/teams`);
     await p.tab.getByRole('button', { name: /^Log in at 127/ }).click();
     await p.tab.locator('input[name=login]').fill(who);
@@ -43,30 +51,43 @@ test('a user logs in at the identity provider, returns to the same view, and is 
     await p.tab.locator('button[type=submit]').click();
     await p.tab.getByRole('button', { name: 'Continue' }).click();
     await p.tab.waitForURL(`${url}/ui/**`);
-    return p;
   };
-  const alice = await visit('alice');
-  await alice.tab.getByRole('heading', { name: 'Teams and keys' }).waitFor();
-  assert.equal(alice.tab.url(), `${url}/ui/#/teams`);
-  await alice.sees('alice@corp.example');
-  await alice.press('Create a team');
-  await alice.tab.getByLabel('Name').fill('research');
-  await alice.press('Create');
-  await alice.tab.getByRole('heading', { name: 'research' }).waitFor();
+  await cluster.apply(...['research', 'support'].map((name) => ({ kind: 'team', name, spec: {} })));
+  await visit('mallory');
+  await p.sees(/mallory@corp.example is in no group that has access/);
+
+  await visit('alice');
+  await p.tab.getByRole('heading', { name: 'Teams and keys' }).waitFor();
+  assert.equal(p.tab.url(), `${url}/ui/#/teams`);
+  await p.sees('alice@corp.example');
+  await p.go('budgets');
+  await p.press('Turn on self-service');
+  await p.press('Turn on');
+  await p.sees('Self-service is on.');
   assert.equal((await cluster.admin('GET', 'audit')).changes.at(-1).who, 'alice@corp.example');
 
-  const bob = await visit('bob');
-  await bob.sees('bob@corp.example (read-only)');
-  const dana = await visit('dana');
-  await dana.tab.getByLabel('Team', { exact: true }).selectOption('research');
-  await dana.row('research').waitFor();
-  dana.wrong.length = 0; // Ignore warnings from the identity provider's pages.
-  await dana.shot('team-admin');
-  await dana.press('Log out');
-  await dana.tab.getByLabel('Admin token').waitFor();
+  await visit('bob');
+  await p.sees('bob@corp.example');
+  await p.sees('Read-only');
+  await visit('mallory');
+  await p.go('');
+  await p.tab.getByRole('heading', { name: 'My usage' }).waitFor();
+
+  await visit('dana');
+  await p.tab.getByLabel('Team', { exact: true }).selectOption('research');
+  await p.row('research').waitFor();
+  p.wrong.length = 0; // Ignore warnings from the identity provider's pages.
+  await p.shot('team-admin');
+
+  // Three tabs find the token due at the same time. The new ones act for the team that was selected.
+  await context.clock.setFixedTime(Date.now() + 3000000);
+  const tabs = [p.tab, await context.newPage(), await context.newPage()];
+  await Promise.all(tabs.map((tab, i) => (i === 0 ? tab.reload() : tab.goto(`${url}/ui/#/teams`))));
+  await Promise.all(tabs.map((tab) => tab.getByRole('rowheader', { name: 'research' }).waitFor()));
+  assert.deepEqual(refreshes, ['granted']);
+  await p.press('Log out');
+  await Promise.all(tabs.map((tab) => tab.getByLabel('Admin token').waitFor()));
   assert.equal((await cluster.admin('GET', 'audit')).changes.at(-1).what, 'logout');
-  const mallory = await visit('mallory');
-  await mallory.sees(/mallory@corp.example is in no group that has access/);
 });
 
 let cluster, issuer, server, keys, served, asked = 0, held = null;

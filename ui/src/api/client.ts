@@ -1,7 +1,7 @@
 // Calls the admin API as the user who is logged in.
 import { saveFile } from '../lib/files';
 import { ApiError, fetchAdmin, readJson, RequestOptions } from './http';
-import { authHeaders, forgetLogin, identity } from './session';
+import { authHeaders, rejectLogin } from './session';
 
 export interface Paged<T> { items: T[]; next?: string }
 export interface Resource<Spec> { kind: string; name: string; spec: Spec; revision: number }
@@ -22,7 +22,7 @@ export async function send(method: string, path: string, body?: unknown,
   try {
     return await fetchAdmin(method, path, body, { ...options, headers });
   } catch (error) {
-    if (error instanceof ApiError && error.status === 401 && identity() !== null) forgetLogin(error.message);
+    if (error instanceof ApiError && error.status === 401) await rejectLogin(headers, error.message);
     throw error;
   }
 }

@@ -1,14 +1,14 @@
 // Who is logged in, what their role allows, and the token that proves it.
 import { createStore, useStore } from '../lib/store';
 import { ApiError, fetchAdmin, messageOf, readJson } from './http';
+import { changeLogin, onChangeInOtherTab, randomHex, readLogin, StoredLogin } from './loginStore';
 
-const TOKEN = 'quorate.token';
-const TEAM = 'quorate.team'; // The selected team of a user who manages several.
-const RENEWAL = 'quorate.renewal'; // The refresh token of a single sign-on session, and when to use it.
+const REFRESH_TIMEOUT = 15_000;
+const REFRESH_RETRY = 10_000;
 
 export type Role = 'admin' | 'operator' | 'read' | 'analyst' | 'team' | 'self';
-export interface Identity { name: string; role: Role; team?: string; teams?: string[] }
-export interface Grant { token: string; expires_in: number; refresh_token?: string }
+export interface Identity { name: string; role: Role; team?: string; teams?: string[]; self_service?: boolean }
+export interface Grant { token: string; expires_in?: number; refresh_token?: string }
 
 // `notice` says why the user has to log in again.
 const session = createStore<{ identity: Identity | null; notice: string }>({ identity: null, notice: '' });
@@ -22,70 +22,115 @@ export const mayOperate = (): boolean => hasRole('admin', 'operator');
 export const mayManage = (team: string): boolean => mayChange() || (!hasRole('self') && identity()?.team === team);
 export const seesAll = (): boolean => !hasRole('team', 'self');
 
-export const hasToken = (): boolean => sessionStorage.getItem(TOKEN) !== null;
+// This tab's copy of the stored login. A tab keeps its team when another tab selects a different one.
+let login: StoredLogin | null = null;
+let team: string | undefined;
 
-function headersFor(token: string): Record<string, string> {
-  const team = sessionStorage.getItem(TEAM);
-  return { authorization: `Bearer ${token}`, ...(team !== null && { 'x-quorate-team': team }) };
+function withGrant(old: Omit<StoredLogin, 'token'>, { token, expires_in = 0, refresh_token }: Grant): StoredLogin {
+  const renewal = refresh_token === undefined ? undefined : { token: refresh_token, at: Date.now() + expires_in * 750 };
+  return { ...old, token, renewal };
 }
 
-// Schedules the refresh of a single sign-on token, and returns that token.
-export function keepGrant(grant: Grant): string {
-  const renewal = { token: grant.refresh_token, at: Date.now() + grant.expires_in * 750 };
-  if (renewal.token === undefined) sessionStorage.removeItem(RENEWAL);
-  else sessionStorage.setItem(RENEWAL, JSON.stringify(renewal));
-  return grant.token;
+const isDue = (some: StoredLogin | null): boolean => Date.now() >= (some?.renewal?.at ?? Infinity);
+const isRejection = (error: unknown): boolean => error instanceof ApiError && [401, 403].includes(error.status);
+
+// An issuer may accept a refresh token only once, so this runs under the lock, and another tab may have done the work.
+async function refresh(stored: StoredLogin | null): Promise<StoredLogin | null> {
+  if (!stored?.renewal || !isDue(stored)) return stored;
+  const limit = new AbortController();
+  const timer = setTimeout(() => limit.abort(), REFRESH_TIMEOUT);
+  try {
+    const body = { refresh_token: stored.renewal.token };
+    const response = await fetchAdmin('POST', 'oidc', body, { signal: limit.signal });
+    return withGrant(stored, await readJson<Grant>(response));
+  } catch (error) {
+    const renewal = isRejection(error) ? undefined : { ...stored.renewal, at: Date.now() + REFRESH_RETRY };
+    return { ...stored, renewal };
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
-async function renew(): Promise<void> {
-  const renewal = JSON.parse(sessionStorage.getItem(RENEWAL) ?? 'null') as { token: string; at: number } | null;
-  if (renewal === null || Date.now() < renewal.at) return;
-  const grant = await fetchAdmin('POST', 'oidc', { refresh_token: renewal.token })
-    .then((response) => readJson<Grant>(response)).catch(() => null);
-  if (grant !== null && sessionStorage.getItem(RENEWAL) !== null) sessionStorage.setItem(TOKEN, keepGrant(grant));
+function adopt(stored: StoredLogin | null): void {
+  if (stored && stored.id === login?.id) login = stored;
 }
 
-// Concurrent calls share one refresh, because an issuer may accept a refresh token only once.
-let renewing: Promise<void> | null = null;
+let refreshing: Promise<void> | null = null;
 
 export async function authHeaders(): Promise<Record<string, string>> {
-  await (renewing ??= renew().finally(() => { renewing = null; }));
-  return headersFor(sessionStorage.getItem(TOKEN) ?? '');
+  if (isDue(login)) await (refreshing ??= changeLogin(refresh).then(adopt).finally(() => { refreshing = null; }));
+  return { authorization: `Bearer ${login?.token ?? ''}`, ...(team !== undefined && { 'x-quorate-team': team }) };
 }
 
 async function identify(headers: Record<string, string>): Promise<Identity> {
   return readJson<Identity>(await fetchAdmin('GET', 'whoami', undefined, { headers }));
 }
 
-export async function logIn(token: string): Promise<void> {
-  if (!/^[\x21-\x7e]+$/.test(token)) {
-    throw new ApiError(0, 'form', 'A token cannot contain spaces or non-ASCII characters.');
-  }
-  const found = await identify(headersFor(token));
-  sessionStorage.setItem(TOKEN, token);
-  session.set({ identity: found, notice: '' });
-}
-
-export async function resumeLogin(): Promise<void> {
-  session.set({ identity: await identify(await authHeaders()), notice: '' });
-}
-
-export function forgetLogin(notice = ''): void {
-  for (const name of [TOKEN, TEAM, RENEWAL]) sessionStorage.removeItem(name);
+// Shows the login screen in this tab only.
+export function showLogin(notice = ''): void {
+  login = null;
+  team = undefined;
   session.set({ identity: null, notice });
 }
 
-// Ends a single sign-on session on all nodes. An admin token, whose name has no @, is only forgotten.
-export async function logOut(): Promise<void> {
+// Removes this tab's login from all tabs. A newer login of another tab stays.
+async function forgetLogin(notice = ''): Promise<void> {
+  const id = login?.id;
+  login = null;
+  await changeLogin((stored) => (stored?.id === id ? null : stored), notice).finally(() => {
+    if (login === null) showLogin(notice);
+  });
+}
+
+// Handles a 401. One that answers the token of an earlier login says nothing about this one.
+export async function rejectLogin(sent: Record<string, string>, notice: string): Promise<void> {
+  if (login && sent.authorization === `Bearer ${login.token}`) await forgetLogin(notice);
+}
+
+export async function logIn(grant: Grant): Promise<void> {
+  if (!/^[\x21-\x7e]+$/.test(grant.token)) {
+    throw new ApiError(0, 'form', 'A token cannot contain spaces or non-ASCII characters.');
+  }
+  const found = await identify({ authorization: `Bearer ${grant.token}` });
+  login = await changeLogin(() => withGrant({ id: randomHex(8) }, grant));
+  team = undefined;
+  session.set({ identity: found, notice: '' });
+}
+
+// Follows the stored login. If there is none, the login screen shows `notice`.
+export async function resumeLogin(notice = ''): Promise<void> {
+  const stored = await readLogin();
+  if (stored === null) {
+    showLogin(notice);
+    return;
+  }
+  const isNew = stored.id !== login?.id;
+  login = stored;
+  if (!isNew) return;
+  team = stored.team;
+  session.set({ identity: null, notice: '' });
   try {
-    if (identity()?.name.includes('@')) await fetchAdmin('POST', 'logout', undefined, { headers: await authHeaders() });
-    forgetLogin();
+    const found = await identify(await authHeaders());
+    if (login?.id === stored.id) session.set({ identity: found, notice: '' });
   } catch (error) {
-    forgetLogin(`You are logged out in this browser only. ${messageOf(error)}`);
+    // A node that is down must not end the login in the other tabs.
+    if (login?.id === stored.id) await (isRejection(error) ? forgetLogin : showLogin)(messageOf(error));
   }
 }
 
-export function actFor(team: string): void {
-  sessionStorage.setItem(TEAM, team);
-  location.reload();
+onChangeInOtherTab((notice) => void resumeLogin(notice));
+
+// Ends a single sign-on session on all nodes. An admin token or API key, whose name has no @, is only forgotten.
+export async function logOut(): Promise<void> {
+  let notice = '';
+  try {
+    if (identity()?.name.includes('@')) await fetchAdmin('POST', 'logout', undefined, { headers: await authHeaders() });
+  } catch (error) {
+    notice = `You are logged out in this browser only. ${messageOf(error)}`;
+  }
+  await forgetLogin(notice);
+}
+
+export function actFor(chosen: string): void {
+  void changeLogin((stored) => stored && { ...stored, team: chosen }).then(() => location.reload());
 }

@@ -5,6 +5,13 @@ import { Button, Card, Field, Form, Input, Notice } from '../../design';
 import './login.css';
 import { Issuer, startLogin } from './oidc';
 
+const HINT = (
+  <>
+    The first token is in the file that <code>admin_token_file</code> names. You stay logged in until you log out or
+    close the browser.
+  </>
+);
+
 function SingleSignOn(): JSX.Element | null {
   const issuer = useApi<Issuer>('oidc', { every: 0 }).data;
   const [error, setError] = useState('');
@@ -30,8 +37,8 @@ export function Login({ notice }: { notice: string }): JSX.Element {
       <Card>
         {notice && <Notice tone="warn">{notice}</Notice>}
         <SingleSignOn />
-        <Form button="Log in" onSubmit={() => logIn(token.trim())}>
-          <Field label="Admin token" hint={<>The first token is in the file that <code>admin_token_file</code> names.</>}>
+        <Form button="Log in" onSubmit={() => logIn({ token: token.trim() })}>
+          <Field label="Admin token or API key" hint={HINT}>
             <Input type="password" required autoFocus value={token} onChange={setToken} />
           </Field>
         </Form>

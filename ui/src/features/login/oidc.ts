@@ -1,7 +1,7 @@
 // OpenID Connect login: the authorization code flow with PKCE (RFC 7636). The node exchanges the code for a token, so
 // the dashboard sends API requests only to the node.
 import { fetchAdmin, readJson } from '../../api/http';
-import { Grant, keepGrant } from '../../api/session';
+import { Grant } from '../../api/session';
 import { readLocation } from '../../lib';
 
 const LOGIN_STATE = 'quorate.login'; // Holds the login state during the redirect to the issuer.
@@ -39,9 +39,9 @@ export async function startLogin(issuer: Issuer): Promise<void> {
   location.assign(url);
 }
 
-// Completes the login after the issuer redirects back, and restores the original URL. Returns the token, or null if
+// Completes the login after the issuer redirects back, and restores the original URL. Returns the grant, or null if
 // this page load is not such a redirect.
-export async function finishLogin(): Promise<string | null> {
+export async function finishLogin(): Promise<Grant | null> {
   const query = new URLSearchParams(location.search);
   if (!query.has('state')) return null;
   const pending = JSON.parse(sessionStorage.getItem(LOGIN_STATE) ?? 'null') as PendingLogin | null;
@@ -56,5 +56,5 @@ export async function finishLogin(): Promise<string | null> {
     throw new Error(`The identity provider rejected the login: ${query.get('error_description') ?? error}.`);
   }
   const body = { code: query.get('code'), verifier: pending.verifier, redirect_uri: redirectUri() };
-  return keepGrant(await readJson<Grant>(await fetchAdmin('POST', 'oidc', body)));
+  return readJson<Grant>(await fetchAdmin('POST', 'oidc', body));
 }

@@ -1,14 +1,13 @@
 import { messageOf } from '../../api';
-import { forgetLogin, hasToken, logIn, resumeLogin } from '../../api/session';
+import { logIn, resumeLogin, showLogin } from '../../api/session';
 import { finishLogin } from './oidc';
 
-// Completes a single sign-on redirect, or continues the stored login.
+// Completes a single sign-on redirect, or continues the stored login. A failed redirect leaves other tabs logged in.
 export async function restoreLogin(): Promise<void> {
   try {
-    const token = await finishLogin();
-    if (token !== null) await logIn(token);
-    else if (hasToken()) await resumeLogin();
+    const grant = await finishLogin();
+    await (grant ? logIn(grant) : resumeLogin());
   } catch (error) {
-    forgetLogin(messageOf(error));
+    showLogin(messageOf(error));
   }
 }
