@@ -12,6 +12,8 @@ export interface Screen {
   // Without a group, it is reached only by links and by the search.
   group?: typeof GROUPS[number];
   roles: readonly Role[];
+  // Hides it from those roles too, unless this returns true.
+  when?(): boolean;
   List: ComponentType;
   // Shown at `#/PATH/NAME`.
   Detail?: ComponentType<{ name: string }>;

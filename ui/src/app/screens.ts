@@ -18,4 +18,5 @@ const SCREENS = [
 ].flat();
 
 // The first of them is the role's start page.
-export const allowedScreens = (): Screen[] => SCREENS.filter(({ roles }) => hasRole(...roles));
+export const allowedScreens = (): Screen[] =>
+  SCREENS.filter((screen) => hasRole(...screen.roles) && (screen.when?.() ?? true));

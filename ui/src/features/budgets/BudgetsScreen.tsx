@@ -2,6 +2,7 @@ import wallet from 'icons/wallet2.svg';
 import { seesAll } from '../../api';
 import { Empty, Loaded, Page } from '../../design';
 import { EditorButton } from '../resources';
+import { BudgetRequests } from '../self';
 import { BudgetTable } from './BudgetTable';
 import { useBudgets } from './status';
 
@@ -17,6 +18,7 @@ export function BudgetsScreen(): JSX.Element {
   );
   return (
     <Page title="Budgets" actions={<EditorButton kind="budget" initial={defaults} />}>
+      <BudgetRequests always />
       <Loaded of={budgets}>{(rows) => <BudgetTable label="Budgets" rows={rows} empty={empty} />}</Loaded>
     </Page>
   );

@@ -83,14 +83,17 @@ export function useRefusals(): Refusals | undefined {
   return new Map(data?.groups.map((group) => [String(group.budget), Number(group['max(start)']) / 1000]));
 }
 
+// Self-service hides the amounts of some budgets.
+type Rated = Pick<BudgetStatus, 'name' | 'mode' | 'refusing' | 'changed_at'> & Partial<BudgetStatus>;
+
 // `changed_at` is rounded down to the second.
-const refusedSinceChange = (status: BudgetStatus, refusals?: Refusals): boolean =>
+const refusedSinceChange = (status: Rated, refusals?: Refusals): boolean =>
   (refusals?.get(status.name) ?? 0) >= (toMs(status.changed_at) || 0) + 1000;
 
-export function healthOf(status: BudgetStatus, refusals?: Refusals): Health {
+export function healthOf(status: Rated, refusals?: Refusals): Health {
   if (status.refusing || (status.mode === 'hard' && refusedSinceChange(status, refusals))) return REFUSING;
   if (Number(status.left) <= 0) return EXCEEDED;
-  return status.used_percent >= 80 || toMs(status.exhausted_at) < Date.now() + SOON_MS ? RUNNING_OUT : FINE;
+  return (status.used_percent ?? 0) >= 80 || toMs(status.exhausted_at) < Date.now() + SOON_MS ? RUNNING_OUT : FINE;
 }
 
 export function healthOfValues({ name, items }: BudgetValues, refusals?: Refusals): Health {

@@ -3,6 +3,7 @@ import { Groups, mayChange, Remote, seesAll, useApi, useItems, useList } from '.
 import { Badge, Button, Card, Caveats, Empty, Notice, Page, TimePicker } from '../../design';
 import { link, Period, time, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
+import { BudgetRequests } from '../self';
 import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
 import { Attention, BudgetsCard, ClusterCard, EventsCard } from './cards';
 import { ErrorsChart, LatencyChart, RequestsChart, SpendChart, useTraffic } from './charts';
@@ -86,6 +87,7 @@ export function OverviewScreen(): JSX.Element {
       actions={<TimePicker period={period} />}
       status={isKnown && problems.length === 0 && !doubtful.error && <Badge tone="good">Healthy</Badge>}>
       {problems.length > 0 && <Attention problems={problems} />}
+      <BudgetRequests />
       <Caveats of={doubtful} />
       {isUnused ? (
         <Welcome />

@@ -1,3 +1,24 @@
-import { Screen } from '../../app/screen';
+import cpu from 'icons/cpu.svg';
+import key from 'icons/key.svg';
+import list from 'icons/list-ul.svg';
+import person from 'icons/person-circle.svg';
+import { identity } from '../../api';
+import { ALL_ROLES, Screen, TEAM_ROLES } from '../../app/screen';
+import { Home } from './Home';
+import { Keys } from './Keys';
+import { Models } from './Models';
+import { Requests } from './Requests';
 
-export const screens: Screen[] = [];
+const when = (): boolean => identity()?.self_service === true;
+
+const PARTS = [
+  { path: 'my-requests', title: 'My requests', icon: list, List: Requests },
+  { path: 'my-keys', title: 'My keys', icon: key, List: Keys },
+  { path: 'my-models', title: 'My models', icon: cpu, List: Models },
+];
+
+// Only members have the parts in their navigation. Admins reach them by tabs.
+export const screens: Screen[] = [
+  { path: 'me', title: 'My usage', icon: person, group: '', roles: ALL_ROLES, when, List: Home },
+  ...PARTS.flatMap((part): Screen[] => [{ ...part, group: '', roles: ['self'] }, { ...part, roles: TEAM_ROLES, when }]),
+];

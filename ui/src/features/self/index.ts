@@ -1,0 +1,1 @@
+export { BudgetRequests } from './BudgetRequests';

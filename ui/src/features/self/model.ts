@@ -1,0 +1,74 @@
+// What the admin API says about the person or key that is logged in. See docs/self-service.md.
+import { hasRole, Remote, term, useApi } from '../../api';
+
+export interface OwnBudget {
+  name: string;
+  // Others spend from it too.
+  shared: boolean;
+  unit: string;
+  mode: 'hard' | 'soft' | 'shadow';
+  window: string;
+  resets_at: string | null;
+  changed_at: string | null;
+  refusing: boolean;
+  // The amounts are missing if the caller may not see them.
+  limit?: string;
+  spent?: string;
+  left?: string;
+  used_percent?: number;
+}
+
+export interface OwnKey {
+  id: string;
+  type: 'personal' | 'issued' | 'group';
+  team: string;
+  status: 'active' | 'expired' | 'revoked' | 'disabled';
+  label?: string;
+  expires_at?: string;
+}
+
+export interface BudgetRequest {
+  id: string;
+  budget: string;
+  status: 'pending' | 'approved' | 'declined' | 'withdrawn';
+  requester: string;
+  team: string;
+  amount: string;
+  unit: string;
+  reason: string;
+  created_at: string;
+  decided_by?: string;
+  comment?: string;
+  granted?: string;
+  until?: string;
+  // Only in the admins' list of pending requests.
+  may_decide?: boolean;
+  limit?: string;
+  spent?: string;
+}
+
+export interface Self {
+  name: string;
+  user: string;
+  aliases: string[];
+  budgets: OwnBudget[];
+  keys: OwnKey[];
+  // `refusal` says why no key can be created.
+  personal_keys: { max: number; lifetime_seconds: number; may_delete: boolean; refusal?: string };
+  budget_requests: BudgetRequest[];
+}
+
+export interface OwnModel {
+  id: string;
+  type: 'route' | 'model';
+  input_usd_per_million?: string;
+  output_usd_per_million?: string;
+  max_input_tokens?: number;
+}
+
+export const useSelf = (): Remote<Self> => useApi<Self>('self');
+export const useOwnModels = (): Remote<{ items: OwnModel[] }> => useApi('self/models', { every: 0 });
+
+// The server restricts the queries of the role `self`. A person who has a wider role needs a filter.
+export const ownFilter = ({ user, aliases }: Self): string =>
+  (hasRole('self') ? '' : [user, ...aliases].map((name) => term('user', name)).join(' or '));
