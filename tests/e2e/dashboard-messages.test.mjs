@@ -4,9 +4,9 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import test from 'node:test';
 
-const source = ['conversation/read/exchange', 'conversation/read/media', 'traces/tree', 'traces/legacy'].map((file) => `export * from './${file}';`).join('');
+const source = ['conversation/read/exchange', 'conversation/read/media', 'conversation/read/stream', 'traces/tree', 'traces/legacy'].map((file) => `export * from './${file}';`).join('');
 const bundle = execFileSync('esbuild', ['--bundle', '--format=esm'], { input: source, cwd: path.resolve(import.meta.dirname, '../../ui/src/features') });
-const { buildTree, errorOrigins, expandedNodes, isRaster, pairResults, readSide, toMessages, translateParams, withoutHistory } =
+const { buildTree, errorOrigins, expandedNodes, isRaster, pairResults, readSide, toMessages, translateParams, withoutHistory, withStreamedCalls } =
   await import(`data:text/javascript;base64,${bundle.toString('base64')}`);
 
 function brief(part) {
@@ -98,6 +98,14 @@ test('an MCP call is shown with its result, and a failed one is marked', () => {
   const call = { jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'weather', arguments: ARGS } };
   assert.deepEqual(read(call, { content: [{ type: 'text', text: 'No city' }, { type: 'image', mimeType: 'image/png', data: PNG }], isError: true }),
     [`client: weather(${args})`, `tool: failed No city [image/png ${PNG}]`]);
+});
+
+test("the tool calls of a stream are found by the names of the request's tools", () => {
+  const recorded = `Let me look.\nweather: {\n"city": "Oslo"}\nnow: `;
+  const request = { tools: [{ type: 'function', function: { name: 'weather' } }, { name: 'now' }] };
+  assert.deepEqual(read(undefined, withStreamedCalls(recorded, request)), [`assistant: Let me look. | weather(${args}) | now({})`]);
+  assert.equal(withStreamedCalls(recorded, {}), recorded);
+  assert.equal(withStreamedCalls('weather: {cut', request), 'weather: {cut');
 });
 
 test('plain prompts, uploads, links and SVG are told apart', () => {

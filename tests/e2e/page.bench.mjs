@@ -3,78 +3,114 @@ import assert from 'node:assert';
 import { parseArgs } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
 import { BROWSER, Page, sendSteps } from './lib/page.mjs';
+import { chat, teamsWithKeys } from './lib/records.mjs';
+import { sendLargeTrace, sendSpans, span, spanId } from './lib/trace-data.mjs';
 
 const { values } = parseArgs({ options: { records: { type: 'string', default: '10000000' }, rows: { type: 'string', default: '3000' } } });
 const [records, rows] = [Number(values.records), Number(values.rows)];
-const BATCH = 5000;
+const [BATCH, SPANS] = [5000, 2000];
+const [LARGE, LONG] = ['ab'.repeat(16), 'cd'.repeat(16)];
 assert.ok(rows > 0 && records >= 4 * Math.max(rows, BATCH), `--records: at least ${4 * BATCH}, and four times --rows`);
 if (!BROWSER) {
   console.error('skipped: no browser is installed');
   process.exit(77);
 }
 
-// Stores the records and returns a cursor to the middle of the list.
-async function fill(cluster) {
-  await cluster.apply({ kind: 'team', name: 'research', spec: {} });
-  const { secret } = await cluster.key({ team: 'research' });
+// Stores the records, and returns the time of the one in the middle.
+async function fill(cluster, key) {
   let middle;
   for (let i = 0; i < records; i += BATCH) {
-    await sendSteps(cluster, secret, i, Math.min(BATCH, records - i));
-    if (i >= records / 2) middle ??= (await cluster.admin('GET', 'requests?limit=1')).next;
+    if (i >= records / 2) middle ??= new Date().toISOString();
+    await sendSteps(cluster, key, i, Math.min(BATCH, records - i));
   }
   return middle;
 }
 
-// Measures the time from navigation to the fully rendered overview, with an empty browser cache.
-async function firstView(p) {
+// Measures the time from navigation until a screen has all its data, with an empty browser cache.
+async function firstView(p, screens) {
   const devtools = await p.tab.context().newCDPSession(p.tab);
   await p.tab.addInitScript(() => {
-    const drawn = () => document.querySelector('.tile') && !document.body.textContent.includes('Loading…');
+    const drawn = () => document.querySelector('.stat, [role=treeitem]') && !document.querySelector('[aria-busy=true]');
     globalThis.viewed = new Promise(function look(ok) { requestAnimationFrame(() => (drawn() ? ok(performance.now()) : look(ok))); });
   });
-  const times = [];
-  for (let i = 0; i < 9; i++) {
-    await devtools.send('Network.clearBrowserCache');
-    await p.tab.reload();
-    times.push(Math.round(await p.tab.evaluate(() => globalThis.viewed)));
+  for (const [name, where] of Object.entries(screens)) {
+    await p.go(where);
+    const times = [];
+    for (let i = 0; i < 9; i++) {
+      await devtools.send('Network.clearBrowserCache');
+      await p.tab.reload();
+      times.push(Math.round(await p.tab.evaluate(() => globalThis.viewed)));
+    }
+    times.sort((a, b) => a - b);
+    console.log(`first view of ${name}: median ${times[4]} ms, ${times[0]} to ${times[8]} ms`);
   }
-  times.sort((a, b) => a - b);
-  const bytes = await p.tab.evaluate(() => performance.getEntries().filter((e) => e.name.includes('/ui/')).reduce((n, e) => n + e.encodedBodySize, 0));
-  console.log(`first view: median ${times[4]} ms, ${times[0]} to ${times[8]} ms; ${(bytes / 1000).toFixed(0)} KB compressed`);
+  const bytes = await p.tab.evaluate(() => performance.getEntries().filter((e) => /\/ui\/(?!.*\.ttf)/.test(e.name)).reduce((n, e) => n + e.encodedBodySize, 0));
+  console.log(`the dashboard is ${(bytes / 1000).toFixed(0)} KB compressed, without its font`);
 }
 
-async function scroll(p, from, after) {
-  await p.go(`requests?q=kind%3Dspan&after=${encodeURIComponent(after)}`);
-  await p.tab.reload();
-  await p.settled();
+// Runs `act`, and prints the main thread's longest task and what `act` returns.
+async function traced(p, what, act) {
   await p.browser.startTracing(p.tab, { categories: ['toplevel', '__metadata'] });
-  const { most, stalls } = await p.scrollList(rows);
+  const note = await act();
   const events = JSON.parse(await p.browser.stopTracing()).traceEvents;
   const main = new Set(events.filter((e) => e.args?.name === 'CrRendererMain').map((e) => `${e.pid} ${e.tid}`));
   const tasks = events.filter((e) => e.dur && e.name.endsWith('RunTask') && main.has(`${e.pid} ${e.tid}`));
   assert.ok(tasks.length > 0, 'the trace has tasks');
   const longest = (field) => (tasks.reduce((n, e) => Math.max(n, e[field] ?? 0), 0) / 1000).toFixed(0);
-  const fetches = await p.tab.evaluate(() => performance.getEntriesByType('resource').filter((e) => e.name.includes('requests?')).map((e) => Math.round(e.duration)).sort((a, b) => a - b));
-  console.log(`${rows} rows of ${records} from ${from}: longest task ${longest('dur')} ms (processor time ${longest('tdur')} ms), `
-    + `${tasks.filter((e) => e.dur > 50000).length} over 50 ms; a fetch ahead takes ${fetches[fetches.length >> 1]} ms, at most ${fetches.at(-1)}; `
-    + `waits for rows over 50 ms: ${stalls.filter((ms) => ms > 50).join(', ') || 'none'}; ${most} rows in the document`);
+  console.log(`${what}: longest task ${longest('dur')} ms (CPU time ${longest('tdur')} ms), ${tasks.filter((e) => e.dur > 50000).length} over 50 ms; ${note}`);
+}
+
+async function scrollList(p, from, until) {
+  await p.go(`requests?from=records&until=${until}`);
+  await traced(p, `${rows} rows of ${records} from ${from}`, async () => {
+    const { most, stalls } = await p.scrollList(rows);
+    return `waits for rows over 50 ms: ${stalls.filter((ms) => ms > 50).join(', ') || 'none'}; ${most} rows in the document`;
+  });
+}
+
+async function scrollTree(p) {
+  await p.go(`traces/${LARGE}`);
+  await traced(p, `a trace of ${SPANS} spans`, () => p.tab.evaluate(async () => {
+    const tree = document.querySelector('[role=tree]');
+    let most = 0;
+    for (let y = -1; tree.scrollTop > y;) {
+      y = tree.scrollTop;
+      tree.scrollBy(0, 150);
+      await new Promise((ok) => { requestAnimationFrame(ok); });
+      most = Math.max(most, tree.querySelectorAll('[role=treeitem]').length);
+    }
+    return `${Math.round(tree.scrollTop)} pixels; ${most} rows in the document`;
+  }));
+}
+
+async function openLongSpan(p) {
+  await p.go(`traces/${LONG}`);
+  await traced(p, 'opening 1,000 messages and a response of 4 MB', async () => {
+    await p.go(`traces/${LONG}?span=${spanId(2e9 + 1)}`);
+    return `${await p.tab.evaluate(() => document.querySelectorAll('*').length)} elements in the document`;
+  });
 }
 
 const cluster = await Cluster.start({ nodes: 1 });
 const ends = [() => cluster.stop()];
 try {
-  const middle = await fill(cluster);
+  const { research: key } = await teamsWithKeys(cluster, { research: {} });
+  const middle = await fill(cluster, key);
   const p = await Page.open({ after: (end) => ends.unshift(end) }, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
-  await scroll(p, 'the newest', '');
-  await scroll(p, 'the middle', middle);
-  const { secret } = await cluster.key({ team: 'research' });
-  for (let i = 0; i < 1000; i++) { // The overview charts these and reads 1,000 records for its latency tile.
-    await (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
-      method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] }) })).text();
-  }
-  await p.go('overview');
-  await p.tab.locator('canvas').waitFor();
-  await firstView(p);
+  p.tab.setDefaultTimeout(120000);
+  await scrollList(p, 'the newest', '');
+  await scrollList(p, 'the middle', middle);
+
+  const paragraph = 'A sentence with **emphasis** and `code`.\n\n';
+  const messages = Array.from({ length: 1000 }, (_, i) => ({ role: i % 2 ? 'assistant' : 'user', content: paragraph.repeat(20) }));
+  await sendLargeTrace(cluster, key, LARGE, SPANS);
+  await sendSpans(cluster, key, [span(LONG, 2e9, 0, 'root'),
+    span(LONG, 2e9 + 1, 2e9, 'long', { attributes: { 'input.value': messages, 'output.value': paragraph.repeat(95000) } })]);
+  await scrollTree(p);
+  await openLongSpan(p);
+
+  for (let i = 0; i < 1000; i++) await chat(cluster, cluster.nodes[0], key, 'Hello');
+  await firstView(p, { 'the overview': 'overview', 'the requests': 'requests', [`a trace of ${SPANS} spans`]: `traces/${LARGE}` });
 } finally {
   for (const end of ends) await end();
 }

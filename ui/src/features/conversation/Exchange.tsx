@@ -9,10 +9,11 @@ import { Parts } from './Parts';
 import { readSide } from './read/exchange';
 import { decode, isAbsent, stringify } from './read/json';
 import { readText } from './read/media';
+import { withStreamedCalls } from './read/stream';
 
 const VIEWS = [{ value: 'formatted', label: 'Formatted' }, { value: 'raw', label: 'Raw' }];
 
-interface SideProps { side: 'input' | 'output'; value: unknown; metadata: unknown; verbatim: boolean }
+interface SideProps { side: 'input' | 'output'; value: unknown; raw: unknown; metadata: unknown; verbatim: boolean }
 
 function Formatted({ side, value, metadata, verbatim }: SideProps): JSX.Element {
   const { messages, rest } = useMemo(() => readSide(value, side, metadata), [value, side, metadata]);
@@ -47,7 +48,7 @@ function Side(props: SideProps): JSX.Element | null {
         <h3>{title}</h3>
         <Segmented label={`${title} view`} options={VIEWS} value={view} onChange={setView} />
       </div>
-      {view === 'raw' ? <Code text={stringify(props.value)} label={`raw ${props.side}`} /> : <Formatted {...props} />}
+      {view === 'raw' ? <Code text={stringify(props.raw)} label={`raw ${props.side}`} /> : <Formatted {...props} />}
     </section>
   );
 }
@@ -64,10 +65,11 @@ export interface ExchangeProps {
 }
 
 export function Exchange({ input, output, metadata, team = '', verbatim = false }: ExchangeProps): JSX.Element {
+  const reply = useMemo(() => withStreamedCalls(output, input), [output, input]);
   return (
     <MediaTeam.Provider value={team}>
-      <Side side="input" value={input} metadata={metadata} verbatim={verbatim} />
-      <Side side="output" value={output} metadata={metadata} verbatim={verbatim} />
+      <Side side="input" value={input} raw={input} metadata={metadata} verbatim={verbatim} />
+      <Side side="output" value={reply} raw={output} metadata={metadata} verbatim={verbatim} />
     </MediaTeam.Provider>
   );
 }

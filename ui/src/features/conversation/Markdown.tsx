@@ -9,6 +9,7 @@ import { isSafeLink, readSource } from './read/media';
 // The parser is quadratic on some texts, and layout is slow on long ones, so a long text is revealed in pieces.
 const PIECE = 12_000;
 const MOST_NESTED = 30;
+const MOST_CELLS = 5000;
 
 const parser = new MarkdownIt({ html: false, breaks: true });
 parser.validateLink = (url) => isSafeLink(url) || /^data:image\//i.test(url);
@@ -55,7 +56,14 @@ function render(tokens: Token[]): ReactNode {
   return createElement(Fragment, null, ...root);
 }
 
-const Piece = memo(({ text }: { text: string }) => <>{render(parser.parse(text, {}))}</>);
+// Short rows of a table are padded to its width, so a few kilobytes could become millions of cells.
+function parse(text: string): Token[] {
+  const lines = text.split(/\r\n?|\n/);
+  const widest = lines.reduce((most, line) => Math.max(most, line.split('|').length - 1), 0);
+  return parser[widest * lines.length > MOST_CELLS ? 'disable' : 'enable']('table').parse(text, {});
+}
+
+const Piece = memo(({ text }: { text: string }) => <>{render(parse(text))}</>);
 
 // Ends a piece after a paragraph if it can. A code block that it cuts through is opened again in the next.
 function split(text: string, most: number): { pieces: string[]; left: number } {

@@ -8,4 +8,5 @@ export { JsonView } from './JsonView';
 export { Markdown } from './Markdown';
 export { MediaTeam } from './Media';
 export { readSide, textOf, toMessages, withoutHistory } from './read/exchange';
+export { withStreamedCalls } from './read/stream';
 export type { Message, Part } from './read/model';

@@ -3,7 +3,7 @@ import { useMemo } from 'react';
 import { Query, term, usePages } from '../../api';
 import { Button, Loaded, Money, Time } from '../../design';
 import { count, duration, link, plural } from '../../lib';
-import { Conversation, MediaTeam, Message, toMessages, withoutHistory } from '../conversation';
+import { Conversation, MediaTeam, Message, toMessages, withoutHistory, withStreamedCalls } from '../conversation';
 import { ErrorsBadge, linkTo, ScoreBadges } from './badges';
 import { Figures } from './details/Figures';
 import { Scores } from './details/Scores';
@@ -22,8 +22,9 @@ function Turn({ trace, number, messages }: { trace: Totals; number: number; mess
         {trace.errors > 0 && <ErrorsBadge of={trace} />}
         <ScoreBadges scores={trace.scores} />
         <span className="grow" />
-        <span className="muted"><Time at={trace.at_us / 1000} style="second" /></span>
-        <span className="muted">· {duration(trace.total_us)} · <Money value={costOf(trace)} /></span>
+        <span className="muted">
+          <Time at={trace.at_us / 1000} style="second" /> · {duration(trace.total_us)} · <Money value={costOf(trace)} />
+        </span>
       </div>
       {messages.length > 0 ? <Conversation messages={messages} /> : (
         <p className="exchange-value muted">
@@ -44,8 +45,10 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
   const pages = usePages<Totals>(query, (): boolean => Boolean(pages.data?.next) || session.span_count === spansLoaded);
   const traces = pages.data?.items;
   const spansLoaded: number = traces?.reduce((sum, trace) => sum + trace.span_count, 0) ?? 0;
-  const turns = useMemo(() => withoutHistory((traces ?? []).map(({ input, output, metadata }) =>
-    ({ input: toMessages(input, 'input', metadata), output: toMessages(output, 'output', metadata) }))), [traces]);
+  const turns = useMemo(() => withoutHistory((traces ?? []).map(({ input, output, metadata }) => ({
+    input: toMessages(input, 'input', metadata),
+    output: toMessages(withStreamedCalls(output, input), 'output', metadata),
+  }))), [traces]);
   const ownScores = session.scores?.filter((score) => !score.trace) ?? [];
   return (
     <MediaTeam.Provider value={team}>

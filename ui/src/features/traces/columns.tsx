@@ -25,9 +25,9 @@ const start = (title: string): Column<Row> => ({
   cell: (row) => <Time at={row.at_us / 1000} style="second" />,
 });
 
-const team = text('team', 'Team', (row) => row.team, { width: 120 });
+const team = text('team', 'Team', (row) => row.team, { width: 112 });
 const user = text('user', 'User', (row) => row.user);
-const tokens = counter('tokens', 'Tokens', tokensOf);
+const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84 });
 const cost: Column<Row> = {
   id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: costOf,
   cell: (row) => <Money value={costOf(row)} />,
@@ -85,18 +85,18 @@ export const SPAN_COLUMNS = callColumns(
 );
 
 const errors: Column<Totals> = {
-  id: 'errors', title: 'Status', exportTitle: 'Errors', width: 104, value: (row) => row.errors,
+  id: 'errors', title: 'Status', exportTitle: 'Errors', width: 96, value: (row) => row.errors,
   cell: (row) => <ErrorsBadge of={row} />,
 };
 const traces = counter<Totals>('traces', 'Traces', (row) => row.traces);
 const lasted = elapsed('latency', 'Duration', (row) => row.total_us);
 
 export const TRACE_COLUMNS: Column<Totals>[] = [
-  start('Time'), errors, text('name', 'Name', nameOf), team, user,
+  start('Time'), errors, text('name', 'Name', nameOf), team, { ...user, width: 184 },
   text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
     sort: false, cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} /> : undefined),
   }),
-  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 80 }),
+  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72 }),
   tokens, cost, lasted, ...tokenDetails, ...origin,
 ];
 

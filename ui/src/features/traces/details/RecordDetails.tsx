@@ -1,6 +1,6 @@
 // Everything about one request or span. What went wrong comes first, so that it needs no click.
 import { hasRole, term, useItems } from '../../../api';
-import { Loaded, Loading, Money, Tabs } from '../../../design';
+import { Loaded, Loading, Money, Tabs, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
 import { costOf, servedBy, tokensOf } from '../record';
 import { Row } from '../types';
@@ -21,6 +21,7 @@ function CallFigures({ row }: { row: Row }): JSX.Element {
   const isEstimate = Number(row.cost_usd) === 0 && row.estimated_cost_usd !== undefined;
   return (
     <Figures items={[
+      ['Started', <Time key="start" at={row.at_us / 1000} style="second" />],
       ['Latency', duration(Math.max(row.total_us, row.first_byte_us))],
       ['First token', row.stream && row.first_byte_us > 0 && duration(row.first_byte_us)],
       ['Tokens', tokensOf(row) > 0 && `${count(row.input_tokens)} in, ${count(row.output_tokens)} out`],
