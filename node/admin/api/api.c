@@ -438,6 +438,8 @@ static void api_on_writable(struct exchange *e)
 
     if (c->follows) {
         events_on_writable(c);
+    } else if (c->inner != NULL) {
+        subrequest_resume(c->inner);
     } else {
         backups_on_writable(c);
     }

@@ -172,6 +172,7 @@ bool subtree_may_change(struct call *c);
 bool subtree_may_raise(const struct call *c, struct slice name);
 /* playground.c */
 void playground_try(struct call *c, struct slice name);
+void playground_post(struct call *c);
 
 /* auth.c */
 #define AUTH_TOKEN_BYTES 42 /* Includes the terminating NUL. */
@@ -328,6 +329,7 @@ bool backups_release(struct call *c);
 void backups_status(struct call *c);
 /* datasets.c */
 void datasets_fill(struct call *c, struct slice name);
+void datasets_edit(struct call *c, struct slice name);
 /* Worker: replaces a title in the parameter `dataset` with the dataset's name, and runs @then. */
 void datasets_resolve(struct call *c, void (*then)(struct call *c));
 void datasets_show(struct call *c, struct slice name);

@@ -1,15 +1,22 @@
 /* Serves the contents of datasets. docs/evaluation.md shows the responses.
  *
- *   GET  datasets/NAME/items        ?limit= &after= &experiments=ID,ID adds their runs to each item
- *   POST datasets/NAME/items        ?FILTER turns the team's matching records into items
- *   GET  datasets/NAME/experiments  lists them with progress, cost and mean scores */
+ *   GET    datasets/NAME/items        ?limit= &after= &experiments=ID,ID adds their runs
+ *   POST   datasets/NAME/items        ?FILTER turns the team's matching records into items
+ *   PUT    datasets/NAME/items        ?id= creates or replaces one item
+ *   DELETE datasets/NAME/items        ?id= deletes one
+ *   GET    datasets/NAME/experiments  lists them with progress, cost and mean scores */
+#include <stdlib.h>
+
+#include "base/clock.h"
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/authored/write.h"
+#include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/report.h"
 #include "node/telemetry/merge/span_merge.h"
 #include "node/telemetry/store/query.h"
 
-#define FILL_LIMIT 100
+#define FILL_LIMIT        100
+#define EDIT_ID_BYTES_MAX 255
 
 bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spec *ret)
 {
@@ -178,6 +185,174 @@ static void fill_run(struct call *c)
     paged_query_begin(&f->look, c->api->cfg.finder, buf_slice(&query), f->limit, c->api->mailbox,
                       fill_found);
     buf_deinit(&query);
+}
+
+/* --- one item --- */
+
+struct edit { /* In the call's arena. */
+    struct paged_query look;
+    struct records_ingest write;
+    struct errmsg err;
+    struct call *call;
+    struct row item;
+};
+
+static void edit_stored(struct records_ingest *k)
+{
+    struct edit *e = CONTAINER_OF(k, struct edit, write);
+    struct jsonw w;
+
+    buf_deinit(&k->rows);
+    if (k->status != 0) {
+        datasets_refuse(e->call, k->status,
+                        e->err.text[0] != 0 ? e->err.text
+                                            : "The item could not be stored. Retry later.");
+        return;
+    }
+    jsonw_init(&w, &e->call->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "id", e->item.id);
+    jsonw_obj_end(&w);
+    call_reply(e->call, 200);
+}
+
+static void edit_found(struct paged_query *l)
+{
+    struct edit *e = CONTAINER_OF(l, struct edit, look);
+    const struct row *old = l->n > 0 && !item_is_deleted(&l->rows[0]) ? &l->rows[0] : NULL;
+    struct call *c = e->call;
+
+    if (l->unavailable) {
+        paged_query_end(l);
+        call_refuse(c, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
+        return;
+    }
+    if (old == NULL && item_is_deleted(&e->item)) {
+        paged_query_end(l);
+        call_refuse(c, 404, "not_found", "The dataset has no item with this id.");
+        return;
+    }
+    if (old != NULL && !item_is_deleted(&e->item)) { /* An edit keeps its status and origin. */
+        e->item.code = old->code;
+        e->item.ran = e->item.ran.n > 0 ? e->item.ran : old->ran;
+        e->item.parent = e->item.parent.n > 0 ? e->item.parent : old->parent;
+    }
+    buf_init(&e->write.rows, 2 * ROW_BYTES_MAX);
+    item_replace(&e->write.rows, old, &e->item);
+    paged_query_end(l);
+    e->write.reply = c->api->mailbox;
+    e->write.done = edit_stored;
+    authored_ingest(c->api->cfg.finder->authored, &e->write, &e->err);
+}
+
+/* Returns @v as JSON in the call's arena, or "" for null. */
+static struct slice edit_json(struct call *c, yyjson_val *v)
+{
+    size_t n = 0;
+    char *text = yyjson_is_null(v) ? NULL : yyjson_val_write(v, 0, &n);
+    struct slice json = text != NULL ? arena_slice(&c->arena, slice_of(text, n)) : SLICE("");
+
+    free(text);
+    return json;
+}
+
+/* Returns what is wrong with the member, or NULL. */
+static const char *edit_read_member(struct call *c, struct slice name, yyjson_val *v,
+                                    struct row *item)
+{
+    struct slice *json = slice_eq(name, SLICE("input"))      ? &item->input
+                         : slice_eq(name, SLICE("expected")) ? &item->output
+                         : slice_eq(name, SLICE("metadata")) ? &item->meta
+                                                             : NULL;
+    struct slice *id = slice_eq(name, SLICE("trace"))  ? &item->ran
+                       : slice_eq(name, SLICE("span")) ? &item->parent
+                                                       : NULL;
+
+    if (json != NULL) {
+        *json = edit_json(c, v);
+        return json->n > ROW_TEXT_BYTES_MAX ? "expected at most 64 KiB" : NULL;
+    }
+    if (id == NULL) {
+        return "unknown member; expected input, expected, metadata, trace or span";
+    }
+    *id = arena_slice(&c->arena, json_slice(v));
+    return yyjson_is_str(v) && id->n <= EDIT_ID_BYTES_MAX ? NULL
+                                                          : "expected an id of at most 255 bytes";
+}
+
+/* On false, the error response has been sent. */
+static bool edit_read(struct call *c, struct row *item)
+{
+    struct slice name = SLICE("");
+    const char *fault = NULL;
+    yyjson_val *key, *value;
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+
+    (void)json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL);
+    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, value)
+    {
+        if (fault == NULL) {
+            name = arena_slice(&c->arena, json_slice(key));
+            fault = edit_read_member(c, name, value, item);
+        }
+    }
+    yyjson_doc_free(doc);
+    if (fault != NULL) {
+        call_error(c, 400, "invalid_request", "%.*s: %s.", SLICE_FMT(name), fault);
+        return false;
+    }
+    if (item->input.n == 0) {
+        call_error(c, 400, "invalid_request", "Expected a JSON object with the item's input.");
+        return false;
+    }
+    return true;
+}
+
+static void edit_run(struct call *c)
+{
+    const uint64_t now_us = (uint64_t)clock_wall_ms(clock_system()) * 1000;
+    struct edit *e = arena_zalloc(&c->arena, sizeof *e);
+    struct spec spec;
+    struct buf query;
+
+    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
+        return;
+    }
+    e->call = c;
+    e->item = (struct row){.kind = ROW_ITEM,
+                           .id = call_param(c, "id"),
+                           .trace = c->wanted,
+                           .dataset = c->wanted,
+                           .name = spec.dataset.title,
+                           .team = spec.dataset.team,
+                           .node = slice_str(c->api->cfg.node_name),
+                           .seen_us = now_us,
+                           .at_us = now_us};
+    if (slice_eq(c->method, SLICE("DELETE"))) {
+        e->item.code = SLICE(DATA_DELETED);
+    } else if (!edit_read(c, &e->item)) {
+        return;
+    }
+    buf_init(&query, QUERY_BYTES_MAX);
+    buf_add_str(&query, "content=1&kind=item");
+    query_add_param(&query, "team", e->item.team);
+    query_add_param(&query, "trace", c->wanted);
+    query_add_param(&query, "id", e->item.id);
+    paged_query_begin(&e->look, c->api->cfg.finder, buf_slice(&query), 0, c->api->mailbox,
+                      edit_found);
+    buf_deinit(&query);
+}
+
+void datasets_edit(struct call *c, struct slice name)
+{
+    const struct slice id = call_param(c, "id");
+
+    if (id.n == 0 || id.n > EDIT_ID_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request", "Name the item with ?id=, of at most 255 bytes.");
+    } else {
+        datasets_call(c, name, edit_run);
+    }
 }
 
 /* --- reading --- */

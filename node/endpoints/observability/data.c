@@ -319,51 +319,7 @@ enum step_result data_load(struct sdk_request *t, struct buf *query, struct data
     return next;
 }
 
-/* --- history. A revision is an item as it was from its `end_us` until its `seen_us`. --- */
-
-static bool data_is_deleted(const struct row *r)
-{
-    return slice_eq(r->code, SLICE(DATA_DELETED));
-}
-
-static bool data_differs(const struct row *old, const struct row *now)
-{
-    struct row merged = *now;
-
-    row_fill(&merged, old);
-    return !slice_eq(merged.input, old->input) || !slice_eq(merged.output, old->output) ||
-           !slice_eq(merged.meta, old->meta) || !slice_eq(merged.code, old->code) ||
-           !slice_eq(merged.parent, old->parent) || !slice_eq(merged.ran, old->ran);
-}
-
-bool data_item_add(struct buf *rows, const struct row *old, const struct row *now)
-{
-    struct row item = *now, revision;
-    char id[64];
-
-    if (old == NULL || data_is_deleted(old)) {
-        row_add(rows, now);
-        return true;
-    }
-    if (!data_differs(old, now)) {
-        return false;
-    }
-    item.at_us = old->at_us;
-    item.seen_us = now->seen_us > old->seen_us ? now->seen_us : old->seen_us + 1;
-    (void)snprintf(id, sizeof id, DATA_REVISION ":%llx:%llx",
-                   (unsigned long long)slice_hash(old->id, 1), (unsigned long long)old->seen_us);
-    revision = *old;
-    revision.kind = ROW_DOCUMENT;
-    revision.model_asked = SLICE(DATA_REVISION);
-    revision.id = slice_str(id);
-    revision.identifier = old->id;
-    revision.trace = SLICE("");
-    revision.end_us = old->seen_us;
-    revision.seen_us = item.seen_us;
-    row_add(rows, &revision);
-    row_add(rows, &item);
-    return true;
-}
+/* --- history, from the revisions of node/telemetry/formats/item.h --- */
 
 struct data_history {
     void *ctx; /* The caller's. */

@@ -31,10 +31,6 @@ bool data_fits(struct sdk_request *t, const struct row *r);
 /* Finds the items of @set that are not deleted, in order of creation. */
 enum step_result data_items(struct sdk_request *t, struct slice set, sdk_fn then);
 size_t data_items_found(struct sdk_request *t, struct row **ret);
-/* Appends the rows that turn the stored item @old, which may be NULL, into @now, which may be a
- * tombstone. @old is kept as a revision. Returns false, and appends nothing, if nothing would
- * change. Thread: any. */
-bool data_item_add(struct buf *rows, const struct row *old, const struct row *now);
 /* As data_items(), for the items as they were at the end of the millisecond @at_ms; 0 means now.
  * The request fails if a revision from then was not kept. */
 enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t at_ms,

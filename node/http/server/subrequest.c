@@ -15,6 +15,10 @@ struct subrequest {
     void *owner;
     struct slice key; /* Set by subrequest_start_as_key(). */
     bool aborted;
+    /* Set by subrequest_relay(). */
+    struct exchange *client;
+    subrequest_head_cb on_head;
+    bool client_is_full;
 };
 
 static struct subrequest *subrequest_of(struct exchange *e)
@@ -40,23 +44,39 @@ static void subrequest_noop(struct exchange *e)
 static void subrequest_respond(struct exchange *e, int status, const struct headers *h,
                                int64_t length)
 {
-    (void)e;
-    (void)status;
-    (void)h;
+    struct subrequest *i = subrequest_of(e);
+
     (void)length;
+    if (i->on_head != NULL) {
+        i->on_head(i->owner, status, h);
+    }
 }
 
-static void subrequest_send(struct exchange *e)
+static void subrequest_collect(struct subrequest *i, struct chunkq *out)
 {
-    struct subrequest *i = subrequest_of(e);
-    size_t n = e->out.n_bytes;
+    size_t n = out->n_bytes;
     char *room = buf_reserve(&i->response, n);
 
     if (room != NULL) {
-        i->response.n += chunkq_peek(&e->out, 0, room, n);
+        i->response.n += chunkq_peek(out, 0, room, n);
     }
-    chunkq_consume(&e->out, n);
-    loop_at_turn_end(i->session.loop, &i->drain);
+    chunkq_consume(out, n);
+}
+
+/* While the client of a relay is full, output stays in the exchange, which makes its handler
+ * wait. */
+static void subrequest_send(struct exchange *e)
+{
+    struct subrequest *i = subrequest_of(e);
+
+    if (i->client == NULL) {
+        subrequest_collect(i, &e->out);
+    } else if (!i->client_is_full) {
+        i->client_is_full = !exchange_send(i->client, &e->out);
+    }
+    if (!i->client_is_full) {
+        loop_at_turn_end(i->session.loop, &i->drain);
+    }
 }
 
 static void subrequest_end(struct exchange *e, const struct headers *trailers)
@@ -92,16 +112,20 @@ static void subrequest_on_done(struct loop_task *t)
     struct subrequest *i = CONTAINER_OF(t, struct subrequest, done);
     int status = i->aborted || i->response.full ? 0 : i->exchange->status_sent;
 
+    if (i->client != NULL && i->exchange->out.n_bytes > 0) {
+        (void)exchange_send(i->client, &i->exchange->out);
+    }
     exchange_finish(i->exchange, 0);
     i->cb(i->owner, status, buf_slice(&i->response));
     subrequest_free(i);
 }
 
-/* If @as is NULL, there is no client and no stream. */
-static struct subrequest *subrequest_new(struct serve *to, struct exchange *as, struct slice key,
-                                         struct slice path, const struct headers *h,
-                                         struct slice body, subrequest_cb cb, void *owner)
+/* If @as is NULL, there is no client and no stream. Without on_head, the response is collected. */
+static struct subrequest *subrequest_new(struct exchange *as, const struct subrequest_relay *r)
 {
+    struct serve *const to = r->to;
+    const struct headers *h = r->headers;
+    const struct slice body = r->body;
     struct subrequest *i = mem_zalloc(sizeof *i);
     struct block *block = block_new(body.n + 1);
     struct exchange *e;
@@ -110,17 +134,19 @@ static struct subrequest *subrequest_new(struct serve *to, struct exchange *as, 
     i->session.loop = to->cfg.loop;
     i->session.stream = as != NULL ? as->session->stream : NULL;
     i->session.ops = &subrequest_ops;
-    i->cb = cb;
-    i->owner = owner;
+    i->cb = r->on_end;
+    i->owner = r->owner;
+    i->on_head = r->on_head;
+    i->client = r->on_head != NULL ? as : NULL;
     buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
     loop_task_init(&i->drain, subrequest_on_drain);
     loop_task_init(&i->done, subrequest_on_done);
     e = i->exchange = exchange_new(&i->session);
     e->proto = i;
-    i->key = arena_slice(&e->arena, key);
+    i->key = arena_slice(&e->arena, r->key);
     e->inner = as != NULL && to == as->session->serve;
     e->request.method = SLICE("POST");
-    e->request.path = arena_slice(&e->arena, path);
+    e->request.path = arena_slice(&e->arena, r->path);
     e->request.query = SLICE("");
     e->request.authority = arena_slice(&e->arena, as != NULL ? as->request.authority : SLICE(""));
     e->request.client_ip = as != NULL ? arena_slice(&e->arena, as->request.client_ip) : SLICE("");
@@ -146,20 +172,35 @@ struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, s
                                            const struct headers *h, struct slice body,
                                            subrequest_cb cb, void *owner)
 {
-    return subrequest_new(to, NULL, key, path, h, body, cb, owner);
+    return subrequest_new(NULL,
+                          &(struct subrequest_relay){to, key, path, body, h, NULL, cb, owner});
 }
 
 struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, struct slice path,
                                       const struct headers *h, struct slice body, subrequest_cb cb,
                                       void *owner)
 {
-    return subrequest_new(to, as, subrequest_key(as), path, h, body, cb, owner);
+    return subrequest_new(
+        as, &(struct subrequest_relay){to, subrequest_key(as), path, body, h, NULL, cb, owner});
 }
 
 struct subrequest *subrequest_start(struct exchange *as, struct slice path, const struct headers *h,
                                     struct slice body, subrequest_cb cb, void *owner)
 {
     return subrequest_forward(as->session->serve, as, path, h, body, cb, owner);
+}
+
+struct subrequest *subrequest_relay(struct exchange *client, const struct subrequest_relay *r)
+{
+    return subrequest_new(client, r);
+}
+
+void subrequest_resume(struct subrequest *i)
+{
+    if (i->client_is_full) {
+        i->client_is_full = false;
+        subrequest_send(i->exchange);
+    }
 }
 
 void subrequest_cancel(struct subrequest *i)
@@ -171,4 +212,9 @@ void subrequest_cancel(struct subrequest *i)
 bool exchange_is_subrequest(const struct exchange *e)
 {
     return e->inner;
+}
+
+bool subrequest_is_internal(struct exchange *e)
+{
+    return e->inner || (subrequest_key(e).n > 0 && subrequest_of(e)->client == NULL);
 }

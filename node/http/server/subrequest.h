@@ -22,9 +22,27 @@ struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, str
 struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, struct slice path,
                                            const struct headers *h, struct slice body,
                                            subrequest_cb cb, void *owner);
-/* Returns that key ID, or an empty slice for a client's request. */
+/* Receives the head of a relayed response, possibly from within subrequest_relay(), and must pass
+ * one on with exchange_respond(). */
+typedef void (*subrequest_head_cb)(void *owner, int status, const struct headers *h);
+struct subrequest_relay {
+    struct serve *to;
+    struct slice key; /* The ID of the API key to run as, or empty if the headers have a key. */
+    struct slice path, body;
+    const struct headers *headers;
+    subrequest_head_cb on_head;
+    subrequest_cb on_end; /* It gets no response, and ends the client's exchange. */
+    void *owner;
+};
+/* Like subrequest_forward(), but the response's body goes to @client as it arrives. */
+struct subrequest *subrequest_relay(struct exchange *client, const struct subrequest_relay *r);
+/* Call this when the client of a relay is writable again. */
+void subrequest_resume(struct subrequest *i);
+/* Returns the ID of the key that a subrequest runs as, or an empty slice. */
 struct slice subrequest_key(struct exchange *e);
 void subrequest_cancel(struct subrequest *i);
 bool exchange_is_subrequest(const struct exchange *e);
+/* Returns whether the gateway itself, and not a client, consumes the response. */
+bool subrequest_is_internal(struct exchange *e);
 
 #endif /* NODE_HTTP_SERVER_SUBREQUEST_H_ */

@@ -251,9 +251,7 @@ static bool call_transform(struct call *call, const struct spec_transform *t)
 
 bool call_is_internal(const struct call *call)
 {
-    struct exchange *e = call->req->exchange;
-
-    return exchange_is_subrequest(e) || subrequest_key(e).n > 0;
+    return subrequest_is_internal(call->req->exchange);
 }
 
 bool call_allows_model(const struct call *call, struct slice model)

@@ -285,7 +285,7 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     r->record = arena_zalloc(r->arena, sizeof *r->record);
     memcpy(r->record->id, r->id, sizeof r->record->id);
     r->record->at_ms = loop_wall_ms(w->loop);
-    r->record->internal = exchange_is_subrequest(e) || subrequest_key(e).n > 0;
+    r->record->internal = subrequest_is_internal(e);
     if (w->records_client_ip) { /* It is shorter than the member, which is zeroed. */
         const struct slice ip = exchange_request(e)->client_ip;
         memcpy(r->record->client_ip, ip.p, ip.n);

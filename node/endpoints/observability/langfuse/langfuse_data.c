@@ -2,6 +2,7 @@
 #include "node/endpoints/observability/langfuse/langfuse_data.h"
 
 #include "node/endpoints/observability/langfuse/list.h"
+#include "node/telemetry/formats/item.h"
 
 /* --- datasets --- */
 
@@ -117,7 +118,7 @@ static enum step_result litem_store(struct sdk_request *t)
     }
     r->at_us = r->at_us > 0 ? r->at_us : r->seen_us;
     k = sdk_ingest_new(t);
-    (void)data_item_add(&k->write.rows, old, r);
+    (void)item_update(&k->write.rows, old, r);
     jsonw_init(&w, &k->response);
     litem_write(&w, r);
     return sdk_ingest(t, k);
@@ -292,7 +293,7 @@ static enum step_result litem_drop(struct sdk_request *t)
     gone.trace = gone.dataset = r->dataset;
     gone.code = SLICE(DATA_DELETED);
     k = sdk_ingest_new(t);
-    (void)data_item_add(&k->write.rows, r, &gone);
+    (void)item_update(&k->write.rows, r, &gone);
     buf_add_str(&k->response, "{\"message\":\"Dataset item successfully deleted\"}");
     return sdk_ingest(t, k);
 }

@@ -9,6 +9,7 @@
 #include "base/http/form.h"
 #include "base/strmap.h"
 #include "node/endpoints/observability/phoenix/dataset.h"
+#include "node/telemetry/formats/item.h"
 
 #define UPLOAD_HASH_CHARS   16
 #define UPLOAD_RANDOM_CHARS 24
@@ -304,13 +305,13 @@ static struct upload_counts upload_write_items(struct intake *in, const struct u
         r.input = old != NULL ? upload_part(e->input, old->input) : e->input;
         r.output = old != NULL ? upload_part(e->output, old->output) : e->output;
         r.meta = old != NULL ? upload_part(e->meta, old->meta) : e->meta;
-        *(old != NULL ? &counts.updated : &counts.created) += data_item_add(rows, old, &r);
+        *(old != NULL ? &counts.updated : &counts.created) += item_update(rows, old, &r);
     }
     for (size_t i = 0; u->syncs && (left = strmap_next(&stored, &i)) != NULL;) {
         r = in->like;
         r.id = slice_of(left->key, left->key_n);
         r.code = SLICE(DATA_DELETED);
-        counts.deleted += data_item_add(rows, left->value, &r);
+        counts.deleted += item_update(rows, left->value, &r);
     }
     strmap_deinit(&stored);
     return counts;

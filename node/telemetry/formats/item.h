@@ -1,0 +1,16 @@
+/* Builds the rows that change an item of a dataset. The item as it was is kept as a revision, which
+ * was current from its `end_us` until its `seen_us`. Does no I/O. Thread: any. */
+#ifndef NODE_TELEMETRY_FORMATS_ITEM_H_
+#define NODE_TELEMETRY_FORMATS_ITEM_H_
+
+#include "node/telemetry/store/row.h"
+
+/* Appends the rows that turn the stored item @old, which may be NULL, into @now, which may be a
+ * tombstone. */
+void item_replace(struct buf *rows, const struct row *old, const struct row *now);
+/* The same, but an expected output or metadata that @now omits stays. Returns false, and appends
+ * nothing, if nothing would change. */
+bool item_update(struct buf *rows, const struct row *old, const struct row *now);
+bool item_is_deleted(const struct row *r);
+
+#endif /* NODE_TELEMETRY_FORMATS_ITEM_H_ */
