@@ -436,12 +436,10 @@ static void api_on_writable(struct exchange *e)
 {
     struct call *c = exchange_owner(e);
 
-    if (c->follows) {
-        events_on_writable(c);
-    } else if (c->inner != NULL) {
+    if (c->inner != NULL) {
         subrequest_resume(c->inner);
     } else {
-        backups_on_writable(c);
+        (c->follows ? events_on_writable : backups_on_writable)(c);
     }
 }
 

@@ -5,7 +5,8 @@ import { Polling, Remote, useRemote } from './useApi';
 export type Source = 'records' | 'requests' | 'traces' | 'sessions' | 'users' | 'scores';
 
 export interface Query {
-  from: Source;
+  // `item` and `queue_item` are the items of datasets and of annotation queues.
+  from: Source | 'item' | 'queue_item';
   since?: string;
   until?: string;
   zone?: string;

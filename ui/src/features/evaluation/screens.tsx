@@ -1,3 +1,21 @@
-import { Screen } from '../../app/screen';
+import review from 'icons/card-checklist.svg';
+import datasets from 'icons/database.svg';
+import scores from 'icons/star.svg';
+import { Screen, TEAM_ROLES } from '../../app/screen';
+import { DatasetList } from './datasets/DatasetList';
+import { DatasetPage } from './datasets/DatasetPage';
+import './evaluation.css';
+import { QueueList } from './review/QueueList';
+import { QueuePage } from './review/QueuePage';
+import { ScoresPage } from './scores/ScoresPage';
 
-export const screens: Screen[] = [];
+const common = { group: 'Develop', roles: TEAM_ROLES } as const;
+
+export const screens: Screen[] = [
+  {
+    ...common, path: 'datasets', title: 'Datasets', icon: datasets, List: DatasetList, Detail: DatasetPage,
+    searchable: 'datasets',
+  },
+  { ...common, path: 'review', title: 'Review', icon: review, List: QueueList, Detail: QueuePage },
+  { ...common, path: 'scores', title: 'Scores', icon: scores, List: ScoresPage },
+];

@@ -1,3 +1,8 @@
-import { Screen } from '../../app/screen';
+import icon from 'icons/play-circle.svg';
+import { ALL_ROLES, Screen } from '../../app/screen';
+import { Opener } from './Opener';
+import './playground.css';
 
-export const screens: Screen[] = [];
+export const screens: Screen[] = [
+  { path: 'playground', title: 'Playground', icon, group: 'Develop', roles: ALL_ROLES, List: Opener },
+];

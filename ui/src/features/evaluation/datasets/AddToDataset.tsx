@@ -1,0 +1,46 @@
+import icon from 'icons/database-add.svg';
+import { useState } from 'react';
+import { mayChange, useList } from '../../../api';
+import { Button, Caveats, Field, Input, Select } from '../../../design';
+import { plainOutput } from '../content';
+import { ItemForm } from './ItemForm';
+import { createDataset, Dataset, ItemContent, putItem } from './model';
+
+export interface AddToDatasetProps { team: string; trace?: string; span?: string; input: unknown; output: unknown }
+
+function AddDialog({ team, trace, span, input, output, onClose }: AddToDatasetProps & { onClose(): void }) {
+  const datasets = useList<Dataset>('datasets', { every: 0 });
+  const own = datasets.data?.filter(({ spec }) => spec.team === team) ?? [];
+  const [chosen, setChosen] = useState<string>();
+  const [title, setTitle] = useState('');
+  const name = chosen ?? own[0]?.name ?? '';
+  const options = [...own.map((d) => ({ value: d.name, label: d.spec.title })), { value: '', label: 'A new dataset' }];
+  const save = async (item: ItemContent): Promise<string> => {
+    const target = name || await createDataset({ team, title }, datasets.data ?? []);
+    setChosen(target);
+    await putItem(target, span || trace || '', { ...item, trace: trace || span, span });
+    return `Added to ${own.find((d) => d.name === target)?.spec.title ?? title}.`;
+  };
+  return (
+    <ItemForm title="Add to dataset" button="Add" item={{ input, expected: plainOutput(output) }} save={save}
+      onClose={onClose}>
+      <Caveats of={datasets} />
+      <Field label="Dataset"><Select options={options} value={name} onChange={setChosen} /></Field>
+      {name === '' && (
+        <Field label="Name of the new dataset"><Input required value={title} onChange={setTitle} /></Field>
+      )}
+    </ItemForm>
+  );
+}
+
+/** Adds a request, span or trace to one of its team's datasets. Adding it again replaces the item. */
+export function AddToDataset(props: AddToDatasetProps): JSX.Element | null {
+  const [isOpen, setOpen] = useState(false);
+  if (!mayChange() || !props.team || !props.input) return null;
+  return (
+    <>
+      <Button small icon={icon} onClick={() => setOpen(true)}>Add to dataset</Button>
+      {isOpen && <AddDialog {...props} onClose={() => setOpen(false)} />}
+    </>
+  );
+}

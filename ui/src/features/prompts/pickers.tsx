@@ -1,0 +1,52 @@
+// The choices of model, prompt version, key and team that the playground, the editor and experiments share.
+import { hasRole, identity, Resource, seesAll, useGroups, useList } from '../../api';
+import { Option } from '../../design';
+import { Suggesting } from '../resources';
+import { Prompt, versionNumbers, versionTitle } from './model';
+
+const ONCE = { every: 0 };
+
+/** Routes come first, then the priced models of providers, then whatever else has been called successfully. */
+export function useModelNames(): string[] {
+  const routes = useList<{ name: string }>(seesAll() ? 'routes' : null, ONCE).data ?? [];
+  const priced = useList<{ name: string }>(seesAll() ? 'prices?all=true' : null, ONCE).data ?? [];
+  const own = useList<{ id: string }>(hasRole('self') ? 'self/models' : null, ONCE).data ?? [];
+  const query = { since: '7d', filter: ['status=200'], group: ['model_asked'], sort: ['-count'], limit: 50 };
+  const used = useGroups(hasRole('self') ? null : { from: 'requests', ...query }, ONCE).data?.groups ?? [];
+  const names = [...routes, ...priced].map(({ name }) => name);
+  return [...new Set([...names, ...own.map(({ id }) => id), ...used.map((g) => String(g.model_asked ?? ''))])]
+    .filter(Boolean);
+}
+
+interface ModelChoiceProps { names: string[]; value: string; placeholder?: string; onChange(value: string): void }
+
+export function ModelChoice(
+  { names, placeholder = 'Route or provider/model', ...rest }: ModelChoiceProps,
+): JSX.Element {
+  return <Suggesting options={names} placeholder={placeholder} {...rest} />;
+}
+
+export const versionOptions = (prompts: Prompt[]): Option[] =>
+  prompts.flatMap((prompt) => versionNumbers(prompt).map((version) =>
+    ({ value: `${prompt.name}@${version}`, label: `${prompt.name} ${versionTitle(prompt, version)}` })));
+
+export type Key = Resource<{ team?: string; revoked?: boolean; disabled?: boolean }>;
+
+/** The keys that the user may charge by name. */
+export function useChargeableKeys(): Key[] | undefined {
+  const team = hasRole('self') ? undefined : identity()?.team;
+  const mayName = hasRole('admin') || team !== undefined;
+  const { data, error } = useList<Key>(mayName ? 'keys' : null, ONCE);
+  if (!mayName || (error && !data)) return [];
+  return data?.filter(({ spec }) => !spec.revoked && !spec.disabled && (hasRole('admin') || spec.team === team));
+}
+
+export const keyOptions = (keys: Key[]): Option[] =>
+  keys.map(({ name, spec }) => ({ value: name, label: spec.team ? `${name} (${spec.team})` : name }));
+
+/** The teams for which the user may create something. */
+export function useOwnTeams(): string[] {
+  const { data = [] } = useList<{ name: string }>(hasRole('admin') ? 'teams' : null, ONCE);
+  const team = identity()?.team;
+  return hasRole('admin') || team === undefined ? data.map(({ name }) => name) : [team];
+}
