@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/gov/view/view_child.h"
 
 #define SEPARATOR        "__"
 #define URI_SCHEME       "mcp:"
@@ -108,8 +109,8 @@ enum mcp_access mcp_patterns_access(const struct spec_patterns *patterns, struct
 }
 
 /* A team's admins can change its keys, so a key never has more than its team. */
-enum mcp_access mcp_key_access(const struct view *v, const struct view_key *k, struct slice server,
-                               struct slice tool)
+static enum mcp_access own_access(const struct view *v, const struct view_key *k,
+                                  struct slice server, struct slice tool)
 {
     const struct view_team *team = view_team_find(v, k);
     enum mcp_access own = mcp_patterns_access(&k->spec.tools, server, tool), shared;
@@ -119,6 +120,18 @@ enum mcp_access mcp_key_access(const struct view *v, const struct view_key *k, s
     }
     shared = team != NULL ? mcp_patterns_access(&team->tools, server, tool) : MCP_ACCESS_NONE;
     return k->spec.tools.given && own < shared ? own : shared;
+}
+
+enum mcp_access mcp_key_access(const struct view *v, const struct view_key *k, struct slice server,
+                               struct slice tool)
+{
+    enum mcp_access least = MCP_ACCESS_ALL;
+
+    for (; k != NULL; k = view_child_parent(k)) {
+        const enum mcp_access access = own_access(v, k, server, tool);
+        least = access < least ? access : least;
+    }
+    return least;
 }
 
 bool mcp_server_allows(const struct spec_mcp_server *s, struct slice tool)

@@ -10,12 +10,12 @@
 
 #define POLICY_PENDING_MAX \
     1024 /* SYNCs waiting for the next batch; more are dropped: nodes repeat. */
-#define POLICY_WAIT_MS         2000  /* A waiter is forgotten: its requests have given up. */
+#define POLICY_WAIT_MS         2000  /* A waiter is forgotten: it has given up. */
 #define POLICY_RECALL_MS       250   /* Between two recalls of one account. */
 #define POLICY_ACTIVE_MS       5000  /* A node that was heard so recently counts as active. */
 #define POLICY_FORGET_MS       60000 /* Demand unheard for so long is dropped. */
 #define POLICY_FORGET_CHILD_MS 3000  /* The same for child keys, which come and go. */
-#define POLICY_PROPOSED_MS     5000 /* Proposed grants that were not applied by then do not count. */
+#define POLICY_PROPOSED_MS     5000 /* Grants that were not applied by then do not count. */
 #define POLICY_NOOP_MS         2000 /* The barrier of a new leader is repeated. */
 #define POLICY_AMPLE_PERCENT   2    /* All nodes together may sit on so much of what is left. */
 

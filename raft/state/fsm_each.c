@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "raft/state/child/child.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
 #include "raft/state/permit.h"
@@ -526,7 +527,8 @@ static void each_move(struct fsm *f, enum fsm_table t, uint64_t from, uint64_t t
 /* Once true it stays so: nothing is granted of a frozen account. */
 static bool each_rests(const struct fsm *f, const struct ledger_account *a)
 {
-    bool ret = spec_is_child(a->budget) && !a->live && a->cur.held == 0 && a->cur.presumed == 0;
+    bool ret = (spec_is_child(a->budget) || child_is_account(a->budget)) && !a->live &&
+               a->cur.held == 0 && a->cur.presumed == 0;
     const struct ledger_window *w = ledger_old_next(f, a->id, 0, true);
 
     for (; ret && w != NULL; w = ledger_old_next(f, a->id, w->wid, false)) {

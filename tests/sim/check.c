@@ -11,6 +11,7 @@
 #include "node/gov/lease/manager.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/ledger.h"
+#include "tests/sim/children/children.h"
 #include "tests/sim/money.h"
 #include "tests/sim/node.h"
 #include "tests/sim/probes.h"
@@ -183,6 +184,8 @@ static void check_first(const struct fsm *f, uint64_t index, struct slice entry)
                  (unsigned long long)index);
     }
     money_applied(check.reference, entry.n > 2 && entry.p[2] == CMD_RESOURCES);
+    children_applied(check.reference,
+                     entry.n <= 2 || (entry.p[2] != CMD_CHILD && entry.p[2] != CMD_TICK));
     if (index % (check.reference->tables[FSM_T_ACCOUNT].n / 64 + 1 + sim.n_nodes / 16) != 0) {
         return; /* There are thousands of accounts, or dozens of nodes: not after every entry. */
     }

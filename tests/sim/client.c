@@ -8,7 +8,9 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/view/view_child.h"
 #include "tests/sim/check.h"
+#include "tests/sim/children/children.h"
 #include "tests/sim/each.h"
 #include "tests/sim/node.h"
 #include "tests/sim/probes.h"
@@ -49,7 +51,8 @@ struct client_request {
     struct view *view;
     const struct view_key *key; /* Of the view. */
     struct view_path path;
-    bool is_held; /* To the budget of its value. */
+    uint64_t child; /* The number of its child key, or 0. */
+    bool is_held;   /* To the budget of its value. */
     struct permit_hold hold;
     struct rates_use use;
     struct probes_use probe;
@@ -73,6 +76,9 @@ static void client_on_billed(struct sim_event *e)
     sim.n_bills++;
     for (size_t i = 0; i < q->n_charges; i++) {
         check_billed(&q->charges[i], client_cost_in(q, q->charges[i].unit));
+    }
+    if (q->child != 0) {
+        children_billed(q->child, q->bound_usd, q->cost_usd);
     }
     if (q->is_held) {
         each_billed(q->value, q->bound_usd, q->cost_usd);
@@ -187,6 +193,9 @@ static void client_admitted(struct client_request *q, struct reservation *r)
             check_admitted(charge);
         }
     }
+    if (q->child != 0 && children_admitted(q->key, q->bound_usd, &q->charges[q->n_charges])) {
+        check_admitted(&q->charges[q->n_charges++]);
+    }
     for (size_t i = 0; i < q->path.n; i++) { /* As the view had it that was looked at. */
         if (q->path.budgets[i]->spec.of.n > 0) {
             q->is_held = true;
@@ -283,7 +292,9 @@ static bool client_find(struct client_request *q, struct view *view)
     const struct view_facts facts = {.user = slice_str(q->value)};
     struct permit_path limits;
 
-    q->key = view_key_find(view, slice_str(q->key_id));
+    q->key = q->user[0] == 0 ? children_pick(view) : NULL;
+    q->child = q->key != NULL ? q->key->child->no : 0;
+    q->key = q->key != NULL ? q->key : view_key_find(view, slice_str(q->key_id));
     if (q->key == NULL || !view_path_find(view, q->key, &facts, SLICE("p"), SLICE("m"), &q->path) ||
         !view_permits_find(view, q->key, &facts, SLICE("p"), SLICE("m"), &limits)) {
         return false;
@@ -291,6 +302,7 @@ static bool client_find(struct client_request *q, struct view *view)
     q->view = view_ref(view);
     q->bound_usd =
         (i128)sim_between(&sim.rng_load, 1, 1000) * (q->user[0] != 0 ? 1000000 : 1000000000);
+    q->bound_usd /= q->child != 0 ? 10 : 1;
     sim.n_requests++;
     client_take(q, &limits);
     return true;
@@ -398,6 +410,9 @@ static void client_on_next(struct timer *t)
                          client_crowd_may(c);
          i++) {
         client_ask(c, c->crowd--);
+    }
+    if (!c->stopped && !check_is_quiet()) {
+        children_manage(c->node->workers[c->worker]);
     }
     if (!c->stopped) {
         timer_start(t, 1 + sim_around(&sim.rng_load, sim.shape.think_us) / 1000);

@@ -135,10 +135,10 @@ static void main_ended(struct main_job *j, int status)
     if (opt.first_failed == 0 || j->seed < opt.first_failed) {
         opt.first_failed = j->seed;
     }
-    (void)printf("seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu --log%s%s\n",
+    (void)printf("seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu --log%s%s%s\n",
                  (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure,
-                 (unsigned long long)j->seed, opt.plant != NULL ? " --plant " : "",
-                 opt.plant != NULL ? opt.plant : "");
+                 (unsigned long long)j->seed, run_all_have_children ? " --children" : "",
+                 opt.plant != NULL ? " --plant " : "", opt.plant != NULL ? opt.plant : "");
     (void)fflush(stdout);
 }
 
@@ -220,6 +220,7 @@ static int main_usage(FILE *out, int code)
                        "  --minutes M    from seed 1 (or A) on, as many as fit\n"
                        "  --at-least N   with --minutes: this many in any case\n"
                        "  --each N       fails when a kind of fault was injected fewer times\n"
+                       "  --children     every seed has child keys, not only some\n"
                        "  --fleet N      instead of faults, measure a run with N gateways\n"
                        "  --churn N      with --fleet: replace so many gateways meanwhile\n"
                        "  --jobs J       processes at a time (2)\n"
@@ -283,6 +284,9 @@ static bool main_option(int o)
         opt.plant = optarg;
         plant_set(optarg);
         return true;
+    case 'k':
+        run_all_have_children = true;
+        return true;
     case 'l':
         opt.verbose = true;
         return true;
@@ -299,14 +303,21 @@ static bool main_option(int o)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'r'},
-        {"minutes", required_argument, NULL, 'm'},  {"jobs", required_argument, NULL, 'j'},
-        {"plant", required_argument, NULL, 'p'},    {"log", no_argument, NULL, 'l'},
-        {"at-least", required_argument, NULL, 'a'}, {"each", required_argument, NULL, 'e'},
-        {"traces", no_argument, NULL, 't'},         {"quiet", no_argument, NULL, 'q'},
-        {"fleet", required_argument, NULL, 'f'},    {"churn", required_argument, NULL, 'c'},
-        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"seeds", required_argument, NULL, 'r'},
+                                            {"minutes", required_argument, NULL, 'm'},
+                                            {"jobs", required_argument, NULL, 'j'},
+                                            {"plant", required_argument, NULL, 'p'},
+                                            {"log", no_argument, NULL, 'l'},
+                                            {"at-least", required_argument, NULL, 'a'},
+                                            {"each", required_argument, NULL, 'e'},
+                                            {"traces", no_argument, NULL, 't'},
+                                            {"quiet", no_argument, NULL, 'q'},
+                                            {"fleet", required_argument, NULL, 'f'},
+                                            {"churn", required_argument, NULL, 'c'},
+                                            {"children", no_argument, NULL, 'k'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
     uint64_t started_ms = clock_mono_ms(clock_system());
     int o;
 

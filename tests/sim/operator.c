@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
 #include "tests/sim/check.h"
+#include "tests/sim/children/children.h"
 #include "tests/sim/each.h"
 #include "tests/sim/node.h"
 
@@ -164,6 +165,7 @@ static void operator_set_up(struct operator_op *op)
          .spec = SLICE("{\"match\":{\"team\":\"t1\"},\"requests_per_second\":10,"
                        "\"requests_per_minute\":200,\"concurrency\":8}")},
     };
+    struct cmd_resource_op all[ARRAY_LEN(ops) + CHILDREN_RESOURCES];
     char team[160];
 
     (void)snprintf(team, sizeof team, OPERATOR_TEAM_BUDGET, sim.shape.fleet_usd);
@@ -174,7 +176,8 @@ static void operator_set_up(struct operator_op *op)
         }
     }
     op->is_set_up = true;
-    operator_submit(op, ops, ARRAY_LEN(ops));
+    memcpy(all, ops, sizeof ops);
+    operator_submit(op, all, ARRAY_LEN(ops) + children_resources(all + ARRAY_LEN(ops)));
 }
 
 /* --- members --- */

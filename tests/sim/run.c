@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "raft/cluster/consensus.h"
 #include "tests/sim/check.h"
+#include "tests/sim/children/children.h"
 #include "tests/sim/each.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/heap.h"
@@ -24,6 +25,8 @@
 #define RUN_LEAST_US   (60 * SIM_S)
 #define RUN_LOOK_US    (50 * SIM_MS)
 #define RUN_SETTLES_US (4 * SIM_S)
+
+bool run_all_have_children;
 
 static const char *const run_profiles[] = {
 #define X(name, text) text,
@@ -126,6 +129,7 @@ static void run_shape(void)
         s->each_first = sim_chance(&r, 600);
         s->passing_us = sim_chance(&r, 200) ? 50 * SIM_MS : sim_between(&r, 100, 900) * SIM_MS;
     }
+    s->children = run_all_have_children || sim.seed / 10 % 4 == 2 || sim.seed % 20 == 15;
     s->elastic = sim.seed / 10 % 4 == 1;
     if (s->elastic) {
         s->n_gateways = (unsigned)sim_between(&r, 2, 4);
@@ -153,7 +157,8 @@ static char run_why[SIM_TEXT];
 static bool run_is_at_rest(void)
 {
     return check_converged(run_why, sizeof run_why) &&
-           (!sim.shape.each || each_is_forgotten(run_why, sizeof run_why));
+           (!sim.shape.each || each_is_forgotten(run_why, sizeof run_why)) &&
+           (!sim.shape.children || children_are_gone(run_why, sizeof run_why));
 }
 
 void run_end(void)
@@ -210,6 +215,7 @@ bool run_form(void)
     }
     operator_start();
     each_start();
+    children_start();
     if (!run_until(operator_is_set_up, RUN_SET_UP_US)) {
         sim_fail("no cluster comes together");
     }

@@ -66,6 +66,10 @@
     X(limit_change, "budget limit changed under load")         \
     X(upgrade, "node replaced by a newer program")             \
     X(value_back, "value comes back to a budget of its own")   \
+    X(child_ceiling, "child key created with a ceiling")       \
+    X(child_set_aside, "child key created and set aside")      \
+    X(child_repeat, "command about a child key repeated")      \
+    X(child_request, "request admitted with a child key")      \
     X(bill_silent, "provider bills and does not say how much") \
     X(bill_free, "provider fails without billing")             \
     X(client_gone, "client leaves; the provider bills in full")
@@ -126,6 +130,7 @@ struct sim_shape {
     bool members;        /* Membership changes. */
     bool counts;         /* Lease operations in the log: sim.n_lease_ops. */
     bool each;           /* Budgets and limits for every value (each.h). */
+    bool children;       /* Child keys (children/children.h). */
     bool each_first;     /* They are there before the first fault. */
     uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* Only clean stops: exact accounting is checked. */

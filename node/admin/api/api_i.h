@@ -232,7 +232,7 @@ void self_request_decline(struct call *c, struct slice id);
 void audit_get(struct call *c, struct slice rest);
 
 /* page.c: Raft loop. A cursor is the sort key of the last item returned, usually its name. */
-#define PAGE_CURSOR_BYTES_MAX (NAME_BYTES_MAX + 3)
+#define PAGE_CURSOR_BYTES_MAX (2 * NAME_BYTES_MAX)
 struct page {
     size_t left;        /* How many more items fit on this page. */
     struct slice after; /* The cursor of the last item so far. */
@@ -266,6 +266,9 @@ void trial_free(struct trial *t);
 void preview_run(struct call *c);
 /* keys.c: @rest is what follows "keys". */
 void keys_post(struct call *c, struct slice rest);
+void keys_list_children(struct call *c);
+void keys_get_child(struct call *c, struct slice id);
+void keys_revoke_child(struct call *c, struct slice id);
 /* budgets.c */
 void budgets_status(struct call *c, struct slice name);
 void budgets_values(struct call *c, struct slice name);

@@ -8,6 +8,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
+#include "node/gov/child_json.h"
 
 #define KEY_OVERLAP_MS 86400000 /* A rotated secret works on for a day. */
 
@@ -279,4 +280,142 @@ void keys_post(struct call *c, struct slice rest)
         gov_key_make(gov_pepper(c->api->cfg.gov), c->key_id, c->key_text, e->mac);
     }
     call_to_raft(c, key_run, false);
+}
+
+/* --- child keys --- */
+
+static struct child_tree keys_children(const struct call *c)
+{
+    return fsm_children(consensus_fsm(c->api->cfg.consensus));
+}
+
+/* The start of the keys of all records that `under` or `key` selects. */
+static struct slice keys_children_prefix(struct call *c, char out[CHILD_KEY_BYTES])
+{
+    const struct slice under = call_param(c, "under");
+    struct child top = {.root = call_param(c, "key")};
+
+    if (under.n == 0 && top.root.n == 0) {
+        return SLICE("");
+    }
+    if (top.root.n > NAME_BYTES_MAX ||
+        (under.n > 0 && !child_tree_find(keys_children(c), under, &top))) {
+        top = (struct child){.root = SLICE("")}; /* No child has that root. */
+    }
+    return child_key(&top, out);
+}
+
+/* A cursor is a record's key, since its child may have gone by the next page. */
+static void keys_run_list_children(struct call *c)
+{
+    const struct slice root = call_param(c, "key"), team = call_param(c, "team");
+    const bool only_top = slice_eq(call_param(c, "top"), SLICE("true"));
+    const struct child_tree tree = keys_children(c);
+    char bytes[CHILD_KEY_BYTES];
+    const struct slice prefix = keys_children_prefix(c, bytes);
+    const struct table_rec *rec;
+    struct child child;
+    struct page page;
+    struct jsonw w;
+
+    if (!page_begin(c, CHILD_KEY_BYTES, &page)) {
+        return;
+    }
+    page.left = page.left != SIZE_MAX ? page.left : CHILD_JSON_KEYS_MAX;
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    rec = slice_cmp(page.after, prefix) < 0 ? table_next(tree.records, prefix, true)
+                                            : table_next(tree.records, page.after, false);
+    for (; rec != NULL && slice_starts(table_key(rec), prefix);
+         rec = table_next(tree.records, table_key(rec), false)) {
+        if (!child_of_rec(rec, &child) || child.status != CHILD_ACTIVE ||
+            (only_top && child.n_path > 1) || (team.n > 0 && !slice_eq(child.team, team)) ||
+            (root.n > 0 && !slice_eq(child.root, root)) ||
+            !subtree_shows(c, KIND_KEY, child.root)) {
+            continue;
+        }
+        if (!page_take(&page, table_key(rec))) {
+            break;
+        }
+        jsonw_obj(&w);
+        child_json_members(&w, tree, &child);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    page_end(&page, &w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void keys_list_children(struct call *c)
+{
+    call_to_raft(c, keys_run_list_children, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
+
+/* On false, the error response has been sent. */
+static bool keys_find_child(struct call *c, struct child *ret)
+{
+    if (child_tree_find(keys_children(c), c->wanted, ret) &&
+        subtree_shows(c, KIND_KEY, ret->root)) {
+        return true;
+    }
+    call_error(c, 404, "not_found", "There is no such child key. It may have ended.");
+    return false;
+}
+
+static void keys_run_get_child(struct call *c)
+{
+    struct child child;
+    struct jsonw w;
+
+    if (keys_find_child(c, &child)) {
+        jsonw_init(&w, &c->out);
+        jsonw_obj(&w);
+        child_json_tree(&w, keys_children(c), &child);
+        jsonw_obj_end(&w);
+        call_answer(c, 200);
+    }
+}
+
+void keys_get_child(struct call *c, struct slice id)
+{
+    c->wanted = id;
+    call_to_raft(c, keys_run_get_child, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
+
+static void keys_on_child_revoked(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+    } else {
+        keys_run_get_child(c);
+    }
+}
+
+static void keys_run_revoke_child(struct call *c)
+{
+    struct cmd cmd = {.type = CMD_CHILD};
+    struct child child;
+    struct buf body;
+
+    if (!keys_find_child(c, &child)) {
+        return;
+    }
+    buf_init(&body, CMD_CHILD_BYTES_MAX);
+    child_cmd_add(&body, &(struct child_cmd){.op = CHILD_REVOKE, .id = c->wanted});
+    cmd.child = buf_slice(&body);
+    if (call_submit(c, &cmd, keys_on_child_revoked) != 0) {
+        call_too_large(c);
+    }
+    buf_deinit(&body);
+}
+
+void keys_revoke_child(struct call *c, struct slice id)
+{
+    c->wanted = id;
+    call_to_raft(c, keys_run_revoke_child, true);
 }

@@ -385,10 +385,17 @@ static void sdk_on_erased(struct erase *e)
 enum step_result sdk_erase(struct sdk_request *t, enum erase_what what, const struct slice *ids,
                            size_t n, sdk_fn then)
 {
-    struct sdk_wait *w = sdk_wait_new(t);
-    struct erase *e = &w->erase;
+    const struct view_key *key = t->req->caller.key;
+    struct sdk_wait *w;
+    struct erase *e;
     struct slice *own;
 
+    if (key->child != NULL && !key->spec.can_delete) { /* erase_begin() checks its root. */
+        return req_fail(t->req, 403, "not_allowed",
+                        "This child key may not delete its team's traces or scores.");
+    }
+    w = sdk_wait_new(t);
+    e = &w->erase;
     erase_init(e);
     own = arena_alloc(&e->arena, (n + 1) * sizeof *own);
     for (size_t i = 0; i < n; i++) {

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_personal.h"
 
 #define QUOTA_BYTES_MAX (1u << 20)
@@ -77,6 +78,9 @@ static void quota_key(struct jsonw *w, const struct view *v, const struct view_k
     jsonw_key(w, "key");
     jsonw_obj(w);
     jsonw_kslice(w, "id", k->id);
+    if (k->child != NULL) {
+        jsonw_kslice(w, "child", k->child->id);
+    }
     if (team != NULL) {
         jsonw_kslice(w, "team", team->name);
     }

@@ -1,4 +1,4 @@
-/* Accounts of values that came once (`each`): when nothing of one is out, and its number is never
+/* Accounts of `each` values and of child keys: when nothing of one is out, and its number is never
  * used again, what this node has of it goes, a step a second:
  *
  *   current slot --> retired (retire.c) --> no slots --> not active --> no view has it --> gone */
@@ -44,8 +44,8 @@ void forget_look(struct gov *g)
 
     LIST_EACH_SAFE (it, &g->active) {
         struct gacct *a = LIST_ENTRY(it, struct gacct, active);
-        if (n++ == FORGET_A_TICK) {
-            break; /* They take turns: lease_items(). */
+        if (!a->of_child_key && n++ >= FORGET_A_TICK) {
+            continue; /* They take turns: lease_items(). Child keys end too quickly for that. */
         }
         if (atomic_load(&a->waiters) > 0 || atomic_load(&a->stray) > 0) {
             continue;

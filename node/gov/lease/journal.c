@@ -114,6 +114,17 @@ static void journal_put_total(struct batch *b, char kind, uint32_t inc, unsigned
     journal_put(b, &r);
 }
 
+void journal_del_total(struct batch *b, char type, uint32_t inc, unsigned worker, uint64_t acct,
+                       uint32_t wid)
+{
+    struct record r;
+
+    journal_begin(&r, type, inc, worker);
+    journal_be(&r, acct, 8);
+    journal_be(&r, wid, 4);
+    batch_delete(b, DB_CF_JOURNAL, slice_of(r.key, r.key_n));
+}
+
 void journal_put_sum(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
                      i128 spent)
 {

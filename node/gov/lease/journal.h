@@ -49,6 +49,9 @@ void journal_put_sum(struct batch *b, uint32_t inc, unsigned worker, uint64_t ac
                      i128 spent);
 void journal_put_over(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
                       i128 over);
+/* Deletes a record of the type 'S', 'O' or 'W'. */
+void journal_del_total(struct batch *b, char type, uint32_t inc, unsigned worker, uint64_t acct,
+                       uint32_t wid);
 #define JOURNAL_NO_WORKER 0xffff
 #define JOURNAL_HEIR      0xfffe /* Of cells: from lives before (heir.c). */
 void journal_put_mark(struct batch *b, uint32_t inc, uint64_t acct, uint32_t wid, i128 mark);

@@ -59,6 +59,7 @@ struct slot *lease_open(struct gov *g, struct gacct *a, uint32_t wid)
 
     s->harvested_ms = loop_now_ms(g->loop);
     s->used_ms = s->harvested_ms;
+    s->of_child_key = a->of_child_key;
     if (old != NULL) { /* Demand goes on: the averages are carried over. */
         s->gross_ps = old->gross_ps;
         s->refund_ps = old->refund_ps;
@@ -76,8 +77,10 @@ static i128 lease_target(const struct slot *s)
 {
     i128 net = i128_max(0, s->gross_ps - s->refund_ps);
     i128 wmax = atomic_load_explicit(&s->wmax, memory_order_relaxed);
+    i128 target = net * LEASE_AHEAD_S + s->gross_ps * 15 / 100 + 4 * wmax;
 
-    return net * LEASE_AHEAD_S + s->gross_ps * 15 / 100 + 4 * wmax;
+    /* What is held of a child key is kept from all others in its tree. */
+    return s->of_child_key ? i128_min(target, s->keep) : target;
 }
 
 void lease_return(struct gov *g, struct gacct *a, struct slot *s, i128 most)
@@ -109,7 +112,7 @@ static void lease_trim(struct gov *g, struct gacct *a, struct slot *s)
         atomic_store(&s->wmax, 0);
         s->gross_ps = 0; /* The averages end in a small number that would be asked for for ever. */
         s->refund_ps = 0;
-    } else if (avail > top) {
+    } else if (avail > top && (!s->of_child_key || slot_inflight(s) == 0)) {
         lease_return(g, a, s, avail - i128_max(s->target, s->keep) - need);
     }
 }
@@ -313,7 +316,8 @@ static void lease_sync(struct gov *g)
     }
     g->sync_busy = true;
     g->meta.seq++;
-    g->seq_write.batch = batch_new();
+    g->seq_write.batch = g->dropped != NULL ? g->dropped : batch_new();
+    g->dropped = NULL;
     journal_put_meta(g->seq_write.batch, &g->meta);
     g->seq_write.reply = g->mailbox;
     g->seq_write.cb = lease_seq_durable;
@@ -485,6 +489,7 @@ void lease_deinit(struct gov *g)
     timer_stop(&g->tick);
     timer_stop(&g->soon);
     retire_deinit(g);
+    batch_free(g->dropped);
     standing_deinit(g);
     sizes_deinit(g);
     ticket_deinit(g);

@@ -3,6 +3,7 @@
  * it stands, not to spend. The asker may be gone when the answer comes. */
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/child/child_tree.h"
 
 struct gov_quota {
     struct letter letter;
@@ -37,7 +38,8 @@ static void quota_deliver_ask(struct letter *l)
         if (fsm_account_by_id(f, line->budget->acct, &a) == 0) {
             line->known = true;
             line->limit = a.limit;
-            line->left = a.limit - a.posted - a.presumed;
+            line->left = child_is_account(a.budget) ? child_tree_funds(fsm_children(f), a.acct).left
+                                                    : a.limit - a.posted - a.presumed;
             line->overrun = a.overrun;
             line->resets_at_ms = a.pending ? 0 : a.resets_at_ms;
         }

@@ -36,6 +36,24 @@ bool retire_is_said(struct gov *g, const struct slot *s)
     return s->said_seq != 0 && loop_now_ms(g->loop) - s->said_ms < RETIRE_SAY_AGAIN_MS;
 }
 
+/* Child keys are too many to stay in the journal. The ledger has the slot's last numbers, and a
+ * lease that a journal does not name counts as unused beyond them. */
+static void retire_drop_records(struct gov *g, const struct slot *s)
+{
+    g->dropped = g->dropped != NULL ? g->dropped : batch_new();
+    if (g->shared.watermark) {
+        journal_del_total(g->dropped, 'W', s->inc, 0, s->acct, s->wid);
+    }
+    for (unsigned w = 0; w < GOV_WORKERS_MAX; w++) {
+        if (!g->shared.watermark && s->sums[w] > 0) {
+            journal_del_total(g->dropped, 'S', s->inc, w, s->acct, s->wid);
+        }
+        if (s->overs[w] > 0) {
+            journal_del_total(g->dropped, 'O', s->inc, w, s->acct, s->wid);
+        }
+    }
+}
+
 /* A worker may still look at a slot in the turn in which it settled the last reservation: the slot
  * goes when every worker has passed a ping sent after that. */
 static void retire_free(struct gov *g)
@@ -44,6 +62,9 @@ static void retire_free(struct gov *g)
         struct retired_slot *r = LIST_ENTRY(it, struct retired_slot, link);
         if (r->told && r->round != 0 && r->round <= g->pong_round) {
             ASSERT(slot_inflight(r->slot) == 0);
+            if (r->slot->of_child_key) {
+                retire_drop_records(g, r->slot);
+            }
             list_remove(&r->slot->link);
             slot_free(r->slot);
             gacct_unref(r->acct);

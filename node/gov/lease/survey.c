@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/child/child_tree.h"
 
 #define SURVEY_LEVEL   7 /* Older nodes would not reply. */
 #define SURVEY_PEAK_MS 60000
@@ -159,6 +160,7 @@ static void survey_deliver_result(struct letter *l)
 static void survey_finish(struct survey *s)
 {
     struct gov *g = s->gov;
+    const struct fsm *f = consensus_fsm(g->consensus);
     struct survey_result *r = &s->result;
     struct account_view v;
 
@@ -166,9 +168,9 @@ static void survey_finish(struct survey *s)
         g->peaks[s->acct % GOV_CROWDS] = (struct gov_peak){s->acct, r->holders + r->seekers,
                                                            loop_now_ms(g->loop) + SURVEY_PEAK_MS};
     }
-    r->left = fsm_account_by_id(consensus_fsm(g->consensus), s->acct, &v) == 0
-                  ? v.limit - v.posted - v.presumed
-                  : (i128)INT64_MAX;
+    r->left = fsm_account_by_id(f, s->acct, &v) != 0 ? (i128)INT64_MAX
+              : child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
+                                           : v.limit - v.posted - v.presumed;
     s->letter.deliver = survey_deliver_result;
     mailbox_send(s->worker->mailbox, &s->letter);
 }

@@ -171,7 +171,8 @@ static struct slot *worker_take(struct gov_worker *w, struct gacct *a, uint32_t 
 {
     struct slot *s = atomic_load_explicit(&a->cur, memory_order_acquire);
 
-    if (s == NULL || s->inc != inc || !worker_slot_usable(w, s) || !slot_take(s, amount)) {
+    if (s == NULL || s->inc != inc || !worker_slot_usable(w, s) ||
+        atomic_load_explicit(&a->ended, memory_order_relaxed) || !slot_take(s, amount)) {
         return NULL;
     }
     worker_look_low(w, a, s);
@@ -218,6 +219,9 @@ static bool worker_cannot_hold(struct gov_worker *w, const struct view_budget *b
     struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
     uint64_t at_us, now_us = clock_mono_us(w->shared->clock);
 
+    if (atomic_load_explicit(&view_budget_acct(b)->ended, memory_order_relaxed)) {
+        return true;
+    }
     if (s == NULL || !worker_slot_usable(w, s) ||
         (atomic_load_explicit(&s->flags, memory_order_relaxed) & SYNC_FROZEN) != 0) {
         return false; /* Frozen: the budget is deleted, and this node learns it in a moment. */

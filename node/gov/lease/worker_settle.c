@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/view/view_child.h"
+#include "raft/state/child/child.h"
 
 #define SPENDS_LOOKED_AT 8 /* For one of the same slot: most requests are under fewer budgets. */
 
@@ -169,6 +171,30 @@ static void worker_describe_job(const struct reservation *r, struct arena *a, st
                                     .output_tokens = (int64_t)of[UNIT_OUTPUT_TOKENS]};
 }
 
+static void worker_add_hold(struct arena *a, struct spec_job *job, enum unit unit, uint64_t acct,
+                            uint32_t wid, int64_t amount, struct slice name)
+{
+    job->holds =
+        slice_str(arena_printf(a, "%.*s%d %llu %u %lld %.*s\n", SLICE_FMT(job->holds), (int)unit,
+                               (unsigned long long)acct, wid, (long long)amount, SLICE_FMT(name)));
+}
+
+/* A job may outlast its child key, so its holds name all that can take over its bill: see
+ * adjust_hold_account() in raft/state/ledger_adjust.c. */
+static void worker_add_child_holds(struct arena *a, struct spec_job *job,
+                                   const struct view_child *c, int64_t amount)
+{
+    const char *path = arena_printf(a, "%c%.*s", CHILD_ACCOUNT_MARK, SLICE_FMT(c->path));
+    struct slice rest = c->payments;
+    struct child_payment p;
+
+    worker_add_hold(a, job, UNIT_USD, c->no, 0, amount, slice_str(path));
+    while (child_payment_next(&rest, &p)) {
+        worker_add_hold(a, job, UNIT_USD, 0, p.wid, amount,
+                        slice_str(arena_printf(a, "%s %.*s", path, SLICE_FMT(p.budget))));
+    }
+}
+
 void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a,
                     struct spec_job *ret)
 {
@@ -181,10 +207,12 @@ void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a
     for (size_t i = 0; i < r->n_slots; i++) {
         const struct view_budget *b = r->path.budgets[i];
         struct slot *s = r->slots[i];
-        ret->holds = slice_str(arena_printf(a, "%.*s%d %llu %u %lld %.*s\n", SLICE_FMT(ret->holds),
-                                            (int)b->spec.unit, (unsigned long long)b->acct,
-                                            s != NULL ? s->wid : 0, (long long)r->amounts[i],
-                                            SLICE_FMT(b->name)));
+        if (view_budget_acct(b)->of_child_key) {
+            worker_add_child_holds(a, ret, r->key->child, r->amounts[i]);
+        } else {
+            worker_add_hold(a, ret, b->spec.unit, b->acct, s != NULL ? s->wid : 0, r->amounts[i],
+                            b->name);
+        }
         if (b->spec.mode == SPEC_MODE_HARD) {
             r->path.budgets[n_hard] = b;
             r->slots[n_hard] = s;

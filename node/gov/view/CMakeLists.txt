@@ -5,6 +5,7 @@ q_library(node_gov_view
           view.c
           view_accts.c
           view_build.c
+          view_child.c
           view_family.c
           view_guards.c
           view_list.c

@@ -4,20 +4,28 @@
  * A key that was brought from another gateway may be any text. What is known of it is the SHA-256,
  * of which the state has a MAC; that begins with KEY_BROUGHT_ZEROS zeros, so that a view knows to
  * find the key by it.
- * Unknown, revoked and wrong keys cost the same: one HMAC and one constant-time comparison each. */
+ * Unknown, revoked and wrong keys cost the same: one HMAC and one constant-time comparison each.
+ *
+ * A child key's secret is derived. Its first half depends on the id alone, and proves that the
+ * cluster has issued it even to a node that does not know the key yet, or no longer. The second
+ * half also depends on a nonce in the state. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/auth/oidc.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
+#include "raft/state/child/child.h"
 
 #define KEY_ID_CHARS      10
 #define KEY_SECRET_CHARS  32
 #define KEY_CRC_CHARS     6
 #define KEY_PREFIX        "qk-"
 #define KEY_TEXT_BYTES    95 /* The longest that is looked at. */
+#define KEY_HALF_CHARS    (KEY_SECRET_CHARS / 2)
 #define KEY_MEMO_SLOTS    128
 #define KEY_BROUGHT_ZEROS 4
 
@@ -55,18 +63,55 @@ static void keyring_mac(const uint8_t pepper[32], struct slice id, struct slice 
     mem_wipe(text, sizeof text);
 }
 
-void gov_key_make(const uint8_t pepper[32], const char *id, char *text, uint8_t mac[32])
+/* Wipes @secret. */
+static void keyring_write(const uint8_t pepper[32], struct slice id,
+                          char secret[KEY_SECRET_CHARS + 1], char *text, uint8_t mac[32])
 {
-    char secret[KEY_SECRET_CHARS + 1], crc[KEY_CRC_CHARS + 1];
-    int n;
+    char crc[KEY_CRC_CHARS + 1];
+    int n = snprintf(text, 96, KEY_PREFIX "%.*s-%s", SLICE_FMT(id), secret);
 
-    base62_random(secret, KEY_SECRET_CHARS);
-    n = snprintf(text, 96, KEY_PREFIX "%s-%s", id, secret);
     ASSERT(n > 0 && n + KEY_CRC_CHARS < 96);
     base62_u32(crypto_crc32(slice_of(text, (size_t)n)), crc);
     memcpy(text + n, crc, KEY_CRC_CHARS + 1);
-    keyring_mac(pepper, slice_str(id), slice_str(secret), mac);
-    mem_wipe(secret, sizeof secret);
+    keyring_mac(pepper, id, slice_str(secret), mac);
+    mem_wipe(secret, KEY_SECRET_CHARS + 1);
+}
+
+void gov_key_make(const uint8_t pepper[32], const char *id, char *text, uint8_t mac[32])
+{
+    char secret[KEY_SECRET_CHARS + 1];
+
+    base62_random(secret, KEY_SECRET_CHARS);
+    keyring_write(pepper, slice_str(id), secret, text, mac);
+}
+
+/* The input begins with a space, as that of no key's MAC does. */
+static void keyring_derive(const uint8_t pepper[32], struct slice id, const uint8_t *nonce,
+                           char out[KEY_HALF_CHARS])
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    char text[CHILD_ID_BYTES + 48], hex[33] = "";
+    uint8_t hash[SHA256_BYTES];
+
+    if (nonce != NULL) {
+        hex_encode(nonce, 16, hex);
+    }
+    (void)snprintf(text, sizeof text, " child %.*s %s", SLICE_FMT(id), hex);
+    crypto_hmac_sha256(pepper, 32, slice_str(text), hash);
+    for (size_t i = 0; i < KEY_HALF_CHARS; i++) {
+        out[i] = digits[(hash[2 * i] << 8 | hash[2 * i + 1]) % 62];
+    }
+    mem_wipe(hash, sizeof hash);
+}
+
+void view_child_text(const uint8_t pepper[32], struct slice id, const uint8_t nonce[16],
+                     char text[VIEW_CHILD_TEXT_BYTES], uint8_t mac[32])
+{
+    char secret[KEY_SECRET_CHARS + 1] = "";
+
+    keyring_derive(pepper, id, NULL, secret);
+    keyring_derive(pepper, id, nonce, secret + KEY_HALF_CHARS);
+    keyring_write(pepper, id, secret, text, mac);
 }
 
 void gov_key_mac_of_hash(const uint8_t pepper[32], const uint8_t hash[SHA256_BYTES],
@@ -138,6 +183,12 @@ static const uint8_t *keyring_recall(struct key_memo *m, const uint8_t pepper[32
     return s->mac;
 }
 
+static bool keyring_is_logged_out(const struct view *v, const struct view_child *c)
+{
+    return c->person.n > 0 &&
+           c->began_ms + LOGIN_MS_MAX <= view_logout_ms(v, c->person, c->aliases, c->n_aliases);
+}
+
 /* Only to who presents the right secret is anything told but "unknown". */
 static enum key_verdict keyring_verdict(const struct view *v, const struct view_key *k,
                                         bool current, bool old, int64_t now_ms)
@@ -147,7 +198,7 @@ static enum key_verdict keyring_verdict(const struct view *v, const struct view_
     if (!current && !(old && now_ms < k->spec.old_until_ms)) {
         return old ? KEY_REVOKED : KEY_UNKNOWN;
     }
-    if (k->spec.revoked) {
+    if (k->spec.revoked || (k->child != NULL && keyring_is_logged_out(v, k->child))) {
         return KEY_REVOKED;
     }
     if (k->spec.disabled) {
@@ -174,6 +225,54 @@ enum key_verdict view_key_of_id(const struct view *v, struct slice id, int64_t n
     return verdict;
 }
 
+enum key_verdict view_key_again(const struct view *v, const struct view_key *was, int64_t now_ms,
+                                const struct view_key **ret)
+{
+    const struct view_key *k =
+        was->child != NULL ? view_child_find(v, was->child->id) : view_key_find(v, was->id);
+    enum key_verdict verdict = k != NULL ? keyring_verdict(v, k, true, false, now_ms) : KEY_UNKNOWN;
+
+    if (verdict == KEY_OK) {
+        *ret = k;
+    }
+    return verdict;
+}
+
+/* Returns the number of the child key, or 0 if the cluster has never issued it. */
+static uint64_t keyring_issued(const struct view *v, struct slice id, struct slice secret)
+{
+    const uint64_t no = child_no_of_id(id);
+    char proof[KEY_HALF_CHARS];
+
+    if (no == 0) {
+        return 0;
+    }
+    keyring_derive(v->pepper, id, NULL, proof);
+    return crypto_equal(proof, secret.p, sizeof proof) ? no : 0;
+}
+
+bool view_child_is_new(const struct view *v, struct slice presented)
+{
+    struct slice id, secret;
+
+    return keyring_cut(presented, &id, &secret) &&
+           keyring_issued(v, id, secret) > v->scope.newest_child;
+}
+
+static enum key_verdict keyring_check_child(const struct view *v, struct slice id,
+                                            struct slice secret, const uint8_t mac[32],
+                                            int64_t now_ms, const struct view_key **ret)
+{
+    const struct view_key *k = view_child_find(v, id);
+    uint64_t no;
+
+    if (k != NULL) {
+        return crypto_equal(mac, k->spec.mac, 32) ? view_key_again(v, k, now_ms, ret) : KEY_UNKNOWN;
+    }
+    no = keyring_issued(v, id, secret);
+    return no != 0 && no <= v->scope.newest_child ? KEY_REVOKED : KEY_UNKNOWN;
+}
+
 static enum key_verdict keyring_check_own(const struct view *v, struct key_memo *memo,
                                           struct slice presented, int64_t now_ms,
                                           const struct view_key **ret)
@@ -195,8 +294,8 @@ static enum key_verdict keyring_check_own(const struct view *v, struct key_memo 
     k = view_key_find(v, id);
     current = crypto_equal(mac, k != NULL ? k->spec.mac : nobody, 32);
     old = crypto_equal(mac, k != NULL ? k->spec.old_mac : nobody, 32);
-    if (k == NULL) {
-        return KEY_UNKNOWN;
+    if (k == NULL || (!current && !old)) { /* A key may have been given a child's id as its name. */
+        return keyring_check_child(v, id, secret, mac, now_ms, ret);
     }
     verdict = keyring_verdict(v, k, current, old && k->spec.old_until_ms != 0, now_ms);
     if (verdict == KEY_OK) {
@@ -291,12 +390,26 @@ bool view_has_groups(const struct view *v)
     return v->scope.grouped.n > 0;
 }
 
-bool view_key_allows_model(const struct view_key *k, struct slice model)
+static bool keyring_lists(const struct spec_key *spec, struct slice name, struct slice other)
 {
-    for (size_t i = 0; i < k->spec.n_models; i++) {
-        if (slice_glob(k->spec.models[i], model)) {
+    for (size_t i = 0; i < spec->n_models; i++) {
+        if (slice_glob(spec->models[i], name) ||
+            (other.n > 0 && slice_glob(spec->models[i], other))) {
             return true;
         }
     }
-    return k->spec.n_models == 0;
+    return spec->n_models == 0;
+}
+
+bool view_key_allows_either(const struct view_key *k, struct slice name, struct slice other)
+{
+    while (k != NULL && keyring_lists(&k->spec, name, other)) {
+        k = view_child_parent(k);
+    }
+    return k == NULL;
+}
+
+bool view_key_allows_model(const struct view_key *k, struct slice model)
+{
+    return view_key_allows_either(k, model, SLICE(""));
 }

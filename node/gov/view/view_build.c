@@ -21,13 +21,14 @@
 #include "base/mem.h"
 #include "base/net/listener.h"
 #include "node/gov/view/view_accts.h"
-#include "node/gov/view/view_connection.h"
 #include "node/gov/view/view_i.h"
+#include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/login/logins.h"
 
-#define VIEW_FORGETS    512 /* Permits looked at at a time. */
-#define VIEW_STEPS_PAGE 8   /* What it costs to free one. */
+#define VIEW_FORGETS      512 /* Permits looked at at a time. */
+#define VIEW_FORGET_PAGES 32  /* Of accounts: thousands of child keys may end in a second. */
+#define VIEW_STEPS_PAGE   8   /* What it costs to free one. */
 
 struct view_builder {
     struct view_secrets secrets; /* Borrowed texts. */
@@ -60,6 +61,7 @@ struct view_builder *view_builder_new(const struct view_secrets *secrets,
     b->pepper = pepper;
     strmap_init(&b->permits);
     view_follow_init(&b->scope, b);
+    b->scope.pepper = pepper;
     return b;
 }
 
@@ -117,7 +119,9 @@ void view_builder_forget(struct view_builder *b, const struct fsm *f)
 {
     struct strmap_entry *e;
 
-    view_accts_forget(&b->accts);
+    for (size_t i = 0; i < VIEW_FORGET_PAGES; i++) {
+        view_accts_forget(&b->accts);
+    }
     for (size_t i = 0; i < VIEW_FORGETS; i++) {
         if ((e = strmap_next(&b->permits, &b->forget_at)) == NULL) {
             b->forget_at = 0;
@@ -250,6 +254,7 @@ struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account
 
     if (acct == NULL) {
         acct = gacct_new(a->acct, a->unit);
+        acct->of_child_key = child_is_account(a->budget);
         view_accts_add(&b->accts, acct);
     }
     return gacct_ref(acct);
@@ -366,6 +371,7 @@ static uint64_t view_revision(const struct view_builder *b, const struct fsm *f)
     for (int k = 0; k < KIND_N_; k++) {
         sum += fsm_kind_revision(f, (enum kind)k);
     }
+    sum += fsm_children(f).records->hash;
     return sum + view_members_stamp(f) + fsm_token_stamp(f) + logins_stamp(fsm_logins(f));
 }
 
@@ -432,6 +438,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     memcpy(v->pepper, b->pepper, sizeof v->pepper);
     v->scope = b->scope.now; /* Its numbers; and a reference to each map: */
     v->scope.keys = pmap_clone(&b->scope.now.keys);
+    v->scope.children = pmap_clone(&b->scope.now.children);
     v->scope.grouped = pmap_clone(&b->scope.now.grouped);
     v->scope.macs = pmap_clone(&b->scope.now.macs);
     v->scope.teams = pmap_clone(&b->scope.now.teams);

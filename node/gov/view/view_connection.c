@@ -1,5 +1,4 @@
-#include "node/gov/view/view_connection.h"
-
+/* How this node connects to a provider: whom it trusts, and through which proxy. */
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -16,6 +16,7 @@
 #include "node/gov/view/view.h"
 #include "node/gov/view/view_builder.h"
 #include "raft/state/fsm.h"
+#include "raft/table/table.h"
 
 /* --- view_list.c --- */
 enum view_list_kind {
@@ -92,12 +93,15 @@ struct view_budget_entry {
 struct view_key_entry *view_key_pack(struct slice id, const struct spec_key *spec);
 struct view_mac_entry *view_mac_pack(const uint8_t mac[32], struct slice id);
 struct view_team_entry *view_team_pack(struct slice name, const struct spec_team *spec);
+bool view_team_same(const struct view_team_entry *a, const struct view_team_entry *b);
 struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_budget *spec,
                                            struct gacct *acct); /* The reference moves over.
                                                                  * NULL: it holds nothing. */
 
 /* keyring.c: whether the MAC is that of a key from another gateway. */
 bool view_mac_is_brought(const uint8_t mac[32]);
+/* Whether the key and each of its ancestors allow one of a model's two names. */
+bool view_key_allows_either(const struct view_key *k, struct slice name, struct slice other);
 /* Whether the oidc_group of @k is one of the groups. */
 bool view_groups_have(const struct view_groups *g, const struct view_key *k);
 
@@ -109,6 +113,8 @@ struct view_scope {
     struct pmap teams;         /* name -> struct view_team_entry: those that a key belongs to */
     struct view_lists budgets; /* Those that a key leads to, and those that are open to all. */
     struct pmap prompts;       /* By team: view_prompts.c */
+    struct pmap children;      /* id -> a child key: view_child.c */
+    uint64_t newest_child;     /* child_newest() */
     size_t n_requiring;        /* Teams that ask for labels of targets. */
 };
 void view_scope_deinit(struct view_scope *s);
@@ -120,16 +126,19 @@ struct view_follow {
     struct strmap orgs;        /* Name -> how many teams with keys it has. */
     struct arena_pool pool;
     struct view_builder *builder;
-    bool changed; /* Something in @now, since the builder last took it. */
+    const uint8_t *pepper;
+    struct table children_was; /* What @now.children was made of. */
+    bool changed;              /* Something in @now, since the builder last took it. */
 
     /* On the way: @now is of no moment. */
     struct fsm *f;                              /* The moment it goes to; else NULL. */
     bool (*const *part)(struct view_follow *s); /* Of the way; the last one is NULL. */
     struct resource at;                         /* Where it is in that part, by name; */
     struct fsm_changes *changes;                /* or by what has changed. */
-    struct list touched;                        /* Teams to look at again. */
-    struct strmap prompt_drafts;                /* Teams whose prompts have changed. */
-    size_t steps;                               /* Left in this slice. */
+    struct table_diff *children_diff;
+    struct list touched;         /* Teams to look at again. */
+    struct strmap prompt_drafts; /* Teams whose prompts have changed. */
+    size_t steps;                /* Left in this slice. */
 };
 void view_follow_init(struct view_follow *s, struct view_builder *b);
 void view_follow_deinit(struct view_follow *s); /* Also on the way. */
@@ -139,6 +148,13 @@ void view_follow_begin(struct view_follow *s, struct fsm *f);
 bool view_follow_some(struct view_follow *s, size_t steps);
 /* It is there, and has been looked at: @f is only good to be freed. */
 void view_follow_end(struct view_follow *s);
+
+/* --- view_child.c --- */
+void view_child_free(struct pmap_entry *e);
+const struct view_key *view_child_find(const struct view *v, struct slice id);
+void view_child_follow_root(struct view_follow *s, struct slice root); /* That key has changed. */
+bool view_child_follow(struct view_follow *s); /* A part of the way, after the keys. */
+void view_child_follow_end(struct view_follow *s);
 
 /* --- tables --- */
 /* One kind's parsed resources; immutable once built. */
@@ -184,6 +200,8 @@ struct view_passing {
     struct arena *arena;
     const struct spec_mcp_server *mcp; /* Whose credential it is; NULL for a provider's. */
 };
+/* view_connection.c: sets p->tls and p->proxy from the spec, or else p->trouble. */
+void view_connection(const struct view_secrets *secrets, struct arena *a, struct view_provider *p);
 /* view_mcp.c */
 struct view_table *view_build_mcp(const struct fsm *f, struct view_passing passing, uint64_t stamp);
 /* Writes the server's OAuth client as the text of a credential. */
@@ -219,6 +237,9 @@ struct view_table *view_build_guards(const struct fsm *f, const struct view_tabl
 struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp);
 /* view_logins.c */
 struct view_table *view_build_logins(const struct fsm *f, uint64_t stamp);
+/* The same as view_person.logout_ms, for a person whose names are known. */
+int64_t view_logout_ms(const struct view *v, struct slice name, const struct slice *aliases,
+                       size_t n_aliases);
 /* view_zone.c */
 struct view_table *view_build_zone(const struct fsm *f, uint64_t stamp,
                                    const struct view_zone **ret);

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "node/gov/view/view_connection.h"
 #include "node/gov/view/view_i.h"
 
 #define SEEN_TOOLS_MAX 20000 /* For one server. Beyond it, all are forgotten. */

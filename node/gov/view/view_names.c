@@ -203,7 +203,8 @@ static void view_offers_of_bare(const struct view *v, const struct view_key *key
     for (size_t at = 0; (p = view_provider_next(v, &at)) != NULL;) {
         char full[VIEW_MODEL_NAME_BYTES];
         if (view_offer_rank(v, p, o->model) > 0 &&
-            (anywhere || view_key_allows_model(key, view_model_name(full, p->name, o->model)))) {
+            (anywhere ||
+             view_key_allows_either(key, view_model_name(full, p->name, o->model), o->model))) {
             view_offers_add(v, o, p);
         }
     }

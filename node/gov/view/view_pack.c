@@ -145,6 +145,26 @@ struct view_team_entry *view_team_pack(struct slice name, const struct spec_team
     return e;
 }
 
+bool view_team_same(const struct view_team_entry *a, const struct view_team_entry *b)
+{
+    bool same = a != NULL && b != NULL && slice_eq(a->pub.org, b->pub.org) &&
+                a->pub.blocked == b->pub.blocked &&
+                a->pub.record_content == b->pub.record_content &&
+                a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
+                a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
+                a->pub.spans_per_second == b->pub.spans_per_second &&
+                a->pub.body_memory == b->pub.body_memory && a->pub.require.n == b->pub.require.n &&
+                a->pub.tools.n == b->pub.tools.n;
+
+    for (size_t i = 0; same && i < a->pub.tools.n; i++) {
+        same = slice_eq(a->pub.tools.of[i], b->pub.tools.of[i]);
+    }
+    for (size_t i = 0; same && i < a->pub.require.n; i++) {
+        same = slice_eq(a->pub.require.of[i], b->pub.require.of[i]);
+    }
+    return same || a == b;
+}
+
 /* --- budgets --- */
 
 static void pack_budget(struct view_pack *p, struct view_budget *b)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
 #include "node/policy/guardrails/rules.h"
 
@@ -20,6 +21,7 @@ struct view_search {
     bool any_model; /* Whatever provider and model will be asked. */
     const struct view_budget *eaches[VIEW_EACH_MAX]; /* Met: they hold nothing themselves. */
     size_t n_eaches;
+    bool of_child;    /* For the budgets of a child key. */
     bool eaches_only; /* And of the others only what one of them has made. */
 };
 
@@ -156,6 +158,9 @@ static void view_found(struct view_search *s, const struct view_budget *b)
 
 static void view_met(struct view_search *s, const struct view_budget *b)
 {
+    if (s->of_child && b->spec.unit == UNIT_USD && view_child_has_paid(s->key, b->name)) {
+        return;
+    }
     if (b->spec.each.n == 0) {
         if (!s->eaches_only || b->spec.of.n > 0) {
             view_found(s, b);
@@ -228,6 +233,9 @@ static bool view_search_of(struct view_search *s, const struct view *v)
     s->team = view_team_find(v, s->key);
     s->path->n = s->path->n_hard = 0;
     s->path->hard_usd = s->path->hard_bounds = false;
+    if (s->of_child) { /* The ledger applies the amounts of its ancestors to this one. */
+        view_found(s, s->key->child->budget);
+    }
     return s->lists->map.n > 0;
 }
 
@@ -261,6 +269,7 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
                     struct slice provider, struct slice model, struct view_path *ret)
 {
     struct view_search s = {.lists = &v->scope.budgets,
+                            .of_child = k->child != NULL,
                             .key = k,
                             .facts = f,
                             .provider = provider,
@@ -289,8 +298,12 @@ static void view_search_all(struct view_search *s, const struct view *v)
 bool view_budgets_of(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct view_path *ret)
 {
-    struct view_search s = {
-        .lists = &v->scope.budgets, .key = k, .facts = f, .path = ret, .any_model = true};
+    struct view_search s = {.lists = &v->scope.budgets,
+                            .key = k,
+                            .facts = f,
+                            .path = ret,
+                            .any_model = true,
+                            .of_child = k->child != NULL};
 
     view_search_all(&s, v);
     return !s.full;

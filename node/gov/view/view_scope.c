@@ -67,6 +67,7 @@ static void scope_list_free(struct pmap_entry *e)
 
 void view_scope_deinit(struct view_scope *s)
 {
+    pmap_deinit(&s->children);
     pmap_deinit(&s->keys);
     pmap_deinit(&s->grouped);
     pmap_deinit(&s->macs);
@@ -92,6 +93,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
 {
     *s = (struct view_follow){.builder = b};
     pmap_init(&s->now.keys, scope_entry_free);
+    pmap_init(&s->now.children, view_child_free);
     pmap_init(&s->now.grouped, scope_entry_free);
     pmap_init(&s->now.macs, scope_entry_free);
     pmap_init(&s->now.teams, scope_entry_free);
@@ -109,6 +111,7 @@ void view_follow_deinit(struct view_follow *s)
         scope_touched_free(LIST_FIRST(&s->touched, struct scope_touched, link));
     }
     fsm_changes_free(s->changes);
+    view_child_follow_end(s);
     view_prompts_commit(s); /* The drafts go with the scope. */
     strmap_deinit(&s->prompt_drafts);
     view_scope_deinit(&s->now);
@@ -334,6 +337,7 @@ static void scope_key(struct view_follow *s, struct slice id, const struct resou
     if (is_here && !was_here) {
         scope_enter(s, VIEW_LIST_KEY, KIND_KEY, id);
     }
+    view_child_follow_root(s, id);
     s->changed = s->changed || was_here || is_here;
     arena_deinit(&arena);
 }
@@ -381,26 +385,6 @@ static struct view_team_entry *scope_team_new(struct view_follow *s, const struc
     return e;
 }
 
-static bool scope_team_same(const struct view_team_entry *a, const struct view_team_entry *b)
-{
-    bool same = a != NULL && b != NULL && slice_eq(a->pub.org, b->pub.org) &&
-                a->pub.blocked == b->pub.blocked &&
-                a->pub.record_content == b->pub.record_content &&
-                a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
-                a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
-                a->pub.spans_per_second == b->pub.spans_per_second &&
-                a->pub.body_memory == b->pub.body_memory && a->pub.require.n == b->pub.require.n &&
-                a->pub.tools.n == b->pub.tools.n;
-
-    for (size_t i = 0; same && i < a->pub.tools.n; i++) {
-        same = slice_eq(a->pub.tools.of[i], b->pub.tools.of[i]);
-    }
-    for (size_t i = 0; same && i < a->pub.require.n; i++) {
-        same = slice_eq(a->pub.require.of[i], b->pub.require.of[i]);
-    }
-    return same || a == b;
-}
-
 /* @is: the team as it is now, or NULL when no key leads to it. */
 static void scope_team(struct view_follow *s, struct slice name, const struct resource *is)
 {
@@ -408,7 +392,7 @@ static void scope_team(struct view_follow *s, struct slice name, const struct re
     struct view_team_entry *e = is != NULL ? scope_team_new(s, is) : NULL;
     bool was_here = old != NULL, is_here = e != NULL;
 
-    if (scope_team_same(old, e)) {
+    if (view_team_same(old, e)) {
         mem_free(e);
         return;
     }
@@ -560,10 +544,11 @@ static bool scope_changed_budgets(struct view_follow *s)
 
 void view_follow_begin(struct view_follow *s, struct fsm *f)
 {
-    static bool (*const first[])(struct view_follow * s) = {
-        scope_first_keys, scope_first_teams, scope_first_budgets, scope_first_prompts, NULL};
-    static bool (*const next[])(struct view_follow * s) = {scope_changed_keys, scope_touched_teams,
-                                                           scope_changed_budgets, NULL};
+    static bool (*const first[])(struct view_follow *
+                                 s) = {scope_first_keys,    view_child_follow,   scope_first_teams,
+                                       scope_first_budgets, scope_first_prompts, NULL};
+    static bool (*const next[])(struct view_follow * s) = {
+        scope_changed_keys, view_child_follow, scope_touched_teams, scope_changed_budgets, NULL};
 
     ASSERT(s->f == NULL);
     s->f = f;

@@ -46,12 +46,13 @@ static bool attempt_counts_output(const struct attempt *a)
     return a->stream && a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
 }
 
+/* Nodes hold little spare credit of a child key, so a stream would be cut while more is coming. */
 void attempt_meter_begin(struct attempt *a)
 {
     int64_t first;
 
     a->reservation.metered = a->reservation.hard && attempt_counts_output(a) && !a->must_drain &&
-                             a->reservation.hosted.runs == 0;
+                             a->reservation.hosted.runs == 0 && a->req->caller.key->child == NULL;
     if (!a->reservation.metered) {
         return;
     }

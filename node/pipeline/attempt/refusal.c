@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "node/gov/view/gacct.h"
+#include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/rate_limit.h"
 
@@ -37,6 +39,28 @@ static const char *attempt_window_name(const struct gov_refusal *why, char *text
     return window_text(why->every, why->rolling_ms, text);
 }
 
+static bool attempt_is_child_amount(const struct req *r, const struct gov_refusal *why)
+{
+    const struct view_child *child = r->caller.key->child;
+
+    return child != NULL && slice_eq(child->id, slice_str(why->budget));
+}
+
+static struct req_error attempt_child_exceeded(struct req *r, const struct gov_refusal *why,
+                                               struct refusal_advice advice)
+{
+    char left[AMOUNT_TEXT_BYTES];
+
+    if (atomic_load(&view_budget_acct(r->caller.key->child->budget)->ended)) {
+        return refusal_error(r, 401, "key_revoked", "This child key has ended.");
+    }
+    return refusal_error(r, why->status, "budget_exceeded",
+                         "The child key %s has %s USD left, which is too little for this "
+                         "request%s.%s",
+                         why->budget, amount_text(why->left, 12, left), advice.clause,
+                         advice.sentences);
+}
+
 static void attempt_extra(struct req *r, const struct gov_refusal *why, int64_t affordable,
                           struct req_error *e)
 {
@@ -54,7 +78,7 @@ static void attempt_extra(struct req *r, const struct gov_refusal *why, int64_t 
         civil_text(why->resets_at_ms, text);
         jsonw_kstr(&w, "resets_at", text);
     }
-    if (r->caller.key->spec.see_amounts) {
+    if (r->caller.key->spec.see_amounts || attempt_is_child_amount(r, why)) {
         int decimals = unit_decimals(why->unit);
         jsonw_kstr(&w, "limit", amount_text(why->limit, decimals, amount));
         jsonw_kstr(&w, "left", amount_text(why->left, decimals, amount));
@@ -102,7 +126,9 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
 
     switch (why->code) {
     case GOV_EXCEEDED:
-        if (why->too_large) {
+        if (attempt_is_child_amount(r, why)) {
+            e = attempt_child_exceeded(r, why, advice);
+        } else if (why->too_large) {
             e = refusal_error(r, why->status, "budget_exceeded",
                               "This request may cost more than the budget %s (%s) allows for a "
                               "single request (max_request_share)%s.%s",

@@ -9,12 +9,14 @@
 #include "base/metrics.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oauth/access.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_logouts.h"
 #include "node/gov/view/view_personal.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/signed_url.h"
 
-#define OTHERS_MAX 4
+#define OTHERS_MAX    4
+#define CHILD_WAIT_MS 3000
 
 /* The credentials in a request. Clients of other gateways often send two: the gateway's and the
  * provider's. The provider's is dropped unless the key has `byok: allow`. Quorate keys begin with
@@ -109,19 +111,19 @@ static void req_keys_presented(struct req *r, struct presented *p)
 
 /* Returns the verdict on the first credential that is a known key. That one is never forwarded to a
  * provider. */
-static enum key_verdict req_key_check(struct req *r, struct presented *p)
+static enum key_verdict req_key_check(struct req *r, struct presented *p, int64_t now_ms,
+                                      const struct view_key **ret)
 {
-    int64_t now_ms = loop_wall_ms(r->worker->loop);
     enum key_verdict v = KEY_UNKNOWN;
 
     if (p->key.n > 0) {
-        return view_key_check(r->view, r->worker->key_memo, p->key, now_ms, &r->caller.key);
+        return view_key_check(r->view, r->worker->key_memo, p->key, now_ms, ret);
     }
     if (p->n_others == 0) {
-        return view_key_of_id(r->view, p->key_id, now_ms, &r->caller.key);
+        return view_key_of_id(r->view, p->key_id, now_ms, ret);
     }
     for (size_t i = 0; i < p->n_others && (v == KEY_UNKNOWN || v == KEY_MALFORMED); i++) {
-        v = view_key_check(r->view, r->worker->key_memo, p->others[i], now_ms, &r->caller.key);
+        v = view_key_check(r->view, r->worker->key_memo, p->others[i], now_ms, ret);
         p->vendors[i] = p->vendors[i] && (v == KEY_UNKNOWN || v == KEY_MALFORMED);
     }
     return v;
@@ -252,6 +254,40 @@ static enum step_result req_join_wait(struct req *r)
     return STEP_REFUSED;
 }
 
+/* The child key is genuine, and newer than this node's view. The node waits for the log to bring
+ * it, and never asks the leader. */
+static enum step_result req_child_wait(struct req *r)
+{
+    const int64_t waited_ms = loop_wall_ms(r->worker->loop) - r->record->at_ms;
+
+    if (waited_ms >= 0 && waited_ms < CHILD_WAIT_MS) {
+        view_unref(r->view);
+        r->view = NULL;
+        timer_start(&r->deadline, 1 + (uint64_t)waited_ms / 8);
+        return STEP_WAIT;
+    }
+    (void)req_fail(r, 503, "budget_unavailable",
+                   "This node has not heard of this new child key yet. Retry, if possible on "
+                   "another node.");
+    r->error.retry_after_s = 1;
+    r->error.should_retry = 1;
+    return STEP_REFUSED;
+}
+
+/* Notes what the key that was accepted says about the caller. */
+static void req_key_accepted(struct req *r, struct presented *p)
+{
+    const struct view_key *k = r->caller.key, *later;
+
+    if (k->child != NULL) {
+        r->caller.subject = k->child->person;
+        r->caller.attribution.aliases = k->child->aliases;
+        r->caller.attribution.n_aliases = k->child->n_aliases;
+    } else if (k->spec.can_delegate && k->spec.old_until_ms != 0) {
+        r->caller.has_old_secret = req_key_check(r, p, k->spec.old_until_ms, &later) == KEY_REVOKED;
+    }
+}
+
 static enum step_result req_auth(struct req *r)
 {
     struct presented p = {.key = {"", 0}};
@@ -283,9 +319,14 @@ static enum step_result req_auth(struct req *r)
         metric_inc(METRIC_auth_refused_total);
         return req_fail(r, 401, "invalid_api_key", "Two different API keys were sent; send one.");
     }
-    v = req_key_check(r, &p);
+    v = req_key_check(r, &p, loop_wall_ms(r->worker->loop), &r->caller.key);
+    if (v == KEY_UNKNOWN && view_child_is_new(r->view, p.key)) {
+        return req_child_wait(r);
+    }
     if (v == KEY_OK && r->caller.key->spec.personal.key.n > 0) {
         v = req_key_personal(r);
+    } else if (v == KEY_OK) {
+        req_key_accepted(r, &p);
     }
     if (v != KEY_OK) {
         enum step_result next = req_auth_other(r, &p, v);

@@ -72,8 +72,7 @@ static bool each_renew(struct req *r)
     if (view == r->view) {
         return true;
     }
-    key = view_key_find(view, arena_slice(r->arena, r->caller.key->id));
-    if (key == NULL) {
+    if (view_key_again(view, r->caller.key, loop_wall_ms(r->worker->loop), &key) != KEY_OK) {
         (void)req_fail(r, 401, "key_revoked", "This key has been revoked.");
         return false;
     }

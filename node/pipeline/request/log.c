@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/log.h"
+#include "node/gov/view/view_child.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/origin.h"
 #include "node/telemetry/formats/export.h"
@@ -131,6 +132,9 @@ static void row_write(const struct req *r)
     }
     if (r->error.budget != NULL) {
         row.budget = slice_str(r->error.budget);
+    }
+    if (r->caller.key != NULL && r->caller.key->child != NULL) {
+        row.child_path = r->caller.key->child->path;
     }
     origin_fill(r, &row);
     row.flags |= row_embeds(r) ? ROW_EMBEDS : 0;

@@ -47,6 +47,8 @@ static const char *sql_formula(const struct operand_field *f)
         return "splitByChar(':', splitByChar('/', child_path)[-1])[1]";
     case HOW_CHILD_ROOT:
         return "splitByChar(':', splitByChar('/', child_path)[1])[1]";
+    case HOW_CHILD_ROOT_NAME:
+        return "splitByChar(':', splitByChar('/', child_path)[1])[2]";
     case HOW_TOKENS:
         return "(input_tokens + output_tokens)";
     case HOW_COST:

@@ -145,17 +145,20 @@ static const void *operand_member(const struct operand *o, const struct row *r)
     return (const char *)r + o->field->offset;
 }
 
-/* Returns the id in the first or the last segment of a path such as "ID:name/ID". */
-static struct slice operand_child(struct slice path, bool is_last)
+/* Returns a part of the first or the last segment of a path such as "ID:name/ID". */
+static struct slice operand_child(struct slice path, enum operand_how how)
 {
-    size_t slash;
+    size_t slash, colon;
 
-    while (is_last && (slash = slice_find(path, '/')) < path.n) {
+    while (how == HOW_CHILD && (slash = slice_find(path, '/')) < path.n) {
         path = slice_of(path.p + slash + 1, path.n - slash - 1);
     }
     path.n = slice_find(path, '/');
-    path.n = slice_find(path, ':');
-    return path;
+    colon = slice_find(path, ':');
+    if (how != HOW_CHILD_ROOT_NAME) {
+        return slice_of(path.p, colon);
+    }
+    return colon < path.n ? slice_of(path.p + colon + 1, path.n - colon - 1) : SLICE("");
 }
 
 struct slice operand_text(const struct operand *o, const struct entity *e)
@@ -186,7 +189,8 @@ struct slice operand_text(const struct operand *o, const struct entity *e)
                                                          : SLICE("default");
     case HOW_CHILD:
     case HOW_CHILD_ROOT:
-        return operand_child(r->child_path, o->field->how == HOW_CHILD);
+    case HOW_CHILD_ROOT_NAME:
+        return operand_child(r->child_path, o->field->how);
     case HOW_ENVIRONMENT:
         return r->environment.n > 0 ? r->environment : SLICE("default");
     default:

@@ -55,6 +55,7 @@ enum operand_how {
     HOW_ENVIRONMENT,
     HOW_CHILD,
     HOW_CHILD_ROOT,
+    HOW_CHILD_ROOT_NAME,
     HOW_SEARCH,
     HOW_LIST,
     HOW_KEYS,

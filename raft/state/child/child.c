@@ -13,6 +13,8 @@
 #define SUFFIX_CHARS      8
 #define NUMBER_CHARS_MAX  16
 
+const char *const child_right_names[CHILD_RIGHTS] = {"read", "prompts", "delete", "delegate"};
+
 /* It sorts before every child, whose key begins with a name. */
 static const struct slice newest_key = {"\0", 1};
 

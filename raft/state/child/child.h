@@ -29,6 +29,8 @@ enum child_right {
     CHILD_CAN_DELEGATE = 8,
     CHILD_CAN_ALL = 15
 };
+#define CHILD_RIGHTS 4
+extern const char *const child_right_names[CHILD_RIGHTS]; /* In the order of their bits. */
 enum child_status { CHILD_ACTIVE, CHILD_REVOKED, CHILD_EXPIRED };
 
 /* What its creator has chosen. Lists are sequences of record_add_text(). */

@@ -1,0 +1,374 @@
+/* /v1/quorate/keys: a key creates, reads, tops up and revokes its child keys.
+ *
+ * The checks here explain what is wrong with a request. They do not enforce anything: a child's
+ * terms only ever narrow its parent's (node/gov/view/view_child.c), and the state machine decides
+ * who may change which child. */
+#include "base/crypto.h"
+#include "node/endpoints/system/child_request.h"
+#include "node/gov/child_call.h"
+#include "node/gov/view/view_child.h"
+#include "node/gov/view/view_names.h"
+#include "node/mcp/tools.h"
+#include "node/pipeline/request/req.h"
+
+struct keys_request {
+    struct child_request asked;
+    struct child_cmd cmd;
+    struct child_call *pending;
+};
+
+/* --- the response --- */
+
+static enum step_result keys_refuse(struct req *r, int status, const char *why)
+{
+    switch (status) {
+    case Q_ENOTFOUND:
+        return req_fail(r, 404, "not_found",
+                        "There is no such child key below this key. An ended one can be read for "
+                        "10 seconds.");
+    case Q_EINVAL:
+        return req_fail(r, 400, "invalid_request", "%s", why[0] != 0 ? why : "Invalid request.");
+    case Q_EPERM:
+        return req_fail(r, 403, "not_allowed", "%s", why);
+    case Q_EQUOTA:
+        return req_fail(r, 403, "quota_exceeded", "%s", why);
+    case Q_EEXIST:
+    case Q_ECONFLICT:
+        (void)req_fail(r, 409, "invalid_request", "%s", why);
+        r->error.should_retry = 0;
+        return STEP_REFUSED;
+    case Q_ENOSPC:
+        (void)req_fail(r, 429, "budget_exceeded", "%s", why);
+        r->error.should_retry = 0;
+        return STEP_REFUSED;
+    case Q_EAGAIN:
+        (void)req_fail(r, 429, "budget_reserved", "%s Retry shortly.", why);
+        break;
+    default:
+        (void)req_fail(r, 503, "budget_unavailable",
+                       "The cluster has no leader or did not respond in time. Retry with the same "
+                       "request_id, if possible on another node.");
+        break;
+    }
+    r->error.should_retry = 1;
+    r->error.retry_after_s = 1;
+    return STEP_REFUSED;
+}
+
+static void keys_on_result(void *owner, const struct child_call_result *result)
+{
+    struct req *r = owner;
+    struct keys_request *q = r->ctx;
+    struct headers h;
+
+    q->pending = NULL;
+    if (result->status != 0) {
+        req_resume(r, keys_refuse(r, result->status, result->why));
+        return;
+    }
+    headers_init(&h, r->arena);
+    headers_add_static(&h, SLICE("cache-control"), SLICE("no-store"));
+    req_resume(r, req_respond_json(r, result->is_new ? 201 : 200, &h, result->json));
+}
+
+static enum step_result keys_send(struct req *r, enum child_call_what what)
+{
+    struct keys_request *q = r->ctx;
+
+    q->pending = child_call_start(r->worker->gov, what, &q->cmd, keys_on_result, r);
+    return STEP_WAIT;
+}
+
+static void keys_cancel(struct req *r)
+{
+    struct keys_request *q = r->ctx;
+
+    if (q->pending != NULL) {
+        child_call_cancel(q->pending);
+        q->pending = NULL;
+    }
+}
+
+/* --- the command --- */
+
+static struct keys_request *keys_begin(struct req *r, enum child_op op)
+{
+    struct keys_request *q = r->ctx = arena_zalloc(r->arena, sizeof *q);
+    const struct view_key *k = r->caller.key;
+    struct slice id = r->params[0];
+
+    if (k->child != NULL && slice_eq(id, SLICE("self"))) {
+        id = k->child->id;
+    }
+    q->cmd = (struct child_cmd){
+        .op = op,
+        .caller = {k->id, k->child != NULL ? k->child->no : 0, r->caller.subject},
+        .id = child_no_of_id(id) != 0 ? id : SLICE("")};
+    memcpy(q->cmd.marks.root_mac, r->caller.has_old_secret ? k->spec.old_mac : k->spec.mac,
+           sizeof q->cmd.marks.root_mac);
+    r->log.only_errors = true;
+    return q;
+}
+
+static void keys_digest(struct buf *text, uint8_t *out, size_t n)
+{
+    uint8_t hash[SHA256_BYTES];
+
+    crypto_sha256(buf_slice(text), hash);
+    memcpy(out, hash, n);
+    buf_clear(text);
+}
+
+/* Only what the client has sent is hashed, so that a repeat is recognized even if the defaults
+ * that its parent gives have changed. */
+static void keys_mark(struct keys_request *q, struct slice request_id)
+{
+    struct child_marks *m = &q->cmd.marks;
+    struct buf text;
+
+    buf_init(&text, CMD_CHILD_BYTES_MAX);
+    child_cmd_add(&text, &(struct child_cmd){.amount = q->asked.amount,
+                                             .life_ms = q->asked.life_ms,
+                                             .terms = q->asked.terms});
+    keys_digest(&text, m->body, sizeof m->body);
+    crypto_random(m->suffix, sizeof m->suffix);
+    crypto_random(m->nonce, sizeof m->nonce);
+    child_cmd_add(&text, &(struct child_cmd){.caller = q->cmd.caller});
+    buf_add_slice(&text, request_id.n > 0 ? request_id
+                                          : slice_of((const char *)m->nonce, sizeof m->nonce));
+    keys_digest(&text, m->request, sizeof m->request);
+    buf_deinit(&text);
+}
+
+/* Returns false after req_fail(). */
+static bool keys_read_body(struct req *r, struct keys_request *q)
+{
+    const struct slice header =
+        headers_get(&exchange_request(r->exchange)->headers, "idempotency-key");
+    struct errmsg err;
+
+    if (child_request_parse(req_body_text(r), q->cmd.op, r->arena, &q->asked, &err) != 0) {
+        (void)req_fail(r, 400, "invalid_request", "%s", err.text);
+        r->error.param = q->asked.param;
+        return false;
+    }
+    if (header.n > CHILD_REQUEST_ID_BYTES_MAX) {
+        (void)req_fail(r, 400, "invalid_request", "Idempotency-Key is longer than 128 bytes.");
+        return false;
+    }
+    q->cmd.amount = q->asked.amount;
+    q->cmd.life_ms = q->asked.life_ms;
+    q->cmd.terms = q->asked.terms;
+    keys_mark(q, q->asked.request_id.n > 0 ? q->asked.request_id : header);
+    return true;
+}
+
+static enum step_result keys_may_delegate(struct req *r)
+{
+    return r->caller.key->spec.can_delegate
+               ? STEP_NEXT
+               : req_fail(r, 403, "not_allowed",
+                          "This key may not manage child keys. That requires `can: [delegate]` on "
+                          "the key.");
+}
+
+/* --- creating --- */
+
+static bool keys_lacks(struct req *r, const char *param, const char *what, struct slice name)
+{
+    (void)req_fail(r, 403, "not_allowed", "%s: this key cannot pass on %s%.*s, which it lacks.",
+                   param, what, SLICE_FMT(name));
+    r->error.param = param;
+    return false;
+}
+
+static bool keys_check_lists(struct req *r, const struct child_terms *t)
+{
+    struct slice rest = t->models, pattern;
+
+    while (child_list_next(&rest, &pattern)) {
+        if (!view_key_allows_name(r->view, r->caller.key, pattern)) {
+            return keys_lacks(r, "models", "", pattern);
+        }
+    }
+    for (rest = t->tools; child_list_next(&rest, &pattern);) {
+        struct slice server = pattern, tool = SLICE("");
+        (void)mcp_split(pattern, &server, &tool);
+        if (mcp_key_access(r->view, r->caller.key, server, tool) == MCP_ACCESS_NONE) {
+            return keys_lacks(r, "tools", "", pattern);
+        }
+    }
+    return true;
+}
+
+/* Fills in the rights and the depth that the request leaves open. */
+static bool keys_check_rights(struct req *r, struct keys_request *q)
+{
+    const struct view_key *k = r->caller.key;
+    const int64_t levels = k->child != NULL ? k->child->depth : k->spec.delegate_depth;
+    const unsigned own = (k->spec.can_read ? CHILD_CAN_READ : 0) | CHILD_CAN_DELEGATE |
+                         (k->spec.can_prompts ? CHILD_CAN_PROMPTS : 0) |
+                         (k->spec.can_delete ? CHILD_CAN_DELETE : 0);
+    struct child_terms *t = &q->cmd.terms;
+
+    for (unsigned bit = 0; bit < CHILD_RIGHTS; bit++) {
+        if (((t->can & ~own) >> bit & 1) != 0) {
+            return keys_lacks(r, "can", "the right ", slice_str(child_right_names[bit]));
+        }
+    }
+    if (t->depth >= levels) {
+        (void)req_fail(r, 403, "not_allowed",
+                       "This key may create %lld more levels of child keys, and this request needs "
+                       "%d.",
+                       (long long)levels, t->depth + 1);
+        return false;
+    }
+    t->can = q->asked.has_can ? t->can : (uint8_t)own;
+    t->depth = q->asked.has_depth ? t->depth : (uint8_t)(levels - 1);
+    if (t->depth == 0 || (t->can & CHILD_CAN_DELEGATE) == 0) {
+        t->depth = 0;
+        t->can &= (uint8_t)~CHILD_CAN_DELEGATE;
+    }
+    return true;
+}
+
+static struct slice keys_keep_list(struct req *r, struct buf *list)
+{
+    const struct slice kept = list->n > 0 ? arena_slice(r->arena, buf_slice(list)) : SLICE("");
+
+    buf_clear(list);
+    return kept;
+}
+
+/* Takes what a child inherits from the budgets that every request of the caller is under. Headers
+ * are left out, because the child can send others. Returns false after req_fail(). */
+static bool keys_inherit(struct req *r, struct keys_request *q)
+{
+    const struct view_key *k = r->caller.key;
+    const struct view_facts *facts = &r->caller.attribution;
+    i128 allowance = q->asked.terms.tool_allowance;
+    bool allows_hosted = true;
+    struct view_path path;
+    struct buf list;
+
+    buf_init(&list, CMD_CHILD_BYTES_MAX);
+    (void)view_path_find(r->view, k, facts, SLICE(""), SLICE(""), &path);
+    for (size_t i = 0; i < path.n; i++) {
+        const struct spec_budget *b = &path.budgets[i]->spec;
+        if (b->unit == UNIT_USD && b->mode == SPEC_MODE_HARD) {
+            record_add_text(&list, path.budgets[i]->name);
+            allowance = i128_max(allowance, b->tool_allowance);
+            allows_hosted = allows_hosted && b->tool_allowance > 0;
+        }
+    }
+    q->cmd.budgets = keys_keep_list(r, &list);
+    for (size_t i = 0; i < facts->n_aliases; i++) {
+        record_add_text(&list, facts->aliases[i]);
+    }
+    q->cmd.aliases = keys_keep_list(r, &list);
+    buf_deinit(&list);
+    q->cmd.terms.tool_allowance = allows_hosted ? i128_min(allowance, CHILD_AMOUNT_MAX) : 0;
+    return allows_hosted || q->asked.terms.tool_allowance == 0 ||
+           keys_lacks(r, "tool_allowance", "an allowance for hosted tools", SLICE(""));
+}
+
+static void keys_attribute(struct req *r)
+{
+    const struct spec_key *spec = &r->caller.key->spec;
+    struct view_facts *facts = &r->caller.attribution;
+
+    facts->user = req_bound_user(r);
+    facts->session = spec->pin_session;
+    facts->tags = spec->pin_tags;
+    facts->n_tags = spec->n_pin_tags;
+}
+
+static enum step_result keys_submit(struct req *r)
+{
+    keys_attribute(r); /* The step before may have read the headers. */
+    return keys_inherit(r, r->ctx) ? keys_send(r, CHILD_CALL_CHANGE) : STEP_REFUSED;
+}
+
+/* An amount can be set aside only from an instance of a budget with `each` that exists. */
+static enum step_result keys_await_each(struct req *r)
+{
+    const struct keys_request *q = r->ctx;
+
+    keys_attribute(r);
+    return q->cmd.terms.set_aside && r->caller.key->child == NULL ? req_each_step.run(r)
+                                                                  : STEP_NEXT;
+}
+
+static void keys_cancel_each(struct req *r)
+{
+    req_each_step.cancel(r);
+}
+
+static enum step_result keys_create(struct req *r)
+{
+    static const struct req_step steps[] = {
+        {"each", .run = keys_await_each, .cancel = keys_cancel_each},
+        {"child key", .run = keys_submit, .cancel = keys_cancel},
+    };
+    struct keys_request *q = keys_begin(r, CHILD_CREATE);
+
+    if (!keys_read_body(r, q) || !keys_check_rights(r, q) || !keys_check_lists(r, &q->cmd.terms)) {
+        return STEP_REFUSED;
+    }
+    return req_continue_with(r, steps);
+}
+
+/* --- the other requests --- */
+
+static enum step_result keys_list(struct req *r)
+{
+    const struct slice query = exchange_request(r->exchange)->query;
+    struct keys_request *q = keys_begin(r, CHILD_REVOKE);
+
+    if (query.n > 0) {
+        q->cmd.id =
+            slice_starts(query, SLICE("after=")) ? slice_of(query.p + 6, query.n - 6) : query;
+        if (!slice_starts(query, SLICE("after=")) || child_no_of_id(q->cmd.id) == 0) {
+            return req_fail(r, 400, "invalid_request",
+                            "The only parameter is after, the id of the last child key listed.");
+        }
+    }
+    return keys_send(r, CHILD_CALL_LIST);
+}
+
+static enum step_result keys_get(struct req *r)
+{
+    (void)keys_begin(r, CHILD_REVOKE);
+    return keys_send(r, CHILD_CALL_GET);
+}
+
+static enum step_result keys_revoke(struct req *r)
+{
+    (void)keys_begin(r, CHILD_REVOKE);
+    return keys_send(r, CHILD_CALL_CHANGE);
+}
+
+static enum step_result keys_top_up(struct req *r)
+{
+    struct keys_request *q = keys_begin(r, CHILD_TOP_UP);
+    const struct view_child *self = r->caller.key->child;
+
+    if (self != NULL && slice_eq(q->cmd.id, self->id)) {
+        return req_fail(r, 403, "not_allowed", "Only an ancestor can top up a child key.");
+    }
+    return keys_read_body(r, q) ? keys_send(r, CHILD_CALL_CHANGE) : STEP_REFUSED;
+}
+
+/* A key that may no longer delegate can still read and revoke what it has created. */
+#define KEYS_HANDLER(...)                                                                  \
+    {                                                                                      \
+        .has_dialect = true, .dialect = DIALECT_OPENAI, .cancel = keys_cancel, __VA_ARGS__ \
+    }
+
+const struct handler child_key_create_handler =
+    KEYS_HANDLER(.check = keys_may_delegate, .run = keys_create);
+const struct handler child_key_top_up_handler =
+    KEYS_HANDLER(.check = keys_may_delegate, .run = keys_top_up);
+const struct handler child_key_list_handler = KEYS_HANDLER(.run = keys_list);
+const struct handler child_key_get_handler = KEYS_HANDLER(.run = keys_get);
+const struct handler child_key_revoke_handler = KEYS_HANDLER(.run = keys_revoke);

@@ -1,0 +1,219 @@
+/* Commands about child keys carry no request number. They are idempotent by their own content, so
+ * that a client's retry on another node is recognized too. */
+#include "node/gov/child_call.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/metrics.h"
+#include "node/gov/child_json.h"
+#include "node/gov/lease/manager.h"
+#include "node/gov/lease/worker.h"
+#include "node/gov/view/view_child.h"
+
+#define CALL_SUBMIT_MS 5000
+#define CALL_WAIT_MS   3000 /* For recalled credit: to set it aside, or for the final bill. */
+#define CALL_RETRY_MS  60
+#define CALL_POLL_MS   5
+#define CALL_BYTES_MAX (16u << 20)
+
+struct child_call {
+    struct letter letter;
+    struct gov *gov;
+    struct gov_worker *worker;
+    enum child_call_what what;
+    struct buf body, entry;
+    struct child_cmd cmd; /* It points into `body`. */
+    struct submit submit;
+    struct barrier barrier;
+    struct timer timer;
+    uint64_t until_ms;
+    struct buf json;
+    struct child_call_result result;
+    child_call_cb cb; /* NULL: nobody waits any more. */
+    void *owner;
+};
+
+static void call_deliver_answer(struct letter *l)
+{
+    struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
+    struct gov_worker *w = c->worker;
+
+    if (c->cb != NULL) {
+        c->cb(c->owner, &c->result);
+    }
+    if (c->json.n > 0) {
+        mem_wipe(c->json.p, c->json.n);
+    }
+    buf_deinit(&c->json);
+    buf_deinit(&c->entry);
+    buf_deinit(&c->body);
+    mem_free(c);
+    w->n_eaches--;
+    worker_maybe_closed(w);
+}
+
+static void call_answer(struct child_call *c, int status)
+{
+    metric_add(METRIC_team_quota_refused_total, status == Q_EQUOTA);
+    c->result.status = status;
+    c->letter.deliver = call_deliver_answer;
+    mailbox_send(c->worker->mailbox, &c->letter);
+}
+
+static struct child_tree call_tree(const struct child_call *c)
+{
+    return fsm_children(consensus_fsm(c->gov->consensus));
+}
+
+static void call_describe(struct child_call *c, const struct child *child)
+{
+    char id[CHILD_ID_BYTES], text[VIEW_CHILD_TEXT_BYTES];
+    uint8_t mac[32];
+    struct jsonw w;
+
+    jsonw_init(&w, &c->json);
+    jsonw_obj(&w);
+    child_json_tree(&w, call_tree(c), child);
+    if (c->what == CHILD_CALL_CHANGE && c->cmd.op == CHILD_CREATE) {
+        c->result.is_new =
+            memcmp(child->marks.nonce, c->cmd.marks.nonce, sizeof child->marks.nonce) == 0;
+        metric_add(METRIC_child_keys_created_total, c->result.is_new);
+        view_child_text(c->gov->shared.pepper, child_id(child, id), child->marks.nonce, text, mac);
+        jsonw_kstr(&w, "key", text);
+        mem_wipe(text, sizeof text);
+    }
+    jsonw_obj_end(&w);
+    call_answer(c, 0);
+}
+
+/* --- reading --- */
+
+static void call_on_barrier(struct barrier *b, int status)
+{
+    struct child_call *c = CONTAINER_OF(b, struct child_call, barrier);
+    struct child child;
+    struct jsonw w;
+
+    if (status != 0) {
+        call_answer(c, status);
+    } else if (c->what == CHILD_CALL_LIST) {
+        jsonw_init(&w, &c->json);
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "object", "list");
+        child_json_list(&w, call_tree(c), &c->cmd.caller, child_no_of_id(c->cmd.id));
+        jsonw_obj_end(&w);
+        call_answer(c, 0);
+    } else if (child_tree_find(call_tree(c), c->cmd.id, &child) &&
+               child_is_below(&child, &c->cmd.caller, true)) {
+        call_describe(c, &child);
+    } else {
+        call_answer(c, Q_ENOTFOUND);
+    }
+}
+
+/* --- changing --- */
+
+static bool call_may_wait(const struct child_call *c)
+{
+    return loop_now_ms(c->gov->loop) < c->until_ms;
+}
+
+/* After a revocation, nodes report their last spending when they return their credit. */
+static void call_on_applied(struct child_call *c)
+{
+    const uint64_t no = c->submit.result.revision;
+    struct child_node n;
+    struct child child;
+
+    if (!child_tree_node(call_tree(c), no, &n) || !child_tree_get(call_tree(c), no, &child)) {
+        call_answer(c, Q_ENOTFOUND);
+    } else if (c->cmd.op == CHILD_REVOKE && child_tree_total(&n).used > child_tree_total(&n).firm &&
+               call_may_wait(c)) {
+        timer_start(&c->timer, CALL_POLL_MS);
+    } else {
+        call_describe(c, &child);
+    }
+}
+
+static void call_on_submitted(struct submit *s)
+{
+    struct child_call *c = CONTAINER_OF(s, struct child_call, submit);
+
+    if (s->result.status == 0) {
+        call_on_applied(c);
+    } else if (s->result.status == Q_EAGAIN && call_may_wait(c)) {
+        timer_start(&c->timer, CALL_RETRY_MS);
+    } else {
+        c->result.why = s->result.err.text;
+        call_answer(c, s->result.status);
+    }
+}
+
+static void call_submit(struct child_call *c)
+{
+    c->submit = (struct submit){.cmd = buf_slice(&c->entry),
+                                .deadline_ms = loop_now_ms(c->gov->loop) + CALL_SUBMIT_MS,
+                                .needs_leader = true,
+                                .cb = call_on_submitted};
+    consensus_submit(c->gov->consensus, &c->submit);
+}
+
+static void call_on_timer(struct timer *t)
+{
+    struct child_call *c = CONTAINER_OF(t, struct child_call, timer);
+
+    if (c->submit.result.status == 0) {
+        call_on_applied(c);
+    } else {
+        call_submit(c);
+    }
+}
+
+static void call_deliver_ask(struct letter *l)
+{
+    struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
+
+    timer_init(&c->timer, c->gov->loop, call_on_timer);
+    c->until_ms = loop_now_ms(c->gov->loop) + CALL_WAIT_MS;
+    if (c->what == CHILD_CALL_CHANGE) {
+        call_submit(c);
+    } else {
+        c->barrier.cb = call_on_barrier;
+        consensus_barrier(c->gov->consensus, &c->barrier);
+    }
+}
+
+struct child_call *child_call_start(struct gov_worker *w, enum child_call_what what,
+                                    const struct child_cmd *cmd, child_call_cb cb, void *owner)
+{
+    struct child_call *c = mem_zalloc(sizeof *c);
+    int rv;
+
+    c->gov = w->gov;
+    c->worker = w;
+    c->what = what;
+    c->cb = cb;
+    c->owner = owner;
+    c->result = (struct child_call_result){.why = "", .json = &c->json};
+    buf_init(&c->body, CMD_CHILD_BYTES_MAX);
+    buf_init(&c->entry, CMD_BYTES_MAX);
+    buf_init(&c->json, CALL_BYTES_MAX);
+    child_cmd_add(&c->body, cmd);
+    rv = child_cmd_read(buf_slice(&c->body), &c->cmd);
+    if (rv == 0) {
+        rv = cmd_encode(&(struct cmd){.type = CMD_CHILD, .child = buf_slice(&c->body)}, &c->entry);
+    }
+    w->n_eaches++;
+    if (rv != 0) {
+        call_answer(c, Q_EINVAL);
+    } else {
+        c->letter.deliver = call_deliver_ask;
+        mailbox_send(w->shared->mailbox, &c->letter);
+    }
+    return c;
+}
+
+void child_call_cancel(struct child_call *c)
+{
+    c->cb = NULL;
+}

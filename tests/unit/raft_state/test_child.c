@@ -1,0 +1,304 @@
+/* Child keys in the state machine, against nodes that ask for more than they should. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/rng.h"
+#include "raft/state/child/child_tree.h"
+#include "raft/state/fsm_i.h"
+#include "raft/state/fsm_quota.h"
+#include "tests/unit/raft_state/kit.h"
+
+#define ROOT_SPEC(more) "{\"team\":\"t\",\"can\":[\"delegate\"]," more KIT_MAC "}"
+#define LINGER_MS       10000
+
+static struct kit k;
+static uint64_t n_requests;
+
+static int set_up(void **state)
+{
+    (void)state;
+    kit_start(&k);
+    kit_raise_level(&k);
+    return kit_put(&k, KIND_KEY, "root", ROOT_SPEC(""));
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    kit_finish(&k);
+    return 0;
+}
+
+static int submit(struct child_cmd cmd)
+{
+    static const uint8_t mac[8] = {0x00, 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77};
+    struct buf body;
+    int rv;
+
+    n_requests++;
+    memcpy(cmd.marks.request, &n_requests, sizeof n_requests);
+    memcpy(cmd.marks.root_mac, mac, sizeof mac);
+    cmd.caller.root = SLICE("root");
+    buf_init(&body, CMD_CHILD_BYTES_MAX);
+    child_cmd_add(&body, &cmd);
+    rv = kit_apply(&k, &(struct cmd){.type = CMD_CHILD, .child = buf_slice(&body)});
+    buf_deinit(&body);
+    return rv;
+}
+
+/* Returns the child's number, or 0. A top-level one is set aside from the budget "b". */
+static uint64_t create(uint64_t parent, i128 amount, bool set_aside)
+{
+    const struct child_cmd cmd = {
+        .op = CHILD_CREATE,
+        .caller = {.no = parent},
+        .amount = amount,
+        .terms = {.can = CHILD_CAN_ALL, .depth = CHILD_DEPTH_MAX, .set_aside = set_aside},
+        .budgets = {"\1\0b\1\0b", 6}};
+
+    return submit(cmd) == 0 ? k.res.revision : 0;
+}
+
+static int change(enum child_op op, uint64_t caller, uint64_t no, i128 amount)
+{
+    char id[CHILD_ID_BYTES];
+
+    return submit((struct child_cmd){.op = op,
+                                     .caller = {.no = caller},
+                                     .id = child_id(&(struct child){.path = {no}, .n_path = 1}, id),
+                                     .amount = amount});
+}
+
+static struct account_node lease(uint64_t no)
+{
+    struct account_node l = {.G = 0};
+
+    (void)fsm_lease(k.f, no, 0, SLICE("n1"), 1, &l);
+    return l;
+}
+
+/* Returns how much of @want the ledger grants. */
+static int64_t take(uint64_t no, i128 want)
+{
+    const struct account_node l = lease(no);
+
+    assert_int_equal(kit_sync(&k, "n1", 1, 0, no, 0, l.S, l.R, want), 0);
+    return (int64_t)(lease(no).G - l.G);
+}
+
+/* Settles @spent of what is held, and returns the rest. */
+static void settle(uint64_t no, i128 spent)
+{
+    const struct account_node l = lease(no);
+
+    assert_int_equal(kit_sync(&k, "n1", 1, 0, no, 0, l.S + spent, l.G - l.S - spent, 0), 0);
+}
+
+static void pass(int64_t ms)
+{
+    k.t_ms += ms;
+    assert_int_equal(kit_apply(&k, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
+}
+
+static bool exists(uint64_t no)
+{
+    struct child c;
+
+    return child_tree_get(fsm_children(k.f), no, &c);
+}
+
+static struct child_sums total(const struct fsm *f, uint64_t no)
+{
+    struct child_node n;
+
+    assert_true(child_tree_node(fsm_children(f), no, &n));
+    return child_tree_total(&n);
+}
+
+static size_t snapshot_bytes(void)
+{
+    struct fsm_snapshot *s = fsm_snapshot_new(k.f);
+    struct buf out;
+    size_t n;
+
+    buf_init(&out, 1u << 30);
+    while (fsm_snapshot_next(s, &out)) {
+    }
+    n = out.n;
+    buf_deinit(&out);
+    fsm_snapshot_free(s);
+    return n;
+}
+
+static void test_grants_are_clipped_by_every_ancestor(void **state)
+{
+    const uint64_t top = create(0, 100, false), middle = create(top, 60, false);
+    const uint64_t leaf = create(middle, 1000, false), other = create(top, 1000, false);
+
+    (void)state;
+    assert_int_equal(take(leaf, 1000), 60);
+    assert_int_equal(take(middle, 1), 0);
+    assert_int_equal(take(other, 1000), 40);
+    assert_int_equal(take(top, 1), 0);
+    settle(leaf, 10);
+    assert_int_equal(take(other, 1000), 50);
+    assert_int_equal(change(CHILD_TOP_UP, leaf, leaf, 5), Q_ENOTFOUND);
+    assert_int_equal(change(CHILD_TOP_UP, other, leaf, 5), Q_ENOTFOUND);
+    assert_int_equal(change(CHILD_TOP_UP, 0, top, 5), 0);
+    assert_int_equal(take(leaf, 1000), 5);
+}
+
+static void test_set_aside_waits_for_held_credit_and_returns_the_rest(void **state)
+{
+    const uint64_t top = create(0, 100, false), other = create(top, 1000, false);
+    uint64_t kept;
+
+    (void)state;
+    assert_int_equal(take(other, 50), 50);
+    assert_int_equal(create(top, 101, true), 0);
+    assert_int_equal(k.res.status, Q_ENOSPC);
+    assert_int_equal(create(top, 70, true), 0);
+    assert_int_equal(k.res.status, Q_EAGAIN);
+    settle(other, 10);
+    kept = create(top, 70, true);
+    assert_int_equal(take(other, 1000), 20);
+    assert_int_equal(take(kept, 30), 30);
+    assert_int_equal(change(CHILD_REVOKE, top, kept, 0), 0);
+    assert_int_equal(take(kept, 1), 0);
+    assert_int_equal(take(other, 1000), 40);
+    pass(LINGER_MS);
+    assert_true(exists(kept)); /* A node still holds credit of it. */
+    settle(kept, 25);
+    pass(LINGER_MS);
+    assert_false(exists(kept));
+    assert_int_equal(take(other, 1000), 5);
+    assert_int_equal(total(k.f, top).spent, 35);
+}
+
+static void test_a_refund_goes_to_the_window_that_was_charged(void **state)
+{
+    const char *spec = "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":1,"
+                       "\"window\":{\"every\":\"hour\"}}";
+    uint64_t top;
+
+    (void)state;
+    assert_int_equal(kit_put(&k, KIND_BUDGET, "b", spec), 0);
+    top = create(0, 100, true);
+    assert_int_equal(kit_view(&k, "b").posted, 100);
+    pass(3600 * 1000);
+    assert_int_equal(change(CHILD_TOP_UP, 0, top, 50), 0);
+    assert_int_equal(kit_view(&k, "b").posted, 50);
+    assert_int_equal(take(top, 130), 130);
+    assert_int_equal(change(CHILD_REVOKE, 0, top, 0), 0);
+    assert_int_equal(kit_view(&k, "b").posted, 30);
+    settle(top, 110);
+    pass(LINGER_MS);
+    assert_int_equal(kit_view(&k, "b").posted, 10);
+}
+
+static void test_credit_of_a_lost_node_counts_as_spent(void **state)
+{
+    const uint64_t top = create(0, 100, false), leaf = create(top, 100, false);
+    struct cmd_fence fence = {SLICE("n1"), 1};
+
+    (void)state;
+    assert_int_equal(take(leaf, 30), 30);
+    assert_int_equal(kit_apply(&k, &(struct cmd){.type = CMD_BATCH, .batch = {NULL, 0, &fence, 1}}),
+                     0);
+    assert_int_equal(change(CHILD_REVOKE, leaf, leaf, 0), 0);
+    pass(LINGER_MS);
+    assert_true(exists(leaf));
+    pass(3600 * 1000);
+    assert_false(exists(leaf));
+    assert_int_equal(total(k.f, top).spent, 30);
+}
+
+static void test_depth_and_rights_are_enforced(void **state)
+{
+    struct cmd adjust = {
+        .type = CMD_ADJUST,
+        .adjust = {.what = CMD_ADJUST_OVERRIDE, .amount = 9, .until_ms = INT64_MAX}};
+    struct account_view v;
+    uint64_t no = 0;
+
+    (void)state;
+    assert_int_equal(kit_put(&k, KIND_KEY, "root", ROOT_SPEC("\"delegate_depth\":8,")), 0);
+    for (int level = 0; level < CHILD_DEPTH_MAX; level++) {
+        no = create(no, 1, false);
+        assert_int_not_equal(no, 0);
+    }
+    assert_int_equal(create(no, 1, false), 0);
+    assert_int_equal(fsm_account_by_id(k.f, no, &v), 0);
+    adjust.adjust.budget = v.budget;
+    assert_int_equal(kit_apply(&k, &adjust), Q_ENOTFOUND);
+    assert_int_equal(kit_put(&k, KIND_KEY, "root", "{\"team\":\"t\"," KIT_MAC "}"), 0);
+    assert_int_equal(create(0, 1, false), 0);
+    assert_int_equal(fsm_quota_used(k.f, SLICE("t"), QUOTA_child_keys), CHILD_DEPTH_MAX);
+    assert_int_equal(kit_delete(&k, KIND_KEY, "root"), 0);
+    assert_int_equal(fsm_quota_used(k.f, SLICE("t"), QUOTA_child_keys), 0);
+    assert_int_equal(kit_apply(&k, &(struct cmd){.type = CMD_CHILD, .child = SLICE("\1")}),
+                     Q_EPROTO);
+}
+
+/* The index that is kept up to date equals the one that a snapshot is restored with. */
+static void test_random_trees_leave_nothing_behind(void **state)
+{
+    uint64_t all[64] = {0};
+    size_t bytes;
+    struct rng r;
+
+    (void)state;
+    rng_init_seed(&r, 7);
+    assert_int_equal(change(CHILD_REVOKE, 0, create(0, 1, false), 0), 0);
+    pass(LINGER_MS);
+    bytes = snapshot_bytes();
+    for (size_t i = 0; i < 3000; i++) {
+        const uint64_t no = all[rng_below(&r, 64)], what = rng_below(&r, 20);
+        const i128 amount = 1 + rng_below(&r, 100);
+        if (what < 6) {
+            all[i % 64] = create(what == 0 ? 0 : no, 10 * amount, what % 3 == 1);
+        } else if (what < 9) {
+            (void)change(what == 6 ? CHILD_REVOKE : CHILD_TOP_UP, 0, no, amount);
+        } else {
+            (void)take(no, amount);
+            settle(no, rng_below(&r, (uint64_t)(lease(no).G - lease(no).S - lease(no).R) + 1));
+            pass(100);
+        }
+        if (i % 100 == 0) {
+            struct fsm *copy = kit_copy(k.f);
+            for (struct child c = {.n_path = 0}; child_next(fsm_children(k.f).records, NULL, &c);) {
+                const struct child_sums a = total(k.f, child_no(&c)), b = total(copy, child_no(&c));
+                assert_true(a.used == b.used && a.firm == b.firm && a.spent == b.spent);
+                assert_true(a.out == b.out && a.keys == b.keys);
+            }
+            fsm_free(copy);
+        }
+    }
+    pass(24 * 3600 * 1000);
+    pass(LINGER_MS);
+    assert_int_equal(snapshot_bytes(), bytes);
+    for (int t = FSM_T_N_; t < FSM_ALL_N_; t++) {
+        if (t == FSM_X_CHILD || t == FSM_X_BUDGET || t == FSM_X_LEASE) {
+            assert_int_equal(k.f->tables[t].n, 0);
+        }
+    }
+}
+
+int main(void)
+{
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(test_grants_are_clipped_by_every_ancestor),
+        TEST(test_set_aside_waits_for_held_credit_and_returns_the_rest),
+        TEST(test_a_refund_goes_to_the_window_that_was_charged),
+        TEST(test_credit_of_a_lost_node_counts_as_spent),
+        TEST(test_depth_and_rights_are_enforced),
+        TEST(test_random_trees_leave_nothing_behind),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
