@@ -1,10 +1,10 @@
 /* The commands login, logout and token print. They talk to the gateway, and need no admin token. */
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/spec/field.h"
 #include "client/cmd/cmd.h"
@@ -56,7 +56,9 @@ static int login_poll(struct login *l, const char *device_code, unsigned interva
         struct login_reply r;
         bool is_done;
 
-        (void)sleep(interval_s < LOGIN_INTERVAL_S_MAX ? interval_s : LOGIN_INTERVAL_S_MAX);
+        (void)poll(
+            NULL, 0,
+            1000 * (int)(interval_s < LOGIN_INTERVAL_S_MAX ? interval_s : LOGIN_INTERVAL_S_MAX));
         r = login_post(l, "/oauth/token", form, a);
         is_done = login_take_tokens(l, &r, a);
         yyjson_doc_free(r.doc);

@@ -4,6 +4,7 @@
  *
  * Usually there is one server. A client that listens at /mcp gets the streams of all, merged. */
 #include "node/endpoints/mcp/mcp_i.h"
+#include "node/pipeline/request/auth.h"
 
 #define LISTEN_SILENCE_MS 86400000
 #define LISTEN_TICK_MS    1000
@@ -338,7 +339,7 @@ static bool relay_may_listen(const struct mcp_exchange *x)
     const struct req *r = x->req;
     const struct view *now = gov_view(r->worker->gov);
     const struct view_key *key = NULL;
-    bool may = !r->worker->leaving && r->worker->idle_cb == NULL &&
+    bool may = !r->worker->leaving && r->worker->idle_cb == NULL && auth_login_holds(r, now) &&
                view_key_again(now, r->caller.key, loop_wall_ms(r->worker->loop), &key) == KEY_OK;
 
     for (const struct mcp_leg *leg = x->legs; may && leg < x->legs + x->n_legs; leg++) {

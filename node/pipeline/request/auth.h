@@ -15,6 +15,8 @@ void auth_set_person(struct req *r, const struct view_person *person, enum key_v
 
 /* As auth_jwt(), for an access token that the gateway has issued. It never waits. */
 enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret);
+/* Returns false if a long request's access token has expired, or its login has ended in @now. */
+bool auth_login_holds(const struct req *r, const struct view *now);
 /* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */
 const char *auth_challenge(struct req *r);
 

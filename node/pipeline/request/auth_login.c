@@ -4,6 +4,7 @@
 #include "node/auth/oauth/access.h"
 #include "node/auth/oidc.h"
 #include "node/gov/view/view_logins.h"
+#include "node/http/server/subrequest.h"
 #include "node/pipeline/request/auth.h"
 
 static enum step_result login_refuse(struct req *r, const char *code, const char *message)
@@ -20,12 +21,11 @@ static enum step_result login_refuse_for_good(struct req *r, const char *code, c
     return STEP_REFUSED;
 }
 
-/* The node's own requests, such as a guardrail's, have no address and may go to any path. */
+/* What the gateway asks on the caller's behalf, such as a guardrail's judge, may go to any path. */
 static bool login_reaches(const struct req *r, struct slice audience)
 {
-    const struct exchange_request *q = exchange_request(r->exchange);
-
-    return q->client_ip.n == 0 || access_covers(audience, q->path);
+    return exchange_is_subrequest(r->exchange) ||
+           access_covers(audience, exchange_request(r->exchange)->path);
 }
 
 enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret)
@@ -62,6 +62,7 @@ enum step_result auth_login(struct req *r, struct slice token, enum key_verdict 
         return login_refuse(r, "key_expired",
                             "The key of your group has changed. Refresh the access token.");
     }
+    r->caller.access_token = token;
     *ret = view_key_of_id(r->view, t.key, now_ms, &r->caller.key);
     view_person(r->view,
                 &(struct person_claims){.name = t.user,
@@ -72,6 +73,24 @@ enum step_result auth_login(struct req *r, struct slice token, enum key_verdict 
                 r->arena, &person);
     auth_set_person(r, &person, *ret);
     return STEP_NEXT;
+}
+
+bool auth_login_holds(const struct req *r, const struct view *now)
+{
+    struct oauth_sealer sealer;
+    struct access_token t;
+    struct arena a;
+    bool holds;
+
+    if (r->caller.access_token.n == 0) {
+        return true;
+    }
+    arena_init(&a, NULL);
+    sealer = view_sealer(now, loop_wall_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
+    holds = access_open(&sealer, r->caller.access_token, &t, &a) == 0 &&
+            !view_login_has_ended(now, t.login);
+    arena_deinit(&a);
+    return holds;
 }
 
 const char *auth_challenge(struct req *r)
