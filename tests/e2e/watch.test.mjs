@@ -81,7 +81,8 @@ test('the dashboard transfers leadership and reports a lost node', { skip }, asy
   await p.go('cluster');
   await p.isUsable('the cluster');
   await p.shot('cluster');
-  await p.press(`Make leader ${next.name}`);
+  await p.press(`Actions for ${next.name}`);
+  await p.press('Make leader');
   await p.tab.getByRole('dialog').getByRole('button', { name: `Transfer leadership to ${next.name}` }).click();
   await p.row(`${next.name} leader`).waitFor();
   assert.equal((await cluster.leader()).name, next.name);
@@ -100,7 +101,8 @@ test('the dashboard drains a node after its name is typed', { skip }, async (t) 
   await cluster.ready();
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes.find((n) => n !== lost).admin}`, { token: cluster.token });
   await p.go('cluster');
-  await p.press(`Drain and remove ${lost.name}`);
+  await p.press(`Actions for ${lost.name}`);
+  await p.press('Drain and remove');
   await p.tab.getByLabel(/to confirm/).fill(lost.name);
   await p.press(`Remove ${lost.name}`);
   await cluster.until('it has stopped', async () => lost.process === null);

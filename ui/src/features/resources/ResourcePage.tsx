@@ -42,7 +42,8 @@ export function TabbedPage({ title, path, description, tabs, initial }: TabbedPa
   const tab = tabs.find(({ value }) => value === wanted) ?? tabs[0];
   return (
     <Page title={title} description={description} actions={tab?.actions}>
-      <Tabs label={title} options={tabs} value={tab?.value ?? ''} onChange={(next) => navigate(link([path], { tab: next }))} />
+      <Tabs label={title} options={tabs} value={tab?.value ?? ''}
+        onChange={(next) => navigate(link([path], { tab: next }))} />
       <div key={tab?.value} className="stack">{tab?.content}</div>
     </Page>
   );

@@ -46,7 +46,12 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
     ],
     ...mayWrite(kind) ? [{
       id: 'actions', title: 'Actions', width: 88,
-      cell: ({ name }: Resource<S>) => <><EditorButton small kind={kind} name={name} /><DeleteButton small kind={kind} name={name} /></>,
+      cell: ({ name }: Resource<S>) => (
+        <>
+          <EditorButton small kind={kind} name={name} />
+          <DeleteButton small kind={kind} name={name} />
+        </>
+      ),
     }] : [],
   ], [own, kind]);
   return (
@@ -56,7 +61,12 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
         empty={<Empty icon={icon} title={`No ${wordsOf(kind)}s yet`}>{about ?? description}</Empty>} />
       {open && (
         <SidePanel key={open.name} title={open.name} onClose={close}
-          actions={<><EditorButton kind={kind} name={open.name} /><DeleteButton kind={kind} name={open.name} onDeleted={close} /></>}>
+          actions={(
+            <>
+              <EditorButton kind={kind} name={open.name} />
+              <DeleteButton kind={kind} name={open.name} onDeleted={close} />
+            </>
+          )}>
           {details?.(open)}
           <Definition resource={open} />
         </SidePanel>

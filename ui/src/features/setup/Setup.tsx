@@ -84,20 +84,30 @@ export function Setup(): JSX.Element {
   // The first success if there is one, and else the latest failure. A request that lists models does not count.
   const filter = access ? [term('team', access.team), term('key', access.key), 'model_asked!=""'] : [];
   const query = { from: 'requests' as const, since: '24h', limit: 1 };
-  const successes = useItems<Request>(access ? { ...query, filter: [...filter, 'error=false'], sort: ['start'] } : null, { every: 1000 });
+  const successes = useItems<Request>(access ? { ...query, filter: [...filter, 'error=false'], sort: ['start'] } : null,
+    { every: 1000 });
   const success = successes.data?.items[0];
-  const failure = useItems<Request>(access && !success ? { ...query, filter: [...filter, 'error=true'] } : null, { every: 1000 });
+  const failure =
+    useItems<Request>(access && !success ? { ...query, filter: [...filter, 'error=true'] } : null, { every: 1000 });
   const restart = <Button small variant="ghost" onClick={() => advance({})}>{access ? 'Start over' : 'Change'}</Button>;
   return (
     <Page title="Get started" description="Connect a provider, issue a key with a budget, and send a first request.">
       <ol className="card setup">
-        <Step number={1} title="Add a provider" isDone={provider !== undefined} action={provider && (!access || success) && restart}>
+        <Step number={1} title="Add a provider" isDone={provider !== undefined}
+          action={provider && (!access || success) && restart}>
           {provider
-            ? <><p className="muted">Requests go to <strong>{provider.name}</strong>.</p><TestResults results={provider.results} /></>
+            ? (
+              <>
+                <p className="muted">Requests go to <strong>{provider.name}</strong>.</p>
+                <TestResults results={provider.results} />
+              </>
+            )
             : <ProviderStep onDone={(chosen) => advance({ provider: chosen })} />}
         </Step>
         <Step number={2} title="Create a team with a budget and a key" isDone={access !== undefined}>
-          {provider && !access && <TeamStep provider={provider.name} onDone={(made) => advance({ provider, access: made })} />}
+          {provider && !access && (
+            <TeamStep provider={provider.name} onDone={(made) => advance({ provider, access: made })} />
+          )}
           {access && (
             <>
               <p className="muted">

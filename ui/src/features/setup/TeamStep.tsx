@@ -24,6 +24,7 @@ async function create(resources: Declared[]): Promise<Applied> {
 const pathOf = (model: string): string => apiPath(['prices'], { model });
 const hasPrice = ({ items }: Paged<Model>): boolean => items[0]?.input_usd_per_mtok !== undefined;
 
+interface Bound { value: string; required: true; onChange(text: string): void }
 interface Props { provider: string; models: string[]; onDone(access: Access): void }
 
 function TeamForm({ provider, models, onDone }: Props): JSX.Element {
@@ -35,7 +36,7 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
   const model = `${provider}/${values.model?.trim() ?? ''}`;
   const settled = useSettled(model);
   const price = useApi<Paged<Model>>(settled.endsWith('/') ? null : pathOf(settled), { every: 0 }).data;
-  const bind = (name: string, value = values[name] ?? ''): { value: string; onChange(text: string): void; required: true } =>
+  const bind = (name: string, value = values[name] ?? ''): Bound =>
     ({ value, required: true, onChange: (text) => setValues({ ...values, [name]: text }) });
 
   const submit = async (): Promise<void> => {
@@ -56,11 +57,15 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
   return (
     <Form button="Create team and key" onSubmit={submit}>
       <div className="setup-fields">
-        <Field label="Team name" hint="A team owns keys and is charged for their requests."><Input {...bind('team')} /></Field>
+        <Field label="Team name" hint="A team owns keys and is charged for their requests.">
+          <Input {...bind('team')} />
+        </Field>
         <Field label="Monthly budget in USD" hint="A hard limit. Requests that could exceed it are rejected.">
           <Input inputMode="decimal" {...bind('limit')} />
         </Field>
-        <Field label="Key name" hint="Not secret: it appears in logs and usage reports."><Input {...bind('key', key)} /></Field>
+        <Field label="Key name" hint="Not secret: it appears in logs and usage reports.">
+          <Input {...bind('key', key)} />
+        </Field>
         <Field label="Model" hint="For the first request. The key can use all models.">
           <Suggesting options={models} {...bind('model')} />
         </Field>
@@ -69,8 +74,12 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
             <Field label="Input price" hint="No price is known for this model. In USD per million tokens.">
               <Input inputMode="decimal" {...bind('input')} />
             </Field>
-            <Field label="Output price" hint="In USD per million tokens."><Input inputMode="decimal" {...bind('output')} /></Field>
-            <Checkbox checked={isBounded} onChange={setBounded}>max_tokens also limits its reasoning, or it has none</Checkbox>
+            <Field label="Output price" hint="In USD per million tokens.">
+              <Input inputMode="decimal" {...bind('output')} />
+            </Field>
+            <Checkbox checked={isBounded} onChange={setBounded}>
+              max_tokens also limits its reasoning, or it has none
+            </Checkbox>
           </>
         )}
       </div>

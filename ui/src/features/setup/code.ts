@@ -80,7 +80,9 @@ const agent = (name: string): string => `For this shell only. "quoratectl connec
 export const SNIPPETS: Snippet[] = [
   { id: 'curl', label: 'curl', hint: 'Run it in bash, zsh or another POSIX shell.', code: curl },
   { id: 'python', label: 'Python', hint: 'Needs "pip install openai".', code: python },
-  { id: 'javascript', label: 'JavaScript', hint: 'Needs "npm install openai". Save it as hello.mjs.', code: javascript },
+  {
+    id: 'javascript', label: 'JavaScript', hint: 'Needs "npm install openai". Save it as hello.mjs.', code: javascript,
+  },
   { id: 'claude', label: 'Claude Code', hint: agent('claude-code'), code: claude },
   { id: 'codex', label: 'Codex', hint: agent('codex'), code: codex },
   { id: 'gemini', label: 'Gemini CLI', hint: `Choose "Use Gemini API key" if asked. ${agent('gemini')}`, code: gemini },

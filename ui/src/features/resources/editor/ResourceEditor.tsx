@@ -48,7 +48,8 @@ function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[
             : <Input {...name} placeholder={kind.name === 'setting' ? 'reporting or self_service' : undefined} />}
         </Field>
       )}
-      <ObjectFields key={kind.name === 'setting' ? draft.name : ''} field={rootOf({ ...kind, fields })} path="spec" place={kind.name} value={draft.spec}
+      <ObjectFields key={kind.name === 'setting' ? draft.name : ''} field={rootOf({ ...kind, fields })} path="spec"
+        place={kind.name} value={draft.spec}
         onChange={(spec) => change({ draft: { ...draft, spec: spec as Spec } })} />
     </FormContext.Provider>
   );
@@ -82,6 +83,8 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
     form.current?.querySelector<HTMLElement>('[aria-invalid]')?.focus({ preventScroll: true });
     form.current?.querySelector('[role=alert]')?.scrollIntoView({ block: 'center' });
   }, [problem]);
+  // The control that had the focus is hidden during the review.
+  useEffect(() => { if (review) form.current?.focus(); }, [review]);
 
   const finish = (): void => {
     onClose();
@@ -103,7 +106,11 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
   };
   if (newKey !== undefined) {
     const done = <Button variant="primary" onClick={finish}>Done</Button>;
-    return <Dialog title={title} onClose={finish} guarded footer={done}><NewSecret secret={newKey} label="Key secret" /></Dialog>;
+    return (
+      <Dialog title={title} onClose={finish} guarded footer={done}>
+        <NewSecret secret={newKey} label="Key secret" />
+      </Dialog>
+    );
   }
   const footer = (
     <>
@@ -116,7 +123,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
   );
   return (
     <Dialog title={title} size="side" guarded={isDirty} onClose={onClose} footer={footer}>
-      <form id={id} ref={form} className="stack resource-form" noValidate onSubmit={submit}>
+      <form id={id} ref={form} className="stack resource-form" tabIndex={-1} noValidate onSubmit={submit}>
         <Review kind={kind.name} editing={editing} />
         <div className="stack" hidden={review !== undefined}>
           <div className="row nowrap">

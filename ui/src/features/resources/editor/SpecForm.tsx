@@ -34,7 +34,8 @@ function withField(spec: Spec, field: FieldSchema, value: Value | undefined): Sp
   ]);
 }
 
-export function ObjectFields({ field, path, place, value, onChange }: Omit<ControlProps, 'label' | 'siblings'>): JSX.Element {
+export function ObjectFields(props: Omit<ControlProps, 'label' | 'siblings'>): JSX.Element {
+  const { field, path, place, value, onChange } = props;
   const spec = isSpec(value) ? value : {};
   const all = field.fields ?? [];
   const vendor = useContext(FormContext).vendors.find(({ name }) => name === spec.vendor);
@@ -62,7 +63,9 @@ export function ObjectFields({ field, path, place, value, onChange }: Omit<Contr
   const isExpanded = isOpen || hidesError;
   return (
     <>
-      {error && !failed && <p className="text-bad small" role="alert">{[below.join('.'), error].filter(Boolean).join(': ')}</p>}
+      {error && !failed && (
+        <p className="text-bad small" role="alert">{[below.join('.'), error].filter(Boolean).join(': ')}</p>
+      )}
       {controls([...first].filter(isShown))}
       {advanced.length > 0 && (
         <Button variant="ghost" small className="disclosure" icon={isExpanded ? downIcon : rightIcon}
@@ -101,15 +104,21 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
     setGeneration(generation + 1);
     onChange(unlessEmpty(next));
   };
-  const add = <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => onChange([...items, blank(item)])}>Add</Button>;
+  const add = (
+    <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => onChange([...items, blank(item)])}>
+      Add
+    </Button>
+  );
   return (
-    <Group label={label} hint={field.description} error={Number(below[0]) < items.length ? undefined : error} action={add}>
+    <Group label={label} hint={field.description} error={Number(below[0]) < items.length ? undefined : error}
+      action={add}>
       {items.map((member, i) => {
         const name = `${label.replace(/s$/, '')} ${i + 1}`;
         const others = items.filter((_, other) => other !== i);
         const inner = {
           ...props, field: item, label: name, path: `${path}.${i}`, value: member,
-          onChange: (next: Value | undefined) => onChange(items.map((old, at) => (at === i ? next ?? blank(item) : old))),
+          onChange: (next: Value | undefined) =>
+            onChange(items.map((old, at) => (at === i ? next ?? blank(item) : old))),
         };
         const actions = (
           <>
@@ -117,7 +126,8 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
               <Button small variant="ghost" icon={upIcon} label={`Move ${name} up`}
                 onClick={() => rearrange([...others.slice(0, i - 1), member, ...others.slice(i - 1)])} />
             )}
-            <Button small variant="ghost" icon={removeIcon} label={`Remove ${name}`} onClick={() => rearrange(others)} />
+            <Button small variant="ghost" icon={removeIcon} label={`Remove ${name}`}
+              onClick={() => rearrange(others)} />
           </>
         );
         return item.type === 'object' && isSpec(member)

@@ -3,6 +3,7 @@ import editIcon from 'icons/pencil.svg';
 import addIcon from 'icons/plus-lg.svg';
 import deleteIcon from 'icons/trash3.svg';
 import { useState } from 'react';
+import { createPortal } from 'react-dom';
 import { call, hasRole } from '../../../api';
 import { Button, ButtonProps, openDialog } from '../../../design';
 import { resourcePath } from './requests';
@@ -21,12 +22,15 @@ export function EditorButton({ small, variant, children, ...editor }: OpenerProp
   const { kind, name } = editor;
   if (!mayWrite(kind)) return null;
   const look: ButtonProps = name === undefined
-    ? { icon: addIcon, variant: variant ?? (small ? undefined : 'primary'), children: children ?? `New ${wordsOf(kind)}` }
+    ? {
+      icon: addIcon, variant: variant ?? (small ? undefined : 'primary'), children: children ?? `New ${wordsOf(kind)}`,
+    }
     : { icon: editIcon, variant: small ? 'ghost' : variant, children: children ?? (small ? undefined : 'Edit') };
   return (
     <>
-      <Button {...look} small={small} label={look.children ? undefined : `Edit ${name ?? ''}`} onClick={() => setOpen(true)} />
-      {isOpen && <ResourceEditor {...editor} onClose={() => setOpen(false)} />}
+      <Button {...look} small={small} label={look.children ? undefined : `Edit ${name ?? ''}`}
+        onClick={() => setOpen(true)} />
+      {isOpen && createPortal(<ResourceEditor {...editor} onClose={() => setOpen(false)} />, document.body)}
     </>
   );
 }

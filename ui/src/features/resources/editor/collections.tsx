@@ -8,7 +8,14 @@ import { ControlProps, described, useProblem, useTyped } from './context';
 import { readScalar } from './scalars';
 import { isSpec, parseYaml, Spec, toYaml, Value } from './values';
 
-export interface GroupProps { label: string; hint?: string; error?: string; action?: ReactNode; boxed?: boolean; children?: ReactNode }
+export interface GroupProps {
+  label: string;
+  hint?: string;
+  error?: string;
+  action?: ReactNode;
+  boxed?: boolean;
+  children?: ReactNode;
+}
 
 export function Group({ label, hint, error, action, boxed, children }: GroupProps): JSX.Element {
   return (
@@ -72,7 +79,9 @@ export function PairsControl(props: ControlProps): JSX.Element {
     });
   const repeated = pairs.find(([name], i) => name !== '' && pairs.findIndex(([other]) => other === name) < i)?.[0];
   const set = (at: number, pair: Pair): void => setPairs(pairs.map((old, i) => (i === at ? pair : old)));
-  const add = <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => setPairs([...pairs, ['', '']])}>Add</Button>;
+  const add = (
+    <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => setPairs([...pairs, ['', '']])}>Add</Button>
+  );
   const error = useProblem(path).text;
   return (
     <Group label={label} hint={field.description} error={repeated ? `${repeated} appears twice.` : error} action={add}>

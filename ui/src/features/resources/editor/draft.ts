@@ -14,7 +14,8 @@ export function withMember(spec: Spec, name: string, value: Value | undefined): 
 export const isSealed = (v: Value | undefined): boolean => typeof v === 'string' && v.startsWith('sealed:');
 
 const secretText = (v: Value): Value | undefined => (isSpec(v) ? v.value : v);
-const placeholder = (path: string): string => `(hidden ${path})`;
+// The server refuses a text in angle brackets, so a placeholder that was copied elsewhere is never stored.
+const placeholder = (path: string): string => `<hidden ${path}>`;
 
 // A secret that was typed but not saved yet appears as a placeholder.
 export function draftToYaml(kind: KindSchema, { name, spec }: Draft): string {

@@ -11,6 +11,7 @@ import { isSpec, numberOrText, Value } from './values';
 export const readScalar = ({ type }: FieldSchema, text: string): Value =>
   (type === 'integer' || type === 'decimal' ? numberOrText(text) : text);
 
+const WIDE_HINT = 150;
 const LONG_TEXTS = ['ca', 'content', 'question', 'answer', 'description', 'prices', 'profiles'];
 const MODEL_NAMES = ['model', 'same_as', 'embeddings', 'verify'];
 const EXAMPLES: Record<string, string> = { duration: '30s, 5m or 24h', size: '32MiB', url: 'https://' };
@@ -69,10 +70,13 @@ function ScalarInput(props: ControlProps): JSX.Element {
 
 export function ScalarControl(props: ControlProps): JSX.Element {
   const { field, label, path } = props;
-  const hint = field.type === 'time' ? `${field.description ?? ''} In ${currentZone()}.` : field.description;
+  const text = `${field.description ?? ''}${field.type === 'time' ? ` In ${currentZone()}.` : ''}`;
+  // The items of a list repeat their fields, so they show only the first sentence.
+  const brief = /\.\d+\./.test(path) ? text.replace(/\. .*/, '.') : text;
+  const isWide = isLong(props) || field.type === 'url' || brief.length > WIDE_HINT;
   return (
-    <Field label={label} hint={described(hint)} error={useProblem(path).text}
-      className={isLong(props) || field.type === 'url' ? 'whole-row' : undefined}>
+    <Field label={label} hint={<span title={brief === text ? undefined : text}>{described(brief)}</span>}
+      error={useProblem(path).text} className={isWide ? 'whole-row' : undefined}>
       <ScalarInput {...props} />
     </Field>
   );

@@ -66,19 +66,25 @@ function Outcome({ trial: { result, findings, text, warnings } }: { trial: Trial
 }
 
 function TestBox({ guardrail: { name, spec } }: { guardrail: Guardrail }): JSX.Element {
-  const [input, setInput] = useState({ text: '', role: spec.on?.includes('input') === false ? 'response' : 'user', key: '' });
+  const [input, setInput] =
+    useState({ text: '', role: spec.on?.includes('input') === false ? 'response' : 'user', key: '' });
   const [last, setLast] = useState<{ trial: Trial; input: object; spec: string }>();
   const needsKey = mayChange() && spec.checks.some(({ type }) => type === 'judge' || type === 'topics');
   const run = async (): Promise<void> => {
     const body = { ...input, key: input.key || undefined };
-    setLast({ input, spec: JSON.stringify(spec), trial: await call('POST', apiPath(['guardrails', name, 'test']), body) });
+    const trial = await call<Trial>('POST', apiPath(['guardrails', name, 'test']), body);
+    setLast({ input, spec: JSON.stringify(spec), trial });
   };
   return (
     <Card title="Test" description="Shows what the checks find in a text.">
       <Form button="Run the test" onSubmit={run} disabled={input.text === ''}>
-        <Field label="Text"><TextArea rows={6} value={input.text} onChange={(text) => setInput({ ...input, text })} /></Field>
+        <Field label="Text">
+          <TextArea rows={6} value={input.text} onChange={(text) => setInput({ ...input, text })} />
+        </Field>
         <div className="field-grid">
-          <Field label="Sent as"><Select options={ROLES} value={input.role} onChange={(role) => setInput({ ...input, role })} /></Field>
+          <Field label="Sent as">
+            <Select options={ROLES} value={input.role} onChange={(role) => setInput({ ...input, role })} />
+          </Field>
           {needsKey && (
             <Field label="Key that pays for model checks">
               <ResourcePicker kind="key" value={input.key} onChange={(key) => setInput({ ...input, key })} />

@@ -21,7 +21,8 @@ interface Tool {
 interface Usage { model: string; requests: number; cost_usd: string }
 
 const PINS: Record<Tool['pin'], [string, Tone]> = {
-  unpinned: ['available', 'good'], approved: ['approved', 'good'], new: ['new, hidden', 'warn'], changed: ['changed, hidden', 'bad'],
+  unpinned: ['available', 'good'], approved: ['approved', 'good'], new: ['new, hidden', 'warn'],
+  changed: ['changed, hidden', 'bad'],
 };
 
 const SERVERS: Column<Resource<ServerSpec>>[] = [
@@ -46,7 +47,8 @@ function openTest(name: string): void {
     text: 'This connects to the server with its credential and lists its tools.',
     button: 'Run the test',
     run: async () => {
-      const result = await call<{ good: boolean; says: string; revisions?: string[] }>('POST', apiPath(['mcp_servers', name, 'test']));
+      const path = apiPath(['mcp_servers', name, 'test']);
+      const result = await call<{ good: boolean; says: string; revisions?: string[] }>('POST', path);
       return (
         <>
           <TestResults results={[{ ...result, credential: '' }]} />
@@ -79,26 +81,41 @@ function toolColumns(server: string, usage: Usage[] | undefined): Column<Tool>[]
   const cost = (t: Tool): string | undefined => usage && (byModel.get(t.joined_name)?.cost_usd ?? '0');
   const state = (t: Tool): [string, Tone] => (t.allowed ? PINS[t.pin] : ['not allowed', 'neutral']);
   const review = (t: Tool): JSX.Element | false => mayChange() && t.allowed && ['new', 'changed'].includes(t.pin) && (
-    <Button small label={`Review ${t.name}`} onClick={() => openApproval(server, `Approve ${t.name}`, [t])}>Review</Button>
+    <Button small label={`Review ${t.name}`} onClick={() => openApproval(server, `Approve ${t.name}`, [t])}>
+      Review
+    </Button>
   );
   return [
     { id: 'name', title: 'Tool', width: 200, value: (t) => t.name },
-    { id: 'state', title: 'State', width: 140, value: (t) => state(t)[0], cell: (t) => <Badge tone={state(t)[1]}>{state(t)[0]}</Badge> },
+    {
+      id: 'state', title: 'State', width: 140, value: (t) => state(t)[0],
+      cell: (t) => <Badge tone={state(t)[1]}>{state(t)[0]}</Badge>,
+    },
     { id: 'description', title: 'Description', value: (t) => asText(t.definition.description ?? '') },
-    { id: 'price', title: 'Price', numeric: true, value: (t) => t.price_usd, cell: (t) => <Money value={t.price_usd} /> },
+    {
+      id: 'price', title: 'Price', numeric: true, value: (t) => t.price_usd,
+      cell: (t) => <Money value={t.price_usd} />,
+    },
     { id: 'calls', title: 'Calls, 30 days', numeric: true, width: 124, value: calls, cell: (t) => count(calls(t)) },
-    { id: 'cost', title: 'Cost, 30 days', numeric: true, width: 124, value: cost, cell: (t) => <Money value={cost(t)} /> },
+    {
+      id: 'cost', title: 'Cost, 30 days', numeric: true, width: 124, value: cost,
+      cell: (t) => <Money value={cost(t)} />,
+    },
     { id: 'actions', title: 'Actions', width: 90, cell: review },
   ];
 }
 
 function Tools({ server }: { server: string }): JSX.Element {
   // Each poll calls the MCP server.
-  const tools = useApi<{ pinned: boolean; items: Tool[] }>(apiPath(['mcp_servers', server, 'tools']), { every: 60_000 });
-  const usage = useApi<{ rows: Usage[] }>('usage?by=model&filter=provider=mcp&since=30d&limit=10000', { every: 15_000 });
+  const tools =
+    useApi<{ pinned: boolean; items: Tool[] }>(apiPath(['mcp_servers', server, 'tools']), { every: 60_000 });
+  const usage =
+    useApi<{ rows: Usage[] }>('usage?by=model&filter=provider=mcp&since=30d&limit=10000', { every: 15_000 });
   const allowed = tools.data?.items.filter((tool) => tool.allowed) ?? [];
   const pin = mayChange() && tools.data?.pinned === false && allowed.length > 0 && (
-    <Button onClick={() => openApproval(server, `Pin ${plural(allowed.length, 'tool')}`, allowed)}>Pin the tools</Button>
+    <Button onClick={() => openApproval(server, `Pin ${plural(allowed.length, 'tool')}`, allowed)}>
+      Pin the tools
+    </Button>
   );
   return (
     <Card flush title="Tools" actions={pin}

@@ -1,7 +1,7 @@
 // The model catalog: what the configured providers offer, at which price and with which capabilities.
 import icon from 'icons/cpu.svg';
 import { apiPath, Paged, useApi } from '../../../api';
-import { Badge, Card, Column, Empty, Facts, Loaded, Money, Page, SidePanel, Table } from '../../../design';
+import { Badge, Card, Column, Empty, Fact, Facts, Loaded, Money, Page, SidePanel, Table } from '../../../design';
 import { compact, count, link, linkHere, setParams, useParam } from '../../../lib';
 import { DeleteButton, EditorButton } from '../editor/buttons';
 import { labelOf, wordsOf } from '../editor/schema';
@@ -24,7 +24,9 @@ const PRICES = [
   ['input_usd_per_mtok', 'Input'], ['output_usd_per_mtok', 'Output'], ['cache_read_usd_per_mtok', 'Cached'],
 ] as const;
 const LIMITS = [['max_input_tokens', 'Context'], ['max_output_tokens', 'Max output']] as const;
-const CAPABILITIES: Record<string, string> = { structured_output: 'schema', prompt_cache: 'caching', web_search: 'search' };
+const CAPABILITIES: Record<string, string> = {
+  structured_output: 'schema', prompt_cache: 'caching', web_search: 'search',
+};
 
 const sourceOf = ({ source }: Model): string => (source === 'model' ? 'custom' : source ?? 'no price');
 
@@ -40,7 +42,8 @@ const COLUMNS: Column<Model>[] = [
   })),
   {
     id: 'capabilities', title: 'Capabilities', width: 290, value: (m) => m.capabilities?.map(wordsOf).join(', '),
-    cell: (m) => m.capabilities?.map((name) => <Badge key={name} title={labelOf(name)}>{CAPABILITIES[name] ?? name}</Badge>),
+    cell: (m) => m.capabilities?.map((name) => (
+      <Badge key={name} title={labelOf(name)}>{CAPABILITIES[name] ?? name}</Badge>)),
   },
   {
     id: 'source', title: 'Price source', width: 116, value: sourceOf,
@@ -51,22 +54,27 @@ const COLUMNS: Column<Model>[] = [
 function ModelPanel({ model }: { model: Model }): JSX.Element {
   const { name } = model;
   const details = useApi<Paged<Model>>(apiPath(['prices'], { model: name }), { every: 0 });
-  const known = [...PRICES, ...LIMITS].map(([field]) => [field, model[field]]).filter(([, value]) => value !== undefined);
+  const known =
+    [...PRICES, ...LIMITS].map(([field]) => [field, model[field]]).filter(([, value]) => value !== undefined);
   const actions = model.has_resource
     ? <><EditorButton kind="model" name={name} /><DeleteButton kind="model" name={name} /></>
-    : <EditorButton kind="model" initialName={name} initial={Object.fromEntries(known) as object}>Set a custom price</EditorButton>;
+    : (
+      <EditorButton kind="model" initialName={name} initial={Object.fromEntries(known) as object}>
+        Set a custom price
+      </EditorButton>
+    );
   return (
     <SidePanel title={name} actions={actions} onClose={() => setParams({ open: '' })}>
       <Card title="Prices and limits">
         <Facts items={[
-          ...PRICES.map(([field, title]): [string, string] => [title, model[field] ? `$${model[field]} per million tokens` : '']),
-          ...LIMITS.map(([field, title]): [string, string] => [title, model[field] ? `${count(model[field])} tokens` : '']),
+          ...PRICES.map(([field, title]): Fact => [title, model[field] && `$${model[field]} per million tokens`]),
+          ...LIMITS.map(([field, title]): Fact => [title, model[field] && `${count(model[field])} tokens`]),
           ['Price source', [sourceOf(model), model.date].filter(Boolean).join(', ')],
         ]} />
       </Card>
       <Card title="Profile" description="Which requests the gateway assumes that the model accepts.">
         <Loaded of={details}>{({ items: [found] }) => (found?.profile
-          ? <Facts items={found.profile.map((setting) => [labelOf(setting.name), setting.value.replaceAll(',', ', ')])} />
+          ? <Facts items={found.profile.map((each) => [labelOf(each.name), each.value.replaceAll(',', ', ')])} />
           : <p className="muted">Nothing is known about this model.</p>
         )}</Loaded>
       </Card>

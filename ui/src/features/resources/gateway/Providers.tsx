@@ -22,7 +22,8 @@ interface Usage { provider: string; hour?: string; day?: string; requests: numbe
 
 const isDrilling = ({ spec }: Provider): boolean => Date.parse(spec.drill?.until ?? '') > Date.now();
 
-// Usage reports count a call that failed at the provider even if a fallback rescued its request.
+const COUNTED = 'In whole hours. A call that failed here counts even if another target then served the request.';
+
 function useCalls(period: Period, by: string, provider?: string): Remote<{ rows: Usage[]; total: Usage }> {
   const filter = provider && `provider=${provider}`;
   const params = { by, filter, since: period.since, until: period.until, tz: period.zone, total: 'true', limit: 10000 };
@@ -58,7 +59,8 @@ export function Providers(): JSX.Element {
   const columns = useMemo((): Column<Provider>[] => {
     const of = (p: Provider): Usage | undefined => usage?.find((row) => row.provider === p.name);
     const requests = (p: Provider): number | undefined => usage && (of(p)?.requests ?? 0);
-    const failed = (p: Provider): number | undefined => (requests(p) ? (of(p)?.errors ?? 0) / (requests(p) ?? 1) : undefined);
+    const failed = (p: Provider): number | undefined =>
+      (requests(p) ? (of(p)?.errors ?? 0) / (requests(p) ?? 1) : undefined);
     const state = (p: Provider): string | undefined => worstState(health.data, p.name);
     return [
       nameColumn('Provider'),
@@ -82,10 +84,13 @@ export function Providers(): JSX.Element {
   );
   return (
     <Page title="Providers" actions={<><TimePicker period={period} /><EditorButton kind="provider" /></>}>
-      <ResourceTable kind="provider" icon={icon} about={about} columns={columns} href={(p) => link(['providers', p.name], period.params)} />
+      <ResourceTable kind="provider" icon={icon} about={about} columns={columns}
+        href={(p) => link(['providers', p.name], period.params)} />
       {charted !== undefined && (
-        <Card title="History"
-          actions={<Select aria-label="Provider" options={called} value={charted} onChange={(of) => setParams({ of })} />}>
+        <Card title="History" description={COUNTED}
+          actions={(
+            <Select aria-label="Provider" options={called} value={charted} onChange={(of) => setParams({ of })} />
+          )}>
           <History period={period} provider={charted} />
         </Card>
       )}
@@ -118,7 +123,8 @@ function DrillNotice({ provider }: { provider: Provider }): JSX.Element | null {
   const end = (): Promise<void> => setDrill(provider.name, { fault: 'none' }).then(refreshAll);
   return (
     <Notice tone="warn" action={mayOperate() && <Button small onClick={end}>End the drill</Button>}>
-      A drill gives {drill.percent ?? 100}% of requests the fault “{drill.fault}” until <Time at={drill.until} style="second" />.
+      A drill gives {drill.percent ?? 100}% of requests the fault “{drill.fault}”
+      until <Time at={drill.until} style="second" />.
     </Notice>
   );
 }
@@ -141,7 +147,9 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
-          <Card title="History" actions={<TimePicker period={period} />}><History period={period} provider={name} /></Card>
+          <Card title="History" description={COUNTED} actions={<TimePicker period={period} />}>
+            <History period={period} provider={name} />
+          </Card>
           <HealthCard health={health} provider={name} />
           <div className="grid">
             <Credentials provider={name} />

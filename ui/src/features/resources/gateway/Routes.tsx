@@ -24,7 +24,8 @@ const STRATEGIES: Record<string, string> = {
 };
 
 const strategyOf = ({ strategy = 'weighted' }: RouteSpec): string => STRATEGIES[strategy] ?? strategy;
-const nameOf = (t: Target): string => (t.route === undefined ? `${t.provider ?? ''}/${t.model ?? '*'}` : `route ${t.route}`);
+const nameOf = (t: Target): string =>
+  (t.route === undefined ? `${t.provider ?? ''}/${t.model ?? '*'}` : `route ${t.route}`);
 
 // With conditions, the split differs from one request to the next, so there is no share to state.
 function shareOf({ targets, strategy = 'weighted' }: RouteSpec, { weight = 1 }: Target): number | undefined {
@@ -85,7 +86,10 @@ function Targets({ route }: { route: Route }): JSX.Element {
     { id: 'target', title: 'Target', value: (line) => nameOf(line.target) },
     { id: 'role', title: 'Configured', width: 180, value: (line) => line.role },
     { id: 'when', title: 'Conditions', value: (line) => summary(line.target.when) },
-    { id: 'state', title: 'State', width: 170, value: state, cell: (line) => state(line) && <HealthBadge state={state(line)} /> },
+    {
+      id: 'state', title: 'State', width: 170, value: state,
+      cell: (line) => state(line) && <HealthBadge state={state(line)} />,
+    },
     { id: 'served', title: 'Served', numeric: true, value: served, cell: (line) => count(served(line)) },
     {
       id: 'share', title: 'Share', width: 160, value: served,
@@ -128,7 +132,9 @@ function Explain({ name }: { name: string }): JSX.Element {
   const bind = (param: string): { value: string; onChange(value: string): void } => (
     { value: request[param] ?? '', onChange: (value) => setRequest({ ...request, [param]: value }) });
   const flag = (param: string, label: string): JSX.Element => (
-    <Checkbox checked={request[param] === 'true'} onChange={(on) => bind(param).onChange(on ? 'true' : '')}>{label}</Checkbox>
+    <Checkbox checked={request[param] === 'true'} onChange={(on) => bind(param).onChange(on ? 'true' : '')}>
+      {label}
+    </Checkbox>
   );
   return (
     <Card title="Explain" description="The targets that such a request would try now, in order. Nothing is sent.">
@@ -139,7 +145,7 @@ function Explain({ name }: { name: string }): JSX.Element {
         <Field label="Prompt tokens"><Input inputMode="numeric" {...bind('prompt')} /></Field>
         {name.includes('*') && <Field label="Requested model"><Input {...bind('model')} /></Field>}
       </div>
-      <div className="row">{flag('tools', 'With tools')}{flag('media', 'With images, audio or documents')}</div>
+      <div>{flag('tools', 'With tools')}{flag('media', 'With images, audio or documents')}</div>
       <Loaded of={plan}>{({ items }) => <Explanation steps={items} />}</Loaded>
     </Card>
   );

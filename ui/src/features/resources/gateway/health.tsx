@@ -51,7 +51,8 @@ const COLUMNS: Column<Health>[] = [
 ];
 
 export function HealthCard({ health, provider }: { health: Remote<Health[]>; provider?: string }): JSX.Element {
-  const rows = useMemo(() => health.data?.filter((row) => !provider || isOfProvider(row, provider)), [health, provider]);
+  const rows =
+    useMemo(() => health.data?.filter((row) => !provider || isOfProvider(row, provider)), [health, provider]);
   return (
     <Card flush title="Health" description="Calls in the last ten seconds, from all nodes.">
       <Loaded of={{ ...health, data: rows }}>{(all) => (
@@ -98,7 +99,10 @@ export function openDrill(name: string, faults: string[]): void {
     title: `Start a failover drill for ${name}`,
     text: 'Real requests to this provider get the fault, so that you can watch routes fail over.',
     fields: [
-      { name: 'fault', label: 'Fault', options: faults, hint: 'A connection failure, a delay of 5 s, or an HTTP status.' },
+      {
+        name: 'fault', label: 'Fault', options: faults,
+        hint: 'A connection failure, a delay of 5 s, or an HTTP status.',
+      },
       { name: 'percent', label: 'Percentage of requests', initial: '100', required: true },
       { name: 'for', label: 'Duration', initial: '60s', required: true, hint: 'The drill then ends by itself.' },
     ],

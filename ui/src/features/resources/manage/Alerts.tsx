@@ -51,11 +51,16 @@ function AlertTable(): JSX.Element {
   const byName = useMemo(() => new Map(statuses.data?.items.map((status) => [status.name, status])), [statuses.data]);
   const columns = useMemo((): Column<Alert>[] => {
     const badge = (status?: Status): JSX.Element | undefined => status && (
-      <Badge tone={TONES[status.state]}>{status.state}{status.firing.length > 1 && ` (${count(status.firing.length)})`}</Badge>
+      <Badge tone={TONES[status.state]}>
+        {status.state}{status.firing.length > 1 && ` (${count(status.firing.length)})`}
+      </Badge>
     );
     return [
       nameColumn('Alert'),
-      { id: 'state', title: 'State', width: 110, value: (a) => byName.get(a.name)?.state, cell: (a) => badge(byName.get(a.name)) },
+      {
+        id: 'state', title: 'State', width: 110, value: (a) => byName.get(a.name)?.state,
+        cell: (a) => badge(byName.get(a.name)),
+      },
       { id: 'condition', title: 'Condition', value: conditionOf },
       { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
       { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },

@@ -29,7 +29,8 @@ function describe(change: Change): string {
   if (change.amount !== undefined) {
     return amount(change.amount, change.unit ?? '') + (change.until ? ` until ${time(change.until)}` : '');
   }
-  const [before = '', after = ''] = [change.before, change.after].map((side) => summary(isSpec(side) ? side : undefined));
+  const [before = '', after = ''] =
+    [change.before, change.after].map((side) => summary(isSpec(side) ? side : undefined));
   return before && after ? `${before} → ${after}` : before || after;
 }
 
@@ -37,7 +38,10 @@ const COLUMNS: Column<Change>[] = [
   { id: 'at', title: 'Time', width: 160, value: (c) => c.at, cell: (c) => <Time at={c.at} style="second" /> },
   { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
   { id: 'who', title: 'Actor', width: 150, value: (c) => c.who },
-  { id: 'what', title: 'Action', width: 120, value: (c) => c.what, cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge> },
+  {
+    id: 'what', title: 'Action', width: 120, value: (c) => c.what,
+    cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
+  },
   { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
   { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
   { id: 'change', title: 'Change', value: describe },
@@ -78,7 +82,8 @@ function Entries({ rows, before }: { rows: Change[]; before: number }): JSX.Elem
         <Notice action={pages}>Searching and sorting cover the {count(rows.length)} entries on this page.</Notice>
       )}
       <Table main fill label="Changes" columns={COLUMNS} rows={rows} rowKey={(c) => String(c.no)} defaultSort="-no"
-        href={(c) => linkHere({ open: String(c.no) })} selected={openNo} empty={<Empty icon={icon} title="No changes yet" />} />
+        href={(c) => linkHere({ open: String(c.no) })} selected={openNo}
+        empty={<Empty icon={icon} title="No changes yet" />} />
       {open && <ChangePanel key={open.no} change={open} />}
     </>
   );
@@ -88,7 +93,11 @@ export function Audit(): JSX.Element {
   const before = Math.max(0, Math.floor(Number(useParam('before'))) || 0);
   const range = before > 0 ? { after: Math.max(0, before - 1 - PAGE) } : { newest: PAGE };
   const log = useApi<{ changes: Change[] }>(apiPath(['audit'], { ...range, limit: PAGE }), { every: 15_000 });
-  const description = <>Every change through the admin API. <code>quoratectl audit verify</code> proves that none was altered.</>;
+  const description = (
+    <>
+      Every change through the admin API. <code>quoratectl audit verify</code> proves that none was altered.
+    </>
+  );
   return (
     <Page fill title="Audit log" description={description}>
       <Loaded of={log}>{({ changes }) => (

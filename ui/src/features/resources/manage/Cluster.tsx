@@ -4,7 +4,13 @@ import { Badge, Card, Column, Empty, Facts, Loaded, Menu, Notice, openDialog, Pa
 import { count, duration, NONE, plural } from '../../../lib';
 
 interface Node { name: string; region?: string; gateway?: string; version?: string }
-interface Member extends Node { role: string; fenced?: boolean; connected: boolean; heard_ms: number; match_index: number | null }
+interface Member extends Node {
+  role: string;
+  fenced?: boolean;
+  connected: boolean;
+  heard_ms: number;
+  match_index: number | null;
+}
 interface Gateway extends Node { healthy: boolean }
 interface Status {
   node: string;
@@ -32,16 +38,20 @@ function Actions({ cluster, member: { name, role } }: { cluster: Status; member:
     <Menu label={`Actions for ${name}`} items={[
       isVoter && name !== cluster.leader && {
         label: 'Make leader',
-        run: change('transfer', `Transfer leadership to ${name}`, `${cluster.leader} steps down. Requests are not interrupted.`),
+        run: change('transfer', `Transfer leadership to ${name}`,
+          `${cluster.leader} steps down. Requests are not interrupted.`),
       },
       isVoter
-        ? { label: 'Demote', run: change('demote', `Make ${name} a standby`, 'A standby serves requests but does not vote.') }
+        ? {
+          label: 'Demote',
+          run: change('demote', `Make ${name} a standby`, 'A standby serves requests but does not vote.'),
+        }
         : { label: 'Promote', run: change('promote', `Make ${name} a voter`, 'A voter counts towards the quorum.') },
       {
         label: 'Drain and remove',
         danger: true,
         run: change('remove', `Remove ${name}`,
-          'A running node finishes its requests, returns its credit and stops. It cannot rejoin until you add it again.'),
+          'A running node finishes its requests, returns its credit and stops. To rejoin, it has to be added again.'),
       },
     ]} />
   );
@@ -55,6 +65,8 @@ const PLACE: Column<Node>[] = [
   { id: 'gateway', title: 'Gateway URL', value: (n) => n.gateway },
   { id: 'version', title: 'Version', width: 110, value: (n) => n.version },
 ];
+
+const ago = (ms: number): string => (ms < 0 ? 'never' : `${duration(ms * 1000)} ago`);
 
 function memberColumns(cluster: Status): Column<Member>[] {
   const lag = (m: Member): number | undefined =>
@@ -77,7 +89,7 @@ function memberColumns(cluster: Status): Column<Member>[] {
     },
     {
       id: 'heard', title: 'Last contact', numeric: true, width: 120, value: (m) => m.heard_ms,
-      cell: (m) => (m.name === cluster.node ? 'this node' : m.heard_ms < 0 ? 'never' : `${duration(m.heard_ms * 1000)} ago`),
+      cell: (m) => (m.name === cluster.node ? 'this node' : ago(m.heard_ms)),
     },
     { id: 'actions', title: 'Actions', width: 56, cell: (m) => mayAct && <Actions cluster={cluster} member={m} /> },
   ];
@@ -85,7 +97,10 @@ function memberColumns(cluster: Status): Column<Member>[] {
 
 const GATEWAYS: Column<Gateway>[] = [
   { id: 'name', title: 'Node', value: (g) => g.name },
-  { id: 'state', title: 'State', value: (g) => (g.healthy ? 'connected' : 'unreachable'), cell: (g) => <Reachable is={g.healthy} /> },
+  {
+    id: 'state', title: 'State', value: (g) => (g.healthy ? 'connected' : 'unreachable'),
+    cell: (g) => <Reachable is={g.healthy} />,
+  },
   ...PLACE,
 ];
 

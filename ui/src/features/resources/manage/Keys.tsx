@@ -31,7 +31,8 @@ export function stateOf({ spec }: Key): string {
 }
 
 const RIGHTS: Record<string, string> = {
-  read: 'read records', prompts: 'read records, change prompts', delete: 'delete records', delegate: 'create child keys',
+  read: 'read records', prompts: 'read records, change prompts', delete: 'delete records',
+  delegate: 'create child keys',
 };
 const accessOf = (can: string[] = []): string =>
   [...new Set(['call models', ...can.flatMap((right) => (RIGHTS[right] ?? right).split(', '))])].join(', ');
@@ -64,8 +65,12 @@ function openCreation(team: string | undefined, teams: string[]): void {
     { name: 'name', label: 'Name', hint: 'Optional, and not secret: it appears in logs and usage reports.' },
     ...team === undefined ? [{ name: 'team', label: 'Team', options: teams }] : [],
     { name: 'user', label: 'User', hint: 'Optional. An existing user to bind the key to.' },
-    { name: 'models', label: 'Models', placeholder: 'All models', hint: 'Separated by commas, such as openai/*, smart.' },
-    { name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })) },
+    {
+      name: 'models', label: 'Models', placeholder: 'All models', hint: 'Separated by commas, such as openai/*, smart.',
+    },
+    {
+      name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })),
+    },
     { name: 'expires', label: 'Expires after', placeholder: 'Never', hint: 'A duration such as 90d.' },
   ];
   openDialog({
@@ -129,7 +134,10 @@ function Actions({ of: key }: { of: Key }): JSX.Element {
       {mayEdit(key.spec) && <EditorButton small kind="key" name={key.name} />}
       <Menu label={`Actions for ${key.name}`} items={[
         mayEdit(key.spec) && { label: 'Rotate', run: () => openRotation(key) },
-        !key.spec.revoked && (isManaged || mayOperate()) && { label: 'Revoke', danger: true, run: () => openRevocation(key) },
+        !key.spec.revoked && (isManaged || mayOperate()) && {
+          label: 'Revoke', danger: true,
+          run: () => openRevocation(key),
+        },
         isManaged && { label: 'Delete', danger: true, run: () => confirmDeletion('key', key.name) },
       ]} />
     </>
@@ -163,7 +171,8 @@ export function KeyTable({ team }: { team?: string }): JSX.Element {
   return (
     <Loaded of={{ ...keys, data: rows }}>{(all) => (
       <Table main label="Keys" columns={team === undefined ? COLUMNS : TEAM_COLUMNS} rows={all} rowKey={(k) => k.name}
-        defaultSort="name" empty={<Empty icon={icon} title="No keys yet">Clients need a key to send requests.</Empty>} />
+        defaultSort="name"
+        empty={<Empty icon={icon} title="No keys yet">Clients need a key to send requests.</Empty>} />
     )}</Loaded>
   );
 }

@@ -12,7 +12,10 @@ import { TokenActions, TokenTable } from './Tokens';
 
 const SETTINGS = [
   { name: 'reporting', title: 'Reporting', about: 'The time zone in which usage is reported and archived.' },
-  { name: 'self_service', title: 'Self-service', about: 'Lets people see their own usage, manage keys and ask for budget.' },
+  {
+    name: 'self_service', title: 'Self-service',
+    about: 'Lets people see their own usage, manage keys and ask for budget.',
+  },
 ];
 
 function General(): JSX.Element {
@@ -61,15 +64,30 @@ function Backups(): JSX.Element {
     const state = (status?: BackupStatus): JSX.Element | undefined => status && <BackupState status={status} />;
     return [
       nameColumn('Schedule'),
-      { id: 'state', title: 'State', width: 100, value: (b) => of(b)?.last_attempt?.error ?? '', cell: (b) => state(of(b)) },
+      {
+        id: 'state', title: 'State', width: 100, value: (b) => of(b)?.last_attempt?.error ?? '',
+        cell: (b) => state(of(b)),
+      },
       { id: 'target', title: 'Destination', value: (b) => b.spec.directory ?? b.spec.url },
-      { id: 'last', title: 'Last success', width: 150, value: (b) => of(b)?.last_success?.at, cell: (b) => <Time at={of(b)?.last_success?.at} /> },
-      { id: 'size', title: 'Size', numeric: true, value: (b) => of(b)?.last_success?.bytes, cell: (b) => bytes(of(b)?.last_success?.bytes) },
-      { id: 'next', title: 'Next', width: 150, value: (b) => of(b)?.next_at, cell: (b) => <Time at={of(b)?.next_at} /> },
+      {
+        id: 'last', title: 'Last success', width: 150, value: (b) => of(b)?.last_success?.at,
+        cell: (b) => <Time at={of(b)?.last_success?.at} />,
+      },
+      {
+        id: 'size', title: 'Size', numeric: true, value: (b) => of(b)?.last_success?.bytes,
+        cell: (b) => bytes(of(b)?.last_success?.bytes),
+      },
+      {
+        id: 'next', title: 'Next', width: 150, value: (b) => of(b)?.next_at,
+        cell: (b) => <Time at={of(b)?.next_at} />,
+      },
     ];
   }, [byName]);
-  const failure = (error?: string): JSX.Element | null => (error ? <Notice tone="bad">The last backup failed: {error}</Notice> : null);
-  return <ResourceTable kind="backup" columns={columns} details={(b) => failure(byName.get(b.name)?.last_attempt?.error)} />;
+  const failure = (error?: string): JSX.Element | null =>
+    (error ? <Notice tone="bad">The last backup failed: {error}</Notice> : null);
+  return (
+    <ResourceTable kind="backup" columns={columns} details={(b) => failure(byName.get(b.name)?.last_attempt?.error)} />
+  );
 }
 
 function KindChoice({ kind }: { kind: string }): JSX.Element {
@@ -90,8 +108,14 @@ export function Settings({ tab }: { tab?: string }): JSX.Element {
       { value: 'general', label: 'General', content: <General /> },
       { value: 'tokens', label: 'Admin tokens', actions: <TokenActions />, content: <TokenTable /> },
       { value: 'backups', label: 'Backups', actions: <EditorButton kind="backup" />, content: <Backups /> },
-      { value: 'prices', label: 'Price feeds', actions: <EditorButton kind="pricefeed" />, content: <ResourceTable kind="pricefeed" /> },
-      { value: 'resources', label: 'All resources', actions: <KindChoice kind={kind} />, content: <ResourceTable key={kind} kind={kind} /> },
+      {
+        value: 'prices', label: 'Price feeds', actions: <EditorButton kind="pricefeed" />,
+        content: <ResourceTable kind="pricefeed" />,
+      },
+      {
+        value: 'resources', label: 'All resources', actions: <KindChoice kind={kind} />,
+        content: <ResourceTable key={kind} kind={kind} />,
+      },
     ]} />
   );
 }

@@ -1,6 +1,6 @@
 import icon from 'icons/people.svg';
 import { useMemo } from 'react';
-import { apiPath, call, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
+import { apiPath, call, identity, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Column, Facts, Loaded, Meter, Notice, openDialog, Table } from '../../../design';
 import { bytes, count, link, navigate } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
@@ -9,7 +9,13 @@ import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
 import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
 
-interface TeamSpec { org?: string; blocked?: boolean; record_content?: boolean; require_targets?: string[]; tools?: string[] }
+interface TeamSpec {
+  org?: string;
+  blocked?: boolean;
+  record_content?: boolean;
+  require_targets?: string[];
+  tools?: string[];
+}
 type Team = Resource<TeamSpec>;
 
 const TITLE = 'Teams and keys';
@@ -23,11 +29,16 @@ function TeamTable(): JSX.Element {
   const keys = useList<Key>('keys', { every: 15_000 }).data;
   const columns = useMemo((): Column<Team>[] => {
     const counts = new Map<string | undefined, number>();
-    for (const key of keys ?? []) if (stateOf(key) === 'valid') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
+    for (const key of keys ?? []) {
+      if (stateOf(key) === 'valid') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
+    }
     const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
     return [
       nameColumn('Team'),
-      { id: 'state', title: 'State', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'), cell: (t) => <State spec={t.spec} /> },
+      {
+        id: 'state', title: 'State', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'),
+        cell: (t) => <State spec={t.spec} />,
+      },
       { id: 'org', title: 'Organization', value: (t) => t.spec.org },
       { id: 'records', title: 'Records', value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Valid keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
@@ -36,19 +47,25 @@ function TeamTable(): JSX.Element {
   return <ResourceTable kind="team" icon={icon} columns={columns} href={(t) => link(['teams', t.name])} />;
 }
 
-const USERS: Column<Resource<{ team?: string }>>[] = [nameColumn('User'), { id: 'team', title: 'Team', value: (u) => u.spec.team }];
+const USERS: Column<Resource<{ team?: string }>>[] =
+  [nameColumn('User'), { id: 'team', title: 'Team', value: (u) => u.spec.team }];
 const ORGS = [nameColumn('Organization')];
 
 export function Teams({ tab }: { tab?: string }): JSX.Element {
   const newTeam = <EditorButton kind="team" onSaved={(name) => navigate(link(['teams', name]))} />;
+  const own = seesAll() ? {} : { team: identity()?.team };
   const orgs = {
-    value: 'orgs', label: 'Organizations', actions: <EditorButton kind="org" />, content: <ResourceTable kind="org" columns={ORGS} />,
+    value: 'orgs', label: 'Organizations', actions: <EditorButton kind="org" />,
+    content: <ResourceTable kind="org" columns={ORGS} />,
   };
   return (
     <TabbedPage title={TITLE} path="teams" initial={tab} tabs={[
       { value: 'teams', label: 'Teams', actions: newTeam, content: <TeamTable /> },
       { value: 'keys', label: 'Keys', actions: <NewKeyButton />, content: <KeyTable /> },
-      { value: 'users', label: 'Users', actions: <EditorButton kind="user" />, content: <ResourceTable kind="user" columns={USERS} /> },
+      {
+        value: 'users', label: 'Users', actions: <EditorButton kind="user" initial={own} />,
+        content: <ResourceTable kind="user" columns={USERS} />,
+      },
       ...seesAll() ? [orgs] : [],
     ]} />
   );
@@ -78,7 +95,8 @@ function openEnforcement(): void {
 }
 
 function Quotas({ team }: { team: string }): JSX.Element {
-  const status = useApi<{ quotas: { enforced: boolean; items: Quota[] } }>(apiPath(['teams', team], { quotas: 'true' }));
+  const status =
+    useApi<{ quotas: { enforced: boolean; items: Quota[] } }>(apiPath(['teams', team], { quotas: 'true' }));
   return (
     <Card flush title="Quotas" description="What the team may store and send. They are among its advanced settings.">
       <Loaded of={status}>{({ quotas: { enforced, items } }) => (
@@ -99,7 +117,7 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
   const verb = blocked ? 'Unblock' : 'Block';
   openDialog({
     title: `${verb} ${name}`,
-    text: blocked ? 'The team’s keys will work again.' : 'All requests with the team’s keys are rejected until you unblock it.',
+    text: blocked ? 'The team’s keys will work again.' : 'The team’s keys are rejected until you unblock it.',
     button: `${verb} team`,
     danger: !blocked,
     confirmWith: blocked ? undefined : name,

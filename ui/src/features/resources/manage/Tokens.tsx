@@ -48,7 +48,8 @@ function openLogout(): void {
     title: 'Log out a user',
     text: 'Ends a user’s single sign-on sessions. They can log in again after a minute, unless you remove them from '
       + 'their groups at the identity provider.',
-    fields: [{ name: 'person', label: 'User', required: true, hint: 'As shown in the audit log, usually an email address.' }],
+    fields: [{ name: 'person', label: 'User', required: true,
+      hint: 'As shown in the audit log, usually an email address.' }],
     button: 'End sessions',
     danger: true,
     done: 'The sessions have ended',
@@ -90,7 +91,8 @@ export function TokenTable(): JSX.Element {
   );
   return (
     <Loaded of={useList<Token>('tokens')}>{(rows) => (
-      <Table main label="Admin tokens" columns={COLUMNS} rows={rows} rowKey={(t) => t.name} defaultSort="name" empty={empty} />
+      <Table main label="Admin tokens" columns={COLUMNS} rows={rows} rowKey={(t) => t.name} defaultSort="name"
+        empty={empty} />
     )}</Loaded>
   );
 }
