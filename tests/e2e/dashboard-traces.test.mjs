@@ -242,7 +242,7 @@ test('recorded content runs no script and loads nothing from elsewhere', { skip 
     body: JSON.stringify({ traceId: CONTENT, contentType: 'image/png', contentLength: file.length, sha256Hash: createHash('sha256').update(file).digest('base64'), field: 'input' }) });
   const { mediaId, uploadUrl } = await announced.json();
   assert.ok((await fetch(uploadUrl, { method: 'PUT', body: file })).ok);
-  const svg = `data:image/svg+xml;base64,${btoa('<svg xmlns="http://www.w3.org/2000/svg"/>')}`;
+  const svg = `data:image/svg+xml;base64,${Buffer.from('<svg xmlns="http://www.w3.org/2000/svg"/>').toString('base64')}`;
   const text = `<img src="${provider}/html.png"> <script>document.title = 1</script> ![remote](${provider}/markdown.png) ![drawing](${svg})
     [script](javascript:void(0)) [local](#/tokens) [page](data:text/html,x) [fine](${provider}/page)`;
   const images = [`${provider}/part.png`, svg, `data:image/png;base64,${PNG}`, `@@@langfuseMedia:type=image/png|id=${mediaId}|source=bytes@@@`];
