@@ -30,12 +30,10 @@ function TraceActions({ trace, onErased }: { trace: Trace; onErased(): void }): 
   const { id, team } = trace;
   const save = (): Promise<void> => downloadFile(apiPath(['traces', id], { team }), 'trace.json');
   return (
-    <>
-      <Menu label="Trace actions" items={[
-        { label: 'Download as JSON', icon: download, run: save },
-        mayManage(team) && { label: 'Erase trace', icon: trash, danger: true, run: () => eraseTrace(trace, onErased) },
-      ]} />
-    </>
+    <Menu label="Trace actions" items={[
+      { label: 'Download as JSON', icon: download, run: save },
+      mayManage(team) && { label: 'Erase trace', icon: trash, danger: true, run: () => eraseTrace(trace, onErased) },
+    ]} />
   );
 }
 
