@@ -1,6 +1,7 @@
 // Tests the dashboard's login across tabs, self-service and runs, in a browser on three nodes.
 import assert from 'node:assert';
 import test, { after, before } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
 import { BROWSER, Page } from './lib/page.mjs';
 
@@ -146,4 +147,45 @@ test('a displayed secret is cleared when the login ends', { skip }, async () => 
   await p.logIn(cluster.token);
   assert.equal(await p.tab.getByLabel('Key secret').count(), 0);
   p.wrong.length = 0;
+});
+
+test("a run's tree shows what each branch spent, while it runs and after it has ended", { skip }, async () => {
+  await cluster.apply({ kind: 'team', name: 'agents', spec: {} },
+    { kind: 'model', name: 'sim/echo', spec: { input_usd_per_mtok: 10000, output_usd_per_mtok: 0, max_input_tokens: 1000, max_output_tokens: 100 } });
+  const root = await cluster.key({ name: 'ci', team: 'agents', can: ['delegate'] });
+  const child = async (secret, name, amount) => {
+    const made = await gateway(secret, 'quorate/keys', { name, amount });
+    assert.equal(made.code, 201, JSON.stringify(made));
+    return made.key;
+  };
+  const run = await child(root.secret, 'nightly', '100usd'), coder = await child(run, 'coder', '50usd'), tester = await child(coder, 'tester', '20usd');
+  await child(run, 'idle', '1usd');
+  let cents;
+  for (const secret of [run, coder, tester, tester]) cents = (await chat(secret)).usage.prompt_tokens;
+  const dollars = (requests) => `$${(requests * cents / 100).toFixed(2)}`;
+  const shows = (expected) => cluster.until(`the tree shows ${JSON.stringify(expected)}`, async () => isDeepStrictEqual(expected,
+    await p.tab.locator('tbody tr').evaluateAll((rows) => rows.map((row) => [...row.cells].slice(0, 4).map((cell) => cell.textContent)))));
+  const tree = (top, below) => [['nightly', top, dollars(4), dollars(1)], ['coder', below, dollars(3), dollars(1)], ['tester', below, dollars(2), dollars(2)]];
+
+  await p.go('runs');
+  await p.row('nightly').getByText(dollars(4)).waitFor();
+  assert.equal(await p.tab.getByRole('rowheader').count(), 1);
+  await p.isUsable('runs');
+  await p.shot('runs');
+  await p.row('nightly').getByRole('link').click();
+  await shows([...tree('Active', 'Active'), ['idle', 'Active', '$0.00', '$0.00']]);
+  await p.isUsable('a run');
+  await p.shot('run');
+  for (const name of ['coder', 'nightly']) {
+    await p.press(`Revoke ${name}`);
+    await p.tab.getByLabel(`Type ${name} to confirm`).fill(name);
+    await p.press('Revoke');
+    await p.row(name).getByText('Ended').waitFor();
+    await p.row('tester').getByText('Ended').waitFor();
+  }
+  await shows(tree('Ended', 'Ended'));
+  await p.row('coder').getByRole('link').click();
+  await p.tab.getByRole('heading', { name: 'Requests', level: 1 }).waitFor();
+  await p.sees('3 rows');
+  assert.equal((await chat(tester)).code, 401);
 });

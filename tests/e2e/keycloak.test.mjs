@@ -68,7 +68,7 @@ test('Keycloak', { skip: keycloakMissing, timeout: 840000 }, async (t) => {
     await p.sees('alice@corp.example');
     const sent = async (differs = () => true) => (await p.tab.waitForRequest((r) => r.headers().authorization && differs(r.headers().authorization))).headers().authorization;
     const [before] = await Promise.all([sent(), p.tab.reload()]);
-    const [replaced] = await Promise.all([sent((header) => header !== before), p.tab.clock.fastForward(240000).then(() => p.tab.reload())]);
+    const [replaced] = await Promise.all([sent((header) => header !== before), p.tab.clock.fastForward(240000)]);
     assert.equal((await admin(n2, 'whoami', replaced.slice('Bearer '.length))).role, 'admin');
     p.wrong.length = 0; // Ignore warnings from Keycloak's pages.
   });

@@ -1,3 +1,8 @@
-import { Screen } from '../../app/screen';
+import icon from 'icons/diagram-2.svg';
+import { Screen, TEAM_ROLES } from '../../app/screen';
+import { RunPage } from './RunPage';
+import { Runs } from './Runs';
 
-export const screens: Screen[] = [];
+export const screens: Screen[] = [
+  { path: 'runs', title: 'Runs', icon, group: 'Observe', roles: TEAM_ROLES, List: Runs, Detail: RunPage },
+];

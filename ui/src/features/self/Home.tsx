@@ -1,25 +1,31 @@
-import { Query, useGroups } from '../../api';
-import { Card, Caveats, Loaded, Money, seriesBy, Stat, Stats, TimeChart, TimePicker } from '../../design';
-import { compact, count, during, link, money, navigate, Period, usePeriod } from '../../lib';
+import { hasRole, useGroups } from '../../api';
+import { Card, Caveats, Loaded, Money, Stat, Stats, TimeChart, TimePicker } from '../../design';
+import { compact, count, during, link, money, navigate, NONE, Period, time, usePeriod } from '../../lib';
+import { chartPeriod, reportStart, spendNote, useReport, useSpendSeries } from '../usage';
 import { ownFilter, Self } from './model';
 import { OwnBudgetRequests, OwnBudgets } from './OwnBudgets';
 import { SelfPage } from './SelfPage';
 
-const TOTALS = ['count', 'sum(cost)', 'sum(tokens)', 'sum(error)'];
+const ownUsage = ({ user }: Self): string[] => (hasRole('self') ? [] : [`user=${user}`]);
 
-const ownRequests = (self: Self, period: Period): Query =>
-  ({ from: 'requests', ...during(period), filter: [ownFilter(self)] });
-
+// Spend comes from usage reports, which outlast request records but have only whole hours.
 function Totals({ self, period }: { self: Self; period: Period }): JSX.Element {
-  const totals = useGroups({ ...ownRequests(self, period), measures: TOTALS });
-  const figure = (measure: string, show: (value: string) => JSX.Element | string): JSX.Element | string | undefined =>
-    (totals.data ? show(String(totals.data.groups[0]?.[measure] ?? 0)) : totals.error && show(''));
+  const usage = useReport(period, { by: ['team'], only: ownUsage(self), limit: 1 });
+  const records = useGroups({
+    from: 'requests', ...during(period), filter: [ownFilter(self)], measures: ['count', 'sum(tokens)', 'sum(error)'],
+  });
+  const figure = (measure: string, show: (value: number) => string): string | undefined =>
+    (records.data ? show(Number(records.data.groups[0]?.[measure] ?? 0)) : records.error && NONE);
+  const total = usage.data?.total;
+  const start = reportStart(period);
   return (
     <>
-      <Caveats of={totals} />
+      <Caveats of={usage.error ? usage : records} />
       <Stats>
-        <Stat label="Spend" value={figure('sum(cost)', (value) => <Money value={value} />)} />
-        <Stat label="Requests" value={figure('count', count)} href={link(['my-requests'], period.params)} />
+        <Stat label="Spend" value={total ? <Money value={total.cost_usd} /> : usage.error && NONE}
+          note={(total && spendNote(total)) ?? (start < period.from && `Since ${time(start)}`)} />
+        <Stat label="Requests" value={figure('count', count)} note="With a stored record"
+          href={link(['my-requests'], period.params)} />
         <Stat label="Tokens" value={figure('sum(tokens)', compact)} />
         <Stat label="Errors" value={figure('sum(error)', count)}
           href={link(['my-requests'], { ...period.params, filter: 'error=true' })} />
@@ -29,14 +35,10 @@ function Totals({ self, period }: { self: Self; period: Period }): JSX.Element {
 }
 
 function Spend({ self, period }: { self: Self; period: Period }): JSX.Element {
-  const spend = useGroups({
-    ...ownRequests(self, period), bucket: period.bucket, group: ['model'], measures: ['sum(cost)'],
-  });
   return (
     <Card title="Spend by model">
-      <Loaded of={spend}>{({ groups }) => (
-        <TimeChart label="Spend" period={period} series={seriesBy(groups, 'model', 'sum(cost)')} format={money}
-          empty="You have spent nothing in this period"
+      <Loaded of={useSpendSeries(period, 'model', ownUsage(self))}>{(series) => (
+        <TimeChart label="Spend" period={period} series={series} format={money} empty="No spend in this period"
           onSelect={(range) => navigate(link(['my-requests'], { ...period.params, ...range }))} />
       )}</Loaded>
     </Card>
@@ -52,7 +54,7 @@ export function Home(): JSX.Element {
           <Totals self={self} period={period} />
           <OwnBudgets self={self} />
           <OwnBudgetRequests self={self} />
-          <Spend self={self} period={period} />
+          <Spend self={self} period={chartPeriod(period)} />
         </>
       )}
     </SelfPage>

@@ -36,14 +36,14 @@ export function RequestItem(props: { request: BudgetRequest; isOwn?: boolean; ch
       <div className="grow">
         <p>
           {isOwn ? 'You asked' : <><strong><bdi>{requester}</bdi></strong> asks</>}
-          {' for '}<strong>{exactAmount(request.amount, unit)}</strong>{' more of '}
+          {' to add '}<strong>{exactAmount(request.amount, unit)}</strong>{' to '}
           {isOwn || limit === undefined ? budget : <a href={link(['budgets', budget])}>{budget}</a>}
         </p>
         <p className="self-reason" dir="auto">{request.reason}</p>
         <p className="muted small">
           <Time at={request.created_at} style="relative" />
           {!isOwn && request.team && ` · team ${request.team}`}
-          {limit !== undefined && ` · ${amount(spent, unit)} of ${amount(limit, unit)} used`}
+          {limit !== undefined && ` · ${amount(spent, unit)} used of ${amount(limit, unit)}`}
         </p>
         <Outcome request={request} />
       </div>

@@ -1,0 +1,102 @@
+import below from 'icons/arrow-return-right.svg';
+import runIcon from 'icons/diagram-2.svg';
+import { apiPath, Groups, term, useGroups, useList } from '../../api';
+import {
+  Button, Caveats, Column, Empty, Icon, Loaded, Money, Notice, Page, Stat, Stats, Table, Time,
+} from '../../design';
+import { count, duration, iso, link, money, plural } from '../../lib';
+import { Allowance, mayRevoke, revoke, Status, statusOf } from './parts';
+import { Branch, buildTree, ChildKey, MEASURES, spendOf, toDollars } from './tree';
+
+const MOST_BRANCHES = 20_000;
+const POLLING = { every: 2000 };
+const MINUTE = 60_000;
+
+function Name({ branch: { name, depth } }: { branch: Branch }): JSX.Element {
+  return (
+    <span style={{ paddingLeft: `calc(${Math.max(0, depth - 1)} * var(--space-5))` }}>
+      {depth > 0 && <Icon icon={below} className="muted run-indent" />}{name}
+    </span>
+  );
+}
+
+const TREE: Column<Branch>[] = [
+  { id: 'name', title: 'Key', value: (b) => b.name, cell: (b) => <Name branch={b} /> },
+  { id: 'path', title: 'Path', hidden: true, value: (b) => b.path },
+  { id: 'status', title: 'Status', width: 100, value: (b) => statusOf(b.key), cell: (b) => <Status of={b.key} /> },
+  {
+    id: 'spend', title: 'Branch spend', numeric: true, width: 124,
+    value: spendOf, cell: (b) => <Money value={spendOf(b)} />,
+  },
+  {
+    id: 'own', title: 'Own spend', numeric: true,
+    value: (b) => toDollars(b.own), cell: (b) => <Money value={toDollars(b.own)} />,
+  },
+  {
+    id: 'amount', title: 'Budget', numeric: true, width: 170,
+    value: (b) => b.key?.amount, cell: (b) => b.key && <Allowance of={b.key} />,
+  },
+  {
+    id: 'requests', title: 'Requests', numeric: true, width: 96,
+    value: (b) => b.requests, cell: (b) => count(b.requests),
+  },
+  { id: 'errors', title: 'Errors', numeric: true, width: 80, value: (b) => b.errors, cell: (b) => count(b.errors) },
+  {
+    id: 'last', title: 'Last request', width: 140,
+    value: (b) => (b.last ? iso(b.last) : ''), cell: (b) => (b.last ? <Time at={b.last} style="relative" /> : ''),
+  },
+  {
+    id: 'actions', title: 'Actions', width: 90,
+    cell: ({ key, name }) => mayRevoke(key) && (
+      <Button small label={`Revoke ${name}`} onClick={() => revoke(key)}>Revoke</Button>
+    ),
+  },
+];
+// Sorting would tear the tree apart.
+const COLUMNS = TREE.map((column): Column<Branch> => ({ ...column, sort: false }));
+
+// A path has only IDs and names of letters, digits, `.`, `_` and `-`, and all IDs have the same length.
+const requestsOf = ({ path, first, requests }: Branch): string | undefined => (requests === 0 ? undefined
+  : link(['requests'], { filter: `child_path=${path}*`, since: iso(Math.floor(first) - MINUTE) }));
+
+function Summary({ top, size }: { top: Branch; size: number }): JSX.Element {
+  const { key, requests, errors, first, last } = top;
+  return (
+    <Stats>
+      <Stat label="Spend" value={<Money value={spendOf(top)} />}
+        note={key && `of ${money(key.amount)}, ${money(key.remaining)} left`} />
+      <Stat label="Keys" value={count(size)} />
+      <Stat label="Requests" value={count(requests)} note={plural(errors, 'error')} href={requestsOf(top)} />
+      <Stat label="Duration" value={duration(last > 0 ? (last - first) * 1000 : undefined)}
+        note={<>Started <Time at={first} /></>} />
+    </Stats>
+  );
+}
+
+export function RunPage({ name: id }: { name: string }): JSX.Element {
+  const live = useList<ChildKey>(apiPath(['child-keys'], { under: id, limit: 1000 }), POLLING);
+  const recorded = useGroups({
+    from: 'requests', filter: [term('child_root', id)], group: ['child_path'], measures: MEASURES, limit: MOST_BRANCHES,
+  }, POLLING);
+  const branches = buildTree(id, live.data ?? [], recorded.data?.groups ?? []);
+  const [top] = branches;
+  const owner = top?.key && `Created with the key ${top.key.root}${top.key.user ? ` for ${top.key.user}` : ''}.`;
+  return (
+    <Page title={top?.name ?? id} parent={{ title: 'Runs', href: link(['runs']) }} fill description={owner}
+      status={top && live.data && <Status of={top.key} />}>
+      <Caveats of={live} />
+      <Loaded<Groups> of={!live.data && !live.error ? {} : recorded}>{({ total = 0 }) => (top ? (
+        <>
+          {total > MOST_BRANCHES && (
+            <Notice tone="warn">The figures cover only {count(MOST_BRANCHES)} of {count(total)} keys.</Notice>
+          )}
+          <Summary top={top} size={branches.length} />
+          <Table label="Child keys" main fill columns={COLUMNS} rows={branches} rowKey={(b) => b.id}
+            href={requestsOf} />
+        </>
+      ) : (
+        <Empty icon={runIcon} title="This run was not found">It is not active, and has no stored requests.</Empty>
+      ))}</Loaded>
+    </Page>
+  );
+}
