@@ -59,6 +59,7 @@ async function errorAt(control) {
 
 async function logInAs(token) {
   await p.press('Log out');
+  await p.tab.getByRole('button', { name: 'Log in', exact: true }).waitFor();
   await p.logIn(token);
 }
 
@@ -460,6 +461,7 @@ async function teamAdmin() {
 }
 
 async function readOnly() {
+  await p.tab.getByText('eve', { exact: true }).waitFor();
   await p.tab.setViewportSize({ width: 390, height: 844 });
   await p.tab.emulateMedia({ colorScheme: 'dark' });
   for (const screen of ['teams', 'teams/lab', 'tokens', 'settings', 'cluster', 'routes', 'providers/openai']) {

@@ -43,7 +43,7 @@ export const wordsOf = (name: string): string => name.split('_').map((word) => W
 export const labelOf = (name: string): string => LABELS[name] ?? wordsOf(name).replace(/^./, (c) => c.toUpperCase());
 
 // The fields that most people set, in order, by the path of their object. Required fields are always shown.
-const MATCH = 'team key user model';
+const MATCH = 'team key user';
 const COMMON: Record<string, string> = {
   'provider': 'vendor dialect base_url api_key',
   'model': 'input_usd_per_mtok output_usd_per_mtok same_as max_input_tokens max_output_tokens',

@@ -128,9 +128,10 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
 function About({ team: { name, spec } }: { team: Team }): JSX.Element {
   const budgets = useList<Resource<{ match: { team?: string } }>>('budgets', { every: 15_000 }).data
     ?.filter((budget) => budget.spec.match.team === name);
+  const monthly = { match: { team: name }, unit: 'usd', window: { every: 'month' } };
   const links = budgets?.map((budget) => <a key={budget.name} href={link(['budgets', budget.name])}>{budget.name}</a>);
   return (
-    <Card title="Team" actions={<EditorButton small kind="budget" initial={{ match: { team: name } }} />}>
+    <Card title="Team" actions={<EditorButton small kind="budget" initial={monthly} />}>
       <Facts items={[
         ['Organization', spec.org],
         ['Records', recorded(spec)],
