@@ -11,6 +11,7 @@ q_library(client
             cmd/cmd_master_key.c cmd/cmd_snapshot.c cmd/cmd_token.c cmd/cmd_top.c cmd/cmd_upgrade.c cmd/cmd_usage.c
             cmd/cmd_connect.c connect/agents.c connect/files.c
             cmd/cmd_login.c login/login.c
+            cmd/cmd_run.c login/gateway.c run/bill.c run/environment.c run/process.c
             cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/facts.c doctor/redact.c
             import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
             main/cmd_help.c main/command.c main/complete.c main/help.c main/manual.c

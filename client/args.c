@@ -143,6 +143,11 @@ int args_init(struct args *a, int argc, char **argv, struct errmsg *err)
     *a = (struct args){0};
     for (int i = 1; i < argc; i++) {
         int rc;
+        if (a->n_words == 1 && strcmp(a->words[0], "run") == 0 &&
+            (only_words || args_is_word(argv[i]))) {
+            a->program = argv + i; /* Its options are not ours. */
+            break;
+        }
         if (!only_words && strcmp(argv[i], "--") == 0) {
             only_words = true;
             continue;

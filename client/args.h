@@ -12,61 +12,63 @@
 #define ARGS_ENDPOINTS_MAX 16
 
 /* id, name on the command line, takes a value */
-#define ARGS_OPTIONS(X)                 \
-    X(ENDPOINT, "--endpoint", true)     \
-    X(TOKEN_FILE, "--token-file", true) \
-    X(CACERT, "--cacert", true)         \
-    X(PROXY, "--proxy", true)           \
-    X(OUTPUT, "-o", true)               \
-    X(HELP, "--help", false)            \
-    X(FILE, "-f", true)                 \
-    X(EXIT_CODE, "--exit-code", false)  \
-    X(ORG, "--org", true)               \
-    X(BUDGET, "--budget", true)         \
-    X(TEAM, "--team", true)             \
-    X(NAME, "--name", true)             \
-    X(USER, "--user", true)             \
-    X(TOOLS, "--tools", true)           \
-    X(MODELS, "--models", true)         \
-    X(EXPIRES, "--expires", true)       \
-    X(OVERLAP, "--overlap", true)       \
-    X(NODE, "--node", true)             \
-    X(I_KNOW, "--i-know", false)        \
-    X(FORCE, "--force", false)          \
-    X(WATCH, "--watch", false)          \
-    X(REASON, "--reason", true)         \
-    X(KEY, "--key", true)               \
-    X(CLEAR, "--clear", false)          \
-    X(FOLLOW, "--follow", false)        \
-    X(ACTUAL, "--actual", true)         \
-    X(BY, "--by", true)                 \
-    X(FILTER, "--filter", true)         \
-    X(SINCE, "--since", true)           \
-    X(UNTIL, "--until", true)           \
-    X(RPM, "--rpm", true)               \
-    X(TPM, "--tpm", true)               \
-    X(SORT, "--sort", true)             \
-    X(LIMIT, "--limit", true)           \
-    X(MEASURE, "--measure", true)       \
-    X(TZ, "--tz", true)                 \
-    X(ROLE, "--role", true)             \
-    X(HASH, "--hash", true)             \
-    X(SECRETS, "--with-secrets", true)  \
-    X(MODEL, "--model", true)           \
-    X(TAG, "--tag", true)               \
-    X(PROMPT, "--prompt", true)         \
-    X(VENDOR, "--vendor", true)         \
-    X(URL, "--url", true)               \
-    X(DIALECT, "--dialect", true)       \
-    X(KEY_ENV, "--key-env", true)       \
-    X(KEY_FILE, "--key-file", true)     \
-    X(IDENTITY, "--identity", true)     \
-    X(CONFIG, "--config", true)         \
-    X(EVALUATOR, "--evaluator", true)   \
-    X(CAN, "--can", true)               \
-    X(TELEMETRY, "--telemetry", false)  \
-    X(CLAMP, "--clamp", false)          \
-    X(WRITE, "--write", false)          \
+#define ARGS_OPTIONS(X)                  \
+    X(ENDPOINT, "--endpoint", true)      \
+    X(TOKEN_FILE, "--token-file", true)  \
+    X(CACERT, "--cacert", true)          \
+    X(PROXY, "--proxy", true)            \
+    X(OUTPUT, "-o", true)                \
+    X(HELP, "--help", false)             \
+    X(FILE, "-f", true)                  \
+    X(EXIT_CODE, "--exit-code", false)   \
+    X(ORG, "--org", true)                \
+    X(BUDGET, "--budget", true)          \
+    X(TEAM, "--team", true)              \
+    X(NAME, "--name", true)              \
+    X(USER, "--user", true)              \
+    X(TOOLS, "--tools", true)            \
+    X(MODELS, "--models", true)          \
+    X(EXPIRES, "--expires", true)        \
+    X(OVERLAP, "--overlap", true)        \
+    X(NODE, "--node", true)              \
+    X(I_KNOW, "--i-know", false)         \
+    X(FORCE, "--force", false)           \
+    X(WATCH, "--watch", false)           \
+    X(REASON, "--reason", true)          \
+    X(KEY, "--key", true)                \
+    X(CLEAR, "--clear", false)           \
+    X(FOLLOW, "--follow", false)         \
+    X(ACTUAL, "--actual", true)          \
+    X(BY, "--by", true)                  \
+    X(FILTER, "--filter", true)          \
+    X(SINCE, "--since", true)            \
+    X(UNTIL, "--until", true)            \
+    X(RPM, "--rpm", true)                \
+    X(TPM, "--tpm", true)                \
+    X(SORT, "--sort", true)              \
+    X(LIMIT, "--limit", true)            \
+    X(MEASURE, "--measure", true)        \
+    X(TZ, "--tz", true)                  \
+    X(ROLE, "--role", true)              \
+    X(HASH, "--hash", true)              \
+    X(SECRETS, "--with-secrets", true)   \
+    X(MODEL, "--model", true)            \
+    X(TAG, "--tag", true)                \
+    X(PROMPT, "--prompt", true)          \
+    X(VENDOR, "--vendor", true)          \
+    X(URL, "--url", true)                \
+    X(DIALECT, "--dialect", true)        \
+    X(KEY_ENV, "--key-env", true)        \
+    X(KEY_FILE, "--key-file", true)      \
+    X(IDENTITY, "--identity", true)      \
+    X(CONFIG, "--config", true)          \
+    X(EVALUATOR, "--evaluator", true)    \
+    X(CAN, "--can", true)                \
+    X(TELEMETRY, "--telemetry", false)   \
+    X(CLAMP, "--clamp", false)           \
+    X(ALL, "--all", false)               \
+    X(USER_OAUTH, "--user-oauth", false) \
+    X(WRITE, "--write", false)           \
     X(DB, "--db", true)
 
 enum args_option {
@@ -87,6 +89,7 @@ enum output {
 struct args {
     const char *words[ARGS_WORDS_MAX]; /* "key", "create" */
     unsigned n_words;
+    char **program;                /* What follows "run" and its options: an argv, or NULL. */
     const char *value[OPT_COUNT_]; /* NULL: not given; "" for an option without value. */
     const char *endpoints[ARGS_ENDPOINTS_MAX];
     unsigned n_endpoints;

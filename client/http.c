@@ -237,7 +237,7 @@ static CURLcode http_perform(struct http *h, const struct http_call *c)
 {
     struct http_progress *p = &h->progress;
     uint64_t now_us = clock_mono_us(clock_system());
-    bool quiet = c->on_bytes != NULL || !isatty(STDERR_FILENO);
+    bool quiet = c->on_bytes != NULL || h->timeout_ms > 0 || !isatty(STDERR_FILENO);
     CURLcode code;
 
     if (now_us - p->ended_us >= HTTP_REST_US) {
@@ -247,6 +247,7 @@ static CURLcode http_perform(struct http *h, const struct http_call *c)
     (void)curl_easy_setopt(h->curl, CURLOPT_XFERINFOFUNCTION, http_on_progress);
     (void)curl_easy_setopt(h->curl, CURLOPT_XFERINFODATA, p);
     (void)curl_easy_setopt(h->curl, CURLOPT_NOPROGRESS, (long)quiet);
+    (void)curl_easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, (long)h->timeout_ms);
     code = curl_easy_perform(h->curl);
     if (p->drawn_us != 0) {
         (void)fputs("\r\033[K", stderr);

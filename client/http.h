@@ -28,7 +28,8 @@ struct http {
     unsigned n_endpoints;
     unsigned at;  /* The endpoint to ask first. */
     bool patient; /* The caller asks again and again: that one does not answer is not said. */
-    struct http_progress {                     /* Of calls that follow each other without a rest. */
+    uint64_t timeout_ms;   /* For a whole call, which then shows no progress; 0 for none. */
+    struct http_progress { /* Of calls that follow each other without a rest. */
         uint64_t began_us, ended_us, drawn_us; /* drawn_us 0: no line is on the terminal. */
         uint64_t calls, bytes, bytes_now;
     } progress;

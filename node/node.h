@@ -17,6 +17,7 @@
 #include "node/gov/confirm.h"
 #include "node/gov/renew.h"
 #include "node/llm/credentials/refresher.h"
+#include "node/mcp/login/host.h"
 #include "node/pipeline/request/req.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/query/cluster_query.h"
@@ -35,7 +36,8 @@ struct worker {
     struct upstream *upstream;
     struct req_worker req;
     struct poster poster; /* Worker 0: of webhooks. */
-    struct oidc *oidc;    /* Worker 0: people who log in; NULL: none do. */
+    struct mcp_host mcp_host;
+    struct oidc *oidc; /* Worker 0: people who log in; NULL: none do. */
     struct serve *gateway;
     struct serve *admin;   /* Worker 0. */
     struct serve *metrics; /* Worker 0, with listen.metrics. */

@@ -162,6 +162,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .gateway = w->gateway,
                           .poster = &w->poster,
                           .worker = w->mailbox,
+                          .mcp_host = &w->mcp_host,
                           .token_file = n->cfg.admin_token_file,
                           .node_name = n->cfg.name,
                           .version = QUORATE_VERSION,
@@ -222,6 +223,17 @@ static void worker_on_joined(struct gov_worker *gov, void *arg)
     req_worker_joined(&w->req);
 }
 
+static void worker_init_mcp(struct worker *w)
+{
+    w->mcp_host = (struct mcp_host){.loop = w->loop,
+                                    .raft_mailbox = w->node->mailbox,
+                                    .consensus = w->node->consensus,
+                                    .hold = worker_hold,
+                                    .arg = w};
+    poster_init(&w->mcp_host.poster, w->upstream, w->mailbox);
+    w->req.mcp_host = &w->mcp_host;
+}
+
 int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *err)
 {
     struct serve_cfg serve = {.addr = n->cfg.listen_gateway,
@@ -264,6 +276,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.flights.region = slice_str(n->cfg.region);
     w->req.finder = &n->finder;
     poster_init(&w->poster, w->upstream, n->mailbox);
+    worker_init_mcp(w);
     rv = oidc_config_load(&n->cfg, w->loop, w->upstream, &w->oidc, err);
     if (rv != 0) {
         return rv;

@@ -41,6 +41,10 @@ int cmd_mcp_add(struct cli *cli);
 int cmd_mcp_test(struct cli *cli);
 int cmd_mcp_tools(struct cli *cli);
 int cmd_mcp_approve(struct cli *cli);
+int cmd_mcp_login(struct cli *cli);
+int cmd_mcp_logins(struct cli *cli);
+int cmd_mcp_logout(struct cli *cli);
+int cmd_run(struct cli *cli);
 /* Writes a comma-separated list as the member @key. */
 void cmd_write_list(struct jsonw *w, const char *key, const char *models);
 /* These write a credential: the value for an environment variable, or the member api_key. */

@@ -5,16 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include "base/file/textfile.h"
 #include "base/spec/field.h"
 #include "client/cmd/cmd.h"
 #include "client/connect/files.h"
+#include "client/login/gateway.h"
+#include "client/login/login.h"
 
-#define CONNECT_LOCAL_ENV "run/env" /* Written by script/server. */
-#define CONNECT_NO_KEY    "YOUR_KEY"
+#define CONNECT_NO_KEY "YOUR_KEY"
 
 struct connect {
     struct cli *cli;
@@ -27,38 +25,6 @@ struct connect {
 };
 
 /* --- the gateway and the key --- */
-
-/* Loads the settings of a cluster that script/server has started in this directory. A file that
- * came with somebody's repository is not private, and must not redirect an agent. */
-static void connect_load_local_env(struct connect *c)
-{
-    char space[4096];
-    struct slice text, line, name;
-    struct stat st;
-
-    if (stat(CONNECT_LOCAL_ENV, &st) != 0 || st.st_uid != geteuid() || (st.st_mode & 077) != 0 ||
-        textfile_read(CONNECT_LOCAL_ENV, space, sizeof space, &text) != 0 ||
-        !slice_starts(text, SLICE("export QUORATE_GATEWAYS=\"http://127.0.0.1:")) ||
-        slice_find(slice_of(text.p, slice_find(text, '\n')), '@') < slice_find(text, '\n')) {
-        return;
-    }
-    text = slice_str(arena_join(&c->arena, text, SLICE("\n")));
-    while (scan_token(&text, '\n', text.n, &line) == 0) {
-        if (slice_eq(scan_word(&line), SLICE("export")) &&
-            scan_token(&line, '=', line.n, &name) == 0 && slice_starts(name, SLICE("QUORATE_")) &&
-            line.n > 2) {
-            (void)setenv(arena_strdup(&c->arena, name),
-                         arena_strdup(&c->arena, slice_of(line.p + 1, line.n - 2)), 0);
-        }
-    }
-}
-
-static const char *connect_env(const char *name)
-{
-    const char *value = getenv(name);
-
-    return value != NULL && value[0] != 0 ? value : NULL;
-}
 
 /* Such a text can be written to JSON, TOML and .env files as it is. */
 static int connect_check_plain(const char *what, const char *text)
@@ -76,19 +42,14 @@ static int connect_check_plain(const char *what, const char *text)
 
 static int connect_find_url(struct connect *c)
 {
-    const char *given = cli_opt(c->cli, OPT_URL);
+    const char *given = gateway_urls(c->cli, &c->arena);
     struct slice url;
 
-    if (given == NULL && connect_env("QUORATE_GATEWAYS") == NULL) {
-        connect_load_local_env(c);
-    }
-    if (given == NULL && connect_env("QUORATE_GATEWAYS") == NULL) {
+    if (given == NULL) {
         return cli_fail(CLI_USAGE, "no gateway: pass --url URL or set QUORATE_GATEWAYS");
     }
-    url = slice_str(given != NULL ? given : connect_env("QUORATE_GATEWAYS"));
-    url.n = given != NULL ? url.n : slice_find(url, ' ');
-    url.n -= slice_ends(url, SLICE("/"));
-    url.n -= slice_ends(url, SLICE("/v1")) ? 3 : 0;
+    url = cli_opt(c->cli, OPT_URL) != NULL && strchr(given, ' ') != NULL ? slice_str(given)
+                                                                         : login_base_url(given);
     if (field_url_fault(url) != NULL) {
         return cli_fail(CLI_USAGE, "the gateway's URL: expected %s", field_url_fault(url));
     }
@@ -98,16 +59,8 @@ static int connect_find_url(struct connect *c)
 
 static int connect_read_key(struct connect *c)
 {
-    const char *file = cli_opt(c->cli, OPT_KEY_FILE);
-    struct buf text;
-    int rc = CLI_OK;
+    const int rc = gateway_key(c->cli, &c->arena, &c->target.key);
 
-    c->target.key = connect_env("QUORATE_KEY");
-    if (file != NULL) {
-        rc = cli_read_file(file, HTTP_TOKEN_BYTES_MAX, &text);
-        c->target.key = text.n > 0 ? arena_strdup(&c->arena, slice_trim(buf_slice(&text))) : "";
-        buf_deinit(&text);
-    }
     if (c->target.key == NULL && cli_opt(c->cli, OPT_WRITE) != NULL) {
         return cli_fail(CLI_USAGE,
                         "no key: set QUORATE_KEY, or pass --key-file FILE or --team NAME");
@@ -169,8 +122,7 @@ static void connect_advise(struct connect *c, yyjson_val *budgets)
 
     yyjson_arr_foreach(budgets, i, n, b)
     {
-        if (strcmp(cli_text(b, "mode", ""), "hard") != 0 ||
-            strcmp(cli_text(b, "unit", ""), "requests") == 0) {
+        if (!gateway_budget_bounds_calls(b)) {
             continue;
         }
         needs_prices |= strcmp(cli_text(b, "unit", ""), "usd") == 0;
@@ -263,13 +215,13 @@ static int connect_find_agent(struct connect *c)
         return cli_fail(
             CLI_USAGE, "unknown agent '%s': expected claude-code, codex, gemini or opencode", name);
     }
-    root = connect_env(c->agent->variable);
-    if (root == NULL && connect_env("HOME") == NULL && cli_opt(c->cli, OPT_WRITE) != NULL) {
+    root = gateway_env(c->agent->variable);
+    if (root == NULL && gateway_env("HOME") == NULL && cli_opt(c->cli, OPT_WRITE) != NULL) {
         return cli_fail(CLI_USAGE, "HOME is not set, so the agent's settings cannot be found");
     }
     c->directory = root != NULL ? arena_printf(&c->arena, "%s%s", root, c->agent->below_variable)
                                 : arena_printf(&c->arena, "%s%s",
-                                               connect_env("HOME") ? connect_env("HOME") : "~",
+                                               gateway_env("HOME") ? gateway_env("HOME") : "~",
                                                c->agent->below_home);
     return CLI_OK;
 }
@@ -289,7 +241,7 @@ static void connect_warn_of_overrides(struct connect *c)
 {
     for (struct slice rest = slice_str(c->agent->overrides); rest.n > 0;) {
         const char *name = arena_strdup(&c->arena, scan_word(&rest));
-        if (connect_env(name) != NULL) {
+        if (gateway_env(name) != NULL) {
             (void)cli_fail(CLI_OK, "warning: unset %s, which overrides these settings", name);
         }
     }

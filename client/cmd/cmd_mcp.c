@@ -1,13 +1,31 @@
-/* The commands mcp add, test, tools and approve. */
+/* The commands mcp add, test, tools, approve, login, logins and logout. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/mem.h"
 #include "client/cmd/cmd.h"
+#include "client/login/gateway.h"
 
 #define MCP_BODY_BYTES_MAX (4u << 20)
 #define DIGEST_SHOWN_CHARS 12
+
+/* Appends the parameters that @server, --user and --team give, and ends the text. */
+static void mcp_add_filter(const struct cli *cli, const char *server, struct buf *path)
+{
+    const char *const pairs[][2] = {
+        {"server", server}, {"user", cli_opt(cli, OPT_USER)}, {"team", cli_opt(cli, OPT_TEAM)}};
+    char separator = '?';
+
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (pairs[i][1] != NULL) {
+            buf_printf(path, "%c%s=", separator, pairs[i][0]);
+            http_add_query(path, pairs[i][1]);
+            separator = '&';
+        }
+    }
+    buf_add_u8(path, 0);
+}
 
 static int mcp_call(struct cli *cli, const char *method, const char *action, const struct buf *body,
                     yyjson_doc **ret)
@@ -19,6 +37,9 @@ static int mcp_call(struct cli *cli, const char *method, const char *action, con
     buf_add_str(&path, "/admin/v1/mcp_servers");
     http_add_segment(&path, cli->args.words[0]);
     buf_printf(&path, "/%s", action);
+    if (strcmp(action, "tools") == 0) {
+        mcp_add_filter(cli, NULL, &path);
+    }
     buf_add_u8(&path, 0);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, method, path.p, body, ret);
@@ -48,6 +69,10 @@ static int mcp_write_server(struct cli *cli, struct buf *body)
     } else if (cli_opt(cli, OPT_KEY_ENV)) {
         jsonw_key(&w, "api_key");
         cmd_write_key_variable(&w, cli_opt(cli, OPT_KEY_ENV));
+    }
+    if (cli_opt(cli, OPT_USER_OAUTH)) {
+        jsonw_key(&w, "user_oauth");
+        jsonw_raw(&w, SLICE("{}"));
     }
     if (cli_opt(cli, OPT_TOOLS)) {
         cmd_write_list(&w, "tools", cli_opt(cli, OPT_TOOLS));
@@ -212,5 +237,144 @@ int cmd_mcp_approve(struct cli *cli)
     yyjson_doc_free(list);
     yyjson_doc_free(doc);
     buf_deinit(&body);
+    return rc;
+}
+
+/* --- users' logins --- */
+
+static const char *mcp_server_name(const struct cli *cli)
+{
+    return cli->args.n_words > 0 ? cli->args.words[0] : NULL;
+}
+
+static bool mcp_is_for_others(const struct cli *cli)
+{
+    return cli_opt(cli, OPT_ALL) || cli_opt(cli, OPT_USER) || cli_opt(cli, OPT_TEAM);
+}
+
+static int mcp_call_as_admin(struct cli *cli, const char *method, yyjson_doc **ret)
+{
+    struct buf path;
+    int rc;
+
+    *ret = NULL;
+    if (cli_opt(cli, OPT_URL) || cli_opt(cli, OPT_KEY_FILE)) {
+        return cli_fail(CLI_USAGE, "--url and --key-file are only for your own logins");
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/mcp-logins");
+    mcp_add_filter(cli, mcp_server_name(cli), &path);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_connect(cli);
+    rc = rc ? rc : cli_call(cli, method, path.p, NULL, ret);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* @server is the last segment of the path, or NULL. */
+static int mcp_call_as_user(struct cli *cli, const char *method, const char *server,
+                            yyjson_doc **ret)
+{
+    struct gateway_call call = {.method = method};
+    struct gateway gateway;
+    struct arena arena;
+    struct buf path;
+    int rc;
+
+    arena_init(&arena, NULL);
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/v1/quorate/mcp-logins");
+    if (server != NULL) {
+        http_add_segment(&path, server);
+    }
+    call.path = arena_strdup(&arena, buf_slice(&path));
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : gateway_open(&gateway, cli, &arena);
+    if (rc == CLI_OK && (rc = gateway_call(&gateway, &call)) != CLI_OK) {
+        (void)cli_fail(rc, "%s", call.err.text);
+    }
+    *ret = call.doc;
+    buf_deinit(&path);
+    arena_deinit(&arena);
+    return rc;
+}
+
+int cmd_mcp_login(struct cli *cli)
+{
+    const char *name = mcp_server_name(cli);
+    yyjson_val *url = NULL;
+    yyjson_doc *doc = NULL;
+    int rc = mcp_call_as_user(cli, "GET", NULL, &doc);
+    yyjson_val *item;
+    struct buf line;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "data"), i, n, item)
+    {
+        url = strcmp(cli_text(item, "server", ""), name) == 0 ? yyjson_obj_get(item, "login_url")
+                                                              : url;
+    }
+    if (url != NULL) {
+        (void)fprintf(stderr, "Open this link in your browser within an hour:\n");
+        buf_init(&line, CLI_PATH_BYTES_MAX);
+        table_add_cell(&line, url);
+        (void)printf("%.*s\n", SLICE_FMT(buf_slice(&line)));
+        buf_deinit(&line);
+    } else if (rc == CLI_OK) {
+        rc = cli_fail(CLI_REFUSED, "%s is not among the servers that 'quoratectl mcp logins' lists",
+                      name);
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+int cmd_mcp_logins(struct cli *cli)
+{
+    static const struct table_column own[] = {{"server", "SERVER", false},
+                                              {"logged_in", "LOGGED IN", false},
+                                              {"created_at", "SINCE", false},
+                                              {"scope", "SCOPE", false}};
+    static const struct table_column all[] = {
+        {"server", "SERVER", false},    {"user", "USER", false},
+        {"via", "VIA", false},          {"team", "TEAM", false},
+        {"created_at", "SINCE", false}, {"refreshed_at", "REFRESHED", false}};
+    yyjson_doc *doc = NULL;
+    int rc;
+
+    if (mcp_is_for_others(cli)) {
+        rc = mcp_call_as_admin(cli, "GET", &doc);
+    } else if (mcp_server_name(cli) != NULL) {
+        rc = cli_fail(CLI_USAGE, "NAME needs --all, --user or --team");
+    } else {
+        rc = mcp_call_as_user(cli, "GET", NULL, &doc);
+    }
+    if (rc == CLI_OK && mcp_is_for_others(cli)) {
+        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), all, ARRAY_LEN(all));
+    } else if (rc == CLI_OK) {
+        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "data"), own, ARRAY_LEN(own));
+    }
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+int cmd_mcp_logout(struct cli *cli)
+{
+    const char *name = mcp_server_name(cli);
+    yyjson_doc *doc = NULL;
+    int rc;
+
+    if (name == NULL && !cli_opt(cli, OPT_USER) && !cli_opt(cli, OPT_TEAM)) {
+        return cli_fail(CLI_USAGE, "name a server, or pass --user or --team");
+    }
+    rc = mcp_is_for_others(cli) ? mcp_call_as_admin(cli, "DELETE", &doc)
+                                : mcp_call_as_user(cli, "DELETE", name, &doc);
+    if (rc == CLI_OK && mcp_is_for_others(cli)) {
+        (void)printf("logins deleted: %s\n", cli_text(yyjson_doc_get_root(doc), "deleted", "0"));
+    } else if (rc == CLI_OK) {
+        (void)printf("mcp_server %s: %s\n", name,
+                     yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "deleted"))
+                         ? "logged out"
+                         : "you were not logged in");
+    }
+    yyjson_doc_free(doc);
     return rc;
 }

@@ -21,7 +21,9 @@ void mcp_failure_set(struct mcp_failure *f, enum mcp_failure_kind kind, const ch
     if (f->kind != MCP_FAILURE_NONE) {
         return;
     }
-    metric_inc(METRIC_mcp_server_failures_total);
+    if (kind != MCP_FAILURE_LOGIN) {
+        metric_inc(METRIC_mcp_server_failures_total);
+    }
     f->kind = kind;
     va_start(ap, fmt);
     (void)vsnprintf(f->why, sizeof f->why, fmt, ap);
@@ -50,6 +52,8 @@ static void remote_stop(struct mcp_remote *m)
         fetch_cancel(m->fetch);
         m->fetch = NULL;
     }
+    mcp_access_cancel(m->access);
+    m->access = NULL;
     m->ended = true;
 }
 
@@ -157,10 +161,37 @@ static void remote_note_session(struct mcp_remote *m, const struct headers *h)
     }
 }
 
+static void remote_send(struct mcp_remote *m);
+
+/* A token can be revoked before it expires. The server has not acted on the request, so that is
+ * sent again with a refreshed token. */
+static void remote_on_user_rejected(struct mcp_remote *m)
+{
+    struct mcp_user *u = m->link.user;
+
+    if (m->status == 403) {
+        remote_fail(m, MCP_FAILURE_AUTH,
+                    "the user's account or its scopes do not allow this (403)");
+    } else if (m->rejected != 0) {
+        remote_fail(m, MCP_FAILURE_LOGIN, "it rejects the user's login");
+    } else {
+        fetch_cancel(m->fetch);
+        m->fetch = NULL;
+        m->status = 0;
+        m->rejected = u->version;
+        u->token = SLICE("");
+        remote_send(m);
+    }
+}
+
 static void remote_on_rejected(struct mcp_remote *m)
 {
     const struct view_provider *p = &m->link.server->link;
 
+    if (m->link.user != NULL) {
+        remote_on_user_rejected(m);
+        return;
+    }
     if (m->status == 401 && p->n_passes > 0 && credential_needs_refresh(p->passes[0])) {
         atomic_store(&p->passes[0]->stale, true);
     }
@@ -183,7 +214,8 @@ static void remote_on_head(struct fetch *f, int status, const struct headers *h)
         status == 200 && type.n >= stream.n && slice_ieq(slice_of(type.p, stream.n), stream);
     if (status == 401 || status == 403) {
         remote_on_rejected(m);
-    } else if (status == 404 && m->link.binding.session.n > 0) {
+    } else if ((status == 404 && m->link.binding.session.n > 0) ||
+               ((status == 400 || status == 404) && m->link.binding.before_login)) {
         remote_fail(m, MCP_FAILURE_SESSION, "its session has ended");
     } else if (status >= 300 && status < 400) {
         remote_fail(m, MCP_FAILURE_BAD_RESPONSE, "it redirects; check its url, and a final slash");
@@ -261,8 +293,6 @@ static void remote_on_end(struct fetch *f)
     remote_notify(m);
 }
 
-static void remote_send(struct mcp_remote *m);
-
 static void remote_on_fail(struct fetch *f, const struct fetch_failure *why)
 {
     struct mcp_remote *m = fetch_owner(f);
@@ -284,6 +314,42 @@ static void remote_on_fail(struct fetch *f, const struct fetch_failure *why)
 
 /* --- the request --- */
 
+static void remote_on_access(void *owner, const struct mcp_access_result *r)
+{
+    struct mcp_remote *m = owner;
+    struct mcp_user *u = m->link.user;
+
+    m->access = NULL;
+    if (r->status == Q_EPERM) {
+        remote_fail(m, MCP_FAILURE_LOGIN, "the user has not logged in to it");
+    } else if (r->status != 0) {
+        remote_fail(m, MCP_FAILURE_AUTH, r->why);
+    } else {
+        u->token = arena_slice(u->arena, r->token);
+        u->version = r->version;
+        remote_send(m);
+    }
+}
+
+static void remote_wait_for_user(struct mcp_remote *m)
+{
+    const struct mcp_user *u = m->link.user;
+
+    if (u == NULL) {
+        remote_fail(m, MCP_FAILURE_AUTH,
+                    "each user logs in to it, and this key has no user. Use single sign-on, or a "
+                    "key with `user` or `pin.user`");
+    } else {
+        m->access = mcp_access_start(&(struct mcp_access_request){.host = u->host,
+                                                                  .view = u->view,
+                                                                  .server = m->link.server,
+                                                                  .id = u->id,
+                                                                  .rejected = m->rejected,
+                                                                  .done = remote_on_access,
+                                                                  .owner = m});
+    }
+}
+
 /* Adds the credential that the server gets. Returns false if there is none yet. */
 static bool remote_authorize(struct mcp_remote *m, struct headers *h)
 {
@@ -292,6 +358,13 @@ static bool remote_authorize(struct mcp_remote *m, struct headers *h)
     struct credential *credential = s->link.n_passes > 0 ? s->link.passes[0] : NULL;
     struct cred_grant grant = {.expires_ms = 0};
 
+    if (s->spec.user_oauth.enabled) { /* Its api_key is only for the authorization server. */
+        m->secret = m->link.user != NULL ? m->link.user->token : SLICE("");
+        if (m->secret.n > 0) {
+            headers_add_str(h, "authorization", arena_join(&m->arena, SLICE("Bearer "), m->secret));
+        }
+        return m->secret.n > 0;
+    }
     if (credential == NULL) {
         return true;
     }
@@ -333,7 +406,7 @@ static void remote_send(struct mcp_remote *m)
     struct chunkq body;
 
     if (!remote_authorize(m, &m->headers)) {
-        remote_wait_for_token(m);
+        (s->spec.user_oauth.enabled ? remote_wait_for_user : remote_wait_for_token)(m);
         return;
     }
     chunkq_init(&body);

@@ -10,10 +10,21 @@
 #include "base/list.h"
 #include "node/gov/view/view_mcp.h"
 #include "node/http/client/fetch.h"
+#include "node/mcp/login/access.h"
 #include "node/mcp/message.h"
 #include "node/mcp/token.h"
 
 #define MCP_WHY_BYTES 256
+
+/* Whose token a server with user_oauth gets. The requests of one link share the token. */
+struct mcp_user {
+    struct mcp_host *host;
+    struct view *view;
+    struct mcp_login_id id;
+    struct arena *arena;
+    struct slice token; /* Empty until it is needed. */
+    uint64_t version;
+};
 
 /* Where a message goes. Everything in it must outlive the request. */
 struct mcp_link {
@@ -21,6 +32,7 @@ struct mcp_link {
     struct upstream *upstream;
     const struct view_mcp_server *server;
     struct mcp_binding binding;
+    struct mcp_user *user; /* NULL if the server needs none, or the caller is none. */
 };
 
 enum mcp_failure_kind {
@@ -29,6 +41,7 @@ enum mcp_failure_kind {
     MCP_FAILURE_TIMEOUT,
     MCP_FAILURE_BAD_RESPONSE,
     MCP_FAILURE_AUTH,
+    MCP_FAILURE_LOGIN,  /* The user has to log in at the server. */
     MCP_FAILURE_SESSION /* The server no longer knows the session. */
 };
 
@@ -79,6 +92,8 @@ struct mcp_remote {
     struct loop_task news;
     struct timer token_timer;
     uint64_t token_until_ms;
+    struct mcp_access_job *access;
+    uint64_t rejected; /* The version of the user's token that the server has rejected, or 0. */
     struct sse sse;
     struct buf document;
     struct list events;

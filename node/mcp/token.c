@@ -3,7 +3,8 @@
 #include "base/buf.h"
 #include "base/crypto.h"
 
-#define TOKEN_FORMAT 1
+#define TOKEN_FORMAT   1
+#define BINDING_FIELDS 6
 
 /* A field ends with a zero byte. Only a handle's value, which is last, may contain one. */
 static void token_add(struct buf *out, struct slice field)
@@ -15,6 +16,22 @@ static void token_add(struct buf *out, struct slice field)
 static bool token_take(struct slice *rest, struct slice *ret)
 {
     return scan_token(rest, 0, rest->n, ret) == 0;
+}
+
+static void token_add_flag(struct buf *out, bool flag)
+{
+    token_add(out, flag ? SLICE("1") : SLICE(""));
+}
+
+static bool token_take_flag(struct slice *rest, bool *ret)
+{
+    struct slice field;
+
+    if (!token_take(rest, &field)) {
+        return false;
+    }
+    *ret = field.n > 0;
+    return true;
 }
 
 /* Frees @bytes. */
@@ -51,12 +68,14 @@ struct slice mcp_session_seal(const struct mcp_sealer *by, const struct mcp_sess
     buf_add_u8(&plain, TOKEN_FORMAT);
     token_add(&plain, slice_u64((uint64_t)s->expires_ms, digits));
     token_add(&plain, s->version);
+    token_add_flag(&plain, s->opens_urls);
     for (const struct mcp_binding *b = s->bindings; b < s->bindings + s->n; b++) {
         token_add(&plain, b->server);
         token_add(&plain, b->session);
         token_add(&plain, b->version);
         token_add(&plain, b->address);
         token_add(&plain, slice_u64(b->url_hash, digits));
+        token_add_flag(&plain, b->before_login);
     }
     crypto_seal(by->key, by->caller, buf_slice(&plain), &sealed);
     sealed.full = sealed.full || plain.full;
@@ -74,20 +93,21 @@ static bool session_read(struct slice rest, struct arena *a, struct mcp_session 
     }
     rest = slice_of(rest.p + 1, rest.n - 1);
     if (!token_take(&rest, &expires) || scan_i64(expires, 0, INT64_MAX, &ret->expires_ms) != 0 ||
-        !token_take(&rest, &ret->version)) {
+        !token_take(&rest, &ret->version) || !token_take_flag(&rest, &ret->opens_urls)) {
         return false;
     }
     for (size_t i = 0; i < rest.n; i++) {
         fields += rest.p[i] == 0;
     }
-    ret->bindings = arena_alloc(a, (fields / 5 + 1) * sizeof *ret->bindings);
+    ret->bindings = arena_alloc(a, (fields / BINDING_FIELDS + 1) * sizeof *ret->bindings);
     for (ret->n = 0; rest.n > 0; ret->n++) {
         struct mcp_binding *b = &ret->bindings[ret->n];
         struct slice digits;
         uint64_t url_hash;
         if (!token_take(&rest, &b->server) || !token_take(&rest, &b->session) ||
             !token_take(&rest, &b->version) || !token_take(&rest, &b->address) ||
-            !token_take(&rest, &digits) || scan_u64(digits, UINT32_MAX, &url_hash) != 0) {
+            !token_take(&rest, &digits) || scan_u64(digits, UINT32_MAX, &url_hash) != 0 ||
+            !token_take_flag(&rest, &b->before_login)) {
             return false;
         }
         b->url_hash = (uint32_t)url_hash;

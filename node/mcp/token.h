@@ -23,6 +23,7 @@ struct mcp_binding {
     struct slice version;
     struct slice address; /* The replica that has the session; empty if there is only one. */
     uint32_t url_hash;    /* Of the server's URL when the session began. */
+    bool before_login;    /* The user had not logged in, so the server has seen no handshake. */
 };
 
 uint32_t mcp_url_hash(struct slice url);
@@ -30,6 +31,7 @@ uint32_t mcp_url_hash(struct slice url);
 struct mcp_session {
     int64_t expires_ms;
     struct slice version; /* What the client and the gateway have agreed on. */
+    bool opens_urls;      /* The client supports elicitation by URL. */
     struct mcp_binding *bindings;
     size_t n;
 };

@@ -9,6 +9,7 @@
 #include "node/gov/confirm.h"
 #include "node/telemetry/authored/erased.h"
 #include "raft/state/fsm_authored.h"
+#include "raft/state/mcp/mcp_logins.h"
 
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */
@@ -71,10 +72,24 @@ static void erase_on_submitted(struct submit *s)
     }
 }
 
+static void erase_commit(struct erase *e, struct cmd *cmd)
+{
+    struct buf encoded;
+
+    consensus_origin(e->by->consensus, &cmd->origin, &cmd->origin_inc);
+    cmd->reqno = consensus_reqno(e->by->consensus);
+    buf_init(&encoded, CMD_BYTES_MAX);
+    ASSERT(cmd_encode(cmd, &encoded) == 0);
+    e->submit =
+        (struct submit){.cmd = buf_slice(&encoded), .needs_leader = true, .cb = erase_on_submitted};
+    consensus_submit(e->by->consensus, &e->submit);
+    buf_deinit(&encoded);
+}
+
 static void erase_submit(struct erase *e, struct slice name, struct slice things)
 {
     struct cmd cmd = {.type = CMD_AUTHORED, .who = e->who, .team = e->who_team};
-    struct buf sealed, text, encoded;
+    struct buf sealed, text;
 
     buf_init(&sealed, FSM_ERASURE_BYTES_MAX);
     erased_seal(e->by->authored, things, &sealed);
@@ -84,14 +99,7 @@ static void erase_submit(struct erase *e, struct slice name, struct slice things
     cmd.authored.name = e->team;
     cmd.authored.rows = buf_slice(&text);
     cmd.authored.number = e->until_us;
-    consensus_origin(e->by->consensus, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(e->by->consensus);
-    buf_init(&encoded, CMD_BYTES_MAX);
-    ASSERT(cmd_encode(&cmd, &encoded) == 0);
-    e->submit =
-        (struct submit){.cmd = buf_slice(&encoded), .needs_leader = true, .cb = erase_on_submitted};
-    consensus_submit(e->by->consensus, &e->submit);
-    buf_deinit(&encoded);
+    erase_commit(e, &cmd);
     buf_deinit(&text);
     buf_deinit(&sealed);
 }
@@ -114,6 +122,40 @@ static void erase_send_ids(struct erase *e)
     buf_deinit(&things);
 }
 
+/* Deletes some of the users' logins at MCP servers. Returns false if none is left. Within a team,
+ * those of its keys are meant. */
+static bool erase_send_logins(struct erase *e)
+{
+    const struct table *logins = fsm_mcp_logins(consensus_fsm(e->by->consensus));
+    const bool is_everywhere = slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS));
+    char room[MCP_REALM_BYTES_MAX];
+    const struct mcp_login_id filter = {
+        .realm = is_everywhere ? SLICE("") : mcp_logins_key_realm(e->team, room)};
+    struct strmap users;
+    struct buf changes;
+    bool has_more;
+
+    strmap_init(&users);
+    buf_init(&changes, CMD_MCP_LOGIN_BYTES_MAX);
+    for (size_t i = 0; i < e->n; i++) {
+        (void)strmap_put(&users, e->ids[i], e);
+    }
+    for (struct mcp_login l = {0};
+         changes.n < ERASE_PART_BYTES && mcp_logins_next(logins, &filter, &l);) {
+        if (strmap_get(&users, l.id.user) != NULL) {
+            mcp_logins_encode(&(struct mcp_login_change){.op = MCP_LOGIN_DELETE_ALL, .id = l.id},
+                              &changes);
+        }
+    }
+    has_more = changes.n > 0;
+    if (has_more) {
+        erase_commit(e, &(struct cmd){.type = CMD_MCP_LOGIN, .mcp_login = buf_slice(&changes)});
+    }
+    buf_deinit(&changes);
+    strmap_deinit(&users);
+    return has_more;
+}
+
 static void erase_send(struct erase *e)
 {
     struct slice rest = buf_slice(&e->things), one;
@@ -127,7 +169,7 @@ static void erase_send(struct erase *e)
         erase_search(e);
     } else if (e->n_sent < e->n) {
         erase_send_ids(e);
-    } else {
+    } else if (e->what != ERASE_USER || !erase_send_logins(e)) {
         erase_finish(e, 0, "");
     }
 }

@@ -98,8 +98,9 @@ struct call {
         struct slice fault, percent;
         uint64_t ms; /* The duration; 0 ends the drill. */
     } drill;
-    struct key_rotation *rotation; /* rotation.c */
-    struct download *download;     /* backups.c: the backup that is being sent. */
+    struct key_rotation *rotation;   /* rotation.c */
+    struct mcp_login_id *mcp_logins; /* mcp.c: the filter. */
+    struct download *download;       /* backups.c: the backup that is being sent. */
     void (*stream)(struct call *c);
     /* events.c: the event stream, which continues with the event that follows `after`. */
     bool follows, away;
@@ -232,7 +233,7 @@ void self_request_decline(struct call *c, struct slice id);
 void audit_get(struct call *c, struct slice rest);
 
 /* page.c: Raft loop. A cursor is the sort key of the last item returned, usually its name. */
-#define PAGE_CURSOR_BYTES_MAX (2 * NAME_BYTES_MAX)
+#define PAGE_CURSOR_BYTES_MAX (3 * NAME_BYTES_MAX + 6)
 struct page {
     size_t left;        /* How many more items fit on this page. */
     struct slice after; /* The cursor of the last item so far. */

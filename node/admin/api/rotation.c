@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "node/admin/api/api_i.h"
+#include "node/gov/view/view_mcp.h"
+#include "node/mcp/login/oauth.h"
 #include "node/secrets/master_key_survey.h"
 #include "raft/command/spec_reseal.h"
 
@@ -16,6 +18,8 @@ struct key_rotation { /* In the call's arena. */
     struct call *call;
     bool rotates, forces;
     unsigned n_conflicts;
+    struct slice last_login; /* The key of the last MCP login that was looked at, in `room`. */
+    char room[MCP_LOGIN_KEY_BYTES_MAX];
 };
 
 static const struct fsm *rotation_state(const struct call *c)
@@ -52,6 +56,32 @@ static size_t rotation_find_stale(struct call *c)
         }
     }
     buf_deinit(&spec);
+    return n_stale;
+}
+
+/* The same for users' logins at MCP servers. @changes may be NULL to count them all; otherwise the
+ * search ends when it is full, and the next one continues there. */
+static size_t rotation_find_logins(struct key_rotation *r, struct buf *changes)
+{
+    const struct view *v = gov_newest(r->call->api->cfg.gov);
+    const struct table *logins = fsm_mcp_logins(rotation_state(r->call));
+    const struct mcp_login_id all = {.realm = SLICE("")};
+    size_t n_stale = 0;
+    struct mcp_login l;
+    struct arena arena;
+
+    while (v != NULL && (changes == NULL || changes->n < CMD_MCP_LOGIN_BYTES_MAX / 2) &&
+           mcp_logins_after(logins, &all, r->last_login, &l)) {
+        struct mcp_login_change change = {MCP_LOGIN_RESEAL, l.id, l.version, 0, SLICE("")};
+        arena_init(&arena, NULL);
+        change.sealed = mcp_oauth_reseal(view_mcp_key(v), &l, &arena);
+        n_stale += change.sealed.n > 0;
+        if (change.sealed.n > 0 && changes != NULL) {
+            mcp_logins_encode(&change, changes);
+        }
+        arena_deinit(&arena);
+        r->last_login = mcp_logins_key(&l.id, r->room);
+    }
     return n_stale;
 }
 
@@ -101,6 +131,20 @@ static void rotation_submit(struct call *c, struct cmd *cmd)
     }
 }
 
+static void rotation_reseal_logins(struct key_rotation *r)
+{
+    struct buf changes;
+
+    buf_init(&changes, CMD_MCP_LOGIN_BYTES_MAX);
+    if (rotation_find_logins(r, &changes) == 0) {
+        rotation_answer(r, 0);
+    } else {
+        rotation_submit(r->call,
+                        &(struct cmd){.type = CMD_MCP_LOGIN, .mcp_login = buf_slice(&changes)});
+    }
+    buf_deinit(&changes);
+}
+
 static void rotation_reseal(struct key_rotation *r)
 {
     struct call *c = r->call;
@@ -110,7 +154,7 @@ static void rotation_reseal(struct key_rotation *r)
     if (master_key_follow(c->api->cfg.master_key, rotation_state(c), &err) != 0) {
         call_error(c, 409, "conflict", "Credentials were not encrypted again: %s.", err.text);
     } else if (rotation_find_stale(c) == 0) {
-        rotation_answer(r, 0);
+        rotation_reseal_logins(r);
     } else {
         rotation_submit(c, &(struct cmd){.type = CMD_RESOURCES, .resources = {c->ops, c->n_ops}});
     }
@@ -157,7 +201,7 @@ static void rotation_on_surveyed(struct master_key_survey *s)
     struct call *c = r->call;
 
     if (!r->rotates) {
-        rotation_answer(r, rotation_find_stale(c));
+        rotation_answer(r, rotation_find_stale(c) + rotation_find_logins(r, NULL));
     } else if (s->newest.number == 1) {
         call_error(c, 409, "conflict",
                    "The master_key_file of %s has only one key. Run `quoratectl master-key add "

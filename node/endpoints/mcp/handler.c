@@ -93,7 +93,7 @@ static enum step_result handler_parse(struct req *r)
 /* Lists and the upkeep of sessions cost nothing, and are not limited. */
 static bool handler_is_metered(const struct mcp_exchange *x)
 {
-    return x->purpose == MCP_FOR_TOOL || x->purpose == MCP_FOR_CONTENT ||
+    return (x->purpose == MCP_FOR_TOOL && !x->logs_in) || x->purpose == MCP_FOR_CONTENT ||
            x->purpose == MCP_FOR_UNKNOWN;
 }
 
@@ -104,7 +104,9 @@ static enum step_result handler_route(struct req *r)
 
 static enum step_result handler_lookup(struct req *r)
 {
-    return exchange_of(r)->purpose == MCP_FOR_TOOL ? mcp_lookup_tool(exchange_of(r)) : STEP_NEXT;
+    struct mcp_exchange *x = exchange_of(r);
+
+    return x->purpose == MCP_FOR_TOOL && !x->logs_in ? mcp_lookup_tool(x) : STEP_NEXT;
 }
 
 static void handler_name_model(struct req *r, struct slice model)
@@ -200,6 +202,9 @@ static enum step_result handler_send(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
+    if (x->logs_in) {
+        return mcp_login_call_tool(x);
+    }
     if (handler_is_metered(x)) {
         r->record->attempts = 1;
         handler_record_content(x);

@@ -17,6 +17,11 @@ static yyjson_mut_val *leg_result(const struct mcp_leg *leg)
     return leg->ask.reply != NULL ? leg->ask.reply->result : NULL;
 }
 
+static bool leg_needs_login(const struct mcp_leg *leg)
+{
+    return leg->ask.failure.kind == MCP_FAILURE_LOGIN;
+}
+
 /* A server without prompts has not failed. */
 static bool leg_has_failed(const struct mcp_leg *leg)
 {
@@ -55,12 +60,14 @@ static void joined_write_meta(struct mcp_exchange *x, struct jsonw *w)
             if (leg_has_failed(leg)) {
                 jsonw_key_slice(w, mcp_leg_name(leg));
                 jsonw_str(w, leg->ask.failure.why);
+            }
+            if (leg_has_failed(leg) && !leg_needs_login(leg)) {
+                x->req->log.only_errors = false;
                 record_why(x->req->record, "%.*s: %s", SLICE_FMT(mcp_leg_name(leg)),
                            leg->ask.failure.why);
             }
         }
         jsonw_obj_end(w);
-        x->req->log.only_errors = false;
     }
     jsonw_obj_end(w);
 }
@@ -96,6 +103,9 @@ static void joined_write_capabilities(struct mcp_exchange *x, struct jsonw *w)
             joined_add_capability(&all, root, own, names[i]);
         }
         joined_add_capability(&all, extensions, mcp_get(own, "extensions"), TASKS_EXTENSION);
+        if (leg_needs_login(leg)) {
+            mcp_put(&all, mcp_get(root, "tools"), "listChanged", yyjson_mut_true(all.doc));
+        }
     }
     mcp_remove(&all, mcp_get(root, "tasks"), "list");
     if (yyjson_mut_obj_size(extensions) > 0) {
@@ -133,7 +143,10 @@ static bool joined_begin_session(struct mcp_exchange *x)
 
     EACH_LEG(leg, x)
     {
-        if (!leg_has_failed(leg)) {
+        if (leg_needs_login(leg)) {
+            bindings[n++] = (struct mcp_binding){
+                .server = mcp_leg_name(leg), .version = x->version, .before_login = true};
+        } else if (!leg_has_failed(leg)) {
             bindings[n] = leg->ask.opened;
             bindings[n].server = mcp_leg_name(leg);
             bindings[n++].version = mcp_text(mcp_get(leg_result(leg), "protocolVersion"));
@@ -143,12 +156,13 @@ static bool joined_begin_session(struct mcp_exchange *x)
 }
 
 /* Questions to the client cannot be translated between revisions, so one server that needs sessions
- * makes the client fall back to them. It does so after a 400 that is not an error of its own. */
+ * makes the client fall back to them. It does so after a 400 that is not an error of its own.
+ * Before its user has logged in, a server is assumed to need them. */
 static bool joined_needs_sessions(struct mcp_exchange *x)
 {
     EACH_LEG(leg, x)
     {
-        if (mcp_ask_was_misunderstood(&leg->ask) ||
+        if (mcp_ask_was_misunderstood(&leg->ask) || leg_needs_login(leg) ||
             (leg_result(leg) != NULL && !mcp_result_is_stateless(leg_result(leg)))) {
             return true;
         }
@@ -205,6 +219,8 @@ static void joined_write_list(struct mcp_exchange *x, struct jsonw *w)
     {
         if (leg_result(leg) != NULL) {
             joined_write_items(leg, w);
+        } else if (leg_needs_login(leg) && strcmp(x->member, "tools") == 0) {
+            mcp_login_write_tool(leg, w);
         }
     }
     if (x->with_own && strcmp(x->member, "tools") == 0) {
@@ -230,7 +246,7 @@ static struct mcp_leg *joined_fatal_leg(struct mcp_exchange *x)
             mcp_failure_set(&leg->ask.failure, MCP_FAILURE_BAD_RESPONSE,
                             "it speaks no known revision of MCP");
         }
-        failed += leg_has_failed(leg);
+        failed += leg_has_failed(leg) && !leg_needs_login(leg);
     }
     return failed > 0 && failed == x->n_legs && !x->with_own && x->purpose != MCP_FOR_EVERYONE
                ? x->legs
@@ -304,10 +320,8 @@ static struct slice joined_message(struct mcp_exchange *x)
     return x->in.text;
 }
 
-enum step_result mcp_joined_start(struct mcp_exchange *x)
+static enum step_result joined_check(struct mcp_exchange *x)
 {
-    struct slice message;
-
     if (x->purpose == MCP_FOR_INITIALIZE &&
         !yyjson_mut_is_str(mcp_get(x->in.params, "protocolVersion"))) {
         return mcp_refuse(x, 200, MCP_INVALID_PARAMS, "params.protocolVersion is missing.");
@@ -315,6 +329,26 @@ enum step_result mcp_joined_start(struct mcp_exchange *x)
     if (x->purpose == MCP_FOR_LIST && yyjson_mut_is_str(mcp_get(x->in.params, "cursor"))) {
         return mcp_refuse(x, 200, MCP_INVALID_PARAMS,
                           "params.cursor is not valid: this list has only one page.");
+    }
+    return STEP_NEXT;
+}
+
+enum step_result mcp_joined_stand_in(struct mcp_leg *leg, const struct mcp_failure *f)
+{
+    if (joined_check(leg->x) != STEP_NEXT) {
+        return STEP_REFUSED;
+    }
+    (void)joined_message(leg->x); /* It chooses the revision. */
+    leg->ask.failure = *f;
+    return joined_respond(leg->x);
+}
+
+enum step_result mcp_joined_start(struct mcp_exchange *x)
+{
+    struct slice message;
+
+    if (joined_check(x) != STEP_NEXT) {
+        return STEP_REFUSED;
     }
     message = joined_message(x);
     EACH_LEG(leg, x)

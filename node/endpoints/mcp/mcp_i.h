@@ -8,6 +8,7 @@
 #include "node/policy/filters/guardrails_data.h"
 
 #define MCP_PROVIDER         "mcp" /* What budgets, guardrails and usage know tool calls by. */
+#define MCP_LOGIN_TOOL       "quorate_login" /* Stands in for a server until its user logs in. */
 #define MCP_OUTPUT_BYTES_MAX (4 * MCP_MESSAGE_BYTES_MAX)
 
 /* What a client's message is for. */
@@ -81,6 +82,10 @@ struct mcp_exchange {
     bool answered;  /* The response has been sent on the stream. */
     bool resumable; /* The client has an event id with which it can fetch the rest. */
 
+    /* login.c */
+    bool logs_in;       /* The call is for MCP_LOGIN_TOOL. */
+    bool has_seen_link; /* The client repeats the call after it was given the link. */
+
     struct mcp_own *own;     /* own.c */
     struct mcp_batch *batch; /* batch.c */
 
@@ -141,9 +146,22 @@ enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsign
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
 
+/* --- login.c --- */
+
+/* Returns the caller as a user of @s, or NULL. */
+struct mcp_user *mcp_login_user(struct mcp_exchange *x, const struct view_mcp_server *s);
+/* Notes what the client's message says about logins, and removes what is only for the gateway. */
+void mcp_login_read_message(struct mcp_exchange *x);
+/* Tells the client where its user logs in. */
+enum step_result mcp_login_require(struct mcp_leg *leg);
+void mcp_login_write_tool(struct mcp_leg *leg, struct jsonw *w);
+enum step_result mcp_login_call_tool(struct mcp_exchange *x);
+
 /* --- joined.c, relay.c, own.c, batch.c: each produces the response --- */
 
 enum step_result mcp_joined_start(struct mcp_exchange *x);
+/* Answers for a proxied server, which has failed with @f, as if it were joined. */
+enum step_result mcp_joined_stand_in(struct mcp_leg *leg, const struct mcp_failure *f);
 enum step_result mcp_relay_start(struct mcp_exchange *x);
 void mcp_relay_resume(struct mcp_exchange *x);
 /* Sends @e, which it takes, as if a server had sent it. */
@@ -168,6 +186,8 @@ bool mcp_send_error(struct req *r);
 enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice json);
 /* These write a result of the gateway's own, between which the caller adds members. */
 void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf *out);
+void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct jsonw *w,
+                         struct buf *out);
 enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w);
 void mcp_stream_open(struct mcp_exchange *x);
 void mcp_stream_send(struct mcp_exchange *x, struct slice bytes);

@@ -234,6 +234,12 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     if (x->answered || (m->is_stream && x->req->head_sent && (mcp_is_get(x) || x->resumable))) {
         return relay_end(x, 200);
     }
+    if (m->failure.kind == MCP_FAILURE_LOGIN && mcp_is_get(x)) {
+        return relay_end(x, 405); /* There is no stream yet. */
+    }
+    if (m->failure.kind == MCP_FAILURE_LOGIN && x->purpose < MCP_FOR_LISTEN) {
+        return mcp_joined_stand_in(leg, &m->failure);
+    }
     if (m->failure.kind == MCP_FAILURE_NONE && x->proxied && m->status >= 400 && !is_routine) {
         return req_fail(x->req, m->status, "upstream_error",
                         "The MCP server %.*s returned status %d.", SLICE_FMT(mcp_leg_name(leg)),

@@ -86,7 +86,8 @@ enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice js
     return respond_with(x, status, &h, json);
 }
 
-void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf *out)
+void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct jsonw *w,
+                         struct buf *out)
 {
     buf_init(out, MCP_OUTPUT_BYTES_MAX);
     jsonw_init(w, out);
@@ -97,12 +98,17 @@ void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf 
     jsonw_key(w, "result");
     jsonw_obj(w);
     if (x->stateless) {
-        jsonw_kstr(w, "resultType", "complete");
+        jsonw_kstr(w, "resultType", type);
     }
     if (x->stateless && (x->purpose == MCP_FOR_LIST || x->purpose == MCP_FOR_DISCOVER)) {
         jsonw_ki64(w, "ttlMs", 0);
         jsonw_kstr(w, "cacheScope", "private");
     }
+}
+
+void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf *out)
+{
+    mcp_result_begin_as(x, "complete", w, out);
 }
 
 enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w)
@@ -124,6 +130,7 @@ bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, siz
     const struct mcp_session session = {.expires_ms =
                                             loop_wall_ms(r->worker->loop) + MCP_SESSION_MS,
                                         .version = x->version,
+                                        .opens_urls = x->session.opens_urls,
                                         .bindings = bindings,
                                         .n = n};
 
@@ -169,6 +176,9 @@ enum step_result mcp_refuse_failure(struct mcp_leg *leg, const struct mcp_failur
 
     if (f->kind == MCP_FAILURE_SESSION) {
         return mcp_refuse_session(x);
+    }
+    if (f->kind == MCP_FAILURE_LOGIN) {
+        return mcp_login_require(leg);
     }
     /* Some clients give up a whole session after an HTTP error, and with it the other servers. */
     x->in_band = !x->proxied;

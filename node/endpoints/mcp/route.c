@@ -131,7 +131,9 @@ static bool route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg 
         return false;
     }
     *ret = (struct mcp_leg){
-        .x = x, .link = {r->worker->loop, r->worker->upstream, server, binding}, .access = access};
+        .x = x,
+        .link = {r->worker->loop, r->worker->upstream, server, binding, mcp_login_user(x, server)},
+        .access = access};
     return true;
 }
 
@@ -381,10 +383,24 @@ enum step_result mcp_route(struct mcp_exchange *x)
     if (route_open_session(x) != STEP_NEXT || route_by_purpose(x) != STEP_NEXT) {
         return STEP_REFUSED;
     }
+    mcp_login_read_message(x);
     return x->purpose >= MCP_FOR_TOOL ? route_open_handles(x) : STEP_NEXT;
 }
 
 /* --- tools --- */
+
+/* A server may show each of its users other tools. */
+static struct slice route_cache_key(const struct mcp_leg *leg, struct slice alias, struct arena *a)
+{
+    const struct mcp_user *u = leg->link.user;
+    char room[MCP_LOGIN_KEY_BYTES_MAX];
+
+    if (u == NULL) {
+        return alias;
+    }
+    return arena_slice(
+        a, mcp_logins_key(&(struct mcp_login_id){u->id.realm, u->id.user, alias}, room));
+}
 
 /* Remembers a listed tool, and returns whether it is approved. */
 static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct slice name,
@@ -404,7 +420,7 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     report.pin = mcp_tool_pin(s, name, report.digest);
     seen.approved = report.pin == MCP_PIN_UNPINNED || report.pin == MCP_PIN_APPROVED;
     (void)slice_copy_str(name, seen.name, sizeof seen.name);
-    news = view_mcp_note_tool(s, alias, &seen);
+    news = view_mcp_note_tool(s, route_cache_key(leg, alias, a), &seen);
     /* Other workers change and clear what the node remembers, so a call keeps its own copy. */
     if (x->purpose == MCP_FOR_TOOL && slice_eq(alias, x->alias)) {
         x->listed = x->listed != NULL ? x->listed : arena_alloc(x->req->arena, sizeof seen);
@@ -519,7 +535,8 @@ enum step_result mcp_lookup_tool(struct mcp_exchange *x)
     }
     fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;
     x->alias = mcp_tool_alias(s->link.name, x->subject, x->req->arena);
-    if (view_mcp_find_tool(s, x->alias, &tool) && tool.seen_ms + fresh_ms >= now_ms) {
+    if (view_mcp_find_tool(s, route_cache_key(x->legs, x->alias, x->req->arena), &tool) &&
+        tool.seen_ms + fresh_ms >= now_ms) {
         return route_accept_tool(x, &tool);
     }
     x->legs->ask = (struct mcp_ask){.link = x->legs->link,

@@ -14,7 +14,7 @@ static bool part_fits(struct slice part, size_t max)
     return part.n <= max && slice_find(part, 0) == part.n;
 }
 
-static bool id_fits(const struct mcp_login_id *id)
+bool mcp_logins_id_fits(const struct mcp_login_id *id)
 {
     return part_fits(id->realm, MCP_REALM_BYTES_MAX) && part_fits(id->user, NAME_BYTES_MAX) &&
            part_fits(id->server, NAME_BYTES_MAX);
@@ -22,7 +22,7 @@ static bool id_fits(const struct mcp_login_id *id)
 
 bool mcp_logins_id_ok(const struct mcp_login_id *id)
 {
-    return id_fits(id) && id->realm.n > 0 && id->user.n > 0 && id->server.n > 0;
+    return mcp_logins_id_fits(id) && id->realm.n > 0 && id->user.n > 0 && id->server.n > 0;
 }
 
 static char *part_put(char *at, struct slice part)
@@ -35,7 +35,7 @@ struct slice mcp_logins_key(const struct mcp_login_id *id, char room[MCP_LOGIN_K
 {
     char *at;
 
-    ASSERT(id_fits(id));
+    ASSERT(mcp_logins_id_fits(id));
     at = part_put(room, id->realm);
     *at++ = 0;
     at = part_put(at, id->user);
@@ -112,7 +112,7 @@ bool mcp_logins_get(const struct table *t, const struct mcp_login_id *id, struct
 {
     char room[MCP_LOGIN_KEY_BYTES_MAX];
 
-    return id_fits(id) && login_of(table_get(t, mcp_logins_key(id, room)), ret);
+    return mcp_logins_id_fits(id) && login_of(table_get(t, mcp_logins_key(id, room)), ret);
 }
 
 static bool part_matches(struct slice filter, struct slice part)
@@ -121,8 +121,8 @@ static bool part_matches(struct slice filter, struct slice part)
 }
 
 /* Only the range of keys that the filter's first members allow is read. */
-static bool login_after(const struct table *t, const struct mcp_login_id *filter, struct slice key,
-                        struct mcp_login *ret)
+bool mcp_logins_after(const struct table *t, const struct mcp_login_id *filter, struct slice key,
+                      struct mcp_login *ret)
 {
     char room[MCP_LOGIN_KEY_BYTES_MAX];
     struct slice range = mcp_logins_key(filter, room);
@@ -146,8 +146,8 @@ bool mcp_logins_next(const struct table *t, const struct mcp_login_id *filter, s
 {
     char room[MCP_LOGIN_KEY_BYTES_MAX];
 
-    return id_fits(filter) && id_fits(&at->id) &&
-           login_after(t, filter, mcp_logins_key(&at->id, room), at);
+    return mcp_logins_id_fits(filter) && mcp_logins_id_fits(&at->id) &&
+           mcp_logins_after(t, filter, mcp_logins_key(&at->id, room), at);
 }
 
 /* --- changes --- */
@@ -159,7 +159,7 @@ uint64_t mcp_logins_delete(struct table *t, const struct mcp_login_id *filter)
     struct mcp_login l;
     uint64_t n = 0;
 
-    for (; id_fits(filter) && login_after(t, filter, key, &l); n++) {
+    for (; mcp_logins_id_fits(filter) && mcp_logins_after(t, filter, key, &l); n++) {
         key = mcp_logins_key(&l.id, room);
         (void)table_remove(t, key);
     }
@@ -224,7 +224,7 @@ static int login_update(struct table *t, const struct mcp_login_change *change,
     struct mcp_login l;
 
     if (!mcp_logins_get(t, &change->id, &l) || l.version != change->version) {
-        return Q_ECONFLICT;
+        return change->op == MCP_LOGIN_RESEAL ? 0 : Q_ECONFLICT; /* Newer tokens need none. */
     }
     if (change->op == MCP_LOGIN_DELETE) {
         login_remove(t, &l.id);
@@ -270,8 +270,8 @@ static bool change_read(struct record_reader *r, struct mcp_login_change *ret)
     ret->version = record_u64(r);
     ret->claim = record_u64(r);
     ret->sealed = record_text(r);
-    return !r->bad && id_fits(&ret->id) && op >= MCP_LOGIN_CREATE && op <= MCP_LOGIN_DELETE &&
-           ret->sealed.n <= MCP_LOGIN_SEALED_BYTES_MAX;
+    return !r->bad && mcp_logins_id_fits(&ret->id) && op >= MCP_LOGIN_CREATE &&
+           op <= MCP_LOGIN_DELETE && ret->sealed.n <= MCP_LOGIN_SEALED_BYTES_MAX;
 }
 
 int mcp_logins_apply(struct table *t, struct slice changes, struct mcp_logins_context *c)

@@ -57,7 +57,9 @@ struct mcp_login_change {
     struct slice sealed;
 };
 
-/* Whether every member is filled, fits, and has no zero byte. */
+/* Whether no member is too long or has a zero byte. */
+bool mcp_logins_id_fits(const struct mcp_login_id *id);
+/* The same, and none is empty. */
 bool mcp_logins_id_ok(const struct mcp_login_id *id);
 /* Returns the key of @id, which also orders logins. Its members must fit. */
 struct slice mcp_logins_key(const struct mcp_login_id *id, char room[MCP_LOGIN_KEY_BYTES_MAX]);
@@ -67,6 +69,9 @@ bool mcp_logins_get(const struct table *t, const struct mcp_login_id *id, struct
 /* In order of keys: for (struct mcp_login at = {0}; mcp_logins_next(t, &filter, &at);) */
 bool mcp_logins_next(const struct table *t, const struct mcp_login_id *filter,
                      struct mcp_login *at);
+/* The same from a key, for pages. @filter must fit. */
+bool mcp_logins_after(const struct table *t, const struct mcp_login_id *filter, struct slice key,
+                      struct mcp_login *ret);
 
 /* Appends @c. Several changes in one command are applied one by one. */
 void mcp_logins_encode(const struct mcp_login_change *c, struct buf *out);

@@ -187,7 +187,7 @@ export async function balancer(t, cluster, { key, before } = {}) {
     const body = Buffer.concat(await Array.fromAsync(req).catch(() => []));
     turn++;
     let node = pick();
-    if (req.url.startsWith('/mcp') && body.length > 0) await before?.(JSON.parse(body), node);
+    if (/^\/mcp(\/|$)/.test(req.url) && body.length > 0) await before?.(JSON.parse(body), node);
     if (!node.process) node = pick();
     const headers = { ...req.headers, ...(key && { authorization: `Bearer ${key}` }) };
     const out = http.request({ host: '127.0.0.1', port: node.gateway, path: req.url, method: req.method, headers, agent: false }, (answer) => {

@@ -1,1 +1,2 @@
 q_test(mcp SOURCES test_mcp.c LINKS node_mcp)
+q_test(mcp_login SOURCES test_login.c LINKS node_mcp)

@@ -1,0 +1,265 @@
+/* The run command: create a child key -> start the program -> renew the key and watch its tree ->
+ * revoke it -> print the bill. */
+#include <ctype.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "base/file/textfile.h"
+#include "client/cmd/cmd.h"
+#include "client/login/gateway.h"
+#include "client/run/bill.h"
+#include "client/run/environment.h"
+#include "client/run/process.h"
+
+#define KEYS_PATH        "/v1/quorate/keys"
+#define NAME_CHARS_MAX   40
+#define BODY_BYTES_MAX   (1u << 20)
+#define EXPIRES_MS       900000
+#define EXPIRES_MS_MIN   3000
+#define RENEW_MS_MAX     60000
+#define WATCH_MS         4000 /* The gateway reports an ended key for ten seconds. */
+#define WATCH_TIMEOUT_MS 2000 /* Signals wait during a call. */
+#define RETRY_ROUNDS     4
+
+struct run {
+    struct cli *cli;
+    struct arena arena;
+    struct gateway gateway;
+    uint64_t expires_ms;
+    const char *key, *path; /* Of the child key. */
+    struct process process;
+    struct bill bill;
+};
+
+/* --- the key --- */
+
+static const char *run_name(struct run *r)
+{
+    const char *program = environment_program(r->cli->args.program);
+    char *name = arena_printf(&r->arena, "%.*s", NAME_CHARS_MAX, program[0] != 0 ? program : "run");
+
+    for (char *p = name; *p != 0; p++) {
+        *p = isalnum((unsigned char)*p) || *p == '.' || *p == '_' ? *p : '-';
+    }
+    return cli_opt(r->cli, OPT_NAME) != NULL ? cli_opt(r->cli, OPT_NAME) : name;
+}
+
+static void run_write_request(struct run *r, struct buf *body)
+{
+    char request_id[33];
+    struct jsonw w;
+
+    base62_random(request_id, sizeof request_id - 1);
+    jsonw_init(&w, body);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "amount", cli_opt(r->cli, OPT_BUDGET));
+    jsonw_kstr(&w, "name", run_name(r));
+    jsonw_ku64(&w, "expires_in", r->expires_ms / 1000);
+    jsonw_kbool(&w, "clamp", true);
+    jsonw_kstr(&w, "request_id", request_id);
+    if (cli_opt(r->cli, OPT_MODELS) != NULL) {
+        cmd_write_list(&w, "models", cli_opt(r->cli, OPT_MODELS));
+    }
+    if (cli_opt(r->cli, OPT_TOOLS) != NULL) {
+        cmd_write_list(&w, "tools", cli_opt(r->cli, OPT_TOOLS));
+    }
+    jsonw_obj_end(&w);
+}
+
+static int run_create_key(struct run *r)
+{
+    struct gateway_call call = {.method = "POST", .path = KEYS_PATH, .rounds = RETRY_ROUNDS};
+    yyjson_val *root;
+    struct buf body;
+    int rc;
+
+    buf_init(&body, BODY_BYTES_MAX);
+    run_write_request(r, &body);
+    call.body = buf_slice(&body);
+    rc = gateway_call(&r->gateway, &call);
+    root = yyjson_doc_get_root(call.doc);
+    if (rc != CLI_OK) {
+        (void)cli_fail(rc, "cannot create a key for the run: %s", call.err.text);
+    } else if (cli_text(root, "key", NULL) == NULL) {
+        rc = cli_fail(CLI_REFUSED, "the gateway has returned no key");
+    } else {
+        bill_update(&r->bill, root);
+        r->key = arena_strdup(&r->arena, slice_str(cli_text(root, "key", "")));
+        r->path = arena_printf(&r->arena, KEYS_PATH "/%s", r->bill.lines[0].id);
+    }
+    yyjson_doc_free(call.doc);
+    buf_deinit(&body);
+    return rc;
+}
+
+/* Makes a call whose response describes the run's key. */
+static int run_report(struct run *r, struct gateway_call *call)
+{
+    const int rc = gateway_call(&r->gateway, call);
+
+    if (rc == CLI_OK) {
+        bill_update(&r->bill, yyjson_doc_get_root(call->doc));
+    }
+    yyjson_doc_free(call->doc);
+    return rc;
+}
+
+static int run_renew(struct run *r)
+{
+    char body[64], path[128];
+    struct gateway_call call = {.method = "POST", .path = path, .timeout_ms = WATCH_TIMEOUT_MS};
+    int rc;
+
+    (void)snprintf(path, sizeof path, "%s/top-up", r->path);
+    (void)snprintf(body, sizeof body, "{\"expires_in\":%llu}",
+                   (unsigned long long)r->expires_ms / 1000);
+    call.body = slice_str(body);
+    rc = run_report(r, &call);
+    if (rc != CLI_OK && rc != CLI_UNREACHABLE) {
+        (void)cli_fail(rc, "the run's key cannot be renewed: %s", call.err.text);
+    }
+    return rc;
+}
+
+static void run_revoke(struct run *r)
+{
+    struct gateway_call call = {.method = "DELETE", .path = r->path, .rounds = RETRY_ROUNDS};
+    int rc = run_report(r, &call);
+
+    /* The parent's login may have ended meanwhile. */
+    if (rc != CLI_OK && rc != CLI_UNREACHABLE && call.status != 404) {
+        call = (struct gateway_call){.method = "DELETE", .path = KEYS_PATH "/self", .key = r->key};
+        rc = run_report(r, &call);
+    }
+    if (rc != CLI_OK && call.status != 404 && call.status != 401) { /* Then it has ended. */
+        (void)cli_fail(rc, "warning: the run's key was not revoked, and expires within %llu s: %s",
+                       (unsigned long long)r->expires_ms / 1000, call.err.text);
+    }
+}
+
+/* --- the program --- */
+
+static const char *run_admin_token(struct run *r)
+{
+    const char *file = cli_opt(r->cli, OPT_TOKEN_FILE);
+    char text[4 * HTTP_TOKEN_BYTES_MAX];
+    struct slice token;
+
+    file = file != NULL ? file : gateway_env("QUORATE_TOKEN_FILE");
+    return file != NULL && textfile_read(file, text, sizeof text, &token) == 0
+               ? arena_strdup(&r->arena, token)
+               : NULL;
+}
+
+/* The key's amount is a hard budget. It rejects a request that offers web search, unless it has an
+ * allowance, which it takes from the parent's budgets. */
+static bool run_may_search(struct run *r)
+{
+    struct gateway_call call = {.method = "GET", .path = "/v1/quorate/quota", .key = r->key};
+    size_t i, n, with = 0, without = 0;
+    yyjson_val *budget;
+
+    (void)gateway_call(&r->gateway, &call);
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(call.doc), "budgets"), i, n, budget)
+    {
+        if (gateway_budget_bounds_calls(budget)) {
+            *(yyjson_is_true(yyjson_obj_get(budget, "hosted_tools")) ? &with : &without) += 1;
+        }
+    }
+    yyjson_doc_free(call.doc);
+    return with > 0 && without == 0;
+}
+
+static bool run_start(struct run *r)
+{
+    const struct gateway *g = &r->gateway;
+    char *const *argv = r->cli->args.program;
+    struct environment_plan plan = {
+        .url = g->urls[g->at],
+        .urls = g->urls[g->at],
+        .key = r->key,
+        .cacert = g->cacert,
+        .model = cli_opt(r->cli, OPT_MODEL),
+        .parent_key = g->key,
+        .admin_token = run_admin_token(r),
+        .denies_searching = strcmp(environment_program(argv), "codex") == 0 && !run_may_search(r)};
+
+    for (unsigned i = 1; i < g->n_urls; i++) {
+        plan.urls = arena_printf(&r->arena, "%s %s", plan.urls, g->urls[(g->at + i) % g->n_urls]);
+    }
+    return process_start(&r->process, environment_arguments(&plan, argv, &r->arena),
+                         environment_variables(&plan, argv, environ, &r->arena));
+}
+
+/* The wall clock counts the time for which the machine has slept, as the key's expiry does. */
+static void run_watch(struct run *r)
+{
+    const uint64_t renew_ms = r->expires_ms / 3 < RENEW_MS_MAX ? r->expires_ms / 3 : RENEW_MS_MAX;
+    int64_t due_ms = clock_wall_ms(clock_system()) + (int64_t)renew_ms / 2;
+
+    while (!process_wait(&r->process, renew_ms / 2 < WATCH_MS ? renew_ms / 2 : WATCH_MS)) {
+        const int64_t now_ms = clock_wall_ms(clock_system());
+        struct gateway_call call = {.method = "GET",
+                                    .path = KEYS_PATH "/self",
+                                    .key = r->key,
+                                    .timeout_ms = WATCH_TIMEOUT_MS};
+        if (now_ms >= due_ms) {
+            const int rc = run_renew(r);
+            due_ms = rc == CLI_OK            ? now_ms + (int64_t)renew_ms
+                     : rc == CLI_UNREACHABLE ? due_ms
+                                             : INT64_MAX;
+        }
+        (void)run_report(r, &call);
+    }
+}
+
+static void run_print_bill(const struct run *r)
+{
+    struct buf text;
+
+    buf_init(&text, BODY_BYTES_MAX);
+    bill_write(&r->bill, &text);
+    (void)fwrite(text.p, 1, text.n, stderr);
+    buf_deinit(&text);
+}
+
+static int run_check_options(struct run *r)
+{
+    const struct cli *cli = r->cli;
+    const char *expires = cli_opt(cli, OPT_EXPIRES);
+
+    if (cli->args.program == NULL || cli_opt(cli, OPT_BUDGET) == NULL) {
+        return cli_fail(CLI_USAGE,
+                        "usage: quoratectl run --budget AMOUNT -- COMMAND [ARGUMENT]...");
+    }
+    if (cli->args.output != OUTPUT_TABLE) {
+        return cli_fail(CLI_USAGE, "standard output belongs to the command; remove -o");
+    }
+    if (expires != NULL && (scan_duration_ms(slice_str(expires), &r->expires_ms) != 0 ||
+                            r->expires_ms < EXPIRES_MS_MIN)) {
+        return cli_fail(CLI_USAGE, "--expires: expected a duration of at least 3s, such as 1h");
+    }
+    return CLI_OK;
+}
+
+int cmd_run(struct cli *cli)
+{
+    struct run r = {.cli = cli, .expires_ms = EXPIRES_MS};
+    int rc = run_check_options(&r);
+
+    arena_init(&r.arena, NULL);
+    rc = rc ? rc : gateway_open(&r.gateway, cli, &r.arena);
+    process_hold_signals(&r.process);
+    rc = rc ? rc : run_create_key(&r);
+    if (rc == CLI_OK && run_start(&r)) {
+        run_watch(&r);
+        run_revoke(&r);
+        run_print_bill(&r);
+    } else if (rc == CLI_OK) {
+        run_revoke(&r);
+    }
+    arena_deinit(&r.arena);
+    return rc ? rc : process_exit(&r.process);
+}

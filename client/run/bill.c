@@ -1,0 +1,76 @@
+#include "client/run/bill.h"
+
+#include <stdio.h>
+
+#include "client/cli.h"
+
+#define DEPTH_MAX 32
+
+static void bill_copy(char *out, size_t cap, const char *text)
+{
+    (void)snprintf(out, cap, "%s", text);
+    for (char *p = out; *p != 0; p++) {
+        *p = *p < ' ' || *p > '~' ? '?' : *p;
+    }
+}
+
+static void bill_note(struct bill *b, yyjson_val *key, int parent, unsigned depth)
+{
+    const char *id = cli_text(key, "id", "");
+    struct bill_line *line;
+    yyjson_val *child;
+    size_t i, n;
+    int at = 0;
+
+    while (at < b->n && strcmp(b->lines[at].id, id) != 0) {
+        at++;
+    }
+    if (at == BILL_KEYS_MAX || depth == DEPTH_MAX) {
+        b->is_cut = true;
+        return;
+    }
+    line = &b->lines[at];
+    if (at == b->n) {
+        b->n++;
+        line->parent = parent;
+        bill_copy(line->id, sizeof line->id, id);
+        bill_copy(line->name, sizeof line->name, cli_text(key, "name", id));
+    }
+    bill_copy(line->spent, sizeof line->spent, cli_text(key, "spent", "?"));
+    bill_copy(line->amount, sizeof line->amount, cli_text(key, "amount", "?"));
+    yyjson_arr_foreach(yyjson_obj_get(key, "children"), i, n, child)
+    {
+        bill_note(b, child, at, depth + 1);
+    }
+}
+
+void bill_update(struct bill *b, yyjson_val *key)
+{
+    bill_note(b, key, -1, 0);
+    b->is_settled = yyjson_is_true(yyjson_obj_get(key, "settled"));
+}
+
+/* A line comes after its parent's, so the recursion ends. */
+static void bill_write_children(const struct bill *b, int parent, int indent, struct buf *out)
+{
+    for (int i = parent + 1; i < b->n; i++) {
+        const struct bill_line *line = &b->lines[i];
+        if (line->parent == parent) {
+            buf_printf(out, "%*s%s: %s of %s USD\n", indent, "", line->name, line->spent,
+                       line->amount);
+            bill_write_children(b, i, indent + 2, out);
+        }
+    }
+}
+
+void bill_write(const struct bill *b, struct buf *out)
+{
+    const struct bill_line *run = b->lines;
+
+    buf_printf(out, "quoratectl: %s spent %s%s of %s USD (%s)\n", run->name,
+               b->is_settled ? "" : "at least ", run->spent, run->amount, run->id);
+    bill_write_children(b, 0, 2, out);
+    if (b->is_cut) {
+        buf_printf(out, "  Only the first %d keys are listed.\n", BILL_KEYS_MAX);
+    }
+}

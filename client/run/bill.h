@@ -1,0 +1,26 @@
+/* What a run and its subagents have spent. The gateway forgets a key soon after it has ended, so
+ * the bill is collected from reports during the run. */
+#ifndef CLIENT_RUN_BILL_H_
+#define CLIENT_RUN_BILL_H_
+
+#include "base/json.h"
+
+#define BILL_KEYS_MAX 100 /* Further keys appear only in the sums of their ancestors. */
+
+struct bill_line {
+    char name[64], spent[48], amount[48];
+    int parent; /* The index of its line; -1 for the run itself. */
+    char id[32];
+};
+
+struct bill {
+    struct bill_line lines[BILL_KEYS_MAX];
+    int n;
+    bool is_cut, is_settled;
+};
+
+/* Takes the gateway's report of the run's key, with its children. */
+void bill_update(struct bill *b, yyjson_val *key);
+void bill_write(const struct bill *b, struct buf *out);
+
+#endif /* CLIENT_RUN_BILL_H_ */

@@ -1,0 +1,48 @@
+#include "node/endpoints/mcp/link.h"
+
+#include "base/check.h"
+
+#define LINK_PURPOSE "mcp login link"
+#define LINK_MS      3600000
+
+bool mcp_link_user_of_key(const struct view_key *k, struct arena *a, struct mcp_login_id *ret)
+{
+    ret->realm = mcp_logins_key_realm(k->spec.team, arena_alloc(a, MCP_REALM_BYTES_MAX));
+    ret->user = k->user.n > 0 ? k->user : k->spec.pin_user;
+    return ret->user.n > 0 && mcp_logins_id_fits(ret);
+}
+
+bool mcp_link_user(const struct req *r, struct mcp_login_id *ret)
+{
+    if (r->caller.subject.n == 0) {
+        return mcp_link_user_of_key(r->caller.key, r->arena, ret);
+    }
+    ret->realm = SLICE(MCP_REALM_SSO);
+    ret->user = r->caller.subject;
+    return mcp_logins_id_fits(ret);
+}
+
+const char *mcp_link_url(const struct req *r, const struct mcp_login_id *id)
+{
+    const struct oauth_sealer by = {.key = view_mcp_key(r->view),
+                                    .now_ms = loop_wall_ms(r->worker->loop)};
+    const struct slice fields[] = {id->realm, id->user, id->server};
+    const struct slice ticket =
+        oauth_seal(&by, LINK_PURPOSE, by.now_ms + LINK_MS, fields, ARRAY_LEN(fields), r->arena);
+
+    return arena_printf(r->arena, "%s" MCP_LINK_START "?ticket=%.*s", r->worker->public_url,
+                        SLICE_FMT(ticket));
+}
+
+int mcp_link_open(const struct view *v, struct slice ticket, int64_t now_ms, struct arena *a,
+                  struct mcp_login_id *ret)
+{
+    const struct oauth_sealer by = {.key = view_mcp_key(v), .now_ms = now_ms};
+    struct slice fields[3];
+    const int rv = oauth_open(&by, LINK_PURPOSE, ticket, fields, ARRAY_LEN(fields), a);
+
+    if (rv == 0) {
+        *ret = (struct mcp_login_id){fields[0], fields[1], fields[2]};
+    }
+    return rv;
+}

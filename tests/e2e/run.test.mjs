@@ -1,0 +1,128 @@
+// `quoratectl run`: the environment, signals, the terminal, the end of the key, and the bill.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import path from 'node:path';
+import test from 'node:test';
+import { Browser } from './lib/browser.mjs';
+import { binary, freePorts } from './lib/cluster.mjs';
+import { identityProvider, loginCluster } from './lib/idp.mjs';
+import { grant } from './lib/mcp-client.mjs';
+
+const ctl = path.join(path.dirname(binary), 'quoratectl');
+// The model costs one cent for each output token.
+const SPEND = 'curl -s "$OPENAI_BASE_URL/chat/completions" -H "Authorization: Bearer $OPENAI_API_KEY" -d \'{"model":"sim/echo","max_tokens":1,"messages":[{"role":"user","content":"one two three"}]}\'';
+let cluster, url, parent;
+
+function start(argv, env = {}) {
+  const child = spawn(argv[0], argv.slice(1), { cwd: cluster.dir, env: { PATH: `${path.dirname(ctl)}:/usr/bin:/bin`, HOME: cluster.dir, QUORATE_GATEWAYS: url, QUORATE_KEY: parent, ...env } });
+  const r = { child, out: '', err: '' };
+  child.stdout.on('data', (d) => { r.out += d; });
+  child.stderr.on('data', (d) => { r.err += d; });
+  r.done = once(child, 'close').then(([code, signal]) => Object.assign(r, { code, signal }));
+  r.prints = (pattern) => cluster.until(`it prints ${pattern}`, async () => pattern.exec(r.out + r.err));
+  return r;
+}
+const run = (script, { env, flags = [], budget = '2usd' } = {}) => start([ctl, 'run', '--budget', budget, ...flags, '--', 'sh', '-c', script], env);
+const statusOf = async (key) => (await fetch(`${url}/v1/models`, { headers: { authorization: `Bearer ${key}` } })).status;
+const isRefused = (key) => cluster.until('the key is refused', async () => await statusOf(key) === 401);
+
+const cases = {
+  async 'the program gets a child key for each SDK, and no credential of its parent'() {
+    const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'ops', role: 'admin' });
+    const env = { QUORATE_TOKEN_FILE: path.join(cluster.dir, 'admin.token'), ADMIN: cluster.token, NAMED: token, HEADER: `Bearer ${parent}`,
+      OPENAI_API_KEY: 'sk-own', GOOGLE_API_KEY: 'own', CLAUDE_CODE_USE_BEDROCK: '1', KEPT: 'a=b', QUORATE_GATEWAYS: `http://127.0.0.1:${(await freePorts(1))[0]} ${url}/v1` };
+    const r = await start([ctl, 'run', '--budget', '2usd', 'env', '-u', 'HOME', '-0'], env).done;
+    const seen = Object.fromEntries(r.out.split('\0').map((pair) => pair.split(/=(.*)/s, 2))), key = seen.QUORATE_KEY;
+    assert.equal(r.code, 0, r.err);
+    assert.deepEqual([parent, token, cluster.token, 'admin.token', 'GOOGLE_API_KEY', 'BEDROCK', 'HOME='].filter((text) => r.out.includes(text)), []);
+    assert.deepEqual([seen.OPENAI_API_KEY, seen.ANTHROPIC_API_KEY, seen.GEMINI_API_KEY, seen.HEADER, seen.KEPT], [key, key, key, `Bearer ${key}`, 'a=b']);
+    assert.deepEqual([seen.OPENAI_BASE_URL, seen.ANTHROPIC_BASE_URL, seen.GOOGLE_GEMINI_BASE_URL], [`${url}/v1`, url, url]);
+    assert.match(r.err, /^quoratectl: env spent 0 of 2 USD \(ck_\w+\)\n$/);
+    await isRefused(key);
+  },
+
+  async 'nested runs share the budget, and the bill has their tree'() {
+    fs.writeFileSync(path.join(cluster.dir, 'spend'), SPEND);
+    const r = await run('sh spend; quoratectl run --budget 1 --name worker -- sh -c "sh spend; sh spend; sh spend"; exit 7', { budget: '0.03usd', flags: ['--name', 'job'] }).done;
+    assert.deepEqual([r.code, r.out.match(/"choices"/g).length], [7, 3], r.out + r.err);
+    assert.match(r.out, /budget_exceeded/);
+    assert.match(r.err, /quoratectl: job spent 0.03 of 0.03 USD \(ck_\w+\)\n {2}worker: 0.02 of 1 USD\n$/);
+  },
+
+  async 'signals are forwarded, and the exit code is that of the program'() {
+    const trapped = run('trap "exit 9" TERM; echo "$QUORATE_KEY"; while :; do sleep 0.05; done');
+    const [key] = await trapped.prints(/qk-\S+/);
+    trapped.child.kill('SIGTERM');
+    assert.equal((await trapped.done).code, 9);
+    await isRefused(key);
+    assert.equal((await run('kill -KILL $$').done).code, 137);
+    assert.equal((await run('kill -INT $$').done).signal, 'SIGINT', 'so that a shell stops its script');
+    assert.equal((await run('kill -PIPE $$').done).code, 141, 'no signal stays ignored');
+    const missing = await start([ctl, 'run', '--budget', '1', '--', 'no-such-program']).done;
+    assert.deepEqual([missing.code, /cannot run no-such-program/.test(missing.err)], [127, true]);
+    assert.deepEqual((await cluster.admin('GET', 'child-keys')).items.filter((k) => k.status === 'active'), []);
+  },
+
+  async 'the program has the terminal, and gets Ctrl-C once'() {
+    fs.writeFileSync(path.join(cluster.dir, 'ask.py'), `import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+print("foreground", os.tcgetpgrp(0) == os.getpgrp(), flush=True)
+signal.sigwait([signal.SIGINT])
+print("interrupted", flush=True)
+print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
+    const r = start(['python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])', ctl, 'run', '--budget', '1', '--', 'python3', 'ask.py']);
+    await r.prints(/foreground True/);
+    r.child.stdin.write('\x03');
+    await r.prints(/interrupted/);
+    r.child.stdin.write('hello\n');
+    await r.prints(/read hello None\s+quoratectl: python3 spent 0 of 1 USD/);
+    r.child.stdin.end();
+    await r.done;
+  },
+
+  async 'the key is renewed during the run, and expires if quoratectl is killed'() {
+    const r = run('echo "$QUORATE_KEY"; exec cat', { flags: ['--expires', '6s'] }), [key] = await r.prints(/qk-\S+/);
+    const expiry = async () => (await (await fetch(`${url}/v1/quorate/keys/self`, { headers: { authorization: `Bearer ${key}` } })).json()).expires_at;
+    const first = await expiry();
+    await cluster.until('it is renewed', async () => await expiry() > first);
+    r.child.kill('SIGKILL');
+    await isRefused(key);
+    r.child.stdin.end();
+  },
+
+  async 'nothing is started without a key'() {
+    const plain = await grant(cluster, 'plain', {}), dead = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    for (const [options, code, message] of [
+      [{ env: { QUORATE_KEY: plain } }, 1, /delegate.*not_allowed/],
+      [{ env: { QUORATE_KEY: '' } }, 2, /no key: set QUORATE_KEY/],
+      [{ env: { QUORATE_GATEWAYS: dead } }, 3, /cannot create a key for the run/],
+      [{ env: { QUORATE_GATEWAYS: `http://127.0.0.1:${cluster.nodes[0].admin}` } }, 1, /does not respond as a gateway/],
+      [{ budget: 'plenty' }, 1, /amount/],
+      [{ flags: ['--expires', '1s'] }, 2, /--expires/],
+    ]) {
+      const r = await run('echo started', options).done;
+      assert.deepEqual([r.code, r.out, message.test(r.err)], [code, '', true], r.err);
+    }
+    assert.equal((await start([ctl, 'run', '--budget', '1']).done).code, 2);
+  },
+
+  async 'a login stands in for a key'() {
+    const env = { QUORATE_KEY: '', QUORATE_GATEWAYS: '' }, login = start([ctl, 'login', '--url', url], env), browser = new Browser();
+    const [link] = await login.prints(/http:\S+code=\S+/);
+    await browser.submit(await browser.logIn(link, 'ada'), { answer: 'allow' });
+    assert.equal((await login.done).code, 0, login.err);
+    const r = await run(`${SPEND}; curl -s "$QUORATE_GATEWAYS/v1/quorate/keys/self" -H "Authorization: Bearer $QUORATE_KEY"`, { env }).done;
+    assert.match(r.out, /"user":"ada@corp.example"/, r.err);
+    assert.match(r.err, /sh spent 0.01 of 2 USD/);
+  },
+};
+
+test('quoratectl run', { timeout: 300000 }, async (t) => {
+  ({ cluster, url } = await loginCluster(t, async (gateway) => (await identityProvider(t, gateway, { ada: ['staff'] })).config(), { nodes: 1 }));
+  await cluster.until('all features are on', () => cluster.key({ can: ['delegate'], oidc_group: 'staff' }));
+  await cluster.apply({ kind: 'model', name: 'sim/echo', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 10000, max_output_tokens: 100 } });
+  parent = await grant(cluster, 'agents', {}, { can: ['delegate'] });
+  for (const [name, each] of Object.entries(cases)) await t.test(name, each);
+});
