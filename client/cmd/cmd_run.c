@@ -228,7 +228,7 @@ static void run_print_bill(const struct run *r)
 static int run_check_options(struct run *r)
 {
     const struct cli *cli = r->cli;
-    const char *expires = cli_opt(cli, OPT_EXPIRES);
+    const char *expires = cli_opt(cli, OPT_EXPIRES), *obstacle;
 
     if (cli->args.program == NULL || cli_opt(cli, OPT_BUDGET) == NULL) {
         return cli_fail(CLI_USAGE,
@@ -241,15 +241,17 @@ static int run_check_options(struct run *r)
                             r->expires_ms < EXPIRES_MS_MIN)) {
         return cli_fail(CLI_USAGE, "--expires: expected a duration of at least 3s, such as 1h");
     }
-    return CLI_OK;
+    obstacle = environment_obstacle(cli->args.program, &r->arena);
+    return obstacle != NULL ? cli_fail(CLI_USAGE, "%s", obstacle) : CLI_OK;
 }
 
 int cmd_run(struct cli *cli)
 {
     struct run r = {.cli = cli, .expires_ms = EXPIRES_MS};
-    int rc = run_check_options(&r);
+    int rc;
 
     arena_init(&r.arena, NULL);
+    rc = run_check_options(&r);
     rc = rc ? rc : gateway_open(&r.gateway, cli, &r.arena);
     process_hold_signals(&r.process);
     rc = rc ? rc : run_create_key(&r);

@@ -1,10 +1,14 @@
 #include "client/run/environment.h"
 
+#include <stdlib.h>
+
 #include "base/check.h"
+#include "base/file/textfile.h"
 #include "base/json.h"
 
 #define ADDED_MAX          32
 #define VALUE_BYTES_MAX    (1u << 20)
+#define SETTINGS_BYTES_MAX (1u << 20)
 #define SECRET_BYTES_MIN   16 /* A shorter text could appear in a variable by chance. */
 #define ADMIN_TOKEN_PREFIX "qt-"
 #define ADMIN_TOKEN_CHARS  41
@@ -42,6 +46,57 @@ const char *environment_program(char *const *argv)
     const char *slash = strrchr(argv[0], '/');
 
     return slash != NULL ? slash + 1 : argv[0];
+}
+
+/* --- settings that no variable overrides --- */
+
+/* Returns the text that follows the setting, or "". The files are JSON with comments. */
+static struct slice gemini_auth_type(const char *file, struct arena *a)
+{
+    const struct slice name = SLICE("\"selectedType\"");
+    struct slice text;
+    size_t at;
+
+    if (textfile_read(file, arena_alloc(a, SETTINGS_BYTES_MAX), SETTINGS_BYTES_MAX, &text) != 0 ||
+        (at = slice_search(text, name)) == text.n) {
+        return SLICE("");
+    }
+    text = slice_of(text.p + at + name.n, text.n - at - name.n);
+    at = slice_find(text, '"');
+    return slice_of(text.p + at, text.n - at);
+}
+
+static const char *variable_or(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+
+    return value != NULL && value[0] != 0 ? value : otherwise;
+}
+
+const char *environment_obstacle(char *const *argv, struct arena *a)
+{
+    const char *const files[] = {
+        /* In order of precedence. */
+        variable_or("GEMINI_CLI_SYSTEM_SETTINGS_PATH", "/etc/gemini-cli/settings.json"),
+        ".gemini/settings.json",
+        arena_printf(a, "%s/.gemini/settings.json",
+                     variable_or("GEMINI_CLI_HOME", variable_or("HOME", "")))};
+    struct slice type = SLICE("");
+    size_t n = 0;
+
+    if (strcmp(environment_program(argv), "gemini") != 0) {
+        return NULL;
+    }
+    while (type.n == 0 && n < ARRAY_LEN(files)) {
+        type = gemini_auth_type(files[n++], a);
+    }
+    return slice_starts(type, SLICE("\"gemini-api-key\""))
+               ? NULL
+               : arena_printf(
+                     a,
+                     "Gemini CLI would not use the run's key. Set security.auth.selectedType "
+                     "to \"gemini-api-key\" in %s, as 'quoratectl connect gemini --write' does",
+                     files[n - 1]);
 }
 
 /* --- variables --- */

@@ -16,6 +16,8 @@ struct environment_plan { /* What is absent is NULL. */
 
 /* Returns the last part of the program's path. */
 const char *environment_program(char *const *argv);
+/* Returns why the program would not use the gateway, or NULL. */
+const char *environment_obstacle(char *const *argv, struct arena *a);
 /* These return lists that end with NULL. */
 char **environment_variables(const struct environment_plan *p, char *const *argv,
                              char *const *inherited, struct arena *a);

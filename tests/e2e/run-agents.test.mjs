@@ -41,6 +41,10 @@ test('coding agents in a run', { timeout: 900000, skip: !installed && 'the agent
         if (isConnected) await promisify(execFile)(ctl, ['connect', name, '--write', '--model', 'cheap'], { env: { HOME: home, ...own } });
         const start = () => ({ argv: [ctl, 'run', '--budget', '2usd', '--model', 'cheap', '--', ...argv], env: { ...env, ...own } });
         const { error, printed } = await run({ start }, { home, cwd: home });
+        if (name === 'gemini' && !isConnected) {
+          assert.deepEqual([error?.code, /Set security.auth.selectedType/.test(printed)], [2, true], printed);
+          return;
+        }
         assert.ok(!error && printed.includes('Finished.'), printed);
         assert.match(printed, new RegExp(`quoratectl: ${argv[0]} spent 0\\.\\d+ of 2 USD`));
       });
