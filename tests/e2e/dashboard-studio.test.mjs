@@ -92,6 +92,7 @@ test('20 responses are scored by keyboard', { skip }, async () => {
     await p.tab.getByRole('region', { name: `Item ${i} of 20` }).locator('input:focus').waitFor();
     const question = await p.tab.getByRole('region', { name: 'Input' }).getByText(/^Question \d+\.$/).textContent();
     given.set(question, { correct: i % 4 === 0 ? 0 : 1, tone: (i % 5) + 1 });
+    if (i === 2) await p.tab.getByText(question).first().click(); // The digits work wherever the focus is.
     await keyboard.type(`${i % 4 === 0 ? 2 : 1}${(i % 5) + 1}`);
     if (i === 1) await keyboard.type('cjust <b>1</b> remark');
     await keyboard.press(i === 1 ? 'Control+Enter' : 'Enter');
@@ -228,7 +229,7 @@ test("another API's request is replayed, streams, calls a tool and can be stoppe
   await p.sees('It is snowing');
   await Promise.all([once(second.response, 'close'), p.press('Stop')]);
   await reaches('A', 'Stopped');
-  await variant('A').getByRole('link', { name: 'mock/m' }).waitFor();
+  assert.equal(await figure('A', 'Cost'), '–');
 });
 
 test('a dataset is filled, and experiments are started and compared', { skip }, async () => {
@@ -262,6 +263,31 @@ test('a dataset is filled, and experiments are started and compared', { skip }, 
   await p.go('datasets');
   await p.row('Hard cases').getByRole('cell', { name: '2', exact: true }).waitFor();
   await check('datasets');
+});
+
+test('a request is scored, and added to a dataset and a queue, from its own page', { skip }, async () => {
+  const { items: [{ id }] } = await query({ from: 'requests', filter: 'key=app input~"Question 7."' });
+  await p.go(`requests/${id}`);
+  await p.press('Add to dataset');
+  await label('Dataset').selectOption({ label: 'A new dataset' });
+  await label('Name of the new dataset').fill('Seven');
+  await label('Expected output').fill('42');
+  await p.press('Add');
+  await p.sees('Added to Seven.');
+  const { items: [item] } = await cluster.admin('GET', 'datasets/seven/items');
+  assert.deepEqual([item.input.messages[0].content, item.expected, item.trace], ['Question 7.', '42', id]);
+  await p.press('Score');
+  await dialog('Score').getByRole('radio', { name: 'No' }).check();
+  await p.press('Save');
+  await p.sees('The score is saved.');
+  assert.deepEqual((await query({ from: 'scores', filter: `parent=${id}`, with: ['content'] })).items.map((s) => [s.name, s.output, s.author]), [['correct', '0', 'admin']]);
+  await p.press('Add to queue');
+  await p.press('Weekly');
+  await p.sees('Added to Weekly.');
+  await p.go('review');
+  await link('Weekly');
+  await p.sees('20 of 21 reviewed');
+  await p.tab.getByRole('region', { name: 'Input' }).getByText('Question 7.').waitFor();
 });
 
 test("an SDK's experiments are compared side by side for each item", { skip }, async () => {

@@ -480,6 +480,7 @@ static void row_json_identity(struct jsonw *w, const struct row *r)
     row_json_text(w, "project", r->project);
     row_json_text(w, "dataset", r->dataset);
     row_json_text(w, "ran", r->ran);
+    row_json_text(w, "author", r->author);
 }
 
 void row_json(struct jsonw *w, const struct row *r, bool content)

@@ -29,3 +29,6 @@ export function fromEditable(text: string, original?: unknown): unknown {
     return text;
   }
 }
+
+export const withTeam = (team: string, description?: string | null): string =>
+  [`Team ${team}`, description].filter(Boolean).join(' · ');

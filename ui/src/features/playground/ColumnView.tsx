@@ -30,7 +30,7 @@ function summaryOf({ params }: Column): string {
 export function ColumnView(props: ColumnProps): JSX.Element {
   const { title, column, prompts, onChange } = props;
   const stored = storedText(prompts, column.prompt);
-  const sources = [{ value: '', label: 'The messages on this page' }, ...versionOptions(prompts)];
+  const sources = [{ value: '', label: 'Custom messages' }, ...versionOptions(prompts)];
   return (
     <section className="card play-column" aria-label={`Variant ${title}`}>
       <div className="stack tight play-settings">

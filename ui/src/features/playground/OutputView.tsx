@@ -1,6 +1,5 @@
 // What a model returned, and what the gateway recorded for it.
-import { ReactNode, useDeferredValue, useEffect, useState } from 'react';
-import { term, useItems } from '../../api';
+import { ReactNode, useDeferredValue } from 'react';
 import { Badge, classes, Code, Notice } from '../../design';
 import { count, duration, exactMoney, link, NONE } from '../../lib';
 import { Markdown } from '../conversation';
@@ -8,21 +7,12 @@ import { Figures, Output } from './stream';
 
 export interface Ranks { isCheapest: boolean; isFastest: boolean }
 
-/** A stopped stream does not get its last event, so its figures are looked up. */
-function useFigures(output?: Output): Figures | undefined {
-  const [found, setFound] = useState<Figures & { id: string }>();
-  const id = output?.state === 'stopped' ? output.requestId : undefined;
-  const query = id && id !== found?.id ? { from: 'requests' as const, since: '1h', filter: [term('id', id)] } : null;
-  const record = useItems<Figures & { id: string }>(query, { every: 1000 }).data?.items[0];
-  useEffect(() => record && setFound(record), [record]);
-  return output?.figures ?? (id && id === found?.id ? found : undefined);
-}
-
 function FigureList({ figures: f, ranks }: { figures?: Figures; ranks: Ranks }): JSX.Element {
   const items: [string, string | undefined, boolean?][] = [
     ['Cost', f && exactMoney(f.cost_usd), ranks.isCheapest],
     ['Tokens in / out', f && `${count(f.input_tokens)} / ${count(f.output_tokens)}`],
-    ['Latency', f && duration(f.total_us), ranks.isFastest],
+    // The total is recorded in whole milliseconds, so it can be less than the time to the first token.
+    ['Latency', f && duration(Math.max(f.total_us, f.first_byte_us)), ranks.isFastest],
     ['First token', f && duration(f.first_byte_us)],
   ];
   return (
@@ -64,6 +54,9 @@ function Body({ output }: { output: Output }): JSX.Element {
       ))}
       {output.state === 'running' && <span className="spinner muted" />}
       {output.error && <Notice tone="bad">{output.error}</Notice>}
+      {output.state === 'stopped' && (
+        <Notice tone="neutral">The key is charged for what the provider generated, which may be more than this.</Notice>
+      )}
       {output.finishReason === 'length' && <Notice tone="warn">The response reached the token limit.</Notice>}
       {output.ignored && <Notice tone="warn">This model’s API has no equivalent of {output.ignored}.</Notice>}
     </>
@@ -75,7 +68,7 @@ const TONES = { running: 'accent', done: 'good', stopped: 'warn', failed: 'bad' 
 
 export function OutputView(props: { output?: Output; ranks: Ranks; children?: ReactNode }): JSX.Element {
   const { output } = props;
-  const figures = useFigures(output);
+  const figures = output?.figures;
   const served = figures?.provider ? `${figures.provider}/${figures.model}` : 'Request';
   return (
     <>
@@ -87,7 +80,9 @@ export function OutputView(props: { output?: Output; ranks: Ranks; children?: Re
       <footer className="row nowrap play-footer">
         <span role="status">{output && <Badge tone={TONES[output.state]}>{STATES[output.state]}</Badge>}</span>
         <span className="grow truncate small">
-          {figures && output?.requestId && <a href={link(['requests', output.requestId])} title={served}>{served}</a>}
+          {output?.state !== 'running' && output?.requestId && (
+            <a href={link(['requests', output.requestId])} title={served}>{served}</a>
+          )}
         </span>
         {props.children}
       </footer>

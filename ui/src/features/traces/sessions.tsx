@@ -4,6 +4,7 @@ import traceIcon from 'icons/diagram-3.svg';
 import { allOf, term } from '../../api';
 import { Button, Card, Empty, Page, SidePanel, TimePicker } from '../../design';
 import { iso, link, useParam, usePeriod } from '../../lib';
+import { AddToQueue, ScoreButton } from '../evaluation';
 import { ErrorsBadge } from './badges';
 import { SESSION_COLUMNS } from './columns';
 import { List, OpenAsPage, Opened } from './List';
@@ -20,6 +21,8 @@ function SessionActions({ session }: { session: Totals }): JSX.Element {
   return (
     <>
       <Button small icon={traceIcon} href={traces}>View traces</Button>
+      <ScoreButton team={team} session={id} />
+      <AddToQueue team={team} type="SESSION" id={id} />
     </>
   );
 }

@@ -1,8 +1,9 @@
 import play from 'icons/play-fill.svg';
 import { useEffect, useState } from 'react';
 import { apiPath, call, hasRole, mayChange, Paged, useApi } from '../../../api';
-import { Badge, Button, Card, Loaded, Menu, Notice, openDialog, Page } from '../../../design';
+import { Button, Card, Loaded, Menu, Notice, openDialog, Page } from '../../../design';
 import { link, navigate, setParams, useParam } from '../../../lib';
+import { withTeam } from '../content';
 import { COMPARED_MAX, Experiments } from './Experiments';
 import { Items } from './Items';
 import { Dataset, Experiment } from './model';
@@ -76,9 +77,8 @@ export function DatasetPage({ name }: { name: string }): JSX.Element {
     </>
   );
   return (
-    <Page title={dataset?.spec.title ?? name} parent={DATASETS} description={dataset?.spec.description}
-      actions={actions}
-      status={dataset && <Badge>Team {dataset.spec.team}</Badge>}>
+    <Page title={dataset?.spec.title ?? name} parent={DATASETS} actions={actions}
+      description={dataset && withTeam(dataset.spec.team, dataset.spec.description)}>
       <Loaded of={remote}>{(loaded) => <Contents dataset={loaded} />}</Loaded>
       {dataset && isStarting && (
         <RunExperiment dataset={dataset} onStarted={compare} onClose={() => setStarting(false)} />

@@ -34,7 +34,7 @@ export function Experiments({ experiments, compared, onCompare }: ExperimentsPro
     </Checkbox>
   );
   const columns: Column<Experiment>[] = [
-    { id: 'name', title: 'Experiment', value: titleOf, cell: choice },
+    { id: 'name', title: 'Experiment', width: 260, value: titleOf, cell: choice },
     { id: 'prompt', title: 'Prompt and model', value: (e) => [e.prompt, e.model].filter(Boolean).join(' on ') },
     { id: 'at', title: 'Started', width: 130, value: (e) => e.at, cell: (e) => <Time at={e.at} /> },
     { id: 'runs', title: 'Runs', width: 160, value: (e) => e.runs, cell: (e) => <Progress experiment={e} /> },

@@ -1,8 +1,9 @@
 import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
 import { apiPath, call, mayManage, useApi, useList } from '../../../api';
-import { Badge, Button, Card, Empty, Loaded, Menu, openDialog, Page } from '../../../design';
+import { Button, Card, Empty, Loaded, Menu, openDialog, Page } from '../../../design';
 import { link, navigate } from '../../../lib';
+import { withTeam } from '../content';
 import { PickRecords } from '../PickRecords';
 import { useConfigs } from '../scores/config';
 import { enqueue, Queue, QueueItem } from './model';
@@ -61,8 +62,8 @@ export function QueuePage({ name: id }: { name: string }): JSX.Element {
     </>
   );
   return (
-    <Page title={queue?.name ?? 'Queue'} parent={REVIEW} description={queue?.description} actions={actions}
-      status={queue && <Badge>Team {queue.team}</Badge>}>
+    <Page title={queue?.name ?? 'Queue'} parent={REVIEW} actions={actions}
+      description={queue && withTeam(queue.team, queue.description)}>
       <Loaded of={remote}>{(loaded) => <Contents queue={loaded} />}</Loaded>
       {queue && open === 'edit' && <QueueDialog queue={queue} onClose={close} />}
       {queue && open === 'add' && (

@@ -21,14 +21,22 @@ function useShortcuts(actions: Record<string, (() => void) | undefined>): void {
     const press = (event: KeyboardEvent): void => {
       const isTyping =
         (event.target as Element).closest('textarea, select, dialog, input:not([type=radio], [type=number])');
-      const action = actions[event.key];
-      if (!action || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+      const isStrayDigit = /^\d$/.test(event.key) && !(event.target as Element).closest('form');
+      const action = isStrayDigit ? () => passToForm(event.key) : actions[event.key];
+      if (!action || isTyping || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
       event.preventDefault();
       action();
     };
     window.addEventListener('keydown', press);
     return () => window.removeEventListener('keydown', press);
   });
+}
+
+/** After a click on the content, a digit still goes to the first score that has no value. */
+function passToForm(key: string): void {
+  const field = document.querySelector<HTMLElement>('fieldset.score-field:not(:has(:checked)) input');
+  field?.focus({ preventScroll: true });
+  field?.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true, cancelable: true }));
 }
 
 function Current(props: ReviewerProps & { item: QueueItem; onCompleted(): void }): JSX.Element {

@@ -4,6 +4,7 @@ import { hasRole } from '../../../api';
 import { Button } from '../../../design';
 import { link } from '../../../lib';
 import { isAbsent } from '../../conversation/read/json';
+import { AddToDataset, AddToQueue, ScoreButton } from '../../evaluation';
 import { isRequest, typeOf } from '../record';
 import { Row } from '../types';
 
@@ -11,10 +12,16 @@ export function RecordActions({ row }: { row: Row }): JSX.Element | null {
   if (hasRole('self')) return null;
   const trace = row.trace ?? row.id;
   const replay = link(['playground'], isRequest(row) ? { request: row.id } : { trace, span: row.id });
-  const canReplay = typeOf(row) === 'generation' && !isAbsent(row.input) && hasRole('admin', 'operator', 'team');
+  const canReplay = typeOf(row) === 'generation' && !isAbsent(row.input);
+  // A root span stands for its whole trace.
+  const span = row.parent || isRequest(row) ? row.id : undefined;
+  const { team, input, output } = row;
   return (
     <>
       {canReplay && <Button small icon={play} href={replay}>Playground</Button>}
+      <ScoreButton team={team} trace={trace} span={span} />
+      {!row.cut && <AddToDataset team={team} trace={trace} span={span} input={input} output={output} />}
+      <AddToQueue team={team} type={span ? 'OBSERVATION' : 'TRACE'} id={span ?? trace} />
     </>
   );
 }
