@@ -12,6 +12,9 @@ import { Browser } from './lib/browser.mjs';
 import { chat, chatProvider, listen, metric, teamKey } from './lib/chat.mjs';
 import { binary } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
+import { Client } from './lib/mcp-client.mjs';
+import { says, tool } from './lib/mcp-fixture.mjs';
+import { mcpServer } from './lib/mcp-server.mjs';
 import { BROWSER } from './lib/page.mjs';
 
 const DEVICE_GRANT = 'urn:ietf:params:oauth:grant-type:device_code';
@@ -19,7 +22,7 @@ const REDIRECT = 'http://127.0.0.1:9/callback'; // Never opened.
 const SETTINGS = '\ufeff{"permissions": {"deny": ["WebFetch"], "allow": []},\r\n "cleanupPeriodDays": 7, "env": {"NOTE": "é \\"x\\""}}';
 const sha256 = (text, encoding) => crypto.createHash('sha256').update(text).digest(encoding);
 
-let cluster, url, idp, brief, dir;
+let cluster, url, idp, models, brief, dir;
 
 async function post(where, form, base = url) {
   const r = await fetch(`${base}${where}`, { method: 'POST', body: new URLSearchParams(form) }), text = await r.text();
@@ -87,7 +90,8 @@ async function startCluster(t) {
     return idp.config({ redirect_uris: ['editor://login'], claude_settings_file: path.join(dir, 'settings.json') });
   }, { nodes: 2 }));
   await teamKey(cluster);
-  await cluster.apply((await chatProvider(t)).resource('p'), { kind: 'team', name: 'a', spec: { tools: ['quorate'] } }, { kind: 'team', name: 'b', spec: {} },
+  models = await chatProvider(t);
+  await cluster.apply(models.resource('p'), { kind: 'team', name: 'a', spec: { tools: ['quorate', 'work'] } }, { kind: 'team', name: 'b', spec: {} },
     { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_output_tokens: 10 } },
     { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev' } }, { kind: 'key', name: 'ops', spec: { team: 'b', oidc_group: 'ops' } });
   pool.nodes.push(await cluster.addGateway('g1'));
@@ -182,6 +186,34 @@ const cases = {
     }
     assert.deepEqual(refusal(await refresh(next, { client_id: form.client_id, resource: `${url}/mcp` })), [400, 'invalid_target']);
     for (const token of [next.refresh_token, next.refresh_token.replace('qrefresh', 'qlogin')]) assert.equal((await listTools('/mcp/quorate', token)).status, 401);
+  },
+
+  async 'a guardrail may ask a model for an MCP token, and a stream ends with its login'(t) {
+    const server = Object.assign(await mcpServer(t, {}), { tools: [tool('step', () => says('done'), { text: { type: 'string' } })] });
+    await cluster.apply({ kind: 'mcp_server', name: 'work', spec: { url: server.url } },
+      { kind: 'guardrail', name: 'judge', spec: { match: { model: 'work__*' }, on: ['input'], checks: [{ type: 'judge', model: 'p/m', question: 'Is it rude?', timeout: '30s' }] } });
+    const tokens = await post('/oauth/token', await authorize('bob', { resource: `${url}/mcp/work` })), asked = models.requests.length;
+    const client = await Client.open(cluster, tokens.access_token, '/mcp/work');
+    await client.call('step', { text: 'hello' });
+    assert.equal(models.requests.length, asked + 1);
+    const stream = await client.fetch('GET', undefined, { signal: AbortSignal.timeout(60000) });
+    assert.equal(stream.status, 200);
+    await post('/oauth/revoke', { token: tokens.refresh_token });
+    await stream.text();
+  },
+
+  async 'a client that leaves during a refresh keeps its token'() {
+    const tokens = await logIn('cy'), leave = new AbortController();
+    idp.beforeToken = async () => {
+      idp.beforeToken = null;
+      leave.abort();
+      await get('/healthz', null, brief);
+      await get('/healthz', null, brief); // By now the node has seen the connection close.
+    };
+    await assert.rejects(fetch(`${brief}/oauth/token`, { method: 'POST', signal: leave.signal, body: new URLSearchParams({ grant_type: 'refresh_token', refresh_token: tokens.refresh_token }) }));
+    const before = await metric(cluster, cluster.nodes.at(-1), 'login_refreshes_total');
+    assert.equal((await refresh(tokens, {}, brief)).status, 200);
+    assert.equal(await metric(cluster, cluster.nodes.at(-1), 'login_refreshes_total'), before + 1);
   },
 
   async 'processes share a refresh, and a later replay ends the login'() {
