@@ -31,7 +31,10 @@ async function firstView(p, screens) {
   const devtools = await p.tab.context().newCDPSession(p.tab);
   await p.tab.addInitScript(() => {
     const drawn = () => document.querySelector('.stat, [role=treeitem]') && !document.querySelector('[aria-busy=true]');
-    globalThis.viewed = new Promise(function look(ok) { requestAnimationFrame(() => (drawn() ? ok(performance.now()) : look(ok))); });
+    requestAnimationFrame(function look() {
+      if (drawn()) globalThis.viewed = performance.now();
+      else requestAnimationFrame(look);
+    });
   });
   for (const [name, where] of Object.entries(screens)) {
     await p.go(where);
@@ -39,6 +42,7 @@ async function firstView(p, screens) {
     for (let i = 0; i < 9; i++) {
       await devtools.send('Network.clearBrowserCache');
       await p.tab.reload();
+      await p.tab.waitForFunction(() => globalThis.viewed);
       times.push(Math.round(await p.tab.evaluate(() => globalThis.viewed)));
     }
     times.sort((a, b) => a - b);

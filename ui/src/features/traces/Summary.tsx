@@ -45,7 +45,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
         <Card>
           <TimeChart label={holdsTraces ? `${label} by first activity` : label} period={period} height={96}
             series={[part(false, 'No errors', '1'), part(true, failedLabel, 'bad')]}
-            empty={history.data || history.error ? undefined : ''}
+            loading={!history.data && !history.error}
             onSelect={(range, series) => {
               const narrows = series?.key === 'true' && !wantsErrors(filter);
               setParams({ ...range, filter: narrows ? allOf(filter, 'error=true') : filter }, { push: true });
