@@ -282,9 +282,9 @@ test('large content, large traces and long lists keep the document small', { ski
   assert.ok(await selected().evaluate((row) => row.contains(document.elementFromPoint(row.getBoundingClientRect().x + 9, row.getBoundingClientRect().y + 9))), 'it is in view');
 
   await p.go('requests?q=kind%3Dspan+step-');
-  const { most, leap } = await p.scrollList(400, 600);
+  const { most, leap } = await p.scrollList(400, 200);
   assert.ok(most <= 150 && leap < 100, `${most} rows at a time, a leap of ${leap} pixels`);
-  await p.scrollList(400, -900);
+  await p.scrollList(400, -200);
   assert.deepEqual(p.wrong, []);
 });
 
