@@ -19,13 +19,15 @@ export { binary, freePorts };
 
 const SANITIZER_REPORT = /^.*(ERROR: \w+Sanitizer|: runtime error: ).*(\n.*){0,40}/m;
 
+const CERTIFICATE_DAYS = '1500'; // Long enough for tests that move the clock.
+
 function openssl(dir, ...args) {
   execFileSync('openssl', args, { cwd: dir, stdio: ['ignore', 'ignore', 'ignore'] });
 }
 
 function makeAuthority(dir) {
   openssl(dir, 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', 'ca.key');
-  openssl(dir, 'req', '-x509', '-new', '-key', 'ca.key', '-subj', '/CN=test-ca', '-days', '30', '-out', 'ca.pem');
+  openssl(dir, 'req', '-x509', '-new', '-key', 'ca.key', '-subj', '/CN=test-ca', '-days', CERTIFICATE_DAYS, '-out', 'ca.pem');
 }
 
 function makeCertificates(dir, names, authority = dir) {
@@ -33,7 +35,7 @@ function makeCertificates(dir, names, authority = dir) {
     fs.writeFileSync(path.join(dir, 'ext'), `subjectAltName=DNS:${name},DNS:localhost,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n`);
     openssl(dir, 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', `${name}.key`);
     openssl(dir, 'req', '-new', '-key', `${name}.key`, '-subj', `/CN=${name}`, '-out', `${name}.csr`);
-    openssl(dir, 'x509', '-req', '-in', `${name}.csr`, '-CA', path.join(authority, 'ca.pem'), '-CAkey', path.join(authority, 'ca.key'), '-CAcreateserial', '-days', '30', '-extfile', 'ext', '-out', `${name}.pem`);
+    openssl(dir, 'x509', '-req', '-in', `${name}.csr`, '-CA', path.join(authority, 'ca.pem'), '-CAkey', path.join(authority, 'ca.key'), '-CAcreateserial', '-days', CERTIFICATE_DAYS, '-extfile', 'ext', '-out', `${name}.pem`);
   }
 }
 
