@@ -69,7 +69,7 @@ test('the overview agrees with the tally', { skip }, async () => {
   // Only the nodes can time a request, so the percentiles are worked out from the single records.
   const records = new Map((await cluster.admin('GET', 'requests?limit=1000')).items.map((r) => [r.id, r]));
   const median = (list, field) => list.map(({ id }) => records.get(id)[field] / 1000).sort((a, b) => a - b)[Math.ceil(list.length / 2) - 1];
-  const shown = (await stats('Latency', 'Time to first token')).map((text) => parseFloat(text) * (text.endsWith('ms') ? 1 : 1000));
+  const shown = (await stats('Latency (p50)', 'Time to first token (p50)')).map((text) => parseFloat(text) * (text.endsWith('ms') ? 1 : 1000));
   const expected = [median(billed, 'total_us'), median(billed.filter((r) => r.stream), 'first_byte_us')];
   assert.ok(shown.every((ms, i) => Math.abs(ms - expected[i]) <= expected[i] / 100), `${shown} are not ${expected}`);
   assert.ok(all.filter((r) => r.hit).every(({ id }) => records.get(id).provider === '' && records.get(id).cache_hit), 'no provider gets credit for a cache hit');
@@ -169,10 +169,10 @@ test('a refusing budget comes first, and an idle one with `each` stays', { skip 
 
   await cluster.until('the value is idle', async () => !(await cluster.admin('GET', 'status/budgets')).items.some((b) => b.name === 'per-person/kim'));
   await p.row('per-person').click();
-  await p.row('per-person/kim').waitFor();
+  await p.row('kim').waitFor();
   await p.isUsable('a budget with each');
   await p.shot('budget-each');
-  await p.row('per-person/kim').click();
+  await p.row('kim').click();
   await p.tab.getByRole('heading', { name: 'per-person/kim' }).waitFor();
   await p.settled();
   assert.deepEqual(await stats('Spent'), [cost(march.filter((r) => r.user === 'kim'))]);

@@ -18,6 +18,7 @@ const TODAY = tokyo(3, 15, 12.25);
 const VISITS = [TODAY - 59.5 * DAY, tokyo(2, 1, -0.75), tokyo(2, 1, 0.25), tokyo(3, 1, -0.75), tokyo(3, 1, 3), tokyo(3, 10, 15), TODAY];
 // In dollars per million tokens, so that a cost in microdollars is a whole number.
 const PRICES = { large: { input: 30, cached: 3, output: 120 }, small: { input: 2, cached: 1, output: 8 } };
+const TEAMS = ['search', 'support', 'research', 'interns'];
 const PEOPLE = [['search', 'ada'], ['search', 'bob'], ['support', 'eve'], ['support', '=ivy'], ['research', 'kim']];
 
 // The prompt states the usage that the response reports. The model "down" always fails.
@@ -44,7 +45,6 @@ function resources(port) {
   const target = (provider, model) => [{ provider, model }];
   return [
     { kind: 'setting', name: 'reporting', spec: { time_zone: ZONE } },
-    ...['search', 'support', 'research', 'interns'].flatMap((team) => [{ kind: 'team', name: team, spec: {} }]),
     provider('acme'), provider('flaky'), provider('shaky'),
     model('acme/large', PRICES.large), model('acme/small', PRICES.small), model('flaky/down', PRICES.small), model('shaky/down', PRICES.small),
     { kind: 'route', name: 'careful', spec: { targets: target('shaky', 'down'), fallbacks: target('acme', 'large') } },
@@ -86,13 +86,13 @@ export class SixtyDays {
 
   async #fill() {
     const { cluster } = this;
+    await cluster.apply(...TEAMS.map((name) => ({ kind: 'team', name, spec: {} })));
+    for (const team of TEAMS) this.keys[team] = (await cluster.key({ team, name: `${team}-app` })).secret;
     await cluster.until('the newest kinds are accepted', () => cluster.apply(...resources(this.provider.address().port)));
-    for (const team of ['search', 'support', 'research', 'interns']) this.keys[team] = (await cluster.key({ team, name: `${team}-app` })).secret;
     for (const [no, at] of VISITS.entries()) {
       if (no > 0) await this.clock.move(cluster, at);
-      for (const n of cluster.nodes) {
-        await cluster.until('the keys are known', async () => (await fetch(`${cluster.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${this.keys.interns}` } })).ok);
-      }
+      // A request to the gateway would be recorded, so the admin API is asked whether each node has the last change.
+      for (const n of cluster.nodes) await cluster.until('the routes are known', () => cluster.admin('GET', 'routes/faq/explain', undefined, n));
       await cluster.until('the ledger has this month', async () => Date.parse((await cluster.admin('GET', 'budgets/search-month/status')).resets_at) > this.clock.now());
       await this.#visit(no, at === TODAY);
       await this.settled();
@@ -147,7 +147,7 @@ export class SixtyDays {
     const billed = this.requests.filter((r) => r.billed).length;
     return this.cluster.until('all requests are counted', async () => {
       const { total } = await this.cluster.admin('GET', 'usage?by=team&total=true');
-      const records = await this.cluster.admin('POST', 'query', { from: 'requests', filter: 'user=*', limit: 1, total: true });
+      const records = await this.cluster.admin('POST', 'query', { from: 'requests', limit: 1, total: true });
       return total.requests - total.errors === billed && records.total === this.requests.length;
     });
   }

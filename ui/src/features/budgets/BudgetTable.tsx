@@ -74,7 +74,14 @@ const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'unit', title: 'Unit', width: 110, hidden: true, value: (entry) => entry.unit },
 ];
 
+// The values of one budget share its name, window and mode.
+const VALUE_COLUMNS: Column<BudgetEntry>[] = [
+  { id: 'name', title: 'Value', value: ({ name }) => name.slice(name.indexOf('/') + 1) },
+  ...COLUMNS.filter(({ id }) => !['name', 'window', 'mode'].includes(id)),
+];
+
 export interface BudgetTableProps {
+  ofValues?: boolean;
   label: string;
   rows: BudgetEntry[];
   empty: ReactNode;
@@ -86,7 +93,7 @@ export function BudgetTable(props: BudgetTableProps): JSX.Element {
     <Table
       {...props}
       main
-      columns={COLUMNS}
+      columns={props.ofValues ? VALUE_COLUMNS : COLUMNS}
       rowKey={(entry) => entry.name}
       href={(entry) => link(['budgets', entry.name])}
       tone={({ health }) => (health.tone === 'bad' ? 'bad' : undefined)}

@@ -72,7 +72,7 @@ export function HistoryChart({ budget, history, match, isRefusing }: HistoryChar
   const filter = match && recordFilter(match);
   const title = budget.window === 'once' ? `The last ${DAYS_WITHOUT_WINDOW} days` : 'This window';
   return (
-    <Card title={title} description="Each bar is all that was spent up to its end.">
+    <Card title={title} description="Cumulative spending">
       <Caveats of={spending} />
       <TimeChart
         label="Budget history"

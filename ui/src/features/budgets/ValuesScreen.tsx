@@ -26,7 +26,7 @@ export function ValuesScreen({ name, spec }: { name: string; spec: BudgetSpec })
       type="search"
       className="budget-search"
       aria-label={`Find a ${each}`}
-      placeholder={`Find a ${each} by its first letters`}
+      placeholder={`Find a ${each} by prefix`}
       value={prefix}
       onChange={(text) => setParams({ prefix: text })}
     />
@@ -59,6 +59,7 @@ export function ValuesScreen({ name, spec }: { name: string; spec: BudgetSpec })
         />
       </Stats>
       <BudgetTable
+        ofValues
         label="Values"
         rows={rows ?? []}
         toolbar={search}

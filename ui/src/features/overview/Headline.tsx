@@ -35,6 +35,12 @@ function SpeedStat(props: { label: string; field: string; filter: string; period
   );
 }
 
+function rateOf(requests: number, { from, to }: Period): string {
+  const perMinute = requests / ((Math.min(Date.now(), to) - from) / 60_000);
+  if (perMinute >= 1) return `${compact(perMinute)} per minute`;
+  return perMinute * 60 >= 1 ? `${compact(perMinute * 60)} per hour` : `${compact(perMinute * 60 * 24)} per day`;
+}
+
 // `usage` is given if the spend comes from there.
 export function Headline({
   period,
@@ -52,8 +58,7 @@ export function Headline({
   const billed = usage?.data?.total;
   const spend = usage ? (billed?.cost_usd ?? (usage.error && NONE)) : all && (figure(all, 'sum(gateway_cost)') ?? NONE);
   const tokens = billed ? billed.input_tokens + billed.output_tokens : figure(all, 'sum(tokens)');
-  const perMinute = (requests ?? 0) / ((Math.min(Date.now(), period.to) - period.from) / 60_000);
-  const rate = perMinute >= 1 ? `${compact(perMinute)} per minute` : `${compact(perMinute * 60)} per hour`;
+  const rate = rateOf(requests ?? 0, period);
   return (
     <Stats>
       <Stat

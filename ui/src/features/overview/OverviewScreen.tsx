@@ -8,17 +8,26 @@ import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
 import { Attention, BudgetsCard, ClusterCard, EventsCard } from './cards';
 import { ErrorsChart, LatencyChart, RequestsChart, SpendChart, useTraffic } from './charts';
 import { Headline, TOTALS } from './Headline';
-import { budgetProblems, Cluster, clusterProblems, providerProblems, TargetHealth } from './problems';
+import {
+  Alert,
+  alertProblems,
+  budgetProblems,
+  Cluster,
+  clusterProblems,
+  providerProblems,
+  TargetHealth,
+} from './problems';
 import { TopErrors, TopSpenders } from './rankings';
 import { spendsFromRecords, useRequests, withBuckets } from './scope';
 import './overview.css';
 
-// Whether no request has ever reached this cluster. It asks only if the period has none.
+// Whether the cluster has never had a model call or a span. It asks only if the period has no tokens.
 function useIsUnused(totals: Remote<Groups>): boolean {
-  const isQuiet = totals.data !== undefined && !totals.data.groups[0]?.count;
+  const isQuiet = totals.data !== undefined && !totals.data.groups[0]?.['sum(tokens)'];
   const usage = useApi<Report>(isQuiet ? 'usage?by=team&limit=1' : null);
-  const records = useItems(isQuiet ? { from: 'records', limit: 1 } : null);
-  return usage.data?.rows.length === 0 && records.data?.items.length === 0 && !records.data.partial;
+  const filter = ['model_asked=* or kind!=request'];
+  const records = useItems(usage.data?.rows.length === 0 ? { from: 'records', filter, limit: 1 } : null);
+  return records.data?.items.length === 0 && !records.data.partial;
 }
 
 function Welcome(): JSX.Element {
@@ -67,6 +76,7 @@ export function OverviewScreen(): JSX.Element {
   const budgets = useBudgets();
   const cluster = useApi<Cluster>(seesAll() ? 'cluster' : null);
   const targets = useList<TargetHealth>(seesAll() ? 'health' : null);
+  const alerts = useList<Alert>(seesAll() ? 'status/alerts' : null, { every: 15_000 });
   const totals = useRequests(period, { measures: TOTALS });
   const traffic = useTraffic(period);
   const unit = timeDimension(period);
@@ -78,6 +88,7 @@ export function OverviewScreen(): JSX.Element {
     ...(budgets.data?.flatMap(budgetProblems) ?? []),
     ...(cluster.data ? clusterProblems(cluster.data) : []),
     ...(targets.data?.flatMap(providerProblems) ?? []),
+    ...(alerts.data?.flatMap(alertProblems) ?? []),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
   const isKnown = budgets.data && (!seesAll() || (cluster.data && targets.data));
   const doubtful = [usage, totals, budgets].find((remote) => remote.error ?? remote.stale) ?? totals;

@@ -73,6 +73,7 @@ interface ClusterEvent {
   budget?: string;
   alert?: string;
   name?: string;
+  threshold?: number;
   unit?: string;
   spent?: string;
   limit?: string;
@@ -86,6 +87,7 @@ function EventLine({ event }: { event: ClusterEvent }): JSX.Element {
     <li className="row nowrap" title={title}>
       <span className="truncate grow">
         {type.replace(/[._]/g, ' ').replace(/^\w/, (letter) => letter.toUpperCase())}
+        {event.threshold !== undefined && ` at ${event.threshold}%`}
         {subject && ': '}
         {budget ? <a href={link(['budgets', budget])}>{budget}</a> : subject}
       </span>

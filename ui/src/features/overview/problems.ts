@@ -1,4 +1,4 @@
-// Finds what needs attention among budgets, nodes and providers.
+// Finds what needs attention among budgets, nodes, providers and alerts.
 import { amount, link, percent, relativeTime } from '../../lib';
 import { BudgetEntry, runsOut, shareOf } from '../budgets';
 
@@ -9,6 +9,10 @@ export interface Cluster {
   members: { name: string; role: string; connected: boolean }[];
 }
 export interface TargetHealth {
+  name: string;
+  state: string;
+}
+export interface Alert {
   name: string;
   state: string;
 }
@@ -67,4 +71,9 @@ export function providerProblems({ name, state }: TargetHealth): Problem[] {
   if (state === 'open')
     return [{ tone: 'bad', label: 'Failing', text: `The circuit breaker of ${name} is open.`, href }];
   return state === 'ok' ? [] : [{ tone: 'warn', label: 'Provider', text: `${name} is ${state}.`, href }];
+}
+
+export function alertProblems({ name, state }: Alert): Problem[] {
+  const href = link(['alerts'], { q: name });
+  return state === 'firing' ? [{ tone: 'bad', label: 'Alert', text: `The alert ${name} is firing.`, href }] : [];
 }

@@ -5,7 +5,7 @@ import { Grouping, narrowed, titleOf } from './grouping';
 import { Sums, UsageRow } from './report';
 
 const SUMS: { id: keyof Sums; title: string; width?: number; hidden?: boolean }[] = [
-  { id: 'cost_usd', title: 'Spend', width: 124 },
+  { id: 'cost_usd', title: 'Spend', width: 112 },
   { id: 'requests', title: 'Calls', width: 96 },
   { id: 'errors', title: 'Failed', width: 84 },
   { id: 'input_tokens', title: 'Input tokens', width: 124 },
