@@ -85,10 +85,12 @@ test('on-call gets from an error spike to the message of the provider in three c
   await p.go('overview?since=60d');
   const chart = p.tab.getByRole('group', { name: 'Errors chart' }).getByRole('img');
   const { width, height } = await chart.boundingBox();
-  await chart.click({ position: { x: width - 3, y: height / 10 } });
+  await chart.click({ position: { x: width - 3, y: height / 2 } });
   await p.tab.getByRole('heading', { name: 'Requests', level: 1 }).waitFor();
-  assert.equal(Date.parse(new URLSearchParams(p.tab.url().split('?')[1]).get('since')), tokyo(3, 15));
-  await p.tab.getByRole('row').filter({ hasText: 'down' }).last().click();
+  const query = new URLSearchParams(p.tab.url().split('?')[1]);
+  assert.deepEqual([query.get('filter'), Date.parse(query.get('since'))], ['error=true code=upstream_500', tokyo(3, 15)]);
+  await p.sees(/^3 rows$/);
+  await p.tab.getByRole('rowheader').first().click();
   await p.sees(OUTAGE);
 });
 
@@ -167,7 +169,9 @@ test('a refusing budget comes first, and an idle one with `each` stays', { skip 
   await p.row('search-month').waitFor();
   assert.equal(await p.row('trial').count(), 0, 'the link leads back to the same view');
 
-  await cluster.until('the value is idle', async () => !(await cluster.admin('GET', 'status/budgets')).items.some((b) => b.name === 'per-person/kim'));
+  await p.row('per-session').getByText('Idle').click();
+  await p.sees('No session has spent anything in this window');
+  await p.tab.goBack();
   await p.row('per-person').click();
   await p.row('kim').waitFor();
   await p.isUsable('a budget with each');
@@ -260,6 +264,40 @@ test('the overview says when records are gone, and its spend stays right', { ski
   assert.deepEqual(await stats('Spend', 'Requests'), [cost(world.requests), number(between(tokyo(2, 1)).length)]);
 });
 
+test('a budget with a rest that is too small for any request is refusing, until it is raised', { skip }, async () => {
+  const status = () => cluster.admin('GET', 'budgets/zero-interns/status');
+  await cluster.admin('POST', 'budgets/zero-interns/adjust', { amount: '-0.0095', reason: 'invoice' });
+  await cluster.until('the ledger knows of the refusal', async () => {
+    await world.send({ team: 'interns', user: 'sam', model: 'acme/large', input: 10, cached: 0, output: 1 }, 429);
+    return (await status()).refusing;
+  });
+  assert.equal((await status()).left, '0.0005');
+  await p.go('budgets/zero-interns');
+  assert.deepEqual(await stats('Runs out'), ['Now']);
+  await p.press('Edit');
+  await p.tab.getByRole('textbox', { name: 'Limit' }).fill('0.0101');
+  await p.tab.getByRole('button', { name: /^Review/ }).click();
+  await p.tab.getByRole('button', { name: /^Save/ }).click();
+  await p.stat('Limit').getByText('$0.0101').waitFor();
+  assert.equal((await status()).refusing, false);
+  await p.sees('Running out');
+});
+
+test('usage has pages and totals beyond 1,000 rows', { skip }, async () => {
+  const send = (user) => fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
+    method: 'POST', headers: { 'authorization': `Bearer ${world.keys.search}`, 'x-quorate-user': user },
+    body: JSON.stringify({ model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'x' }] }) }).then((r) => r.arrayBuffer());
+  const users = Array.from({ length: 1010 }, (_, i) => `u${String(i).padStart(4, '0')}`);
+  for (let i = 0; i < users.length; i += 10) await Promise.all(users.slice(i, i + 10).map(send));
+  await cluster.until('usage is known', async () => (await cluster.admin('GET', 'usage?by=model&filter=model=echo')).rows[0].requests === users.length);
+  await p.go('usage?by=user&only=model%3Decho&sort=user&page=5');
+  await p.press('Next page');
+  await p.sees('1,010 rows, page 6 of 6');
+  assert.deepEqual((await cells('Usage')).map(([user]) => user), [...users.slice(1000), 'Total']);
+  assert.deepEqual(await stats('Calls to providers'), ['1,010']);
+  assert.deepEqual((await download('Export CSV')).rows.map((r) => r.user), users);
+});
+
 test('a team admin sees only the team, and a reader is offered no actions', { skip }, async () => {
   const switchTo = async (spec) => {
     const { secret } = await cluster.admin('POST', 'tokens', spec);
@@ -276,7 +314,7 @@ test('a team admin sees only the team, and a reader is offered no actions', { sk
   await p.sees('limits of the organisation still apply');
 
   await switchTo({ name: 'eve', role: 'read' });
-  const markup = `<img src=x onerror=alert(1)>${'W'.repeat(120)}`;
+  const markup = `<img src=x onerror=alert(1)>${'W'.repeat(80)}`;
   await world.send({ team: 'search', user: markup, model: 'acme/small', input: 10, cached: 0, output: 1 });
   await cluster.until('usage is known', async () => (await cluster.admin('GET', 'usage?by=user')).rows.some((r) => r.user === markup));
   await p.tab.setViewportSize({ width: 390, height: 900 });

@@ -53,6 +53,7 @@ function resources(port) {
     budget('search-month', { team: 'search' }, 500),
     budget('careful-tokens', { model: 'careful' }, 10000000, { unit: 'tokens', mode: 'soft' }),
     budget('per-person', { team: 'research' }, 100, { each: 'user' }),
+    budget('per-session', { team: 'interns', user: 'nobody' }, 1, { each: 'session' }),
     budget('trial', { team: 'support' }, 1, { unit: 'requests', mode: 'soft', window: { every: 'once' } }),
     budget('support-week', { team: 'support' }, 100, { window: { every: 'rolling 7d' } }),
     budget('zero-interns', { team: 'interns' }, 0.01),
@@ -93,15 +94,15 @@ export class SixtyDays {
       if (no > 0) await this.clock.move(cluster, at);
       // A request to the gateway would be recorded, so the admin API is asked whether each node has the last change.
       for (const n of cluster.nodes) await cluster.until('the routes are known', () => cluster.admin('GET', 'routes/faq/explain', undefined, n));
-      await cluster.until('the ledger has this month', async () => Date.parse((await cluster.admin('GET', 'budgets/search-month/status')).resets_at) > this.clock.now());
+      await cluster.until('the ledger has the new time', async () => Date.parse((await cluster.admin('GET', 'budgets/support-week/history')).starts_at) + 7 * DAY > at - 1000);
       await this.#visit(no, at === TODAY);
       await this.settled();
     }
   }
 
   async #visit(no, isLast) {
-    // Research is idle on the last day.
-    for (const [i, [team, user]] of PEOPLE.slice(0, isLast ? -1 : undefined).entries()) {
+    // Research is idle after the first of March.
+    for (const [i, [team, user]] of PEOPLE.slice(0, this.clock.now() > tokyo(3, 2) ? -1 : undefined).entries()) {
       const tokens = { input: 1000 + 370 * no + 110 * i, cached: i % 2 * 400, output: 50 + 13 * i + no };
       await this.send({ team, user, model: 'acme/large', stream: i % 2 === 0, node: i % 3, ...tokens });
       if ((no + i) % 2 === 0) await this.send({ team, user, model: 'acme/small', node: no % 3, ...tokens });

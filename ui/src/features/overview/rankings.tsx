@@ -62,7 +62,7 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
     records.data?.groups.map((group) => [group[by], group[cost]]) ??
     usage.data?.rows.map((row) => [row[by], row.cost_usd]);
   const ranks = sums
-    ?.filter(([name]) => name)
+    ?.filter(([name, value]) => name && Number(value) > 0)
     .slice(0, MOST)
     .map(([name, value]) => ({
       label: String(name),
@@ -70,7 +70,9 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
       href: requestsLink(period.params, term(by, String(name))),
     }));
   const none =
-    by === 'user' ? 'No request named a user. Send x-quorate-user to see who spends what.' : 'No spend in this period';
+    by === 'user' && sums?.length === 1 && !sums[0]?.[0]
+      ? 'No request named a user. Send x-quorate-user to see who spends what.'
+      : 'No spend in this period';
   return (
     <Ranking
       title={`Top ${by}s`}
