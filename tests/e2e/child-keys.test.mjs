@@ -236,7 +236,9 @@ test('tools, jobs and realtime sessions draw on the same amount', async (t) => {
   const sockets = new WebSocketServer({ server: vendor }).on('connection', (ws) => {
     ws.send('{"type":"session.created"}');
     ws.on('message', (text) => {
-      if (JSON.parse(text).type !== 'response.create') return;
+      const { type, session } = JSON.parse(text);
+      if (type === 'session.update') ws.send(JSON.stringify({ type: 'session.updated', session }));
+      if (type !== 'response.create') return;
       ws.send('{"type":"response.created","response":{"id":"r"}}');
       ws.send('{"type":"response.done","response":{"id":"r","status":"completed","usage":{"input_tokens":0,"output_tokens":100}}}');
     });
@@ -257,7 +259,7 @@ test('tools, jobs and realtime sessions draw on the same amount', async (t) => {
 
   const ws = new WebSocket(`${cluster.gatewayUrl(n2)}/v1/realtime?model=slow/m`, { headers: { authorization: `Bearer ${top.key}` } });
   ws.once('message', () => ws.send('{"type":"response.create"}'));
-  for await (const [text] of on(ws, 'message')) {
+  for await (const [text] of on(ws, 'message', { signal: AbortSignal.timeout(60000) })) {
     assert.notEqual(JSON.parse(text).type, 'error', String(text));
     if (JSON.parse(text).type === 'response.done') break;
   }

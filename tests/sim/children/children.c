@@ -18,7 +18,7 @@
 #define BOOKS_MAX    16384
 #define COMMANDS_MAX 2048
 #define RECENT       24 /* Clients mostly use the newest keys, and repeat the newest commands. */
-#define COMMAND_US   (200 * SIM_MS)
+#define COMMAND_US   (100 * SIM_MS)
 
 struct book { /* Of one child and all below it, kept apart from the ledger. */
     char id[CHILD_ID_BYTES];
@@ -77,7 +77,16 @@ size_t children_resources(struct cmd_resource_op *ops)
 
 static uint64_t children_recent(void)
 {
-    return children.recent[rng_below(&children.rng, RECENT)];
+    uint64_t no = 0;
+    struct child_node n;
+
+    for (int tries = 0; tries < 4; tries++) { /* Mostly one that is active. */
+        no = children.recent[rng_below(&children.rng, RECENT)];
+        if (child_tree_node(fsm_children(check_reference()), no, &n) && n.own.live) {
+            break;
+        }
+    }
+    return no;
 }
 
 static void children_on_result(void *owner, const struct child_call_result *r)
@@ -120,7 +129,8 @@ void children_manage(struct gov_worker *w)
     const size_t n = children.n_commands;
     struct command *c;
 
-    if (!sim.shape.children || sim.now_us < children.next_us || n == COMMANDS_MAX) {
+    if (!sim.shape.children || sim.now_us < children.next_us || n == COMMANDS_MAX ||
+ !gov_ready(w)) {
         return;
     }
     children.next_us = sim.now_us + sim_around(&children.rng, COMMAND_US);
@@ -286,8 +296,12 @@ void children_applied(const struct fsm *f, bool moves_leases)
 bool children_are_gone(char *why, size_t cap)
 {
     const struct child_tree tree = fsm_children(check_reference());
+    const int64_t lag_ms = fsm_now_ms(check_reference()) -
+                           (CHECK_T0_MS + (int64_t)(sim.now_us / SIM_MS) + sim.ahead_ms);
     struct child_node n;
 
+    /* After a clock was ahead, the ledger's time stands still until the others have caught up. */
+    sim.ahead_ms += lag_ms > 1000 ? lag_ms : 0;
     for (struct child c = {.n_path = 0}; child_next(tree.records, NULL, &c);) {
         /* One waits for an hour if a lost node held credit of it. */
         if (c.status == CHILD_ACTIVE ||
