@@ -6,9 +6,6 @@
  * what the ledger grants of it (child/child_tree.h), so a node cannot leave one of them out. An
  * ended child's account is frozen. Once nodes have returned its credit, its spending is posted to
  * its parent's account and nothing else of it remains. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_quota.h"
@@ -374,9 +371,9 @@ static bool child_has_room(struct fsm *f, const struct child *c, struct fsm_resu
 
     if (child_tree_count(fsm_children(f), c->team, c->root) >= most) {
         fsm_result_fail(ret, Q_EQUOTA,
-                        "The quota child_keys of %" PRIu64 " is used up. Revoke child keys that "
+                        "The quota child_keys of %llu is used up. Revoke child keys that "
                         "are no longer needed, or ask your operator to raise it.",
-                        most);
+                        (unsigned long long)most);
     }
     return ret->status == 0;
 }

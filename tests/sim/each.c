@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_i.h"
 #include "tests/sim/check.h"
 #include "tests/sim/node.h"
@@ -158,7 +159,9 @@ bool each_is_forgotten(char *why, size_t cap)
     for (unsigned i = 0; i < sim.n_nodes; i++) {
         const struct sim_node *n = sim.nodes[i];
         for (uint64_t id = 1; node_is_up(n) && id <= f->s.acct_next; id++) {
-            if (view_builder_acct(n->gov->builder, id) != NULL && fsm_account_rests(f, id)) {
+            struct child_node child; /* It stays in views while a descendant is not settled. */
+            if (view_builder_acct(n->gov->builder, id) != NULL && fsm_account_rests(f, id) &&
+                !child_tree_node(fsm_children(f), id, &child)) {
                 (void)snprintf(why, cap, "%s still has account %llu, which rests", n->name,
                                (unsigned long long)id);
                 return false;
