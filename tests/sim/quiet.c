@@ -1,6 +1,7 @@
 /* What nodes ask of the simulator's own clients, faults and operator, for worlds that bring their
- * own load: there are none. In the place of client.c, hot.c and operator.c. */
+ * own load: there are none. In the place of children.c, client.c, hot.c and operator.c. */
 #include "base/mem.h"
+#include "tests/sim/children/children.h"
 #include "tests/sim/client.h"
 #include "tests/sim/hot.h"
 #include "tests/sim/operator.h"
@@ -25,6 +26,12 @@ bool client_is_idle(const struct node_client *c)
 {
     (void)c;
     return true;
+}
+
+void children_applied(const struct fsm *f, bool moves_leases)
+{
+    (void)f;
+    (void)moves_leases;
 }
 
 void hot_node(struct sim_node *n)
