@@ -43,7 +43,7 @@ export function Loading(): JSX.Element {
 
 // Reports whatever makes the data less than the whole, current truth.
 export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
-  const { partial, warning } = (of.data ?? {}) as Completeness;
+  const { partial, warning, missing = [] } = (of.data ?? {}) as Completeness;
   if (of.error) {
     const isFinal = of.error.status >= 400 && of.error.status < 429;
     return (
@@ -55,6 +55,10 @@ export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
   }
   if (of.stale) {
     return <Notice tone="warn">The cluster has no quorum. This is the node’s own copy, which may be out of date.</Notice>;
+  }
+  // Another node has a copy of one node's records, but the newest records of several nodes may have no other copy.
+  if (missing.length > 1) {
+    return <Notice tone="warn">{missing.join(', ')} did not respond. Records may be missing. {warning}</Notice>;
   }
   return partial ? <Notice tone="warn">This result is incomplete. {warning}</Notice> : null;
 }
