@@ -102,7 +102,7 @@ test("users' logins at the official SDK's server", { timeout: 1800000, skip: !in
   vendors.play = ({ tools, calls }) => {
     const last = calls.at(-1)?.result ?? '', next = ['whoami', 'quorate_login'].map((name) => tools.find((x) => x.name.endsWith(name))).find(Boolean);
     user.link ??= /http:[\w./:-]+\?ticket=[\w-]+/.exec(last)?.[0];
-    return next && calls.length < 4 && !last.includes('account-') ? { text: 'Next.', calls: [{ name: next.name, args: calls.length === 1 && !user.link ? { as_text: true } : {} }] } : { text: `Finished: ${last}`, calls: [] };
+    return next && calls.length < user.steps && !last.includes('account-') ? { text: 'Next.', calls: [{ name: next.name, args: calls.length === 1 && !user.link ? { as_text: true } : {} }] } : { text: `Finished: ${last}`, calls: [] };
   };
   await cluster.apply(...Object.entries(vendors.providers).map(([name, spec]) => ({ kind: 'provider', name, spec })),
     { kind: 'route', name: 'model', spec: { targets: [{ provider: 'openai-chat', model: 'gpt-5-mini' }] } },
@@ -114,11 +114,12 @@ test("users' logins at the official SDK's server", { timeout: 1800000, skip: !in
   for (const name of ['Claude Code', 'Codex', 'Gemini CLI'].filter((n) => `${n} logs in`.match(process.env.AGENT_CELLS ?? ''))) {
     await t.test(`${name} logs in`, async () => {
       await newUser(name.split(' ')[0]);
+      // Only Claude Code lists the tools again within a turn, which it does in the background.
+      user.steps = name === 'Claude Code' ? 20 : 4;
       const home = fs.mkdtempSync(path.join(root, 'home-'));
       const start = () => run(clients[name], { home, cwd: home, url: front.url, mcp: `${front.url}/mcp`, key: user.key, model: 'model', task: 'Who am I?' });
       let { printed } = await start();
       assert.ok(user.link, printed);
-      // Only Claude Code lists the tools again within a turn.
       if (name !== 'Claude Code') ({ printed } = await start());
       assert.match(printed, new RegExp(`Finished: [^]*account-${user.account}`));
     });
