@@ -46,6 +46,11 @@ struct fsm *consensus_fsm(struct consensus *c)
     return lone->behind != NULL ? lone->behind : lone->kit.f;
 }
 
+uint64_t consensus_now_ledger_ms(struct consensus *c)
+{
+    return (uint64_t)fsm_now_ms(consensus_fsm(c));
+}
+
 uint64_t consensus_reqno(struct consensus *c)
 {
     static uint64_t reqno;
