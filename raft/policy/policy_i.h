@@ -15,9 +15,9 @@
 #define POLICY_ACTIVE_MS       5000  /* A node that was heard so recently counts as active. */
 #define POLICY_FORGET_MS       60000 /* Demand unheard for so long is dropped. */
 #define POLICY_FORGET_CHILD_MS 3000  /* The same for child keys, which come and go. */
-#define POLICY_PROPOSED_MS     5000 /* Grants that were not applied by then do not count. */
-#define POLICY_NOOP_MS         2000 /* The barrier of a new leader is repeated. */
-#define POLICY_AMPLE_PERCENT   2    /* All nodes together may sit on so much of what is left. */
+#define POLICY_PROPOSED_MS     5000  /* Grants that were not applied by then do not count. */
+#define POLICY_NOOP_MS         2000  /* The barrier of a new leader is repeated. */
+#define POLICY_AMPLE_PERCENT   2     /* All nodes together may sit on so much of what is left. */
 
 /* What one node wants of one account. */
 struct policy_demand {

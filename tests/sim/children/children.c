@@ -10,7 +10,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
 #include "tests/sim/each.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/node.h"
 
 #define ROOT_KEY     "kroot"
 #define ROOT_BUDGET  "b-root"
@@ -130,7 +130,7 @@ void children_manage(struct gov_worker *w)
     struct command *c;
 
     if (!sim.shape.children || sim.now_us < children.next_us || n == COMMANDS_MAX ||
- !gov_ready(w)) {
+        !gov_ready(w)) {
         return;
     }
     children.next_us = sim.now_us + sim_around(&children.rng, COMMAND_US);
@@ -293,6 +293,28 @@ void children_applied(const struct fsm *f, bool moves_leases)
     children.root_posted = root.posted;
 }
 
+/* Returns a child that has left the state and is still in the node's journal, or 0. */
+static uint64_t children_in_journal(const struct sim_node *n)
+{
+    struct journal_past past = {.n_finals = 0};
+    struct errmsg err;
+    struct child_node node;
+    struct arena arena;
+    uint64_t found = 0;
+
+    arena_init(&arena, NULL);
+    (void)journal_load(n->db, &arena, &past, &err);
+    for (size_t i = 0; i < past.n_finals; i++) {
+        const uint64_t no = past.finals[i].acct;
+        if (no < BOOKS_MAX && children.books[no].id[0] != 0 &&
+            !child_tree_node(fsm_children(check_reference()), no, &node)) {
+            found = no;
+        }
+    }
+    arena_deinit(&arena);
+    return found;
+}
+
 bool children_are_gone(char *why, size_t cap)
 {
     const struct child_tree tree = fsm_children(check_reference());
@@ -307,6 +329,14 @@ bool children_are_gone(char *why, size_t cap)
         if (c.status == CHILD_ACTIVE ||
             (child_tree_node(tree, child_no(&c), &n) && child_tree_total(&n).out == 0)) {
             (void)snprintf(why, cap, "%s is still in the state", children.books[child_no(&c)].id);
+            return false;
+        }
+    }
+    for (unsigned i = 0; i < sim.n_nodes; i++) {
+        const uint64_t no = node_is_up(sim.nodes[i]) ? children_in_journal(sim.nodes[i]) : 0;
+        if (no != 0) {
+            (void)snprintf(why, cap, "%s still has %s in its journal", sim.nodes[i]->name,
+                           children.books[no].id);
             return false;
         }
     }
