@@ -1,5 +1,7 @@
 // Tests usage reports by time zone, their details, and the Excel and FOCUS exports.
 import assert from 'node:assert';
+import { once } from 'node:events';
+import http from 'node:http';
 import test from 'node:test';
 import { provider, world } from './lib/provider.mjs';
 
@@ -92,4 +94,41 @@ test('usage for finance', async (t) => {
     const empty = await cluster.ctl('usage', '--filter', 'team=none', '-o', 'focus');
     assert.equal(empty.out.trim(), Object.keys(rows[0]).join());
   });
+});
+
+test('the record of a request has the cost that was charged after its client left', async (t) => {
+  const event = (more) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', choices: [], ...more })}\n\n`;
+  let upstream;
+  const vendor = http.createServer((req, res) => {
+    upstream = res;
+    res.writeHead(200, { 'content-type': 'text/event-stream' }).write(event({ choices: [{ index: 0, delta: { content: 'Hi' } }] }));
+  }).listen(0, '127.0.0.1');
+  await once(vendor, 'listening');
+  t.after(() => vendor.close().closeAllConnections());
+  const spec = { dialect: 'openai', base_url: `http://127.0.0.1:${vendor.address().port}/v1` };
+  const { cluster, url } = await world(t, { drained: { ...spec, cancel: 'none' }, canceled: { ...spec, cancel: 'bounded' } });
+  await cluster.apply({ kind: 'team', name: 'books', spec: { record_content: true } },
+    ...['drained', 'canceled'].map((name) => ({ kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1000, output_usd_per_mtok: 1000 } })));
+  const headers = { authorization: `Bearer ${(await cluster.key({ team: 'books' })).secret}` };
+  await cluster.until('the key is known', async () => (await fetch(`${url}/v1/models`, { headers })).status === 200);
+  const logged = async (id) => (await cluster.admin('GET', `requests/${id}`).catch(() => null))?.client_left;
+
+  for (const name of ['drained', 'canceled']) {
+    const leave = new AbortController();
+    const body = JSON.stringify({ model: `${name}/m`, stream: true, max_tokens: 500, messages: [{ role: 'user', content: 'Hello' }] });
+    const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers, body, signal: leave.signal });
+    await r.body.getReader().read();
+    leave.abort();
+    await cluster.until('the node has seen the client leave', () => logged(r.headers.get('x-request-id')));
+    upstream.end(`${event({ choices: [{ index: 0, delta: {}, finish_reason: 'stop' }] })}${event({ usage: { prompt_tokens: 100, completion_tokens: 400 } })}data: [DONE]\n\n`);
+    let record, charged;
+    await cluster.until('it is recorded and counted', async () => {
+      [record] = (await cluster.admin('POST', 'query', { from: 'requests', filter: `provider=${name}`, with: ['content'] })).items;
+      [charged] = (await cluster.admin('GET', `usage?by=provider&filter=provider=${name}`)).rows;
+      return record && charged;
+    });
+    assert.ok(name === 'drained' ? charged.cost_usd === '0.5' : Number(charged.cost_usd) > 0, charged.cost_usd);
+    assert.deepEqual([record.cost_usd, record.output_tokens, record.client_left], [charged.cost_usd, charged.output_tokens, true], name);
+    assert.match(JSON.stringify(record.input), /Hello/);
+  }
 });

@@ -144,6 +144,7 @@ static void attempt_free(struct attempt *a)
     }
     attempt_upstream_end(a);
     attempt_relay_end(a);
+    req_late_cost_end(&a->late, w);
     sm_move(&a->sm, ATTEMPT_DONE);
     if (!list_empty(&a->link)) {
         list_remove(&a->link);
@@ -307,6 +308,7 @@ void attempt_detach(struct attempt *a)
         return;
     }
     attempt_fees_late(a);
+    req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter was still waiting. */
     if (a->relay.reviewer != NULL) {
         (void)attempt_is_wanted(a);

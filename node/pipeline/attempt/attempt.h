@@ -67,6 +67,7 @@ struct attempt {
     bool must_drain;  /* Closing the connection would not stop the provider's work. */
     struct list link; /* In worker->drains while it is draining. */
     struct timer drain_timer;
+    struct req_late_cost late;
 };
 
 static inline bool attempt_is_passthrough(const struct attempt *a)

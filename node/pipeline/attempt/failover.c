@@ -243,8 +243,7 @@ static enum step_result failover_run(struct req *r)
     return STEP_REFUSED;
 }
 
-/* A detached attempt settles by itself. Its cost appears in usage, but not in this request's
- * record. */
+/* A detached attempt settles by itself, and the request's row waits for that. */
 static void failover_cancel(struct req *r)
 {
     struct call *call = call_of(r);

@@ -401,6 +401,23 @@ static bool cost_has_estimate(const struct chat_usage *u)
     return usage_has_image(&u->tools) && !u->tools.image_told && !u->cost_told;
 }
 
+static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
+                             const struct gov_actual *actual)
+{
+    const struct req_cost cost = {
+        .pusd = actual->cost.amount[UNIT_USD],
+        .input_tokens = actual->input_tokens,
+        .cached_tokens = actual->cached_tokens,
+        .output_tokens = actual->output_tokens,
+        .saved_pusd = actual->cached_tokens > 0 && u != NULL ? cost_discount_pusd(a, u) : 0};
+
+    if (a->req != NULL) {
+        req_add_cost(a->req, &cost);
+    } else {
+        a->late.cost = cost;
+    }
+}
+
 void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
 {
     struct gov_actual actual = {.error = error};
@@ -435,14 +452,6 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     }
     a->reservation.open = NULL;
     permit_hold_end(&a->permits, &actual.cost);
-    if (a->req != NULL) {
-        a->req->record->cost_pusd += actual.cost.amount[UNIT_USD];
-        a->req->record->input_tokens += actual.input_tokens;
-        a->req->log.cached_tokens += actual.cached_tokens;
-        a->req->record->output_tokens += actual.output_tokens;
-        if (actual.cached_tokens > 0 && u != NULL) {
-            a->req->log.saved_pusd += cost_discount_pusd(a, u);
-        }
-    }
+    attempt_log_cost(a, u, &actual);
     gov_settle(a->worker->gov, r, &actual);
 }

@@ -2,6 +2,7 @@
  * store if the node has one. */
 #include <string.h>
 
+#include "base/check.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "node/gov/view/view_child.h"
@@ -11,6 +12,7 @@
 #include "node/telemetry/store/row_body.h"
 
 #define META_BYTES (16u << 10)
+#define LATE_BYTES (64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
 
 /* The body is stored as guardrails left it, so redacted values stay redacted. Returns true if it
  * is left for row_add_with_body(), which saves joining a long one. */
@@ -36,11 +38,27 @@ static bool row_content(const struct req *r, struct row *row)
     return false;
 }
 
+static void row_hold(const struct req *r, struct row *row, struct buf *out)
+{
+    const bool has_room = r->worker->late_bytes < LATE_BYTES;
+
+    buf_init(out, ROW_LONG_BYTES_MAX);
+    row->flags |= r->log.with_content && !has_room ? ROW_CUT : 0;
+    if (r->log.with_content && has_room && row_content(r, row)) {
+        row_add_with_body(out, row, &r->body.data);
+    } else {
+        row_add(out, row);
+    }
+    r->worker->late_bytes += out->n;
+}
+
 static void row_send(const struct req *r, struct row *row)
 {
     struct records_out *out = &r->worker->rows;
 
-    if (r->log.with_content && row_content(r, row)) {
+    if (r->log.late != NULL) {
+        row_hold(r, row, &r->log.late->row);
+    } else if (r->log.with_content && row_content(r, row)) {
         row_add_with_body(&out->rows, row, &r->body.data);
         records_out_flush(out);
     } else {
@@ -165,6 +183,9 @@ void req_write_log(struct req *r)
         LOG_WARN("request failed", LOG_STR("id", r->id), LOG_STR("code", r->error.code),
                  LOG_STR("why", rec->why), LOG_STR("provider", rec->provider));
     }
+    if (r->log.late != NULL) {
+        r->log.late->req = NULL;
+    }
     if (r->endpoint->handler->unlogged || (r->log.only_errors && rec->code[0] == 0)) {
         return;
     }
@@ -172,4 +193,44 @@ void req_write_log(struct req *r)
     if (r->worker->rows.to != NULL) {
         row_write(r);
     }
+}
+
+void req_add_cost(struct req *r, const struct req_cost *cost)
+{
+    r->record->cost_pusd += cost->pusd;
+    r->record->input_tokens += cost->input_tokens;
+    r->record->output_tokens += cost->output_tokens;
+    r->log.cached_tokens += cost->cached_tokens;
+    r->log.saved_pusd += cost->saved_pusd;
+}
+
+void req_late_cost_begin(struct req_late_cost *l, struct req *r)
+{
+    ASSERT(r->log.late == NULL); /* No attempt follows a detached one. */
+    l->req = r;
+    r->log.late = l;
+}
+
+void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
+{
+    struct slice rows = buf_slice(&l->row), bytes;
+    struct row row;
+
+    if (l->req != NULL) {
+        req_add_cost(l->req, &l->cost);
+        l->req->log.late = NULL;
+    }
+    if (l->row.n == 0) {
+        return;
+    }
+    if (row_next(&rows, &bytes) == 1 && row_read(bytes, &row) == 0) {
+        row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
+        row.input_tokens += l->cost.input_tokens;
+        row.output_tokens += l->cost.output_tokens;
+        row.cached_tokens += l->cost.cached_tokens;
+        row.saved_pusd += l->cost.saved_pusd;
+        records_out_add(&w->rows, &row);
+    }
+    w->late_bytes -= l->row.n;
+    buf_deinit(&l->row);
 }

@@ -58,11 +58,26 @@ struct req_body {
     struct slice text;         /* The result of req_body_text(), while it is current. */
 };
 
+/* What one attempt has cost. */
+struct req_cost {
+    i128 pusd;
+    uint64_t input_tokens, cached_tokens, output_tokens, saved_pusd;
+};
+
+/* A cost that becomes known only after the client has left. The request's row waits for it, so that
+ * the request log agrees with the ledger. It belongs to the attempt, and starts zeroed. */
+struct req_late_cost {
+    struct req *req; /* Set until the request is logged. */
+    struct buf row;  /* From then on, its encoded row. */
+    struct req_cost cost;
+};
+
 /* What the request log stores beyond the fixed-size record. Slices are empty when not known. */
 struct req_log {
-    struct slice traceparent; /* The W3C header as the client sent it. */
-    struct slice trace;       /* The trace id to use if there is no such header. */
-    struct slice prompt;      /* The stored prompt that was expanded into the request. */
+    struct req_late_cost *late; /* Set if an attempt has outlived the client. */
+    struct slice traceparent;   /* The W3C header as the client sent it. */
+    struct slice trace;         /* The trace id to use if there is no such header. */
+    struct slice prompt;        /* The stored prompt that was expanded into the request. */
     uint64_t prompt_version;
     uint64_t cached_tokens;
     uint64_t saved_pusd; /* The cost that the response cache or a prompt cache avoided. */
@@ -202,5 +217,9 @@ struct dialect_error req_dialect_error(const struct req *r);
 void req_send_error(struct req *r);
 /* Completes the record and writes it to the request log. */
 void req_write_log(struct req *r);
+void req_add_cost(struct req *r, const struct req_cost *cost);
+/* Makes the row of @r wait for req_late_cost_end(), which adds the cost and stores it. */
+void req_late_cost_begin(struct req_late_cost *l, struct req *r);
+void req_late_cost_end(struct req_late_cost *l, struct req_worker *w);
 
 #endif /* NODE_PIPELINE_REQUEST_REQ_H_ */
