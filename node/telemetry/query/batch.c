@@ -77,18 +77,30 @@ static void batch_on_partners(struct query_run *r)
     archive_fetch(r, NULL, batch_on_all_partners);
 }
 
+/* Adds the keys that a partner of @row would have. Returns whether there are any. */
+static bool batch_want(struct query_run *r, const struct row *row,
+                       size_t (*links)(const struct row *row, uint64_t keys[TANGLE_LINKS_MAX]))
+{
+    uint64_t keys[TANGLE_LINKS_MAX];
+    const size_t n = links(row, keys);
+
+    for (size_t i = 0; i < n; i++) {
+        (void)keyset_add(&r->partners, keys[i] ^ 1);
+    }
+    return n > 0;
+}
+
 static void batch_on_all_traces(struct query_run *r)
 {
     struct scan_request request = {.op = SCAN_PARTNERS, .since_us = UINT64_MAX};
     struct slice rest = r->may_pair ? buf_slice(&r->rows) : SLICE(""), bytes;
-    uint64_t keys[TANGLE_LINKS_MAX];
     struct row row;
 
     while (row_next(&rest, &bytes) == 1) {
-        for (size_t i = row_read(bytes, &row) == 0 ? tangle_usage(&row, keys) : 0; i > 0; i--) {
+        if (row_read(bytes, &row) == 0 && batch_want(r, &row, tangle_usage)) {
             const uint64_t end_us = tangle_end_us(&row);
 
-            (void)keyset_add(&r->partners, keys[i - 1] ^ 1);
+            (void)batch_want(r, &row, tangle_minutes); /* With these, the nodes skip blocks. */
             request.since_us = end_us < request.since_us ? end_us : request.since_us;
             request.until_us = end_us > request.until_us ? end_us : request.until_us;
         }

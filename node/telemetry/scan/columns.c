@@ -226,6 +226,22 @@ struct columns *columns_make(struct slice rows, const struct head *head)
     return t;
 }
 
+uint64_t columns_find_word(const struct columns *t, const struct column *c, struct slice word)
+{
+    const uint32_t *words = (const uint32_t *)(const void *)((const char *)t + c->words_at);
+
+    if (c->words_at == 0) {
+        return word.n == 0 ? 0 : UINT64_MAX;
+    }
+    for (uint64_t code = 0; code <= c->max; code++) {
+        if (slice_eq(word,
+                     slice_of((const char *)t + words[code], words[code + 1] - words[code]))) {
+            return code;
+        }
+    }
+    return UINT64_MAX;
+}
+
 void columns_set(const struct columns *t, const struct column *c, size_t i, struct row *r)
 {
     const uint32_t *words = (const uint32_t *)(const void *)((const char *)t + c->words_at);

@@ -27,6 +27,8 @@ struct columns { /* One allocation, which its data follows. */
 /* @head gives the positions. In no segment, every row has the position head->from. The column of
  * at_us holds tangle_start_us(). Free the result with mem_free(). */
 struct columns *columns_make(struct slice rows, const struct head *head);
+/* Returns the index of @word in the dictionary of @c, or UINT64_MAX. */
+uint64_t columns_find_word(const struct columns *t, const struct column *c, struct slice word);
 /* Sets the field of @r that @c holds to that of row @i. */
 void columns_set(const struct columns *t, const struct column *c, size_t i, struct row *r);
 

@@ -70,6 +70,19 @@ static bool lookup_is_partner(const void *arg, const struct entity *e)
     return tangle_is_partner(arg, &e->item.row);
 }
 
+/* Returns whether the block has a call from one of the minutes in which partners are wanted. */
+static bool lookup_has_minute(const struct scan *c)
+{
+    const struct columns *t = c->selection.columns;
+
+    for (size_t i = 0; i < t->n_minutes; i++) {
+        if (keyset_has(&c->keys, columns_numbers(t, t->minutes_at)[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void lookup_add(struct scan *c, struct row *r)
 {
     const uint64_t tags = c->request.tags;
@@ -92,6 +105,8 @@ bool lookup_rows(struct scan *c, struct scan_range *range)
 
     if (c->request.op == SCAN_FETCH) {
         lookup_keep(c, s->columns->traces_at);
+    } else if (!lookup_has_minute(c)) {
+        return true;
     }
     match_scope(c);
     if (c->request.op == SCAN_PARTNERS) {

@@ -52,10 +52,25 @@ static bool operand_is_column(const struct operand *o)
            (o->field->how == HOW_MEMBER || o->field->how == HOW_OPTIONAL);
 }
 
+/* Returns whether @p compares a column of texts with one text, which the dictionary decides. */
+static bool match_is_word(const struct selection *s, const struct predicate *p)
+{
+    return s->n > 0 && p->op == PREDICATE_IN && p->n_values == 1 && p->values->type == VALUE_TEXT &&
+           p->operand.field->type == OPERAND_TEXT && p->operand.field->how == HOW_MEMBER &&
+           !p->operand.of_trace && (predicate_tags(p) & ~s->columns->tags) == 0;
+}
+
 static void match_term(struct selection *s, const struct predicate *p)
 {
     i128 min = 0, max = UINT64_MAX;
 
+    if (match_is_word(s, p)) {
+        const unsigned tag = p->operand.field->tag;
+        const uint64_t code = columns_find_word(s->columns, &s->columns->v[tag], p->values->text);
+
+        selection_keep_range(s, tag, code, code);
+        return;
+    }
     if (p->op < PREDICATE_LT || p->op > PREDICATE_GTE || !operand_is_column(&p->operand)) {
         selection_keep(s, predicate_tags(p), match_test, p);
         return;
