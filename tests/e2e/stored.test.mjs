@@ -39,6 +39,10 @@ for (const format of formats) {
     const c = await Cluster.start({ nodes: 1, stored, more: 'records: {keep: 3650d}' });
     t.after(() => c.stop());
 
+    if (said.child) {
+      await c.until("the expired child's amount has returned", async () => (await c.admin('GET', 'budgets/runs/status')).spent === '0');
+      assert.equal((await ask(c, said.child)).status, 401);
+    }
     const says = await lookAt(c);
     holds(lasting(said.resources), lasting(says.resources), 'resources');
     assert.deepEqual(money(parents(says.budgets)), money(parents(said.budgets)));
