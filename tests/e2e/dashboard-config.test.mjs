@@ -335,6 +335,17 @@ async function gatewayScreens() {
   await cluster.until('they are recorded', async () => (await cluster.admin('GET', 'query?from=requests&filter=model_asked=smart')).items.length === 4);
   await cluster.until('they are counted', async () => (await cluster.admin('GET', 'usage?filter=provider=broken')).rows.length > 0);
 
+  await p.go('teams');
+  const spent = (await cluster.admin('GET', 'usage?by=team&since=30d&filter=team=search')).rows[0].cost_usd;
+  await p.row('search').getByTitle(`$${spent}`, { exact: true }).waitFor();
+  await p.row('search').locator('time').click();
+  await p.tab.getByRole('row').filter({ hasText: 'gpt-4o-mini' }).first().waitFor();
+  assert.match(decodeURIComponent(p.tab.url()), /#\/requests\?.*team=search/);
+
+  await cluster.admin('PATCH', 'providers/broken', { region: 'eu' });
+  await p.go('audit');
+  await p.sees('region: not set → eu');
+
   await p.go('routes');
   await p.sees('sim/lorem (75%), sim/echo (25%)');
   await p.row('smart').click();
@@ -376,11 +387,26 @@ async function gatewayScreens() {
 
   await cluster.until('it fires', async () => (await cluster.admin('GET', 'status/alerts')).items[0].state === 'firing');
   await p.go('alerts');
+  await p.sees('Nobody is notified when an alert fires');
   await p.row('busy').getByText('firing').click();
   await p.row('team: support').waitFor();
   await p.isUsable('alerts');
   await p.shot('alerts');
   await cluster.admin('DELETE', 'alerts/busy');
+}
+
+async function templates() {
+  for (const [kind, number] of [['alert', 4], ['guardrail', 2]]) {
+    await p.go(`${kind}s`);
+    await p.press(`New ${kind}`);
+    for (let i = 0; i < number; i++) {
+      await group('Templates').getByRole('button').nth(i).click();
+      await review(); // The server accepts it.
+      await p.press('Back');
+    }
+    assert.equal(await group('Templates').getByRole('button').count(), number);
+    await p.press('Discard');
+  }
 }
 
 async function mcpServers(t) {
@@ -495,6 +521,7 @@ test('configuration in the dashboard', { skip: BROWSER ? false : 'no browser is 
   await t.test('a team and a key are created, and the key is rotated and revoked after confirmation', teamsAndKeys);
   await t.test('a late response does not appear in the next dialog', lateResponse);
   await t.test('routes, providers, models, guardrails and alerts show their state', gatewayScreens);
+  await t.test('the server accepts every template', templates);
   await t.test('an MCP server is added and pinned, and a changed tool is approved', mcpServers);
   await t.test('a team admin sees only their team, and manages its keys', teamAdmin);
   await t.test('a read-only user is offered no actions', readOnly);

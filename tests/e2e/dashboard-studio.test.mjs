@@ -321,5 +321,6 @@ test("a team's admin sees only that team's keys and data", { skip }, async () =>
     assert.doesNotMatch(await p.tab.locator('main').textContent(), /research|Weekly|Weather|may only/, screen);
   }
   assert.deepEqual(await label('Charge to').locator('option').allTextContents(), ['Choose a key', 'player (support)', 'Another key, by its secret']);
+  assert.equal(await label('Charge to').inputValue(), 'player', 'the only key is chosen');
   assert.deepEqual(p.wrong, []);
 });

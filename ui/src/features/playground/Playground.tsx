@@ -82,6 +82,8 @@ function Columns({ context, onRun }: { context: Context; onRun(column: Column): 
 
 function chosenKey(setup: Setup, keys: Key[]): string {
   if (keys.length === 0 || setup.key === BY_SECRET) return BY_SECRET;
+  // A key that was chosen but is no longer offered is never replaced silently.
+  if (!setup.key && keys.length === 1) return keys[0]?.name ?? '';
   return keys.find(({ name }) => name === setup.key)?.name ?? '';
 }
 

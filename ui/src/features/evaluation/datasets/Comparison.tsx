@@ -1,5 +1,7 @@
 // Items, each with its response in the experiments that are compared. The first experiment is the baseline.
-import { Badge } from '../../../design';
+import down from 'icons/arrow-down.svg';
+import up from 'icons/arrow-up.svg';
+import { Badge, Icon } from '../../../design';
 import { asText, decimal, duration, exactMoney, linkHere, NONE } from '../../../lib';
 import { preview } from '../content';
 import { ItemPage, Run, titleOf } from './model';
@@ -13,6 +15,7 @@ export function RunScores({ run, baseline }: { run: Run; baseline?: Run | null }
         const change = Number(value ?? NaN) - Number(before);
         return (
           <Badge key={i} tone={before === value ? 'neutral' : 'accent'} title={reason}>
+            {Boolean(change) && <Icon icon={change > 0 ? up : down} />}
             {name}: {asText(value ?? NONE)}{change ? ` (${change > 0 ? '+' : ''}${decimal(change)})` : ''}
           </Badge>
         );

@@ -7,6 +7,7 @@ import { ModelInput } from './pickers';
 import { readResource, Saved } from './requests';
 import { belongsTo, KindSchema, labelOf, rootOf, useSchema, Vendor, wordsOf } from './schema';
 import { ObjectFields } from './SpecForm';
+import { Templates } from './Templates';
 import { Editing, Start, useEditing } from './useEditing';
 import { isSame, Spec, toYaml } from './values';
 import './editor.css';
@@ -41,6 +42,7 @@ function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[
   const fields = kind.fields.filter((field) => kind.name !== 'setting' || belongsTo(draft.name, field));
   return (
     <FormContext.Provider value={{ problem, vendors }}>
+      {!editing.base && <Templates kind={kind} draft={draft} onChoose={(chosen) => change({ draft: chosen })} />}
       {!editing.base && (
         <Field label="Name" error={problem?.path === 'name' ? problem.text : undefined}>
           {kind.name === 'model'

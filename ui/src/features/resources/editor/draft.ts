@@ -57,10 +57,16 @@ export function rebase(base: Value | undefined, mine: Value | undefined, theirs:
 
 const sentence = (text: string): string => text.replace(/^./, (c) => c.toUpperCase()).replace(/[^.]$/, '$&.');
 
+// A text's size limit does not help someone who has left the field empty.
+const withoutSize = (text: string): string => text.replace(/^(required); expected a text of .* bytes\.?$/i, '$1');
+
 // Finds the field that an error is about. The path is '' if there is none.
 export function locate(kind: KindSchema, spec: Spec, error: { message: string; field?: string }): Problem {
   const { message, field } = error;
-  if (field) return { path: field, text: sentence(message.slice(message.indexOf(`${field}: `) + field.length + 2)) };
+  if (field) {
+    const cause = message.slice(message.indexOf(`${field}: `) + field.length + 2);
+    return { path: field, text: sentence(withoutSize(cause)) };
+  }
   const [, missingKind, missingName] = /it refers to (\w+) (.+), which does not exist/.exec(message) ?? [];
   let problem = { path: '', text: sentence(message) };
   mapFields(rootOf(kind), spec, (f, value, path) => {

@@ -32,6 +32,10 @@ export function ResourcePicker({ kind, placeholder = 'Not set', ...rest }: TextP
   return <Select {...rest} options={[{ value: '', label: placeholder }, ...all]} />;
 }
 
+export function PromptInput(props: TextProps): JSX.Element {
+  return <Suggesting {...props} options={useNames(apiPath(['prompts'], { limit: MOST_IN_SELECT })).names} />;
+}
+
 // With a provider it offers that provider's models. Without, it offers routes and PROVIDER/MODEL.
 export function ModelInput({ provider, ...rest }: TextProps & { provider?: string }): JSX.Element {
   const [isWanted, setWanted] = useState(false);

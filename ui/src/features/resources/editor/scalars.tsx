@@ -4,7 +4,7 @@ import { Button, Checkbox, Field, Input, Select, TextArea } from '../../../desig
 import { currentZone, fromLocalInput, iso, toLocalInput } from '../../../lib';
 import { ControlProps, described, FormContext, useProblem, useTyped } from './context';
 import { isSealed } from './draft';
-import { ModelInput, ResourcePicker, Suggesting } from './pickers';
+import { ModelInput, PromptInput, ResourcePicker, Suggesting } from './pickers';
 import { FieldSchema } from './schema';
 import { isSpec, numberOrText, Value } from './values';
 
@@ -61,6 +61,7 @@ function ScalarInput(props: ControlProps): JSX.Element {
   if (isLong(props)) return <TextArea {...text} rows={3} />;
   const input = { ...text, placeholder: otherwise ?? EXAMPLES[field.type] };
   if (field.type === 'date') return <Input {...input} type="date" />;
+  if (place === 'evaluator.prompt') return <PromptInput {...input} />;
   if (MODEL_NAMES.includes(field.name)) {
     return <ModelInput {...input} provider={place.startsWith('route.') ? String(siblings.provider ?? '') : ''} />;
   }

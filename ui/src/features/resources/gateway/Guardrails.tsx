@@ -8,15 +8,16 @@ import { ResourcePicker } from '../editor/pickers';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable, summary } from '../ResourceTable';
 
-interface Check { type: string; action?: string }
+interface Check { type: string; action?: string; entities?: string[] }
 interface GuardrailSpec { checks: Check[]; match?: object; on?: string[]; asked?: boolean }
 type Guardrail = Resource<GuardrailSpec>;
 
 const ACTION_TONES: Record<string, Tone> = { block: 'bad', redact: 'warn' };
-const describe = ({ type, action = 'block' }: Check): string => `${action} ${type}`;
+const describe = ({ type, action = 'block', entities }: Check): string =>
+  `${action} ${type}${entities ? ` (${entities.join(', ')})` : ''}`;
 
 const COLUMNS: Column<Guardrail>[] = [
-  nameColumn('Guardrail'),
+  { ...nameColumn('Guardrail'), width: 220 },
   {
     id: 'checks', title: 'Checks', value: (g) => g.spec.checks.map(describe).join(', '),
     cell: (g) => g.spec.checks.map((check, i) => (

@@ -36,7 +36,8 @@ export function McpServers(): JSX.Element {
   return (
     <Page title="MCP servers" description="Tools behind the same keys, budgets and guardrails as models."
       actions={<EditorButton kind="mcp_server" onSaved={(name) => navigate(link(['mcp', name]))} />}>
-      <ResourceTable kind="mcp_server" icon={icon} columns={SERVERS} href={(s) => link(['mcp', s.name])} />
+      <ResourceTable kind="mcp_server" icon={icon} columns={SERVERS} href={(s) => link(['mcp', s.name])}
+        about="Add a server, and agents can use its tools, prompts and resources at /mcp with their gateway key." />
     </Page>
   );
 }

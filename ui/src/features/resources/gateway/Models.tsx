@@ -1,8 +1,9 @@
 // The model catalog: what the configured providers offer, at which price and with which capabilities.
 import icon from 'icons/cpu.svg';
 import { apiPath, Paged, useApi } from '../../../api';
-import { Badge, Card, Column, Empty, Fact, Facts, Loaded, Money, Page, SidePanel, Table } from '../../../design';
-import { compact, count, link, linkHere, setParams, useParam } from '../../../lib';
+import { Badge, Button, Card, Column, Empty, Fact, Facts, Loaded, Money, Page, SidePanel,
+  Table } from '../../../design';
+import { compact, count, exactMoney, link, linkHere, setParams, useParam } from '../../../lib';
 import { DeleteButton, EditorButton } from '../editor/buttons';
 import { labelOf, wordsOf } from '../editor/schema';
 
@@ -51,6 +52,8 @@ const COLUMNS: Column<Model>[] = [
   },
 ];
 
+const perMillion = (price?: string): string | undefined => price && `${exactMoney(price)} per million tokens`;
+
 function ModelPanel({ model }: { model: Model }): JSX.Element {
   const { name } = model;
   const details = useApi<Paged<Model>>(apiPath(['prices'], { model: name }), { every: 0 });
@@ -63,11 +66,13 @@ function ModelPanel({ model }: { model: Model }): JSX.Element {
         Set a custom price
       </EditorButton>
     );
+  const playground =
+    !name.includes('*') && <Button href={link(['playground'], { model: name })}>Open in playground</Button>;
   return (
-    <SidePanel title={name} actions={actions} onClose={() => setParams({ open: '' })}>
+    <SidePanel title={name} actions={<>{playground}{actions}</>} onClose={() => setParams({ open: '' })}>
       <Card title="Prices and limits">
         <Facts items={[
-          ...PRICES.map(([field, title]): Fact => [title, model[field] && `$${model[field]} per million tokens`]),
+          ...PRICES.map(([field, title]): Fact => [title, perMillion(model[field])]),
           ...LIMITS.map(([field, title]): Fact => [title, model[field] && `${count(model[field])} tokens`]),
           ['Price source', [sourceOf(model), model.date].filter(Boolean).join(', ')],
         ]} />

@@ -1,9 +1,10 @@
 import icon from 'icons/plug.svg';
 import { useMemo } from 'react';
-import { apiPath, mayChange, mayOperate, Paged, refreshAll, Remote, Resource, useApi } from '../../../api';
+import { apiPath, mayChange, mayOperate, Paged, refreshAll, Remote, Resource, term, useApi } from '../../../api';
 import { Badge, Button, Card, Column, Facts, Loaded, Notice, Page, Select, Series, Time, TimeChart,
   TimePicker } from '../../../design';
-import { count, fromLocalInput, link, percent, Period, plural, setParams, useParam, usePeriod } from '../../../lib';
+import { count, fromLocalInput, link, navigate, Params, percent, Period, plural, setParams, useParam,
+  usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { useSchema } from '../editor/schema';
 import { ResourcePage } from '../ResourcePage';
@@ -30,6 +31,9 @@ function useCalls(period: Period, by: string, provider?: string): Remote<{ rows:
   return useApi(apiPath(['usage'], params), { every: 15_000 });
 }
 
+const requestsOf = (provider: string, range: Params): string =>
+  link(['requests'], { filter: term('provider', provider), ...range });
+
 function History({ period, provider }: { period: Period; provider: string }): JSX.Element {
   const bucket = period.to - period.from > 8 * 86_400_000 ? 'day' : 'hour';
   const calls = useCalls(period, bucket, provider);
@@ -43,7 +47,7 @@ function History({ period, provider }: { period: Period; provider: string }): JS
           <TimeChart label="Calls" period={{ ...period, bucket }} series={[
             { label: 'Succeeded', points: points((row) => row.requests - row.errors) },
             { label: 'Failed', color: 'bad', points: points((row) => row.errors) },
-          ]} />
+          ]} onSelect={(range) => navigate(requestsOf(provider, range))} />
         </>
       );
     }}</Loaded>
@@ -136,6 +140,7 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
     .find((field) => field.name === 'drill')?.fields?.find((field) => field.name === 'fault')?.values;
   const actions = (): JSX.Element => (
     <>
+      <Button href={requestsOf(name, { since: period.since, ...period.params })}>Requests</Button>
       <Button href={link(['models'], { q: `provider=${name}` })}>Models</Button>
       {mayOperate() && <Button onClick={() => openTest(name)}>Test</Button>}
       {mayOperate() && faults && <Button onClick={() => openDrill(name, faults)}>Drill</Button>}

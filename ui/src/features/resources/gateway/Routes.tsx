@@ -1,7 +1,7 @@
 import icon from 'icons/signpost-2.svg';
 import { useState } from 'react';
 import { apiPath, Paged, Resource, term, useApi, useGroups } from '../../../api';
-import { Badge, Card, Checkbox, Column, Empty, Field, Input, Loaded, Meter, Page, Table, TimePicker,
+import { Badge, Button, Card, Checkbox, Column, Empty, Field, Input, Loaded, Meter, Page, Table, TimePicker,
   useSettled } from '../../../design';
 import { count, during, link, percent, plural, usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
@@ -69,11 +69,13 @@ function linesOf(spec: RouteSpec): Line[] {
   ];
 }
 
+// A route's name has no character that needs quotes, and its * has to stay a wildcard.
+const askedFor = (name: string): string => (name.includes('*') ? `model_asked=${name}` : term('model_asked', name));
+
 function Targets({ route }: { route: Route }): JSX.Element {
   const period = usePeriod('24h');
   const health = useHealth().data;
-  // A route's name has no character that needs quotes, and its * has to stay a wildcard.
-  const asked = route.name.includes('*') ? `model_asked=${route.name}` : term('model_asked', route.name);
+  const asked = askedFor(route.name);
   const query = { from: 'requests' as const, ...during(period), filter: [asked, 'error=false', 'attempts>0'] };
   const traffic = useGroups({ ...query, group: ['provider', 'model'] }, { every: 15_000 });
   const groups = traffic.data?.groups ?? [];
@@ -152,8 +154,15 @@ function Explain({ name }: { name: string }): JSX.Element {
 }
 
 export function RouteDetail({ name }: { name: string }): JSX.Element {
+  const { since, params } = usePeriod('24h');
+  const actions = (): JSX.Element => (
+    <>
+      <Button href={link(['requests'], { filter: askedFor(name), since, ...params })}>Requests</Button>
+      {!name.includes('*') && <Button href={link(['playground'], { model: name })}>Open in playground</Button>}
+    </>
+  );
   return (
-    <ResourcePage<RouteSpec> kind="route" name={name} parent={{ title: 'Routes', path: 'routes' }}
+    <ResourcePage<RouteSpec> kind="route" name={name} parent={{ title: 'Routes', path: 'routes' }} actions={actions}
       status={({ spec }) => <><Badge>{strategyOf(spec)}</Badge>{spec.cache && <Badge tone="accent">cached</Badge>}</>}>
       {(route) => (
         <>

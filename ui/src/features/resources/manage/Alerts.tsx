@@ -1,7 +1,7 @@
 // Alerts with their state, and the webhooks that deliver their events.
 import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
-import { apiPath, Paged, Resource, useApi } from '../../../api';
+import { apiPath, Paged, Resource, useApi, useList } from '../../../api';
 import { Badge, Card, Caveats, Column, Loaded, Notice, Table, Time, Tone } from '../../../design';
 import { count, plural } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
@@ -46,6 +46,15 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
   );
 }
 
+function NoWebhook(): JSX.Element | null {
+  if (useList('webhooks').data?.length !== 0) return null;
+  return (
+    <Notice tone="warn" action={<EditorButton small kind="webhook">Add a webhook</EditorButton>}>
+      Nobody is notified when an alert fires, because there is no webhook.
+    </Notice>
+  );
+}
+
 function AlertTable(): JSX.Element {
   const statuses = useApi<Paged<Status>>('status/alerts');
   const byName = useMemo(() => new Map(statuses.data?.items.map((status) => [status.name, status])), [statuses.data]);
@@ -70,6 +79,7 @@ function AlertTable(): JSX.Element {
   return (
     <>
       {statuses.error && <Caveats of={statuses} />}
+      {byName.size > 0 && <NoWebhook />}
       <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state"
         about="An alert watches a measure, such as the error rate or the cost, and notifies your webhooks."
         tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}

@@ -4,7 +4,7 @@ import { Badge, Button, Column, Diff, Empty, Facts, Loaded, Notice, Page, SidePa
   Tone } from '../../../design';
 import { amount, count, linkHere, setParams, time, useParam } from '../../../lib';
 import { wordsOf } from '../editor/schema';
-import { isSpec, toYaml, Value } from '../editor/values';
+import { isSame, isScalar, isSpec, toJson, toYaml, Value } from '../editor/values';
 import { summary } from '../ResourceTable';
 
 interface Change {
@@ -25,27 +25,37 @@ interface Change {
 const PAGE = 2000;
 const TONES: Record<string, Tone> = { create: 'good', delete: 'bad', revoke: 'bad' };
 
+// Lists the values that differ, such as "labels.production: 1 → 2".
+function differences(before: Value | undefined, after: Value | undefined, path: string[] = []): string[] {
+  if (isSame(before, after)) return [];
+  if (isSpec(before) && isSpec(after)) {
+    return Object.keys({ ...before, ...after }).flatMap((key) => differences(before[key], after[key], [...path, key]));
+  }
+  const text = (side?: Value): string => (isScalar(side) ? String(side ?? 'not set') : toJson(side));
+  return [`${path.join('.')}: ${text(before)} → ${text(after)}`];
+}
+
 function describe(change: Change): string {
   if (change.amount !== undefined) {
     return amount(change.amount, change.unit ?? '') + (change.until ? ` until ${time(change.until)}` : '');
   }
-  const [before = '', after = ''] =
-    [change.before, change.after].map((side) => summary(isSpec(side) ? side : undefined));
-  return before && after ? `${before} → ${after}` : before || after;
+  const [before = {}, after = {}] = [change.before, change.after].map((side) => (isSpec(side) ? side : {}));
+  const isEdit = change.what === 'change' || (summary(before) !== '' && summary(after) !== '');
+  return isEdit ? differences(before, after).join(', ') : summary(before) || summary(after);
 }
 
 const COLUMNS: Column<Change>[] = [
   { id: 'at', title: 'Time', width: 160, value: (c) => c.at, cell: (c) => <Time at={c.at} style="second" /> },
   { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
-  { id: 'who', title: 'Actor', width: 150, value: (c) => c.who },
+  { id: 'who', title: 'Actor', width: 130, value: (c) => c.who },
   {
-    id: 'what', title: 'Action', width: 120, value: (c) => c.what,
+    id: 'what', title: 'Action', width: 100, value: (c) => c.what,
     cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
   },
   { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
   { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
   { id: 'change', title: 'Change', value: describe },
-  { id: 'reason', title: 'Reason', width: 150, value: (c) => c.reason },
+  { id: 'reason', title: 'Reason', width: 110, value: (c) => c.reason },
 ];
 
 function ChangePanel({ change }: { change: Change }): JSX.Element {

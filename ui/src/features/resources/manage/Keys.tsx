@@ -8,6 +8,7 @@ import { Snippets } from '../../setup';
 import { confirmDeletion, EditorButton } from '../editor/buttons';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
+import { useActivityColumns } from './activity';
 
 export interface KeySpec {
   team?: string;
@@ -148,30 +149,34 @@ const userOf = ({ spec }: Key): string | undefined =>
   spec.user ?? spec.personal?.user ?? (spec.oidc_group && `group ${spec.oidc_group}`);
 
 const COLUMNS: Column<Key>[] = [
-  { id: 'name', title: 'Key', value: (k) => k.name },
+  { id: 'name', title: 'Key', width: 210, value: (k) => k.name },
   {
-    id: 'state', title: 'State', width: 100, value: stateOf,
+    id: 'state', title: 'State', width: 90, value: stateOf,
     cell: (k) => <Badge tone={stateOf(k) === 'valid' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
   },
-  { id: 'team', title: 'Team', value: (k) => k.spec.team },
+  { id: 'team', title: 'Team', width: 120, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },
   { id: 'can', title: 'Access', value: (k) => accessOf(k.spec.can) },
-  { id: 'models', title: 'Models', value: (k) => k.spec.models?.join(', ') ?? 'all' },
+  { id: 'models', title: 'Models', width: 110, value: (k) => k.spec.models?.join(', ') ?? 'all' },
   {
-    id: 'expires', title: 'Expires', width: 150, value: (k) => k.spec.expires ?? 'never',
+    id: 'expires', title: 'Expires', width: 130, value: (k) => k.spec.expires ?? 'never',
     cell: (k) => (k.spec.expires ? <Time at={k.spec.expires} /> : 'never'),
   },
-  { id: 'actions', title: 'Actions', width: 88, cell: (k) => <Actions of={k} /> },
 ];
-const TEAM_COLUMNS = COLUMNS.filter(({ id }) => id !== 'team');
+const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 88, cell: (k) => <Actions of={k} /> };
 
 export function KeyTable({ team }: { team?: string }): JSX.Element {
   const keys = useList<Key>('keys');
   const rows = useMemo(() => keys.data?.filter((k) => team === undefined || k.spec.team === team), [keys.data, team]);
+  const activity = useActivityColumns('key', team);
+  const hasUsers = rows?.some(userOf) ?? false;
+  const columns = useMemo(() => {
+    const own = COLUMNS.filter(({ id }) => (id !== 'team' || team === undefined) && (id !== 'user' || hasUsers));
+    return [...own, ...activity, ACTIONS];
+  }, [team, hasUsers, activity]);
   return (
     <Loaded of={{ ...keys, data: rows }}>{(all) => (
-      <Table main label="Keys" columns={team === undefined ? COLUMNS : TEAM_COLUMNS} rows={all} rowKey={(k) => k.name}
-        defaultSort="name"
+      <Table main label="Keys" columns={columns} rows={all} rowKey={(k) => k.name} defaultSort="name"
         empty={<Empty icon={icon} title="No keys yet">Clients need a key to send requests.</Empty>} />
     )}</Loaded>
   );

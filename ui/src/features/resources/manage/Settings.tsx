@@ -18,6 +18,8 @@ const SETTINGS = [
   },
 ];
 
+const inWords = (text: string): string => (text === 'true' ? 'Yes' : text === 'false' ? 'No' : text);
+
 function General(): JSX.Element {
   const settings = useList<Resource<Spec>>('settings');
   const fields = useSchema().data?.kinds.find((kind) => kind.name === 'setting')?.fields ?? [];
@@ -32,7 +34,7 @@ function General(): JSX.Element {
             : <EditorButton small kind="setting" initialName={name}>Set up</EditorButton>;
           return (
             <Card key={name} title={title} description={about} actions={edit}>
-              <Facts items={own.map((f) => [labelOf(f.name), String(spec?.[f.name] ?? f.default ?? '')])} />
+              <Facts items={own.map((f) => [labelOf(f.name), inWords(String(spec?.[f.name] ?? f.default ?? ''))])} />
             </Card>
           );
         })}

@@ -7,6 +7,7 @@ import { EditorButton } from '../editor/buttons';
 import { labelOf } from '../editor/schema';
 import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
+import { useActivityColumns } from './activity';
 import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
 
 interface TeamSpec {
@@ -27,6 +28,7 @@ const recorded = (spec: TeamSpec): string => (spec.record_content ? 'metadata an
 
 function TeamTable(): JSX.Element {
   const keys = useList<Key>('keys', { every: 15_000 }).data;
+  const activity = useActivityColumns('team');
   const columns = useMemo((): Column<Team>[] => {
     const counts = new Map<string | undefined, number>();
     for (const key of keys ?? []) {
@@ -42,8 +44,9 @@ function TeamTable(): JSX.Element {
       { id: 'org', title: 'Organization', value: (t) => t.spec.org },
       { id: 'records', title: 'Records', value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Valid keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
+      ...activity,
     ];
-  }, [keys]);
+  }, [keys, activity]);
   return <ResourceTable kind="team" icon={icon} columns={columns} href={(t) => link(['teams', t.name])} />;
 }
 

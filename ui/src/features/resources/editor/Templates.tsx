@@ -1,0 +1,42 @@
+// Starting points for kinds whose blank form would require the manual.
+import { Button } from '../../../design';
+import { Draft } from './draft';
+import { blank, KindSchema, rootOf } from './schema';
+import { isSame } from './values';
+
+const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
+  alert: [
+    {
+      title: 'Error rate', name: 'error-rate',
+      spec: { measure: 'avg(error)', above: '5%', group_by: 'provider', min_count: 20 },
+    },
+    { title: 'Slow responses', name: 'slow', spec: { measure: 'p95(latency)', above: '30s', group_by: 'model' } },
+    {
+      title: 'Spend spike', name: 'spend-spike',
+      spec: { measure: 'sum(cost)', above: 50, group_by: 'team', window: '1h' },
+    },
+    { title: 'No traffic', name: 'no-traffic', spec: { measure: 'count', below: 1, window: '15m' } },
+  ],
+  guardrail: [
+    { title: 'Redact personal data', name: 'redact-pii', spec: { checks: [{ type: 'pii', action: 'redact' }] } },
+    { title: 'Block secrets', name: 'block-secrets', spec: { checks: [{ type: 'secrets', action: 'block' }] } },
+  ],
+};
+
+interface Props { kind: KindSchema; draft: Draft; onChoose(draft: Draft): void }
+
+// They are offered only while choosing one would replace nothing that the user has entered.
+export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null {
+  const templates = TEMPLATES[kind.name];
+  const chosen = templates?.find(({ spec }) => isSame(spec, draft.spec));
+  if (!templates || !(chosen || isSame(draft.spec, blank(rootOf(kind))))) return null;
+  const ownName = draft.name === chosen?.name ? '' : draft.name;
+  return (
+    <div className="row" role="group" aria-label="Templates">
+      <span className="muted">Start from</span>
+      {templates.map(({ title, name, spec }) => (
+        <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec })}>{title}</Button>
+      ))}
+    </div>
+  );
+}
