@@ -29,7 +29,7 @@ after(async () => {
 });
 
 const number = (n) => n.toLocaleString('en');
-const dollars = (micros) => (micros / 1e6).toLocaleString('en', { style: 'currency', currency: 'USD', maximumFractionDigits: micros < 1e6 ? 4 : 2 });
+const dollars = (micros) => (micros / 1e6).toLocaleString('en', { style: 'currency', currency: 'USD', maximumFractionDigits: micros < 1e6 ? 4 : 2 }).replace(/\.\d{3}$/, '$&0');
 const cost = (requests) => dollars(sum(requests, 'micros'));
 const dayOf = (ms) => new Date(ms).toLocaleDateString('en-US', { timeZone: ZONE, dateStyle: 'medium' });
 const between = (from, to = Infinity) => world.requests.filter(({ at }) => at >= from && at < to);
@@ -231,6 +231,7 @@ test('the history of a budget is what was really spent, with adjustments and ove
 
   await p.go('limits');
   await p.row('search-rate').getByText('6,000').first().waitFor();
+  await p.row('search-rate').getByText('team search').first().waitFor();
   await p.isUsable('rate limits');
   await p.shot('limits');
 });

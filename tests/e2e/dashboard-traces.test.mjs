@@ -99,8 +99,9 @@ test('a developer finds the failed tool call in an agent trace', { skip }, async
   assert.equal(await rows().count(), 1, 'single requests and experiments are not listed');
   await p.isUsable('traces');
   await p.tab.getByRole('row', { name: /1 error answer <i>it<.i>/ }).click();
-  await p.press('First error');
   const details = region('Selected span');
+  await details.getByText('carrier.track failed').waitFor();
+  await p.press('First error');
   await details.getByRole('alert').getByText('the carrier timed out').waitFor();
   await region('Exception').getByText(STACK).waitFor();
   await region('Input').getByText('DE123').waitFor();
@@ -175,6 +176,30 @@ test('requests are filtered, sorted and totaled by the server', { skip }, async 
   assert.match(await rows().first().textContent(), /sales.*bob/);
 });
 
+test('the panel steps through the rows, and the count of errors filters them', { skip }, async () => {
+  await p.go('requests');
+  const links = await rows().getByRole('link').evaluateAll((all) => all.map((a) => new URLSearchParams(a.hash.split('?')[1]).get('open')));
+  const opens = (i) => p.tab.locator(`tr[aria-current] a[href*="${links[i]}"]`).waitFor();
+  await rows().first().getByRole('link').click();
+  assert.ok(await panel().getByRole('button', { name: 'Previous row' }).isDisabled());
+  await panel().getByRole('button', { name: 'Next row' }).click();
+  await opens(1);
+  await p.tab.keyboard.press('j');
+  await opens(2);
+  await p.tab.keyboard.press('k');
+  await opens(1);
+  await p.tab.keyboard.press('Escape');
+  await p.tab.getByRole('link', { name: 'Errors', exact: true }).click();
+  await p.sees(/^1 row$/);
+});
+
+test("a user's link to traces lists as many as the user has", { skip }, async () => {
+  await p.go('users');
+  await p.row(ANN).click();
+  await panel().getByRole('link', { name: 'View traces' }).click();
+  await p.sees(/^2 rows$/);
+});
+
 test('a cache hit is not credited to the provider', { skip }, async () => {
   await chat('faq', ['Hello']);
   const id = await chat('faq', ['Hello']);
@@ -207,6 +232,17 @@ test('a request shows its attempts, guardrail findings and content, but no crede
   assert.doesNotMatch(record, /sk-test|anna@/);
   await p.isUsable('a request');
   await p.shot('request');
+});
+
+test('a request that a budget refused is not credited to the provider, and links to the budget', { skip }, async () => {
+  const { broke } = await teamsWithKeys(cluster, { broke: {} });
+  await cluster.apply({ kind: 'budget', name: 'nothing', spec: { match: { team: 'broke' }, unit: 'usd', limit: '0', window: { every: 'month' } } });
+  const id = await chat('sim/echo', ['Hello'], {}, broke);
+  await stored(`id=${id} code=budget_exceeded`, 1);
+  await p.go(`requests?filter=${id}`);
+  assert.deepEqual((await rows().getByRole('cell').allTextContents()).slice(0, 3), ['429Budget exhausted', 'sim/echo', '–']);
+  await rows().getByRole('link').click();
+  await panel().getByRole('alert').getByRole('link', { name: 'nothing' }).waitFor();
 });
 
 test('a user links to their sessions, and a session reads as a chat without its history', { skip }, async () => {

@@ -1,4 +1,5 @@
 // Components that show one value.
+import info from 'icons/info-circle.svg';
 import { ReactNode } from 'react';
 import { exactMoney, Instant, money, NONE, Numeric, relativeTime, time, TimeStyle, toMs } from '../lib';
 import { classes, Tone } from './classes';
@@ -47,15 +48,19 @@ export interface StatProps {
   // Undefined while it loads.
   value: ReactNode;
   note?: ReactNode;
+  // Says what is counted, where another screen counts differently.
+  hint?: string;
   tone?: Tone;
   href?: string;
 }
 
 // A headline figure. Put several in <Stats>.
-export function Stat({ label, value, note, tone, href }: StatProps): JSX.Element {
+export function Stat({ label, value, note, hint, tone, href }: StatProps): JSX.Element {
+  const name = <>{label}{hint && <span className="stat-hint"><Icon icon={info} /></span>}</>;
   return (
-    <div className="stat" role="group" aria-label={label} aria-busy={value === undefined}>
-      {href === undefined ? <span className="stat-label">{label}</span> : <a className="stat-label" href={href}>{label}</a>}
+    <div className="stat" role="group" aria-label={label} title={hint} aria-busy={value === undefined}>
+      {href === undefined ? <span className="stat-label">{name}</span>
+        : <a className="stat-label" href={href}>{name}</a>}
       <strong className={classes('figure', tone && `text-${tone}`)}>{value ?? <span className="skeleton" />}</strong>
       {note && <span className="muted small">{note}</span>}
     </div>

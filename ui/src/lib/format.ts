@@ -6,7 +6,7 @@ export const NONE = '–';
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const cents = new Intl.NumberFormat('en', { minimumFractionDigits: 2, maximumFractionDigits: 2 });
-const fractions = new Intl.NumberFormat('en', { minimumFractionDigits: 2, maximumFractionDigits: 4 });
+const fractions = new Intl.NumberFormat('en', { minimumFractionDigits: 4, maximumFractionDigits: 4 });
 const significant = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
@@ -25,11 +25,11 @@ export const percent = numeric((n) => {
   return `${decimal(Math.round(n * 1000) / 10)}%`;
 });
 
-// Shows cents, and two more digits below one dollar.
+// Shows cents, and two more digits below one dollar unless both are zero.
 export const money = numeric((n) => {
   const size = Math.abs(n);
   if (size > 0 && size < 0.00005) return n < 0 ? '>-$0.0001' : '<$0.0001';
-  return `${n < 0 ? '-' : ''}$${(size < 1 ? fractions : cents).format(size)}`;
+  return `${n < 0 ? '-' : ''}$${size < 1 ? fractions.format(size).replace(/00$/, '') : cents.format(size)}`;
 });
 
 // Does not round, so that 4.9988 left of 5 does not appear as 5.00.

@@ -1,3 +1,4 @@
+export * from './causes';
 export * from './files';
 export * from './format';
 export * from './location';

@@ -2,6 +2,7 @@ import closeIcon from 'icons/x-lg.svg';
 import { ReactNode, useEffect, useId, useLayoutEffect, useRef } from 'react';
 import { Button } from '../Button';
 import { classes } from '../classes';
+import { Stepper } from './Stepper';
 
 export interface SidePanelProps {
   title: string;
@@ -34,6 +35,7 @@ export function SidePanel({ title, status, actions, onClose, wide, flush, childr
     <aside className={classes('side-panel', wide && 'wide', flush && 'flush')} aria-labelledby={id}>
       <header className="overlay-header">
         <div className="row nowrap grow">
+          <Stepper />
           <h2 id={id} ref={heading} tabIndex={-1} className="truncate" title={title}>{title}</h2>
           {status}
         </div>

@@ -100,6 +100,9 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
   const [start, end] = rows.length > RENDER_ALL_UP_TO ? visible : [0, rows.length];
   const isNearEnd = rows.length - end <= (start > 0 ? ROWS_AHEAD : 0);
   useEffect(() => { if (isNearEnd) onNearEnd?.(); }, [isNearEnd, onNearEnd]);
+  useEffect(() => {
+    scroller.current?.querySelector('tr[aria-current] > th')?.scrollIntoView({ block: 'nearest' });
+  }, [props.selected]);
   const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * ROW_HEIGHT }} />;
   const minWidth = columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), 0);
   return (

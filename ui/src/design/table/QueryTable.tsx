@@ -1,9 +1,10 @@
 // A table over the query API. The server sorts, counts and exports, so nothing depends on which rows are loaded.
-import { ReactNode, useRef } from 'react';
+import { ReactNode, useEffect, useRef } from 'react';
 import { collect, Query, useItems, usePages } from '../../api';
 import { count, setParams, useParam } from '../../lib';
 import { classes } from '../classes';
 import { Caveats, Empty, Loading } from '../feedback';
+import { Neighbors } from '../overlay/Stepper';
 import { toast } from '../overlay/Toasts';
 import { Column } from './columns';
 import { Grid, RowOptions } from './Grid';
@@ -21,6 +22,8 @@ export interface QueryTableProps<Row> extends RowOptions<Row> {
   toolbar?: ReactNode;
   empty?: ReactNode;
   fill?: boolean;
+  // The SidePanel of the selected row. It gets buttons that step through the rows.
+  panel?: ReactNode;
 }
 
 export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
@@ -37,13 +40,18 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
   const counted = useItems(next ? { ...props.query, with: undefined, limit: 1, total: true } : null).data;
   const total = next ? counted?.total : items?.length;
 
+  const open = items?.findIndex((row) => props.rowKey(row) === props.selected) ?? -1;
+  const [previous, following] = [open - 1, open + 1].map((i) => items?.[i]).map((row) => row && props.href?.(row));
+  const isLastOpen = open >= 0 && !following && Boolean(next);
+  useEffect(() => { if (isLastOpen) void pages.loadMore(); }, [isLastOpen]);
+
   const exportAll = async (): Promise<void> => {
     const all = await collect<Row>(query, MOST_EXPORTED);
     exportRows(label, columns, all.items);
     if (all.next) toast(`The file has only the first ${count(MOST_EXPORTED)} rows. Narrow the period or filter.`, 'warn');
     else if (all.partial) toast(`The file is incomplete. ${all.warning ?? ''}`, 'warn');
   };
-  return (
+  const table = (
     <div ref={root} className={classes('table', props.fill && 'fill')}>
       <div className="table-toolbar row">
         {props.toolbar}
@@ -62,4 +70,6 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
       {!items && !pages.error && <Loading />}
     </div>
   );
+  const neighbors = open < 0 ? undefined : { previous, next: following };
+  return <>{table}<Neighbors.Provider value={neighbors}>{props.panel}</Neighbors.Provider></>;
 }

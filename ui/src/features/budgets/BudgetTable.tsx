@@ -61,7 +61,10 @@ const COLUMNS: Column<BudgetEntry>[] = [
     title: 'Runs out',
     width: 124,
     value: (entry) => own(entry)?.exhausted_at,
-    cell: (entry) => (entry.health.tone !== 'bad' && entry.status && !entry.values ? runsOut(entry.status) : undefined),
+    cell: ({ health, status, values }) => {
+      if (!status || values) return undefined;
+      return health.tone === 'bad' ? 'now' : runsOut(status);
+    },
   },
   {
     id: 'resets',

@@ -2,7 +2,7 @@ import wallet from 'icons/wallet2.svg';
 import { seesAll } from '../../api';
 import { Empty, Loaded, Page } from '../../design';
 import { EditorButton } from '../resources';
-import { BudgetRequests } from '../self';
+import { BudgetRequests, SelfServiceOffer } from '../self';
 import { BudgetTable } from './BudgetTable';
 import { useBudgets } from './status';
 
@@ -20,6 +20,7 @@ export function BudgetsScreen(): JSX.Element {
     <Page title="Budgets" actions={<EditorButton kind="budget" initial={defaults} />}>
       <BudgetRequests always />
       <Loaded of={budgets}>{(rows) => <BudgetTable label="Budgets" rows={rows} empty={empty} />}</Loaded>
+      <SelfServiceOffer />
     </Page>
   );
 }

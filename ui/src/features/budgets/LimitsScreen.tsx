@@ -1,14 +1,16 @@
 // Rate limits. They show the shares that the leader has leased to nodes, whether or not these are used yet.
 import icon from 'icons/speedometer2.svg';
 import { Resource, seesAll, useList } from '../../api';
-import { Column, Empty, Loaded, Meter, Page, Table } from '../../design';
-import { count, duration } from '../../lib';
+import { Button, Column, Empty, Loaded, Meter, Page, Table } from '../../design';
+import { count, duration, link } from '../../lib';
 import { DeleteButton, EditorButton } from '../resources';
+import { describeMatch, Match } from './scope';
 
 interface Limit {
   name: string;
   of: string;
   each?: string;
+  match?: Match;
   rate: string;
   limit: number;
   held: number;
@@ -56,9 +58,18 @@ function rowsOfEach({ name, spec }: Resource<Record<string, unknown>>): Limit[] 
   }));
 }
 
+function scopeOf({ of, name, match, each }: Limit): string {
+  if (of !== 'limit') return `${of} ${name}`;
+  const value = name.includes('/') && name.slice(name.indexOf('/') + 1);
+  return [match && (describeMatch(match) || 'all requests'), each && `each ${each}`, value].filter(Boolean).join(', ');
+}
+
+const REFUSED = link(['requests'], { filter: 'error=true (code=rate_limit_exceeded or code=concurrency_exceeded)' });
+
 const COLUMNS: Column<Limit>[] = [
   { id: 'name', title: 'Limit', value: (row) => row.name },
-  { id: 'of', title: 'Kind', width: 96, value: (row) => (row.each ? `each ${row.each}` : row.of) },
+  { id: 'scope', title: 'Applies to', value: scopeOf },
+  { id: 'of', title: 'Kind', width: 96, hidden: true, value: (row) => (row.each ? `each ${row.each}` : row.of) },
   { id: 'limit', title: 'Maximum', numeric: true, value: (row) => row.limit, cell: (row) => count(row.limit) },
   { id: 'rate', title: 'Unit', width: 184, value: (row) => row.rate.replaceAll('_', ' ') },
   {
@@ -78,6 +89,7 @@ const COLUMNS: Column<Limit>[] = [
   {
     id: 'nodes',
     title: 'Share by node',
+    hidden: true,
     value: (row) =>
       row.nodes.map(({ node, held, closing }) => `${node}: ${count(held)}${closing ? ' (closing)' : ''}`).join(', '),
   },
@@ -95,6 +107,14 @@ export function LimitsScreen(): JSX.Element {
   const limits = useList<Limit>('status/limits', { every: 2000 });
   const specs = useList<Resource<Record<string, unknown>>>('limits', { every: 30_000 });
   const withEach = specs.data?.flatMap(rowsOfEach) ?? [];
+  const matches = new Map(specs.data?.map(({ name, spec }) => [name, (spec.match ?? {}) as Match]));
+  const withMatch = (row: Limit): Limit => ({ ...row, match: matches.get(row.name.split('/')[0] ?? '') });
+  const actions = (
+    <>
+      <Button href={REFUSED}>View refused requests</Button>
+      <EditorButton kind="limit" />
+    </>
+  );
   const empty = (
     <Empty icon={icon} title={seesAll() ? 'No rate limits yet' : 'This team has no rate limit of its own'}>
       {seesAll()
@@ -106,14 +126,14 @@ export function LimitsScreen(): JSX.Element {
     <Page
       title="Rate limits"
       description="Nodes lease shares of each limit ahead of time, so a held share may be unused."
-      actions={<EditorButton kind="limit" />}>
+      actions={actions}>
       <Loaded of={limits}>
         {(rows) => (
           <Table
             main
             label="Rate limits"
             columns={COLUMNS}
-            rows={[...withEach, ...rows]}
+            rows={[...withEach, ...rows].map(withMatch)}
             defaultSort="name"
             empty={empty}
             rowKey={(row) => `${row.of} ${row.name} ${row.rate}`}

@@ -28,6 +28,7 @@ function SpeedStat(props: { label: string; field: string; filter: string; period
   return (
     <Stat
       label={label}
+      hint="Successful model calls only. Errors and cache hits are left out."
       value={group && duration(figure(group, `p50(${field})`))}
       note={group && (p95 === null || p95 === undefined ? props.none : `${duration(p95)} at p95`)}
       href={requestsLink({ ...period.params, sort: `-${field}` }, filter)}

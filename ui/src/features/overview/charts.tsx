@@ -1,9 +1,8 @@
 // The overview's charts. A click on one opens the requests behind it.
 import { Groups, Remote, term } from '../../api';
 import { Card, Segmented, Series, seriesBy, seriesOf, TimeChart } from '../../design';
-import { duration, money, Period, setParams, useParam } from '../../lib';
+import { causeOf, duration, money, Period, setParams, useParam } from '../../lib';
 import { useSpendSeries } from '../usage';
-import { causeOf } from './causes';
 import { ANSWERED, blank, showRequests, spendsFromRecords, STREAMED, useRequests } from './scope';
 
 const HEIGHT = 150;

@@ -1,9 +1,8 @@
 // The lists of who spends most, and of why requests fail.
 import { Remote, term } from '../../api';
 import { Button, Card, Tone } from '../../design';
-import { count, link, money, Period } from '../../lib';
+import { causeOf, count, link, money, Period } from '../../lib';
 import { useReport } from '../usage';
-import { causeOf } from './causes';
 import { None } from './cards';
 import { Blank, blank, requestsLink, spendsFromRecords, useRequests } from './scope';
 

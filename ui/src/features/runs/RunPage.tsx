@@ -1,5 +1,5 @@
 import below from 'icons/arrow-return-right.svg';
-import runIcon from 'icons/diagram-2.svg';
+import runIcon from 'icons/terminal.svg';
 import { apiPath, Groups, term, useGroups, useList } from '../../api';
 import {
   Button, Caveats, Column, Empty, Icon, Loaded, Money, Notice, Page, Stat, Stats, Table, Time,

@@ -1,4 +1,4 @@
-import runIcon from 'icons/diagram-2.svg';
+import runIcon from 'icons/terminal.svg';
 import { Group, Groups, useGroups, useList } from '../../api';
 import { Caveats, Code, Column, Empty, Loaded, Money, Notice, Page, Table, Time, TimePicker } from '../../design';
 import { count, during, iso, link, usePeriod } from '../../lib';

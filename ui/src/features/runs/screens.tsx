@@ -1,4 +1,4 @@
-import icon from 'icons/diagram-2.svg';
+import icon from 'icons/terminal.svg';
 import { Screen, TEAM_ROLES } from '../../app/screen';
 import { RunPage } from './RunPage';
 import { Runs } from './Runs';

@@ -42,7 +42,16 @@ function turnOn(): void {
   });
 }
 
-// Renders nothing while there is nothing to decide. With `always`, it offers the history, or to turn the feature on.
+export function SelfServiceOffer(): JSX.Element | null {
+  const list = useApi<{ enabled: boolean }>(apiPath(['budget_requests'], { status: 'pending' }), { every: 60_000 });
+  if (list.data?.enabled !== false || !mayChange()) return null;
+  return (
+    <Card title="Self-service" flush actions={<Button small onClick={turnOn}>Turn on self-service</Button>}
+      description="With self-service, people see their own spend and ask for more budget here." />
+  );
+}
+
+// Renders nothing while there is nothing to decide. With `always`, it offers the history.
 export function BudgetRequests({ always }: { always?: boolean }): JSX.Element | null {
   const [showsDecided, setShowsDecided] = useState(false);
   const path = apiPath(['budget_requests'], { status: showsDecided ? undefined : 'pending' });
@@ -51,13 +60,7 @@ export function BudgetRequests({ always }: { always?: boolean }): JSX.Element | 
   const pending = items.filter(({ status }) => status === 'pending');
   const decided = items.filter(({ status }) => status !== 'pending').reverse();
   const shown = [...pending, ...decided.slice(0, MOST_DECIDED_SHOWN)];
-  if (shown.length === 0 && !(always && (enabled || (list.data && mayChange())))) return null;
-  if (shown.length === 0 && !enabled) {
-    return (
-      <Card title="Budget requests" flush actions={<Button small onClick={turnOn}>Turn on self-service</Button>}
-        description="With self-service, people see their own spend and ask for more budget here." />
-    );
-  }
+  if (shown.length === 0 && !(always && enabled)) return null;
   const history = always && (
     <Button small variant="ghost" onClick={() => setShowsDecided(!showsDecided)}>
       {showsDecided ? 'Hide history' : 'Show history'}

@@ -1,1 +1,1 @@
-export { BudgetRequests } from './BudgetRequests';
+export { BudgetRequests, SelfServiceOffer } from './BudgetRequests';

@@ -1,7 +1,7 @@
 // The totals and the histogram above a list. The server computes them over everything that matches.
 import { allOf, Query, useGroups } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
-import { count, duration, NONE, percent, Period, setParams, useParam } from '../../lib';
+import { count, duration, linkHere, NONE, percent, Period, setParams, useParam } from '../../lib';
 
 export interface SummaryProps {
   // What the list holds, such as "Requests".
@@ -11,6 +11,12 @@ export interface SummaryProps {
 }
 
 export const wantsErrors = (filter: string): boolean => /(^|\s)error=true(\s|$)/.test(filter);
+
+const SPEED = { label: 'p95 latency', hint: 'Of everything in this list, including errors and cache hits.' };
+const LAST_FIGURES: Partial<Record<Query['from'], { label: string; hint?: string }>> = {
+  sessions: { label: 'Turns' },
+  users: { label: 'Traces', hint: 'A request outside a trace counts as one trace.' },
+};
 
 export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const holdsTraces = query.from === 'sessions' || query.from === 'users';
@@ -38,9 +44,10 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
         <Stats>
           <Stat label={label} value={show('count', count)} />
           <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
+            href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
           <Stat label="Cost" value={show('sum(cost)', (value) => <Money value={value} />)} />
-          <Stat label={holdsTraces ? 'Traces' : 'p95 latency'} value={show(last, holdsTraces ? count : duration)} />
+          <Stat {...(LAST_FIGURES[query.from] ?? SPEED)} value={show(last, holdsTraces ? count : duration)} />
         </Stats>
         <Card>
           <TimeChart label={holdsTraces ? `${label} by first activity` : label} period={period} height={96}

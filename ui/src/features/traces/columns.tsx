@@ -1,6 +1,6 @@
 // The columns of the lists. Each `id` is the query field by which the server sorts.
 import { Badge, Column, Money, Time } from '../../design';
-import { count, duration, iso, plural } from '../../lib';
+import { causeOf, count, duration, iso, plural } from '../../lib';
 import { ErrorsBadge, KindIcon, ScoreBadges, scoreValue, StatusBadge } from './badges';
 import { costOf, errorText, isError, nameOf, servedBy, tokensOf } from './record';
 import { Row, Totals } from './types';
@@ -50,18 +50,21 @@ function Outcome({ row }: { row: Row }): JSX.Element {
     <>
       <StatusBadge row={row} />
       {!note && row.attempts > 1 && <Badge tone="warn">{plural(row.attempts, 'attempt')}</Badge>}
-      {note && <span className="muted outcome" title={note}>{row.code === 'error' ? note : row.code}</span>}
+      {note && <span className="muted outcome" title={note}>{row.code === 'error' ? note : causeOf(row.code)}</span>}
     </>
   );
 }
 
 const callColumns = (name: Column<Row>): Column<Row>[] => [
   start('Time'),
-  { id: 'status', title: 'Status', value: (row) => row.status || row.code, cell: (row) => <Outcome row={row} /> },
+  {
+    id: 'status', title: 'Status', width: 184, value: (row) => row.status || row.code,
+    cell: (row) => <Outcome row={row} />,
+  },
   name,
-  text('model', 'Served by', (row) => (row.cache_hit ? 'Cache' : servedBy(row))),
-  team, user, tokens, cost,
-  elapsed('latency', 'Latency', (row) => row.total_us),
+  text('model', 'Served by', servedBy),
+  team, user, tokens, { ...cost, width: 92 },
+  elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
   elapsed('first_byte', 'First token', (row) => row.first_byte_us, { hidden: true, width: 116 }),
   ...tokenDetails,
   counter('attempts', 'Attempts', (row) => row.attempts, HIDDEN),
@@ -92,7 +95,7 @@ const traces = counter<Totals>('traces', 'Traces', (row) => row.traces);
 const lasted = elapsed('latency', 'Duration', (row) => row.total_us);
 
 export const TRACE_COLUMNS: Column<Totals>[] = [
-  start('Time'), errors, text('name', 'Name', nameOf), team, { ...user, width: 184 },
+  start('Time'), errors, text('name', 'Name', nameOf), team, user,
   text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
     sort: false, cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} /> : undefined),
   }),
@@ -101,13 +104,13 @@ export const TRACE_COLUMNS: Column<Totals>[] = [
 ];
 
 export const SESSION_COLUMNS: Column<Totals>[] = [
-  text('id', 'Session', (row) => row.id), start('Started'), errors, team, user, traces, tokens, cost, lasted,
-  ...tokenDetails,
+  text('id', 'Session', (row) => row.id), start('Started'), errors, team, user, { ...traces, title: 'Turns' },
+  tokens, cost, lasted, ...tokenDetails,
 ];
 
 export const USER_COLUMNS: Column<Totals>[] = [
   text('user', 'User', (row) => row.id),
-  { ...team, width: undefined },
+  { ...team, width: 160 },
   { ...start('First seen'), hidden: true },
   {
     id: 'end', title: 'Last seen', width: 152, value: (row) => iso(Math.floor((row.at_us + row.total_us) / 1000)),

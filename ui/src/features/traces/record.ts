@@ -9,9 +9,20 @@ export const isError = (row: Row): boolean => row.status >= 400 || (row.code !==
 
 export const isRequest = (row: Row): boolean => row.kind === 'request';
 
-export const servedBy = (row: Row): string => (row.provider === '' ? row.model : `${row.provider}/${row.model}`);
+const targetOf = (row: Row): string => (row.provider === '' ? row.model : `${row.provider}/${row.model}`);
 
-export const nameOf = (row: Row): string => row.name || row.model_asked || servedBy(row) || row.rpc_method || row.kind;
+const REFUSALS = ['budget_exceeded', 'budget_reserved', 'rate_limit_exceeded', 'concurrency_exceeded'];
+
+// A request that a budget or a limit refused names the provider that it would have gone to.
+const isRefused = (row: Row): boolean =>
+  isRequest(row) && row.status >= 400 && REFUSALS.includes(row.code) && tokensOf(row) === 0;
+
+export function servedBy(row: Row): string {
+  if (row.cache_hit) return 'Cache';
+  return isRefused(row) ? '' : targetOf(row);
+}
+
+export const nameOf = (row: Row): string => row.name || row.model_asked || targetOf(row) || row.rpc_method || row.kind;
 
 export const costOf = (row: Row): string => (Number(row.cost_usd) > 0 ? row.cost_usd : row.estimated_cost_usd ?? '0');
 
@@ -26,6 +37,7 @@ export function typeOf(row: Row): string {
 // One line that says why a record failed, in the provider's words if there are any.
 export function errorText(row: Row): string {
   const last = row.failures?.[row.failures.length - 1];
+  if (isRefused(row) && last?.code === row.code && last.reason) return last.reason;
   return (last?.attempt === row.attempts && last.message) || row.why || row.code;
 }
 
@@ -43,7 +55,7 @@ export function attemptsOf(row: Row): Attempt[] {
     const end = failure?.end_us ?? row.total_us;
     const took_us = Math.max(0, end - start);
     start = end;
-    const target = failure ? `${failure.provider}/${failure.model}` : servedBy(row);
+    const target = failure ? `${failure.provider}/${failure.model}` : targetOf(row);
     return { number: i + 1, target, took_us, failure };
   });
 }

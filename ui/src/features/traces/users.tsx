@@ -26,7 +26,7 @@ function UserLinks({ user, team, period }: UserProps): JSX.Element {
   return (
     <>
       <Button href={link(['sessions'], params)}>View sessions</Button>
-      <Button href={link(['traces'], params)}>View traces</Button>
+      <Button href={link(['traces'], { ...params, show: 'all' })}>View traces</Button>
       {!/[,=]/.test(user) && (
         <Button href={link(['usage'], { ...period.params, by: 'model', only: `user=${user}` })}>View usage</Button>
       )}
@@ -42,7 +42,7 @@ function UserMenu({ user, team }: { user: string; team: string }): JSX.Element {
 
 function UserPanel({ id, team, period, onClose }: Opened & { period: Period }): JSX.Element {
   const query = { ...during(period), filter: [filterOf(id, team)] };
-  const totals = useItems<Totals>({ ...query, from: 'users' });
+  const totals = useItems<Totals>({ ...during(period), from: 'users', filter: [term('user', id)], sort: ['-cost'] });
   const sessions = useItems<Totals>({ ...query, from: 'sessions', limit: LATEST_SESSIONS });
   return (
     <SidePanel title={id} actions={<UserMenu user={id} team={team} />} onClose={onClose}>
@@ -98,7 +98,8 @@ export function Users(): JSX.Element {
     </Empty>
   );
   return (
-    <Page fill title="Users" actions={<TimePicker period={period} />}>
+    <Page fill title="Users" actions={<TimePicker period={period} />}
+      description="A user of several teams is counted once in each. The overview and usage add them up.">
       <List label="Users" source="users" period={period} columns={USER_COLUMNS} defaultSort="-cost" empty={empty}
         placeholder="Filter, such as user=ada* team=search cost>1"
         panel={(opened) => <UserPanel {...opened} period={period} />} />

@@ -1,6 +1,7 @@
 // What went wrong with a record, or nearly did: its error, exceptions, attempts and guardrail findings.
 import { Badge, Code, Notice } from '../../../design';
-import { duration, plural } from '../../../lib';
+import { causeOf, duration, plural } from '../../../lib';
+import { linkTo } from '../badges';
 import { Attempt, attemptsOf, errorText, exceptionsOf, isError } from '../record';
 import { Finding, Row } from '../types';
 
@@ -12,13 +13,14 @@ function ErrorNotice({ row }: { row: Row }): JSX.Element {
   const last = row.failures?.[row.failures.length - 1];
   const quoted = last?.message && last.attempt === row.attempts ? last : undefined;
   const isLevel = row.code === 'error' || row.code === 'warning';
-  const own = isLevel ? exceptionsOf(row)[0]?.type || sentence(row.code) : row.code;
+  const own = isLevel ? exceptionsOf(row)[0]?.type || sentence(row.code) : causeOf(row.code);
   const title = quoted ? `${quoted.provider} returned ${quoted.status >= 300 ? quoted.status : 'an error'}` : own;
   const text = errorText(row);
   return (
     <Notice tone={isError(row) ? 'bad' : 'warn'}>
       <strong>{title}</strong>
       {text !== row.code && <p className="error-text">{text.slice(0, 4000)}</p>}
+      {row.budget && <p>Budget: {linkTo('budgets', row.budget)}</p>}
     </Notice>
   );
 }

@@ -2,6 +2,7 @@
 import { hasRole, term, useItems } from '../../../api';
 import { Loaded, Loading, Money, Tabs, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
+import { linkTo } from '../badges';
 import { costOf, servedBy, tokensOf } from '../record';
 import { Row } from '../types';
 import { Figures } from './Figures';
@@ -15,23 +16,29 @@ export interface RecordDetailsProps {
   isLoading?: boolean;
   // The trace's own scores, which its root span shows too.
   moreScores?: Row[];
+  // The trace's header already says who made the call.
+  inTrace?: boolean;
 }
 
-function CallFigures({ row }: { row: Row }): JSX.Element {
+function CallFigures({ row, showsCaller }: { row: Row; showsCaller: boolean }): JSX.Element {
   const isEstimate = Number(row.cost_usd) === 0 && row.estimated_cost_usd !== undefined;
   return (
     <Figures items={[
       ['Started', <Time key="start" at={row.at_us / 1000} style="second" />],
       ['Latency', duration(Math.max(row.total_us, row.first_byte_us))],
-      ['First token', row.stream && row.first_byte_us > 0 && duration(row.first_byte_us)],
+      ['First token', row.stream && row.first_byte_us > 0 && row.status < 400 && duration(row.first_byte_us)],
       ['Tokens', tokensOf(row) > 0 && `${count(row.input_tokens)} in, ${count(row.output_tokens)} out`],
       [isEstimate ? 'Estimated cost' : 'Cost', Number(costOf(row)) > 0 && <Money value={costOf(row)} />],
-      ['Served by', row.cache_hit ? 'Cache' : servedBy(row)],
+      ['Served by', servedBy(row)],
+      ['Team', showsCaller && linkTo('teams', row.team)],
+      ['Key', showsCaller && row.key],
+      ['User', showsCaller && linkTo('users', row.user)],
     ]} />
   );
 }
 
-export function RecordDetails({ row, isLoading = false, moreScores = [] }: RecordDetailsProps): JSX.Element {
+export function RecordDetails(props: RecordDetailsProps): JSX.Element {
+  const { row, isLoading = false, moreScores = [], inTrace } = props;
   const mayScore = !hasRole('self');
   const filter = [term('id', row.id), term('team', row.team), row.trace && term('trace', row.trace)];
   const scored = useItems<Row>(mayScore ? { from: 'records', filter, with: ['scores'] } : null, { every: 15_000 });
@@ -47,7 +54,7 @@ export function RecordDetails({ row, isLoading = false, moreScores = [] }: Recor
   const tab = options.find(({ value }) => value === chosen)?.value ?? usual;
   return (
     <div className="stack record-details">
-      <CallFigures row={row} />
+      <CallFigures row={row} showsCaller={!inTrace} />
       <Problems row={row} />
       <Tabs label="Record" options={options} value={tab} onChange={(to) => setParams({ tab: to })} />
       {tab === 'content' && (isLoading ? <Loading /> : <ContentTab row={row} />)}

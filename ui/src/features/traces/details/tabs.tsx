@@ -45,7 +45,7 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
       ['Session', linkTo('sessions', row.session, { team })],
       ['Trace', linkTo('traces', row.trace, { team, span: row.id })],
       ['Requested model', row.model_asked],
-      ['Served by', row.cache_hit ? 'The response cache' : servedBy(row)],
+      ['Served by', servedBy(row)],
       ['Saved by the cache', row.cache_savings_usd && <Money value={row.cache_savings_usd} />],
       ['Routing', row.chosen],
       ['Gateway log', isRequest(row) && row.why],

@@ -1,21 +1,31 @@
 // A trace's totals, its span tree on the left, and the selected span on the right.
 import { useMemo } from 'react';
 import { Items, runQuery, term, useItems, useRemote } from '../../../api';
-import { Caveats, Identifier, Money, Time } from '../../../design';
+import { Button, Caveats, Identifier, Money, Notice, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
 import { KindIcon, linkTo, ScoreBadges, StatusBadge } from '../badges';
 import { Figures } from '../details/Figures';
 import { RecordActions } from '../details/RecordActions';
 import { RecordDetails } from '../details/RecordDetails';
-import { costOf, nameOf, tokensOf } from '../record';
-import { buildTree, SpanNode } from '../tree';
+import { costOf, errorText, isError, nameOf, tokensOf } from '../record';
+import { buildTree, errorOrigins, SpanNode } from '../tree';
 import { Row, Trace } from '../types';
 import { SpanTree } from './SpanTree';
 
 const select = (span: string): void => setParams({ span });
 
+// A span can end well although a step inside it failed, which its own status does not show.
+function FailureInside({ span }: { span: Row }): JSX.Element {
+  return (
+    <Notice tone="warn" action={<Button small onClick={() => select(span.id)}>Go to span</Button>}>
+      <strong><bdi>{nameOf(span).slice(0, 100)}</bdi> failed</strong>
+      <p className="error-text">{errorText(span).slice(0, 300)}</p>
+    </Notice>
+  );
+}
+
 // The tree is loaded without content, which can be megabytes for each span.
-function SpanPane({ trace, node }: { trace: Trace; node: SpanNode }): JSX.Element {
+function SpanPane({ trace, node, failed }: { trace: Trace; node: SpanNode; failed?: Row }): JSX.Element {
   const { span } = node;
   const filter = [term('id', span.id), term('trace', trace.id), term('team', trace.team)];
   const full = useRemote<Items<Row>>(`${filter.join(' ')} ${span.seen_us}`, async (signal) =>
@@ -33,7 +43,8 @@ function SpanPane({ trace, node }: { trace: Trace; node: SpanNode }): JSX.Elemen
         <div className="row"><RecordActions row={row} /></div>
       </header>
       <Caveats of={full} />
-      <RecordDetails row={row} isLoading={!full.data && !full.error} moreScores={traceScores} />
+      {failed && !isError(row) && <FailureInside span={failed} />}
+      <RecordDetails inTrace row={row} isLoading={!full.data && !full.error} moreScores={traceScores} />
     </section>
   );
 }
@@ -51,6 +62,8 @@ function useSelected(trace: Trace, nodes: SpanNode[]): SpanNode | undefined {
 export function TraceViewer({ trace }: { trace: Trace }): JSX.Element {
   const nodes = useMemo(() => buildTree(trace.spans), [trace]);
   const selected = useSelected(trace, nodes);
+  const firstError = useMemo(() => errorOrigins(nodes)[0], [nodes]);
+  const failed = selected === nodes[0] ? firstError?.span : undefined;
   const { team } = trace;
   return (
     <div className="trace-viewer fill">
@@ -69,7 +82,7 @@ export function TraceViewer({ trace }: { trace: Trace }): JSX.Element {
         ]} />
       </div>
       {selected && <SpanTree trace={trace} nodes={nodes} selected={selected} onSelect={select} />}
-      {selected && <SpanPane key={selected.span.id} trace={trace} node={selected} />}
+      {selected && <SpanPane key={selected.span.id} trace={trace} node={selected} failed={failed} />}
     </div>
   );
 }
