@@ -12,8 +12,9 @@
 #include "node/dev_files.h"
 #include "node/node.h"
 
-#define DEV_TEAM    "default"
-#define DEV_LOOK_MS 10 /* Workers tell nobody when they have heard of a key. */
+#define DEV_TEAM        "default"
+#define DEV_LOOK_MS     10  /* Workers tell nobody when they have heard of a key. */
+#define DEV_LEVEL_LOOKS 300 /* A level that is held does not rise. */
 
 struct dev {
     char dir[DEV_PATH_BYTES], file[DEV_PATH_BYTES + 32];
@@ -21,6 +22,7 @@ struct dev {
     struct node *node;
     char key[DEV_KEY_BYTES], key_id[16]; /* "": none is known. */
     bool made;                           /* In this life. */
+    unsigned level_looks;
     struct submit submit;
     struct buf cmd;
     struct timer timer;
@@ -87,6 +89,12 @@ static void dev_on_made(struct submit *s)
     dev_look(d);
 }
 
+/* `quoratectl run` needs the right to delegate, which exists once a new node's level has risen. */
+static bool dev_has_child_keys(const struct dev *d)
+{
+    return fsm_level(consensus_fsm(d->node->consensus)) >= CMD_LEVEL_CHILD;
+}
+
 static void dev_make_key(struct dev *d)
 {
     struct consensus *k = d->node->consensus;
@@ -103,7 +111,8 @@ static void dev_make_key(struct dev *d)
     gov_key_id_make(d->key_id);
     gov_key_make(gov_pepper(d->node->gov), d->key_id, d->key, mac);
     hex_encode(mac, sizeof mac, hex);
-    (void)snprintf(spec, sizeof spec, "{\"mac\":\"%s\",\"team\":\"" DEV_TEAM "\"}", hex);
+    (void)snprintf(spec, sizeof spec, "{\"mac\":\"%s\",\"team\":\"" DEV_TEAM "\"%s}", hex,
+                   dev_has_child_keys(d) ? ",\"can\":[\"delegate\"]" : "");
     ops[1].name = slice_str(d->key_id);
     ops[1].spec = slice_str(spec);
     cmd.resources.ops = has_team ? &ops[1] : ops;
@@ -126,13 +135,15 @@ static void dev_on_answer(struct letter *l)
     struct resource r;
     bool coming = d->key_id[0] != 0 &&
                   fsm_get(consensus_fsm(d->node->consensus), KIND_KEY, slice_str(d->key_id), &r);
+    const bool needs_key = d->verdict != KEY_OK && !d->made;
 
     if (d->node->stopping) {
         return;
     }
-    if (!d->ready || (!d->found && coming)) {
+    if (!d->ready || (!d->found && coming) ||
+        (needs_key && !dev_has_child_keys(d) && d->level_looks++ < DEV_LEVEL_LOOKS)) {
         timer_start(&d->timer, DEV_LOOK_MS);
-    } else if (d->verdict != KEY_OK && !d->made) {
+    } else if (needs_key) {
         dev_make_key(d);
     } else if (++d->at < d->node->n_workers) {
         dev_look(d);

@@ -22,6 +22,7 @@
 #define WATCH_MS         4000 /* The gateway reports an ended key for ten seconds. */
 #define WATCH_TIMEOUT_MS 2000 /* Signals wait during a call. */
 #define RETRY_ROUNDS     4
+#define RETRY_PAUSE_MS   500
 
 struct run {
     struct cli *cli;
@@ -106,6 +107,7 @@ static int run_report(struct run *r, struct gateway_call *call)
     return rc;
 }
 
+/* Returns CLI_UNREACHABLE if a later try may succeed. */
 static int run_renew(struct run *r)
 {
     char body[64], path[128];
@@ -117,6 +119,7 @@ static int run_renew(struct run *r)
                    (unsigned long long)r->expires_ms / 1000);
     call.body = slice_str(body);
     rc = run_report(r, &call);
+    rc = call.status == 429 || call.status >= 500 ? CLI_UNREACHABLE : rc;
     if (rc != CLI_OK && rc != CLI_UNREACHABLE) {
         (void)cli_fail(rc, "the run's key cannot be renewed: %s", call.err.text);
     }
@@ -125,9 +128,13 @@ static int run_renew(struct run *r)
 
 static void run_revoke(struct run *r)
 {
-    struct gateway_call call = {.method = "DELETE", .path = r->path, .rounds = RETRY_ROUNDS};
+    struct gateway_call call = {.method = "DELETE", .path = r->path};
     int rc = run_report(r, &call);
 
+    for (int round = 0;
+         rc == CLI_UNREACHABLE && round < RETRY_ROUNDS && process_pause(RETRY_PAUSE_MS); round++) {
+        rc = run_report(r, &call);
+    }
     /* The parent's login may have ended meanwhile. */
     if (rc != CLI_OK && rc != CLI_UNREACHABLE && call.status != 404) {
         call = (struct gateway_call){.method = "DELETE", .path = KEYS_PATH "/self", .key = r->key};
@@ -253,8 +260,9 @@ int cmd_run(struct cli *cli)
     arena_init(&r.arena, NULL);
     rc = run_check_options(&r);
     rc = rc ? rc : gateway_open(&r.gateway, cli, &r.arena);
-    process_hold_signals(&r.process);
+    /* Ctrl-C works during this wait. A key that it leaves behind is known to nobody. */
     rc = rc ? rc : run_create_key(&r);
+    process_hold_signals(&r.process);
     if (rc == CLI_OK && run_start(&r)) {
         run_watch(&r);
         run_revoke(&r);

@@ -65,11 +65,29 @@ bool process_start(struct process *p, char *const *argv, char *const *variables)
     return rv == 0;
 }
 
+static struct timespec process_span(uint64_t us)
+{
+    return (struct timespec){(time_t)(us / 1000000), (long)(us % 1000000) * 1000};
+}
+
+/* A program that reads Ctrl-Z as a key may stop only itself. The shell watches quoratectl, and
+ * would never take the terminal back. Its `fg` continues the whole group. */
+static void process_follow_stop(void)
+{
+    if (tcgetpgrp(STDIN_FILENO) == getpgrp()) {
+        (void)kill(0, SIGTSTP);
+    }
+}
+
 static bool process_has_ended(struct process *p)
 {
     int status = 0;
 
-    if (waitpid(p->pid, &status, WNOHANG) != p->pid) {
+    if (waitpid(p->pid, &status, WNOHANG | WUNTRACED) != p->pid) {
+        return false;
+    }
+    if (WIFSTOPPED(status)) {
+        process_follow_stop();
         return false;
     }
     if (WIFSIGNALED(status)) {
@@ -95,9 +113,7 @@ bool process_wait(struct process *p, uint64_t ms)
 
     while (!process_has_ended(p)) {
         const uint64_t now_us = clock_mono_us(clock_system());
-        const uint64_t left_us = until_us > now_us ? until_us - now_us : 0;
-        const struct timespec left = {(time_t)(left_us / 1000000),
-                                      (long)(left_us % 1000000) * 1000};
+        const struct timespec left = process_span(until_us > now_us ? until_us - now_us : 0);
         siginfo_t info;
         if (sigtimedwait(&p->held, &info, &left) < 0) {
             return false;
@@ -107,6 +123,17 @@ bool process_wait(struct process *p, uint64_t ms)
         }
     }
     return true;
+}
+
+bool process_pause(uint64_t ms)
+{
+    const struct timespec span = process_span(ms * 1000);
+    sigset_t quit;
+
+    (void)sigemptyset(&quit);
+    (void)sigaddset(&quit, SIGINT);
+    (void)sigaddset(&quit, SIGTERM);
+    return sigtimedwait(&quit, NULL, &span) < 0;
 }
 
 int process_exit(const struct process *p)

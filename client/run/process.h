@@ -21,6 +21,8 @@ void process_hold_signals(struct process *p);
 bool process_start(struct process *p, char *const *argv, char *const *variables);
 /* Forwards signals for up to @ms. Returns true if the program has ended. */
 bool process_wait(struct process *p, uint64_t ms);
+/* Waits for @ms after the program has ended. Returns false if quoratectl has been told to quit. */
+bool process_pause(uint64_t ms);
 /* Returns the exit code. After an interrupt it does not return, because a shell stops its script
  * only if the command has died of the signal. */
 int process_exit(const struct process *p);

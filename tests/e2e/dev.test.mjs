@@ -74,6 +74,7 @@ test('it answers by the line that it prints, keeps a budget, and goes on where i
   assert.match((await exec('bash', ['-c', line])).stdout, /"chat.completion"/);
   for (const f of fs.readdirSync(dir)) assert.equal(fs.statSync(path.join(dir, f)).mode & 0o077, 0, f);
 
+  assert.match((await exec(quoratectl, ['run', '--budget', '2usd', '--', 'true'], { env: { ...process.env, ...s } })).stderr, /spent 0 of 2 USD/);
   await exec(quoratectl, ['team', 'create', 'few'], { env: { ...process.env, ...s } });
   const budget = path.join(dir, 'budget.yaml');
   fs.writeFileSync(budget, 'kind: budget\nname: few\nspec: {match: {team: few}, unit: requests, limit: 2, window: {every: year}, mode: hard}\n');

@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import path from 'node:path';
 import test from 'node:test';
 import { Browser } from './lib/browser.mjs';
+import { listen } from './lib/chat.mjs';
 import { binary, freePorts } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
 import { grant } from './lib/mcp-client.mjs';
@@ -82,6 +84,39 @@ print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
     await r.done;
   },
 
+  async 'a program that stops only itself gives the terminal back to the shell'() {
+    const r = start(['python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])', 'bash', '--norc', '-i']);
+    r.child.stdin.write(`quoratectl run --budget 1 -- sh -c 'kill -STOP $$; echo back $((1 + 1))'\n`);
+    await r.prints(/Stopped/);
+    r.child.stdin.write('fg\n');
+    await r.prints(/back 2\s+quoratectl: sh spent 0 of 1 USD/);
+    r.child.stdin.end('exit\n');
+    await r.done;
+  },
+
+  async 'a gateway that hangs does not block Ctrl-C, and one that fails once does not end the renewals'(t) {
+    const silent = http.createServer(), asked = once(silent, 'request');
+    const waiting = run('echo started', { env: { QUORATE_GATEWAYS: `http://127.0.0.1:${await listen(t, silent)}` } });
+    await asked;
+    waiting.child.kill('SIGINT');
+    assert.deepEqual([(await waiting.done).signal, waiting.out, waiting.err], ['SIGINT', '', '']);
+
+    let renewals = 0;
+    const front = http.createServer((q, r) => {
+      if (q.url.endsWith('/top-up') && renewals++ === 0) r.writeHead(500).end();
+      else q.pipe(http.request(url + q.url, { method: q.method, headers: q.headers }, (a) => a.pipe(r.writeHead(a.statusCode, a.headers))));
+    });
+    const r = run('exec cat', { flags: ['--expires', '6s'], env: { QUORATE_GATEWAYS: `http://127.0.0.1:${await listen(t, front)}` } });
+    await cluster.until('it tries again', async () => renewals > 1);
+    r.child.stdin.end();
+    assert.equal((await r.done).code, 0);
+  },
+
+  async 'a run that is nested too deeply says so'() {
+    const r = await run(`${'quoratectl run --budget 1 -- '.repeat(4)}echo started`).done;
+    assert.deepEqual([r.code, r.out, /delegate_depth/.test(r.err)], [1, '', true], r.err);
+  },
+
   async 'the key is renewed during the run, and expires if quoratectl is killed'() {
     const r = run('echo "$QUORATE_KEY"; exec cat', { flags: ['--expires', '6s'] }), [key] = await r.prints(/qk-\S+/);
     const expiry = async () => (await (await fetch(`${url}/v1/quorate/keys/self`, { headers: { authorization: `Bearer ${key}` } })).json()).expires_at;
@@ -95,7 +130,7 @@ print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
   async 'nothing is started without a key'() {
     const plain = await grant(cluster, 'plain', {}), dead = `http://127.0.0.1:${(await freePorts(1))[0]}`;
     for (const [options, code, message] of [
-      [{ env: { QUORATE_KEY: plain } }, 1, /delegate.*not_allowed/],
+      [{ env: { QUORATE_KEY: plain } }, 1, /key create --team plain --can delegate.*not_allowed/],
       [{ env: { QUORATE_KEY: '' } }, 2, /no key: set QUORATE_KEY/],
       [{ env: { QUORATE_GATEWAYS: dead } }, 3, /cannot create a key for the run/],
       [{ env: { QUORATE_GATEWAYS: `http://127.0.0.1:${cluster.nodes[0].admin}` } }, 1, /does not respond as a gateway/],

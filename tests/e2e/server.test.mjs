@@ -82,6 +82,9 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   assert.match((await exec('bash', ['-c', line])).stdout, /"chat.completion"/);
   for (const g of gateways) assert.equal((await chat(g, s.QUORATE_KEY)).status, 200);
   assert.equal((await ctl(dir, 'cluster', 'status')).members.filter((m) => m.role === 'voter').length, 3);
+  const spend = `curl -f "$OPENAI_BASE_URL/responses" -H "Authorization: Bearer $OPENAI_API_KEY" -d '{"model":"sim/echo","input":"Hello"}'`;
+  const run = await exec(quoratectl, ['run', '--budget', '2usd', '--', 'sh', '-c', spend], { env: { ...process.env, ...s } });
+  assert.match(run.stderr, /sh spent (at least )?[\d.]+ of 2 USD/);
 
   const providers = JSON.stringify(await ctl(dir, 'get', 'provider'));
   assert.match(providers, /api\.openai\.com/);
