@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { promisify } from 'node:util';
+import { chromium } from 'playwright-core';
 import { Browser } from './lib/browser.mjs';
 import { binary, Cluster } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
@@ -12,10 +13,11 @@ import { Client, grant } from './lib/mcp-client.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { authorizationServer, consent, protect, SCOPE } from './lib/mcp-oauth.mjs';
 import { mcpServer, META, STATELESS } from './lib/mcp-server.mjs';
+import { BROWSER } from './lib/page.mjs';
 
 const SECRET = 'the client: secret+0123456789';
-const TOOLS = ['tracker', 'wiki', 'fixed'];
-let cluster, url, as, tracker, trackerUrl;
+const TOOLS = ['tracker', 'wiki', 'fixed', 'far'];
+let cluster, url, idp, as, tracker, trackerUrl;
 
 const keyOf = (user, team = 'staff') => grant(cluster, team, { tools: TOOLS }, user ? { pin: { user } } : {});
 const stateless = (key, server = 'tracker', nodes = cluster) => new Client(nodes, key, `/mcp/${server}`, STATELESS);
@@ -107,6 +109,91 @@ const cases = {
     assert.deepEqual([await whoami(stateless(token)), await whoami(stateless(mine))], ['dan-by-sso', 'dan@corp.example']);
     assert.equal(await whoami(stateless(await keyOf('dan@corp.example'))), 'dan@corp.example', "the user's other keys share it");
     assert.deepEqual((await logins('user=dan@corp.example')).map((l) => [l.via, l.team]), [['key', 'staff'], ['sso', undefined]]);
+  },
+
+  async "a personal key or a child key has the login of the credential that created it"() {
+    const post = (where, key, body) => cluster.until(`POST ${where}`, async () => {
+      const r = await fetch(where, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) });
+      return r.ok && r.json();
+    });
+    const childOf = async (key) => (await post(`${url}/v1/quorate/keys`, key, { amount: 1 })).key;
+    const onAllNodes = async (what, key, holds) => {
+      for (const n of cluster.nodes) await cluster.until(what, async () => holds(await stateless(key, 'tracker', on(n)).call('whoami')));
+    };
+    const token = await ssoToken('una');
+    await logIn(token, 'una-by-sso', { person: 'una' });
+    assert.equal(await whoami(stateless(await childOf(token))), 'una-by-sso');
+
+    await cluster.admin('PUT', 'settings/self_service', { enabled: true });
+    const claimed = await grant(cluster, 'rivals', { tools: TOOLS }, { can: ['delegate'], pin: { user: 'una@corp.example' } });
+    const { secret: personal } = await post(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/self/keys`, claimed, { label: 'mine' });
+    const child = await childOf(personal);
+    for (const key of [personal, child]) {
+      await onAllNodes('the key is known', key, (r) => r.status === 200);
+      await linkFor(key);
+    }
+    assert.equal((await consent(await linkFor(child), as, { key: child })).status, 403);
+    await logIn(personal, 'rival');
+    for (const key of [claimed, personal, child]) assert.equal(await whoami(stateless(key)), 'rival');
+
+    const root = await cluster.admin('GET', `keys/${claimed.split('-')[1]}`);
+    await cluster.apply({ kind: 'key', name: root.name, spec: { ...root.spec, pin: undefined } });
+    await onAllNodes('the child has no login', child, (r) => /this key has no user/.test(r.error?.message));
+    await cluster.admin('DELETE', 'mcp-logins?user=una@corp.example');
+  },
+
+  async 'a real browser gets through the pages, with a key and with single sign-on'(t) {
+    if (!BROWSER) return t.skip('Chromium is not installed');
+    // As localhost, the authorization server is another site, so the rules for cookies apply.
+    const far = await authorizationServer(t, [], 'localhost');
+    await cluster.apply({ kind: 'mcp_server', name: 'far', spec: { url: await protect(t, far, tracker), user_oauth: {} } });
+    const key = await keyOf('wes'), token = await ssoToken('vic');
+    idp.policy = `form-action 'self' ${url}`;
+    const browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-gpu'] });
+    t.after(() => { idp.policy = null; return browser.close(); });
+    for (const [credential, account] of [[key, 'wes'], [token, 'vic']]) {
+      const tab = await browser.newPage(), press = (name) => tab.getByRole('button', { name }).click();
+      const signIn = async () => {
+        await tab.getByPlaceholder('login').fill(account);
+        await tab.getByPlaceholder('password').fill('password');
+        await press('Sign-in');
+        await press('Continue');
+      };
+      await tab.route((u) => !['127.0.0.1', 'localhost'].includes(u.hostname), (route) => route.abort()); // The package's pages load a web font.
+      await tab.goto(await linkFor(credential, 'far'));
+      if (credential === key) {
+        for (const typed of ['qk-wrong', key]) {
+          await tab.getByLabel('Your Quorate key').fill(typed);
+          await press('Continue');
+          if (typed !== key) await tab.getByRole('alert').waitFor();
+        }
+      } else await signIn();
+      await tab.getByRole('link', { name: `Continue to ${far.issuer}` }).click();
+      await signIn();
+      await tab.getByRole('heading', { name: 'You are logged in' }).waitFor();
+      assert.equal(await whoami(stateless(credential, 'far')), account);
+    }
+    return cluster.admin('DELETE', 'mcp_servers/far');
+  },
+
+  async 'clients that leave during a refresh or a login lose nothing'() {
+    // Leaves while the gateway waits for the token endpoint, and then lets that respond.
+    const leave = async (request) => {
+      const left = new AbortController(), held = new Promise((ok) => { as.onToken = (...pair) => { as.onToken = null; ok(pair); return true; }; });
+      const ended = assert.rejects(request(left.signal)), [q, r] = await held;
+      left.abort();
+      await ended;
+      as.provider.callback()(q, r);
+    };
+    const key = await keyOf('xia'), direct = cluster.gatewayUrl(cluster.nodes[0]), browser = new Browser(`${url}/mcp-login/callback/`);
+    const back = (await consent(await linkFor(key), as, { key, account: 'xia', browser })).url;
+    const cookie = [...browser.cookies.get(back.port).values()].join('; ');
+    await leave((signal) => fetch(direct + back.pathname + back.search, { signal, headers: { cookie } }));
+    await cluster.until('the login is stored', async () => (await logins('user=xia')).length === 1);
+    await as.last('AccessToken', 'xia').destroy();
+    const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/list' });
+    await leave((signal) => fetch(`${direct}/mcp/tracker`, { method: 'POST', signal, body, headers: { 'authorization': `Bearer ${key}`, 'content-type': 'application/json' } }));
+    assert.equal(await whoami(stateless(key)), 'xia');
   },
 
   async 'a link, a form or a callback that reaches someone else binds no account'() {
@@ -251,13 +338,16 @@ const cases = {
 };
 
 test("users' logins at MCP servers", { timeout: 480000 }, async (t) => {
-  ({ cluster, url } = await loginCluster(t, async (gateway) => (await identityProvider(t, gateway, { dan: ['staff'], eve: ['staff'] })).config(), { workers: 2 }));
+  ({ cluster, url } = await loginCluster(t, async (gateway) => {
+    idp = await identityProvider(t, gateway, { dan: ['staff'], eve: ['staff'], una: ['staff'], vic: ['staff'] });
+    return idp.config();
+  }, { workers: 2 }));
   as = await authorizationServer(t, [{ client_id: 'gateway', client_secret: SECRET, redirect_uris: [`${url}/mcp-login/callback/fixed`], grant_types: ['authorization_code', 'refresh_token'] }]);
   tracker = Object.assign(await mcpServer(t), { tools: [tool('whoami', () => says('done'))] });
   trackerUrl = await protect(t, as, tracker);
   const wiki = Object.assign(await mcpServer(t), { tools: [tool('search', () => says('found'))] });
   await cluster.until('all features are on', () => cluster.apply({ kind: 'mcp_server', name: 'wiki', spec: { url: wiki.url } }));
   assert.equal((await cluster.ctl('mcp', 'add', 'tracker', trackerUrl, '--user-oauth')).code, 0);
-  await grant(cluster, 'staff', { tools: TOOLS }, { oidc_group: 'staff' });
+  await grant(cluster, 'staff', { tools: TOOLS }, { oidc_group: 'staff', can: ['delegate'] });
   for (const [name, run] of Object.entries(cases)) await t.test(name, run);
 });

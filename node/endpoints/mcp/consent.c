@@ -11,6 +11,7 @@
 #include "node/endpoints/mcp/link.h"
 #include "node/endpoints/oauth/identify.h"
 #include "node/endpoints/oauth/page.h"
+#include "node/gov/view/view_personal.h"
 #include "node/llm/credentials/cred.h"
 #include "node/mcp/login/discovery.h"
 
@@ -111,19 +112,16 @@ static void consent_set_cookie(struct visit *v, const struct slice *flow, struct
 
 /* --- on to the authorization server --- */
 
-/* Browsers do not follow a form's redirect to an origin that the form's page has not named. */
+/* A redirect would not do. Browsers do not follow a form's redirects to an origin that the form's
+ * page has not named, and that page may be the identity provider's. */
 static void consent_continue(struct consent *c, struct slice url)
 {
     struct slice path;
     struct buf page;
 
-    if (!c->visit->is_post) {
-        visit_redirect(c->visit, url);
-        return;
-    }
     page_open(&page, "Log in to an MCP server");
     page_add(&page,
-             "<p>The keys of the user <b>%s</b> will act with the account that you choose for "
+             "<p>The agents of <b>%s</b> will act with the account that you choose for "
              "<b>%s</b>.</p><p><a href=\"%s\">Continue to %s</a></p>",
              c->id.user, c->id.server, url, mcp_oauth_origin(url, &path));
     page_send(c->visit, 200, &page, SLICE(""));
@@ -204,14 +202,31 @@ static bool consent_check_person(struct visit *v, const struct mcp_login_id *id)
     return false;
 }
 
+/* Returns the key that the form's key stands for, or NULL. */
+static const struct view_key *consent_key(struct visit *v)
+{
+    const struct view_key *key = NULL, *source = NULL;
+
+    if (view_key_check(v->view, v->worker->key_memo, slice_trim(visit_param(v, "key")),
+                       v->sealer.now_ms, &key) != KEY_OK ||
+        key->child != NULL) { /* An agent must not replace its user's login. */
+        return NULL;
+    }
+    if (key->spec.personal.key.n == 0) {
+        return key;
+    }
+    return view_personal_source(v->view, key, v->sealer.now_ms, &source) == KEY_OK &&
+                   view_personal_is_unconfirmed(source, key->spec.personal.user)
+               ? source
+               : NULL;
+}
+
 static bool consent_has_key(struct visit *v, const struct mcp_login_id *id)
 {
-    const struct view_key *key = NULL;
+    const struct view_key *key = consent_key(v);
     struct mcp_login_id owner = {.server = id->server};
 
-    return visit_is_from(v, visit_param(v, "browser")) &&
-           view_key_check(v->view, v->worker->key_memo, slice_trim(visit_param(v, "key")),
-                          v->sealer.now_ms, &key) == KEY_OK &&
+    return visit_is_from(v, visit_param(v, "browser")) && key != NULL &&
            mcp_link_user_of_key(key, &v->arena, &owner) && slice_eq(owner.realm, id->realm) &&
            slice_eq(owner.user, id->user);
 }
@@ -236,7 +251,7 @@ static bool consent_check_key(struct visit *v, const struct mcp_login_id *id)
     if (v->is_post) {
         page_add(&page,
                  "<p class=\"error\" role=\"alert\">That is not a valid key of this user, or "
-                 "cookies are blocked.</p>");
+                 "cookies are blocked. A child key cannot be used here.</p>");
     }
     page_add(&page, "<button>Continue</button></form><p class=\"note\">Never enter a key that "
                     "someone has sent you with the link. They could then use your account.</p>");

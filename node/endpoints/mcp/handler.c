@@ -286,8 +286,10 @@ static enum step_result handler_check(struct req *r)
 static struct slice handler_caller(const struct mcp_exchange *x)
 {
     const struct req *r = x->req;
-    const struct slice parts[] = {x->endpoint, r->caller.key->id, req_bound_user(r)};
-    char *text = arena_alloc(r->arena, parts[0].n + parts[1].n + parts[2].n + ARRAY_LEN(parts));
+    const struct slice parts[] = {x->endpoint, r->caller.key->id, req_bound_user(r),
+                                  r->caller.subject}; /* A group's key may have one user. */
+    char *text =
+        arena_alloc(r->arena, parts[0].n + parts[1].n + parts[2].n + parts[3].n + ARRAY_LEN(parts));
     size_t n = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {

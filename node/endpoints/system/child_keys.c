@@ -8,6 +8,7 @@
 #include "node/gov/child_call.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_names.h"
+#include "node/gov/view/view_personal.h"
 #include "node/mcp/tools.h"
 #include "node/pipeline/request/req.h"
 
@@ -165,11 +166,22 @@ static bool keys_read_body(struct req *r, struct keys_request *q)
 
 static enum step_result keys_may_delegate(struct req *r)
 {
-    return r->caller.key->spec.can_delegate
-               ? STEP_NEXT
-               : req_fail(r, 403, "not_allowed",
-                          "This key may not manage child keys. That requires `can: [delegate]` on "
-                          "the key.");
+    const struct view_key *k = r->caller.key;
+
+    if (k->spec.can_delegate) {
+        return STEP_NEXT;
+    }
+    if (k->child != NULL) {
+        return req_fail(r, 403, "not_allowed",
+                        "This child key may not manage child keys: it was not given `can: "
+                        "[delegate]`, or is at the last level that `depth` and its root key's "
+                        "`delegate_depth` allow.");
+    }
+    return req_fail(r, 403, "not_allowed",
+                    "This key may not manage child keys. That requires `can: [delegate]` on the "
+                    "key. An admin can create one with: quoratectl key create --team %.*s --can "
+                    "delegate",
+                    SLICE_FMT(k->spec.team.n > 0 ? k->spec.team : SLICE("TEAM")));
 }
 
 /* --- creating --- */
@@ -264,6 +276,10 @@ static bool keys_inherit(struct req *r, struct keys_request *q)
     q->cmd.budgets = keys_keep_list(r, &list);
     for (size_t i = 0; i < facts->n_aliases; i++) {
         record_add_text(&list, facts->aliases[i]);
+    }
+    if (facts->n_aliases == 0 && r->caller.subject.n > 0 &&
+        view_personal_is_unconfirmed(k, r->caller.subject)) {
+        record_add_text(&list, r->caller.subject); /* See view_personal_marks_child(). */
     }
     q->cmd.aliases = keys_keep_list(r, &list);
     buf_deinit(&list);

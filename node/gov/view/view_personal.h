@@ -3,11 +3,27 @@
 #define NODE_GOV_VIEW_VIEW_PERSONAL_H_
 
 #include "node/gov/view/view.h"
+#include "node/gov/view/view_child.h"
 
 /* Returns the user that @k is bound to, or "". */
 static inline struct slice view_personal_user(const struct view_key *k)
 {
     return k->user.n > 0 ? k->user : k->spec.pin_user;
+}
+
+/* A personal key that was created with an API key has that key's user as its person. Whoever made
+ * the key chose that name, and no identity provider has confirmed it. Its child keys remember this
+ * by having the person as their only alias, because their root's user can change. */
+static inline bool view_personal_marks_child(const struct view_child *c)
+{
+    return c->n_aliases == 1 && slice_eq(c->aliases[0], c->person);
+}
+
+/* Returns whether @person, who calls with @k, may have only the word of a key for their name. */
+static inline bool view_personal_is_unconfirmed(const struct view_key *k, struct slice person)
+{
+    return slice_eq(person, view_personal_user(k)) ||
+           (k->child != NULL && view_personal_marks_child(k->child));
 }
 
 /* Identifies a secret by a part of its MAC, which reveals nothing without the master key. */

@@ -282,7 +282,8 @@ static void req_key_accepted(struct req *r, struct presented *p)
     if (k->child != NULL) {
         r->caller.subject = k->child->person;
         r->caller.attribution.aliases = k->child->aliases;
-        r->caller.attribution.n_aliases = k->child->n_aliases;
+        r->caller.attribution.n_aliases =
+            view_personal_marks_child(k->child) ? 0 : k->child->n_aliases;
     } else if (k->spec.can_delegate && k->spec.old_until_ms != 0) {
         r->caller.has_old_secret = req_key_check(r, p, k->spec.old_until_ms, &later) == KEY_REVOKED;
     }

@@ -8,8 +8,8 @@ export const SCOPE = 'issues:read';
 
 // A refresh token works once, and its reuse ends the grant. Tokens are only issued for the URLs in `resources`.
 // `onToken(request, response)` sees each request to the token endpoint, and returns true if it responds itself or never will.
-export async function authorizationServer(t, clients = []) {
-  const server = http.createServer(), issuer = `http://127.0.0.1:${await listen(t, server)}`;
+export async function authorizationServer(t, clients = [], host = '127.0.0.1') {
+  const server = http.createServer(), issuer = `http://${host}:${await listen(t, server)}`;
   const as = { issuer, resources: [], lifetime: 3600, refreshes: 0, onToken: null, issued: [] };
   as.provider = new Provider(issuer, {
     clients,
@@ -60,10 +60,12 @@ export async function protect(t, as, inner) {
 export async function consent(link, as, { key, person, account, browser = new Browser() }) {
   let page = await browser.open(link);
   if (key) page = await browser.submit(page, { key });
+  const logIn = async (login) => {
+    while (page.status === 200 && page.url.origin !== new URL(link).origin) page = await browser.submit(page, { login, password: 'password' });
+  };
+  await logIn(person);
   const onward = /<a href="([^"]+)">Continue/.exec(page.html)?.[1];
   if (onward) page = await browser.open(onward.replace(/&#(\d+);/g, (_, n) => String.fromCharCode(n)).replaceAll('&amp;', '&'));
-  while (page.status === 200 && page.url.origin !== new URL(link).origin) {
-    page = await browser.submit(page, { login: page.url.origin === as.issuer ? account : person, password: 'password' });
-  }
+  await logIn(account);
   return page;
 }
