@@ -8,7 +8,7 @@ void view_personal_tie(const uint8_t mac[32], char ret[SPEC_PERSONAL_TIE_CHARS +
     hex_encode(mac + 32 - SPEC_PERSONAL_TIE_CHARS / 2, SPEC_PERSONAL_TIE_CHARS / 2, ret);
 }
 
-static bool personal_is_tied(const struct spec_personal *p, const uint8_t mac[32])
+bool view_personal_is_tied(const struct spec_personal *p, const uint8_t mac[32])
 {
     char tie[SPEC_PERSONAL_TIE_CHARS + 1];
 
@@ -28,8 +28,8 @@ enum key_verdict view_personal_source(const struct view *v, const struct view_ke
                          : slice_eq(p->user, view_personal_user(source)))) {
         return KEY_REVOKED;
     }
-    if (!personal_is_tied(p, source->spec.mac) &&
-        !(now_ms < source->spec.old_until_ms && personal_is_tied(p, source->spec.old_mac))) {
+    if (!view_personal_is_tied(p, source->spec.mac) &&
+        !(now_ms < source->spec.old_until_ms && view_personal_is_tied(p, source->spec.old_mac))) {
         return KEY_REVOKED;
     }
     return view_key_of_id(v, p->key, now_ms, ret);

@@ -142,11 +142,13 @@ static enum key_verdict req_key_personal(struct req *r)
         return v;
     }
     view_person_named(r->view, personal->spec.personal.user, r->arena, &person);
-    r->caller.subject = person.name;
-    if (personal->spec.personal.group.n > 0) {
-        r->caller.attribution.aliases = arena_dup(r->arena, person.aliases, sizeof person.aliases);
-        r->caller.attribution.n_aliases = person.n_aliases;
+    if (personal->spec.personal.group.n == 0) { /* Only single sign-on knows aliases. */
+        person.n_aliases = 0;
     }
+    auth_set_person(r, &person, v);
+    /* Its child keys must not outlast a rotation that it does not outlast itself. */
+    r->caller.has_old_secret =
+        !view_personal_is_tied(&personal->spec.personal, r->caller.key->spec.mac);
     return KEY_OK;
 }
 
