@@ -146,6 +146,8 @@ test('a displayed secret is cleared when the login ends', { skip }, async () => 
   await p.sees(/This API key has been revoked/);
   await p.logIn(cluster.token);
   assert.equal(await p.tab.getByLabel('Key secret').count(), 0);
+  await p.go('keys');
+  assert.equal(await p.tab.getByRole('cell', { name: 'as key ada' }).count(), 2, 'a personal key has no access or models of its own');
   p.wrong.length = 0;
 });
 

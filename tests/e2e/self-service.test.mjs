@@ -179,3 +179,33 @@ test('a team admin decides only for budgets that they may change', async () => {
   await cluster.admin('POST', `budget_requests/${team}/decline`, { comment: 'Next month' });
   assert.deepEqual((await ask(secrets.ada, 'GET', 'self')).budget_requests.map((r) => r.comment || r.status), ['approved', 'approved', 'Next month', 'withdrawn']);
 });
+
+test("a personal key asks for budget in its owner's name", async () => {
+  const lee = await login('lee', ['reds']), wish = { budget: 'head/lee@corp.example', amount: '1', reason: 'More' };
+  const { secret } = await ask(lee, 'POST', 'self/keys', {});
+  const { id, requester } = await ask(secret, 'POST', 'self/budget_requests', wish);
+  assert.equal(requester, 'lee@corp.example');
+  assert.equal((await ask(lee, 'POST', 'self/budget_requests', wish)).code, 409);
+  for (const token of [lee, secret]) assert.deepEqual((await ask(token, 'GET', 'self')).budget_requests.map((r) => r.id), [id]);
+});
+
+test('a group with keys in two teams has both, also in the playground', async () => {
+  for (const team of ['red', 'blue']) await cluster.key({ name: `both-${team}`, team, oidc_group: 'both' });
+  const max = await login('max', ['both']);
+  assert.deepEqual((await ask(max, 'GET', 'self')).keys.map((k) => k.id), ['both-blue', 'both-red']);
+  for (const [team, status] of [['red', 200], ['blue', 200], ['green', 403]]) {
+    const r = await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/playground`, { method: 'POST', headers: { 'authorization': `Bearer ${max}`, 'x-quorate-team': team },
+      body: JSON.stringify({ model: 'smart', stream: true, max_tokens: 5, messages: [{ role: 'user', content: 'Hello' }] }) });
+    assert.deepEqual([r.status, (await r.text()).includes(`"key":"both-${team}"`)], [status, status === 200]);
+  }
+});
+
+test("a personal key's children cannot log in, and end with the secret that it is tied to", async () => {
+  const root = await cluster.key({ name: 'agent', team: 'blue', can: ['delegate'], pin: { user: 'uma' } });
+  const { secret } = await ask(root.secret, 'POST', 'self/keys', {});
+  await cluster.admin('POST', 'keys/agent/rotate', { overlap: '10m' });
+  const child = await (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/quorate/keys`,
+    { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: '{"amount": "1usd"}' })).json();
+  assert.equal((await ask(child.key, 'GET', 'whoami')).code, 401);
+  assert.ok(Date.parse(child.expires_at) <= Date.now() + 600000, child.expires_at);
+});

@@ -43,6 +43,9 @@ static struct slice playground_path(struct call *c)
 /* Initializes @h. On false, the error response has been sent. */
 static bool playground_begin(struct call *c, struct headers *h)
 {
+    const struct slice team =
+        headers_get(&exchange_request(c->exchange)->headers, "x-quorate-team");
+
     if (c->api->cfg.is_draining(c->api->cfg.arg)) {
         call_refuse(c, 503, "draining", "This node is shutting down. Retry on another node.");
         return false;
@@ -50,6 +53,9 @@ static bool playground_begin(struct call *c, struct headers *h)
     headers_init(h, &c->arena);
     if (c->key_id == NULL) {
         headers_add(h, SLICE("x-api-key"), playground_secret(c));
+    }
+    if (c->is_self && team.n > 0) { /* A person's groups may lead to several teams. */
+        headers_add(h, SLICE("x-quorate-team"), team);
     }
     headers_add_str(h, "content-type", "application/json");
     headers_add_str(h, "x-quorate-include-cost", "1"); /* This also bypasses the cache. */

@@ -112,10 +112,16 @@ static void self_open_request(const struct budget_request *r, struct arena *a, s
     budget_request_write(r, w);
 }
 
+/* A personal key asks in its owner's name, which admins know, and within its owner's allowance. */
+static struct slice self_requester(const struct call *c)
+{
+    return c->self->is_personal ? c->self->owner : c->who;
+}
+
 /* A key's name may have been another team's before. */
 static bool self_owns_request(const struct call *c, const struct budget_request *r)
 {
-    return slice_eq(r->requester, c->who) &&
+    return slice_eq(r->requester, self_requester(c)) &&
            (c->self->key.n == 0 || slice_eq(r->team, c->self->team));
 }
 
@@ -389,6 +395,7 @@ static void self_run_request_create(struct call *c)
 
     for (const struct self_budget *b = own->v; b < own->v + own->n; b++) {
         if (slice_eq(b->name, self_input_of(c)->budget)) {
+            c->who = self_requester(c);
             c->within = arena_slice(&c->arena, b->team);
             self_request_submit(c,
                                 (struct cmd_budget_request){.budget = b->parent, .value = b->value},

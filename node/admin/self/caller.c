@@ -1,5 +1,6 @@
 #include "node/admin/self/caller.h"
 
+#include "node/gov/view/view_logins.h"
 #include "node/gov/view/view_logouts.h"
 #include "raft/state/fsm_person.h"
 
@@ -30,6 +31,9 @@ static void caller_describe(const struct self_world *w, const struct view_key *p
     ret->user = arena_slice(w->arena, ret->is_personal ? presented->spec.personal.user
                                                        : view_personal_user(key));
     view_personal_tie(key->spec.mac, ret->tie);
+    ret->owner = presented->spec.personal.group.n > 0
+                     ? ret->user
+                     : slice_str(arena_printf(w->arena, "key %.*s", SLICE_FMT(key->id)));
     if (ret->is_personal && key->spec.oidc_group.n > 0) {
         view_person_named(w->view, ret->user, w->arena, &person);
         ret->aliases = arena_dup(w->arena, person.aliases, sizeof person.aliases);
@@ -85,18 +89,15 @@ static void caller_add_key(struct self_keys *keys, const struct view_key *key)
     }
 }
 
-/* The gateway picks one key in each team, so each group only suggests a team. */
 static void caller_add_group_keys(const struct self_world *w, const struct self_caller *who,
                                   struct self_keys *ret)
 {
-    for (size_t i = 0; i < who->n_groups; i++) {
-        struct view_groups one = {.groups = &who->groups[i], .n = 1, .team = SLICE("")};
-        struct view_groups all = {.groups = who->groups, .n = who->n_groups};
-        const struct view_key *key;
+    const struct view_groups groups = {.groups = who->groups, .n = who->n_groups};
+    const struct view_key **found, *key;
+    const size_t n = view_login_keys(w->view, &groups, w->now_ms, w->arena, &found);
 
-        if (view_key_of_groups(w->view, &one, w->now_ms, &key) == KEY_OK) {
-            all.team = key->spec.team;
-            (void)view_key_of_groups(w->view, &all, w->now_ms, &key);
+    for (size_t i = 0; i < n; i++) {
+        if (view_key_of_id(w->view, found[i]->id, w->now_ms, &key) == KEY_OK) {
             caller_add_key(ret, key);
         }
     }

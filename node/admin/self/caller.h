@@ -16,6 +16,7 @@ struct self_caller {   /* It and its texts are in the call's arena. */
     const char *refusal; /* Why they cannot log in while self-service is off, or NULL. */
     /* With a key. For a personal key, `key` is the one that it stands for. */
     struct slice key, team;
+    struct slice owner; /* The name of its login; for a personal key, that of its owner's. */
     bool is_personal;
     bool has_old_secret;                   /* A rotation has replaced the secret. */
     char tie[SPEC_PERSONAL_TIE_CHARS + 1]; /* Of the secret that `key` had at the login. */

@@ -1,5 +1,4 @@
 // What all columns share: the key that is charged, the messages and the variables.
-import { hasRole } from '../../api';
 import { Card, Field, Input, Notice, Select, TextArea } from '../../design';
 import { looseMessages } from '../prompts/draft';
 import { MessageEditor } from '../prompts/MessageEditor';
@@ -12,10 +11,19 @@ import { Setup, slotsOf, storedText } from './state';
 /** Not a valid name of a key. */
 export const BY_SECRET = '(secret)';
 
+/** For self-service, where the login itself is charged. */
+export function TeamChoice(props: { teams: string[]; team?: string; onTeam(v: string): void }): JSX.Element {
+  if (props.teams.length < 2) return <span className="muted">Charged to your own key</span>;
+  return (
+    <Field label="Charge to team" className="play-key">
+      <Select options={props.teams} value={props.team ?? ''} onChange={props.onTeam} />
+    </Field>
+  );
+}
+
 interface KeyProps { keys: Key[]; name: string; secret: string; onName(v: string): void; onSecret(v: string): void }
 
 export function KeyChoice({ keys, name, secret, onName, onSecret }: KeyProps): JSX.Element {
-  if (hasRole('self')) return <span className="muted">Charged to your own key</span>;
   const options = [
     { value: '', label: 'Choose a key' },
     ...keyOptions(keys),

@@ -10,9 +10,10 @@ import { promote } from '../prompts/labels';
 import { findVersion, labelsOf, Prompt } from '../prompts/model';
 import { Key, useModelNames } from '../prompts/pickers';
 import { useSlot } from '../prompts/storage';
+import { useGroupTeams } from '../self/model';
 import { menuOf, nextTurn, withColumn } from './actions';
 import { ColumnView } from './ColumnView';
-import { BY_SECRET, Inputs, KeyChoice } from './Inputs';
+import { BY_SECRET, Inputs, KeyChoice, TeamChoice } from './Inputs';
 import { OutputView } from './OutputView';
 import { blankSetup, Column, COLUMNS_MAX, requestOf, Setup, setupSlot } from './state';
 import { Figures, Output } from './stream';
@@ -108,11 +109,14 @@ export function Playground(props: { initial: Setup; prompts: Prompt[]; keys: Key
   const [setup, update] = useSlot(setupSlot, () => props.initial);
   const keys = keysFor(setup, prompts, props.keys);
   const [secret, setSecret] = useState('');
+  const teams = useGroupTeams();
+  const [team = teams[0], setTeam] = useState<string>();
   const runs = useRuns();
   const key = chosenKey(setup, keys);
   const run = (column: Column): void => runs.start(column.id, {
     key: key === BY_SECRET ? '' : key,
     secret: key === BY_SECRET ? secret.trim() : '',
+    team,
     prompt: column.prompt,
     request() {
       checkKey(key, secret.trim(), keys, findVersion(prompts, column.prompt)?.prompt);
@@ -137,7 +141,10 @@ export function Playground(props: { initial: Setup; prompts: Prompt[]; keys: Key
   };
   const actions = (
     <>
-      <KeyChoice keys={keys} name={key} secret={secret} onName={(name) => update({ key: name })} onSecret={setSecret} />
+      {hasRole('self') ? <TeamChoice teams={teams} team={team} onTeam={setTeam} /> : (
+        <KeyChoice keys={keys} name={key} secret={secret} onName={(name) => update({ key: name })}
+          onSecret={setSecret} />
+      )}
       <Button icon={plus} disabled={setup.columns.length >= COLUMNS_MAX} onClick={addColumn}>Compare</Button>
       <Button variant="primary" className="play-run" icon={isRunning ? stopIcon : play}
         aria-keyshortcuts="Control+Enter"

@@ -7,6 +7,8 @@ export interface Run {
   /** The name of the key that is charged, or else its secret. With neither, it is the key of the login. */
   key: string;
   secret: string;
+  /** For the login of a person who has access through several teams. */
+  team?: string;
   prompt: string;
   /** It may throw, which is shown as the run's error. */
   request(): unknown;
@@ -22,7 +24,7 @@ export interface Runs {
 }
 
 async function perform(run: Run, signal: AbortSignal, update: (output: Output) => void): Promise<void> {
-  const headers: Record<string, string> = run.secret ? { 'x-api-key': run.secret } : {};
+  const headers = { ...(run.secret && { 'x-api-key': run.secret }), ...(run.team && { 'x-quorate-team': run.team }) };
   const path = apiPath(['playground'], { key: run.key, prompt: run.prompt });
   const response = await send('POST', path, run.request(), { headers, signal });
   const first = {

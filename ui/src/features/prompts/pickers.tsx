@@ -30,15 +30,16 @@ export const versionOptions = (prompts: Prompt[]): Option[] =>
   prompts.flatMap((prompt) => versionNumbers(prompt).map((version) =>
     ({ value: `${prompt.name}@${version}`, label: `${prompt.name} ${versionTitle(prompt, version)}` })));
 
-export type Key = Resource<{ team?: string; revoked?: boolean; disabled?: boolean }>;
+export type Key = Resource<{ team?: string; revoked?: boolean; disabled?: boolean; personal?: unknown }>;
 
-/** The keys that the user may charge by name. */
+/** The keys that the user may charge by name. Personal keys are left to their owners. */
 export function useChargeableKeys(): Key[] | undefined {
   const team = hasRole('self') ? undefined : identity()?.team;
   const mayName = hasRole('admin') || team !== undefined;
   const { data, error } = useList<Key>(mayName ? 'keys' : null, ONCE);
   if (!mayName || (error && !data)) return [];
-  return data?.filter(({ spec }) => !spec.revoked && !spec.disabled && (hasRole('admin') || spec.team === team));
+  return data?.filter(({ spec }) =>
+    !spec.revoked && !spec.disabled && !spec.personal && (hasRole('admin') || spec.team === team));
 }
 
 export const keyOptions = (keys: Key[]): Option[] =>

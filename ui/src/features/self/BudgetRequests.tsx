@@ -68,7 +68,7 @@ export function BudgetRequests({ always }: { always?: boolean }): JSX.Element | 
   );
   return (
     <Card title="Budget requests" flush actions={history}
-      description={pending.length > 0 ? 'An approval raises the limit for the current period.' : 'None are pending.'}>
+      description={pending.length > 0 ? 'An approval raises the limit until the budget resets.' : 'None are pending.'}>
       <Caveats of={list} />
       {shown.length > 0 && (
         <ul className="self-list">

@@ -57,12 +57,12 @@ function deleteKey(key: OwnKey): void {
 
 const COLUMNS: Column<OwnKey>[] = [
   { id: 'name', title: 'Name', value: nameOf },
-  { id: 'type', title: 'Type', value: (key) => TYPES[key.type] },
-  { id: 'team', title: 'Team', value: (key) => key.team },
   {
     id: 'status', title: 'Status', width: 110, value: (key) => key.status,
     cell: ({ status }) => <Badge tone={status === 'active' ? 'good' : 'neutral'}>{STATUSES[status]}</Badge>,
   },
+  { id: 'type', title: 'Type', value: (key) => TYPES[key.type] },
+  { id: 'team', title: 'Team', value: (key) => key.team },
   {
     id: 'expires', title: 'Expires', width: 170, value: (key) => key.expires_at,
     cell: (key) => (key.expires_at ? <Time at={key.expires_at} style="relative" /> : 'Never'),

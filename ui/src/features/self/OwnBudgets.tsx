@@ -12,7 +12,7 @@ function askForMore(budget: OwnBudget): void {
   const unit = budget.unit === 'usd' ? 'amount in USD' : budget.unit.replace('_', ' ');
   openDialog({
     title: 'Ask for more budget',
-    text: <>An admin can raise <strong>{budget.name}</strong> for its current period.</>,
+    text: <>An admin can raise <strong>{budget.name}</strong> until it resets.</>,
     fields: [
       { name: 'amount', label: `Additional ${unit}`, required: true },
       { name: 'reason', label: 'Reason', type: 'multiline', required: true, placeholder: 'What do you need it for?' },

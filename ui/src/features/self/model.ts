@@ -69,6 +69,11 @@ export interface OwnModel {
 export const useSelf = (): Remote<Self> => useApi<Self>('self');
 export const useOwnModels = (): Remote<{ items: OwnModel[] }> => useApi('self/models', { every: 0 });
 
+// The teams in which a member's single sign-on login can call models.
+export const useGroupTeams = (): string[] =>
+  (useApi<Self>(hasRole('self') ? 'self' : null, { every: 0 }).data?.keys ?? [])
+    .filter(({ type, team }) => type === 'group' && team !== '').map(({ team }) => team);
+
 // The server restricts the queries of the role `self`. A person who has a wider role needs a filter.
 export const ownFilter = ({ user, aliases }: Self): string =>
   (hasRole('self') ? '' : [user, ...aliases].map((name) => term('user', name)).join(' or '));

@@ -21,7 +21,7 @@ export interface KeySpec {
   disabled?: boolean;
   see_amounts?: boolean;
   byok?: string;
-  personal?: { user: string };
+  personal?: { user: string; key: string };
 }
 export type Key = Resource<KeySpec>;
 
@@ -38,10 +38,11 @@ const RIGHTS: Record<string, string> = {
 const accessOf = (can: string[] = []): string =>
   [...new Set(['call models', ...can.flatMap((right) => (RIGHTS[right] ?? right).split(', '))])].join(', ');
 
-// Only an admin may edit a key whose permissions go beyond what a team admin can grant.
+// Only an admin may edit a key whose permissions go beyond what a team admin can grant. A personal key has no
+// settings, and its secret is for its owner alone.
 function mayEdit(key: KeySpec): boolean {
   const isPrivileged = key.can?.includes('prompts') || key.see_amounts || key.byok === 'allow' || key.oidc_group;
-  return !key.revoked && (isPrivileged ? mayChange() : mayManage(key.team ?? ''));
+  return !key.revoked && !key.personal && (isPrivileged ? mayChange() : mayManage(key.team ?? ''));
 }
 
 function NewKey({ secret, models }: { secret: string; models: string[] }): JSX.Element {
@@ -148,6 +149,8 @@ function Actions({ of: key }: { of: Key }): JSX.Element {
 const userOf = ({ spec }: Key): string | undefined =>
   spec.user ?? spec.personal?.user ?? (spec.oidc_group && `group ${spec.oidc_group}`);
 
+const inherited = ({ spec }: Key): string | undefined => spec.personal && `as key ${spec.personal.key}`;
+
 const COLUMNS: Column<Key>[] = [
   { id: 'name', title: 'Key', width: 210, value: (k) => k.name },
   {
@@ -156,8 +159,8 @@ const COLUMNS: Column<Key>[] = [
   },
   { id: 'team', title: 'Team', width: 120, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },
-  { id: 'can', title: 'Access', value: (k) => accessOf(k.spec.can) },
-  { id: 'models', title: 'Models', width: 110, value: (k) => k.spec.models?.join(', ') ?? 'all' },
+  { id: 'can', title: 'Access', value: (k) => inherited(k) ?? accessOf(k.spec.can) },
+  { id: 'models', title: 'Models', width: 110, value: (k) => inherited(k) ?? k.spec.models?.join(', ') ?? 'all' },
   {
     id: 'expires', title: 'Expires', width: 130, value: (k) => k.spec.expires ?? 'never',
     cell: (k) => (k.spec.expires ? <Time at={k.spec.expires} /> : 'never'),
