@@ -222,6 +222,9 @@ test("another API's request is replayed, streams, calls a tool and can be stoppe
   await p.sees('"city": "Oslo"');
   await p.press('Add to messages');
   await label('Text of message 4').fill('Snow');
+  await p.tab.getByRole('article', { name: 'Assistant message' }).getByText('Let me look.').waitFor();
+  await p.press('Edit JSON');
+  assert.equal(JSON.parse(await label('Text of message 3').inputValue()).tool_calls[0].id, 'call_1');
 
   const second = await runOnMock();
   assert.deepEqual([second.body.messages[2].tool_calls[0].function.arguments, second.body.messages[3]], ['{"city":"Oslo"}', { role: 'tool', tool_call_id: 'call_1', content: 'Snow' }]);

@@ -75,7 +75,12 @@ export function OutputView(props: { output?: Output; ranks: Ranks; children?: Re
       <FigureList figures={figures} ranks={props.ranks} />
       <div className="play-output" role="group" aria-label="Response" aria-busy={output?.state === 'running'}>
         {output && <Body output={output} />}
-        {!output && <p className="muted">Press Run, or <kbd>Ctrl</kbd> <kbd>Enter</kbd>. The response appears here.</p>}
+        {!output && (
+          <p className="muted">
+            Press Run<span className="play-shortcut">, or <kbd>Ctrl</kbd> <kbd>Enter</kbd></span>. The response
+            appears here.
+          </p>
+        )}
       </div>
       <footer className="row nowrap play-footer">
         <span role="status">{output && <Badge tone={TONES[output.state]}>{STATES[output.state]}</Badge>}</span>

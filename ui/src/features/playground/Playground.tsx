@@ -104,6 +104,12 @@ function keysFor(setup: Setup, prompts: Prompt[], keys: Key[]): Key[] {
   return teams.length === 0 ? keys : keys.filter(({ spec }) => teams.includes(spec.team ?? ''));
 }
 
+/** Below a long conversation, a run would otherwise seem to do nothing. */
+function revealResponses(): void {
+  const first = document.querySelector('.play-output');
+  if (first && first.getBoundingClientRect().top > window.innerHeight - 60) first.scrollIntoView({ block: 'center' });
+}
+
 export function Playground(props: { initial: Setup; prompts: Prompt[]; keys: Key[] }): JSX.Element {
   const { prompts } = props;
   const [setup, update] = useSlot(setupSlot, () => props.initial);
@@ -123,7 +129,11 @@ export function Playground(props: { initial: Setup; prompts: Prompt[]; keys: Key
       return requestOf(setup, column, prompts);
     },
   });
-  const runAll = (): void => setup.columns.forEach(run);
+  const runAll = (): void => {
+    setup.columns.forEach(run);
+    if (key === '') document.querySelector<HTMLElement>('.play-key select')?.focus();
+    else revealResponses();
+  };
   useEffect(() => {
     const shortcut = (event: KeyboardEvent): void => {
       const isMeant = event.key === 'Enter' && (event.ctrlKey || event.metaKey) && !event.repeat;

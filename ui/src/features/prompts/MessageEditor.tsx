@@ -1,9 +1,10 @@
 import up from 'icons/arrow-up.svg';
 import plus from 'icons/plus-lg.svg';
 import trash from 'icons/trash3.svg';
-import { useLayoutEffect, useRef } from 'react';
+import { useLayoutEffect, useMemo, useRef, useState } from 'react';
 import { Button, classes, Select } from '../../design';
-import { blankMessage, DraftMessage, PLACEHOLDER, RAW } from './draft';
+import { Conversation, Message, toMessages } from '../conversation';
+import { blankMessage, DraftMessage, fromDraftMessage, PLACEHOLDER, RAW } from './draft';
 
 const ROLES = ['system', 'user', 'assistant', PLACEHOLDER, RAW];
 const HINTS = new Map([
@@ -21,9 +22,17 @@ interface MessageProps {
   onRemove(): void;
 }
 
-function MessageBox({ message, index, onChange, onMoveUp, onRemove }: MessageProps): JSX.Element {
+/** A message with images or tool calls, as it reads in a conversation. Unfinished JSON has no such form. */
+function formatted(message: DraftMessage): Message[] | undefined {
+  try {
+    return message.role === RAW ? toMessages({ messages: [fromDraftMessage(message, 0)] }, 'input') : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function MessageText({ message, index, onChange }: Pick<MessageProps, 'message' | 'index' | 'onChange'>): JSX.Element {
   const area = useRef<HTMLTextAreaElement>(null);
-  const name = `message ${index + 1}`;
   useLayoutEffect(() => {
     const { style, parentElement } = area.current as HTMLTextAreaElement;
     // The box keeps its height while the text is measured, or else the page would scroll.
@@ -33,17 +42,33 @@ function MessageBox({ message, index, onChange, onMoveUp, onRemove }: MessagePro
     parentElement?.style.removeProperty('min-height');
   }, [message.text]);
   return (
+    <textarea ref={area} rows={2} aria-label={`Text of message ${index + 1}`} spellCheck={false}
+      className={classes(message.role === RAW && 'mono')} placeholder={HINTS.get(message.role)} value={message.text}
+      onChange={(event) => onChange({ text: event.target.value })} />
+  );
+}
+
+function MessageBox({ message, index, onChange, onMoveUp, onRemove }: MessageProps): JSX.Element {
+  const name = `message ${index + 1}`;
+  const shown = useMemo(() => formatted(message), [message]);
+  const [isEditing, setEditing] = useState(!shown);
+  return (
     <div className="message-box">
       <div className="row nowrap">
         <Select aria-label={`Role of ${name}`} options={ROLES} value={message.role}
-          onChange={(role) => onChange({ role, rest: undefined })} />
+          onChange={(role) => { setEditing(true); onChange({ role, rest: undefined }); }} />
         <span className="grow" />
+        {shown && (
+          <Button variant="ghost" small onClick={() => setEditing(!isEditing)}>
+            {isEditing ? 'Preview' : 'Edit JSON'}
+          </Button>
+        )}
         {index > 0 && <Button variant="ghost" small icon={up} label={`Move ${name} up`} onClick={onMoveUp} />}
         <Button variant="ghost" small icon={trash} label={`Remove ${name}`} onClick={onRemove} />
       </div>
-      <textarea ref={area} rows={2} aria-label={`Text of ${name}`} className={classes(message.role === RAW && 'mono')}
-        placeholder={HINTS.get(message.role)} spellCheck={false} value={message.text}
-        onChange={(event) => onChange({ text: event.target.value })} />
+      {shown && !isEditing
+        ? <Conversation messages={shown} />
+        : <MessageText message={message} index={index} onChange={onChange} />}
     </div>
   );
 }

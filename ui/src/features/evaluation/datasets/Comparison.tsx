@@ -3,7 +3,8 @@ import down from 'icons/arrow-down.svg';
 import up from 'icons/arrow-up.svg';
 import { Badge, Icon } from '../../../design';
 import { asText, decimal, duration, exactMoney, linkHere, NONE } from '../../../lib';
-import { preview } from '../content';
+import { Markdown } from '../../conversation';
+import { plainOutput, preview } from '../content';
 import { ItemPage, Run, titleOf } from './model';
 
 /** Whether more is better depends on the score, so a difference is marked but not judged. */
@@ -25,11 +26,21 @@ export function RunScores({ run, baseline }: { run: Run; baseline?: Run | null }
   );
 }
 
+const EXCERPT_MAX = 1000;
+
+/** The start of a response. Prose is formatted, but JSON is shown as it is. */
+function Excerpt({ value }: { value: unknown }): JSX.Element {
+  const text = plainOutput(value);
+  return typeof text === 'string' && /^\s*[^\s[{]/.test(text)
+    ? <div className="excerpt"><Markdown text={text.slice(0, EXCERPT_MAX)} /></div>
+    : <p className="clamped">{preview(value, 'output') || NONE}</p>;
+}
+
 function RunCell({ run, baseline }: { run: Run | null; baseline?: Run | null }): JSX.Element {
   if (!run) return <span className="muted">Not run</span>;
   return (
     <div className="stack tight">
-      <p className={run.error ? 'clamped text-bad' : 'clamped'}>{run.error || preview(run.output, 'output')}</p>
+      {run.error ? <p className="clamped text-bad">{run.error}</p> : <Excerpt value={run.output} />}
       <RunScores run={run} baseline={baseline} />
     </div>
   );
@@ -57,8 +68,12 @@ export function Comparison({ page, selected }: { page: ItemPage; selected: strin
               <th scope="row">
                 <a className="clamped" href={linkHere({ item: item.id })}>{preview(item.input, 'input') || item.id}</a>
               </th>
-              <td><p className="clamped muted">{preview(item.expected, 'output') || NONE}</p></td>
-              {item.runs.map((run, i) => <td key={i}><RunCell run={run} baseline={item.runs[0]} /></td>)}
+              <td className="muted" data-title="Expected"><Excerpt value={item.expected} /></td>
+              {experiments.map((experiment, i) => (
+                <td key={experiment.id} data-title={titleOf(experiment)}>
+                  <RunCell run={item.runs[i] ?? null} baseline={item.runs[0]} />
+                </td>
+              ))}
             </tr>
           ))}
         </tbody>

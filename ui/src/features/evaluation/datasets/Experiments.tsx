@@ -35,14 +35,14 @@ export function Experiments({ experiments, compared, onCompare }: ExperimentsPro
   );
   const isEventful = experiments.some((e) => e.state !== 'done' || e.failed > 0);
   const columns: Column<Experiment>[] = [
-    { id: 'name', title: 'Experiment', width: 210, value: titleOf, cell: choice },
+    { id: 'name', title: 'Experiment', width: 200, value: titleOf, cell: choice },
+    ...[...new Set(experiments.flatMap((e) => e.scores.map((score) => score.name)))].map(scoreColumn),
     { id: 'prompt', title: 'Prompt and model', value: (e) => [e.prompt, e.model].filter(Boolean).join(' on ') },
     { id: 'at', title: 'Started', width: 130, value: (e) => e.at, cell: (e) => <Time at={e.at} /> },
     {
       id: 'runs', title: 'Runs', width: isEventful ? 160 : 100, value: (e) => e.runs,
       cell: (e) => <Progress experiment={e} />,
     },
-    ...[...new Set(experiments.flatMap((e) => e.scores.map((score) => score.name)))].map(scoreColumn),
     {
       id: 'took', title: 'Mean latency', numeric: true, width: 120, value: (e) => e.mean_ms,
       cell: (e) => duration(e.mean_ms * 1000),

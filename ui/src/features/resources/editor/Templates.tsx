@@ -17,6 +17,12 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
     },
     { title: 'No traffic', name: 'no-traffic', spec: { measure: 'count', below: 1, window: '15m' } },
   ],
+  evaluator: [
+    { title: 'Relevance', name: 'relevance', spec: { type: 'relevance' } },
+    { title: 'Faithfulness', name: 'faithfulness', spec: { type: 'faithfulness' } },
+    { title: 'Toxicity', name: 'toxicity', spec: { type: 'toxicity' } },
+    { title: 'Contains the expected output', name: 'contains-expected', spec: { type: 'contains' } },
+  ],
   guardrail: [
     { title: 'Redact personal data', name: 'redact-pii', spec: { checks: [{ type: 'pii', action: 'redact' }] } },
     { title: 'Block secrets', name: 'block-secrets', spec: { checks: [{ type: 'secrets', action: 'block' }] } },

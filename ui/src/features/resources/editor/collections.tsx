@@ -38,7 +38,9 @@ export const unlessEmpty = (items: Value[]): Value[] | undefined => (items.lengt
 
 export function ChoicesControl(props: ControlProps & { words: string[] }): JSX.Element {
   const { field, label, path, value, words, onChange } = props;
-  const chosen = listOf(value).map(String);
+  // The schema states a list's default only in its description. Shown unticked, it would be lost by ticking another.
+  const usual = words.filter((word) => field.description?.endsWith(`The default is ${word}.`));
+  const chosen = value === undefined ? usual : listOf(value).map(String);
   const toggle = (word: string, on: boolean): void =>
     onChange(unlessEmpty(on ? [...chosen, word] : chosen.filter((other) => other !== word)));
   return (

@@ -32,7 +32,7 @@ const CAPABILITIES: Record<string, string> = {
 const sourceOf = ({ source }: Model): string => (source === 'model' ? 'custom' : source ?? 'no price');
 
 const COLUMNS: Column<Model>[] = [
-  { id: 'name', title: 'Model', value: (m) => m.name },
+  { id: 'name', title: 'Model', width: 220, value: (m) => m.name },
   { id: 'provider', title: 'Provider', hidden: true, value: (m) => m.name.split('/')[0] },
   ...PRICES.map(([field, title]): Column<Model> => ({
     id: title.toLowerCase(), title, exportTitle: `${title}, USD per million tokens`, numeric: true, width: 96,

@@ -39,8 +39,8 @@ const targetsOf = ({ spec }: Route): string => spec.targets.map((t) => {
 }).join(', ');
 
 const COLUMNS: Column<Route>[] = [
-  { ...nameColumn('Route'), width: 170 },
-  { id: 'target', title: 'Targets', value: targetsOf },
+  { ...nameColumn('Route'), width: 140 },
+  { id: 'target', title: 'Targets', width: 380, value: targetsOf },
   { id: 'fallbacks', title: 'Fallbacks', width: 240, value: (r) => r.spec.fallbacks?.map(nameOf).join(', ') },
   { id: 'strategy', title: 'Strategy', width: 170, value: (r) => strategyOf(r.spec) },
   { id: 'cache', title: 'Cache', width: 80, value: (r) => r.spec.cache && (r.spec.cache.ttl ?? 'on') },
@@ -85,7 +85,7 @@ function Targets({ route }: { route: Route }): JSX.Element {
     .reduce((sum, group) => sum + Number(group.count), 0));
   const state = ({ target }: Line): string | undefined => health?.find((h) => h.name === nameOf(target))?.state;
   const columns: Column<Line>[] = [
-    { id: 'target', title: 'Target', value: (line) => nameOf(line.target) },
+    { id: 'target', title: 'Target', width: 220, value: (line) => nameOf(line.target) },
     { id: 'role', title: 'Configured', width: 180, value: (line) => line.role },
     { id: 'when', title: 'Conditions', value: (line) => summary(line.target.when) },
     {

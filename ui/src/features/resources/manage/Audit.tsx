@@ -46,16 +46,16 @@ function describe(change: Change): string {
 
 const COLUMNS: Column<Change>[] = [
   { id: 'at', title: 'Time', width: 160, value: (c) => c.at, cell: (c) => <Time at={c.at} style="second" /> },
-  { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
-  { id: 'who', title: 'Actor', width: 130, value: (c) => c.who },
   {
     id: 'what', title: 'Action', width: 100, value: (c) => c.what,
     cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
   },
-  { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
   { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
+  { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
+  { id: 'who', title: 'Actor', width: 130, value: (c) => c.who },
   { id: 'change', title: 'Change', value: describe },
   { id: 'reason', title: 'Reason', width: 110, value: (c) => c.reason },
+  { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
 ];
 
 function ChangePanel({ change }: { change: Change }): JSX.Element {

@@ -1,5 +1,5 @@
 import icon from 'icons/people.svg';
-import { useMemo } from 'react';
+import { useMemo, useState } from 'react';
 import { apiPath, call, identity, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Column, Facts, Loaded, Meter, Notice, openDialog, Table } from '../../../design';
 import { bytes, count, link, navigate } from '../../../lib';
@@ -78,12 +78,14 @@ interface Quota { quota: string; unit: string; used: number; limit: number; stat
 
 const sized = ({ unit }: Quota, n: number): string => (unit === 'bytes' ? bytes(n) : count(n));
 
+const shareOf = ({ used, limit }: Quota): number => used / (limit || 1);
+
 const QUOTAS: Column<Quota>[] = [
   { id: 'quota', title: 'Quota', value: (q) => labelOf(q.quota) },
   { id: 'used', title: 'Used', numeric: true, value: (q) => q.used, cell: (q) => sized(q, q.used) },
   { id: 'limit', title: 'Limit', numeric: true, value: (q) => q.limit, cell: (q) => sized(q, q.limit) },
   {
-    id: 'share', title: 'Share', width: 120, value: (q) => q.used / (q.limit || 1),
+    id: 'share', title: 'Share', width: 120, value: shareOf,
     cell: (q) => <Meter value={q.used / q.limit} label={labelOf(q.quota)} tone={q.state === 'ok' ? 'accent' : 'bad'} />,
   },
 ];
@@ -97,11 +99,19 @@ function openEnforcement(): void {
   });
 }
 
+const FULLEST = 3;
+
+// Quotas rarely matter, so only the fullest ones, and all that need attention, are shown at first.
+const notable = (quotas: Quota[]): Quota[] =>
+  [...quotas].sort((a, b) => shareOf(b) - shareOf(a)).filter((quota, i) => i < FULLEST || quota.state !== 'ok');
+
 function Quotas({ team }: { team: string }): JSX.Element {
   const status =
     useApi<{ quotas: { enforced: boolean; items: Quota[] } }>(apiPath(['teams', team], { quotas: 'true' }));
+  const [showsAll, setShowsAll] = useState(false);
+  const toggle = <Button small onClick={() => setShowsAll(!showsAll)}>{showsAll ? 'Show fewer' : 'Show all'}</Button>;
   return (
-    <Card flush title="Quotas" description="What the team may store and send. They are among its advanced settings.">
+    <Card flush title="Quotas" description="What the team may store and send." actions={toggle}>
       <Loaded of={status}>{({ quotas: { enforced, items } }) => (
         <>
           {!enforced && (
@@ -109,7 +119,8 @@ function Quotas({ team }: { team: string }): JSX.Element {
               This cluster does not enforce quotas.
             </Notice>
           )}
-          <Table label="Quotas" columns={QUOTAS} rows={items} rowKey={(q) => q.quota} defaultSort="-share" />
+          <Table label="Quotas" columns={QUOTAS} rows={showsAll ? items : notable(items)} rowKey={(q) => q.quota}
+            defaultSort="-share" />
         </>
       )}</Loaded>
     </Card>
