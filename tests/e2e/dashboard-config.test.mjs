@@ -407,6 +407,10 @@ async function templates() {
     assert.equal(await group('Templates').getByRole('button').count(), number);
     await p.press('Discard');
   }
+  await p.press('New guardrail');
+  await group('Applies to').getByRole('checkbox', { name: 'output' }).check();
+  assert.ok(await group('Applies to').getByRole('checkbox', { name: 'input' }).isChecked(), 'the default is kept');
+  await p.press('Discard');
 }
 
 async function mcpServers(t) {
