@@ -45,6 +45,21 @@ test('any period in a URL gives a bounded number of buckets that cover it', () =
   }
 });
 
+test('a period steps by the calendar, stops at the present, and zooms out', () => {
+  const now = Date.parse('2026-04-10T12:00:00Z');
+  const period = (since, until = '') => ui.resolvePeriod(since, until, 'Europe/Berlin', now);
+  const text = (range) => range && `${range.since} ${range.until}`;
+  assert.equal(text(ui.shiftPeriod(period('last-month'), -1, now)), '2026-01-31T23:00:00Z 2026-02-28T23:00:00Z');
+  assert.equal(text(ui.shiftPeriod(period('2026-03-28', '2026-03-29'), 1, now)), '2026-03-28T23:00:00Z 2026-03-29T22:00:00Z');
+  assert.equal(text(ui.shiftPeriod(period('1h'), -1, now)), '2026-04-10T10:00:00Z 2026-04-10T11:00:00Z');
+  for (const since of ['1h', 'today', 'this-month']) assert.equal(ui.shiftPeriod(period(since), 1, now + 5), undefined, since);
+  assert.deepEqual(['5m', '1h', '24h'].map((age) => ui.widenPeriod(period(age), now).since), ['10m', '2h', '2d']);
+  assert.equal(text(ui.widenPeriod(period('2026-04-01T10:00:00Z', '2026-04-01T11:00:00Z'), now)), '2026-04-01T09:30:00Z 2026-04-01T11:30:00Z');
+  for (const invalid of [period('banana'), period('2027-01-01')]) {
+    assert.deepEqual([invalid.isInvalid, ui.shiftPeriod(invalid, -1, now), ui.widenPeriod(invalid, now)], [true, undefined, undefined]);
+  }
+});
+
 test('figures are rounded without misleading', () => {
   assert.deepEqual(['0', '0.05989105', '0.00000001', '0.5', '1234.567', '-3', null, ''].map(ui.money), ['$0.00', '$0.0599', '<$0.0001', '$0.50', '$1,234.57', '-$3.00', '–', '–']);
   assert.equal(ui.exactMoney('1004.998800'), '$1,004.9988');

@@ -131,6 +131,12 @@ test('the shell and the shared components', { skip }, async (t) => {
     await p.isUsable('the time picker');
   });
 
+  await t.test('usage shows no figures for an invalid period', async () => {
+    await p.go('usage?since=banana');
+    await p.sees('This link has an invalid period');
+    assert.equal(await tab.getByRole('group', { name: 'Spend', exact: true }).count(), 0);
+  });
+
   await t.test('a filter that the server refuses shows the cause', async () => {
     await p.go('requests?filter=colour%3Dred');
     await tab.getByRole('alert').filter({ hasText: 'colour' }).first().waitFor();

@@ -53,3 +53,6 @@ function useQuery<T>(query: Query | null, polling?: Polling): Remote<T> {
 
 export const useGroups = (query: Query | null, polling?: Polling): Remote<Groups> => useQuery(query, polling);
 export const useItems = <T>(query: Query | null, polling?: Polling): Remote<Items<T>> => useQuery(query, polling);
+
+// The requests whose latency counts. Errors and cache hits return at once, and would make models look too fast.
+export const ANSWERED = 'type=generation error=false cache_hit=false';

@@ -1,7 +1,7 @@
 // The global search: screens, resources by name, users by prefix, and requests, traces and sessions by ID.
 import searchIcon from 'icons/search.svg';
 import { useState } from 'react';
-import { apiPath, call, Items, Paged, runQuery, term, useRemote } from '../api';
+import { apiPath, call, Groups, Items, Paged, Query, runQuery, term, useRemote } from '../api';
 import { Dialog, Icon, Input, useCombobox, useSettled } from '../design';
 import { link, navigate } from '../lib';
 import { Screen } from './screen';
@@ -33,7 +33,18 @@ async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]>
   return items.map(({ name }) => resourceResult(screen, name));
 }
 
+// An error message names a child key by its ID, which may lie anywhere in a run's tree.
+async function findRuns(screen: Screen, text: string, signal: AbortSignal): Promise<Result[]> {
+  if (!/^ck_\w+$/.test(text)) return [];
+  const group = ['child_root', 'child_root_name'];
+  const query: Query = { from: 'requests', filter: [`child_path=*${text}*`], group, limit: 3 };
+  const { groups } = await runQuery<Groups>(query, signal);
+  return groups.map(({ child_root: id, child_root_name: name }) =>
+    ({ name: String(name || id), screen, href: link([screen.path, String(id)]) }));
+}
+
 async function findRecords(screen: Screen, text: string, signal: AbortSignal): Promise<Result[]> {
+  if (screen.path === 'runs') return findRuns(screen, text, signal);
   const from = (['requests', 'traces', 'sessions', 'users'] as const).find((source) => source === screen.path);
   if (!from) return [];
   const found = (name: string, team?: string): Result => ({ name, screen, href: link([from, name], { team }) });

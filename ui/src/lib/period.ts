@@ -15,6 +15,8 @@ export interface Period {
   to: number;
   // The URL parameters that carry this period to another screen.
   params: Params;
+  // The URL names no valid period. `from` and `to` are then placeholders, and must not select data.
+  isInvalid?: boolean;
 }
 
 const MINUTE = 60_000;
@@ -87,10 +89,35 @@ export function resolvePeriod(since: string, until: string, zone: string, now = 
   const period = { ...common, since, until: until || undefined, from, to, bucket: chooseBucket(to - from) };
   // The server still gets the text, so that the screen shows its reason for refusing it.
   if (!(from >= 0 && from < to && to <= LAST_TIME)) {
-    return { ...period, label: 'Invalid period', from: now - HOUR, to: now, bucket: 'minute' };
+    return { ...period, label: 'Invalid period', isInvalid: true, from: now - HOUR, to: now, bucket: 'minute' };
   }
   const age = until === '' ? parseAge(since) : undefined;
   return { ...period, label: age?.label ?? rangeLabel(from, until === '' ? undefined : to, zone) };
+}
+
+type Range = { since: string; until: string };
+
+// Returns the adjacent period of the same length, or undefined if there is none. Whole days, months and years move by
+// the calendar, because their lengths differ.
+export function shiftPeriod({ from, to, zone, isInvalid }: Period, step: 1 | -1, now = Date.now()): Range | undefined {
+  if (isInvalid) return undefined;
+  const units = [['year', 365.25 * DAY], ['month', 30.44 * DAY], ['day', DAY]] as const;
+  const whole = units.find(([unit]) => [from, to].every((at) => startOf(unit, at, zone) === at));
+  const move = (at: number): number => (whole
+    ? startOf(whole[0], at, zone, step * Math.round((to - from) / whole[1])) : at + step * (to - from));
+  // A period that ends now has no successor, although the clock has advanced since it was resolved.
+  if (move(from) < 0 || move(from) > now - 1000) return undefined;
+  return { since: iso(move(from)), until: iso(move(to)) };
+}
+
+// Returns a period of twice the length around the same middle. If that reaches the present, it follows the clock.
+export function widenPeriod({ from, to, isInvalid }: Period, now = Date.now()): Range | undefined {
+  const half = Math.max(MINUTE, Math.round((to - from) / 2));
+  if (isInvalid || from - 2 * half < 0) return undefined;
+  if (to + half < now) return { since: iso(from - half), until: iso(to + half) };
+  const span = Math.max(4 * half, now - from);
+  const [unit, size] = span >= 2 * DAY ? ['d', DAY] : span >= 2 * HOUR ? ['h', HOUR] : ['m', MINUTE];
+  return { since: `${Math.ceil(span / size)}${unit}`, until: '' };
 }
 
 export function usePeriod(fallback = '24h'): Period {

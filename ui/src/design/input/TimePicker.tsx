@@ -1,8 +1,13 @@
 // Chooses the period and the time zone, and sets `since`, `until` and `tz` in the URL.
 import calendar from 'icons/calendar3.svg';
+import earlier from 'icons/chevron-left.svg';
+import later from 'icons/chevron-right.svg';
+import wider from 'icons/zoom-out.svg';
 import { useMemo, useState } from 'react';
-import { ageLabel, AGES, BROWSER_ZONE, CALENDAR, chooseZone, fromLocalInput, iso, Period, setParams,
-  toLocalInput } from '../../lib';
+import { ageLabel, AGES, BROWSER_ZONE, CALENDAR, chooseZone, fromLocalInput, iso, linkHere, Params, Period,
+  setParams, shiftPeriod, toLocalInput, widenPeriod } from '../../lib';
+import { Button } from '../Button';
+import { Empty } from '../feedback';
 import { Popover } from '../overlay/Popover';
 import { Field, Input, Select } from './fields';
 import { Form } from './Form';
@@ -54,6 +59,23 @@ function Choices({ period, close }: { period: Period; close(): void }): JSX.Elem
   );
 }
 
+function Move({ label, icon, to }: { label: string; icon: string; to?: Params }): JSX.Element {
+  return (
+    <Button className="period-move" variant="ghost" icon={icon} label={label} disabled={!to}
+      onClick={() => setParams({ ...to, page: '' }, { push: true })} />
+  );
+}
+
+// Takes the place of a screen's figures while `period.isInvalid`.
+export function InvalidPeriod(): JSX.Element {
+  return (
+    <Empty icon={calendar} title="This link has an invalid period"
+      action={<Button href={linkHere({ since: '', until: '' })}>Use the default period</Button>}>
+      A period starts in the past and before its end, at a date such as 2026-03-01 or an age such as 7d.
+    </Empty>
+  );
+}
+
 export function TimePicker({ period }: { period: Period }): JSX.Element {
   const city = period.zone.replace(/.*\//, '').replaceAll('_', ' ');
   const children = (
@@ -63,8 +85,13 @@ export function TimePicker({ period }: { period: Period }): JSX.Element {
     </>
   );
   return (
-    <Popover label="Period" button={{ icon: calendar, children }}>
-      {(close) => <Choices period={period} close={close} />}
-    </Popover>
+    <div className="period-controls">
+      <Move label="Earlier" icon={earlier} to={shiftPeriod(period, -1)} />
+      <Move label="Later" icon={later} to={shiftPeriod(period, 1)} />
+      <Move label="Zoom out" icon={wider} to={widenPeriod(period)} />
+      <Popover label="Period" button={{ icon: calendar, children }}>
+        {(close) => <Choices period={period} close={close} />}
+      </Popover>
+    </div>
   );
 }

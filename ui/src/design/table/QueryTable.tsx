@@ -2,6 +2,7 @@
 import { ReactNode, useEffect, useRef } from 'react';
 import { collect, Query, useItems, usePages } from '../../api';
 import { count, setParams, useParam } from '../../lib';
+import { Button } from '../Button';
 import { classes } from '../classes';
 import { Caveats, Empty, Loading } from '../feedback';
 import { Neighbors } from '../overlay/Stepper';
@@ -58,6 +59,9 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
         <span className="table-count" role="status" aria-busy={total === undefined && !pages.error}>
           {total !== undefined && `${next && counted?.partial ? 'At least ' : ''}${count(total)} ${total === 1 ? 'row' : 'rows'}`}
         </span>
+        {!items && pages.error?.status === 400 && sort !== defaultSort && (
+          <Button small onClick={() => setParams({ sort: '' })}>Reset order</Button>
+        )}
         {chooser}
         <ExportButton disabled={!items?.length} onClick={exportAll} />
       </div>

@@ -63,7 +63,8 @@ const COLUMNS: Column<BudgetEntry>[] = [
     value: (entry) => own(entry)?.exhausted_at,
     cell: ({ health, status, values }) => {
       if (!status || values) return undefined;
-      return health.tone === 'bad' ? 'now' : runsOut(status);
+      if (health.tone === 'bad') return <span className="text-bad">now</span>;
+      return status.exhausted_at && <span className="text-warn">{runsOut(status)}</span>;
     },
   },
   {

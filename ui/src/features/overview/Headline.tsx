@@ -1,9 +1,9 @@
 // The figures at the top of the overview.
-import { Group, Groups, Remote } from '../../api';
+import { ANSWERED, Group, Groups, Remote } from '../../api';
 import { Money, Stat, Stats } from '../../design';
 import { compact, count, duration, link, NONE, Numeric, percent, Period, plural } from '../../lib';
 import { Report, spendNote } from '../usage';
-import { ANSWERED, requestsLink, STREAMED, useRequests } from './scope';
+import { requestsLink, STREAMED, useRequests } from './scope';
 
 export const TOTALS = [
   'count',
@@ -23,14 +23,15 @@ const firstGroup = ({ data, error }: Remote<Groups>): Group | undefined =>
 
 function SpeedStat(props: { label: string; field: string; filter: string; period: Period; none: string }): JSX.Element {
   const { label, field, filter, period } = props;
-  const group = firstGroup(useRequests(period, { filter: [filter], measures: [`p50(${field})`, `p95(${field})`] }));
+  const speeds = useRequests(period, { filter: [filter], measures: [`p50(${field})`, `p95(${field})`] });
+  const group = firstGroup(speeds);
   const p95 = figure(group, `p95(${field})`);
   return (
     <Stat
       label={label}
       hint="Successful model calls only. Errors and cache hits are left out."
       value={group && duration(figure(group, `p50(${field})`))}
-      note={group && (p95 === null || p95 === undefined ? props.none : `${duration(p95)} at p95`)}
+      note={speeds.data && (p95 === null || p95 === undefined ? props.none : `${duration(p95)} at p95`)}
       href={requestsLink({ ...period.params, sort: `-${field}` }, filter)}
     />
   );
@@ -66,7 +67,7 @@ export function Headline({
         label="Spend"
         value={spend === undefined ? undefined : <Money value={spend} />}
         href={link(['usage'], period.params)}
-        note={spend !== undefined && ((billed && spendNote(billed)) ?? `${compact(tokens)} tokens`)}
+        note={spend !== undefined && spend !== NONE && ((billed && spendNote(billed)) ?? `${compact(tokens)} tokens`)}
       />
       <Stat
         label="Requests"

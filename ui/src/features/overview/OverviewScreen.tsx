@@ -1,7 +1,7 @@
 import rocket from 'icons/rocket-takeoff.svg';
 import { Groups, mayChange, Remote, seesAll, useApi, useItems, useList } from '../../api';
-import { Badge, Button, Card, Caveats, Empty, Notice, Page, TimePicker } from '../../design';
-import { link, Period, time, usePeriod } from '../../lib';
+import { Badge, Button, Card, Caveats, Empty, InvalidPeriod, Notice, Page, TimePicker } from '../../design';
+import { link, Period, plural, time, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
 import { BudgetRequests } from '../self';
 import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
@@ -18,7 +18,7 @@ import {
   TargetHealth,
 } from './problems';
 import { TopErrors, TopSpenders } from './rankings';
-import { spendsFromRecords, useRequests, withBuckets } from './scope';
+import { requestsLink, spendsFromRecords, useRequests, withBuckets } from './scope';
 import './overview.css';
 
 // Whether the cluster has never had a model call or a span. It asks only if the period has no tokens.
@@ -30,7 +30,8 @@ function useIsUnused(totals: Remote<Groups>): boolean {
   return records.data?.items.length === 0 && !records.data.partial;
 }
 
-function Welcome(): JSX.Element {
+// `others` counts the period's requests that named no model, such as those with a wrong key.
+function Welcome({ period, others }: { period: Period; others: number }): JSX.Element {
   const action = mayChange() && (
     <Button variant="primary" href={link(['setup'])}>
       Set up Quorate
@@ -38,8 +39,11 @@ function Welcome(): JSX.Element {
   );
   return (
     <Card className="overview-welcome">
-      <Empty icon={rocket} title="No requests yet" action={action}>
+      <Empty icon={rocket} title="No model calls yet" action={action}>
         Add a provider, create a key and send a request. Spend, errors and latency then appear here within seconds.
+        {others > 0 && (
+          <> The gateway has received <a href={requestsLink(period.params)}>{plural(others, 'other request')}</a>.</>
+        )}
       </Empty>
     </Card>
   );
@@ -99,10 +103,9 @@ export function OverviewScreen(): JSX.Element {
       status={isKnown && problems.length === 0 && !doubtful.error && <Badge tone="good">Healthy</Badge>}>
       {problems.length > 0 && <Attention problems={problems} />}
       <BudgetRequests />
-      <Caveats of={doubtful} />
-      {isUnused ? (
-        <Welcome />
-      ) : (
+      {period.isInvalid ? <InvalidPeriod /> : <Caveats of={doubtful} />}
+      {isUnused && <Welcome period={period} others={Number(totals.data?.groups[0]?.count ?? 0)} />}
+      {!isUnused && !period.isInvalid && (
         <>
           <RetentionNotice period={period} totals={totals.data} usage={usage.data} />
           <Headline period={period} totals={totals} usage={isExact ? undefined : usage} />

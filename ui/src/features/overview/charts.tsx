@@ -1,9 +1,9 @@
 // The overview's charts. A click on one opens the requests behind it.
-import { Groups, Remote, term } from '../../api';
+import { ANSWERED, Groups, Remote, term } from '../../api';
 import { Card, Segmented, Series, seriesBy, seriesOf, TimeChart } from '../../design';
 import { causeOf, duration, money, Period, setParams, useParam } from '../../lib';
 import { useSpendSeries } from '../usage';
-import { ANSWERED, blank, showRequests, spendsFromRecords, STREAMED, useRequests } from './scope';
+import { blank, showRequests, spendsFromRecords, STREAMED, useRequests } from './scope';
 
 const HEIGHT = 150;
 const DIMENSIONS = [

@@ -1,10 +1,8 @@
 // What the parts of the overview share: their queries over requests, and their links to the request list.
-import { allOf, Groups, Query, Remote, useGroups } from '../../api';
+import { allOf, ANSWERED, Groups, Query, Remote, useGroups } from '../../api';
 import { during, link, navigate, Params, Period } from '../../lib';
 import { chartPeriod, DAY, HOUR } from '../usage';
 
-// Errors and cache hits return at once, and would make models look faster than they are.
-export const ANSWERED = 'type=generation error=false cache_hit=false';
 export const STREAMED = `${ANSWERED} stream=true`;
 
 export function useRequests(period: Period, query: Omit<Query, 'from'> | null): Remote<Groups> {

@@ -1,11 +1,11 @@
 import below from 'icons/arrow-return-right.svg';
 import runIcon from 'icons/terminal.svg';
-import { apiPath, Groups, term, useGroups, useList } from '../../api';
+import { allOf, apiPath, Groups, term, useGroups, useList } from '../../api';
 import {
   Button, Caveats, Column, Empty, Icon, Loaded, Money, Notice, Page, Stat, Stats, Table, Time,
 } from '../../design';
 import { count, duration, iso, link, money, plural } from '../../lib';
-import { Allowance, mayRevoke, revoke, Status, statusOf } from './parts';
+import { Allowance, Errors, mayRevoke, revoke, Status, statusOf } from './parts';
 import { Branch, buildTree, ChildKey, MEASURES, spendOf, toDollars } from './tree';
 
 const MOST_BRANCHES = 20_000;
@@ -19,6 +19,10 @@ function Name({ branch: { name, depth } }: { branch: Branch }): JSX.Element {
     </span>
   );
 }
+
+// A path has only IDs and names of letters, digits, `.`, `_` and `-`, and all IDs have the same length.
+const linkToRequests = ({ path, first }: Branch, filter?: string): string =>
+  link(['requests'], { filter: allOf(`child_path=${path}*`, filter), since: iso(Math.floor(first) - MINUTE) });
 
 const TREE: Column<Branch>[] = [
   { id: 'name', title: 'Key', value: (b) => b.name, cell: (b) => <Name branch={b} /> },
@@ -40,7 +44,10 @@ const TREE: Column<Branch>[] = [
     id: 'requests', title: 'Requests', numeric: true, width: 96,
     value: (b) => b.requests, cell: (b) => count(b.requests),
   },
-  { id: 'errors', title: 'Errors', numeric: true, width: 80, value: (b) => b.errors, cell: (b) => count(b.errors) },
+  {
+    id: 'errors', title: 'Errors', numeric: true, width: 80,
+    value: (b) => b.errors, cell: (b) => <Errors failed={b.errors} href={linkToRequests(b, 'error=true')} />,
+  },
   {
     id: 'last', title: 'Last request', width: 140,
     value: (b) => (b.last ? iso(b.last) : ''), cell: (b) => (b.last ? <Time at={b.last} style="relative" /> : ''),
@@ -55,21 +62,31 @@ const TREE: Column<Branch>[] = [
 // Sorting would tear the tree apart.
 const COLUMNS = TREE.map((column): Column<Branch> => ({ ...column, sort: false }));
 
-// A path has only IDs and names of letters, digits, `.`, `_` and `-`, and all IDs have the same length.
-const requestsOf = ({ path, first, requests }: Branch): string | undefined => (requests === 0 ? undefined
-  : link(['requests'], { filter: `child_path=${path}*`, since: iso(Math.floor(first) - MINUTE) }));
+const requestsOf = (branch: Branch): string | undefined => (branch.requests === 0 ? undefined : linkToRequests(branch));
 
 function Summary({ top, size }: { top: Branch; size: number }): JSX.Element {
   const { key, requests, errors, first, last } = top;
   return (
     <Stats>
-      <Stat label="Spend" value={<Money value={spendOf(top)} />}
-        note={key && `of ${money(key.amount)}, ${money(key.remaining)} left`} />
+      <Stat label="Spend" value={<Money value={spendOf(top)} />} note={key && `of ${money(key.amount)}`} />
+      {key && (
+        <Stat label="Left" value={<Money value={key.remaining} />}
+          note={Number(key.reserved) > 0 && `${money(key.reserved)} set aside or held by nodes`} />
+      )}
       <Stat label="Keys" value={count(size)} />
       <Stat label="Requests" value={count(requests)} note={plural(errors, 'error')} href={requestsOf(top)} />
       <Stat label="Duration" value={duration(last > 0 ? (last - first) * 1000 : undefined)}
         note={<>Started <Time at={first} /></>} />
     </Stats>
+  );
+}
+
+function Origin({ of: { root, team, user, status, expires_at: expiry } }: { of: ChildKey }): JSX.Element {
+  return (
+    <>
+      Created with the key {root}{team && ` of the team ${team}`}{user && ` for ${user}`}.
+      {status === 'active' && <> It expires <Time at={expiry} style="relative" />.</>}
+    </>
   );
 }
 
@@ -80,7 +97,7 @@ export function RunPage({ name: id }: { name: string }): JSX.Element {
   }, POLLING);
   const branches = buildTree(id, live.data ?? [], recorded.data?.groups ?? []);
   const [top] = branches;
-  const owner = top?.key && `Created with the key ${top.key.root}${top.key.user ? ` for ${top.key.user}` : ''}.`;
+  const owner = top?.key && <Origin of={top.key} />;
   return (
     <Page title={top?.name ?? id} parent={{ title: 'Runs', href: link(['runs']) }} fill description={owner}
       status={top && live.data && <Status of={top.key} />}>

@@ -1,11 +1,12 @@
 import runIcon from 'icons/terminal.svg';
-import { Group, Groups, useGroups, useList } from '../../api';
+import { allOf, Group, Groups, term, useGroups, useList } from '../../api';
 import { Caveats, Code, Column, Empty, Loaded, Money, Notice, Page, Table, Time, TimePicker } from '../../design';
 import { count, during, iso, link, usePeriod } from '../../lib';
-import { Allowance, Status, statusOf } from './parts';
+import { Allowance, Errors, Status, statusOf } from './parts';
 import { ChildKey, MEASURES } from './tree';
 
 const MOST_RUNS = 5000;
+const DEFAULT_PERIOD = '7d';
 
 interface Run { id: string; name: string; root: string; team: string; last: number; key?: ChildKey; used?: Group }
 
@@ -15,6 +16,12 @@ function measure(id: string, title: string, name: string): Column<Run> {
 }
 
 const costOf = (run: Run): string => String(run.used?.['sum(cost)'] ?? 0);
+
+function RunErrors({ run }: { run: Run }): JSX.Element {
+  const filter = allOf(term('child_root', run.id), 'error=true');
+  const href = link(['requests'], { ...usePeriod(DEFAULT_PERIOD).params, filter });
+  return <Errors failed={Number(run.used?.['sum(error)'] ?? 0)} href={href} />;
+}
 
 const COLUMNS: Column<Run>[] = [
   { id: 'name', title: 'Run', value: (run) => run.name },
@@ -31,7 +38,7 @@ const COLUMNS: Column<Run>[] = [
     value: (run) => run.key?.amount, cell: (run) => run.key && <Allowance of={run.key} />,
   },
   measure('requests', 'Requests', 'count'),
-  measure('errors', 'Errors', 'sum(error)'),
+  { ...measure('errors', 'Errors', 'sum(error)'), cell: (run) => <RunErrors run={run} /> },
   {
     id: 'last', title: 'Last activity', width: 140,
     value: (run) => iso(run.last), cell: (run) => <Time at={run.last} style="relative" />,
@@ -61,7 +68,7 @@ const EMPTY = (
 );
 
 export function Runs(): JSX.Element {
-  const period = usePeriod('7d');
+  const period = usePeriod(DEFAULT_PERIOD);
   const live = useList<ChildKey>('child-keys?top=true&limit=1000');
   const recorded = useGroups({
     from: 'requests', ...during(period), filter: ['child_path=*'],

@@ -1,6 +1,7 @@
 // What the list of runs and a run's tree both show of a child key.
 import { apiPath, call, mayManage, mayOperate } from '../../api';
 import { Badge, Meter, Money, openDialog } from '../../design';
+import { count, plural } from '../../lib';
 import { ChildKey } from './tree';
 import './runs.css';
 
@@ -24,6 +25,12 @@ export function Allowance({ of }: { of: ChildKey }): JSX.Element {
       <Money value={of.amount} />
     </span>
   );
+}
+
+// Links to the failed requests, where their causes are.
+export function Errors({ failed, href }: { failed: number; href: string }): JSX.Element {
+  if (failed === 0) return <>0</>;
+  return <a className="text-bad" href={href} aria-label={plural(failed, 'error')}>{count(failed)}</a>;
 }
 
 export const mayRevoke = (key?: ChildKey): key is ChildKey =>

@@ -12,6 +12,7 @@ export interface ChildKey {
   amount: string;
   // By this key and all below it, according to the ledger.
   spent: string;
+  reserved: string;
   remaining: string;
   set_aside: boolean;
   user: string | null;

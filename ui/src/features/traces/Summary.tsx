@@ -1,7 +1,7 @@
 // The totals and the histogram above a list. The server computes them over everything that matches.
-import { allOf, Query, useGroups } from '../../api';
+import { allOf, ANSWERED, Query, useGroups } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
-import { count, duration, linkHere, NONE, percent, Period, setParams, useParam } from '../../lib';
+import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
 
 export interface SummaryProps {
   // What the list holds, such as "Requests".
@@ -13,6 +13,7 @@ export interface SummaryProps {
 export const wantsErrors = (filter: string): boolean => /(^|\s)error=true(\s|$)/.test(filter);
 
 const SPEED = { label: 'p95 latency', hint: 'Of everything in this list, including errors and cache hits.' };
+const CALL_SPEED = { ...SPEED, hint: 'Of the successful model calls in this list, as on the overview.' };
 const LAST_FIGURES: Partial<Record<Query['from'], { label: string; hint?: string }>> = {
   sessions: { label: 'Turns' },
   users: { label: 'Traces', hint: 'A request outside a trace counts as one trace.' },
@@ -24,6 +25,11 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last] });
   const history = useGroups({ ...query, bucket: period.bucket, group: ['error'], limit: 2000 });
   const filter = useParam('filter');
+  const calls = useGroups(query.from === 'requests'
+    ? { ...query, filter: [...query.filter ?? [], ANSWERED], measures: [last] } : null);
+  // A list without successful model calls, such as one of errors, shows the latency of what it has.
+  const callSpeed = calls.data?.groups[0]?.[last] as Numeric;
+  const awaitsCalls = query.from === 'requests' && !calls.data && !calls.error;
 
   const group = totals.data && (totals.data.groups[0] ?? { 'count': 0, 'sum(error)': 0, 'sum(cost)': 0 });
   const show = <T,>(measure: string, format: (value: number | null) => T): T | string | undefined =>
@@ -35,7 +41,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
     color,
   });
   const failedLabel = query.from === 'requests' || query.from === 'records' ? 'Errors' : 'With errors';
-  // The table reports a refused filter, which all three queries share.
+  // The table reports a refused filter, which all these queries share.
   const doubtful = [totals, history].find(({ data, error }) => data?.partial ?? (error && error.status >= 429));
   return (
     <>
@@ -47,7 +53,10 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
             href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
           <Stat label="Cost" value={show('sum(cost)', (value) => <Money value={value} />)} />
-          <Stat {...(LAST_FIGURES[query.from] ?? SPEED)} value={show(last, holdsTraces ? count : duration)} />
+          {callSpeed ? <Stat {...CALL_SPEED} value={duration(callSpeed)} /> : (
+            <Stat {...(LAST_FIGURES[query.from] ?? SPEED)}
+              value={awaitsCalls ? undefined : show(last, holdsTraces ? count : duration)} />
+          )}
         </Stats>
         <Card>
           <TimeChart label={holdsTraces ? `${label} by first activity` : label} period={period} height={96}

@@ -1,15 +1,12 @@
 // The list of end users, and one user in a side panel or on their own page.
 import userIcon from 'icons/person.svg';
 import trash from 'icons/trash.svg';
-import { allOf, identity, mayManage, term, useItems } from '../../api';
+import { allOf, identity, mayManage, Query, term, useGroups, useItems } from '../../api';
 import { Button, Empty, Loaded, Menu, Money, Page, SidePanel, Table, TimePicker } from '../../design';
-import { count, during, link, Period, useParam, usePeriod } from '../../lib';
-import { linkTo } from './badges';
+import { count, during, link, linkHere, Numeric, Period, useParam, usePeriod } from '../../lib';
 import { SESSION_COLUMNS, USER_COLUMNS } from './columns';
-import { Figures } from './details/Figures';
 import { eraseUser } from './erase';
 import { List, Opened } from './List';
-import { costOf, tokensOf } from './record';
 import { RequestList } from './requests';
 import { Totals } from './types';
 
@@ -18,6 +15,7 @@ interface UserProps { user: string; team: string; period: Period }
 const LATEST_SESSIONS = 20;
 const LATEST_COLUMNS = SESSION_COLUMNS.filter(({ id }) => ['id', 'start', 'errors', 'traces', 'cost'].includes(id))
   .map((column) => ({ ...column, sort: false as const }));
+const TEAM_COLUMNS = USER_COLUMNS.filter(({ id }) => ['team', 'traces', 'errors', 'tokens', 'cost'].includes(id));
 
 const filterOf = (user: string, team: string): string => allOf(term('user', user), team && term('team', team));
 
@@ -40,23 +38,34 @@ function UserMenu({ user, team }: { user: string; team: string }): JSX.Element {
   return <Menu label="User actions" items={[mayManage(within) && erase]} />;
 }
 
+// The total is what the overview and usage show for this user.
+function UserTeams({ user, period }: Omit<UserProps, 'team'>): JSX.Element {
+  const query: Query = { ...during(period), from: 'users', filter: [term('user', user)] };
+  const teams = useItems<Totals>({ ...query, sort: ['-cost'] });
+  const measures = ['sum(traces)', 'sum(errors)', 'sum(tokens)', 'sum(cost)'];
+  const sums = useGroups((teams.data?.items.length ?? 0) > 1 ? { ...query, measures } : null).data?.groups[0];
+  const [traces, errors, tokens, cost] = measures.map((measure) => sums?.[measure] as Numeric);
+  const totals = sums && {
+    team: 'All teams', traces: count(traces), errors: count(errors), tokens: count(tokens),
+    cost: <Money value={cost} />,
+  };
+  return (
+    <Loaded of={teams}>
+      {({ items }) => (
+        <Table label="Teams of this user" columns={TEAM_COLUMNS} rows={items} rowKey={(row) => row.team} totals={totals}
+          href={(row) => link(['users', user], { ...period.params, of: row.team })}
+          empty={<Empty title="No activity in this period" />} />
+      )}
+    </Loaded>
+  );
+}
+
 function UserPanel({ id, team, period, onClose }: Opened & { period: Period }): JSX.Element {
   const query = { ...during(period), filter: [filterOf(id, team)] };
-  const totals = useItems<Totals>({ ...during(period), from: 'users', filter: [term('user', id)], sort: ['-cost'] });
   const sessions = useItems<Totals>({ ...query, from: 'sessions', limit: LATEST_SESSIONS });
   return (
     <SidePanel title={id} actions={<UserMenu user={id} team={team} />} onClose={onClose}>
-      <Loaded of={totals}>
-        {({ items }) => items.map((user) => (
-          <Figures key={user.team} items={[
-            ['Team', linkTo('teams', user.team)],
-            ['Traces', count(user.traces)],
-            ['Errors', count(user.errors)],
-            ['Tokens', count(tokensOf(user))],
-            ['Cost', <Money key="cost" value={costOf(user)} />],
-          ]} />
-        ))}
-      </Loaded>
+      <UserTeams user={id} period={period} />
       <div className="row">
         <Button href={link(['users', id], { ...period.params, of: team })}>View requests</Button>
         <UserLinks user={id} team={team} period={period} />
@@ -83,7 +92,8 @@ export function UserPage({ name }: { name: string }): JSX.Element {
     </>
   );
   return (
-    <Page fill title={name} parent={{ title: 'Users', href: link(['users']) }} actions={actions}>
+    <Page fill title={name} parent={{ title: 'Users', href: link(['users']) }} actions={actions}
+      description={team && <>Only in the team {team}. <a href={linkHere({ of: '' })}>Show all teams</a></>}>
       <RequestList filter={filterOf(name, team)} period={period} />
     </Page>
   );
@@ -99,7 +109,7 @@ export function Users(): JSX.Element {
   );
   return (
     <Page fill title="Users" actions={<TimePicker period={period} />}
-      description="A user of several teams is counted once in each. The overview and usage add them up.">
+      description="A user of several teams has a row for each. Open one to see their total.">
       <List label="Users" source="users" period={period} columns={USER_COLUMNS} defaultSort="-cost" empty={empty}
         placeholder="Filter, such as user=ada* team=search cost>1"
         panel={(opened) => <UserPanel {...opened} period={period} />} />

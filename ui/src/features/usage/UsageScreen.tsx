@@ -1,6 +1,8 @@
 import downloadIcon from 'icons/download.svg';
 import { download } from '../../api';
-import { Button, Card, Caveats, Money, Notice, Page, Series, Stat, Stats, TimeChart, TimePicker } from '../../design';
+import {
+  Button, Card, Caveats, InvalidPeriod, Money, Notice, Page, Series, Stat, Stats, TimeChart, TimePicker,
+} from '../../design';
 import {
   compact,
   count,
@@ -81,8 +83,7 @@ function SpendCard({
   );
 }
 
-export function UsageScreen(): JSX.Element {
-  const period = usePeriod('30d');
+function UsageReport({ period }: { period: Period }): JSX.Element {
   const grouping = useGrouping();
   const search = useParam('q');
   const sort = currentSort(useParam('sort')) || '-cost_usd';
@@ -117,4 +118,10 @@ export function UsageScreen(): JSX.Element {
       <UsageTable report={report} grouping={grouping} search={search} sort={sort} page={page} />
     </Page>
   );
+}
+
+export function UsageScreen(): JSX.Element {
+  const period = usePeriod('30d');
+  if (!period.isInvalid) return <UsageReport period={period} />;
+  return <Page title="Usage" actions={<TimePicker period={period} />}><InvalidPeriod /></Page>;
 }
