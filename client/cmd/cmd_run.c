@@ -18,6 +18,7 @@
 #define BODY_BYTES_MAX   (1u << 20)
 #define EXPIRES_MS       900000
 #define EXPIRES_MS_MIN   3000
+#define RENEW_MS_MIN     500
 #define RENEW_MS_MAX     60000
 #define WATCH_MS         4000 /* The gateway reports an ended key for ten seconds. */
 #define WATCH_TIMEOUT_MS 2000 /* Signals wait during a call. */
@@ -200,10 +201,20 @@ static bool run_start(struct run *r)
                          environment_variables(&plan, argv, environ, &r->arena));
 }
 
+/* Returns the time between renewals. The key of a login expires with its access token. */
+static uint64_t run_renew_ms(const struct run *r)
+{
+    const int64_t token_ms = r->gateway.token_until_ms - clock_wall_ms(clock_system());
+    const bool is_cut = token_ms > 0 && (uint64_t)token_ms < r->expires_ms;
+    const uint64_t ms = (is_cut ? (uint64_t)token_ms : r->expires_ms) / 3;
+
+    return ms < RENEW_MS_MIN ? RENEW_MS_MIN : ms < RENEW_MS_MAX ? ms : RENEW_MS_MAX;
+}
+
 /* The wall clock counts the time for which the machine has slept, as the key's expiry does. */
 static void run_watch(struct run *r)
 {
-    const uint64_t renew_ms = r->expires_ms / 3 < RENEW_MS_MAX ? r->expires_ms / 3 : RENEW_MS_MAX;
+    uint64_t renew_ms = run_renew_ms(r);
     int64_t due_ms = clock_wall_ms(clock_system()) + (int64_t)renew_ms / 2;
 
     while (!process_wait(&r->process, renew_ms / 2 < WATCH_MS ? renew_ms / 2 : WATCH_MS)) {
@@ -214,6 +225,7 @@ static void run_watch(struct run *r)
                                     .timeout_ms = WATCH_TIMEOUT_MS};
         if (now_ms >= due_ms) {
             const int rc = run_renew(r);
+            renew_ms = run_renew_ms(r);
             due_ms = rc == CLI_OK            ? now_ms + (int64_t)renew_ms
                      : rc == CLI_UNREACHABLE ? due_ms
                                              : INT64_MAX;

@@ -199,6 +199,7 @@ int gateway_call(struct gateway *g, struct gateway_call *c)
         arena_deinit(&arena);
         return rc;
     }
+    g->token_until_ms = login.expires_ms != 0 ? login.expires_ms : g->token_until_ms;
     authorization = arena_printf(&arena, "Authorization: Bearer %s", login.access_token);
     for (unsigned tries = 1; (rc = gateway_try(g, authorization, c)) == CLI_UNREACHABLE; tries++) {
         g->at = (g->at + 1) % g->n_urls;

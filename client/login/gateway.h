@@ -17,8 +17,9 @@ int gateway_key(const struct cli *cli, struct arena *a, const char **ret);
 struct gateway {
     struct cli *cli;
     const char *urls[ARGS_ENDPOINTS_MAX];
-    unsigned n_urls, at; /* `at` has responded last. */
-    const char *key;     /* NULL if the login is used. */
+    unsigned n_urls, at;    /* `at` has responded last. */
+    const char *key;        /* NULL if the login is used. */
+    int64_t token_until_ms; /* When the login's token that was last sent expires; else 0. */
     const char *cacert, *proxy;
 };
 /* A key takes precedence over the login. */

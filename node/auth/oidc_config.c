@@ -59,6 +59,32 @@ static int oidc_config_check_issuers(const struct config *cfg, struct errmsg *er
     return 0;
 }
 
+/* These mistakes would otherwise show only when somebody tries to log in. */
+static int oidc_config_check_login(const struct config_login *login, struct errmsg *err)
+{
+    bool has_openid = login->scope == NULL;
+
+    for (struct slice rest = slice_str(has_openid ? "" : login->scope); rest.n > 0;) {
+        has_openid = slice_eq(scan_word(&rest), SLICE("openid")) || has_openid;
+    }
+    if (!has_openid) {
+        errmsg_set(err,
+                   "oidc.login.scope: expected openid among the scopes; they replace oidc.scope");
+        return Q_EINVAL;
+    }
+    for (size_t i = 0; i < login->redirect_uris.n; i++) {
+        const char *uri = login->redirect_uris.v[i];
+        if (strstr(uri, ":/") == NULL || strpbrk(uri, " #*\\") != NULL) {
+            errmsg_set(err,
+                       "oidc.login.redirect_uris.%zu: expected an absolute URI without wildcards, "
+                       "spaces or a fragment",
+                       i);
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
 static int oidc_config_check_files(const struct config *cfg, struct errmsg *err)
 {
     char text[OIDC_SECRET_BYTES];
@@ -94,5 +120,6 @@ int oidc_config_check(const struct config *cfg, struct errmsg *err)
                  LOG_STR("issuer", cfg->oidc_issuer));
     }
     rv = oidc_config_check_issuers(cfg, err);
+    rv = rv != 0 ? rv : oidc_config_check_login(&cfg->oidc_login, err);
     return rv != 0 ? rv : oidc_config_check_files(cfg, err);
 }

@@ -213,6 +213,12 @@ static void child_end(struct fsm *f, struct child *top, enum child_status status
     child_end_one(f, top, status);
 }
 
+void fsm_child_revoke(struct fsm *f, struct child *top)
+{
+    child_keep(f, top);
+    child_end(f, top, CHILD_REVOKED);
+}
+
 static bool child_may_go(const struct fsm *f, const struct child *c)
 {
     const struct child_node n = child_node_of(f, child_no(c));
@@ -418,6 +424,10 @@ static void child_create(struct fsm *f, const struct child_cmd *cmd, struct fsm_
     }
     if (parent.terms.depth == 0 || (int64_t)parent.n_path >= root.key.delegate_depth) {
         fsm_result_fail(ret, Q_EPERM, "This key is at the greatest depth, and may not delegate.");
+        return;
+    }
+    if (parent.n_path == 0 && fsm_token_is_logged_out(f, parent.person)) {
+        fsm_result_fail(ret, Q_EPERM, "Your logins have just been ended. Try again in a minute.");
         return;
     }
     c = child_draft(f, cmd, &parent, &root.key);

@@ -221,6 +221,8 @@ int fsm_token_bind(void *head, struct slice key, struct slice value);
 /* @c has deleted teams: their tokens go, or they would rule the next team of that name. */
 void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c);
 void fsm_token_apply_login(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* Whether the logins that @person has at this moment have been ended. */
+bool fsm_token_is_logged_out(const struct fsm *f, struct slice person);
 void fsm_token_sweep_logins(struct fsm *f);
 void fsm_token_on_rotation(struct fsm *f); /* Of the master key. */
 void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
@@ -273,6 +275,8 @@ void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 void fsm_child_sweep(struct fsm *f); /* Ends those that have expired, and removes settled ones. */
 /* The key @name has become @root, or has been deleted if that is NULL. */
 void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_key *root);
+struct child;
+void fsm_child_revoke(struct fsm *f, struct child *top); /* @top must be active. */
 int fsm_child_rebuild(struct fsm *f); /* The index. Q_EPROTO if the tables contradict each other. */
 
 /* fsm_hook.c */

@@ -6,8 +6,11 @@
  * have an @, which no token's has. */
 #include "base/check.h"
 #include "base/crypto.h"
+#include "raft/state/child/child.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/login/logins.h"
+
+#define LOGOUT_SPAN_MS 86400000 /* A logout expires so long after the newest login that it ends. */
 
 static int token_read(struct slice key, struct slice value, struct token_view *t)
 {
@@ -77,6 +80,12 @@ int64_t fsm_token_logout_ms(const struct fsm *f, struct slice person)
     struct token_view t;
 
     return rec != NULL && token_read(person, table_value(rec), &t) == 0 ? t.expires_ms : 0;
+}
+
+/* An admin's logout reaches a minute ahead, so it also covers requests that were under way. */
+bool fsm_token_is_logged_out(const struct fsm *f, struct slice person)
+{
+    return person.n > 0 && fsm_token_logout_ms(f, person) >= f->s.now_ms + LOGOUT_SPAN_MS;
 }
 
 bool fsm_token_find(const struct fsm *f, const uint8_t hash[SHA256_BYTES], struct token_view *ret)
@@ -254,15 +263,39 @@ static bool token_is_person(struct slice name)
     return slice_find(name, '@') < name.n;
 }
 
+static bool token_has_created(const struct logins_edit *e, struct slice name,
+                              const struct child *top)
+{
+    bool has = slice_ieq(token_person_of(e, top->person), token_person_of(e, name));
+
+    for (struct slice rest = top->aliases, alias; !has && child_list_next(&rest, &alias);) {
+        has = slice_eq(alias, name);
+    }
+    return has;
+}
+
+/* Ends the logins of a person's agents, and the child keys that the person has created. */
+static void token_end_agents(struct fsm *f, const struct cmd *c)
+{
+    const struct token_logins logins = token_logins(f, c);
+
+    logins_end_person(&logins.edit, c->token.name);
+    for (struct child top = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &top);) {
+        if (top.n_path == 1 && top.status == CHILD_ACTIVE && top.person.n > 0 &&
+            token_has_created(&logins.edit, c->token.name, &top)) {
+            fsm_child_revoke(f, &top);
+        }
+    }
+}
+
 static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
                           struct fsm_result *ret)
 {
     int64_t before_ms = fsm_token_logout_ms(f, c->token.name);
-    const struct token_logins logins = token_logins(f, c);
     struct fsm_note n;
 
-    if (c->token.is_delete) { /* An admin's logout also ends the logins of agents. */
-        logins_end_person(&logins.edit, c->token.name);
+    if (c->token.is_delete) { /* Leaving the dashboard does not stop a person's agents. */
+        token_end_agents(f, c);
     }
     if (!token_is_person(c->token.name)) {
         fsm_result_fail(ret, Q_EINVAL, "Expected a person as the audit log names one, with an @.");

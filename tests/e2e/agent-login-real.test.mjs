@@ -14,6 +14,7 @@ import { Browser } from './lib/browser.mjs';
 import { metric, teamKey } from './lib/chat.mjs';
 import { binary } from './lib/cluster.mjs';
 import { loginCluster } from './lib/idp.mjs';
+import { refusals, useIssuer } from './lib/issuer.mjs';
 import { keycloakMissing, mapper, startKeycloak, user } from './lib/keycloak.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { mcpServer } from './lib/mcp-server.mjs';
@@ -32,8 +33,11 @@ let cluster, url, keycloak;
 // A person's computer: an empty home, a browser command that notes its link, and an /etc of its own.
 class Computer {
   constructor(t, name, files = {}) {
-    Object.assign(this, { t, name, home: fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-computer-')) });
-    t.after(() => fs.rmSync(this.home, { recursive: true, force: true, maxRetries: 5 }));
+    Object.assign(this, { name, stops: [], home: fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-computer-')) });
+    t.after(async () => {
+      await Promise.all(this.stops.map((stop) => stop())); // A running agent keeps writing to its home.
+      fs.rmSync(this.home, { recursive: true, force: true, maxRetries: 5 });
+    });
     const defaults = { 'etc/claude-code/managed-settings.json': {}, 'bin/xdg-open': '#!/bin/sh\necho "$1" >"$HOME/link.part" && mv "$HOME/link.part" "$HOME/link"\n',
       '.claude.json': { hasCompletedOnboarding: true, projects: { [this.home]: { hasTrustDialogAccepted: true } } } };
     for (const [file, content] of Object.entries({ ...defaults, ...files })) {
@@ -53,7 +57,8 @@ class Computer {
     let raw = '', seen = 0;
     const text = () => stripVTControlCharacters(raw);
     for (const out of [child.stdout, child.stderr]) out.on('data', (d) => { raw += d; });
-    this.t.after(() => child.kill('SIGKILL'));
+    const done = once(child, 'close').then(([code]) => ({ code, text: text() }));
+    this.stops.push(() => { child.kill('SIGKILL'); return done; });
     const sees = async (pattern) => {
       const found = await cluster.until(`${pattern}`, async () => pattern.exec(text().replace(/\s/g, '').slice(seen)), 120000).catch(() => assert.fail(`no ${pattern} in:\n${text()}`));
       seen += found.index + found[0].length;
@@ -63,7 +68,7 @@ class Computer {
       await sees(pattern);
       for (const keys of inputs) await setTimeout(1500).then(() => child.stdin.write(keys));
     };
-    return { sees, answer, text, done: once(child, 'close').then(([code]) => ({ code, text: text() })) };
+    return { sees, answer, text, done };
   }
 
   async run(command) {
@@ -101,6 +106,8 @@ function play({ tools, calls }) {
 }
 
 const cases = {
+  ...refusals,
+
   async 'Claude Code logs in, refreshes, gets its settings and logs out'(t) {
     const pc = new Computer(t, 'ann', { 'etc/claude-code/managed-settings.json': { forceLoginMethod: 'gateway', forceLoginGatewayUrl: url } });
     const login = pc.start('claude /login');
@@ -130,7 +137,7 @@ const cases = {
   },
 
   async 'Codex logs in to MCP, and calls a tool'(t) {
-    const pc = new Computer(t, 'cy', { '.codex/config.toml': codexProvider(`auth = { command = "quoratectl", args = ["token", "print"] }\n[mcp_servers.gateway]\nurl = "${url}/mcp/steps"\nrequired = true`) });
+    const pc = new Computer(t, 'cy', { '.codex/config.toml': codexProvider(`auth = { command = "quoratectl", args = ["token", "print"], timeout_ms = 30000 }\n[mcp_servers.gateway]\nurl = "${url}/mcp/steps"\nrequired = true`) });
     await pc.logInWithCli();
     const login = pc.start('codex mcp login gateway');
     await login.sees(/oauth\/authorize.*resource=/);
@@ -165,15 +172,16 @@ test('real agents log in', { skip, timeout: 1400000 }, async (t) => {
         { username: 'service-account-manager', enabled: true, serviceAccountClientId: 'manager', clientRoles: { 'realm-management': ['manage-users'] } }] }]));
     // Claude Code refreshes such a short token before each request.
     return { issuer: keycloak.issuer, client_id: 'quorate', client_secret_file: path.join(dir, 'secret'),
-      login: { enabled: true, token_lifetime: '4m', scope: 'openid email profile offline_access', claude_settings_file: path.join(dir, 'settings.json') } };
+      login: { enabled: true, token_lifetime: '4m', redirect_uris: ['editor://login'], scope: 'openid email profile offline_access', claude_settings_file: path.join(dir, 'settings.json') } };
   }, { preset: 'lan' }));
   const vendors = Object.assign(await strictVendors(t), { play }), server = await mcpServer(t, {});
   server.tools = [{ ...tool('step', ({ text }) => says(`did-${text}`), { text: { type: 'string' } }), annotations: { readOnlyHint: true } }];
   await teamKey(cluster);
-  await cluster.apply({ kind: 'provider', name: 'p', spec: vendors.providers['openai-chat'] }, { kind: 'mcp_server', name: 'steps', spec: { url: server.url } },
-    ...[MODEL, 'codex'].map((name) => ({ kind: 'route', name, spec: { targets: [{ provider: 'p', model: 'gpt-5-mini' }] } })),
-    { kind: 'team', name: 'a', spec: { tools: ['*'] } }, { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev' } },
+  await cluster.apply({ kind: 'provider', name: 'vendor', spec: vendors.providers['openai-chat'] }, { kind: 'mcp_server', name: 'steps', spec: { url: server.url } },
+    ...[MODEL, 'codex'].map((name) => ({ kind: 'route', name, spec: { targets: [{ provider: 'vendor', model: 'gpt-5-mini' }] } })),
+    { kind: 'team', name: 'a', spec: { tools: ['*', 'quorate'] } }, { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev' } },
     { kind: 'budget', name: 'head', spec: { match: { team: 'a' }, each: 'user', unit: 'usd', limit: 200, window: { every: 'month' }, clamp: true } });
+  await useIssuer(t, { cluster, url, issuer: keycloak.issuer, refreshes: () => total('login_refreshes_total') });
   for (const [name, run] of Object.entries(cases)) {
     if (new RegExp(process.env.AGENT_CELLS ?? '').test(name)) await t.test(name, run);
   }

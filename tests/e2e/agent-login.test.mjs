@@ -1,7 +1,6 @@
 // The gateway as an OAuth issuer, in front of a real OpenID provider. Each request goes to another node, one of them gateway-only.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import crypto from 'node:crypto';
 import fs from 'node:fs';
 import http from 'node:http';
 import os from 'node:os';
@@ -9,67 +8,19 @@ import path from 'node:path';
 import test from 'node:test';
 import { chromium } from 'playwright-core';
 import { Browser } from './lib/browser.mjs';
-import { chat, chatProvider, listen, metric, teamKey } from './lib/chat.mjs';
+import { chat, listen, metric, teamKey } from './lib/chat.mjs';
+import { keys } from './lib/children.mjs';
 import { binary } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
+import { authorize, authorizeUrl, everywhere, get, logIn, poll, post, REDIRECT, refresh, refusal, refusals, register, settled, sha256, statusOf, useIssuer } from './lib/issuer.mjs';
 import { Client } from './lib/mcp-client.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { mcpServer } from './lib/mcp-server.mjs';
 import { BROWSER } from './lib/page.mjs';
 
-const DEVICE_GRANT = 'urn:ietf:params:oauth:grant-type:device_code';
-const REDIRECT = 'http://127.0.0.1:9/callback'; // Never opened.
 const SETTINGS = '\ufeff{"permissions": {"deny": ["WebFetch"], "allow": []},\r\n "cleanupPeriodDays": 7, "env": {"NOTE": "é \\"x\\""}}';
-const sha256 = (text, encoding) => crypto.createHash('sha256').update(text).digest(encoding);
 
 let cluster, url, idp, models, brief, dir;
-
-async function post(where, form, base = url) {
-  const r = await fetch(`${base}${where}`, { method: 'POST', body: new URLSearchParams(form) }), text = await r.text();
-  return { status: r.status, ...(text && JSON.parse(text)) };
-}
-const get = (where, token, base = url) => fetch(`${base}${where}`, { headers: token ? { authorization: `Bearer ${token}` } : {} });
-const refresh = (tokens, more = {}, base = url) => post('/oauth/token', { grant_type: 'refresh_token', refresh_token: tokens.refresh_token, ...more }, base);
-const refusal = (r) => [r.status, r.error];
-const statusOf = async (tokens, node) => (await chat(node, tokens.access_token, 'p/m')).status;
-const everywhere = (tokens, status) => Promise.all(cluster.nodes.map((n) => cluster.until(`${n.name} returns ${status}`, async () => await statusOf(tokens, n) === status)));
-
-async function register(metadata = {}) {
-  const r = await fetch(`${url}/oauth/register`, { method: 'POST', headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ client_name: 'Editor', redirect_uris: ['http://127.0.0.1/callback'], ...metadata }) });
-  return { status: r.status, ...await r.json() };
-}
-
-const poll = (device, base = url) => post('/oauth/token', { grant_type: DEVICE_GRANT, device_code: device.device_code }, base);
-const settled = (device, base) => cluster.until('the code is answered', () => poll(device, base).then((r) => r.error !== 'authorization_pending' && r));
-
-// Logs in as Claude Code does.
-async function logIn(name, fields = {}, base = url) {
-  const device = await post('/oauth/device/code', { surface: 'claude_code' }), browser = new Browser();
-  const done = await browser.submit(await browser.logIn(device.verification_uri_complete, name), { answer: 'allow', ...fields });
-  assert.match(done.html, /You are logged in/);
-  const tokens = await settled(device, base);
-  assert.equal(tokens.status, 200, JSON.stringify(tokens));
-  return { ...tokens, device };
-}
-
-function authorizeUrl(clientId, more = {}) {
-  const verifier = crypto.randomBytes(32).toString('base64url');
-  const query = { response_type: 'code', client_id: clientId, redirect_uri: REDIRECT, state: 'a&b c', code_challenge_method: 'S256', code_challenge: sha256(verifier, 'base64url'), ...more };
-  return { verifier, address: `${url}/oauth/authorize?${new URLSearchParams(query)}` };
-}
-
-// Runs the code flow up to the redirect, and returns the form that redeems the code.
-async function authorize(name, more = {}) {
-  const { client_id: clientId } = await register(), { verifier, address } = authorizeUrl(clientId, more), browser = new Browser(REDIRECT);
-  const back = (await browser.submit(await browser.logIn(address, name), { answer: 'allow' })).url.searchParams;
-  assert.deepEqual([back.get('state'), back.get('iss')], ['a&b c', url]);
-  return { grant_type: 'authorization_code', code: back.get('code'), code_verifier: verifier, client_id: clientId, redirect_uri: REDIRECT };
-}
-
-const listTools = (where, token) => fetch(`${url}${where}`, { method: 'POST', body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'initialize',
-  params: { protocolVersion: '2025-11-25', capabilities: {}, clientInfo: { name: 'test', version: '1' } } }),
-headers: { 'content-type': 'application/json', 'accept': 'application/json, text/event-stream', ...(token && { authorization: `Bearer ${token}` }) } });
 
 function ctl(...args) {
   let child;
@@ -83,22 +34,17 @@ async function startCluster(t) {
   dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-login-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
   fs.writeFileSync(path.join(dir, 'settings.json'), SETTINGS);
-  const people = Object.fromEntries(['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gus', 'hal', 'transient'].map((name) => [name, ['dev']]));
+  const people = Object.fromEntries(['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gus', 'hal', 'ida', 'jo', 'transient'].map((name) => [name, ['dev']]));
   let pool;
   ({ cluster, url, pool } = await loginCluster(t, async (front) => {
     idp = await identityProvider(t, front, { ...people, both: ['dev', 'ops'], guest: ['guests'], thrifty: ['ops'] });
     return idp.config({ redirect_uris: ['editor://login'], claude_settings_file: path.join(dir, 'settings.json') });
   }, { nodes: 2 }));
   await teamKey(cluster);
-  models = await chatProvider(t);
-  await cluster.apply(models.resource('p'), { kind: 'team', name: 'a', spec: { tools: ['quorate', 'work'] } }, { kind: 'team', name: 'b', spec: {} },
-    { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_output_tokens: 10 } },
-    { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev' } }, { kind: 'key', name: 'ops', spec: { team: 'b', oidc_group: 'ops' } });
+  await cluster.apply({ kind: 'team', name: 'a', spec: { tools: ['quorate', 'work'] } }, { kind: 'team', name: 'b', spec: {} },
+    { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev', can: ['delegate'] } }, { kind: 'key', name: 'ops', spec: { team: 'b', oidc_group: 'ops' } });
   pool.nodes.push(await cluster.addGateway('g1'));
-  // This node is not behind the balancer. Its tokens expire at once, it has no grace, and it believes that it has HTTPS.
-  cluster.settings.more = cluster.settings.more.replace('"enabled":true', '$&,"token_lifetime":"2s","refresh_grace":"0s"').replace('public_url: http:', 'public_url: https:');
-  brief = cluster.gatewayUrl(await cluster.addGateway('g2'));
-  await cluster.ready();
+  ({ brief, models } = await useIssuer(t, { cluster, url, issuer: idp.issuer, refreshes: () => idp.refreshes }));
 }
 
 const cases = {
@@ -119,6 +65,15 @@ const cases = {
     assert.deepEqual(refusal(await settled(device)), [400, 'invalid_grant']);
     const entry = (await cluster.admin('GET', 'audit')).changes.at(-1);
     assert.deepEqual([entry.who, entry.what, entry.after], ['ann@corp.example', 'login', { client: 'Claude Code' }]);
+  },
+
+  async 'reloading the consent page, or going back to it, does not end the login'() {
+    const device = await post('/oauth/device/code', {}), browser = new Browser();
+    const first = await browser.logIn(device.verification_uri_complete, 'ann'), again = await browser.logIn(first.url, 'ann');
+    assert.equal((await browser.submit(again, { answer: 'allow' })).status, 200);
+    const tokens = await settled(device);
+    assert.equal((await browser.logIn(again.url, 'ann')).status, 200);
+    assert.equal((await refresh(tokens)).status, 200);
   },
 
   async 'a denial, a person without a key, and a team that is not theirs give no tokens'() {
@@ -145,48 +100,7 @@ const cases = {
     assert.match(secure.headers.get('set-cookie'), /^__Host-quorate-browser=\w{43}; Path=\/; HttpOnly; SameSite=Lax; Secure$/);
   },
 
-  async 'a foreign redirect is refused at registration and at authorization'() {
-    const foreign = `${idp.issuer.replace('http:', 'https:')}/callback`;
-    for (const uri of [foreign, 'javascript:alert(1)', 'http://127.0.0.1@127.0.0.2/', 'http://127.0.0.1/#x']) {
-      assert.deepEqual(refusal(await register({ redirect_uris: [uri] })), [400, 'invalid_redirect_uri'], uri);
-    }
-    const client = await register({ redirect_uris: [foreign, 'editor://login', 'http://127.0.0.1/callback'] });
-    assert.deepEqual(client.redirect_uris, ['editor://login', 'http://127.0.0.1/callback']);
-    for (const more of [{ redirect_uri: foreign }, { redirect_uri: `${REDIRECT}/other` }, { client_id: client.client_id.slice(4) }]) {
-      const r = await fetch(authorizeUrl(client.client_id, more).address, { redirect: 'manual' });
-      assert.deepEqual([r.status, r.headers.get('location')], [400, null]);
-    }
-    for (const [more, error] of [[{ code_challenge_method: 'plain' }, 'invalid_request'], [{ response_type: 'token' }, 'unsupported_response_type'], [{ resource: `${idp.issuer}/mcp` }, 'invalid_target']]) {
-      assert.equal((await new Browser(REDIRECT).open(authorizeUrl(client.client_id, more).address)).url.searchParams.get('error'), error);
-    }
-  },
-
-  async 'a code needs its verifier, client and redirect, and its reuse ends the login'() {
-    const form = await authorize('bob');
-    for (const wrong of [{ code_verifier: 'x'.repeat(43) }, { code_verifier: '' }, { client_id: (await register()).client_id }, { redirect_uri: `${REDIRECT}2` }]) {
-      assert.deepEqual(refusal(await post('/oauth/token', { ...form, ...wrong })), [400, 'invalid_grant'], JSON.stringify(wrong));
-    }
-    const tokens = await post('/oauth/token', form);
-    await everywhere(tokens, 200);
-    assert.deepEqual(refusal(await refresh(tokens, { client_id: 'quoratectl' })), [400, 'invalid_grant']);
-    assert.deepEqual(refusal(await post('/oauth/token', form)), [400, 'invalid_grant']);
-    await everywhere(tokens, 401);
-  },
-
-  async 'an MCP client discovers the issuer, and its token works only for its resource'() {
-    const challenge = (await listTools('/mcp/quorate')).headers.get('www-authenticate');
-    const { resource, authorization_servers: servers } = await (await fetch(/resource_metadata="(.*)"/.exec(challenge)[1])).json();
-    assert.deepEqual([resource, servers], [`${url}/mcp/quorate`, [url]]);
-    const form = await authorize('bob', { resource });
-    assert.deepEqual(refusal(await post('/oauth/token', { ...form, resource: url })), [400, 'invalid_target']);
-    const tokens = await post('/oauth/token', { ...form, resource }), next = await refresh(tokens, { client_id: form.client_id });
-    for (const { access_token: token } of [tokens, next]) {
-      assert.equal((await listTools('/mcp/quorate', token)).status, 200);
-      for (const other of ['/mcp', '/mcp/quorate2', '/v1/chat/completions']) assert.equal((await listTools(other, token)).status, 401, other);
-    }
-    assert.deepEqual(refusal(await refresh(next, { client_id: form.client_id, resource: `${url}/mcp` })), [400, 'invalid_target']);
-    for (const token of [next.refresh_token, next.refresh_token.replace('qrefresh', 'qlogin')]) assert.equal((await listTools('/mcp/quorate', token)).status, 401);
-  },
+  ...refusals,
 
   async 'a guardrail may ask a model for an MCP token, and a stream ends with its login'(t) {
     const server = Object.assign(await mcpServer(t, {}), { tools: [tool('step', () => says('done'), { text: { type: 'string' } })] });
@@ -214,18 +128,6 @@ const cases = {
     const before = await metric(cluster, cluster.nodes.at(-1), 'login_refreshes_total');
     assert.equal((await refresh(tokens, {}, brief)).status, 200);
     assert.equal(await metric(cluster, cluster.nodes.at(-1), 'login_refreshes_total'), before + 1);
-  },
-
-  async 'processes share a refresh, and a later replay ends the login'() {
-    const first = await logIn('cy'), before = idp.refreshes;
-    const all = await Promise.all(Array.from({ length: 6 }, () => refresh(first)));
-    assert.deepEqual([all.map((r) => r.status), idp.refreshes - before], [Array(6).fill(200), 1]);
-    const last = await refresh(all[4]);
-    assert.equal(await statusOf(last, cluster.nodes[0]), 200);
-    assert.deepEqual(refusal(await refresh(all[0], {}, brief)), [401, 'invalid_grant']);
-    await everywhere(last, 401);
-    assert.deepEqual(refusal(await refresh(last)), [401, 'invalid_grant']);
-    assert.equal(await metric(cluster, cluster.nodes.at(-1), 'login_replays_total'), 1);
   },
 
   async 'someone who is removed, or leaves the group, loses access within the lifetime of a token'() {
@@ -259,6 +161,21 @@ const cases = {
     assert.equal((await cluster.ctl('token', 'delete', 'Gus@corp.example')).code, 0);
     for (const tokens of [two, three]) await everywhere(tokens, 401);
     assert.deepEqual(refusal(await refresh(three)), [401, 'invalid_grant']);
+  },
+
+  async 'a child key ends with the token that renewed it last, or when an admin ends the logins'() {
+    const [n1] = cluster.nodes, ida = await logIn('ida'), jo = await logIn('jo');
+    const create = async (secret, more) => (await keys(n1, secret, 'POST', '', { amount: 1, ...more })).body;
+    const minutes = (child) => Math.round((Date.parse(child.expires_at) - Date.now()) / 60000);
+    const top = await create(ida.access_token), below = await create(top.key, { expires_in: 3600 }), other = await create(jo.access_token, { expires_in: 3600 });
+    const renewed = (await keys(n1, ida.access_token, 'POST', `/${top.id}/top-up`, { expires_in: 3600 })).body;
+    for (const child of [top, below, other, renewed]) assert.ok(minutes(child) >= 13 && minutes(child) <= 15, child.expires_at);
+    assert.equal(minutes(await create(ida.access_token, { expires_in: 130 })), 2);
+    assert.equal((await cluster.ctl('token', 'delete', 'Ida@corp.example')).code, 0);
+    for (const { key } of [top, below]) await everywhere({ access_token: key }, 401);
+    assert.deepEqual((await cluster.admin('GET', 'child-keys')).items.filter((k) => k.status === 'active').map((k) => k.id), [other.id]);
+    await cluster.ctl('token', 'delete', 'ida@corp.example');
+    assert.match((await create((await logIn('ida')).access_token)).error.message, /Try again in a minute/);
   },
 
   async 'a login has the team that was chosen, its key\'s state, and a budget of its own'() {
@@ -297,7 +214,8 @@ const cases = {
   async 'a node does not start with a login that cannot work'() {
     const good = fs.readFileSync(path.join(cluster.dir, 'n1.yaml'), 'utf8'), file = path.join(cluster.dir, 'bad.yaml');
     for (const [from, to, why] of [[/^public_url.*/m, '', /oidc.login.enabled: requires public_url/], [/^public_url.*/m, '$&/path', /without a path/],
-      [path.join(dir, 'settings.json'), 'admin.token', /claude_settings_file/]]) {
+      [path.join(dir, 'settings.json'), 'admin.token', /claude_settings_file/], ['editor://login', 'editor://*', /redirect_uris.0: expected an absolute URI/],
+      ['"enabled":true', '$&,"scope":"offline_access"', /scope: expected openid/]]) {
       fs.writeFileSync(file, good.replace(from, to));
       assert.match(await new Promise((ok) => { execFile(binary, ['--config', file, '--check'], (e, out, err) => ok(e && out + err)); }), why);
     }
@@ -361,6 +279,20 @@ const cases = {
     cluster.run(n2);
     await cluster.until('the login is refreshed', async () => (await refresh(tokens)).status === 200);
     for (const name of cluster.names) assert.doesNotMatch(cluster.log(name), /qlogin-|qrefresh-/);
+  },
+
+  async 'only a few strangers wait for an identity provider that hangs'() {
+    let release;
+    idp.beforeDiscovery = new Promise((ok) => { release = ok; });
+    const node = await cluster.addGateway('g3'), leave = new AbortController();
+    await cluster.ready([node]);
+    const open = (signal) => fetch(`${cluster.gatewayUrl(node)}/oauth/device`, { redirect: 'manual', signal }).then((r) => r.text());
+    const pages = Array.from({ length: 150 }, () => open(leave.signal));
+    assert.match(await Promise.race(pages), /Too many people/);
+    leave.abort();
+    await Promise.allSettled(pages);
+    release();
+    await cluster.until('logins begin again', async () => await open() === '');
   },
 };
 

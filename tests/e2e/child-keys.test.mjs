@@ -215,7 +215,7 @@ test('children end with their expiry, and with the secret or the key that create
 
 test('the children of a login are bound to that person', async () => {
   const now = Math.floor(Date.now() / 1000);
-  const login = async (email) => ({ key: await new SignJWT({ iss: issuer, aud: 'quorate', groups: ['staff'], sub: email, email, email_verified: true, iat: now - 5, exp: now + 600 })
+  const login = async (email, later = -5) => ({ key: await new SignJWT({ iss: issuer, aud: 'quorate', groups: ['staff'], sub: email, email, email_verified: true, iat: now + later, exp: now + 600 })
     .setProtectedHeader({ alg: 'RS256', kid: 'one' }).sign(signing.privateKey) });
   await root('people', { oidc_group: 'staff' });
   await applyEverywhere(budget('kim', { user: 'kim@example.com' }, 0.002));
@@ -225,6 +225,11 @@ test('the children of a login are bound to that person', async () => {
   assert.equal(await exhaust(below.key, [n1]), 2);
   assert.deepEqual((await keys(n1, lee.key, 'GET', '')).body.data, []);
   assert.equal(outcome(await keys(n1, lee.key, 'DELETE', `/${hers.id}`)), '404 not_found');
+  const his = await child(lee, { amount: 1 }), dashboard = await login('lee@example.com', 30);
+  const out = await fetch(`http://127.0.0.1:${n1.admin}/admin/v1/logout`, { method: 'POST', headers: { authorization: `Bearer ${dashboard.key}` } });
+  assert.ok(out.ok, await out.text());
+  await becomes(n1, lee.key, '401 invalid_api_key');
+  assert.equal(outcome(await chat(n1, his.key)), '200', 'leaving the dashboard does not end a run');
   await cluster.admin('DELETE', 'logins/kim@example.com');
   await becomes(n2, below.key, '401 key_revoked');
 });

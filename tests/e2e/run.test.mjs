@@ -15,6 +15,7 @@ import { grant } from './lib/mcp-client.mjs';
 const ctl = path.join(path.dirname(binary), 'quoratectl');
 // The model costs one cent for each output token.
 const SPEND = 'curl -s "$OPENAI_BASE_URL/chat/completions" -H "Authorization: Bearer $OPENAI_API_KEY" -d \'{"model":"sim/echo","max_tokens":1,"messages":[{"role":"user","content":"one two three"}]}\'';
+const groups = { ada: ['staff'] };
 let cluster, url, parent;
 
 function start(argv, env = {}) {
@@ -152,10 +153,22 @@ print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
     assert.match(r.out, /"user":"ada@corp.example"/, r.err);
     assert.match(r.err, /sh spent 0.01 of 2 USD/);
   },
+
+  async 'a run outlasts the tokens of its login, but not the removal of the person'() {
+    const r = run('echo "$QUORATE_KEY"; exec cat', { env: { QUORATE_KEY: '', QUORATE_GATEWAYS: '' } }), [key] = await r.prints(/qk-\S+/);
+    const read = async () => (await fetch(`${url}/v1/quorate/keys/self`, { headers: { authorization: `Bearer ${key}` } })).json();
+    const first = Date.parse((await read()).expires_at);
+    await cluster.until('two more tokens have renewed it', async () => Date.parse((await read()).expires_at) >= first + 8000, 60000);
+    delete groups.ada;
+    await r.prints(/This login has ended/);
+    await isRefused(key);
+    r.child.stdin.end();
+    await r.done;
+  },
 };
 
 test('quoratectl run', { timeout: 300000 }, async (t) => {
-  ({ cluster, url } = await loginCluster(t, async (gateway) => (await identityProvider(t, gateway, { ada: ['staff'] })).config(), { nodes: 1 }));
+  ({ cluster, url } = await loginCluster(t, async (gateway) => (await identityProvider(t, gateway, groups)).config({ token_lifetime: '8s' }), { nodes: 1 }));
   await cluster.until('all features are on', () => cluster.key({ can: ['delegate'], oidc_group: 'staff' }));
   await cluster.apply({ kind: 'model', name: 'sim/echo', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 10000, max_output_tokens: 100 } });
   parent = await grant(cluster, 'agents', {}, { can: ['delegate'] });

@@ -24,14 +24,15 @@ int access_open(const struct oauth_sealer *by, struct slice text, struct access_
 {
     const size_t skip = sizeof ACCESS_PREFIX - 1;
     struct slice f[ACCESS_FIELDS];
+    int64_t expires_ms;
     int rv;
 
     if (!access_is_token(text)) {
         return Q_EPERM;
     }
-    rv =
-        oauth_open(by, ACCESS_PURPOSE, slice_of(text.p + skip, text.n - skip), f, ACCESS_FIELDS, a);
-    *ret = (struct access_token){f[0], f[1], f[2], f[3], f[4], f[5]};
+    rv = oauth_open_until(by, ACCESS_PURPOSE, slice_of(text.p + skip, text.n - skip), f,
+                          ACCESS_FIELDS, &expires_ms, a);
+    *ret = (struct access_token){f[0], f[1], f[2], f[3], f[4], f[5], expires_ms};
     return rv;
 }
 

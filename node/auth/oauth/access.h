@@ -12,6 +12,7 @@ struct access_token {
     struct slice user;          /* The person's current name. */
     struct slice key, group;    /* The key that it stands for, while that has this oidc_group. */
     struct slice audience;      /* The path that it is limited to; "" for the whole gateway. */
+    int64_t expires_ms;         /* Set by access_open(). */
 };
 
 static inline bool access_is_token(struct slice text)

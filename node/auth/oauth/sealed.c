@@ -64,16 +64,24 @@ static struct slice sealed_decrypt(const struct oauth_sealer *by, struct slice p
     return result;
 }
 
-int oauth_open(const struct oauth_sealer *by, const char *purpose, struct slice text,
-               struct slice *ret_fields, size_t n, struct arena *a)
+int oauth_open_until(const struct oauth_sealer *by, const char *purpose, struct slice text,
+                     struct slice *ret_fields, size_t n, int64_t *ret_expires_ms, struct arena *a)
 {
     struct record_reader r = {sealed_decrypt(by, slice_str(purpose), text, a), false};
-    const int64_t expires_ms = record_i64(&r);
 
+    *ret_expires_ms = record_i64(&r);
     for (size_t i = 0; i < n; i++) {
         ret_fields[i] = record_text(&r);
     }
-    return record_end(&r) != 0 ? Q_EPERM : expires_ms <= by->now_ms ? Q_ETIMEDOUT : 0;
+    return record_end(&r) != 0 ? Q_EPERM : *ret_expires_ms <= by->now_ms ? Q_ETIMEDOUT : 0;
+}
+
+int oauth_open(const struct oauth_sealer *by, const char *purpose, struct slice text,
+               struct slice *ret_fields, size_t n, struct arena *a)
+{
+    int64_t expires_ms;
+
+    return oauth_open_until(by, purpose, text, ret_fields, n, &expires_ms, a);
 }
 
 struct slice oauth_random(struct arena *a)

@@ -23,6 +23,9 @@ struct slice oauth_seal(const struct oauth_sealer *by, const char *purpose, int6
  * has another purpose. It is fuzzed. */
 int oauth_open(const struct oauth_sealer *by, const char *purpose, struct slice text,
                struct slice *ret_fields, size_t n, struct arena *a);
+/* The same, and tells when the text expires. */
+int oauth_open_until(const struct oauth_sealer *by, const char *purpose, struct slice text,
+                     struct slice *ret_fields, size_t n, int64_t *ret_expires_ms, struct arena *a);
 
 /* Returns 43 random letters and digits (256 bits), which are also a valid PKCE verifier. */
 struct slice oauth_random(struct arena *a);

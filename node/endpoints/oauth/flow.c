@@ -10,11 +10,13 @@
 #include "raft/state/login/logins.h"
 
 #define FLOW_PURPOSE     "state"
+#define FLOW_COOKIE      "quorate-returned"
 #define FLOW_STATE_BYTES 1024
 #define FLOW_CODE_BYTES  32
 #define PKCE_HASH_CHARS  43
-/* Anyone can make a worker redeem a code, so this bounds its calls to the identity provider. */
+/* Anyone can make a worker wait for the identity provider, so this bounds how many do. */
 #define FLOW_CALLBACKS_MAX 32
+#define FLOW_BUSY          "Too many people are logging in. Reload this page in a moment."
 
 struct flow_step {
     struct flow flow;
@@ -105,6 +107,7 @@ static void flow_leave(struct oidc_wait *wait)
     const char *scope = oauth_cfg(v)->scope != NULL ? oauth_cfg(v)->scope : oidc_cfg(o)->scope;
     struct buf query;
 
+    v->worker->n_callbacks--;
     if (oidc_authorize_url(o)[0] == 0) {
         flow_fail(v, 503,
                   arena_printf(&v->arena, "The identity provider is unavailable: %s.",
@@ -131,6 +134,12 @@ void flow_begin(struct visit *v, const struct flow *flow)
 {
     struct flow_step *s = arena_zalloc(&v->arena, sizeof *s);
 
+    if (oidc_authorize_url(v->worker->oidc)[0] == 0 &&
+        v->worker->n_callbacks >= FLOW_CALLBACKS_MAX) {
+        flow_fail(v, 503, FLOW_BUSY);
+        return;
+    }
+    v->worker->n_callbacks++;
     s->flow = *flow;
     s->check.visit = v;
     s->check.wait.cb = flow_leave;
@@ -199,9 +208,12 @@ static void flow_on_person(struct provider_check *c)
     }
 }
 
+/* The identity provider ends a login whose code is redeemed twice. A cookie therefore notes the
+ * last return, and reloading the page, or going back to it, fetches a new code. */
 static void flow_callback(struct visit *v)
 {
     struct flow_step *s = arena_zalloc(&v->arena, sizeof *s);
+    const struct slice mark = oauth_pkce_challenge(visit_param(v, "state"), &v->arena);
     const struct slice error = visit_param(v, "error");
 
     if (!flow_resume(v, "state", FLOW_PURPOSE, &s->flow)) {
@@ -220,10 +232,13 @@ static void flow_callback(struct visit *v)
         } else {
             flow_fail(v, 403, why);
         }
+    } else if (slice_eq(visit_cookie(v, FLOW_COOKIE), mark)) {
+        flow_begin(v, &s->flow);
     } else if (v->worker->n_callbacks >= FLOW_CALLBACKS_MAX) {
-        flow_fail(v, 503, "Too many people are logging in. Reload this page in a moment.");
+        flow_fail(v, 503, FLOW_BUSY);
     } else {
         v->worker->n_callbacks++;
+        visit_set_cookie(v, FLOW_COOKIE, mark, "/oauth/callback");
         provider_check(&s->check);
     }
 }

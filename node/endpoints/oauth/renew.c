@@ -130,8 +130,12 @@ static int64_t renew_now_ms(const struct renewal *r)
 static void renew_respond(struct renewal *r)
 {
     struct visit *v = r->visit;
-    const struct access_token t = {r->login->person,    r->login->id,          r->grant[GRANT_USER],
-                                   r->grant[GRANT_KEY], r->grant[GRANT_GROUP], r->request.narrowed};
+    const struct access_token t = {.person = r->login->person,
+                                   .login = r->login->id,
+                                   .user = r->grant[GRANT_USER],
+                                   .key = r->grant[GRANT_KEY],
+                                   .group = r->grant[GRANT_GROUP],
+                                   .audience = r->request.narrowed};
     const int64_t left_ms = r->login->access_until_ms - renew_now_ms(r);
     struct jsonw w;
     struct buf out;

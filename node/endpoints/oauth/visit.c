@@ -112,6 +112,13 @@ struct slice visit_cookie(const struct visit *v, const char *name)
     return value;
 }
 
+void visit_set_cookie(struct visit *v, const char *name, struct slice value, const char *path)
+{
+    headers_add_str(&v->headers, "set-cookie",
+                    arena_printf(&v->arena, "%s=%.*s; Path=%s; HttpOnly; SameSite=Lax%s", name,
+                                 SLICE_FMT(value), path, visit_is_https(v) ? "; Secure" : ""));
+}
+
 static void visit_read_headers(struct visit *v, const struct headers *h)
 {
     const struct slice secret = visit_cookie(v, visit_cookie_name(v));
@@ -126,10 +133,7 @@ struct slice visit_browser(struct visit *v)
     if (v->browser.n == 0) {
         const struct slice secret = oauth_random(&v->arena);
         v->browser = oauth_pkce_challenge(secret, &v->arena);
-        headers_add_str(&v->headers, "set-cookie",
-                        arena_printf(&v->arena, "%s=%.*s; Path=/; HttpOnly; SameSite=Lax%s",
-                                     visit_cookie_name(v), SLICE_FMT(secret),
-                                     visit_is_https(v) ? "; Secure" : ""));
+        visit_set_cookie(v, visit_cookie_name(v), secret, "/");
     }
     return v->browser;
 }

@@ -35,6 +35,8 @@ void visit_start(struct exchange *e, struct req_worker *w, void (*run)(struct vi
 struct slice visit_param(const struct visit *v, const char *name);
 /* The same for a cookie. It may be called only before the first wait. */
 struct slice visit_cookie(const struct visit *v, const char *name);
+/* Adds a cookie to the response. It lasts until the browser closes. */
+void visit_set_cookie(struct visit *v, const char *name, struct slice value, const char *path);
 
 /* Returns a value that identifies the browser, for sealing into a link or a form. The response
  * sets the cookie behind it. */

@@ -10,7 +10,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_personal.h"
 #include "node/mcp/tools.h"
-#include "node/pipeline/request/req.h"
+#include "node/pipeline/request/auth.h"
 
 struct keys_request {
     struct child_request asked;
@@ -78,6 +78,23 @@ static enum step_result keys_send(struct req *r, enum child_call_what what)
 
     q->pending = child_call_start(r->worker->gov, what, &q->cmd, keys_on_result, r);
     return STEP_WAIT;
+}
+
+/* A child does not outlive the access token that has created or last renewed it. It thus ends when
+ * the identity provider stops confirming the person. */
+static enum step_result keys_send_terms(struct req *r)
+{
+    struct child_cmd *cmd = &((struct keys_request *)r->ctx)->cmd;
+    const int64_t left_ms = auth_login_left_ms(r, gov_view(r->worker->gov));
+    const bool wants_default = cmd->op == CHILD_CREATE && cmd->life_ms == 0;
+
+    if (left_ms == 0) {
+        return req_fail(r, 401, "key_expired", "The access token has expired. Refresh it.");
+    }
+    if (left_ms != INT64_MAX && (wants_default || cmd->life_ms > left_ms)) {
+        cmd->life_ms = left_ms;
+    }
+    return keys_send(r, CHILD_CALL_CHANGE);
 }
 
 static void keys_cancel(struct req *r)
@@ -302,7 +319,7 @@ static void keys_attribute(struct req *r)
 static enum step_result keys_submit(struct req *r)
 {
     keys_attribute(r); /* The step before may have read the headers. */
-    return keys_inherit(r, r->ctx) ? keys_send(r, CHILD_CALL_CHANGE) : STEP_REFUSED;
+    return keys_inherit(r, r->ctx) ? keys_send_terms(r) : STEP_REFUSED;
 }
 
 /* An amount can be set aside only from an instance of a budget with `each` that exists. */
@@ -372,7 +389,7 @@ static enum step_result keys_top_up(struct req *r)
     if (self != NULL && slice_eq(q->cmd.id, self->id)) {
         return req_fail(r, 403, "not_allowed", "Only an ancestor can top up a child key.");
     }
-    return keys_read_body(r, q) ? keys_send(r, CHILD_CALL_CHANGE) : STEP_REFUSED;
+    return keys_read_body(r, q) ? keys_send_terms(r) : STEP_REFUSED;
 }
 
 /* A key that may no longer delegate can still read and revoke what it has created. */

@@ -15,7 +15,6 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "node/auth/oidc.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
 #include "raft/state/child/child.h"
@@ -183,12 +182,6 @@ static const uint8_t *keyring_recall(struct key_memo *m, const uint8_t pepper[32
     return s->mac;
 }
 
-static bool keyring_is_logged_out(const struct view *v, const struct view_child *c)
-{
-    return c->person.n > 0 &&
-           c->began_ms + LOGIN_MS_MAX <= view_logout_ms(v, c->person, c->aliases, c->n_aliases);
-}
-
 /* Only to who presents the right secret is anything told but "unknown". */
 static enum key_verdict keyring_verdict(const struct view *v, const struct view_key *k,
                                         bool current, bool old, int64_t now_ms)
@@ -198,7 +191,7 @@ static enum key_verdict keyring_verdict(const struct view *v, const struct view_
     if (!current && !(old && now_ms < k->spec.old_until_ms)) {
         return old ? KEY_REVOKED : KEY_UNKNOWN;
     }
-    if (k->spec.revoked || (k->child != NULL && keyring_is_logged_out(v, k->child))) {
+    if (k->spec.revoked) {
         return KEY_REVOKED;
     }
     if (k->spec.disabled) {

@@ -144,7 +144,6 @@ static void entry_begin_tree(struct view_child_entry *e, const struct child *c,
 {
     e->child = (struct view_child){.depth = e->key.spec.delegate_depth,
                                    .path = SLICE(""),
-                                   .began_ms = c->created_ms,
                                    .person = room_text(room, c->person)};
     e->child.payments = room_text(room, c->payments);
     e->child.aliases = room_list(room, c->aliases, &e->child.n_aliases);

@@ -16,7 +16,6 @@ struct view_child {
     int64_t depth;                    /* The levels that it may still create. */
 
     /* The rest is that of the tree's top. */
-    int64_t began_ms;
     struct slice person; /* Whose login created the tree; "" if a key did. */
     struct slice *aliases;
     size_t n_aliases;

@@ -237,9 +237,6 @@ struct view_table *view_build_guards(const struct fsm *f, const struct view_tabl
 struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp);
 /* view_logins.c */
 struct view_table *view_build_logins(const struct fsm *f, uint64_t stamp);
-/* The same as view_person.logout_ms, for a person whose names are known. */
-int64_t view_logout_ms(const struct view *v, struct slice name, const struct slice *aliases,
-                       size_t n_aliases);
 /* view_zone.c */
 struct view_table *view_build_zone(const struct fsm *f, uint64_t stamp,
                                    const struct view_zone **ret);

@@ -188,16 +188,3 @@ void view_person(const struct view *v, const struct person_claims *claims, struc
         logouts_consider(t, LOGOUTS_NAME, ret->aliases[i], ret);
     }
 }
-
-int64_t view_logout_ms(const struct view *v, struct slice name, const struct slice *aliases,
-                       size_t n_aliases)
-{
-    struct view_person p = {.name = name};
-
-    logouts_consider(v->logouts, LOGOUTS_NAME, name, &p);
-    logouts_consider(v->logouts, LOGOUTS_FOLDED, name, &p);
-    for (size_t i = 0; i < n_aliases; i++) {
-        logouts_consider(v->logouts, LOGOUTS_NAME, aliases[i], &p);
-    }
-    return p.logout_ms;
-}

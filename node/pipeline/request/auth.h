@@ -15,8 +15,9 @@ void auth_set_person(struct req *r, const struct view_person *person, enum key_v
 
 /* As auth_jwt(), for an access token that the gateway has issued. It never waits. */
 enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret);
-/* Returns false if a long request's access token has expired, or its login has ended in @now. */
-bool auth_login_holds(const struct req *r, const struct view *now);
+/* Returns how much longer the request's access token works: 0 if it has expired or its login has
+ * ended in @now, and INT64_MAX if the request has none. */
+int64_t auth_login_left_ms(const struct req *r, const struct view *now);
 /* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */
 const char *auth_challenge(struct req *r);
 

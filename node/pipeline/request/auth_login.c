@@ -75,7 +75,7 @@ enum step_result auth_login(struct req *r, struct slice token, enum key_verdict 
     return STEP_NEXT;
 }
 
-bool auth_login_holds(const struct req *r, const struct view *now)
+int64_t auth_login_left_ms(const struct req *r, const struct view *now)
 {
     struct oauth_sealer sealer;
     struct access_token t;
@@ -83,14 +83,14 @@ bool auth_login_holds(const struct req *r, const struct view *now)
     bool holds;
 
     if (r->caller.access_token.n == 0) {
-        return true;
+        return INT64_MAX;
     }
     arena_init(&a, NULL);
     sealer = view_sealer(now, loop_wall_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
     holds = access_open(&sealer, r->caller.access_token, &t, &a) == 0 &&
             !view_login_has_ended(now, t.login);
     arena_deinit(&a);
-    return holds;
+    return holds ? t.expires_ms - sealer.now_ms : 0;
 }
 
 const char *auth_challenge(struct req *r)

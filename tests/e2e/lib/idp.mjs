@@ -17,6 +17,7 @@ export async function loginCluster(t, oidc, options = {}) {
 // `groups` maps each person's name to their groups, and may be changed. A refresh token works once, and its reuse ends the grant.
 // While `failure` is set to [status, error], the token endpoint fails with it. `refreshes` counts the others. It waits for `beforeToken()`.
 // `policy` becomes the Content Security Policy of its pages.
+// Discovery waits for the promise `beforeDiscovery`.
 export async function identityProvider(t, gatewayUrl, groups) {
   const idp = { groups, failure: null, refreshes: 0 }, server = http.createServer();
   idp.issuer = `http://127.0.0.1:${await listen(t, server)}`;
@@ -34,6 +35,7 @@ export async function identityProvider(t, gatewayUrl, groups) {
   server.on('request', async (q, r) => {
     if (idp.policy) r.setHeader('content-security-policy', idp.policy);
     if (q.url === '/token') await idp.beforeToken?.();
+    if (q.url.startsWith('/.well-known/')) await idp.beforeDiscovery;
     return idp.failure && q.url === '/token' ? r.writeHead(idp.failure[0]).end(JSON.stringify({ error: idp.failure[1] })) : answer(q, r);
   });
   idp.config = (login = {}) => ({ issuer: idp.issuer, client_id: 'quorate', scope: 'openid email groups', login: { enabled: true, ...login } });
