@@ -478,7 +478,7 @@ async function teamAdmin() {
   await field('Disabled').uncheck();
   await review();
   await save();
-  await p.row('paused').getByText('valid').waitFor();
+  await p.row('paused').getByText('active').waitFor();
 
   await p.press('New key');
   await p.press('Create');

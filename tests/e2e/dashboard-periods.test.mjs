@@ -1,10 +1,10 @@
-// Tests the dashboard's calendar arithmetic, formats and list search. They need neither a cluster nor a browser.
+// Tests the dashboard's calendar arithmetic, formats, list search and diffs. They need neither a cluster nor a browser.
 import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import test from 'node:test';
 
-const input = ['lib/index', 'design/table/columns'].map((file) => `export * from './${file}';`).join('');
+const input = ['lib/index', 'design/table/columns', 'design/changedWords'].map((file) => `export * from './${file}';`).join('');
 const page = 'const location = { hash: "#/?tz=Asia/Tokyo" }, window = new EventTarget(), localStorage = { getItem: () => null };';
 const bundle = execFileSync('esbuild', ['--bundle', '--format=esm', `--banner:js=${page}`],
   { input, cwd: path.resolve(import.meta.dirname, '../../ui/src'), env: { ...process.env, NODE_PATH: '/usr/share/nodejs' } });
@@ -75,4 +75,13 @@ test('a complete list is searched by words, patterns and comparisons, and sorted
   assert.deepEqual(['EU', 'name=s*h*u*', 'name!=search*', 'used>=80', 'used<80', 'name="search us"', 'name=legal*legal', '(['].map(found),
     ['search-eu', 'search-eu,search us', 'legal', 'search us,legal', 'search-eu', 'search us', '', '']);
   assert.deepEqual(ui.sortRows(rows, columns, '-used').map(([, used]) => used), ['100.5', '80', '9']);
+});
+
+test('a diff marks the words that changed, and keeps the text of both lines', () => {
+  const marked = (before, after) => ui.changedWords(before, after)?.map((side) => side.map(({ text, changed }) => (changed ? `[${text}]` : text)).join(''));
+  assert.deepEqual(marked('limit: 140', 'limit: 150'), ['limit: [140]', 'limit: [150]']);
+  assert.deepEqual(marked('Be brief and kind.', 'Be süß and kind 🙂.'), ['Be [brief] and kind.', 'Be [süß] and kind[ 🙂].']);
+  assert.equal(marked('Never shout.', 'Answer in French'), undefined);
+  const long = 'word '.repeat(50000);
+  assert.deepEqual(marked(`${long}a ${long}`, `${long}b ${long}`), [`${long}[a] ${long}`, `${long}[b] ${long}`]);
 });

@@ -3,6 +3,7 @@ import { diffLines } from 'diff';
 import { useMemo, useState } from 'react';
 import { count, plural } from '../lib';
 import { Button, CopyButton } from './Button';
+import { changedWords, Piece } from './changedWords';
 import { classes } from './classes';
 
 // Laying out megabytes of text would freeze the tab.
@@ -34,8 +35,9 @@ export function Identifier({ text, label = 'ID' }: { text: string; label?: strin
 const CONTEXT_LINES = 3;
 // Comparing takes quadratic time in the worst case, so longer texts are shown as replaced.
 const MOST_COMPARED_LINES = 3000;
+const MOST_MARKED_LINES = 50;
 
-interface DiffLine { kind: 'added' | 'removed' | 'same' | 'skipped'; text: string }
+interface DiffLine { kind: 'added' | 'removed' | 'same' | 'skipped'; text: string; pieces?: Piece[] }
 
 function compare(before: string, after: string): DiffLine[] {
   const [a = '', b = ''] = [before, after].map((text) => (text === '' || text.endsWith('\n') ? text : `${text}\n`));
@@ -53,13 +55,34 @@ function compare(before: string, after: string): DiffLine[] {
   });
 }
 
+// Pairs each removed line with the added line at the same place in the block that replaces it.
+function markWords(lines: DiffLine[]): DiffLine[] {
+  let removed: DiffLine[] = [];
+  let pairs = 0;
+  lines.forEach((line, i) => {
+    if (line.kind === 'removed') {
+      if (lines[i - 1]?.kind !== 'removed') removed = [];
+      removed.push(line);
+    } else if (line.kind !== 'added') {
+      removed = [];
+    } else if (pairs < MOST_MARKED_LINES) {
+      const old = removed.shift();
+      if (!old) return;
+      pairs++;
+      [old.pieces, line.pieces] = changedWords(old.text, line.text) ?? [];
+    }
+  });
+  return lines;
+}
+
 export function Diff({ before, after, label }: { before: string; after: string; label: string }): JSX.Element {
-  const lines = useMemo(() => compare(before, after), [before, after]);
+  const lines = useMemo(() => markWords(compare(before, after)), [before, after]);
   return (
     <pre className="diff" tabIndex={0} role="group" aria-label={label}>
-      {lines.map(({ kind, text }, i) => {
-        if (kind === 'added') return <ins key={i}>+ {text}</ins>;
-        if (kind === 'removed') return <del key={i}>- {text}</del>;
+      {lines.map(({ kind, text, pieces }, i) => {
+        const words = pieces?.map((piece, at) => (piece.changed ? <mark key={at}>{piece.text}</mark> : piece.text));
+        if (kind === 'added') return <ins key={i}>+ {words ?? text}</ins>;
+        if (kind === 'removed') return <del key={i}>- {words ?? text}</del>;
         return <span key={i} className={kind}>{'  '}{text}</span>;
       })}
     </pre>

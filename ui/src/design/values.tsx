@@ -5,10 +5,18 @@ import { exactMoney, Instant, money, NONE, Numeric, relativeTime, time, TimeStyl
 import { classes, Tone } from './classes';
 import { Icon } from './Icon';
 
-export function Badge(props: { tone?: Tone; icon?: string; title?: string; children: ReactNode }): JSX.Element {
-  const { tone = 'neutral', icon, title, children } = props;
+export interface BadgeProps {
+  tone?: Tone;
+  icon?: string;
+  title?: string;
+  // The text is a status, such as "healthy", and is capitalized. Names keep their case.
+  state?: boolean;
+  children: ReactNode;
+}
+
+export function Badge({ tone = 'neutral', icon, title, state, children }: BadgeProps): JSX.Element {
   return (
-    <span className={`badge tone-${tone}`} title={title}>
+    <span className={classes('badge', `tone-${tone}`, state && 'state')} title={title}>
       {icon && <Icon icon={icon} />}<span className="truncate">{children}</span>
     </span>
   );

@@ -39,7 +39,7 @@ const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'name', title: 'Budget', value: (entry) => entry.name },
   {
     id: 'state',
-    title: 'State',
+    title: 'Status',
     width: 120,
     value: (entry) => entry.health.label,
     cell: ({ health }) => <Badge tone={health.tone}>{health.label}</Badge>,

@@ -13,7 +13,7 @@ export function BudgetsScreen(): JSX.Element {
     <Empty icon={wallet} title={seesAll() ? 'No budgets yet' : 'This team has no budget of its own'}>
       {seesAll()
         ? 'Spending is unlimited. A budget caps what a team, key, user or model may spend, across all nodes.'
-        : 'Any budgets of the organisation still apply.'}
+        : 'Any budgets of the organization still apply.'}
     </Empty>
   );
   return (

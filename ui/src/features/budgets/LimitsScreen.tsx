@@ -81,7 +81,7 @@ const COLUMNS: Column<Limit>[] = [
   },
   {
     id: 'free',
-    title: 'Free',
+    title: 'Available',
     numeric: true,
     value: (row) => row.free,
     cell: (row) => (row.each ? '' : count(row.free)),
@@ -119,13 +119,13 @@ export function LimitsScreen(): JSX.Element {
     <Empty icon={icon} title={seesAll() ? 'No rate limits yet' : 'This team has no rate limit of its own'}>
       {seesAll()
         ? 'A rate limit caps requests, tokens or concurrent calls for a team, key, user or model, across all nodes.'
-        : 'Any limits of the organisation still apply.'}
+        : 'Any limits of the organization still apply.'}
     </Empty>
   );
   return (
     <Page
       title="Rate limits"
-      description="Nodes lease shares of each limit ahead of time, so a held share may be unused."
+      description="Limits apply across the cluster. Nodes hold capacity in advance, so some of it may be unused."
       actions={actions}>
       <Loaded of={limits}>
         {(rows) => (

@@ -36,7 +36,7 @@ function modelFilter(pattern: string): string {
   return `(${choices.join(' or ')})`;
 }
 
-// Records have no organisation.
+// Records have no organization.
 export function recordFilter(match: Match): string | undefined {
   if ('org' in match) return undefined;
   return Object.entries(match)

@@ -70,6 +70,10 @@ export function Changes({ changes, unit }: { changes: Change[]; unit: string }):
   );
 }
 
+const ABOUT_CREDIT =
+  'Each node leases part of the budget and returns what it does not spend. ' +
+  'If a node is lost, its credit is presumed spent.';
+
 export function NodeCredits({ budget }: { budget: BudgetStatus }): JSX.Element {
   const { unit, nodes } = budget;
   const canResolve = (credit: NodeCredit): boolean => mayOperate() && Number(credit.presumed) > 0;
@@ -91,7 +95,7 @@ export function NodeCredits({ budget }: { budget: BudgetStatus }): JSX.Element {
   return (
     <Card
       title="Credit by node"
-      description="Each node leases part of what is left, and returns what it does not spend."
+      description={ABOUT_CREDIT}
       flush>
       <Table
         label="Credit by node"

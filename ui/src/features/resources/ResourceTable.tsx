@@ -10,9 +10,15 @@ import { isScalar, Spec, toYaml } from './editor/values';
 export const nameColumn = <S, >(title: string): Column<Resource<S>> => ({ id: 'name', title, value: (r) => r.name });
 
 // Describes an object in one line, such as "team: search, mode: hard".
+// Writes a value on one line, without the quotes of JSON.
+export function inline(value: unknown): string {
+  if (isScalar(value)) return String(value);
+  if (Array.isArray(value)) return `[${value.map(inline).join(', ')}]`;
+  return `{${Object.entries(value as object).map(([name, member]) => `${name}: ${inline(member)}`).join(', ')}}`;
+}
+
 export function summary(spec: object | undefined): string {
-  return Object.entries(spec ?? {}).map(([name, value]: [string, unknown]) => (
-    `${wordsOf(name)}: ${isScalar(value) ? String(value) : JSON.stringify(value)}`)).join(', ');
+  return Object.entries(spec ?? {}).map(([name, value]) => `${wordsOf(name)}: ${inline(value)}`).join(', ');
 }
 
 export function Definition({ resource: { kind, name, spec } }: { resource: Resource<unknown> }): JSX.Element {

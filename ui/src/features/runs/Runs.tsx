@@ -78,7 +78,7 @@ export function Runs(): JSX.Element {
   const isWaiting = !live.data && !live.error;
   return (
     <Page title="Runs" fill actions={<TimePicker period={period} />}
-      description="Trees of child keys. Spend, requests and errors are those in the period.">
+      description="Agents and jobs with their own budgets. Figures cover the selected period.">
       <Caveats of={live} />
       <Loaded<Groups> of={isWaiting ? {} : recorded}>{({ groups, total = 0 }) => (
         <>

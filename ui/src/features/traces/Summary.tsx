@@ -12,7 +12,7 @@ export interface SummaryProps {
 
 export const wantsErrors = (filter: string): boolean => /(^|\s)error=true(\s|$)/.test(filter);
 
-const SPEED = { label: 'p95 latency', hint: 'Of everything in this list, including errors and cache hits.' };
+const SPEED = { label: 'Latency (p95)', hint: 'Of everything in this list, including errors and cache hits.' };
 const CALL_SPEED = { ...SPEED, hint: 'Of the successful model calls in this list, as on the overview.' };
 const LAST_FIGURES: Partial<Record<Query['from'], { label: string; hint?: string }>> = {
   sessions: { label: 'Turns' },

@@ -109,7 +109,7 @@ export function Users(): JSX.Element {
   );
   return (
     <Page fill title="Users" actions={<TimePicker period={period} />}
-      description="A user of several teams has a row for each. Open one to see their total.">
+      description="End users, with one row per user and team.">
       <List label="Users" source="users" period={period} columns={USER_COLUMNS} defaultSort="-cost" empty={empty}
         placeholder="Filter, such as user=ada* team=search cost>1"
         panel={(opened) => <UserPanel {...opened} period={period} />} />

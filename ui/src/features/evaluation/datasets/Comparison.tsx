@@ -57,7 +57,7 @@ export function Comparison({ page, selected }: { page: ItemPage; selected: strin
             <th scope="col">Expected</th>
             {experiments.map((experiment, i) => (
               <th key={experiment.id} scope="col">
-                {titleOf(experiment)} {i === 0 && experiments.length > 1 && <Badge>baseline</Badge>}
+                {titleOf(experiment)} {i === 0 && experiments.length > 1 && <Badge>Baseline</Badge>}
               </th>
             ))}
           </tr>

@@ -11,7 +11,7 @@ function Progress({ experiment: e }: { experiment: Experiment }): JSX.Element {
   return (
     <>
       <span className="figure">{count(e.runs)} of {count(e.items)}</span>{' '}
-      {e.state !== 'done' && <Badge tone={e.state === 'running' ? 'accent' : 'warn'}>{e.state}</Badge>}
+      {e.state !== 'done' && <Badge state tone={e.state === 'running' ? 'accent' : 'warn'}>{e.state}</Badge>}
       {e.failed > 0 && <Badge tone="bad">{count(e.failed)} failed</Badge>}
     </>
   );

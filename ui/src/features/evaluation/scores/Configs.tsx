@@ -19,7 +19,7 @@ export function Configs(): JSX.Element {
   const columns: Column<ScoreConfig>[] = [
     {
       id: 'name', title: 'Score', value: (c) => c.name,
-      cell: (c) => <>{c.name} {c.is_archived && <Badge>archived</Badge>}</>,
+      cell: (c) => <>{c.name} {c.is_archived && <Badge state>archived</Badge>}</>,
     },
     { id: 'team', title: 'Team', width: 160, value: (c) => c.team },
     { id: 'type', title: 'Type', width: 120, value: (c) => TYPE_NAMES[c.data_type] },

@@ -89,8 +89,8 @@ function toolColumns(server: string, usage: Usage[] | undefined): Column<Tool>[]
   return [
     { id: 'name', title: 'Tool', width: 200, value: (t) => t.name },
     {
-      id: 'state', title: 'State', width: 140, value: (t) => state(t)[0],
-      cell: (t) => <Badge tone={state(t)[1]}>{state(t)[0]}</Badge>,
+      id: 'state', title: 'Status', width: 140, value: (t) => state(t)[0],
+      cell: (t) => <Badge state tone={state(t)[1]}>{state(t)[0]}</Badge>,
     },
     { id: 'description', title: 'Description', value: (t) => asText(t.definition.description ?? '') },
     {
@@ -133,7 +133,7 @@ function Tools({ server }: { server: string }): JSX.Element {
 export function McpServerDetail({ name }: { name: string }): JSX.Element {
   return (
     <ResourcePage<ServerSpec> kind="mcp_server" name={name} parent={{ title: 'MCP servers', path: 'mcp' }}
-      status={({ spec }) => spec.pinned && <Badge tone="accent">pinned</Badge>}
+      status={({ spec }) => spec.pinned && <Badge state tone="accent">pinned</Badge>}
       actions={() => mayOperate() && <Button onClick={() => openTest(name)}>Test</Button>}>
       {(server) => (
         <>

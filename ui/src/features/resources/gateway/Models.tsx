@@ -48,7 +48,7 @@ const COLUMNS: Column<Model>[] = [
   },
   {
     id: 'source', title: 'Price source', width: 116, value: sourceOf,
-    cell: (m) => (m.source === undefined ? <Badge tone="warn">no price</Badge> : sourceOf(m)),
+    cell: (m) => (m.source === undefined ? <Badge state tone="warn">no price</Badge> : sourceOf(m)),
   },
 ];
 

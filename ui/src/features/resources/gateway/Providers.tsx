@@ -23,7 +23,7 @@ interface Usage { provider: string; hour?: string; day?: string; requests: numbe
 
 const isDrilling = ({ spec }: Provider): boolean => Date.parse(spec.drill?.until ?? '') > Date.now();
 
-const COUNTED = 'In whole hours. A call that failed here counts even if another target then served the request.';
+const COUNTED = 'Counted by the hour. Failures include calls that then failed over to another target.';
 
 function useCalls(period: Period, by: string, provider?: string): Remote<{ rows: Usage[]; total: Usage }> {
   const filter = provider && `provider=${provider}`;
@@ -69,8 +69,8 @@ export function Providers(): JSX.Element {
     return [
       nameColumn('Provider'),
       {
-        id: 'state', title: 'State', width: 170, value: state,
-        cell: (p) => (isDrilling(p) ? <Badge tone="warn">drill</Badge> : <HealthBadge state={state(p)} />),
+        id: 'state', title: 'Status', width: 170, value: state,
+        cell: (p) => (isDrilling(p) ? <Badge state tone="warn">drill</Badge> : <HealthBadge state={state(p)} />),
       },
       { id: 'vendor', title: 'API', width: 110, value: (p) => p.spec.dialect },
       { id: 'url', title: 'Base URL', width: 280, value: (p) => p.spec.base_url },
@@ -114,7 +114,7 @@ function Credentials({ provider }: { provider: string }): JSX.Element {
         if (own.length === 0) return <p className="muted">This provider has no credential.</p>;
         return (
           <Facts items={own.map(({ credential, state, why }) => (
-            [credential, <><Badge tone={state === 'ok' ? 'good' : 'bad'}>{state}</Badge> {why}</>]))} />
+            [credential, <><Badge state tone={state === 'ok' ? 'good' : 'bad'}>{state}</Badge> {why}</>]))} />
         );
       }}</Loaded>
     </Card>

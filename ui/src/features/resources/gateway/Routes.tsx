@@ -89,7 +89,7 @@ function Targets({ route }: { route: Route }): JSX.Element {
     { id: 'role', title: 'Configured', width: 180, value: (line) => line.role },
     { id: 'when', title: 'Conditions', value: (line) => summary(line.target.when) },
     {
-      id: 'state', title: 'State', width: 170, value: state,
+      id: 'state', title: 'Status', width: 170, value: state,
       cell: (line) => state(line) && <HealthBadge state={state(line)} />,
     },
     { id: 'served', title: 'Served', numeric: true, value: served, cell: (line) => count(served(line)) },

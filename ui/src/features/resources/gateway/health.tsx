@@ -32,7 +32,7 @@ export function worstState(all: Health[] | undefined, provider: string): string 
 
 export function HealthBadge({ state }: { state?: string }): JSX.Element {
   const [text, tone] = state === undefined ? ['no recent calls'] : STATES[state] ?? [state];
-  return <Badge tone={tone}>{text}</Badge>;
+  return <Badge state tone={tone}>{text}</Badge>;
 }
 
 const breakers = ({ open_in: regions }: Health): string => regions.map(({ region, next_ms: ms }) => (
@@ -40,7 +40,7 @@ const breakers = ({ open_in: regions }: Health): string => regions.map(({ region
 
 const COLUMNS: Column<Health>[] = [
   { id: 'name', title: 'Model', value: (h) => h.name },
-  { id: 'state', title: 'State', width: 170, value: (h) => h.state, cell: (h) => <HealthBadge state={h.state} /> },
+  { id: 'state', title: 'Status', width: 170, value: (h) => h.state, cell: (h) => <HealthBadge state={h.state} /> },
   { id: 'good', title: 'Successes', numeric: true, value: (h) => h.good, cell: (h) => count(h.good) },
   { id: 'bad', title: 'Failures', numeric: true, value: (h) => h.bad, cell: (h) => count(h.bad) },
   {

@@ -60,14 +60,14 @@ function AlertTable(): JSX.Element {
   const byName = useMemo(() => new Map(statuses.data?.items.map((status) => [status.name, status])), [statuses.data]);
   const columns = useMemo((): Column<Alert>[] => {
     const badge = (status?: Status): JSX.Element | undefined => status && (
-      <Badge tone={TONES[status.state]}>
+      <Badge state tone={TONES[status.state]}>
         {status.state}{status.firing.length > 1 && ` (${count(status.firing.length)})`}
       </Badge>
     );
     return [
       nameColumn('Alert'),
       {
-        id: 'state', title: 'State', width: 110, value: (a) => byName.get(a.name)?.state,
+        id: 'state', title: 'Status', width: 110, value: (a) => byName.get(a.name)?.state,
         cell: (a) => badge(byName.get(a.name)),
       },
       { id: 'condition', title: 'Condition', value: conditionOf },
@@ -81,7 +81,7 @@ function AlertTable(): JSX.Element {
       {statuses.error && <Caveats of={statuses} />}
       {byName.size > 0 && <NoWebhook />}
       <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state"
-        about="An alert watches a measure, such as the error rate or the cost, and notifies your webhooks."
+        about="An alert watches a metric, such as the error rate or the cost, and notifies your webhooks."
         tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}
         details={(a) => <FiringGroups status={byName.get(a.name)} />} />
     </>

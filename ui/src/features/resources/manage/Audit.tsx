@@ -4,8 +4,8 @@ import { Badge, Button, Column, Diff, Empty, Facts, Loaded, Notice, Page, SidePa
   Tone } from '../../../design';
 import { amount, count, linkHere, setParams, time, useParam } from '../../../lib';
 import { wordsOf } from '../editor/schema';
-import { isSame, isScalar, isSpec, toJson, toYaml, Value } from '../editor/values';
-import { summary } from '../ResourceTable';
+import { isSame, isSpec, toYaml, Value } from '../editor/values';
+import { inline, summary } from '../ResourceTable';
 
 interface Change {
   no: number;
@@ -31,7 +31,7 @@ function differences(before: Value | undefined, after: Value | undefined, path: 
   if (isSpec(before) && isSpec(after)) {
     return Object.keys({ ...before, ...after }).flatMap((key) => differences(before[key], after[key], [...path, key]));
   }
-  const text = (side?: Value): string => (isScalar(side) ? String(side ?? 'not set') : toJson(side));
+  const text = (side?: Value): string => inline(side ?? 'not set');
   return [`${path.join('.')}: ${text(before)} → ${text(after)}`];
 }
 
@@ -48,7 +48,7 @@ const COLUMNS: Column<Change>[] = [
   { id: 'at', title: 'Time', width: 160, value: (c) => c.at, cell: (c) => <Time at={c.at} style="second" /> },
   {
     id: 'what', title: 'Action', width: 100, value: (c) => c.what,
-    cell: (c) => <Badge tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
+    cell: (c) => <Badge state tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
   },
   { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
   { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },

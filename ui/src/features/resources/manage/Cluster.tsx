@@ -58,7 +58,7 @@ function Actions({ cluster, member: { name, role } }: { cluster: Status; member:
 }
 
 const Reachable = ({ is }: { is: boolean }): JSX.Element =>
-  <Badge tone={is ? 'good' : 'bad'}>{is ? 'connected' : 'unreachable'}</Badge>;
+  <Badge state tone={is ? 'good' : 'bad'}>{is ? 'connected' : 'unreachable'}</Badge>;
 
 const PLACE: Column<Node>[] = [
   { id: 'region', title: 'Region', width: 110, value: (n) => n.region },
@@ -75,11 +75,11 @@ function memberColumns(cluster: Status): Column<Member>[] {
   return [
     {
       id: 'name', title: 'Node', value: (m) => m.name,
-      cell: (m) => <>{m.name} {m.name === cluster.leader && <Badge tone="accent">leader</Badge>}</>,
+      cell: (m) => <>{m.name} {m.name === cluster.leader && <Badge state tone="accent">leader</Badge>}</>,
     },
     {
-      id: 'state', title: 'State', width: 180, value: (m) => (m.connected ? 'connected' : 'unreachable'),
-      cell: (m) => <><Reachable is={m.connected} />{m.fenced && <Badge tone="bad">fenced</Badge>}</>,
+      id: 'state', title: 'Status', width: 180, value: (m) => (m.connected ? 'connected' : 'unreachable'),
+      cell: (m) => <><Reachable is={m.connected} />{m.fenced && <Badge state tone="bad">fenced</Badge>}</>,
     },
     { id: 'role', title: 'Role', width: 90, value: (m) => m.role },
     ...PLACE,
@@ -98,7 +98,7 @@ function memberColumns(cluster: Status): Column<Member>[] {
 const GATEWAYS: Column<Gateway>[] = [
   { id: 'name', title: 'Node', value: (g) => g.name },
   {
-    id: 'state', title: 'State', value: (g) => (g.healthy ? 'connected' : 'unreachable'),
+    id: 'state', title: 'Status', value: (g) => (g.healthy ? 'connected' : 'unreachable'),
     cell: (g) => <Reachable is={g.healthy} />,
   },
   ...PLACE,
@@ -115,7 +115,8 @@ function Overview({ cluster }: { cluster: Status }): JSX.Element {
         <Stat label="Leader" value={cluster.leader || 'none'} tone={cluster.leader ? undefined : 'bad'} />
         <Stat label="Servers connected" value={`${connected} of ${members.length}`}
           tone={connected < members.length ? 'bad' : undefined} />
-        <Stat label="Failure tolerance" value={count(Math.max(0, tolerance))} note="Voters that may still fail" />
+        <Stat label="Failure tolerance" value={count(Math.max(0, tolerance))}
+          note="Voters that can fail without losing quorum" />
         <Stat label="Feature level" value={`${cluster.feature_level} of ${cluster.feature_level_known}`}
           note={hold ? 'Held, so that a rollback is possible' : undefined} />
       </Stats>
@@ -144,7 +145,7 @@ function Overview({ cluster }: { cluster: Status }): JSX.Element {
 export function Cluster(): JSX.Element {
   const status = useApi<Status>('cluster', { every: 2000 });
   return (
-    <Page title="Cluster" description={status.data && `As node ${status.data.node} sees it.`}>
+    <Page title="Cluster" description={status.data && `Reported by node ${status.data.node}.`}>
       <Loaded of={status}>{(cluster) => <Overview cluster={cluster} />}</Loaded>
     </Page>
   );

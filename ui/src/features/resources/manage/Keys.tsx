@@ -28,7 +28,7 @@ export type Key = Resource<KeySpec>;
 export function stateOf({ spec }: Key): string {
   if (spec.revoked) return 'revoked';
   if (Date.parse(spec.expires ?? '') <= Date.now()) return 'expired';
-  return spec.disabled ? 'disabled' : 'valid';
+  return spec.disabled ? 'disabled' : 'active';
 }
 
 const RIGHTS: Record<string, string> = {
@@ -154,8 +154,8 @@ const inherited = ({ spec }: Key): string | undefined => spec.personal && `as ke
 const COLUMNS: Column<Key>[] = [
   { id: 'name', title: 'Key', width: 210, value: (k) => k.name },
   {
-    id: 'state', title: 'State', width: 90, value: stateOf,
-    cell: (k) => <Badge tone={stateOf(k) === 'valid' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
+    id: 'state', title: 'Status', width: 90, value: stateOf,
+    cell: (k) => <Badge state tone={stateOf(k) === 'active' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
   },
   { id: 'team', title: 'Team', width: 120, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },

@@ -30,7 +30,7 @@ function General(): JSX.Element {
           const spec = stored.find((setting) => setting.name === name)?.spec;
           const own = fields.filter((field) => belongsTo(name, field));
           const edit = spec
-            ? <EditorButton small kind="setting" name={name}>Change</EditorButton>
+            ? <EditorButton small kind="setting" name={name}>Edit</EditorButton>
             : <EditorButton small kind="setting" initialName={name}>Set up</EditorButton>;
           return (
             <Card key={name} title={title} description={about} actions={edit}>
@@ -53,9 +53,9 @@ interface BackupStatus {
 }
 
 function BackupState({ status }: { status: BackupStatus }): JSX.Element {
-  if (status.last_attempt?.error) return <Badge tone="bad">failed</Badge>;
-  if (status.overdue) return <Badge tone="warn">overdue</Badge>;
-  return status.last_success ? <Badge tone="good">ok</Badge> : <Badge>waiting</Badge>;
+  if (status.last_attempt?.error) return <Badge state tone="bad">failed</Badge>;
+  if (status.overdue) return <Badge state tone="warn">overdue</Badge>;
+  return status.last_success ? <Badge state tone="good">OK</Badge> : <Badge state>waiting</Badge>;
 }
 
 function Backups(): JSX.Element {
@@ -67,7 +67,7 @@ function Backups(): JSX.Element {
     return [
       nameColumn('Schedule'),
       {
-        id: 'state', title: 'State', width: 100, value: (b) => of(b)?.last_attempt?.error ?? '',
+        id: 'state', title: 'Status', width: 100, value: (b) => of(b)?.last_attempt?.error ?? '',
         cell: (b) => state(of(b)),
       },
       { id: 'target', title: 'Destination', value: (b) => b.spec.directory ?? b.spec.url },

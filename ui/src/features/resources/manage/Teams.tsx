@@ -22,7 +22,7 @@ type Team = Resource<TeamSpec>;
 const TITLE = 'Teams and keys';
 
 const State = ({ spec }: { spec: TeamSpec }): JSX.Element =>
-  <Badge tone={spec.blocked ? 'bad' : 'good'}>{spec.blocked ? 'blocked' : 'active'}</Badge>;
+  <Badge state tone={spec.blocked ? 'bad' : 'good'}>{spec.blocked ? 'blocked' : 'active'}</Badge>;
 
 const recorded = (spec: TeamSpec): string => (spec.record_content ? 'metadata and content' : 'metadata only');
 
@@ -32,18 +32,18 @@ function TeamTable(): JSX.Element {
   const columns = useMemo((): Column<Team>[] => {
     const counts = new Map<string | undefined, number>();
     for (const key of keys ?? []) {
-      if (stateOf(key) === 'valid') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
+      if (stateOf(key) === 'active') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
     }
     const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
     return [
       nameColumn('Team'),
       {
-        id: 'state', title: 'State', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'),
+        id: 'state', title: 'Status', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'),
         cell: (t) => <State spec={t.spec} />,
       },
       { id: 'org', title: 'Organization', value: (t) => t.spec.org },
-      { id: 'records', title: 'Records', value: (t) => recorded(t.spec) },
-      { id: 'keys', title: 'Valid keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
+      { id: 'records', title: 'Logging', value: (t) => recorded(t.spec) },
+      { id: 'keys', title: 'Active keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
   }, [keys, activity]);
@@ -148,7 +148,7 @@ function About({ team: { name, spec } }: { team: Team }): JSX.Element {
     <Card title="Team" actions={<EditorButton small kind="budget" initial={monthly} />}>
       <Facts items={[
         ['Organization', spec.org],
-        ['Records', recorded(spec)],
+        ['Logging', recorded(spec)],
         ['Allowed targets', spec.require_targets?.join(', ') || 'all'],
         ['MCP tools', spec.tools?.join(', ') || 'none'],
         ['Budgets', links && (links.length > 0 ? <span className="row">{links}</span> : 'none')],
