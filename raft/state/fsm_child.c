@@ -101,13 +101,20 @@ static bool child_budget(const struct fsm *f, struct slice name, struct account_
            ret->unit == UNIT_USD;
 }
 
+/* A budget can be charged unless it was deleted, or is an idle instance of one with `each` whose
+ * account has gone with its window. */
+static bool child_can_charge(const struct fsm *f, struct slice name, struct account_view *ret)
+{
+    return child_budget(f, name, ret) && (ret->live || fsm_budget_rests(f, name));
+}
+
 static bool child_can_pay(struct fsm *f, struct slice payments, i128 amount, struct fsm_result *ret)
 {
     struct child_payment p;
     struct account_view v;
 
     while (ret->status == 0 && child_payment_next(&payments, &p)) {
-        if (child_budget(f, p.budget, &v) && v.mode == SPEC_MODE_HARD) {
+        if (child_can_charge(f, p.budget, &v) && v.mode == SPEC_MODE_HARD) {
             const i128 left = v.limit - v.posted - v.presumed;
             const char *name = arena_printf(&f->arena, "The budget %.*s", SLICE_FMT(p.budget));
             (void)child_fits(amount, (struct child_funds){v.pending ? 0 : left - v.held, left},
@@ -131,6 +138,9 @@ static void child_pay(struct fsm *f, struct child *c, i128 more)
     }
     buf_init(&now, CHILD_PAID_BYTES);
     while (child_payment_next(&rest, &p)) {
+        if (more > 0 && !child_can_charge(f, p.budget, &v)) {
+            continue; /* It is not paid for, so if it comes back, it applies to each request. */
+        }
         if (child_budget(f, p.budget, &v)) {
             i128 change = i128_max(more, -p.amount);
             if (more > 0 && p.wid != v.wid) {
@@ -141,7 +151,7 @@ static void child_pay(struct fsm *f, struct child *c, i128 more)
         }
         child_payment_add(&now, &p);
     }
-    c->payments = arena_slice(&f->arena, buf_slice(&now));
+    c->payments = now.n > 0 ? arena_slice(&f->arena, buf_slice(&now)) : SLICE("");
     c->paid = i128_min(c->paid + more, CHILD_AMOUNT_MAX);
     buf_deinit(&now);
 }
@@ -355,7 +365,10 @@ static bool child_caller(struct fsm *f, const struct child_cmd *cmd, struct spec
     return true;
 }
 
-static bool child_is_repeat(struct fsm *f, const struct child_cmd *cmd, struct fsm_result *ret)
+/* A repeat returns the child's secret, so a secret that is being rotated out cannot repeat what its
+ * successor has asked for: that child would outlast it. */
+static bool child_is_repeat(struct fsm *f, const struct child_cmd *cmd, const struct child *parent,
+                            const struct spec_key *root, struct fsm_result *ret)
 {
     struct child first;
 
@@ -363,7 +376,9 @@ static bool child_is_repeat(struct fsm *f, const struct child_cmd *cmd, struct f
         return false;
     }
     ret->revision = child_no(&first);
-    if (memcmp(first.marks.body, cmd->marks.body, sizeof first.marks.body) != 0) {
+    if (memcmp(first.marks.body, cmd->marks.body, sizeof first.marks.body) != 0 ||
+        fsm_child_root_until(root, first.marks.root_mac) >
+            fsm_child_root_until(root, parent->marks.root_mac)) {
         fsm_result_fail(ret, Q_EEXIST, "This request id was used for another request.");
     } else if (first.status != CHILD_ACTIVE) {
         fsm_result_fail(ret, Q_ECONFLICT, "The child key has ended.");
@@ -419,7 +434,8 @@ static void child_create(struct fsm *f, const struct child_cmd *cmd, struct fsm_
     struct ledger_at at;
     struct spec root;
 
-    if (!child_caller(f, cmd, &root, &parent, ret) || child_is_repeat(f, cmd, ret)) {
+    if (!child_caller(f, cmd, &root, &parent, ret) ||
+        child_is_repeat(f, cmd, &parent, &root.key, ret)) {
         return;
     }
     if (parent.terms.depth == 0 || (int64_t)parent.n_path >= root.key.delegate_depth) {

@@ -105,7 +105,9 @@ test('a request id makes creation and top-ups happen once, on whichever node', a
   assert.equal(new Set(all.map((r) => r.body.key)).size, 1);
   const { id, key } = all[0].body;
   assert.equal((await keys(n2, parent.key, 'POST', '', { amount: '1' }, { 'idempotency-key': 'a' })).body.key, key);
-  assert.equal(outcome(await keys(n2, parent.key, 'POST', '', { ...body, amount: '2' })), '409 invalid_request');
+  for (const change of [{ amount: '2' }, { can: [] }, { depth: 0 }]) {
+    assert.equal(outcome(await keys(n2, parent.key, 'POST', '', { ...body, ...change })), '409 invalid_request', JSON.stringify(change));
+  }
   assert.notEqual((await child({ key }, body)).id, id, 'request ids belong to their caller');
   for (const n of cluster.nodes) assert.equal((await keys(n, parent.key, 'POST', `/${id}/top-up`, { amount: 0.5, request_id: 'more' })).body.amount, '1.5');
   const backup = await fetch(`http://127.0.0.1:${n1.admin}/admin/v1/snapshot`, { headers: { authorization: `Bearer ${cluster.token}` } });
@@ -202,7 +204,9 @@ test('children end with their expiry, and with the secret or the key that create
   const before = await child(parent, { amount: 1 });
   const renewed = { key: (await cluster.admin('POST', `keys/${parent.id}/rotate`, { overlap: '1h' })).secret };
   await becomes(n1, renewed.key, '200');
-  const byOld = await child(parent, { amount: 1 }), byNew = await child(renewed, { amount: 1 });
+  const named = { amount: 1, request_id: 'nightly' };
+  const byOld = await child(parent, { amount: 1 }), byNew = await child(renewed, named);
+  assert.equal(outcome(await keys(n1, parent.key, 'POST', '', named)), '409 invalid_request', 'the old secret cannot fetch a child that outlasts it');
   const hours = async (k) => Math.round((Date.parse((await keys(n1, k.key, 'GET', '/self')).body.expires_at) - Date.now()) / 3600000);
   assert.deepEqual([await hours(before), await hours(byOld), await hours(byNew)], [1, 1, 24]);
   const last = { key: (await cluster.admin('POST', `keys/${parent.id}/rotate`, { overlap: '0s' })).secret };
@@ -258,6 +262,9 @@ test('tools, jobs and realtime sessions draw on the same amount', async (t) => {
 
   const echoes = await child(top, { amount: 1, tools: ['paid__echo'] }), client = await Client.open(cluster, echoes.key, '/mcp', STATELESS);
   assert.deepEqual(await client.tools(), ['paid__echo']);
+  const { session } = await Client.open(cluster, top.key);
+  const lists = async ({ key }) => (await Object.assign(new Client(cluster, key), { session }).request('tools/list')).status;
+  assert.deepEqual([await lists(top), await lists(echoes), await lists(parent)], [200, 404, 404], 'a session belongs to one child');
   assert.equal(await client.text('paid__echo', { text: 'a' }), 'a');
   await spent('0.25');
   assert.equal((await client.call('paid__echo')).error.data.code, 'budget_exceeded');

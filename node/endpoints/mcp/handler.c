@@ -1,6 +1,7 @@
 /* The handler of /mcp and /mcp/NAME: its steps, and the checks of the transport. */
 #include "base/metrics.h"
 #include "node/endpoints/mcp/mcp_i.h"
+#include "node/gov/view/view_child.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/subrequest.h"
 
@@ -286,7 +287,9 @@ static enum step_result handler_check(struct req *r)
 static struct slice handler_caller(const struct mcp_exchange *x)
 {
     const struct req *r = x->req;
-    const struct slice parts[] = {x->endpoint, r->caller.key->id, req_bound_user(r),
+    const struct view_key *k = r->caller.key;
+    const struct slice parts[] = {x->endpoint, k->child != NULL ? k->child->id : k->id,
+                                  req_bound_user(r),
                                   r->caller.subject}; /* A group's key may have one user. */
     char *text =
         arena_alloc(r->arena, parts[0].n + parts[1].n + parts[2].n + parts[3].n + ARRAY_LEN(parts));

@@ -148,6 +148,7 @@ static void keys_mark(struct keys_request *q, struct slice request_id)
     child_cmd_add(&text, &(struct child_cmd){.amount = q->asked.amount,
                                              .life_ms = q->asked.life_ms,
                                              .terms = q->asked.terms});
+    buf_printf(&text, "%d%d", q->asked.has_can, q->asked.has_depth); /* None is not the default. */
     keys_digest(&text, m->body, sizeof m->body);
     crypto_random(m->suffix, sizeof m->suffix);
     crypto_random(m->nonce, sizeof m->nonce);

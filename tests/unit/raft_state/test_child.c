@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/check.h"
 #include "base/rng.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_i.h"
@@ -200,6 +201,27 @@ static void test_a_refund_goes_to_the_window_that_was_charged(void **state)
     assert_int_equal(kit_view(&k, "b").posted, 10);
 }
 
+/* Requests skip the budgets that their tree has paid, so no top-up may leave one unpaid. */
+static void test_a_top_up_gives_up_a_budget_that_has_gone(void **state)
+{
+    const char *spec = "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":1,"
+                       "\"window\":{\"every\":\"hour\"}}";
+    uint64_t tops[2];
+    struct child c;
+
+    (void)state;
+    assert_int_equal(kit_put(&k, KIND_BUDGET, "b", spec), 0);
+    tops[0] = create(0, 100, true);
+    tops[1] = create(0, 100, true);
+    assert_int_equal(kit_delete(&k, KIND_BUDGET, "b"), 0);
+    for (size_t i = 0; i < ARRAY_LEN(tops); i++) { /* While its account lingers, and afterwards. */
+        assert_int_equal(change(CHILD_TOP_UP, 0, tops[i], 2 * PUSD_PER_USD), 0);
+        assert_true(child_tree_get(fsm_children(k.f), tops[i], &c));
+        assert_int_equal(c.payments.n, 0);
+        pass(3 * 3600 * 1000);
+    }
+}
+
 static void test_credit_of_a_lost_node_counts_as_spent(void **state)
 {
     const uint64_t top = create(0, 100, false), leaf = create(top, 100, false);
@@ -295,6 +317,7 @@ int main(void)
         TEST(test_grants_are_clipped_by_every_ancestor),
         TEST(test_set_aside_waits_for_held_credit_and_returns_the_rest),
         TEST(test_a_refund_goes_to_the_window_that_was_charged),
+        TEST(test_a_top_up_gives_up_a_budget_that_has_gone),
         TEST(test_credit_of_a_lost_node_counts_as_spent),
         TEST(test_depth_and_rights_are_enforced),
         TEST(test_random_trees_leave_nothing_behind),
