@@ -175,7 +175,6 @@ static struct slot *worker_take(struct gov_worker *w, struct gacct *a, uint32_t 
         atomic_load_explicit(&a->ended, memory_order_relaxed) || !slot_take(s, amount)) {
         return NULL;
     }
-    worker_look_low(w, a, s);
     return s;
 }
 
@@ -206,6 +205,12 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
         }
         r->slots[r->n_slots] = s;
         r->amounts[r->n_slots++] = amount;
+    }
+    /* Only now: the manager answers with a retry, and one that fails must not wake it again. */
+    for (size_t i = 0; i < r->path.n; i++) {
+        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD) {
+            worker_look_low(w, view_budget_acct(r->path.budgets[i]), r->slots[i]);
+        }
     }
     r->inc = inc;
     return true;

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/gov/lease/manager.h"
+#include "node/gov/lease/worker.h"
 #include "raft/state/ledger.h"
 #include "tests/unit/gov_lease/lone.h"
 
@@ -474,6 +475,44 @@ static void test_waiting_is_quiet(void **state)
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static struct gacct *team_account(void)
+{
+    return view_builder_acct(n.gov->builder, kit_view(&n.kit, "b").acct);
+}
+
+static bool manager_has_looked(struct lone *l)
+{
+    (void)l;
+    return !atomic_load(&team_account()->woken);
+}
+
+/* The manager may answer with another retry, and the two would keep each other busy. */
+static void test_a_failed_retry_does_not_wake_the_manager(void **state)
+{
+    struct reservation *open, *parked;
+    struct slot *s;
+
+    (void)state;
+    assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "key",
+                             "{\"match\":{\"key\":\"k0000000001\"},\"unit\":\"usd\",\"limit\":1,"
+                             "\"window\":{\"every\":\"once\"}}"),
+                     0);
+    lone_start(&n);
+    open = lone_admit(&n, 0, LONE_USD * 6 / 10);
+    n.deaf = true;
+    parked = lone_reserve(&n, 0, LONE_USD / 2, LONE_PARK_MS);
+    lone_run(&n, manager_has_looked);
+    s = lease_cur(team_account());
+    atomic_store(&s->low, INT64_MAX);
+    worker_retry_parked(n.workers[0]);
+    assert_true(slice_eq(parked->short_of->name, SLICE("key")));
+    assert_true(manager_has_looked(&n));
+    gov_cancel(n.workers[0], parked);
+    n.deaf = false;
+    lone_settle(&n, 0, open, 0);
+    lone_stop(&n, true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -492,6 +531,7 @@ int main(void)
         T(test_waiting_is_quiet),
         T(test_elections_every_ten_seconds_refuse_nobody),
         T(test_an_hour_without_a_leader),
+        T(test_a_failed_retry_does_not_wake_the_manager),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
