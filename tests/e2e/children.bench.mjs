@@ -24,20 +24,24 @@ async function live(parent) {
   return ms;
 }
 
+// The CPU time of all nodes so far. The kernel counts it in hundredths of a second.
+const cpuMs = () => c.nodes.flatMap((n) => fs.readFileSync(`/proc/${n.process.pid}/stat`, 'utf8').split(' ').slice(13, 15)).reduce((sum, t) => sum + 10 * t, 0);
+const cost = (sinceMs, count) => `${((cpuMs() - sinceMs) / count).toFixed(2)} ms of the nodes' CPU for each`;
+
 async function atRate(parent) {
-  const began = performance.now(), all = [];
+  const began = performance.now(), cpu = cpuMs(), all = [];
   while (all.length < rate * seconds) {
     while (all.length < Math.min(rate * seconds, (performance.now() - began) * rate / 1000)) all.push(live(parent));
     await sleep(1);
   }
   const times = (await Promise.all(all)).sort((x, y) => x - y), at = (q) => times[Math.ceil(times.length * q) - 1].toFixed(1);
-  console.log(`${times.length} keys at ${rate}/s: from creation to the first response p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, max ${at(1)} ms`);
+  console.log(`${times.length} keys at ${rate}/s: from creation to the first response p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, max ${at(1)} ms; ${cost(cpu, times.length)}`);
 }
 
 async function flatOut(parent, count) {
-  const began = performance.now(), until = lives + count;
+  const began = performance.now(), cpu = cpuMs(), until = lives + count;
   await Promise.all(Array.from({ length: PARALLEL }, async () => { while (lives < until) await live(parent); }));
-  console.log(`${count} keys created, used and revoked at ${Math.round(count / (performance.now() - began) * 1000)}/s`);
+  console.log(`${count} keys created, used and revoked at ${Math.round(count / (performance.now() - began) * 1000)}/s; ${cost(cpu, count)}`);
 }
 
 async function measure(when) {
@@ -54,6 +58,7 @@ try {
     { kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit: 100000, window: { every: 'once' } } });
   const { secret } = await c.key({ team: 'a', can: ['delegate'] });
   const run = (await keys(c.nodes[0], secret, 'POST', '', { amount: 10000 })).body;
+  assert.ok(run.key, JSON.stringify(run));
   await measure('idle');
   await atRate(run.key);
   if (total > 0) {

@@ -220,7 +220,7 @@ static int main_usage(FILE *out, int code)
                        "  --minutes M    from seed 1 (or A) on, as many as fit\n"
                        "  --at-least N   with --minutes: this many in any case\n"
                        "  --each N       fails when a kind of fault was injected fewer times\n"
-                       "  --children     every seed has child keys, not only some\n"
+                       "  --children     short runs whose load is that of child keys\n"
                        "  --fleet N      instead of faults, measure a run with N gateways\n"
                        "  --churn N      with --fleet: replace so many gateways meanwhile\n"
                        "  --jobs J       processes at a time (2)\n"

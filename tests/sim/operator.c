@@ -312,9 +312,10 @@ static void operator_on_turn(struct sim_event *e)
 static void operator_on_next(struct sim_event *e)
 {
     struct sim_node *n = sim.nodes[rng_below(&sim.rng_load, sim.n_nodes)];
+    const uint64_t mean_us = (sim.shape.children_only && operators.set_up ? 600 : 120) * SIM_MS;
     struct operator_op *op;
 
-    sim_at(e, sim.now_us + 1 + sim_around(&sim.rng_load, 120 * SIM_MS));
+    sim_at(e, sim.now_us + 1 + sim_around(&sim.rng_load, mean_us));
     if (!node_is_up(n) || n->loop == NULL) {
         return;
     }

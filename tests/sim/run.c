@@ -26,6 +26,9 @@
 #define RUN_LOOK_US    (50 * SIM_MS)
 #define RUN_SETTLES_US (4 * SIM_S)
 
+#define RUN_CHILDREN_US       (10 * SIM_S)
+#define RUN_CHILDREN_THINK_US (200 * SIM_MS)
+
 bool run_all_have_children;
 
 static const char *const run_profiles[] = {
@@ -97,6 +100,19 @@ static void run_shape_profile(struct sim_shape *s, struct rng *r)
     }
 }
 
+/* Leaves out what costs time and has nothing to do with child keys, so that many seeds fit. */
+static void run_shape_children(struct sim_shape *s)
+{
+    s->children_only = true;
+    s->n_nodes = s->n_nodes == 7 ? 5 : 3;
+    s->n_gateways = s->n_gateways > 0 ? 1 : 0;
+    s->each = s->each_first = s->calm = false;
+    s->crowd = 0;
+    s->faults_us = RUN_CHILDREN_US;
+    s->fault_us = s->fault_us < 400 * SIM_MS ? s->fault_us : 400 * SIM_MS;
+    s->think_us = RUN_CHILDREN_THINK_US;
+}
+
 static void run_shape(void)
 {
     struct rng r;
@@ -137,6 +153,9 @@ static void run_shape(void)
         s->n_nodes += s->n_nodes == 3 && sim_chance(&r, 600);
         /* A leader must last for some seconds to find a member dead. */
         s->fault_us *= sim_between(&r, 1, 10);
+    }
+    if (run_all_have_children) {
+        run_shape_children(s);
     }
 }
 
@@ -186,7 +205,7 @@ void run_end(void)
         sim_fail("not at rest: %s; %s", run_why, money);
         return;
     }
-    if (sim.now_us < RUN_LEAST_US) {
+    if (sim.now_us < RUN_LEAST_US && !sim.shape.children_only) {
         (void)sim_run(RUN_LEAST_US);
     }
     if (!run_until(run_is_at_rest, 5 * SIM_S)) {

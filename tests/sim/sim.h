@@ -131,6 +131,7 @@ struct sim_shape {
     bool counts;         /* Lease operations in the log: sim.n_lease_ops. */
     bool each;           /* Budgets and limits for every value (each.h). */
     bool children;       /* Child keys (children/children.h). */
+    bool children_only;  /* A short run with little other load: --children. */
     bool each_first;     /* They are there before the first fault. */
     uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* Only clean stops: exact accounting is checked. */

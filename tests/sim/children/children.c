@@ -118,7 +118,9 @@ static void children_draft(struct child_cmd *cmd, size_t index)
     }
     cmd->caller.no = x < 85 ? other : 0;
     cmd->amount = (i128)sim_between(r, 20, cmd->caller.no != 0 ? 400 : 800) * MILLI_USD;
-    cmd->life_ms = cmd->caller.no == 0 || x % 2 == 0 ? (int64_t)sim_between(r, 3000, 30000) : 0;
+    cmd->life_ms = cmd->caller.no == 0 || x % 2 == 0
+                       ? (int64_t)sim_between(r, 3000, sim.shape.children_only ? 8000 : 30000)
+                       : 0;
     cmd->terms = (struct child_terms){
         .can = CHILD_CAN_DELEGATE, .depth = CHILD_DEPTH_MAX, .set_aside = sim_chance(r, 400)};
     cmd->budgets = slice_of(budgets, sizeof budgets);
@@ -147,7 +149,7 @@ void children_manage(struct gov_worker *w)
 /* An ended key is used too, as by a request that was authenticated just before. */
 const struct view_key *children_pick(const struct view *v)
 {
-    return sim.shape.children && sim_chance(&children.rng, 450)
+    return sim.shape.children && sim_chance(&children.rng, sim.shape.children_only ? 900 : 450)
                ? view_child_find(v, slice_str(children.books[children_recent()].id))
                : NULL;
 }
