@@ -312,7 +312,7 @@ test('a team admin sees only the team, and a reader is offered no actions', { sk
     await p.go(screen);
     assert.doesNotMatch(await p.tab.locator('main').textContent(), /search-|research|may only/, screen);
   }
-  await p.sees('limits of the organisation still apply');
+  await p.sees('limits of the organization still apply');
 
   await switchTo({ name: 'eve', role: 'read' });
   const markup = `<img src=x onerror=alert(1)>${'W'.repeat(80)}`;
