@@ -123,12 +123,18 @@ void record_why(struct record *r, const char *fmt, ...)
 
 void record_list_add(struct slice *list, struct arena *a, struct slice entry)
 {
-    const struct slice open = list->n > 0 ? slice_of(list->p, list->n - 1) : SLICE("[");
+    const struct slice old = list->n > 0 ? *list : SLICE("[");
+    char *text;
 
-    if (list->n + entry.n < RECORD_LIST_BYTES_MAX) {
-        *list = slice_str(arena_printf(a, "%.*s%s%.*s]", SLICE_FMT(open), list->n > 0 ? "," : "",
-                                       SLICE_FMT(entry)));
+    if (list->n + entry.n >= RECORD_LIST_BYTES_MAX) {
+        return;
     }
+    text = arena_alloc(a, old.n + entry.n + 2);
+    memcpy(text, old.p, old.n);
+    text[old.n - 1] = list->n > 0 ? ',' : '[';
+    memcpy(text + old.n, entry.p, entry.n);
+    memcpy(text + old.n + entry.n, "]", 2);
+    *list = slice_of(text, old.n + entry.n + 1);
 }
 
 void record_json(const struct record *r, struct buf *out)
