@@ -235,8 +235,10 @@ test('a request shows its attempts, guardrail findings and content, but no crede
 });
 
 test('a request that a budget refused is not credited to the provider, and links to the budget', { skip }, async () => {
+  // The budget comes first, so that a node that knows the key knows the budget too.
+  await cluster.apply({ kind: 'team', name: 'broke', spec: {} },
+    { kind: 'budget', name: 'nothing', spec: { match: { team: 'broke' }, unit: 'usd', limit: '0', window: { every: 'month' } } });
   const { broke } = await teamsWithKeys(cluster, { broke: {} });
-  await cluster.apply({ kind: 'budget', name: 'nothing', spec: { match: { team: 'broke' }, unit: 'usd', limit: '0', window: { every: 'month' } } });
   const id = await chat('sim/echo', ['Hello'], {}, broke);
   await stored(`id=${id} code=budget_exceeded`, 1);
   await p.go(`requests?filter=${id}`);
