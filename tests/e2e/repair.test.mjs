@@ -105,6 +105,10 @@ test('records keep two copies through region loss, replacement and removal', { t
     const removed = await c.ctl('cluster', 'remove', 'n4', '--i-know');
     assert.equal(removed.code, 0, removed.err);
     await c.until('the loss is known', async () => await metric('records_lost') > 0);
+    // Each node hears of the loss by itself, and quoratectl may ask any of them.
+    for (const n of c.nodes.filter((node) => node.process)) {
+      await c.until(`${n.name} knows of the loss`, async () => (await c.admin('GET', 'requests', undefined, n)).lost?.includes('n4'));
+    }
     const page = await list('asia');
     assert.deepEqual([page.items, page.missing, page.lost], [[], ['n4'], ['n4']]);
     assert.equal((await sum('asia')).partial, true);
