@@ -1,13 +1,10 @@
 // Tests the dashboard's readers of recorded messages and span trees. They need neither a cluster nor a browser.
 import assert from 'node:assert';
-import { execFileSync } from 'node:child_process';
-import path from 'node:path';
 import test from 'node:test';
+import { importUi } from './lib/ui-modules.mjs';
 
-const source = ['conversation/read/exchange', 'conversation/read/media', 'conversation/read/stream', 'traces/tree', 'traces/legacy'].map((file) => `export * from './${file}';`).join('');
-const bundle = execFileSync('esbuild', ['--bundle', '--format=esm'], { input: source, cwd: path.resolve(import.meta.dirname, '../../ui/src/features') });
 const { buildTree, errorOrigins, expandedNodes, isRaster, pairResults, readSide, toMessages, translateParams, withoutHistory, withStreamedCalls } =
-  await import(`data:text/javascript;base64,${bundle.toString('base64')}`);
+  await importUi(['conversation/read/exchange', 'conversation/read/media', 'conversation/read/stream', 'traces/tree', 'traces/legacy'].map((file) => `features/${file}`));
 
 function brief(part) {
   if (part.type === 'text') return part.text;

@@ -1,14 +1,9 @@
 // Tests the dashboard's calendar arithmetic, formats, list search and diffs. They need neither a cluster nor a browser.
 import assert from 'node:assert';
-import { execFileSync } from 'node:child_process';
-import path from 'node:path';
 import test from 'node:test';
+import { importUi } from './lib/ui-modules.mjs';
 
-const input = ['lib/index', 'design/table/columns', 'design/changedWords'].map((file) => `export * from './${file}';`).join('');
-const page = 'const location = { hash: "#/?tz=Asia/Tokyo" }, window = new EventTarget(), localStorage = { getItem: () => null };';
-const bundle = execFileSync('esbuild', ['--bundle', '--format=esm', `--banner:js=${page}`],
-  { input, cwd: path.resolve(import.meta.dirname, '../../ui/src'), env: { ...process.env, NODE_PATH: '/usr/share/nodejs' } });
-const ui = await import(`data:text/javascript;base64,${bundle.toString('base64')}`);
+const ui = await importUi(['lib/index', 'design/table/columns', 'design/changedWords'], '#/?tz=Asia/Tokyo');
 
 const ZONES = ['UTC', 'Asia/Tokyo', 'Asia/Kathmandu', 'Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Lord_Howe', 'Pacific/Kiritimati'];
 const HOUR = 3600000;
