@@ -6,9 +6,9 @@ import { currentZone, navigate, NONE } from '../../lib';
 import { classes, Tone } from '../classes';
 import { Icon } from '../Icon';
 import { Column, sortName } from './columns';
+import { cellClass, paddedColumns, useRowLayout, widthOf } from './layout';
 import { useVisibleRange } from './useVisibleRange';
 
-const ROW_HEIGHT = 38;
 const RENDER_ALL_UP_TO = 60;
 const ROWS_AHEAD = 60;
 
@@ -33,16 +33,16 @@ export interface GridProps<Row> extends RowOptions<Row> {
   totals?: Record<string, ReactNode>;
 }
 
-const widthOf = <Row,>(column: Column<Row>): number | undefined => column.width ?? (column.numeric ? 108 : undefined);
-
 function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: string): void }): JSX.Element {
   const { column, sort, onSort } = props;
   const name = onSort && sortName(column);
-  const order = name === undefined ? undefined : { [name]: 'ascending' as const, [`-${name}`]: 'descending' as const }[sort];
+  const order = name === undefined ? undefined
+    : { [name]: 'ascending' as const, [`-${name}`]: 'descending' as const }[sort];
   const descend = order ? order === 'ascending' : column.numeric;
   const title = <span className={column.value ? 'truncate' : 'visually-hidden'}>{column.title}</span>;
   return (
-    <th scope="col" aria-sort={order} className={classes(column.numeric && 'numeric')} style={{ width: widthOf(column) }}>
+    <th scope="col" aria-sort={order} style={{ width: widthOf(column) }}
+      className={classes(column.numeric && 'numeric', !column.value && 'place-actions', !name && 'unsorted')}>
       {name === undefined ? title : (
         <button type="button" onClick={() => onSort?.(descend ? `-${name}` : name)}>
           {title}{order && <Icon icon={order === 'ascending' ? up : down} />}
@@ -60,9 +60,17 @@ function followRowLink(event: MouseEvent, href: string): void {
   else navigate(href);
 }
 
-interface RowProps<Row> { row: Row; index: number; columns: Column<Row>[]; href?: string; isSelected: boolean; tone?: Tone }
+interface RowProps<Row> {
+  row: Row;
+  index: number;
+  columns: Column<Row>[];
+  padded: string;
+  href?: string;
+  isSelected: boolean;
+  tone?: Tone;
+}
 
-function BodyRow<Row>({ row, index, columns, href, isSelected, tone }: RowProps<Row>): JSX.Element {
+function BodyRow<Row>({ row, index, columns, padded, href, isSelected, tone }: RowProps<Row>): JSX.Element {
   return (
     <tr aria-rowindex={index + 2} aria-current={isSelected || undefined}
       className={classes(href && 'linked', tone && `toned tone-${tone}`)}
@@ -73,10 +81,10 @@ function BodyRow<Row>({ row, index, columns, href, isSelected, tone }: RowProps<
         const content = shown === '' || shown === undefined || shown === null
           ? column.value && <span className="muted">{NONE}</span> : shown;
         const common = {
-          className: classes(column.numeric && 'numeric', !column.value && 'actions'),
+          className: classes(cellClass(column, i), padded[i] === '1' && 'padded'),
           title: !column.numeric && typeof value === 'string' ? value.slice(0, 500) : undefined,
         };
-        if (i > 0) return <td key={column.id} {...common}>{content}</td>;
+        if (i > 0) return <td key={column.id} data-title={column.title} {...common}>{content}</td>;
         return <th key={column.id} scope="row" {...common}>{href ? <a href={href}>{content}</a> : content}</th>;
       })}
     </tr>
@@ -96,18 +104,21 @@ function moveFocus(event: KeyboardEvent): void {
 export function Grid<Row>(props: GridProps<Row>): JSX.Element {
   const { label, columns, rows, sort, onSort, onNearEnd, totals } = props;
   const scroller = useRef<HTMLDivElement>(null);
-  const visible = useVisibleRange(scroller, rows.length, ROW_HEIGHT);
+  const { asCards, rowHeight } = useRowLayout(columns);
+  const visible = useVisibleRange(scroller, rows.length, rowHeight);
   const [start, end] = rows.length > RENDER_ALL_UP_TO ? visible : [0, rows.length];
   const isNearEnd = rows.length - end <= (start > 0 ? ROWS_AHEAD : 0);
   useEffect(() => { if (isNearEnd) onNearEnd?.(); }, [isNearEnd, onNearEnd]);
   useEffect(() => {
     scroller.current?.querySelector('tr[aria-current] > th')?.scrollIntoView({ block: 'nearest' });
   }, [props.selected]);
-  const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * ROW_HEIGHT }} />;
-  const minWidth = columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), 0);
+  const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * rowHeight }} />;
+  const padded = paddedColumns(columns, rows.slice(start, end));
+  const minWidth = asCards ? 0 : columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), 0);
   return (
     <div ref={scroller} className="table-scroller" tabIndex={0} role="group" aria-label={`${label} table`}>
-      <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}>
+      <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}
+        className={asCards ? 'as-cards' : 'as-rows'}>
         <thead>
           <tr>{columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}</tr>
         </thead>
@@ -117,8 +128,8 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
           {rows.slice(start, end).map((row, i) => {
             const key = props.rowKey(row);
             return (
-              <MemoRow key={key} row={row} index={start + i} columns={columns} href={props.href?.(row)}
-                isSelected={key === props.selected} tone={props.tone?.(row)} />
+              <MemoRow key={key} row={row} index={start + i} columns={columns} padded={padded}
+                href={props.href?.(row)} isSelected={key === props.selected} tone={props.tone?.(row)} />
             );
           })}
           {spacer(rows.length - end)}
@@ -126,9 +137,10 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
         {totals && (
           <tfoot>
             <tr>
-              {columns.map(({ id, numeric }, i) => (i === 0
-                ? <th key={id} scope="row">{totals[id] ?? 'Total'}</th>
-                : <td key={id} className={classes(numeric && 'numeric')}>{totals[id]}</td>))}
+              {columns.map((column, i) => (i === 0
+                ? <th key={column.id} scope="row">{totals[column.id] ?? 'Total'}</th>
+                : <td key={column.id} data-title={column.title}
+                  className={classes(cellClass(column, i), padded[i] === '1' && 'padded')}>{totals[column.id]}</td>))}
             </tr>
           </tfoot>
         )}

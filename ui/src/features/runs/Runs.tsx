@@ -30,8 +30,8 @@ const COLUMNS: Column<Run>[] = [
     id: 'status', title: 'Status', width: 100,
     value: (run) => statusOf(run.key), cell: (run) => <Status of={run.key} />,
   },
-  { id: 'team', title: 'Team', width: 130, value: (run) => run.team },
-  { id: 'key', title: 'Root key', width: 140, value: (run) => run.root },
+  { id: 'team', title: 'Team', width: 124, value: (run) => run.team },
+  { id: 'key', title: 'Root key', width: 140, phone: 'none', value: (run) => run.root },
   { id: 'cost', title: 'Spend', numeric: true, value: costOf, cell: (run) => <Money value={costOf(run)} /> },
   {
     id: 'amount', title: 'Budget', numeric: true, width: 170,

@@ -2,11 +2,12 @@
 import { Badge, Column, Money, Time } from '../../design';
 import { causeOf, count, duration, iso, plural } from '../../lib';
 import { ErrorsBadge, KindIcon, ScoreBadges, scoreValue, StatusBadge } from './badges';
-import { costOf, errorText, isError, nameOf, servedBy, tokensOf } from './record';
+import { costOf, errorText, isError, isOwnResponse, nameOf, servedBy, tokensOf } from './record';
 import { Row, Totals } from './types';
 
 type Options = Partial<Column<Row>>;
 const HIDDEN = { hidden: true };
+const OFF_PHONES = { phone: 'none' } as const;
 
 const text = (id: string, title: string, value: (row: Row) => string | undefined, more?: Options): Column<Row> =>
   ({ id, title, value, ...more });
@@ -26,8 +27,8 @@ const start = (title: string): Column<Row> => ({
 });
 
 const team = text('team', 'Team', (row) => row.team, { width: 112 });
-const user = text('user', 'User', (row) => row.user);
-const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84 });
+const user = text('user', 'User', (row) => row.user, OFF_PHONES);
+const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84, ...OFF_PHONES });
 const cost: Column<Row> = {
   id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: costOf,
   cell: (row) => <Money value={costOf(row)} />,
@@ -61,8 +62,10 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
     id: 'status', title: 'Status', width: 184, value: (row) => row.status || row.code,
     cell: (row) => <Outcome row={row} />,
   },
-  name,
-  text('model', 'Served by', servedBy),
+  { ...name, phone: 'half' },
+  text('model', 'Served by', servedBy, {
+    ...OFF_PHONES, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
+  }),
   team, user, tokens, { ...cost, width: 92 },
   elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
   elapsed('first_byte', 'First token', (row) => row.first_byte_us, { hidden: true, width: 116 }),
@@ -74,12 +77,16 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
   ...origin,
 ];
 
-export const REQUEST_COLUMNS = callColumns(text('model_asked', 'Model', (row) => row.model_asked || row.rpc_method));
+const asked = (row: Row): string | undefined => row.model_asked || row.rpc_method;
+
+export const REQUEST_COLUMNS = callColumns(
+  text('model_asked', 'Model', asked, { cell: (row) => asked(row) ?? <span className="muted">No model</span> }),
+);
 
 // Failed requests have few tokens and little cost, so their list shows the message in that space.
 export const FAILURE_COLUMNS = REQUEST_COLUMNS.map((column): Column<Row> => {
   if (column.id === 'status') return { ...column, width: 80, cell: (row) => <StatusBadge row={row} /> };
-  if (column.id === 'message') return { ...column, hidden: false };
+  if (column.id === 'message') return { ...column, hidden: false, width: 440 };
   return ['tokens', 'cost', 'user'].includes(column.id) ? { ...column, hidden: true } : column;
 });
 
@@ -95,11 +102,11 @@ const traces = counter<Totals>('traces', 'Traces', (row) => row.traces);
 const lasted = elapsed('latency', 'Duration', (row) => row.total_us);
 
 export const TRACE_COLUMNS: Column<Totals>[] = [
-  start('Time'), errors, text('name', 'Name', nameOf), team, user,
+  start('Time'), errors, text('name', 'Name', nameOf, { phone: 'half' }), team, { ...user, width: 190 },
   text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
-    sort: false, cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} /> : undefined),
+    sort: false, ...OFF_PHONES, cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} /> : undefined),
   }),
-  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72 }),
+  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72, ...OFF_PHONES }),
   tokens, cost, lasted, ...tokenDetails, ...origin,
 ];
 
@@ -110,10 +117,11 @@ export const SESSION_COLUMNS: Column<Totals>[] = [
 
 export const USER_COLUMNS: Column<Totals>[] = [
   text('user', 'User', (row) => row.id),
-  { ...team, width: 160 },
+  { ...team, width: 160, phone: 'half' },
   { ...start('First seen'), hidden: true },
   {
-    id: 'end', title: 'Last seen', width: 152, value: (row) => iso(Math.floor((row.at_us + row.total_us) / 1000)),
+    id: 'end', title: 'Last seen', width: 152, ...OFF_PHONES,
+    value: (row) => iso(Math.floor((row.at_us + row.total_us) / 1000)),
     cell: (row) => <Time at={(row.at_us + row.total_us) / 1000} />,
   },
   traces, counter<Totals>('errors', 'Errors', (row) => row.errors), tokens, cost, ...tokenDetails,

@@ -22,7 +22,11 @@ export function servedBy(row: Row): string {
   return isRefused(row) ? '' : targetOf(row);
 }
 
-export const nameOf = (row: Row): string => row.name || row.model_asked || targetOf(row) || row.rpc_method || row.kind;
+// The gateway itself responded, as it does to a request for the list of models.
+export const isOwnResponse = (row: Row): boolean => isRequest(row) && !isError(row) && row.attempts === 0;
+
+export const nameOf = (row: Row): string => row.name || row.model_asked || targetOf(row) || row.rpc_method
+  || (isRequest(row) ? 'Request without a model' : row.kind);
 
 export const costOf = (row: Row): string => (Number(row.cost_usd) > 0 ? row.cost_usd : row.estimated_cost_usd ?? '0');
 

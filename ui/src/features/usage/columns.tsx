@@ -49,13 +49,14 @@ function shareColumn(total: Sums | undefined): Column<UsageRow> {
       <span>{percent(share(row))}</span>
     </span>
   );
-  return { id: 'share', title: 'Share of spend', width: 168, sort: false, value: share, cell };
+  return { id: 'share', title: 'Share of spend', width: 168, phone: 'none', sort: false, value: share, cell };
 }
 
 export function usageColumns(grouping: Grouping, total: Sums | undefined): Column<UsageRow>[] {
   const sums = SUMS.map((sum): Column<UsageRow> => ({
     ...sum,
     numeric: true,
+    phone: 'half',
     value: (row) => row[sum.id],
     cell: (row) => sumCell(row, sum.id),
   }));

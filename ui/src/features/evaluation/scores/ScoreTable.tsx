@@ -36,15 +36,16 @@ function subjectOf({ trace, parent, session = '', team }: Score): { kind: string
 
 const COLUMNS: Column<Score>[] = [
   { id: 'start', title: 'Time', width: 150, value: (s) => s.at, cell: (s) => <Time at={s.at} style="second" /> },
-  { id: 'name', title: 'Score', width: 160, value: (s) => s.name },
+  { id: 'name', title: 'Score', width: 160, phone: 'half', value: (s) => s.name },
   { id: 'value', title: 'Value', width: 120, value: valueOf },
   { id: 'comment', title: 'Comment', value: (s) => s.why },
   { id: 'origin', title: 'Source', width: 110, value: (s) => ORIGINS.get(s.source ?? '') ?? s.source ?? 'API' },
-  { id: 'author', title: 'Author', width: 160, value: (s) => s.author },
-  { id: 'team', title: 'Team', width: 130, value: (s) => s.team },
+  { id: 'author', title: 'Author', width: 160, phone: 'half', value: (s) => s.author },
+  { id: 'team', title: 'Team', width: 124, value: (s) => s.team },
   { id: 'user', title: 'User', hidden: true, value: (s) => s.user },
   {
-    id: 'trace', title: 'Subject', width: 100, sort: false, value: (s) => s.parent ?? s.trace ?? s.session,
+    id: 'trace', title: 'Subject', width: 100, phone: 'none', sort: false,
+    value: (s) => s.parent ?? s.trace ?? s.session,
     cell: (s) => <a href={subjectOf(s).href}>{subjectOf(s).kind}</a>,
   },
 ];

@@ -50,12 +50,12 @@ const COLUMNS: Column<Change>[] = [
     id: 'what', title: 'Action', width: 100, value: (c) => c.what,
     cell: (c) => <Badge state tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
   },
-  { id: 'name', title: 'Name', width: 190, value: (c) => c.name },
-  { id: 'kind', title: 'Kind', width: 110, value: (c) => c.kind },
-  { id: 'who', title: 'Actor', width: 130, value: (c) => c.who },
+  { id: 'name', title: 'Name', width: 190, phone: 'half', value: (c) => c.name },
+  { id: 'kind', title: 'Kind', width: 124, value: (c) => wordsOf(c.kind) },
+  { id: 'who', title: 'Actor', width: 124, value: (c) => c.who },
   { id: 'change', title: 'Change', value: describe },
-  { id: 'reason', title: 'Reason', width: 110, value: (c) => c.reason },
-  { id: 'no', title: 'No.', numeric: true, width: 70, value: (c) => c.no },
+  { id: 'reason', title: 'Reason', width: 110, phone: 'none', value: (c) => c.reason },
+  { id: 'no', title: 'No.', numeric: true, width: 70, phone: 'none', value: (c) => c.no },
 ];
 
 function ChangePanel({ change }: { change: Change }): JSX.Element {

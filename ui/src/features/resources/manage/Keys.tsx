@@ -152,21 +152,21 @@ const userOf = ({ spec }: Key): string | undefined =>
 const inherited = ({ spec }: Key): string | undefined => spec.personal && `as key ${spec.personal.key}`;
 
 const COLUMNS: Column<Key>[] = [
-  { id: 'name', title: 'Key', width: 210, value: (k) => k.name },
+  { id: 'name', title: 'Key', width: 176, value: (k) => k.name },
   {
-    id: 'state', title: 'Status', width: 90, value: stateOf,
+    id: 'state', title: 'Status', width: 84, value: stateOf,
     cell: (k) => <Badge state tone={stateOf(k) === 'active' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
   },
-  { id: 'team', title: 'Team', width: 120, value: (k) => k.spec.team },
+  { id: 'team', title: 'Team', width: 110, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },
   { id: 'can', title: 'Access', value: (k) => inherited(k) ?? accessOf(k.spec.can) },
-  { id: 'models', title: 'Models', width: 110, value: (k) => inherited(k) ?? k.spec.models?.join(', ') ?? 'all' },
+  { id: 'models', title: 'Models', width: 80, value: (k) => inherited(k) ?? k.spec.models?.join(', ') ?? 'all' },
   {
-    id: 'expires', title: 'Expires', width: 130, value: (k) => k.spec.expires ?? 'never',
+    id: 'expires', title: 'Expires', width: 110, value: (k) => k.spec.expires ?? 'never',
     cell: (k) => (k.spec.expires ? <Time at={k.spec.expires} /> : 'never'),
   },
 ];
-const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 88, cell: (k) => <Actions of={k} /> };
+const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 76, cell: (k) => <Actions of={k} /> };
 
 export function KeyTable({ team }: { team?: string }): JSX.Element {
   const keys = useList<Key>('keys');

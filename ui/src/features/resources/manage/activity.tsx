@@ -29,11 +29,11 @@ export function useActivityColumns(by: 'team' | 'key', team?: string): Column<{ 
     ) : NONE);
     return [
       {
-        id: 'spend', title: 'Spend, 30 days', numeric: true, width: 130, value: ({ name }) => spend(name),
+        id: 'spend', title: 'Spend, 30 days', numeric: true, width: 124, value: ({ name }) => spend(name),
         cell: ({ name }) => <Money value={spend(name)} />,
       },
       {
-        id: 'used', title: 'Last request', width: 130, value: ({ name }) => times.get(name),
+        id: 'used', title: 'Last request', width: 128, value: ({ name }) => times.get(name),
         cell: ({ name }) => lastUse(name),
       },
     ];

@@ -36,7 +36,7 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
     <Facts items={[
       ['ID', <Identifier key="id" text={row.id} />],
       ['Started', <Time key="start" at={row.at_us / 1000} style="full" />],
-      ['Type', typeOf(row)],
+      ['Type', (!isRequest(row) || row.model_asked || row.rpc_method) && typeOf(row)],
       ['Error code', row.code],
       ['Refused by budget', linkTo('budgets', row.budget)],
       ['Team', linkTo('teams', team)],
