@@ -3,11 +3,10 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*)
 set(out ${CMAKE_CURRENT_BINARY_DIR})
-set(bundled ${out}/app.js ${out}/app.css ${out}/inter.ttf)
 add_custom_command(
-    OUTPUT ${bundled} ${out}/files.c
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bundle ${out}
-    COMMAND Python3::Interpreter pack.py ${out}/files.c index.html icon.svg ${bundled}
+    OUTPUT ${out}/files.c
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bundle ${out}/www
+    COMMAND Python3::Interpreter pack.py ${out}/files.c ${out}/www
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
     DEPENDS ${sources} index.html icon.svg bundle pack.py
     VERBATIM)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the dashboard's files as C source: gzip data, content type and an ETag of the content.
 
-    ui/pack.py OUT.c FILE...
+    ui/pack.py OUT.c DIRECTORY
 """
 import gzip
 import hashlib
@@ -29,7 +29,7 @@ def as_c(number: int, path: Path) -> tuple[str, str]:
 
 
 def main() -> None:
-    parts = [as_c(number, Path(name)) for number, name in enumerate(sys.argv[2:])]
+    parts = [as_c(number, path) for number, path in enumerate(sorted(Path(sys.argv[2]).iterdir()))]
     Path(sys.argv[1]).write_text(
         '#include "node/admin/ui/ui.h"\n\n' + "".join(data for data, _ in parts) +
         "\nconst struct ui_file ui_files[] = {\n" + "".join(row for _, row in parts) +

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
+import { BROWSER, fetchFiles, Page } from './lib/page.mjs';
 
 const skip = BROWSER ? false : 'no browser is installed';
 const [MARKUP, FORMULA] = ['<img src=x onerror=alert(1)>', '=1+1'];
@@ -40,18 +40,34 @@ before(async () => {
 after(() => cluster.stop());
 
 test("the dashboard's files are small, cacheable and have a strict content security policy", async () => {
-  let bytes = 0;
-  for (const file of ['', 'app.js', 'app.css', 'icon.svg', 'inter.ttf']) {
-    const r = await fetch(`${url}/ui/${file}`);
+  const { files, bytes } = await fetchFiles(url);
+  assert.deepEqual(files.map(([file]) => /^(\w+)-\w+\.js$/.exec(file)?.[1]).filter(Boolean).sort(), ['drawing', 'pages']);
+  for (const [file, r] of files) {
     const policy = r.headers.get('content-security-policy');
     assert.equal(r.status, 200, file);
     assert.match(policy, /default-src 'none'/);
     assert.doesNotMatch(policy, /unsafe|\*/);
-    bytes += file === 'inter.ttf' ? 0 : Number(r.headers.get('content-length'));
     assert.equal((await fetch(`${url}/ui/${file}`, { headers: { 'if-none-match': `"x", ${r.headers.get('etag')}` } })).status, 304);
   }
   assert.ok(bytes > 10000 && bytes <= 400000, `${bytes} bytes`);
+  assert.equal((await (await fetch(`${url}/ui/app.css`)).text()).match(/[^{}]*(\*\+|\+\*)[^{}]*/g), null, 'such selectors slow down scrolling');
   assert.equal((await fetch(`${url}/ui/none.js`)).status, 404);
+});
+
+test('the overview needs no later download, and a missing one is reported', { skip }, async (t) => {
+  const p = await Page.open(t, url);
+  const later = /\/ui\/\w+-\w+\.js$/;
+  await p.tab.route(later, (route) => route.fulfill({ status: 404 }));
+  await p.tab.reload();
+  await p.logIn(cluster.token);
+  await p.go('overview');
+  assert.match(await p.stat('Requests').textContent(), /^[1-9]/);
+  await p.tab.getByRole('group', { name: 'Requests chart' }).getByText('could not be loaded').waitFor();
+  await p.go('providers');
+  await p.sees('it may have been upgraded');
+  await p.tab.unroute(later);
+  await p.press('Reload');
+  await p.tab.getByRole('heading', { name: 'Providers', level: 1 }).waitFor();
 });
 
 test('the shell and the shared components', { skip }, async (t) => {

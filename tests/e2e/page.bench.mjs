@@ -1,14 +1,15 @@
 // The dashboard benchmark behind `script/bench page`. Pauses are main-thread tasks in Chromium's trace.
 import assert from 'node:assert';
 import { parseArgs } from 'node:util';
-import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, Page, sendSteps } from './lib/page.mjs';
+import { Cluster, freePorts } from './lib/cluster.mjs';
+import { firstView, openLoggedIn } from './lib/first-view.mjs';
+import { BROWSER, fetchFiles, Page, sendSteps } from './lib/page.mjs';
 import { chat, teamsWithKeys } from './lib/records.mjs';
 import { sendLargeTrace, sendSpans, span, spanId } from './lib/trace-data.mjs';
 
 const { values } = parseArgs({ options: { records: { type: 'string', default: '10000000' }, rows: { type: 'string', default: '3000' } } });
 const [records, rows] = [Number(values.records), Number(values.rows)];
-const [BATCH, SPANS] = [5000, 2000];
+const [BATCH, SPANS, LOADS] = [5000, 2000, 9];
 const [LARGE, LONG] = ['ab'.repeat(16), 'cd'.repeat(16)];
 assert.ok(rows > 0 && records >= 4 * Math.max(rows, BATCH), `--records: at least ${4 * BATCH}, and four times --rows`);
 if (!BROWSER) {
@@ -26,30 +27,19 @@ async function fill(cluster, key) {
   return middle;
 }
 
-// Measures the time from navigation until a screen has all its data, with an empty browser cache.
-async function firstView(p, screens) {
-  const devtools = await p.tab.context().newCDPSession(p.tab);
-  await p.tab.addInitScript(() => {
-    const drawn = () => document.querySelector('.stat, [role=treeitem]') && !document.querySelector('[aria-busy=true]');
-    requestAnimationFrame(function look() {
-      if (drawn()) globalThis.viewed = performance.now();
-      else requestAnimationFrame(look);
-    });
-  });
+async function firstViews(tab, screens) {
+  const summary = (times) => {
+    const sorted = times.map(Math.round).sort((a, b) => a - b);
+    return `${sorted[LOADS >> 1]} ms (${sorted[0]} to ${sorted.at(-1)})`;
+  };
   for (const [name, where] of Object.entries(screens)) {
-    await p.go(where);
-    const times = [];
-    for (let i = 0; i < 9; i++) {
-      await devtools.send('Network.clearBrowserCache');
-      await p.tab.reload();
-      await p.tab.waitForFunction(() => globalThis.viewed);
-      times.push(Math.round(await p.tab.evaluate(() => globalThis.viewed)));
+    for (const cached of [false, true]) {
+      const loads = [];
+      while (loads.length < LOADS) loads.push(await firstView(tab, where, { cached }));
+      console.log(`first view of ${name}, ${cached ? 'files cached' : 'empty cache'}: all figures after ${summary(loads.map((l) => l.figures))}, `
+        + `charts after ${summary(loads.map((l) => l.charts))}`);
     }
-    times.sort((a, b) => a - b);
-    console.log(`first view of ${name}: median ${times[4]} ms, ${times[0]} to ${times[8]} ms`);
   }
-  const bytes = await p.tab.evaluate(() => performance.getEntries().filter((e) => /\/ui\/(?!.*\.ttf)/.test(e.name)).reduce((n, e) => n + e.encodedBodySize, 0));
-  console.log(`the dashboard is ${(bytes / 1000).toFixed(0)} KB compressed, without its font`);
 }
 
 // Runs `act`, and prints the main thread's longest task and what `act` returns.
@@ -100,7 +90,8 @@ const ends = [() => cluster.stop()];
 try {
   const { research: key } = await teamsWithKeys(cluster, { research: {} });
   const middle = await fill(cluster, key);
-  const p = await Page.open({ after: (end) => ends.unshift(end) }, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
+  const [url, [port]] = [`http://127.0.0.1:${cluster.nodes[0].admin}`, await freePorts(1)];
+  const p = await Page.open({ after: (end) => ends.unshift(end) }, url, { token: cluster.token, args: [`--remote-debugging-port=${port}`] });
   p.tab.setDefaultTimeout(120000);
   await scrollList(p, 'the newest', '');
   await scrollList(p, 'the middle', middle);
@@ -114,7 +105,11 @@ try {
   await openLongSpan(p);
 
   for (let i = 0; i < 1000; i++) await chat(cluster, cluster.nodes[0], key, 'Hello');
-  await firstView(p, { 'the overview': 'overview', 'the requests': 'requests', [`a trace of ${SPANS} spans`]: `traces/${LARGE}` });
+  await p.tab.close();
+  const tab = await openLoggedIn(port, url, cluster.token);
+  ends.unshift(() => tab.close());
+  await firstViews(tab, { 'the overview': 'overview', 'the requests': 'requests', [`a trace of ${SPANS} spans`]: `traces/${LARGE}` });
+  console.log(`the dashboard is ${((await fetchFiles(url)).bytes / 1000).toFixed(0)} KB compressed, without its font`);
 } finally {
   for (const end of ends) await end();
 }

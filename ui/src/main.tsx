@@ -2,7 +2,14 @@
 import './design';
 import { createRoot } from 'react-dom/client';
 import { App } from './app/App';
+import { pages } from './app/Content';
 import { restoreLogin } from './features/login/restore';
+import { place } from './lib';
+
+// The overview is drawn first. The rest follows unasked, so that an open tab keeps working after an upgrade.
+const AFTER_FIRST_VIEW = 1000;
+if ((place().path[0] ?? 'overview') === 'overview') setTimeout(pages.start, AFTER_FIRST_VIEW);
+else pages.start();
 
 const root = createRoot(document.body.appendChild(document.createElement('div')));
 void restoreLogin().then(() => root.render(<App />));

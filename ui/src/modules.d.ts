@@ -1,6 +1,6 @@
-// esbuild turns an imported icon into a data URL, and gathers imported style sheets into one file.
+// esbuild imports an icon as its SVG text, and gathers imported style sheets into one file.
 declare module 'icons/*.svg' {
-  const url: string;
-  export default url;
+  const svg: string;
+  export default svg;
 }
 declare module '*.css';

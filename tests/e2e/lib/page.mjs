@@ -17,11 +17,20 @@ export function sendSteps(cluster, key, from, n) {
     method: 'POST', headers: { 'authorization': `Bearer ${key}`, 'content-type': 'application/json' }, body: JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans }] }] }) })).ok);
 }
 
+// Returns the response for each of the dashboard's files, and their compressed size without the font.
+export async function fetchFiles(url) {
+  const later = (await (await fetch(`${url}/ui/app.js`)).text()).matchAll(/import\("\.\/([^"]+)"\)/g);
+  const names = ['', 'app.js', 'app.css', 'icon.svg', 'inter.ttf', ...Array.from(later, ([, name]) => name)];
+  const files = await Promise.all(names.map(async (name) => [name, await fetch(`${url}/ui/${name}`)]));
+  const bytes = files.reduce((sum, [name, r]) => sum + (name === 'inter.ttf' ? 0 : Number(r.headers.get('content-length'))), 0);
+  return { files, bytes };
+}
+
 export class Page {
-  static async open(t, url, { width = 1440, height = 900, theme = 'light', zone = 'Europe/Paris', token } = {}) {
+  static async open(t, url, { width = 1440, height = 900, theme = 'light', zone = 'Europe/Paris', token, args = [] } = {}) {
     const p = new Page();
     p.url = url;
-    p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu'] });
+    p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu', ...args] });
     t.after(() => p.browser.close());
     const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: zone, locale: 'en-GB' });
     context.setDefaultTimeout(30000);

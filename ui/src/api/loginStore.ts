@@ -59,9 +59,11 @@ function transact<T>(mode: IDBTransactionMode, act: (store: IDBObjectStore) => I
 async function readText(): Promise<string | null> {
   if (!isShared) return sessionStorage.getItem(NAME);
   const secret = readCookie();
-  const sealed = secret && await transact('readonly', (store) => store.get(NAME) as IDBRequest<Sealed | undefined>);
+  if (!secret) return null;
+  const reading = transact('readonly', (store) => store.get(NAME) as IDBRequest<Sealed | undefined>);
+  const [sealed, key] = await Promise.all([reading, keyOf(secret)]);
   if (!sealed) return null;
-  const plain = await crypto.subtle.decrypt({ name: 'AES-GCM', iv: sealed.iv }, await keyOf(secret), sealed.data)
+  const plain = await crypto.subtle.decrypt({ name: 'AES-GCM', iv: sealed.iv }, key, sealed.data)
     .catch(() => null) as ArrayBuffer | null;
   return plain && new TextDecoder().decode(plain);
 }

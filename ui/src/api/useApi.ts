@@ -1,5 +1,5 @@
 // Loads data for a component, and keeps it current while the tab is visible.
-import { useEffect, useRef, useState } from 'react';
+import { useLayoutEffect, useRef, useState } from 'react';
 import { createStore } from '../lib/store';
 import { call, Paged, withParam } from './client';
 import { ApiError, messageOf } from './http';
@@ -37,7 +37,8 @@ export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000
   const latest = useRef(load);
   latest.current = load;
 
-  useEffect(() => {
+  // A layout effect sends the request before the browser draws the screen, so that both happen at once.
+  useLayoutEffect(() => {
     if (key === null) return undefined;
     let running = new AbortController();
     let timer = 0;

@@ -1,27 +1,15 @@
 // The shell: the login, the navigation and the screen that the URL names.
-import signpost from 'icons/signpost-split.svg';
 import { useEffect, useLayoutEffect, useState } from 'react';
 import { Identity, useSession } from '../api/session';
-import { Button, Empty, FormDialogs, Page, Toasts } from '../design';
+import { FormDialogs, Toasts } from '../design';
 import { Login } from '../features/login/Login';
 import { link, usePlace } from '../lib';
+import { Content } from './Content';
 import { ErrorBoundary } from './ErrorBoundary';
-import { Screen } from './screen';
 import { allowedScreens } from './screens';
 import { Search } from './Search';
 import { Sidebar } from './Sidebar';
 import './shell.css';
-
-function Content({ screen, name }: { screen?: Screen; name?: string }): JSX.Element {
-  if (screen && name === undefined) return <screen.List />;
-  if (screen?.Detail && name !== undefined) return <screen.Detail name={name} />;
-  return (
-    <Page title="Page not found">
-      <Empty icon={signpost} title="This page does not exist, or your role cannot view it"
-        action={<Button href={link([])}>Go to the start page</Button>} />
-    </Page>
-  );
-}
 
 function Shell({ identity }: { identity: Identity }): JSX.Element {
   const { path } = usePlace();

@@ -1,6 +1,14 @@
 // How a feature describes its screens to the shell.
 import { ComponentType } from 'react';
 import { Role } from '../api/session';
+import type * as pages from './pages';
+
+type Pages = typeof pages;
+export type PageName = keyof Pages;
+// A component, or the name under which pages.ts exports it.
+export type View<Props> =
+  | ComponentType<Props>
+  | { [Name in PageName]: Pages[Name] extends (props: Props) => unknown ? Name : never }[PageName];
 
 export const GROUPS = ['', 'Observe', 'Spend', 'Develop', 'Gateway', 'Manage'] as const;
 
@@ -14,9 +22,9 @@ export interface Screen {
   roles: readonly Role[];
   // Hides it from those roles too, unless this returns true.
   when?(): boolean;
-  List: ComponentType;
+  List: View<Record<string, never>>;
   // Shown at `#/PATH/NAME`.
-  Detail?: ComponentType<{ name: string }>;
+  Detail?: View<{ name: string }>;
   // The admin API's list whose names the search offers. They link to the detail screen, or else to a search of the list.
   searchable?: string;
 }

@@ -1,4 +1,5 @@
 export * from './causes';
+export * from './download';
 export * from './files';
 export * from './format';
 export * from './location';

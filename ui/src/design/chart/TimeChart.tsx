@@ -1,10 +1,11 @@
 // Stacked bars and lines over time. The pointer or the arrow keys show a bucket's values; a click or Enter drills down.
-import { KeyboardEvent, MouseEvent, useEffect, useRef, useState } from 'react';
-import { compact, isCalendarUnit, iso, Params, Period, time, useStore } from '../../lib';
-import { theme } from '../../lib/theme';
+import type { BarElement } from 'chart.js';
+import { KeyboardEvent, MouseEvent, useRef, useState } from 'react';
+import { compact, isCalendarUnit, iso, Params, Period, time } from '../../lib';
 import { classes } from '../classes';
-import { configure, draw, Drawing, Drawn, seriesAt } from './drawing';
+import type { Drawing, Drawn } from './drawing';
 import { Bucket, bucketsOf, Series, valuesIn } from './series';
+import { useDrawing } from './useDrawing';
 
 export interface TimeChartProps {
   label: string;
@@ -37,6 +38,14 @@ function bucketTitle({ from, to }: Bucket, { bucket }: Period): string {
   return `${time(from)} – ${time(to, 'clock')}`;
 }
 
+// Returns the index of the series whose bar is at that height in a bucket, or -1.
+function seriesAt(drawing: Drawing, bucket: number, y: number): number {
+  return drawing.data.datasets.findIndex((_, i) => {
+    const { type, data } = drawing.getDatasetMeta(i);
+    return type === 'bar' && (data[bucket] as BarElement | undefined)?.inYRange(y);
+  });
+}
+
 const Swatch = ({ color }: { color: string }): JSX.Element =>
   <span className="swatch" style={{ background: `var(--series-${color})` }} />;
 
@@ -61,7 +70,6 @@ function Values({ title, series, index, format }: TooltipProps): JSX.Element {
 export function TimeChart(props: TimeChartProps): JSX.Element {
   const { label, period, format = compact, height = 200, onSelect } = props;
   const canvas = useRef<HTMLCanvasElement>(null);
-  const drawing = useRef<Drawing>();
   const [index, setIndex] = useState(-1);
   const [hidden, setHidden] = useState<string[]>([]);
 
@@ -70,33 +78,21 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
     ({ ...each, color: each.color ?? String((i % 8) + 1), values: valuesIn(buckets, each) }));
   const series = all.filter((each) => !hidden.includes(each.label));
   const isEmpty = all.every(({ points }) => points.length === 0);
-  const labels = axisLabels(buckets, period);
-
-  // Drawing is slow, so it depends on the content and not on the identity of the arrays.
-  const content = JSON.stringify([labels, series, useStore(theme)]);
-  useEffect(() => {
-    if (canvas.current) drawing.current = draw(canvas.current, drawing.current, configure(labels, series, format));
-  }, [content]);
-  useEffect(() => {
-    void document.fonts.ready.then(() => drawing.current?.update());
-    return () => {
-      drawing.current?.destroy();
-      drawing.current = undefined;
-    };
-  }, []);
+  const plot = isEmpty ? null : { labels: axisLabels(buckets, period), series, format };
+  const { drawing, isPending, failure } = useDrawing(canvas, plot);
 
   const select = (at: number, chosen?: Series): void => {
     const bucket = buckets[at];
     if (!bucket || isEmpty) return;
     onSelect?.({ since: iso(Math.max(bucket.from, period.from)), until: iso(bucket.to), tz: period.params.tz }, chosen);
   };
-  const area = drawing.current?.chartArea;
+  const area = drawing?.chartArea;
   const step = area ? area.width / buckets.length : 0;
   const indexAt = ({ nativeEvent }: MouseEvent): number =>
-    Number(drawing.current?.scales.x?.getValueForPixel(nativeEvent.offsetX) ?? -1);
+    Number(drawing?.scales.x?.getValueForPixel(nativeEvent.offsetX) ?? -1);
   const click = (event: MouseEvent): void => {
     const at = indexAt(event);
-    select(at, drawing.current && series[seriesAt(drawing.current, at, event.nativeEvent.offsetY)]);
+    select(at, drawing && series[seriesAt(drawing, at, event.nativeEvent.offsetY)]);
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const last = buckets.length - 1;
@@ -115,13 +111,15 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
     <div className="chart" role="group" aria-label={`${label} chart`} aria-busy={props.loading}>
       <div className={classes('chart-plot', isEmpty && 'is-empty', onSelect && 'selectable')} style={{ height }}>
         {active && area && <span className="chart-cursor" style={{ left: x, width: step, top: area.top, height: area.height }} />}
-        <canvas ref={canvas} role="img" tabIndex={isEmpty ? -1 : 0} onClick={click} onKeyDown={onKeyDown}
+        <canvas ref={canvas} role="img" aria-busy={isPending} tabIndex={isEmpty ? -1 : 0} onClick={click}
+          onKeyDown={onKeyDown}
           aria-label={`${label}. The arrow keys read the values${onSelect ? ', and Enter shows the details' : ''}.`}
           onMouseMove={(event) => setIndex(indexAt(event))} onMouseLeave={() => setIndex(-1)} onBlur={() => setIndex(-1)} />
         <div role="status" className={classes(active && 'chart-tooltip', index * 2 >= buckets.length && 'flipped')}
           style={{ left: index * 2 >= buckets.length ? x : x + step }}>
           {active && <Values title={bucketTitle(active, period)} series={series} index={index} format={format} />}
         </div>
+        {!isEmpty && failure && <p className="chart-empty" role="alert">{failure}</p>}
         {isEmpty && <p className="chart-empty">{props.loading ? 'Loading…' : props.empty ?? 'No data in this period'}</p>}
       </div>
       {!isEmpty && (all.length > 1 || all[0]?.key !== undefined) && (

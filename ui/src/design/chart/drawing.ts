@@ -1,11 +1,14 @@
 // Draws a chart with Chart.js. The legend, the tooltip and all input are handled by TimeChart, as accessible HTML.
 import { BarController, BarElement, CategoryScale, Chart, ChartConfiguration, ChartDataset, LinearScale, LineController,
   LineElement, PointElement } from 'chart.js';
+import '../../main'; // This keeps the first download in one file. See ui/bundle.
 import { Series } from './series';
 
 Chart.register(BarController, BarElement, CategoryScale, LinearScale, LineController, LineElement, PointElement);
 
 export interface Drawn extends Series { color: string; values: (number | null)[] }
+// `labels` has an empty text where the time axis shows nothing.
+export interface Plot { labels: string[]; series: Drawn[]; format(value: number): string }
 export type Drawing = Chart<'bar' | 'line', (number | null)[], string>;
 type Configuration = ChartConfiguration<'bar' | 'line', (number | null)[], string>;
 
@@ -22,8 +25,7 @@ function dataset({ color, values, kind, dashed, label }: Drawn): ChartDataset<'b
   return { ...common, type: 'line', stack: label, borderWidth: 2, borderDash: dashed ? [5, 4] : [], pointRadius, clip: 4 };
 }
 
-// `labels` has an empty text where the time axis shows nothing.
-export function configure(labels: string[], series: Drawn[], format: (value: number) => string): Configuration {
+function configure({ labels, series, format }: Plot): Configuration {
   const ticks = { color: token('text-muted'), font: { family: token('font'), size: 11 } };
   const isWhole = series.every(({ values }) => values.every((value) => Number.isInteger(value ?? 0)));
   return {
@@ -50,18 +52,11 @@ export function configure(labels: string[], series: Drawn[], format: (value: num
   };
 }
 
-export function draw(canvas: HTMLCanvasElement, drawing: Drawing | undefined, configuration: Configuration): Drawing {
+export function draw(canvas: HTMLCanvasElement, drawing: Drawing | undefined, plot: Plot): Drawing {
+  const configuration = configure(plot);
   if (!drawing) return new Chart(canvas, configuration);
   drawing.data = configuration.data;
   drawing.options = configuration.options ?? {};
   drawing.update();
   return drawing;
-}
-
-// Returns the index of the series whose bar is at that height in a bucket, or -1.
-export function seriesAt(drawing: Drawing, bucket: number, y: number): number {
-  return drawing.data.datasets.findIndex((_, i) => {
-    const { type, data } = drawing.getDatasetMeta(i);
-    return type === 'bar' && (data[bucket] as BarElement | undefined)?.inYRange(y);
-  });
 }

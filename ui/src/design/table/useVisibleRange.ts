@@ -5,7 +5,7 @@ const STEP = 5;
 
 // Returns the range of equally high rows to render in a scrolling element, with a margin on both sides.
 export function useVisibleRange(scroller: RefObject<HTMLElement>, rows: number, rowHeight: number): [number, number] {
-  const [view, setView] = useState({ first: 0, size: 30 });
+  const [view, setView] = useState({ first: 0, size: 15 });
   useLayoutEffect(() => {
     const element = scroller.current;
     if (!element) return undefined;
@@ -22,6 +22,6 @@ export function useVisibleRange(scroller: RefObject<HTMLElement>, rows: number, 
       element.removeEventListener('scroll', measure);
     };
   }, [scroller, rowHeight]);
-  const end = Math.min(rows, view.first + view.size + 3 * STEP);
-  return [Math.max(0, Math.min(view.first, end - view.size) - 2 * STEP), end];
+  const end = Math.min(rows, view.first + view.size + 2 * STEP);
+  return [Math.max(0, Math.min(view.first, end - view.size) - STEP), end];
 }

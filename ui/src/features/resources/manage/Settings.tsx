@@ -121,3 +121,5 @@ export function Settings({ tab }: { tab?: string }): JSX.Element {
     ]} />
   );
 }
+
+export const TokensTab = (): JSX.Element => <Settings tab="tokens" />;

@@ -158,6 +158,8 @@ function About({ team: { name, spec } }: { team: Team }): JSX.Element {
   );
 }
 
+export const KeysTab = (): JSX.Element => <Teams tab="keys" />;
+
 export function TeamDetail({ name }: { name: string }): JSX.Element {
   const actions = (team: Team): JSX.Element => (
     <>

@@ -1,8 +1,7 @@
 import icon from 'icons/play-circle.svg';
 import { ALL_ROLES, Screen } from '../../app/screen';
-import { Opener } from './Opener';
 import './playground.css';
 
 export const screens: Screen[] = [
-  { path: 'playground', title: 'Playground', icon, group: 'Develop', roles: ALL_ROLES, List: Opener },
+  { path: 'playground', title: 'Playground', icon, group: 'Develop', roles: ALL_ROLES, List: 'Playground' },
 ];

@@ -4,21 +4,17 @@ import list from 'icons/list-ul.svg';
 import person from 'icons/person-circle.svg';
 import { identity } from '../../api';
 import { ALL_ROLES, Screen, TEAM_ROLES } from '../../app/screen';
-import { Home } from './Home';
-import { Keys } from './Keys';
-import { Models } from './Models';
-import { Requests } from './Requests';
 
 const when = (): boolean => identity()?.self_service === true;
 
-const PARTS = [
-  { path: 'my-requests', title: 'My requests', icon: list, List: Requests },
-  { path: 'my-keys', title: 'My keys', icon: key, List: Keys },
-  { path: 'my-models', title: 'My models', icon: cpu, List: Models },
+const PARTS: Omit<Screen, 'roles'>[] = [
+  { path: 'my-requests', title: 'My requests', icon: list, List: 'OwnRequests' },
+  { path: 'my-keys', title: 'My keys', icon: key, List: 'OwnKeys' },
+  { path: 'my-models', title: 'My models', icon: cpu, List: 'OwnModels' },
 ];
 
 // Only members have the parts in their navigation. Admins reach them by tabs.
 export const screens: Screen[] = [
-  { path: 'me', title: 'My usage', icon: person, group: '', roles: ALL_ROLES, when, List: Home },
+  { path: 'me', title: 'My usage', icon: person, group: '', roles: ALL_ROLES, when, List: 'OwnHome' },
   ...PARTS.flatMap((part): Screen[] => [{ ...part, group: '', roles: ['self'] }, { ...part, roles: TEAM_ROLES, when }]),
 ];

@@ -1,9 +1,6 @@
 import speedometer from 'icons/speedometer2.svg';
 import wallet from 'icons/wallet2.svg';
 import { Screen, TEAM_ROLES } from '../../app/screen';
-import { BudgetScreen } from './BudgetScreen';
-import { BudgetsScreen } from './BudgetsScreen';
-import { LimitsScreen } from './LimitsScreen';
 
 const common = { group: 'Spend', roles: TEAM_ROLES } as const;
 
@@ -13,9 +10,9 @@ export const screens: Screen[] = [
     path: 'budgets',
     title: 'Budgets',
     icon: wallet,
-    List: BudgetsScreen,
-    Detail: BudgetScreen,
+    List: 'BudgetsScreen',
+    Detail: 'BudgetScreen',
     searchable: 'budgets',
   },
-  { ...common, path: 'limits', title: 'Rate limits', icon: speedometer, List: LimitsScreen, searchable: 'limits' },
+  { ...common, path: 'limits', title: 'Rate limits', icon: speedometer, List: 'LimitsScreen', searchable: 'limits' },
 ];

@@ -1,10 +1,8 @@
 import icon from 'icons/chat-square-text.svg';
 import { Screen, TEAM_ROLES } from '../../app/screen';
-import { PromptList } from './PromptList';
-import { PromptPage } from './PromptPage';
 import './prompts.css';
 
 export const screens: Screen[] = [{
   path: 'prompts', title: 'Prompts', icon, group: 'Develop', roles: TEAM_ROLES,
-  List: PromptList, Detail: PromptPage, searchable: 'prompts',
+  List: 'PromptList', Detail: 'PromptPage', searchable: 'prompts',
 }];

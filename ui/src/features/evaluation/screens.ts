@@ -1,0 +1,16 @@
+import review from 'icons/card-checklist.svg';
+import datasets from 'icons/database.svg';
+import scores from 'icons/star.svg';
+import { Screen, TEAM_ROLES } from '../../app/screen';
+import './evaluation.css';
+
+const common = { group: 'Develop', roles: TEAM_ROLES } as const;
+
+export const screens: Screen[] = [
+  {
+    ...common, path: 'datasets', title: 'Datasets', icon: datasets, List: 'DatasetList', Detail: 'DatasetPage',
+    searchable: 'datasets',
+  },
+  { ...common, path: 'review', title: 'Review', icon: review, List: 'QueueList', Detail: 'QueuePage' },
+  { ...common, path: 'scores', title: 'Scores', icon: scores, List: 'ScoresPage' },
+];

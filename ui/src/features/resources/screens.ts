@@ -1,0 +1,47 @@
+import bell from 'icons/bell.svg';
+import cpu from 'icons/cpu.svg';
+import gear from 'icons/gear.svg';
+import network from 'icons/hdd-network.svg';
+import journal from 'icons/journal-text.svg';
+import key from 'icons/key.svg';
+import people from 'icons/people.svg';
+import badge from 'icons/person-badge.svg';
+import plug from 'icons/plug.svg';
+import shield from 'icons/shield-check.svg';
+import signpost from 'icons/signpost-2.svg';
+import tools from 'icons/tools.svg';
+import { CLUSTER_ROLES, Screen, TEAM_ROLES } from '../../app/screen';
+import './resources.css';
+
+const gateway = { group: 'Gateway', roles: CLUSTER_ROLES } as const;
+const manage = { group: 'Manage', roles: CLUSTER_ROLES } as const;
+
+export const screens: Screen[] = [
+  {
+    ...gateway, path: 'providers', title: 'Providers', icon: plug, List: 'Providers', Detail: 'ProviderDetail',
+    searchable: 'providers',
+  },
+  { ...gateway, path: 'models', title: 'Models', icon: cpu, List: 'Models', searchable: 'prices' },
+  {
+    ...gateway, path: 'routes', title: 'Routes', icon: signpost, List: 'Routes', Detail: 'RouteDetail',
+    searchable: 'routes',
+  },
+  {
+    ...gateway, path: 'guardrails', title: 'Guardrails', icon: shield, List: 'Guardrails', Detail: 'GuardrailDetail',
+    searchable: 'guardrails',
+  },
+  {
+    ...gateway, path: 'mcp', title: 'MCP servers', icon: tools, List: 'McpServers', Detail: 'McpServerDetail',
+    searchable: 'mcp_servers',
+  },
+  {
+    ...manage, roles: TEAM_ROLES, path: 'teams', title: 'Teams and keys', icon: people, List: 'Teams',
+    Detail: 'TeamDetail', searchable: 'teams',
+  },
+  { roles: TEAM_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', searchable: 'keys' },
+  { ...manage, path: 'alerts', title: 'Alerts', icon: bell, List: 'Alerts', searchable: 'alerts' },
+  { ...manage, path: 'cluster', title: 'Cluster', icon: network, List: 'Cluster' },
+  { ...manage, path: 'audit', title: 'Audit log', icon: journal, List: 'Audit' },
+  { ...manage, path: 'settings', title: 'Settings', icon: gear, List: 'Settings' },
+  { roles: CLUSTER_ROLES, path: 'tokens', title: 'Admin tokens', icon: badge, List: 'Tokens' },
+];

@@ -1,8 +1,0 @@
-import icon from 'icons/terminal.svg';
-import { Screen, TEAM_ROLES } from '../../app/screen';
-import { RunPage } from './RunPage';
-import { Runs } from './Runs';
-
-export const screens: Screen[] = [
-  { path: 'runs', title: 'Runs', icon, group: 'Observe', roles: TEAM_ROLES, List: Runs, Detail: RunPage },
-];

@@ -1,7 +1,0 @@
-import icon from 'icons/rocket-takeoff.svg';
-import { Screen } from '../../app/screen';
-import { Setup } from './Setup';
-
-export const screens: Screen[] = [
-  { path: 'setup', title: 'Get started', icon, group: 'Manage', roles: ['admin'], List: Setup },
-];

@@ -1,7 +1,0 @@
-import icon from 'icons/bar-chart.svg';
-import { Screen, TEAM_ROLES } from '../../app/screen';
-import { UsageScreen } from './UsageScreen';
-
-export const screens: Screen[] = [
-  { path: 'usage', title: 'Usage', icon, group: 'Spend', roles: TEAM_ROLES, List: UsageScreen },
-];
