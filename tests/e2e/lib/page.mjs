@@ -17,12 +17,12 @@ export function sendSteps(cluster, key, from, n) {
     method: 'POST', headers: { 'authorization': `Bearer ${key}`, 'content-type': 'application/json' }, body: JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans }] }] }) })).ok);
 }
 
-// Returns the response for each of the dashboard's files, and their compressed size without the font.
+// Returns the response for each of the dashboard's files, and their compressed size without the fonts.
 export async function fetchFiles(url) {
   const later = (await (await fetch(`${url}/ui/app.js`)).text()).matchAll(/import\("\.\/([^"]+)"\)/g);
-  const names = ['', 'app.js', 'app.css', 'icon.svg', 'inter.ttf', ...Array.from(later, ([, name]) => name)];
+  const names = ['', 'app.js', 'app.css', 'icon.svg', 'inter.ttf', 'inter-latin.ttf', ...Array.from(later, ([, name]) => name)];
   const files = await Promise.all(names.map(async (name) => [name, await fetch(`${url}/ui/${name}`)]));
-  const bytes = files.reduce((sum, [name, r]) => sum + (name === 'inter.ttf' ? 0 : Number(r.headers.get('content-length'))), 0);
+  const bytes = files.reduce((sum, [name, r]) => sum + (name.endsWith('.ttf') ? 0 : Number(r.headers.get('content-length'))), 0);
   return { files, bytes };
 }
 
