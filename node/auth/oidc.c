@@ -167,6 +167,24 @@ int oidc_user(struct oidc *o, struct slice token, enum oidc_use use, struct aren
     return rv;
 }
 
+int64_t oidc_until_ms(struct slice token)
+{
+    int64_t issued_s = 0, expires_s = 0;
+    struct errmsg err;
+    struct arena a;
+    struct jwt t;
+
+    arena_init(&a, NULL);
+    if (jwt_parse(slice_of(token.p, slice_find(token, OIDC_TOKEN_SEPARATOR)), &a, &t, &err) == 0) {
+        (void)token_claims_read_time(yyjson_doc_get_root(t.claims), "iat", &issued_s);
+        (void)token_claims_read_time(yyjson_doc_get_root(t.claims), "exp", &expires_s);
+        jwt_deinit(&t);
+    }
+    arena_deinit(&a);
+    return expires_s - issued_s < LOGIN_MS_MAX / 1000 ? expires_s * 1000
+                                                      : issued_s * 1000 + LOGIN_MS_MAX;
+}
+
 bool oidc_fetch(const struct oidc_user *p, struct oidc_wait *w)
 {
     struct oidc_source *s = p->source;

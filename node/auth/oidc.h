@@ -77,6 +77,8 @@ enum oidc_use { OIDC_LOGIN, OIDC_CLIENT };
  * Q_EPERM with the reason in @err. */
 int oidc_user(struct oidc *o, struct slice token, enum oidc_use use, struct arena *a,
               struct oidc_user *ret, struct errmsg *err);
+/* Returns when @token, which oidc_user() has accepted, expires. */
+int64_t oidc_until_ms(struct slice token);
 /* A token needs at most this many fetches: its issuer's keys, and its groups. */
 #define OIDC_FETCHES_MAX 2
 /* Fetches what oidc_user() lacked for @p. Returns true if @w->cb will be called, which is never

@@ -225,7 +225,9 @@ test('the children of a login are bound to that person', async () => {
   await applyEverywhere(budget('kim', { user: 'kim@example.com' }, 0.002));
   const kim = await login('kim@example.com'), lee = await login('lee@example.com');
   const hers = await child(kim, { amount: 1, expires_in: 86400 }), below = await child(hers, { amount: 1 });
-  assert.deepEqual([below.user, Math.round((Date.parse(hers.expires_at) - Date.now()) / 60000)], ['kim@example.com', 60]);
+  assert.deepEqual([below.user, Math.round((Date.parse(hers.expires_at) / 1000 - now) / 60)], ['kim@example.com', 10]);
+  const renewed = (await keys(n1, kim.key, 'POST', `/${hers.id}/top-up`, { expires_in: 3600 })).body;
+  for (const k of [hers, below, renewed]) assert.ok(Date.parse(k.expires_at) < (now + 630) * 1000, 'a child does not outlive the JWT');
   assert.equal(await exhaust(below.key, [n1]), 2);
   assert.deepEqual((await keys(n1, lee.key, 'GET', '')).body.data, []);
   assert.equal(outcome(await keys(n1, lee.key, 'DELETE', `/${hers.id}`)), '404 not_found');
@@ -236,6 +238,19 @@ test('the children of a login are bound to that person', async () => {
   assert.equal(outcome(await chat(n1, his.key)), '200', 'leaving the dashboard does not end a run');
   await cluster.admin('DELETE', 'logins/kim@example.com');
   await becomes(n2, below.key, '401 key_revoked');
+});
+
+test('a standing MCP stream ends with the JWT that opened it', async (t) => {
+  const server = await mcpServer(t, {}), now = Math.floor(Date.now() / 1000);
+  await applyEverywhere({ kind: 'mcp_server', name: 'news', spec: { url: server.url } });
+  await root('listeners', { oidc_group: 'listeners' }, { tools: ['news'] });
+  // The gateway still accepts it, for the clock skew that it tolerates.
+  const token = await new SignJWT({ iss: issuer, aud: 'quorate', groups: ['listeners'], sub: 'max', iat: now - 600, exp: now - 1 })
+    .setProtectedHeader({ alg: 'RS256', kid: 'one' }).sign(signing.privateKey);
+  assert.equal(outcome(await keys(n1, token, 'POST', '', { amount: 1 })), '401 key_expired');
+  const stream = await (await Client.open(cluster, token, '/mcp/news')).fetch('GET', undefined, { signal: AbortSignal.timeout(60000) });
+  assert.equal(stream.status, 200);
+  await stream.text();
 });
 
 test('tools, jobs and realtime sessions draw on the same amount', async (t) => {

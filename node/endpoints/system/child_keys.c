@@ -80,18 +80,18 @@ static enum step_result keys_send(struct req *r, enum child_call_what what)
     return STEP_WAIT;
 }
 
-/* A child does not outlive the access token that has created or last renewed it. It thus ends when
- * the identity provider stops confirming the person. */
+/* A child does not outlive the token or personal key that has created or last renewed it. It thus
+ * ends when the identity provider stops confirming the person. */
 static enum step_result keys_send_terms(struct req *r)
 {
     struct child_cmd *cmd = &((struct keys_request *)r->ctx)->cmd;
-    const int64_t left_ms = auth_login_left_ms(r, gov_view(r->worker->gov));
+    const int64_t left_ms = auth_left_ms(r, gov_view(r->worker->gov));
     const bool wants_default = cmd->op == CHILD_CREATE && cmd->life_ms == 0;
 
     if (left_ms == 0) {
-        return req_fail(r, 401, "key_expired", "The access token has expired. Refresh it.");
+        return req_fail(r, 401, "key_expired", "This token or key has expired. Use a fresh one.");
     }
-    if (left_ms != INT64_MAX && (wants_default || cmd->life_ms > left_ms)) {
+    if (wants_default ? left_ms < CHILD_LOGIN_LIFE_MS_MAX : left_ms < cmd->life_ms) {
         cmd->life_ms = left_ms;
     }
     return keys_send(r, CHILD_CALL_CHANGE);

@@ -152,6 +152,32 @@ static enum key_verdict req_key_personal(struct req *r)
     return KEY_OK;
 }
 
+static int64_t req_personal_left_ms(const struct req *r, const struct view *now)
+{
+    const int64_t now_ms = loop_wall_ms(r->worker->loop);
+    const struct view_key *personal, *source;
+
+    if (view_key_check(now, r->worker->key_memo, r->caller.access_token, now_ms, &personal) !=
+            KEY_OK ||
+        view_personal_source(now, personal, now_ms, &source) != KEY_OK) {
+        return 0;
+    }
+    return personal->spec.expires_ms != 0 ? personal->spec.expires_ms - now_ms : INT64_MAX;
+}
+
+int64_t auth_left_ms(const struct req *r, const struct view *now)
+{
+    const struct slice token = r->caller.access_token;
+
+    if (token.n == 0) {
+        return INT64_MAX;
+    }
+    if (access_is_token(token)) {
+        return auth_login_left_ms(r, now);
+    }
+    return slice_starts(token, SLICE("qk-")) ? req_personal_left_ms(r, now) : auth_jwt_left_ms(r);
+}
+
 /* Recognizes the placeholder that an SDK sends when it was given no key. */
 static bool req_is_no_key(struct slice key)
 {
@@ -327,6 +353,7 @@ static enum step_result req_auth(struct req *r)
         return req_child_wait(r);
     }
     if (v == KEY_OK && r->caller.key->spec.personal.key.n > 0) {
+        r->caller.access_token = p.key;
         v = req_key_personal(r);
     } else if (v == KEY_OK) {
         req_key_accepted(r, &p);

@@ -15,9 +15,14 @@ void auth_set_person(struct req *r, const struct view_person *person, enum key_v
 
 /* As auth_jwt(), for an access token that the gateway has issued. It never waits. */
 enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret);
-/* Returns how much longer the request's access token works: 0 if it has expired or its login has
- * ended in @now, and INT64_MAX if the request has none. */
+
+/* Returns how much longer the access token, JWT or personal key that stands in for the request's
+ * key works: 0 if it has ended in @now, and INT64_MAX if there is none or it never expires. */
+int64_t auth_left_ms(const struct req *r, const struct view *now);
+/* Its parts for an access token and for a JWT. */
 int64_t auth_login_left_ms(const struct req *r, const struct view *now);
+int64_t auth_jwt_left_ms(const struct req *r);
+
 /* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */
 const char *auth_challenge(struct req *r);
 

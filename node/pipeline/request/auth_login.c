@@ -82,9 +82,6 @@ int64_t auth_login_left_ms(const struct req *r, const struct view *now)
     struct arena a;
     bool holds;
 
-    if (r->caller.access_token.n == 0) {
-        return INT64_MAX;
-    }
     arena_init(&a, NULL);
     sealer = view_sealer(now, loop_wall_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
     holds = access_open(&sealer, r->caller.access_token, &t, &a) == 0 &&
