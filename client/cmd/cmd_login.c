@@ -1,4 +1,5 @@
-/* The commands login, logout and token print. They talk to the gateway, and need no admin token. */
+/* The commands login, logout and token print. They talk to the gateway, and need no admin token.
+ * With login list and login revoke, an admin manages the logins of others. */
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
@@ -6,9 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/spec/field.h"
 #include "client/cmd/cmd.h"
 #include "client/login/login.h"
+#include "client/output.h"
 
 #define LOGIN_INTERVAL_S     5 /* The default of RFC 8628, and what slow_down adds. */
 #define LOGIN_INTERVAL_S_MAX 60
@@ -197,5 +200,76 @@ int cmd_login_print(struct cli *cli)
         (void)puts(l.access_token);
     }
     arena_deinit(&a);
+    return rc;
+}
+
+/* --- the logins of others --- */
+
+void cmd_add_login_filter(const struct cli *cli, const char *server, struct buf *path)
+{
+    const char *const pairs[][2] = {
+        {"server", server}, {"user", cli_opt(cli, OPT_USER)}, {"team", cli_opt(cli, OPT_TEAM)}};
+    char separator = '?';
+
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (pairs[i][1] != NULL) {
+            buf_printf(path, "%c%s=", separator, pairs[i][0]);
+            http_add_query(path, pairs[i][1]);
+            separator = '&';
+        }
+    }
+    buf_add_u8(path, 0);
+}
+
+int cmd_login_list(struct cli *cli)
+{
+    static const struct table_column columns[] = {{"id", "ID", false},
+                                                  {"user", "USER", false},
+                                                  {"team", "TEAM", false},
+                                                  {"client", "CLIENT", false},
+                                                  {"refreshed_at", "REFRESHED", false},
+                                                  {"expires_at", "EXPIRES", false}};
+    yyjson_doc *doc = NULL;
+    yyjson_val *items;
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/agent-logins");
+    cmd_add_login_filter(cli, NULL, &path);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_list(cli, path.p, &doc, &items);
+    if (rc == CLI_OK) {
+        cli_show(cli, items, columns, ARRAY_LEN(columns));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+int cmd_login_revoke(struct cli *cli)
+{
+    const char *id = cli->args.words[0];
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    if (strchr(id, '@') != NULL) {
+        return cli_fail(CLI_USAGE, "expected an id from 'quoratectl login list'. To end all "
+                                   "logins of a person, run 'quoratectl token delete EMAIL'");
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/agent-logins");
+    http_add_segment(&path, id);
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the id is too long")
+                   : cli_call(cli, "DELETE", path.p, NULL, &doc);
+    if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
+        output_print(cli->args.output, yyjson_doc_get_root(doc));
+    } else if (rc == CLI_OK) {
+        (void)printf("login %s: revoked\n", id);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
     return rc;
 }

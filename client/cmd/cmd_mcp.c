@@ -10,23 +10,6 @@
 #define MCP_BODY_BYTES_MAX (4u << 20)
 #define DIGEST_SHOWN_CHARS 12
 
-/* Appends the parameters that @server, --user and --team give, and ends the text. */
-static void mcp_add_filter(const struct cli *cli, const char *server, struct buf *path)
-{
-    const char *const pairs[][2] = {
-        {"server", server}, {"user", cli_opt(cli, OPT_USER)}, {"team", cli_opt(cli, OPT_TEAM)}};
-    char separator = '?';
-
-    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        if (pairs[i][1] != NULL) {
-            buf_printf(path, "%c%s=", separator, pairs[i][0]);
-            http_add_query(path, pairs[i][1]);
-            separator = '&';
-        }
-    }
-    buf_add_u8(path, 0);
-}
-
 static int mcp_call(struct cli *cli, const char *method, const char *action, const struct buf *body,
                     yyjson_doc **ret)
 {
@@ -38,7 +21,7 @@ static int mcp_call(struct cli *cli, const char *method, const char *action, con
     http_add_segment(&path, cli->args.words[0]);
     buf_printf(&path, "/%s", action);
     if (strcmp(action, "tools") == 0) {
-        mcp_add_filter(cli, NULL, &path);
+        cmd_add_login_filter(cli, NULL, &path);
     }
     buf_add_u8(&path, 0);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
@@ -263,7 +246,7 @@ static int mcp_call_as_admin(struct cli *cli, const char *method, yyjson_doc **r
     }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/admin/v1/mcp-logins");
-    mcp_add_filter(cli, mcp_server_name(cli), &path);
+    cmd_add_login_filter(cli, mcp_server_name(cli), &path);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_connect(cli);
     rc = rc ? rc : cli_call(cli, method, path.p, NULL, ret);
     buf_deinit(&path);

@@ -61,6 +61,11 @@ struct slice fsm_person_of_alias(const struct table *people, struct slice name)
     return people->n > 0 && person_get(people, PERSON_ALIAS, name, &r) ? r.person : name;
 }
 
+struct slice fsm_person_of(const struct fsm *f, struct slice name)
+{
+    return fsm_person_of_alias(&f->tables[FSM_T_PERSON], name);
+}
+
 bool fsm_person_next(const struct fsm *f, struct person_record *at)
 {
     struct slice after = at->key.n > 0 ? at->key : SLICE("");

@@ -23,6 +23,9 @@ struct person_record { /* Valid until the next apply. */
 bool fsm_person_next(const struct fsm *f, struct person_record *at);
 /* The records and the feature level are part of fsm_token_stamp(). */
 
+/* Returns the person of whom @name is an alias, or else @name. Valid until the next apply. */
+struct slice fsm_person_of(const struct fsm *f, struct slice name);
+
 /* Whether what @p says of its subject should replace the link @old. Pure. */
 bool fsm_person_replaces(const struct cmd_person *p, const struct person_record *old);
 

@@ -34,7 +34,7 @@ async function startCluster(t) {
   dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-login-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
   fs.writeFileSync(path.join(dir, 'settings.json'), SETTINGS);
-  const people = Object.fromEntries(['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gus', 'hal', 'ida', 'jo', 'transient'].map((name) => [name, ['dev']]));
+  const people = Object.fromEntries(['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gus', 'hal', 'ida', 'jo', 'kit', 'transient'].map((name) => [name, ['dev']]));
   let pool;
   ({ cluster, url, pool } = await loginCluster(t, async (front) => {
     idp = await identityProvider(t, front, { ...people, both: ['dev', 'ops'], guest: ['guests'], thrifty: ['ops'] });
@@ -161,6 +161,29 @@ const cases = {
     assert.equal((await cluster.ctl('token', 'delete', 'Gus@corp.example')).code, 0);
     for (const tokens of [two, three]) await everywhere(tokens, 401);
     assert.deepEqual(refusal(await refresh(three)), [401, 'invalid_grant']);
+  },
+
+  async 'an admin lists the logins of a person and ends one, and a team admin only within the team'() {
+    const all = [await logIn('kit'), await post('/oauth/token', await authorize('kit'))];
+    const list = async (...flags) => JSON.parse((await cluster.ctl('login', 'list', '-o', 'json', ...flags)).out);
+    const own = (await list('--user', 'Kit@corp.example')).toSorted((a, b) => a.client.localeCompare(b.client));
+    assert.deepEqual(own.map((l) => [l.user, l.team, l.client]), [['kit@corp.example', 'a', 'Claude Code'], ['kit@corp.example', 'a', 'Editor']]);
+    assert.match(own[0].id, /^\w{10}$/, 'the whole id is a secret');
+    assert.deepEqual(await list('--user', 'kit@corp.example', '--team', 'b'), []);
+    const first = await cluster.admin('GET', 'agent-logins?limit=2'), rest = await cluster.admin('GET', `agent-logins?after=${first.next}`);
+    assert.deepEqual([...first.items, ...rest.items], await list());
+
+    const { secret } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'b' });
+    const asLead = (method, where) => fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/${where}`, { method, headers: { authorization: `Bearer ${secret}` } });
+    assert.deepEqual([await (await asLead('GET', 'agent-logins')).json(), (await asLead('DELETE', `agent-logins/${own[0].id}`)).status], [{ items: [] }, 404]);
+
+    assert.equal((await cluster.ctl('login', 'revoke', own[0].id)).out, `login ${own[0].id}: revoked\n`);
+    await everywhere(all[0], 401);
+    assert.deepEqual(refusal(await refresh(all[0])), [401, 'invalid_grant']);
+    assert.deepEqual([await statusOf(all[1], cluster.nodes[0]), await list('--user', 'kit@corp.example')], [200, [own[1]]]);
+    const entry = (await cluster.admin('GET', 'audit')).changes.at(-1);
+    assert.deepEqual([entry.who, entry.what, entry.name, entry.after], ['admin', 'logout', 'kit@corp.example', { client: 'Claude Code', reason: 'revoked' }]);
+    assert.match((await cluster.ctl('login', 'revoke', own[0].id)).err, /has already ended/);
   },
 
   async 'a child key ends with the token that renewed it last, or when an admin ends the logins'() {

@@ -1,9 +1,12 @@
 // Tests what the role `self` can see and do through the admin API, on three nodes.
 import assert from 'node:assert';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import http from 'node:http';
+import path from 'node:path';
 import test, { after, before } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { keys as childKeys } from './lib/children.mjs';
 import { Cluster } from './lib/cluster.mjs';
 
 let cluster, server, issuer, signing;
@@ -189,6 +192,22 @@ test("a personal key asks for budget in its owner's name", async () => {
   for (const token of [lee, secret]) assert.deepEqual((await ask(token, 'GET', 'self')).budget_requests.map((r) => r.id), [id]);
 });
 
+test('quoratectl asks for budget, and lists, approves and declines requests', async () => {
+  const file = path.join(cluster.dir, 'own.key'), json = (r) => JSON.parse(r.out || assert.fail(r.err));
+  fs.writeFileSync(file, await login('nia', ['reds']));
+  const wish = (...more) => cluster.ctlOffline('budget', 'ask', 'head/nia@corp.example', '20', '--endpoint', `http://127.0.0.1:${cluster.nodes[0].admin}`, '--token-file', file, ...more);
+  assert.match((await wish()).err, /--reason is required/);
+  const first = json(await wish('--reason', 'Release\nweek', '-o', 'json'));
+  assert.match((await cluster.ctl('budget', 'requests')).out, new RegExp(`^${first.id} +pending +nia@corp.example +head/nia@corp.example +20 +requests .*Release.week$`, 'm'));
+  assert.match((await cluster.ctl('budget', 'approve', first.id, '5', '--reason', 'For now')).out, /status +approved\n[^]*granted +5\n/);
+  assert.equal((await cluster.admin('GET', 'budgets/head%2Fnia%40corp.example/status')).limit, '1005');
+  assert.equal((await cluster.ctl('budget', 'decline', first.id)).code, 1);
+  const second = json(await wish('--reason', 'More', '-o', 'json'));
+  assert.equal((await cluster.ctl('budget', 'decline', second.id, '--reason', 'Next month')).code, 0);
+  const own = async (...flags) => json(await cluster.ctl('budget', 'requests', '-o', 'json', ...flags)).filter((r) => r.requester === 'nia@corp.example').map((r) => r.comment);
+  assert.deepEqual([await own(), await own('--all')], [[], ['For now', 'Next month']]);
+});
+
 test('a group with keys in two teams has both, also in the playground', async () => {
   for (const team of ['red', 'blue']) await cluster.key({ name: `both-${team}`, team, oidc_group: 'both' });
   const max = await login('max', ['both']);
@@ -208,4 +227,14 @@ test("a personal key's children cannot log in, and end with the secret that it i
     { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: '{"amount": "1usd"}' })).json();
   assert.equal((await ask(child.key, 'GET', 'whoami')).code, 401);
   assert.ok(Date.parse(child.expires_at) <= Date.now() + 600000, child.expires_at);
+});
+
+test("a personal key's children last an hour, and never longer than that key", async () => {
+  const root = await cluster.key({ name: 'script', team: 'blue', can: ['delegate'], pin: { user: 'val' } });
+  for (const [expires, body, minutes] of [['10m', {}, 10], ['10m', { expires_in: 3600 }, 10], ['1d', {}, 60]]) {
+    const { id, secret } = await ask(root.secret, 'POST', 'self/keys', { expires });
+    const child = (await childKeys(cluster.nodes[0], secret, 'POST', '', { amount: 1, ...body })).body;
+    assert.equal(Math.round((Date.parse(child.expires_at) - Date.parse(child.created_at)) / 60000), minutes, JSON.stringify(child));
+    await ask(root.secret, 'DELETE', `self/keys/${id}`);
+  }
 });

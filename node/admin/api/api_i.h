@@ -217,6 +217,8 @@ void tokens_create(struct call *c);
 void tokens_delete(struct call *c, struct slice name);
 void tokens_log_out(struct call *c);
 void tokens_end_logins(struct call *c, struct slice person);
+void tokens_list_agents(struct call *c);
+void tokens_end_agent(struct call *c, struct slice id);
 /* self.c */
 void self_get(struct call *c);
 void self_models(struct call *c);

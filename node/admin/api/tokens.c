@@ -5,14 +5,21 @@
  *   POST   tokens         {"name": "ci", "role", "team", "expires": "90d" or a time}
  *   DELETE tokens/NAME
  *   POST   logout         ends the caller's session, and older ones, on this cluster
- *   DELETE logins/PERSON  ends all of a person's sessions */
+ *   DELETE logins/PERSON  ends all of a person's sessions
+ *   GET    agent-logins   the logins that the gateway has granted (node/endpoints/oauth/)
+ *   DELETE agent-logins/ID */
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "node/admin/api/api_i.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oidc.h"
+#include "raft/state/fsm_person.h"
+#include "raft/state/login/walk.h"
+
+#define AGENT_ID_CHARS 10
 
 struct token_edit {
     bool is_delete;
@@ -279,4 +286,124 @@ void tokens_log_out(struct call *c)
 void tokens_end_logins(struct call *c, struct slice person)
 {
     tokens_end_until(c, person, loop_wall_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000, true);
+}
+
+/* --- the logins of agents --- */
+
+/* The rest of an id stays secret: it keeps a leaked master key from forging a refresh token. */
+static struct slice tokens_agent_id(const struct login_record *l)
+{
+    return slice_of(l->id.p, l->id.n < AGENT_ID_CHARS ? l->id.n : AGENT_ID_CHARS);
+}
+
+/* Like logins_next_live(), within the caller's team. */
+static bool tokens_next_agent(const struct call *c, struct slice *cursor, struct login_record *ret)
+{
+    const struct table *logins = fsm_logins(consensus_fsm(c->api->cfg.consensus));
+
+    while (logins_next_live(logins, clock_wall_ms(clock_system()), cursor, ret)) {
+        if (c->within.n == 0 || slice_eq(ret->team, c->within)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void tokens_write_agent(const struct login_record *l, struct jsonw *w)
+{
+    char at[CIVIL_TEXT_BYTES];
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "id", tokens_agent_id(l));
+    jsonw_kslice(w, "user", l->person);
+    jsonw_kslice(w, "team", l->team);
+    jsonw_kslice(w, "client", l->client);
+    civil_text(l->issued_ms[0], at);
+    jsonw_kstr(w, "refreshed_at", at);
+    civil_text(l->until_ms, at);
+    jsonw_kstr(w, "expires_at", at);
+    jsonw_obj_end(w);
+}
+
+static void tokens_run_list_agents(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice user = fsm_person_of(f, call_param(c, "user")), team = call_param(c, "team");
+    struct login_record l;
+    struct page page;
+    struct jsonw w;
+
+    if (!page_begin(c, PAGE_CURSOR_BYTES_MAX, &page)) {
+        return;
+    }
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (struct slice at = page.after; !page.more && tokens_next_agent(c, &at, &l);) {
+        if ((user.n == 0 || slice_ieq(user, fsm_person_of(f, l.person))) &&
+            (team.n == 0 || slice_eq(team, l.team)) && page_take(&page, at)) {
+            tokens_write_agent(&l, &w);
+        }
+    }
+    jsonw_arr_end(&w);
+    page_end(&page, &w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void tokens_list_agents(struct call *c)
+{
+    call_to_raft(c, tokens_run_list_agents, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
+
+static void tokens_on_agent_ended(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+
+    if (s->result.status != 0) {
+        buf_clear(&c->out);
+        call_result(c, &s->result);
+    } else {
+        call_answer(c, 200);
+    }
+}
+
+/* The response is written first, because an ended login no longer has its client and team. */
+static void tokens_submit_agent_end(struct call *c, const struct login_record *l)
+{
+    struct login_change change = {.op = LOGIN_END_REVOKED, .record = *l, .code = SLICE("")};
+    struct cmd cmd = {.type = CMD_LOGIN};
+    struct buf body;
+    struct jsonw w;
+    int rv;
+
+    jsonw_init(&w, &c->out);
+    tokens_write_agent(l, &w);
+    change.record.grant = SLICE("");
+    buf_init(&body, CMD_LOGIN_BYTES_MAX);
+    logins_change_write(&change, &body);
+    cmd.login = buf_slice(&body);
+    rv = call_submit(c, &cmd, tokens_on_agent_ended);
+    ASSERT(rv == 0);
+    buf_deinit(&body);
+}
+
+static void tokens_run_end_agent(struct call *c)
+{
+    struct login_record l;
+
+    for (struct slice at = SLICE(""); tokens_next_agent(c, &at, &l);) {
+        if (slice_eq(tokens_agent_id(&l), c->wanted)) {
+            tokens_submit_agent_end(c, &l);
+            return;
+        }
+    }
+    call_error(c, 404, "not_found", "There is no login with this id, or it has already ended.");
+}
+
+void tokens_end_agent(struct call *c, struct slice id)
+{
+    c->wanted = id;
+    call_to_raft(c, tokens_run_end_agent, true);
 }

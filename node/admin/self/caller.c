@@ -69,12 +69,7 @@ enum key_verdict self_caller_of_key(const struct self_world *w, struct slice sec
 
 struct slice self_person_of(const struct self_world *w, struct slice name)
 {
-    for (struct person_record r = {0}; fsm_person_next(w->fsm, &r);) {
-        if (!r.is_link && slice_eq(r.name, name)) {
-            return arena_slice(w->arena, r.person);
-        }
-    }
-    return name;
+    return arena_slice(w->arena, fsm_person_of(w->fsm, name));
 }
 
 static void caller_add_key(struct self_keys *keys, const struct view_key *key)

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "raft/state/login/walk.h"
 #include "raft/table/record.h"
 
 #define SORT_LOGIN  "l"
@@ -211,6 +212,19 @@ bool logins_find(const struct table *t, struct slice person, struct slice id,
 
     return person.n <= NAME_BYTES_MAX && id.n <= NAME_BYTES_MAX &&
            login_of(table_get(t, login_key(&k, person, id)), ret);
+}
+
+bool logins_next_live(const struct table *t, int64_t now_ms, struct slice *cursor,
+                      struct login_record *ret)
+{
+    for (const struct table_rec *rec = login_next(t, SLICE(SORT_LOGIN), *cursor);
+         login_of(rec, ret); rec = login_next(t, SLICE(SORT_LOGIN), *cursor)) {
+        *cursor = table_key(rec);
+        if (ret->stage == LOGIN_LIVE && ret->until_ms > now_ms) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool logins_notice_next(const struct table *t, struct login_notice *at)
