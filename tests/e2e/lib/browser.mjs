@@ -10,11 +10,11 @@ export class Browser {
 
   // Returns the last response as { url, status, headers, html }. If it stops at a redirect, `url` is the target.
   async open(address, { form, headers } = {}) {
-    const url = new URL(address);
-    if (url.hostname === 'localhost') url.hostname = '127.0.0.1';
-    if (url.hostname !== '127.0.0.1') throw new Error(`not on loopback: ${url}`);
+    const url = new URL(address), target = new URL(address);
+    if (target.hostname === 'localhost') target.hostname = '127.0.0.1';
+    if (target.hostname !== '127.0.0.1') throw new Error(`not on loopback: ${url}`);
     const jar = this.cookies.get(url.port) ?? this.cookies.set(url.port, new Map()).get(url.port);
-    const r = await fetch(url, { method: form ? 'POST' : 'GET', body: form && new URLSearchParams(form), redirect: 'manual',
+    const r = await fetch(target, { method: form ? 'POST' : 'GET', body: form && new URLSearchParams(form), redirect: 'manual',
       headers: { cookie: [...jar.values()].join('; '), ...headers } });
     for (const line of r.headers.getSetCookie()) jar.set(line.split('=')[0], line.split(';')[0]);
     const page = { url, status: r.status, headers: r.headers, html: await r.text() };

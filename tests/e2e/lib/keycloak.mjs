@@ -57,7 +57,7 @@ export const submitLogin = Realm.submitLogin;
 // Starts Keycloak with @realms imported, until the test @t ends. Returns a Realm for each, by name.
 export async function startKeycloak(t, realms) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-keycloak-')), [port] = await freePorts(1);
-  fs.cpSync(home, dir, { recursive: true }); // Keycloak writes into its installation.
+  fs.cpSync(fs.realpathSync(home), dir, { recursive: true }); // Keycloak writes into its installation.
   fs.mkdirSync(path.join(dir, 'data/import'), { recursive: true });
   for (const r of realms) fs.writeFileSync(path.join(dir, `data/import/${r.realm}-realm.json`), JSON.stringify({ enabled: true, ...r }));
   const server = spawn(path.join(dir, 'bin/kc.sh'), ['start-dev', '--import-realm', '--http-host=127.0.0.1', `--http-port=${port}`], {

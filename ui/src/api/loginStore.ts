@@ -89,7 +89,7 @@ export const readLogin = async (): Promise<StoredLogin | null> =>
 
 type Change = (stored: StoredLogin | null) => StoredLogin | null | Promise<StoredLogin | null>;
 
-// Runs one change at a time across all tabs, and returns what is stored then. Other tabs are told `notice`.
+// Runs one change at a time across all tabs, and returns what is stored then. Other tabs receive `notice`.
 export function changeLogin(change: Change, notice = ''): Promise<StoredLogin | null> {
   const run = async (): Promise<StoredLogin | null> => {
     const stored = await readLogin();
