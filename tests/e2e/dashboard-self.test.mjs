@@ -4,6 +4,7 @@ import test, { after, before } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
 import { BROWSER, Page } from './lib/page.mjs';
+import { keyIsKnown } from './lib/records.mjs';
 
 const skip = BROWSER ? false : 'no browser is installed';
 const closers = [];
@@ -15,6 +16,8 @@ async function gateway(secret, where, body, node = 1) {
   return { code: r.status, ...await r.json() };
 }
 const chat = (secret, node) => gateway(secret, 'chat/completions', { model: 'smart', max_tokens: 5, messages: [{ role: 'user', content: 'confidential' }] }, node);
+const isRejected = (secret) => cluster.until('the key is rejected', async () => (await fetch(`${cluster.gatewayUrl(cluster.nodes[1])}/v1/models`,
+  { headers: { authorization: `Bearer ${secret}` } })).status === 401);
 const loginForm = (tab) => tab.getByLabel('Admin token').waitFor();
 
 before(async () => {
@@ -125,6 +128,7 @@ test('a member sees own requests and models, and creates and deletes a personal 
   await p.tab.getByLabel('Name').fill('laptop');
   await p.press('Create');
   const secret = await p.tab.getByRole('group', { name: 'Key secret', exact: true }).textContent();
+  await keyIsKnown(cluster, secret);
   assert.equal((await chat(secret)).code, 200);
   await p.press('Done');
   await p.row('laptop').getByText('Active').waitFor();
@@ -134,6 +138,7 @@ test('a member sees own requests and models, and creates and deletes a personal 
   await p.tab.getByLabel('Type laptop to confirm').fill('laptop');
   await p.press('Delete');
   await p.row('laptop').waitFor({ state: 'detached' });
+  await isRejected(secret);
   assert.equal((await chat(secret)).code, 401);
 });
 
@@ -155,6 +160,7 @@ test("a run's tree shows what each branch spent, while it runs and after it has 
   await cluster.apply({ kind: 'team', name: 'agents', spec: {} },
     { kind: 'model', name: 'sim/echo', spec: { input_usd_per_mtok: 10000, output_usd_per_mtok: 0, max_input_tokens: 1000, max_output_tokens: 100 } });
   const root = await cluster.key({ name: 'ci', team: 'agents', can: ['delegate'] });
+  await keyIsKnown(cluster, root.secret);
   const child = async (secret, name, amount) => {
     const made = await gateway(secret, 'quorate/keys', { name, amount });
     assert.equal(made.code, 201, JSON.stringify(made));
@@ -189,5 +195,6 @@ test("a run's tree shows what each branch spent, while it runs and after it has 
   await p.row('coder').getByRole('link').click();
   await p.tab.getByRole('heading', { name: 'Requests', level: 1 }).waitFor();
   await p.sees('3 rows');
+  await isRejected(tester);
   assert.equal((await chat(tester)).code, 401);
 });

@@ -6,6 +6,7 @@ import { json } from 'node:stream/consumers';
 import test, { after, before, beforeEach } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 import { BROWSER, Page } from './lib/page.mjs';
+import { keyIsKnown } from './lib/records.mjs';
 
 const skip = BROWSER ? false : 'no browser is installed';
 const provider = http.createServer();
@@ -55,6 +56,7 @@ before(async () => {
       messages: [{ role: 'system', content: 'Be brief.\nNever shout.' }, { role: 'user', content: 'Greet {{name}}.' }] } });
   await cluster.key({ team: 'support', name: 'player' });
   ({ secret } = await cluster.key({ team: 'research', name: 'app', can: ['prompts'] }));
+  await keyIsKnown(cluster, secret);
   for (let i = 1; i <= 20; i++) await post('/v1/chat/completions', { model: 'smart', max_tokens: 40, messages: [{ role: 'user', content: `Question ${i}.` }] });
   await cluster.until('the requests are recorded', async () => (await query({ from: 'requests', filter: 'team=research', total: true })).total === 20);
   p = await Page.open({ after: (cleanup) => cleanups.push(cleanup) }, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
@@ -189,7 +191,8 @@ test('two models are compared, and a prompt is promoted', { skip }, async () => 
   await dialog('Promote hello v2').locator('ins', { hasText: 'Welcome' }).waitFor();
   await dialog('Promote hello v2').getByRole('button', { name: 'Promote' }).click();
   await p.sees('Version 2 of hello is in production.');
-  assert.match((await post('/v1/prompts/hello/completions', { variables: { name: 'Bo' } })).choices[0].message.content, /Welcome Bo/);
+  await cluster.until('another node uses the new version', async () =>
+    /Welcome Bo/.test((await post('/v1/prompts/hello/completions', { variables: { name: 'Bo' } })).choices[0].message.content));
 
   await label('Charge to').selectOption({ label: 'Another key, by its secret' });
   await label('API key').fill('qk-wrong');

@@ -11,8 +11,7 @@ export async function teamsWithKeys(c, specs) {
   for (const [name, spec] of Object.entries(specs)) {
     await c.apply({ kind: 'team', name, spec });
     keys[name] = (await c.key({ team: name, name, can: ['read'] })).secret;
-    const headers = { authorization: `Bearer ${keys[name]}` };
-    for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers })).ok);
+    await keyIsKnown(c, keys[name]);
   }
   return keys;
 }
@@ -31,3 +30,9 @@ export async function post(c, n, key, path, body) {
 
 export const chat = (c, n, key, content, model = 'sim/echo') =>
   post(c, n, key, '/v1/chat/completions', { model, max_tokens: 20, messages: [{ role: 'user', content }] });
+
+// Waits until every node accepts the key. Each of them then also has all changes that were made before it.
+export async function keyIsKnown(c, secret) {
+  const headers = { authorization: `Bearer ${secret}` };
+  for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers })).ok);
+}
