@@ -50,7 +50,8 @@ async function findRecords(screen: Screen, text: string, signal: AbortSignal): P
   const found = (name: string, team?: string): Result => ({ name, screen, href: link([from, name], { team }) });
   if (from === 'users' || from === 'sessions') {
     const params = { from: 'records', field: from.slice(0, -1), prefix: text, limit: 4 };
-    const { items } = await call<Paged<{ value: string }>>('GET', apiPath(['query', 'values'], params), undefined, { signal });
+    const path = apiPath(['query', 'values'], params);
+    const { items } = await call<Paged<{ value: string }>>('GET', path, undefined, { signal });
     return items.map(({ value }) => found(value));
   }
   const { items } = await runQuery<Items<{ team: string }>>({ from, filter: [term('id', text)], limit: 3 }, signal);
@@ -60,13 +61,15 @@ async function findRecords(screen: Screen, text: string, signal: AbortSignal): P
 export function Search({ screens, onClose }: { screens: Screen[]; onClose(): void }): JSX.Element {
   const [text, setText] = useState('');
   const wanted = text.trim();
-  const names = useRemote('names', (signal) => gather(screens.map((screen) => listNames(screen, signal))), { every: 0 });
+  const names =
+    useRemote('names', (signal) => gather(screens.map((screen) => listNames(screen, signal))), { every: 0 });
   const asksServer = useSettled(wanted, 250) === wanted && wanted.length >= 3;
   const records = useRemote(asksServer ? wanted : null,
     (signal) => gather(screens.map((screen) => findRecords(screen, wanted, signal))), { every: 0 });
 
   const position = ({ name }: Result): number => name.toLowerCase().indexOf(wanted.toLowerCase());
-  const results = [...screens.map((screen) => ({ name: screen.title, screen, href: link([screen.path]) })), ...names.data ?? []]
+  const titles = screens.map((screen) => ({ name: screen.title, screen, href: link([screen.path]) }));
+  const results = [...titles, ...names.data ?? []]
     .filter((result) => position(result) >= 0)
     .sort((a, b) => (wanted === '' ? 0 : position(a) - position(b) || a.name.length - b.name.length))
     .slice(0, MOST_RESULTS).concat(records.data ?? []);

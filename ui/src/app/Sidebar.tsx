@@ -11,7 +11,8 @@ import { GROUPS, Screen } from './screen';
 
 const THEMES = { auto: 'System theme', light: 'Light', dark: 'Dark' };
 const ROLE_NAMES = {
-  admin: 'Administrator', operator: 'Operator', read: 'Read-only', analyst: 'Analyst', team: 'Team admin', self: 'Member',
+  admin: 'Administrator', operator: 'Operator', read: 'Read-only', analyst: 'Analyst', team: 'Team admin',
+  self: 'Member',
 };
 const SHORTCUT = navigator.userAgent.includes('Mac') ? '⌘K' : 'Ctrl K';
 
@@ -32,7 +33,9 @@ function ThemeMenu(): JSX.Element {
 function Account({ identity: { name, role, team = '', teams = [] } }: { identity: Identity }): JSX.Element {
   return (
     <div className="account">
-      {role !== 'admin' && teams.length > 1 && <Select aria-label="Team" options={teams} value={team} onChange={actFor} />}
+      {role !== 'admin' && teams.length > 1 && (
+        <Select aria-label="Team" options={teams} value={team} onChange={actFor} />
+      )}
       <div className="grow">
         <div className="truncate" title={name}>{name}</div>
         <div className="muted small truncate">{ROLE_NAMES[role]}{team && ` · ${team}`}</div>

@@ -25,7 +25,7 @@ export interface Screen {
   List: View<Record<string, never>>;
   // Shown at `#/PATH/NAME`.
   Detail?: View<{ name: string }>;
-  // The admin API's list whose names the search offers. They link to the detail screen, or else to a search of the list.
+  // The admin API's list whose names the search offers. They link to the detail screen, or else to a search.
   searchable?: string;
 }
 

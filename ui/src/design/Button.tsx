@@ -64,5 +64,7 @@ export function CopyButton({ text, label = 'Copy' }: { text: string; label?: str
     setCopied(true);
     setTimeout(() => setCopied(false), 1500);
   };
-  return <Button variant="ghost" small icon={copied ? check : copy} label={copied ? 'Copied' : label} onClick={click} />;
+  return (
+    <Button variant="ghost" small icon={copied ? check : copy} label={copied ? 'Copied' : label} onClick={click} />
+  );
 }

@@ -59,7 +59,9 @@ function Values({ title, series, index, format }: TooltipProps): JSX.Element {
     <>
       <strong>{title}</strong>
       {present.map(({ label, color, values }, i) => (
-        <div key={i}><Swatch color={color} /><span className="grow truncate">{label}</span> {format(values[index] ?? 0)}</div>
+        <div key={i}>
+          <Swatch color={color} /><span className="grow truncate">{label}</span> {format(values[index] ?? 0)}
+        </div>
       ))}
       {bars.length > 1 && <div className="chart-total"><span className="grow">Total</span> {format(total)}</div>}
       {present.length === 0 && <div className="muted">No data</div>}
@@ -110,17 +112,22 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
   return (
     <div className="chart" role="group" aria-label={`${label} chart`} aria-busy={props.loading}>
       <div className={classes('chart-plot', isEmpty && 'is-empty', onSelect && 'selectable')} style={{ height }}>
-        {active && area && <span className="chart-cursor" style={{ left: x, width: step, top: area.top, height: area.height }} />}
+        {active && area && (
+          <span className="chart-cursor" style={{ left: x, width: step, top: area.top, height: area.height }} />
+        )}
         <canvas ref={canvas} role="img" aria-busy={isPending} tabIndex={isEmpty ? -1 : 0} onClick={click}
           onKeyDown={onKeyDown}
           aria-label={`${label}. The arrow keys read the values${onSelect ? ', and Enter shows the details' : ''}.`}
-          onMouseMove={(event) => setIndex(indexAt(event))} onMouseLeave={() => setIndex(-1)} onBlur={() => setIndex(-1)} />
+          onMouseMove={(event) => setIndex(indexAt(event))} onMouseLeave={() => setIndex(-1)}
+          onBlur={() => setIndex(-1)} />
         <div role="status" className={classes(active && 'chart-tooltip', index * 2 >= buckets.length && 'flipped')}
           style={{ left: index * 2 >= buckets.length ? x : x + step }}>
           {active && <Values title={bucketTitle(active, period)} series={series} index={index} format={format} />}
         </div>
         {!isEmpty && failure && <p className="chart-empty" role="alert">{failure}</p>}
-        {isEmpty && <p className="chart-empty">{props.loading ? 'Loading…' : props.empty ?? 'No data in this period'}</p>}
+        {isEmpty && (
+          <p className="chart-empty">{props.loading ? 'Loading…' : props.empty ?? 'No data in this period'}</p>
+        )}
       </div>
       {!isEmpty && (all.length > 1 || all[0]?.key !== undefined) && (
         <div className="chart-legend">

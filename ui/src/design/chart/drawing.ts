@@ -18,11 +18,13 @@ function dataset({ color, values, kind, dashed, label }: Drawn): ChartDataset<'b
   const paint = token(`series-${color}`);
   const common = { label, data: values, backgroundColor: paint, borderColor: paint };
   if (kind !== 'line') {
-    return { ...common, type: 'bar', order: 1, stack: 'bars', barPercentage: 0.82, categoryPercentage: 1, maxBarThickness: 48 };
+    const width = { barPercentage: 0.82, categoryPercentage: 1, maxBarThickness: 48 };
+    return { ...common, ...width, type: 'bar', order: 1, stack: 'bars' };
   }
   // A value without neighbours has no line, so it is drawn as a dot.
   const pointRadius = values.map((_, i) => ((values[i - 1] ?? values[i + 1] ?? null) === null ? 2.5 : 0));
-  return { ...common, type: 'line', stack: label, borderWidth: 2, borderDash: dashed ? [5, 4] : [], pointRadius, clip: 4 };
+  const borderDash = dashed ? [5, 4] : [];
+  return { ...common, type: 'line', stack: label, borderWidth: 2, borderDash, pointRadius, clip: 4 };
 }
 
 function configure({ labels, series, format }: Plot): Configuration {
@@ -45,7 +47,10 @@ function configure({ labels, series, format }: Plot): Configuration {
           stacked: true,
           beginAtZero: true,
           grid: { color: token('border'), drawBorder: false, drawTicks: false },
-          ticks: { ...ticks, padding: 8, maxTicksLimit: 5, precision: isWhole ? 0 : undefined, callback: (v) => format(Number(v)) },
+          ticks: {
+            ...ticks, padding: 8, maxTicksLimit: 5, precision: isWhole ? 0 : undefined,
+            callback: (v) => format(Number(v)),
+          },
         },
       },
     },

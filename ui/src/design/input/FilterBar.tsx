@@ -13,7 +13,8 @@ interface QueryField { name: string; type: string }
 const MOST_SUGGESTIONS = 9;
 const COMMON_FIELDS = ['error', 'team', 'model', 'user', 'status', 'latency', 'cost', 'name', 'tag', 'value'];
 const UNLISTED_VALUES = ['id', 'trace', 'parent', 'input', 'output', 'text', 'message', 'comment'];
-const EXAMPLES: Record<string, string[]> = { boolean: ['true', 'false'], duration: ['1s', '5s'], amount: ['0.01', '1'] };
+const EXAMPLES: Record<string, string[]> =
+  { boolean: ['true', 'false'], duration: ['1s', '5s'], amount: ['0.01', '1'] };
 const LAST_TERM = /(?:^|[\s(])(([\w.]*)(?:(!=|>=|<=|[=<>])([^\s"()]*))?)$/;
 
 function rank({ name }: QueryField): number {
@@ -29,7 +30,8 @@ function useSuggestions(source: Source, period: Period | undefined, text: string
   const fields = useApi<Paged<QueryField>>(fieldsPath, { every: 0 }).data?.items ?? [];
   const type = fields.find((field) => field.name === name)?.type ?? (name.includes('.') ? 'text' : '');
   const listsValues = operator?.endsWith('=') && /text|list|number/.test(type) && !UNLISTED_VALUES.includes(name);
-  const params = { from: source, field: name, prefix, since: period?.since, until: period?.until, limit: MOST_SUGGESTIONS };
+  const params =
+    { from: source, field: name, prefix, since: period?.since, until: period?.until, limit: MOST_SUGGESTIONS };
   const valuesPath = listsValues ? apiPath(['query', 'values'], params) : null;
   const isSettled = useSettled(valuesPath) === valuesPath;
   const values = useApi<Paged<{ value: string | number; count: number }>>(isSettled ? valuesPath : null, { every: 0 });
@@ -80,7 +82,8 @@ export function FilterBar({ source, period, placeholder }: FilterBarProps): JSX.
   return (
     <div className="search-box filter-bar">
       <Icon icon={funnel} />
-      <input className="control" aria-label="Filter" autoComplete="off" spellCheck={false} value={text} {...combobox.input}
+      <input className="control" aria-label="Filter" autoComplete="off" spellCheck={false} value={text}
+        {...combobox.input}
         placeholder={placeholder ?? 'Filter, such as error=true model=gpt-4o* latency>2s'}
         onChange={(event) => { setText(event.target.value); setOpen(true); }}
         onClick={() => setOpen(true)} onBlur={() => setOpen(false)} onKeyDown={onKeyDown} />

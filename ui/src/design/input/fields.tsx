@@ -24,7 +24,8 @@ export function Field({ label, hint, error, className, children }: FieldProps): 
 
 type Controlled<Attributes> = Omit<Attributes, 'value' | 'onChange'> & { value: string; onChange(value: string): void };
 
-export function Input({ onChange, className, ...rest }: Controlled<InputHTMLAttributes<HTMLInputElement>>): JSX.Element {
+export function Input(props: Controlled<InputHTMLAttributes<HTMLInputElement>>): JSX.Element {
+  const { onChange, className, ...rest } = props;
   return (
     <input autoComplete="off" spellCheck={false} {...useContext(FieldContext)} {...rest}
       className={classes('control', className)} onChange={(event) => onChange(event.target.value)} />
@@ -54,7 +55,12 @@ export function Select({ options, onChange, className, ...rest }: SelectProps): 
   );
 }
 
-export interface CheckboxProps { checked: boolean; onChange(checked: boolean): void; disabled?: boolean; children: ReactNode }
+export interface CheckboxProps {
+  checked: boolean;
+  onChange(checked: boolean): void;
+  disabled?: boolean;
+  children: ReactNode;
+}
 
 export function Checkbox({ onChange, children, ...rest }: CheckboxProps): JSX.Element {
   return (

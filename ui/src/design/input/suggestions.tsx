@@ -4,7 +4,8 @@ import { InputHTMLAttributes, KeyboardEvent, ReactNode, useEffect, useId, useSta
 export interface Suggestion { label: ReactNode; note?: string; choose(): void }
 
 export interface Combobox {
-  input: Pick<InputHTMLAttributes<HTMLInputElement>, 'role' | 'aria-expanded' | 'aria-controls' | 'aria-activedescendant'>;
+  input: Pick<InputHTMLAttributes<HTMLInputElement>,
+    'role' | 'aria-expanded' | 'aria-controls' | 'aria-activedescendant'>;
   // Returns whether the key was used.
   onKeyDown(event: KeyboardEvent): boolean;
   list: JSX.Element;
@@ -31,7 +32,8 @@ export function useCombobox(text: string, suggestions: Suggestion[], initial = -
     <div id={id} className="suggestions" role="listbox" aria-label="Suggestions" hidden={suggestions.length === 0}
       onMouseDown={(event) => event.preventDefault()}>
       {suggestions.map(({ label, note, choose }, i) => (
-        <div key={i} id={`${id}-${i}`} className="menu-item" role="option" aria-selected={i === active} onClick={choose}>
+        <div key={i} id={`${id}-${i}`} className="menu-item" role="option" aria-selected={i === active}
+          onClick={choose}>
           <span className="grow truncate">{label}</span>
           <span className="muted small">{note}</span>
         </div>

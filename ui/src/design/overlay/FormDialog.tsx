@@ -39,7 +39,9 @@ let lastKey = 0;
 
 export const openDialog = (spec: FormDialogSpec): void => opened.set({ spec, key: ++lastKey });
 
-function Control({ field, value, onChange }: { field: FormField; value: string; onChange(v: string): void }): JSX.Element {
+interface ControlProps { field: FormField; value: string; onChange(value: string): void }
+
+function Control({ field, value, onChange }: ControlProps): JSX.Element {
   const common = { value, onChange, required: field.required };
   if (field.options) return <Select {...common} options={field.options} />;
   if (field.type === 'multiline') return <TextArea {...common} placeholder={field.placeholder} />;

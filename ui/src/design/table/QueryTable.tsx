@@ -1,7 +1,7 @@
 // A table over the query API. The server sorts, counts and exports, so nothing depends on which rows are loaded.
 import { ReactNode, useEffect, useRef } from 'react';
 import { collect, Query, useItems, usePages } from '../../api';
-import { count, setParams, useParam } from '../../lib';
+import { count, plural, setParams, useParam } from '../../lib';
 import { Button } from '../Button';
 import { classes } from '../classes';
 import { Caveats, Empty, Loading } from '../feedback';
@@ -34,7 +34,8 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
   const query = { ...props.query, sort: [sort] };
   const root = useRef<HTMLDivElement>(null);
   // Rows must not move while the user points at one or reads its details.
-  const isPaused = (): boolean => Boolean(props.selected) || root.current?.querySelector('tbody:hover') instanceof Element;
+  const isPaused = (): boolean =>
+    Boolean(props.selected) || root.current?.querySelector('tbody:hover') instanceof Element;
   const pages = usePages<Row>(query, isPaused);
   const { items, next } = pages.data ?? {};
   // Counting can take longer than the first page, so it has a query of its own.
@@ -49,7 +50,8 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
   const exportAll = async (): Promise<void> => {
     const all = await collect<Row>(query, MOST_EXPORTED);
     exportRows(label, columns, all.items);
-    if (all.next) toast(`The file has only the first ${count(MOST_EXPORTED)} rows. Narrow the period or filter.`, 'warn');
+    const cut = `The file has only the first ${count(MOST_EXPORTED)} rows. Narrow the period or filter.`;
+    if (all.next) toast(cut, 'warn');
     else if (all.partial) toast(`The file is incomplete. ${all.warning ?? ''}`, 'warn');
   };
   const table = (
@@ -57,7 +59,7 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
       <div className="table-toolbar row">
         {props.toolbar}
         <span className="table-count" role="status" aria-busy={total === undefined && !pages.error}>
-          {total !== undefined && `${next && counted?.partial ? 'At least ' : ''}${count(total)} ${total === 1 ? 'row' : 'rows'}`}
+          {total !== undefined && `${next && counted?.partial ? 'At least ' : ''}${plural(total, 'row')}`}
         </span>
         {!items && pages.error?.status === 400 && sort !== defaultSort && (
           <Button small onClick={() => setParams({ sort: '' })}>Reset order</Button>

@@ -52,7 +52,8 @@ export function Table<Row>(props: TableProps<Row>): JSX.Element {
             {search && `${count(rows.length)} of `}{count(allRows.length)} {allRows.length === 1 ? 'row' : 'rows'}
           </span>
           {chooser}
-          <ExportButton disabled={rows.length === 0} onClick={props.onExport ?? (() => exportRows(label, columns, rows))} />
+          <ExportButton disabled={rows.length === 0}
+            onClick={props.onExport ?? (() => exportRows(label, columns, rows))} />
         </div>
       )}
       {rows.length > 0 && (
