@@ -342,9 +342,11 @@ async function gatewayScreens() {
   await p.tab.getByRole('row').filter({ hasText: 'gpt-4o-mini' }).first().waitFor();
   assert.match(decodeURIComponent(p.tab.url()), /#\/requests\?.*team=search/);
 
+  await cluster.admin('PATCH', 'providers/broken', { api_key: { value: 'first-credential' } });
   await cluster.admin('PATCH', 'providers/broken', { region: 'eu' });
   await p.go('audit');
-  await p.sees('region: not set → eu');
+  await p.tab.getByRole('cell', { name: 'region: not set → eu', exact: true }).waitFor(); // The unchanged secret is left out.
+  await p.tab.getByRole('cell', { name: 'api_key: set', exact: true }).waitFor();
 
   await p.go('routes');
   await p.sees('sim/lorem (75%), sim/echo (25%)');
@@ -362,7 +364,7 @@ async function gatewayScreens() {
   await p.isUsable('providers');
   await p.shot('providers');
   await p.row('broken').click();
-  await p.press('Drill');
+  await p.press('Failover drill');
   await field('Fault').selectOption('503');
   await p.press('Start the drill');
   await p.sees('A drill gives 100% of requests the fault “503”');
@@ -386,6 +388,8 @@ async function gatewayScreens() {
   await p.shot('guardrail');
 
   await cluster.until('it fires', async () => (await cluster.admin('GET', 'status/alerts')).items[0].state === 'firing');
+  await p.go('overview');
+  await p.sees('busy is firing for team support.');
   await p.go('alerts');
   await p.sees('Nobody is notified when an alert fires');
   await p.row('busy').getByText('firing').click();

@@ -242,12 +242,16 @@ test('the totals of requests, traces, sessions, users and scores agree with the 
     for (const [label, field, failed, more = ''] of [['Requests', 'id', 'Errors'], ['Traces', 'id', 'With errors', '&show=all'], ['Sessions', 'session', 'With errors'], ['Users', 'user', 'With errors']]) {
       const items = groups(requests, (r) => r[field]).map(([, list]) => list);
       await p.go(`${label.toLowerCase()}?since=${since}${more}`);
-      assert.deepEqual(await stats(label, failed, 'Cost'),
+      assert.deepEqual(await stats(label, failed, 'Spend'),
         [number(items.length), number(items.filter((list) => list.some((r) => r.failed)).length), cost(requests)], `${label}, ${since}`);
     }
     const dearest = groups(requests, (r) => r.user).map(([user, list]) => ({ user, micros: sum(list, 'micros') })).sort((a, b) => b.micros - a.micros);
     assert.deepEqual((await cells('Users')).map((row) => [row[0], row.find((cell) => cell.startsWith('$'))]), dearest.map(({ user, micros }) => [user, dollars(micros)]));
   }
+  await p.go('teams/search?since=last-month');
+  assert.deepEqual(await stats('Spend'), [cost(between(tokyo(2, 1), tokyo(3, 1)).filter((r) => r.team === 'search'))]);
+  await card('Budgets').getByRole('group', { name: 'Budget search-month' }).waitFor();
+  assert.equal(await card('Budgets').getByRole('group').count(), 1);
   await p.go('requests?since=60d');
   assert.deepEqual(await series('Requests', 'Total'), byDay(world.requests, (list) => number(list.length)));
 

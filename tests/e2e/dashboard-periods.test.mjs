@@ -47,7 +47,7 @@ test('a period steps by the calendar, stops at the present, and zooms out', () =
   assert.equal(text(ui.shiftPeriod(period('last-month'), -1, now)), '2026-01-31T23:00:00Z 2026-02-28T23:00:00Z');
   assert.equal(text(ui.shiftPeriod(period('2026-03-28', '2026-03-29'), 1, now)), '2026-03-28T23:00:00Z 2026-03-29T22:00:00Z');
   assert.equal(text(ui.shiftPeriod(period('1h'), -1, now)), '2026-04-10T10:00:00Z 2026-04-10T11:00:00Z');
-  for (const since of ['1h', 'today', 'this-month']) assert.equal(ui.shiftPeriod(period(since), 1, now + 5), undefined, since);
+  for (const since of ['1h', 'today', 'this-month']) assert.equal(ui.shiftPeriod(period(since), 1, now + 60000), undefined, since);
   assert.deepEqual(['5m', '1h', '24h'].map((age) => ui.widenPeriod(period(age), now).since), ['10m', '2h', '2d']);
   assert.equal(text(ui.widenPeriod(period('2026-04-01T10:00:00Z', '2026-04-01T11:00:00Z'), now)), '2026-04-01T09:30:00Z 2026-04-01T11:30:00Z');
   for (const invalid of [period('banana'), period('2027-01-01')]) {

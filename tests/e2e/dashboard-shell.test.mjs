@@ -168,7 +168,12 @@ test('the shell and the shared components', { skip }, async (t) => {
     for (const screen of screens) {
       await p.go(screen);
       await p.isUsable(screen);
+      assert.ok(await tab.locator('.table-scroller').evaluateAll((all) => all.every((table) => table.scrollWidth <= table.clientWidth)), `a table of ${screen} scrolls sideways`);
     }
+    await p.go('requests');
+    assert.ok(await tab.getByRole('cell', { name: /^Cost \$/ }).first().isVisible());
+    const { leap } = await p.scrollList(REQUESTS, 400);
+    assert.ok(leap < 2, `cards move by ${leap} pixels while the list scrolls`);
     await p.press('Menu');
     await tab.getByRole('navigation').getByRole('link', { name: 'Usage', exact: true }).click();
     await tab.getByRole('navigation', { name: 'Screens' }).waitFor({ state: 'hidden' });

@@ -1,4 +1,4 @@
-import { KeyboardEvent, ReactNode } from 'react';
+import { KeyboardEvent, ReactNode, useEffect, useRef } from 'react';
 
 export interface Choice<V extends string> { value: V; label: ReactNode }
 
@@ -12,6 +12,13 @@ export interface TabsProps<V extends string> {
 function Choices<V extends string>(props: TabsProps<V> & { asTabs: boolean }): JSX.Element {
   const { label, options, value, onChange, asTabs } = props;
   const current = options.findIndex((option) => option.value === value);
+  const list = useRef<HTMLDivElement>(null);
+  // On a phone the options can be wider than the screen.
+  useEffect(() => {
+    const [all, chosen] = [list.current, list.current?.children[current]];
+    if (!all || !chosen || current === 0) return;
+    all.scrollLeft += Math.max(0, chosen.getBoundingClientRect().right - all.getBoundingClientRect().right);
+  }, [current]);
   const move = (event: KeyboardEvent): void => {
     const to = { ArrowLeft: current - 1, ArrowRight: current + 1, Home: 0, End: -1 }[event.key];
     if (to === undefined) return;
@@ -21,11 +28,12 @@ function Choices<V extends string>(props: TabsProps<V> & { asTabs: boolean }): J
     onChange(options[index]?.value ?? value);
   };
   return (
-    <div className={asTabs ? 'tabs' : 'segmented'} role={asTabs ? 'tablist' : 'radiogroup'} aria-label={label}
-      onKeyDown={move}>
+    <div ref={list} className={asTabs ? 'tabs' : 'segmented'} role={asTabs ? 'tablist' : 'radiogroup'}
+      aria-label={label} onKeyDown={move}>
       {options.map((option, i) => (
         <button key={option.value} type="button" role={asTabs ? 'tab' : 'radio'} onClick={() => onChange(option.value)}
-          tabIndex={i === Math.max(0, current) ? 0 : -1} {...{ [asTabs ? 'aria-selected' : 'aria-checked']: i === current }}>
+          tabIndex={i === Math.max(0, current) ? 0 : -1}
+          {...{ [asTabs ? 'aria-selected' : 'aria-checked']: i === current }}>
           {option.label}
         </button>
       ))}

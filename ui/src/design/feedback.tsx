@@ -4,6 +4,7 @@ import bad from 'icons/exclamation-octagon.svg';
 import warn from 'icons/exclamation-triangle.svg';
 import inbox from 'icons/inbox.svg';
 import info from 'icons/info-circle.svg';
+import search from 'icons/search.svg';
 import { ReactNode } from 'react';
 import { Completeness, refreshAll, Remote } from '../api';
 import { Button } from './Button';
@@ -44,6 +45,9 @@ export function Loading(): JSX.Element {
 // Reports whatever makes the data less than the whole, current truth.
 export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
   const { partial, warning, missing = [] } = (of.data ?? {}) as Completeness;
+  if (of.error?.status === 404 && of.data === undefined) {
+    return <Empty icon={search} title="Not found">{of.error.message}</Empty>;
+  }
   if (of.error) {
     const isFinal = of.error.status >= 400 && of.error.status < 429;
     return (
@@ -54,7 +58,9 @@ export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
     );
   }
   if (of.stale) {
-    return <Notice tone="warn">The cluster has no quorum. This is the node’s own copy, which may be out of date.</Notice>;
+    return (
+      <Notice tone="warn">The cluster has no quorum. This is the node’s own copy, which may be out of date.</Notice>
+    );
   }
   // Another node has a copy of one node's records, but the newest records of several nodes may have no other copy.
   if (missing.length > 1) {

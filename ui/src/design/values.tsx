@@ -17,7 +17,7 @@ export interface BadgeProps {
 export function Badge({ tone = 'neutral', icon, title, state, children }: BadgeProps): JSX.Element {
   return (
     <span className={classes('badge', `tone-${tone}`, state && 'state')} title={title}>
-      {icon && <Icon icon={icon} />}<span className="truncate">{children}</span>
+      {icon && <Icon icon={icon} />}<span className="truncate">{state && children === 'ok' ? 'OK' : children}</span>
     </span>
   );
 }

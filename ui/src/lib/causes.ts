@@ -1,4 +1,5 @@
 // Names for the error codes of docs/http-api.md.
+import { sentence } from './format';
 
 const CAUSES = new Map([
   ['budget_exceeded', 'Budget exhausted'],
@@ -19,5 +20,5 @@ export function causeOf(code: string): string {
     .replace(/^upstream_(?=\d)/, 'provider_error_')
     .replace(/^upstream_/, 'provider_')
     .replaceAll('_', ' ');
-  return CAUSES.get(code) ?? (words.replace(/^\w/, (letter) => letter.toUpperCase()) || 'Unknown');
+  return CAUSES.get(code) ?? (sentence(words) || 'Unknown');
 }

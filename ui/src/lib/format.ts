@@ -39,6 +39,8 @@ export function exactMoney(value: string): string {
   return `${sign}$${dollars.replace(/\B(?=(\d{3})+$)/g, ',')}.${rest.replace(/0+$/, '').padEnd(2, '0')}`;
 }
 
+export const sentence = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
+
 export const plural = (n: number, one: string, many = `${one}s`): string => `${count(n)} ${n === 1 ? one : many}`;
 
 // Formats an amount in a budget's unit, such as `usd` or `input_tokens`.

@@ -82,7 +82,8 @@ export function resolvePeriod(since: string, until: string, zone: string, now = 
   if (named) {
     const from = startOf(named.unit, now, zone, named.shift);
     const to = startOf(named.unit, now, zone, named.shift + 1);
-    return { ...common, label: named.label, since: iso(from), until: iso(to), from, to, bucket: chooseBucket(to - from) };
+    const bucket = chooseBucket(to - from);
+    return { ...common, label: named.label, since: iso(from), until: iso(to), from, to, bucket };
   }
   const from = parseTime(since, zone, now);
   const to = until === '' ? now : parseTime(until, zone, now);
@@ -99,14 +100,15 @@ type Range = { since: string; until: string };
 
 // Returns the adjacent period of the same length, or undefined if there is none. Whole days, months and years move by
 // the calendar, because their lengths differ.
-export function shiftPeriod({ from, to, zone, isInvalid }: Period, step: 1 | -1, now = Date.now()): Range | undefined {
-  if (isInvalid) return undefined;
+export function shiftPeriod(period: Period, step: 1 | -1, now = Date.now()): Range | undefined {
+  const { from, to, until, zone, isInvalid } = period;
+  // A period that ends now has no successor, although the clock has advanced since it was resolved.
+  if (isInvalid || (step === 1 && until === undefined)) return undefined;
   const units = [['year', 365.25 * DAY], ['month', 30.44 * DAY], ['day', DAY]] as const;
   const whole = units.find(([unit]) => [from, to].every((at) => startOf(unit, at, zone) === at));
   const move = (at: number): number => (whole
     ? startOf(whole[0], at, zone, step * Math.round((to - from) / whole[1])) : at + step * (to - from));
-  // A period that ends now has no successor, although the clock has advanced since it was resolved.
-  if (move(from) < 0 || move(from) > now - 1000) return undefined;
+  if (move(from) < 0 || move(from) > now) return undefined;
   return { since: iso(move(from)), until: iso(move(to)) };
 }
 

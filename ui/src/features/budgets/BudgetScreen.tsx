@@ -127,7 +127,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
             <>
               {isRefusing && <Refusing name={name} />}
               <Figures budget={budget} isRefusing={isRefusing} />
-              <div className="budget-columns">
+              <div className="main-and-aside">
                 {history ? (
                   <HistoryChart budget={budget} history={history} match={matchOf(name, spec)} isRefusing={isRefusing} />
                 ) : (

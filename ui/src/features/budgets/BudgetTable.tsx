@@ -1,7 +1,8 @@
 import { ReactNode } from 'react';
 import { Badge, Column, Meter, Money, Table, Time } from '../../design';
-import { amount, compact, link, percent, plural } from '../../lib';
+import { amount, compact, link, percent, plural, sentence } from '../../lib';
 import { meterTone } from './BudgetMeter';
+import { describeMatch } from './scope';
 import { BudgetEntry, perWindow, runsOut, shareOf } from './status';
 
 export function Amount({ value, unit }: { value: string; unit: string }): JSX.Element {
@@ -35,27 +36,26 @@ function usedCell({ status, health, values }: BudgetEntry): ReactNode {
 // The amounts of a budget with `each` that do not add up are left out.
 const own = (entry: BudgetEntry): BudgetEntry['status'] => (entry.values ? undefined : entry.status);
 
+const scopeOf = ({ match, values }: BudgetEntry): string =>
+  [match && (describeMatch(match) || 'all requests'), values && `each ${values.each}`].filter(Boolean).join(', ');
+
 const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'name', title: 'Budget', value: (entry) => entry.name },
   {
     id: 'state',
     title: 'Status',
-    width: 120,
+    width: 112,
     value: (entry) => entry.health.label,
     cell: ({ health }) => <Badge tone={health.tone}>{health.label}</Badge>,
   },
-  { id: 'used', title: 'Used', width: 164, value: (entry) => entry.status?.used_percent ?? 0, cell: usedCell },
+  { id: 'used', title: 'Used', width: 136, value: (entry) => entry.status?.used_percent ?? 0, cell: usedCell },
   amountColumn('spent', 'Spent', (entry) => entry.spent),
   { ...amountColumn('held', 'Held', (entry) => own(entry)?.held), hidden: true },
   amountColumn('left', 'Left', (entry) => own(entry)?.left),
   amountColumn('limit', 'Limit', (entry) => entry.limit),
-  {
-    id: 'window',
-    title: 'Window',
-    width: 152,
-    value: ({ window, values }) => `${perWindow(window)}${values ? `, each ${values.each}` : ''}`,
-  },
-  { id: 'mode', title: 'Mode', width: 76, value: (entry) => entry.mode },
+  { id: 'window', title: 'Window', width: 104, value: ({ window }) => perWindow(window) },
+  { id: 'scope', title: 'Applies to', phone: 'none', value: scopeOf },
+  { id: 'mode', title: 'Mode', width: 72, value: (entry) => entry.mode },
   {
     id: 'end',
     title: 'Runs out',
@@ -64,7 +64,8 @@ const COLUMNS: Column<BudgetEntry>[] = [
     cell: ({ health, status, values }) => {
       if (!status || values) return undefined;
       if (health.tone === 'bad') return <span className="text-bad">now</span>;
-      return status.exhausted_at && <span className="text-warn">{runsOut(status)}</span>;
+      return health.tone === 'warn' && status.exhausted_at ? <span className="text-warn">{runsOut(status)}</span>
+        : runsOut(status);
     },
   },
   {
@@ -78,14 +79,17 @@ const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'unit', title: 'Unit', width: 110, hidden: true, value: (entry) => entry.unit },
 ];
 
-// The values of one budget share its name, window and mode.
-const VALUE_COLUMNS: Column<BudgetEntry>[] = [
-  { id: 'name', title: 'Value', value: ({ name }) => name.slice(name.indexOf('/') + 1) },
-  ...COLUMNS.filter(({ id }) => !['name', 'window', 'mode'].includes(id)),
+// The values of one budget share its name, window, scope and mode.
+const valueColumns = (each: string): Column<BudgetEntry>[] => [
+  { id: 'name', title: sentence(each), value: ({ name }) => name.slice(name.indexOf('/') + 1) },
+  ...COLUMNS.filter(({ id }) => !['name', 'window', 'scope', 'mode'].includes(id)),
 ];
 
+const HARD_COLUMNS = COLUMNS.filter(({ id }) => id !== 'mode');
+
 export interface BudgetTableProps {
-  ofValues?: boolean;
+  // The rows are the values of one budget with this `each`.
+  each?: string;
   label: string;
   rows: BudgetEntry[];
   empty: ReactNode;
@@ -93,11 +97,12 @@ export interface BudgetTableProps {
 }
 
 export function BudgetTable(props: BudgetTableProps): JSX.Element {
+  const columns = props.rows.every(({ mode }) => mode === 'hard') ? HARD_COLUMNS : COLUMNS;
   return (
     <Table
       {...props}
       main
-      columns={props.ofValues ? VALUE_COLUMNS : COLUMNS}
+      columns={props.each ? valueColumns(props.each) : columns}
       rowKey={(entry) => entry.name}
       href={(entry) => link(['budgets', entry.name])}
       tone={({ health }) => (health.tone === 'bad' ? 'bad' : undefined)}

@@ -4,10 +4,11 @@ import { Empty, Loaded, Page } from '../../design';
 import { EditorButton } from '../resources';
 import { BudgetRequests, SelfServiceOffer } from '../self';
 import { BudgetTable } from './BudgetTable';
-import { useBudgets } from './status';
+import { useBudgets, useMatches } from './status';
 
 export function BudgetsScreen(): JSX.Element {
   const budgets = useBudgets();
+  const matches = useMatches().data;
   const defaults = { unit: 'usd', window: { every: 'month' } };
   const empty = (
     <Empty icon={wallet} title={seesAll() ? 'No budgets yet' : 'This team has no budget of its own'}>
@@ -19,7 +20,10 @@ export function BudgetsScreen(): JSX.Element {
   return (
     <Page title="Budgets" actions={<EditorButton kind="budget" initial={defaults} />}>
       <BudgetRequests always />
-      <Loaded of={budgets}>{(rows) => <BudgetTable label="Budgets" rows={rows} empty={empty} />}</Loaded>
+      <Loaded of={budgets}>{(rows) => (
+        <BudgetTable label="Budgets" rows={rows.map((row) => ({ ...row, match: matches?.get(row.name) }))}
+          empty={empty} />
+      )}</Loaded>
       <SelfServiceOffer />
     </Page>
   );

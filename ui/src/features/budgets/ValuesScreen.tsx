@@ -59,7 +59,7 @@ export function ValuesScreen({ name, spec }: { name: string; spec: BudgetSpec })
         />
       </Stats>
       <BudgetTable
-        ofValues
+        each={each}
         label="Values"
         rows={rows ?? []}
         toolbar={search}

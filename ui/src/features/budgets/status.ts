@@ -1,5 +1,5 @@
 // The state of budgets, and which of them need attention. See docs/budgets.md.
-import { Remote, useGroups, useList } from '../../api';
+import { Remote, Resource, useGroups, useList } from '../../api';
 import { Tone } from '../../design';
 import { relativeTime, toMs } from '../../lib';
 
@@ -107,6 +107,7 @@ export interface BudgetEntry extends Terms {
   health: Health;
   status?: BudgetStatus;
   values?: BudgetValues;
+  match?: BudgetSpec['match'];
 }
 
 export function entryOf(item: BudgetStatus | BudgetValues, refusals?: Refusals): BudgetEntry {
@@ -127,6 +128,12 @@ export function useBudgets(): Remote<BudgetEntry[]> {
   const refusals = useRefusals();
   const data = list.data?.map((item) => entryOf(item, refusals)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
   return { ...list, data };
+}
+
+// What each budget applies to, by its name.
+export function useMatches(): Remote<Map<string, BudgetSpec['match']>> {
+  const list = useList<Resource<BudgetSpec>>('budgets', { every: 15_000 });
+  return { ...list, data: list.data && new Map(list.data.map(({ name, spec }) => [name, spec.match])) };
 }
 
 export function perWindow(window: string): string {

@@ -3,9 +3,9 @@ import chevron from 'icons/chevron-right.svg';
 import { useState } from 'react';
 import { Paged, Remote, useApi } from '../../api';
 import { Badge, Button, Card, Icon, Time } from '../../design';
-import { amount, count, link } from '../../lib';
+import { amount, count, link, sentence } from '../../lib';
 import { BudgetEntry, BudgetMeter } from '../budgets';
-import { Cluster, Problem } from './problems';
+import { Cluster, forGroup, Group, Problem } from './problems';
 import { Blank, blank } from './scope';
 
 const PROBLEMS_SHOWN = 3;
@@ -72,6 +72,7 @@ interface ClusterEvent {
   at: string;
   budget?: string;
   alert?: string;
+  group?: Group;
   name?: string;
   threshold?: number;
   unit?: string;
@@ -86,10 +87,11 @@ function EventLine({ event }: { event: ClusterEvent }): JSX.Element {
   return (
     <li className="row nowrap" title={title}>
       <span className="truncate grow">
-        {type.replace(/[._]/g, ' ').replace(/^\w/, (letter) => letter.toUpperCase())}
+        {sentence(type.replace(/[._]/g, ' '))}
         {event.threshold !== undefined && ` at ${event.threshold}%`}
         {subject && ': '}
         {budget ? <a href={link(['budgets', budget])}>{budget}</a> : subject}
+        {forGroup(event.group)}
       </span>
       <span className="muted small">
         <Time at={at} style="relative" />

@@ -1,5 +1,5 @@
 // Finds what needs attention among budgets, nodes, providers and alerts.
-import { amount, link, percent, relativeTime } from '../../lib';
+import { amount, asText, link, percent, plural, relativeTime } from '../../lib';
 import { BudgetEntry, runsOut, shareOf } from '../budgets';
 
 export interface Cluster {
@@ -12,9 +12,11 @@ export interface TargetHealth {
   name: string;
   state: string;
 }
+export type Group = Record<string, unknown>;
 export interface Alert {
   name: string;
   state: string;
+  firing: { since: string; group?: Group }[];
 }
 export interface Problem {
   tone: 'bad' | 'warn';
@@ -73,7 +75,18 @@ export function providerProblems({ name, state }: TargetHealth): Problem[] {
   return state === 'ok' ? [] : [{ tone: 'warn', label: 'Provider', text: `${name} is ${state}.`, href }];
 }
 
-export function alertProblems({ name, state }: Alert): Problem[] {
-  const href = link(['alerts'], { q: name });
-  return state === 'firing' ? [{ tone: 'bad', label: 'Alert', text: `The alert ${name} is firing.`, href }] : [];
+// Returns " for team search", or nothing if the alert has no groups.
+export function forGroup(group: Group = {}): string {
+  const names = Object.entries(group)
+    .map(([field, value]) => (value === '' ? `no ${field}` : `${field} ${asText(value)}`));
+  return names.length > 0 ? ` for ${names.join(', ')}` : '';
+}
+
+export function alertProblems({ name, state, firing }: Alert): Problem[] {
+  if (state !== 'firing') return [];
+  const [first] = firing;
+  const others = firing.length > 1 ? ` and ${plural(firing.length - 1, 'other')}` : '';
+  const since = first && firing.length === 1 ? ` It began ${relativeTime(first.since)}.` : '';
+  const text = `${name} is firing${forGroup(first?.group)}${others}.${since}`;
+  return [{ tone: 'bad', label: 'Alert', text, href: link(['alerts'], { open: name }) }];
 }

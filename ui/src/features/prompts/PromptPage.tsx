@@ -120,7 +120,7 @@ function deletePrompt(name: string): void {
 
 function describe({ spec }: Prompt): string {
   const aliases = spec.aliases?.length ? ` Also known as ${spec.aliases.join(', ')}.` : '';
-  return `${spec.team ? `Team ${spec.team}` : 'Shared by all teams'}.${aliases}`;
+  return `${spec.team ? `Team ${spec.team}` : 'Shared by all teams'}${aliases && `.${aliases}`}`;
 }
 
 export function PromptPage({ name }: { name: string }): JSX.Element {

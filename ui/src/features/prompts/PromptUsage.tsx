@@ -12,7 +12,7 @@ const MEASURES = [
   measure('p50(latency)', 'p50 latency', duration),
   measure('avg(output_tokens)', 'Mean tokens out', count),
   measure('avg(cost)', 'Mean cost', (value) => <Money value={value} />),
-  measure('sum(cost)', 'Cost', (value) => <Money value={value} />),
+  measure('sum(cost)', 'Spend', (value) => <Money value={value} />),
 ];
 const COLUMNS: Column<Group>[] = [
   { id: 'version', title: 'Version', value: (g) => Number(g.prompt_version), cell: (g) => `v${g.prompt_version}` },

@@ -43,7 +43,7 @@ export function RequestItem(props: { request: BudgetRequest; isOwn?: boolean; ch
         <p className="muted small">
           <Time at={request.created_at} style="relative" />
           {!isOwn && request.team && ` · team ${request.team}`}
-          {limit !== undefined && ` · ${amount(spent, unit)} used of ${amount(limit, unit)}`}
+          {limit !== undefined && ` · ${amount(spent, unit).split(' ')[0] ?? ''} of ${amount(limit, unit)} used`}
         </p>
         <Outcome request={request} />
       </div>

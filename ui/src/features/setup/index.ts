@@ -1,1 +1,2 @@
 export { Snippets } from './Snippets';
+export { TracingSnippet } from './TracingSnippet';

@@ -52,7 +52,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
           <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
             href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
-          <Stat label="Cost" value={show('sum(cost)', (value) => <Money value={value} />)} />
+          <Stat label="Spend" value={show('sum(cost)', (value) => <Money value={value} />)} />
           {callSpeed ? <Stat {...CALL_SPEED} value={duration(callSpeed)} /> : (
             <Stat {...(LAST_FIGURES[query.from] ?? SPEED)}
               value={awaitsCalls ? undefined : show(last, holdsTraces ? count : duration)} />

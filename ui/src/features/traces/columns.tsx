@@ -124,5 +124,6 @@ export const USER_COLUMNS: Column<Totals>[] = [
     value: (row) => iso(Math.floor((row.at_us + row.total_us) / 1000)),
     cell: (row) => <Time at={(row.at_us + row.total_us) / 1000} />,
   },
-  traces, counter<Totals>('errors', 'Errors', (row) => row.errors), tokens, cost, ...tokenDetails,
+  traces, counter<Totals>('errors', 'Errors', (row) => row.errors), tokens, { ...cost, title: 'Spend' },
+  ...tokenDetails,
 ];

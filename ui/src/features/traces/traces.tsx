@@ -5,6 +5,7 @@ import trash from 'icons/trash.svg';
 import { apiPath, download as downloadFile, mayManage } from '../../api';
 import { Empty, Menu, Page, Segmented, SidePanel, TimePicker } from '../../design';
 import { link, navigate, setParams, useParam, usePeriod } from '../../lib';
+import { TracingSnippet } from '../setup';
 import { ErrorsBadge } from './badges';
 import { TRACE_COLUMNS } from './columns';
 import { eraseTrace } from './erase';
@@ -78,7 +79,7 @@ export function Traces(): JSX.Element {
       onChange={(to) => setParams({ show: to }, { push: true })} />
   );
   const empty = (
-    <Empty icon={traceIcon} title="No traces in this period">
+    <Empty icon={traceIcon} title="No traces in this period" action={<TracingSnippet />}>
       Point an OpenTelemetry, Langfuse or Phoenix SDK at the gateway, with an API key. A request with
       a <code>traceparent</code> header joins its trace.
     </Empty>

@@ -1,51 +1,18 @@
 import downloadIcon from 'icons/download.svg';
 import { download } from '../../api';
-import {
-  Button, Card, Caveats, InvalidPeriod, Money, Notice, Page, Series, Stat, Stats, TimeChart, TimePicker,
-} from '../../design';
-import {
-  compact,
-  count,
-  linkHere,
-  money,
-  navigate,
-  NONE,
-  Params,
-  percent,
-  Period,
-  time,
-  toLocalInput,
-  useParam,
-  usePeriod,
-} from '../../lib';
+import { Button, Card, Caveats, InvalidPeriod, Notice, Page, Series, TimeChart, TimePicker } from '../../design';
+import { linkHere, money, navigate, Params, Period, time, toLocalInput, useParam, usePeriod } from '../../lib';
 import { Grouping, isTime, narrowed, titleOf, useGrouping } from './grouping';
 import { GroupingBar } from './GroupingBar';
-import { chartPeriod, reportPath, reportStart, spendNote, Sums, useReport } from './report';
+import { chartPeriod, reportPath, reportStart, useReport } from './report';
 import { PAGE_SIZE, UsageTable } from './UsageTable';
+import { UsageTotals } from './UsageTotals';
 import { useSpendSeries } from './useSpendSeries';
 import './usage.css';
 
 // The names that earlier versions put in links.
 const currentSort = (sort: string): string =>
   sort.replace(/^(-?)cost$/, '$1cost_usd').replace(/^(-?)unpriced$/, '$1unpriced_requests');
-
-function Totals({ total, failed }: { total?: Sums; failed: boolean }): JSX.Element {
-  const missing = failed ? NONE : undefined;
-  const cached =
-    total && total.input_tokens > 0 && `${percent(total.cached_tokens / total.input_tokens)} from prompt caches`;
-  return (
-    <Stats>
-      <Stat label="Spend" value={total ? <Money value={total.cost_usd} /> : missing} note={total && spendNote(total)} />
-      <Stat
-        label="Calls to providers"
-        value={total ? count(total.requests) : missing}
-        note={total && `${count(total.errors)} failed, retries included`}
-      />
-      <Stat label="Input tokens" value={total ? compact(total.input_tokens) : missing} note={cached} />
-      <Stat label="Output tokens" value={total ? compact(total.output_tokens) : missing} />
-    </Stats>
-  );
-}
 
 function SpendCard({
   period,
@@ -113,7 +80,7 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
       <GroupingBar {...grouping} />
       <Caveats of={report} />
       {report.data?.warning && <Notice tone="warn">{report.data.warning}</Notice>}
-      <Totals total={report.data?.total} failed={Boolean(report.error)} />
+      <UsageTotals of={report} />
       <SpendCard period={period} grouping={grouping} isSearching={search !== ''} />
       <UsageTable report={report} grouping={grouping} search={search} sort={sort} page={page} />
     </Page>

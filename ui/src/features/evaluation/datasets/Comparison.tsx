@@ -1,8 +1,8 @@
 // Items, each with its response in the experiments that are compared. The first experiment is the baseline.
 import down from 'icons/arrow-down.svg';
 import up from 'icons/arrow-up.svg';
-import { Badge, Icon } from '../../../design';
-import { asText, decimal, duration, exactMoney, linkHere, NONE } from '../../../lib';
+import { Badge, Icon, Money } from '../../../design';
+import { asText, decimal, duration, linkHere, NONE } from '../../../lib';
 import { Markdown } from '../../conversation';
 import { plainOutput, preview } from '../content';
 import { ItemPage, Run, titleOf } from './model';
@@ -21,7 +21,7 @@ export function RunScores({ run, baseline }: { run: Run; baseline?: Run | null }
           </Badge>
         );
       })}
-      <span className="muted small figure">{duration(run.ms * 1000)} · {exactMoney(run.cost_usd)}</span>
+      <span className="muted small figure">{duration(run.ms * 1000)} · <Money value={run.cost_usd} /></span>
     </div>
   );
 }

@@ -1,7 +1,8 @@
 import icon from 'icons/shield-check.svg';
 import { useState } from 'react';
 import { apiPath, call, mayChange, mayOperate, Resource } from '../../../api';
-import { Badge, Card, Code, Column, Facts, Field, Form, Notice, Page, Select, TextArea, Tone } from '../../../design';
+import { Badge, Button, Card, Code, Column, Facts, Field, Form, Notice, Page, Select, TextArea,
+  Tone } from '../../../design';
 import { link, plural } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { ResourcePicker } from '../editor/pickers';
@@ -23,17 +24,19 @@ const COLUMNS: Column<Guardrail>[] = [
     cell: (g) => g.spec.checks.map((check, i) => (
       <Badge key={i} tone={ACTION_TONES[check.action ?? 'block']}>{describe(check)}</Badge>)),
   },
-  { id: 'on', title: 'Applies to', width: 130, value: (g) => (g.spec.on ?? ['input']).join(', ') },
+  { id: 'on', title: 'Inspects', width: 124, value: (g) => (g.spec.on ?? ['input']).join(', ') },
   {
-    id: 'match', title: 'Requests',
-    value: ({ spec }) => [spec.asked && 'opt-in', summary(spec.match)].filter(Boolean).join(', ') || 'all',
+    id: 'match', title: 'Applies to',
+    value: ({ spec }) => [spec.asked && 'opt-in', summary(spec.match)].filter(Boolean).join(', ') || 'all requests',
   },
 ];
+
+const BLOCKED = link(['requests'], { filter: 'error=true code=guardrail_blocked' });
 
 export function Guardrails(): JSX.Element {
   return (
     <Page title="Guardrails" description="Checks that block, redact or log content in requests and responses."
-      actions={<EditorButton kind="guardrail" />}>
+      actions={<><Button href={BLOCKED}>View blocked requests</Button><EditorButton kind="guardrail" /></>}>
       <ResourceTable kind="guardrail" icon={icon} columns={COLUMNS} href={(g) => link(['guardrails', g.name])}
         about="Add one to redact personal data, block secrets, or call a moderation service." />
     </Page>

@@ -87,7 +87,7 @@ function toolColumns(server: string, usage: Usage[] | undefined): Column<Tool>[]
     </Button>
   );
   return [
-    { id: 'name', title: 'Tool', width: 200, value: (t) => t.name },
+    { id: 'name', title: 'Tool', width: 280, value: (t) => t.name },
     {
       id: 'state', title: 'Status', width: 140, value: (t) => state(t)[0],
       cell: (t) => <Badge state tone={state(t)[1]}>{state(t)[0]}</Badge>,
@@ -99,7 +99,7 @@ function toolColumns(server: string, usage: Usage[] | undefined): Column<Tool>[]
     },
     { id: 'calls', title: 'Calls, 30 days', numeric: true, width: 124, value: calls, cell: (t) => count(calls(t)) },
     {
-      id: 'cost', title: 'Cost, 30 days', numeric: true, width: 124, value: cost,
+      id: 'cost', title: 'Spend, 30 days', numeric: true, width: 124, value: cost,
       cell: (t) => <Money value={cost(t)} />,
     },
     { id: 'actions', title: 'Actions', width: 90, cell: review },

@@ -26,7 +26,7 @@ const PRICES = [
 ] as const;
 const LIMITS = [['max_input_tokens', 'Context'], ['max_output_tokens', 'Max output']] as const;
 const CAPABILITIES: Record<string, string> = {
-  structured_output: 'schema', prompt_cache: 'caching', web_search: 'search',
+  structured_output: 'JSON schema', prompt_cache: 'caching', web_search: 'search',
 };
 
 const sourceOf = ({ source }: Model): string => (source === 'model' ? 'custom' : source ?? 'no price');

@@ -1,10 +1,11 @@
 import icon from 'icons/plug.svg';
 import { useMemo } from 'react';
 import { apiPath, mayChange, mayOperate, Paged, refreshAll, Remote, Resource, term, useApi } from '../../../api';
-import { Badge, Button, Card, Column, Facts, Loaded, Notice, Page, Select, Series, Time, TimeChart,
+import { Badge, Button, Card, Column, Facts, Loaded, Money, Notice, Page, Select, Series, Time, TimeChart,
   TimePicker } from '../../../design';
 import { count, fromLocalInput, link, navigate, Params, percent, Period, plural, setParams, useParam,
   usePeriod } from '../../../lib';
+import { UsageTotals, useReport } from '../../usage';
 import { EditorButton } from '../editor/buttons';
 import { useSchema } from '../editor/schema';
 import { ResourcePage } from '../ResourcePage';
@@ -19,7 +20,7 @@ interface ProviderSpec {
   drill?: { fault: string; percent?: number; until: string };
 }
 type Provider = Resource<ProviderSpec>;
-interface Usage { provider: string; hour?: string; day?: string; requests: number; errors: number }
+interface Usage { provider: string; hour?: string; day?: string; requests: number; errors: number; cost_usd: string }
 
 const isDrilling = ({ spec }: Provider): boolean => Date.parse(spec.drill?.until ?? '') > Date.now();
 
@@ -65,6 +66,7 @@ export function Providers(): JSX.Element {
     const requests = (p: Provider): number | undefined => usage && (of(p)?.requests ?? 0);
     const failed = (p: Provider): number | undefined =>
       (requests(p) ? (of(p)?.errors ?? 0) / (requests(p) ?? 1) : undefined);
+    const spend = (p: Provider): string | undefined => usage && (of(p)?.cost_usd ?? '0');
     const state = (p: Provider): string | undefined => worstState(health.data, p.name);
     return [
       nameColumn('Provider'),
@@ -72,12 +74,16 @@ export function Providers(): JSX.Element {
         id: 'state', title: 'Status', width: 170, value: state,
         cell: (p) => (isDrilling(p) ? <Badge state tone="warn">drill</Badge> : <HealthBadge state={state(p)} />),
       },
-      { id: 'vendor', title: 'API', width: 110, value: (p) => p.spec.dialect },
-      { id: 'url', title: 'Base URL', width: 280, value: (p) => p.spec.base_url },
-      { id: 'region', title: 'Region', width: 110, value: (p) => p.spec.region },
+      { id: 'vendor', title: 'API', width: 100, value: (p) => p.spec.dialect },
+      { id: 'url', title: 'Base URL', width: 250, value: (p) => p.spec.base_url },
+      { id: 'region', title: 'Region', width: 100, value: (p) => p.spec.region },
       { id: 'labels', title: 'Labels', hidden: true, value: (p) => p.spec.labels?.join(', ') },
       { id: 'requests', title: 'Requests', numeric: true, value: requests, cell: (p) => count(requests(p)) },
-      { id: 'failed', title: 'Failed', numeric: true, value: failed, cell: (p) => percent(failed(p)) },
+      {
+        id: 'failed', title: 'Failed', numeric: true, width: 88, value: failed,
+        cell: (p) => <span className={failed(p) ? 'text-bad' : undefined}>{percent(failed(p))}</span>,
+      },
+      { id: 'spend', title: 'Spend', numeric: true, value: spend, cell: (p) => <Money value={spend(p)} /> },
     ];
   }, [health.data, usage]);
   const about = (
@@ -138,12 +144,19 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
   const health = useHealth();
   const faults = useSchema().data?.kinds.find((kind) => kind.name === 'provider')?.fields
     .find((field) => field.name === 'drill')?.fields?.find((field) => field.name === 'fault')?.values;
+  const range = { since: period.since, ...period.params };
+  const report = useReport(period, { by: ['provider'], only: [`provider=${name}`], limit: 1 });
+  const links = (
+    <>
+      <Button small href={requestsOf(name, range)}>View requests</Button>
+      <Button small href={link(['models'], { q: `provider=${name}` })}>View models</Button>
+    </>
+  );
   const actions = (): JSX.Element => (
     <>
-      <Button href={requestsOf(name, { since: period.since, ...period.params })}>Requests</Button>
-      <Button href={link(['models'], { q: `provider=${name}` })}>Models</Button>
+      <TimePicker period={period} />
       {mayOperate() && <Button onClick={() => openTest(name)}>Test</Button>}
-      {mayOperate() && faults && <Button onClick={() => openDrill(name, faults)}>Drill</Button>}
+      {mayOperate() && faults && <Button onClick={() => openDrill(name, faults)}>Failover drill</Button>}
     </>
   );
   return (
@@ -152,11 +165,12 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
-          <Card title="History" description={COUNTED} actions={<TimePicker period={period} />}>
+          <UsageTotals of={report} href={link(['usage'], { ...range, by: 'model', only: `provider=${name}` })} />
+          <Card title="History" description={COUNTED} actions={links}>
             <History period={period} provider={name} />
           </Card>
           <HealthCard health={health} provider={name} />
-          <div className="grid">
+          <div className="grid top">
             <Credentials provider={name} />
             <Card title="Definition"><Definition resource={provider} /></Card>
           </div>

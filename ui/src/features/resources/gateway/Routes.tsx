@@ -157,7 +157,7 @@ export function RouteDetail({ name }: { name: string }): JSX.Element {
   const { since, params } = usePeriod('24h');
   const actions = (): JSX.Element => (
     <>
-      <Button href={link(['requests'], { filter: askedFor(name), since, ...params })}>Requests</Button>
+      <Button href={link(['requests'], { filter: askedFor(name), since, ...params })}>View requests</Button>
       {!name.includes('*') && <Button href={link(['playground'], { model: name })}>Open in playground</Button>}
     </>
   );

@@ -57,7 +57,7 @@ export function HealthCard({ health, provider }: { health: Remote<Health[]>; pro
     <Card flush title="Health" description="Calls in the last ten seconds, from all nodes.">
       <Loaded of={{ ...health, data: rows }}>{(all) => (
         <Table label="Model health" columns={COLUMNS} rows={all} rowKey={(h) => h.name} defaultSort="-bad"
-          empty={<Empty title="No model has been called yet">The built-in sim provider is not listed.</Empty>} />
+          empty={<Empty title="No recent calls">The built-in sim provider is not listed.</Empty>} />
       )}</Loaded>
     </Card>
   );

@@ -61,7 +61,7 @@ function AlertTable(): JSX.Element {
   const columns = useMemo((): Column<Alert>[] => {
     const badge = (status?: Status): JSX.Element | undefined => status && (
       <Badge state tone={TONES[status.state]}>
-        {status.state}{status.firing.length > 1 && ` (${count(status.firing.length)})`}
+        {status.firing.length > 1 ? `${status.state} (${count(status.firing.length)})` : status.state}
       </Badge>
     );
     return [

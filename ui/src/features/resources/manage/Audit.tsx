@@ -27,7 +27,10 @@ const TONES: Record<string, Tone> = { create: 'good', delete: 'bad', revoke: 'ba
 
 // Lists the values that differ, such as "labels.production: 1 → 2".
 function differences(before: Value | undefined, after: Value | undefined, path: string[] = []): string[] {
-  if (isSame(before, after)) return [];
+  // The log has no secrets, but only says on the later side whether one has changed.
+  const isSecret = before === undefined && path.length === 1;
+  if (isSame(before, after) || (isSecret && after === 'unchanged')) return [];
+  if (isSecret && (after === 'changed' || after === 'set')) return [`${path.join('.')}: ${after}`];
   if (isSpec(before) && isSpec(after)) {
     return Object.keys({ ...before, ...after }).flatMap((key) => differences(before[key], after[key], [...path, key]));
   }

@@ -1,14 +1,16 @@
 import icon from 'icons/people.svg';
 import { useMemo, useState } from 'react';
 import { apiPath, call, identity, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
-import { Badge, Button, Card, Column, Facts, Loaded, Meter, Notice, openDialog, Table } from '../../../design';
-import { bytes, count, link, navigate } from '../../../lib';
+import { Badge, Button, Card, Column, Facts, Loaded, Meter, Notice, openDialog, Table,
+  TimePicker } from '../../../design';
+import { bytes, count, link, navigate, usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { labelOf } from '../editor/schema';
 import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
 import { useActivityColumns } from './activity';
 import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
+import { TeamSpend } from './TeamSpend';
 
 interface TeamSpec {
   org?: string;
@@ -41,8 +43,8 @@ function TeamTable(): JSX.Element {
         id: 'state', title: 'Status', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'),
         cell: (t) => <State spec={t.spec} />,
       },
-      { id: 'org', title: 'Organization', value: (t) => t.spec.org },
-      { id: 'records', title: 'Logging', value: (t) => recorded(t.spec) },
+      { id: 'org', title: 'Organization', phone: 'none', value: (t) => t.spec.org },
+      { id: 'records', title: 'Logging', phone: 'none', value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Active keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
@@ -50,25 +52,37 @@ function TeamTable(): JSX.Element {
   return <ResourceTable kind="team" icon={icon} columns={columns} href={(t) => link(['teams', t.name])} />;
 }
 
-const USERS: Column<Resource<{ team?: string }>>[] =
-  [nameColumn('User'), { id: 'team', title: 'Team', value: (u) => u.spec.team }];
-const ORGS = [nameColumn('Organization')];
+function UserTable(): JSX.Element {
+  const activity = useActivityColumns('user');
+  const columns = useMemo((): Column<Resource<{ team?: string }>>[] => [
+    nameColumn('User'), { id: 'team', title: 'Team', phone: 'half', value: (u) => u.spec.team }, ...activity,
+  ], [activity]);
+  return <ResourceTable kind="user" columns={columns} />;
+}
+
+function OrgTable(): JSX.Element {
+  const teams = useList<Team>('teams', { every: 15_000 }).data;
+  const columns = useMemo((): Column<Resource<unknown>>[] => [
+    { ...nameColumn('Organization'), width: 260 },
+    {
+      id: 'teams', title: 'Teams',
+      value: (org) => teams?.filter(({ spec }) => spec.org === org.name).map(({ name }) => name).join(', '),
+    },
+  ], [teams]);
+  return <ResourceTable kind="org" columns={columns} />;
+}
 
 export function Teams({ tab }: { tab?: string }): JSX.Element {
   const newTeam = <EditorButton kind="team" onSaved={(name) => navigate(link(['teams', name]))} />;
   const own = seesAll() ? {} : { team: identity()?.team };
   const orgs = {
-    value: 'orgs', label: 'Organizations', actions: <EditorButton kind="org" />,
-    content: <ResourceTable kind="org" columns={ORGS} />,
+    value: 'orgs', label: 'Organizations', actions: <EditorButton kind="org" />, content: <OrgTable />,
   };
   return (
     <TabbedPage title={TITLE} path="teams" initial={tab} tabs={[
       { value: 'teams', label: 'Teams', actions: newTeam, content: <TeamTable /> },
       { value: 'keys', label: 'Keys', actions: <NewKeyButton />, content: <KeyTable /> },
-      {
-        value: 'users', label: 'Users', actions: <EditorButton kind="user" initial={own} />,
-        content: <ResourceTable kind="user" columns={USERS} />,
-      },
+      { value: 'users', label: 'Users', actions: <EditorButton kind="user" initial={own} />, content: <UserTable /> },
       ...seesAll() ? [orgs] : [],
     ]} />
   );
@@ -139,20 +153,14 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
   });
 }
 
-function About({ team: { name, spec } }: { team: Team }): JSX.Element {
-  const budgets = useList<Resource<{ match: { team?: string } }>>('budgets', { every: 15_000 }).data
-    ?.filter((budget) => budget.spec.match.team === name);
-  const monthly = { match: { team: name }, unit: 'usd', window: { every: 'month' } };
-  const links = budgets?.map((budget) => <a key={budget.name} href={link(['budgets', budget.name])}>{budget.name}</a>);
+function About({ team: { spec } }: { team: Team }): JSX.Element {
   return (
-    <Card title="Team" actions={<EditorButton small kind="budget" initial={monthly} />}>
+    <Card title="Settings">
       <Facts items={[
         ['Organization', spec.org],
         ['Logging', recorded(spec)],
         ['Allowed targets', spec.require_targets?.join(', ') || 'all'],
         ['MCP tools', spec.tools?.join(', ') || 'none'],
-        ['Budgets', links && (links.length > 0 ? <span className="row">{links}</span> : 'none')],
-        ['Usage', <a href={link(['usage'], { by: 'key,model', only: `team=${name}` })}>By key and model</a>],
       ]} />
     </Card>
   );
@@ -161,8 +169,10 @@ function About({ team: { name, spec } }: { team: Team }): JSX.Element {
 export const KeysTab = (): JSX.Element => <Teams tab="keys" />;
 
 export function TeamDetail({ name }: { name: string }): JSX.Element {
+  const period = usePeriod('30d');
   const actions = (team: Team): JSX.Element => (
     <>
+      <TimePicker period={period} />
       <NewKeyButton team={name} />
       {mayChange() && <Button onClick={() => openBlocking(team)}>{team.spec.blocked ? 'Unblock' : 'Block'}</Button>}
     </>
@@ -172,6 +182,7 @@ export function TeamDetail({ name }: { name: string }): JSX.Element {
       status={({ spec }) => <State spec={spec} />}>
       {(team) => (
         <>
+          <TeamSpend team={name} period={period} />
           <KeyTable team={name} />
           <div className="grid top"><About team={team} /><Quotas team={name} /></div>
         </>

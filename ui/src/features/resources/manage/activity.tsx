@@ -1,4 +1,4 @@
-// The columns that say what a team or a key has spent, and when it was last used.
+// The columns that say what a team, a key or a user has spent, and when it was last used.
 import { useMemo } from 'react';
 import { apiPath, term, useApi, useGroups } from '../../../api';
 import { Column, Money, Time } from '../../../design';
@@ -8,9 +8,9 @@ const SINCE = '30d';
 const MOST_ROWS = 10_000;
 const REFRESH = { every: 60_000 };
 
-interface Usage { rows: { team?: string; key?: string; cost_usd: string }[]; next?: string }
+interface Usage { rows: { team?: string; key?: string; user?: string; cost_usd: string }[]; next?: string }
 
-export function useActivityColumns(by: 'team' | 'key', team?: string): Column<{ name: string }>[] {
+export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): Column<{ name: string }>[] {
   const filter = team && `team=${team}`;
   const usage = useApi<Usage>(apiPath(['usage'], { by, filter, since: SINCE, limit: MOST_ROWS }), REFRESH).data;
   const latest = useGroups({

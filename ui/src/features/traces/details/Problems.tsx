@@ -1,13 +1,11 @@
 // What went wrong with a record, or nearly did: its error, exceptions, attempts and guardrail findings.
 import { Badge, Code, Notice } from '../../../design';
-import { causeOf, duration, plural } from '../../../lib';
+import { causeOf, duration, plural, sentence } from '../../../lib';
 import { linkTo } from '../badges';
 import { Attempt, attemptsOf, errorText, exceptionsOf, isError } from '../record';
 import { Finding, Row } from '../types';
 
 const MOST_EXCEPTIONS = 5;
-
-const sentence = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
 function ErrorNotice({ row }: { row: Row }): JSX.Element {
   const last = row.failures?.[row.failures.length - 1];

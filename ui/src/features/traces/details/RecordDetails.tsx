@@ -3,7 +3,7 @@ import { hasRole, term, useItems } from '../../../api';
 import { Loaded, Loading, Money, Tabs, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
 import { linkTo } from '../badges';
-import { costOf, servedBy, tokensOf } from '../record';
+import { costOf, isRequest, servedBy, tokensOf } from '../record';
 import { Row } from '../types';
 import { Figures } from './Figures';
 import { Problems } from './Problems';
@@ -29,6 +29,7 @@ function CallFigures({ row, showsCaller }: { row: Row; showsCaller: boolean }): 
       ['First token', row.stream && row.first_byte_us > 0 && row.status < 400 && duration(row.first_byte_us)],
       ['Tokens', tokensOf(row) > 0 && `${count(row.input_tokens)} in, ${count(row.output_tokens)} out`],
       [isEstimate ? 'Estimated cost' : 'Cost', Number(costOf(row)) > 0 && <Money value={costOf(row)} />],
+      ['Model', isRequest(row) && row.model_asked !== servedBy(row) && row.model_asked],
       ['Served by', servedBy(row)],
       ['Team', showsCaller && linkTo('teams', row.team)],
       ['Key', showsCaller && row.key],

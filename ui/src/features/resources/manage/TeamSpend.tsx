@@ -1,0 +1,42 @@
+// What a team has spent, and how much its budgets have left.
+import { Card, Loaded, TimeChart } from '../../../design';
+import { link, money, navigate, Period } from '../../../lib';
+import { BudgetMeter, useBudgets, useMatches } from '../../budgets';
+import { chartPeriod, UsageTotals, useReport, useSpendSeries } from '../../usage';
+import { EditorButton } from '../editor/buttons';
+
+function Budgets({ team }: { team: string }): JSX.Element {
+  const [budgets, matches] = [useBudgets(), useMatches()];
+  const own = matches.data && budgets.data?.filter(({ name }) => matches.data?.get(name)?.team === team);
+  const monthly = { match: { team }, unit: 'usd', window: { every: 'month' } };
+  return (
+    <Card title="Budgets" actions={<EditorButton small kind="budget" initial={monthly} />}>
+      <Loaded of={{ ...budgets, data: own, error: budgets.error ?? matches.error }}>{(entries) => (
+        entries.length === 0 ? <p className="muted">This team has no budget of its own.</p> : entries.map((entry) => (
+          <BudgetMeter key={entry.name} budget={entry.status ?? entry} health={entry.health}
+            href={link(['budgets', entry.name])} />
+        ))
+      )}</Loaded>
+    </Card>
+  );
+}
+
+export function TeamSpend({ team, period }: { team: string; period: Period }): JSX.Element {
+  const [only, buckets] = [[`team=${team}`], chartPeriod(period)];
+  const report = useReport(period, { by: ['team'], only, limit: 1 });
+  const { data: series, error } = useSpendSeries(buckets, 'model', only);
+  const usage = (range = period.params): string => link(['usage'], { ...range, by: 'key,model', only: only[0] });
+  return (
+    <>
+      <UsageTotals of={report} href={usage()} />
+      <div className="main-and-aside">
+        <Card title="Spend by model">
+          <TimeChart label="Spend" period={buckets} series={series ?? []} format={money} height={140}
+            loading={!series && !error} empty={error?.message ?? 'No spend in this period'}
+            onSelect={(range) => navigate(usage(range))} />
+        </Card>
+        <Budgets team={team} />
+      </div>
+    </>
+  );
+}
