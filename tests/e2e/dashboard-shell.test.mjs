@@ -87,7 +87,7 @@ test('the shell and the shared components', { skip }, async (t) => {
     await tab.getByRole('button', { name: /^Spent/ }).press('Enter');
     await tab.locator('th[aria-sort=descending]', { hasText: 'Spent' }).waitFor();
     assert.match(tab.url(), /sort=-spent/);
-    assert.ok(await tab.evaluate(async () => (await document.fonts.load('13px Inter')).length === 1));
+    assert.equal(await tab.evaluate(async () => (await document.fonts.load('13px Inter')).length), 2, 'the subset and the whole font load');
   });
 
   await t.test('the search finds a resource by name, a user by prefix and a request by ID', async () => {

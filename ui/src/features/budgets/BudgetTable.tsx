@@ -37,7 +37,7 @@ function usedCell({ status, health, values }: BudgetEntry): ReactNode {
 const own = (entry: BudgetEntry): BudgetEntry['status'] => (entry.values ? undefined : entry.status);
 
 const scopeOf = ({ match, values }: BudgetEntry): string =>
-  [match && (describeMatch(match) || 'all requests'), values && `each ${values.each}`].filter(Boolean).join(', ');
+  [values && `each ${values.each}`, match && (describeMatch(match) || 'all requests')].filter(Boolean).join(', ');
 
 const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'name', title: 'Budget', value: (entry) => entry.name },
@@ -54,7 +54,7 @@ const COLUMNS: Column<BudgetEntry>[] = [
   amountColumn('left', 'Left', (entry) => own(entry)?.left),
   amountColumn('limit', 'Limit', (entry) => entry.limit),
   { id: 'window', title: 'Window', width: 104, value: ({ window }) => perWindow(window) },
-  { id: 'scope', title: 'Applies to', phone: 'none', value: scopeOf },
+  { id: 'scope', title: 'Applies to', value: scopeOf },
   { id: 'mode', title: 'Mode', width: 72, value: (entry) => entry.mode },
   {
     id: 'end',
