@@ -275,7 +275,9 @@ static void submit_remote_over(struct consensus *c, struct remote_submit *r,
     struct peer *p = peers_find(&c->peers, r->from);
 
     if (p != NULL && index != 0) {
-        p->awaits_commit = true;
+        /* A gateway gets the entry from whichever server it follows. */
+        c->tells_all = c->tells_all || p->is_gateway;
+        p->awaits_commit = !p->is_gateway;
     }
     submit_answer(c, r->from,
                   &(struct wire_result){.seq = r->seq,
@@ -342,32 +344,24 @@ void submit_applied(struct consensus *c, raft_index index, const struct fsm_resu
     }
 }
 
-/* Whose commands we have applied may apply them too. */
-static void submit_tell_commits(struct consensus *c)
+/* Tells the other servers how far the log is committed: all, or those that wait to hear it. */
+static void submit_tell_commits(struct consensus *c, bool all)
 {
-    bool tell_all = c->tells_all; /* A gateway gets the entry from whichever server it follows. */
+    const struct raft_configuration *conf = &engine_raft(c->engine)->configuration;
 
-    c->tells_all = false;
-    LIST_EACH (it, &c->peers.all) {
-        struct peer *p = LIST_ENTRY(it, struct peer, link);
-        tell_all = tell_all || (p->awaits_commit && p->is_gateway);
-        if (p->awaits_commit) {
+    for (unsigned i = 0; i < conf->n; i++) {
+        struct peer *p = peers_find(&c->peers, conf->servers[i].id);
+        if (p != NULL && (all || p->awaits_commit)) {
             p->awaits_commit = false;
             engine_tell_commit(c->engine, p->id);
         }
-    }
-    if (tell_all) {
-        consensus_tell_commit(c);
     }
 }
 
 void consensus_tell_commit(struct consensus *c)
 {
-    if (c->engine == NULL || c->stopping) {
-        return;
-    }
-    LIST_EACH (it, &c->peers.all) {
-        engine_tell_commit(c->engine, LIST_ENTRY(it, struct peer, link)->id);
+    if (c->engine != NULL && !c->stopping && engine_is_leader(c->engine)) {
+        submit_tell_commits(c, true);
     }
 }
 
@@ -376,7 +370,10 @@ void submit_applied_all(struct consensus *c)
 {
     struct list done;
 
-    submit_tell_commits(c);
+    if (c->engine != NULL && engine_is_leader(c->engine)) {
+        submit_tell_commits(c, c->tells_all);
+    }
+    c->tells_all = false;
     list_init(&done);
     LIST_EACH_SAFE (it, &c->applying) {
         struct submit *s = LIST_ENTRY(it, struct submit, link);

@@ -341,15 +341,14 @@ void peers_renew(struct peers *all)
 
 /* --- all we know --- */
 
+static struct slice peer_key(const raft_id *id)
+{
+    return slice_of((const char *)id, sizeof *id);
+}
+
 struct peer *peers_find(struct peers *all, raft_id id)
 {
-    LIST_EACH (it, &all->all) {
-        struct peer *p = LIST_ENTRY(it, struct peer, link);
-        if (p->id == id && !p->forgotten) {
-            return p;
-        }
-    }
-    return NULL;
+    return strmap_get(&all->by_id, peer_key(&id));
 }
 
 static struct peer *peers_add(struct peers *all, raft_id id, struct slice name)
@@ -366,6 +365,7 @@ static struct peer *peers_add(struct peers *all, raft_id id, struct slice name)
         timer_init(&p->retry, all->loop, peer_on_retry);
         timer_init(&p->renew, all->loop, peer_on_renew);
         list_push_back(&all->all, &p->link);
+        (void)strmap_put(&all->by_id, peer_key(&id), p);
     }
     if (name.n > 0 && !slice_eq(name, slice_str(p->name))) {
         (void)slice_copy_str(name, p->name, sizeof p->name);
@@ -448,6 +448,7 @@ int peers_start(struct peers *p, struct loop *l, const char *listen, const struc
     p->ctx = ctx;
     list_init(&p->all);
     list_init(&p->inbounds);
+    strmap_init(&p->by_id);
     rng_init_system(&p->rng);
     return p->is_gateway ? 0
                          : listener_start(l, listen, false, peers_on_accept, p, &p->listener, err);
@@ -455,7 +456,7 @@ int peers_start(struct peers *p, struct loop *l, const char *listen, const struc
 
 void peers_forget(struct peers *all, raft_id id)
 {
-    struct peer *p = peers_find(all, id);
+    struct peer *p = strmap_remove(&all->by_id, peer_key(&id));
 
     if (p == NULL) {
         return;

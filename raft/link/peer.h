@@ -14,6 +14,7 @@
 #include "base/net/listener.h"
 #include "base/net/stream.h"
 #include "base/rng.h"
+#include "base/strmap.h"
 #include "raft/link/wire.h"
 
 /* Both ends of every link give it up when the other machine has been silent for so long; then it is
@@ -51,7 +52,7 @@ struct peer { /* Somebody we send to. */
     uint64_t backoff_ms;
     uint64_t heard_ms;     /* When a frame of it came last; 0: never. */
     uint64_t caught_up_ms; /* Since when it has what we have, and answers (members.c). */
-    bool awaits_commit;    /* We have applied what it submitted (submit.c). */
+    bool awaits_commit;    /* We have applied what this server submitted (submit.c). */
     int64_t wall_ahead_ms; /* Its wall clock minus our monotonic one, at its hello. */
     bool wall_known;
 };
@@ -88,6 +89,7 @@ struct peers {
     struct tls_ctx *server, *client;
     struct listener *listener;
     struct list all, inbounds;
+    struct strmap by_id; /* Those of `all` that are not forgotten. */
     struct rng rng;
     size_t n_streams;
     uint64_t inbound_no;

@@ -17,7 +17,8 @@
 
 struct health_seen { /* One node's answers from one cell. */
     uint64_t raft_id;
-    uint64_t second; /* The newest that is counted. */
+    const struct member *member; /* After health_resolve(), until the next entry is applied. */
+    uint64_t second;             /* The newest that is counted. */
     uint32_t good[HEALTH_WINDOW_S], bad[HEALTH_WINDOW_S];
     uint64_t wanted_ms;          /* When it last had to do without. */
     uint64_t missed;             /* Requests that did, since the breaker moved. */
@@ -28,7 +29,7 @@ struct health_seen { /* One node's answers from one cell. */
     enum health_verdict verdict;
 };
 struct health_known {
-    struct health_seen *nodes;
+    struct health_seen *nodes; /* In the order of their raft ids. */
     size_t n;
     uint64_t heard_ms, cool_until_ms;
     uint64_t offer_ms; /* The latest of its nodes'. */
@@ -40,6 +41,12 @@ struct health_sum {
     uint64_t good, bad, missed;
     unsigned tripped;        /* Nodes that have just left it. */
     unsigned users, bad_for; /* Nodes with answers, and those with bad ones. */
+};
+struct health_region { /* One cell, as the nodes of one region see it. */
+    const struct health_known *k;
+    int64_t first_us, token_us, firsts, tokens; /* Sums, and how many nodes they are of. */
+    uint64_t checker;                           /* A raft id; 0: no node offers to check. */
+    enum health_verdict verdict;
 };
 struct health_policy {
     const struct fsm *f;
@@ -109,25 +116,56 @@ static void health_turn(struct health_seen *s, uint64_t now_ms)
     }
 }
 
-/* A node that is new takes the place of one that is no member any more. */
-static struct health_seen *health_node(const struct health_policy *p, struct health_known *k,
-                                       uint64_t raft_id)
+/* Where the node is among those of the cell, or would be. */
+static size_t health_place(const struct health_known *k, uint64_t raft_id)
 {
-    size_t at = 0;
+    size_t low = 0, high = k->n;
 
-    for (size_t i = 0; i < k->n; i++) {
-        if (k->nodes[i].raft_id == raft_id) {
-            return &k->nodes[i];
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        if (k->nodes[mid].raft_id < raft_id) {
+            low = mid + 1;
+        } else {
+            high = mid;
         }
     }
-    while (at < k->n && fsm_member_by_raft_id(p->f, k->nodes[at].raft_id) != NULL) {
-        at++;
+    return low;
+}
+
+static struct health_seen *health_find(const struct health_known *k, uint64_t raft_id)
+{
+    size_t at = health_place(k, raft_id);
+
+    return at < k->n && k->nodes[at].raft_id == raft_id ? &k->nodes[at] : NULL;
+}
+
+static struct health_seen *health_node(struct health_known *k, uint64_t raft_id)
+{
+    struct health_seen *s = health_find(k, raft_id);
+    size_t at;
+
+    if (s != NULL) {
+        return s;
     }
-    if (at == k->n) {
-        k->nodes = mem_realloc(k->nodes, ++k->n * sizeof *k->nodes);
-    }
+    at = health_place(k, raft_id);
+    k->nodes = mem_realloc(k->nodes, (k->n + 1) * sizeof *k->nodes);
+    memmove(&k->nodes[at + 1], &k->nodes[at], (k->n++ - at) * sizeof *k->nodes);
     k->nodes[at] = (struct health_seen){.raft_id = raft_id};
     return &k->nodes[at];
+}
+
+/* Finds each node's member, and drops the nodes that have left. */
+static void health_resolve(const struct health_policy *p, struct health_known *k)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < k->n; i++) {
+        k->nodes[i].member = fsm_member_by_raft_id(p->f, k->nodes[i].raft_id);
+        if (k->nodes[i].member != NULL) {
+            k->nodes[n++] = k->nodes[i];
+        }
+    }
+    k->n = n;
 }
 
 static struct health_known *health_cell_of(struct health_policy *p, struct slice cell)
@@ -141,17 +179,16 @@ static struct health_known *health_cell_of(struct health_policy *p, struct slice
     return k;
 }
 
-/* Counts those of @region. */
-static struct health_sum health_sum(const struct health_policy *p, struct health_known *k,
-                                    const struct slice *region, uint64_t now_ms)
+/* Counts those of @region, whose members must be resolved, or else all. */
+static struct health_sum health_sum(struct health_known *k, const struct slice *region,
+                                    uint64_t now_ms)
 {
     struct health_sum sum = {0};
 
     for (size_t i = 0; k != NULL && i < k->n; i++) {
         struct health_seen *s = &k->nodes[i];
-        const struct member *m = fsm_member_by_raft_id(p->f, s->raft_id);
         uint64_t good = 0, bad = 0;
-        if (region != NULL && (m == NULL || !slice_eq(m->region, *region))) {
+        if (region != NULL && !slice_eq(s->member->region, *region)) {
             continue;
         }
         health_turn(s, now_ms);
@@ -207,19 +244,18 @@ static void health_propose(struct health_policy *p, struct breaker_op op)
 }
 
 /* The node that has had to do without it most lately; "" none. */
-static struct slice health_who_probes(const struct health_policy *p, const struct health_known *k,
-                                      struct slice region, uint64_t now_ms)
+static struct slice health_who_probes(const struct health_known *k, struct slice region,
+                                      uint64_t now_ms)
 {
     struct slice name = SLICE("");
     uint64_t newest = 0;
 
     for (size_t i = 0; k != NULL && i < k->n; i++) {
         const struct health_seen *s = &k->nodes[i];
-        const struct member *m = fsm_member_by_raft_id(p->f, s->raft_id);
-        if (m != NULL && slice_eq(m->region, region) && s->wanted_ms > newest &&
+        if (slice_eq(s->member->region, region) && s->wanted_ms > newest &&
             now_ms - s->wanted_ms < HEALTH_WANTED_MS) {
             newest = s->wanted_ms;
-            name = m->name;
+            name = s->member->name;
         }
     }
     return name;
@@ -228,7 +264,7 @@ static struct slice health_who_probes(const struct health_policy *p, const struc
 static void health_look_open(struct health_policy *p, const struct breaker *b, uint64_t now_ms)
 {
     struct health_known *k = strmap_get(&p->cells, b->cell);
-    struct health_sum sum = health_sum(p, k, &b->region, now_ms);
+    struct health_sum sum = health_sum(k, &b->region, now_ms);
     struct breaker_op op = {.what = BREAKER_CLOSE, .key = b->key};
     int64_t late_ms = fsm_now_ms(p->f) - b->until_ms;
 
@@ -250,7 +286,7 @@ static void health_look_open(struct health_policy *p, const struct breaker *b, u
     } else if (b->stage != BREAKER_RAMP && (late_ms >= 0 || urgent)) {
         op.good = urgent;
         op.what = BREAKER_PROBE;
-        op.node = health_who_probes(p, k, b->region, now_ms);
+        op.node = health_who_probes(k, b->region, now_ms);
         if (op.node.n > 0) {
             k->unused += b->stage == BREAKER_PROBING;
             health_propose(p, op);
@@ -262,23 +298,25 @@ static void health_look_used(struct health_policy *p, struct slice cell, struct 
                              uint64_t now_ms)
 {
     char key[BREAKER_KEY_BYTES];
+    struct strmap regions;
 
-    if (health_sum(p, k, NULL, now_ms).bad == 0) {
-        return; /* Nearly always; what follows takes the square of the number of nodes. */
+    if (health_sum(k, NULL, now_ms).bad == 0) {
+        return;
     }
+    strmap_init(&regions);
     for (size_t i = 0; i < k->n; i++) {
-        const struct member *m = fsm_member_by_raft_id(p->f, k->nodes[i].raft_id);
+        const struct member *m = k->nodes[i].member;
         const struct breaker *b;
         struct health_sum sum;
         uint64_t least;
-        if (m == NULL) {
-            continue;
+        if (strmap_put(&regions, m->region, k) != NULL) {
+            continue; /* Each region is judged once. */
         }
         b = breaker_get(p->f, breaker_key(key, cell, m->region));
         if (b != NULL ? b->stage != BREAKER_RAMP : breaker_count(p->f) >= BREAKERS_MAX) {
             continue;
         }
-        sum = health_sum(p, k, &m->region, now_ms);
+        sum = health_sum(k, &m->region, now_ms);
         least = b != NULL ? HEALTH_TRIP_RAMP : HEALTH_TRIP_MIN;
         if (sum.good + sum.bad >= least && sum.bad >= sum.good &&
             (sum.bad_for > 1 || sum.users == 1)) {
@@ -286,6 +324,7 @@ static void health_look_used(struct health_policy *p, struct slice cell, struct 
                                                   .key = breaker_key(key, cell, m->region)});
         }
     }
+    strmap_deinit(&regions);
 }
 
 /* A busy provider that dies is left by each node after five failures, which never outweigh the good
@@ -293,12 +332,16 @@ static void health_look_used(struct health_policy *p, struct slice cell, struct 
 static void health_look_left(struct health_policy *p, const struct member *m,
                              const struct health_cell *c, struct health_known *k, uint64_t now_ms)
 {
-    struct health_sum sum = health_sum(p, k, &m->region, now_ms);
     char bytes[BREAKER_KEY_BYTES];
     struct slice key = breaker_key(bytes, c->cell, m->region);
+    struct health_sum sum;
 
-    if (fsm_level(p->f) >= CMD_LEVEL_BREAKERS && breaker_get(p->f, key) == NULL &&
-        (sum.tripped > 1 || (sum.users == 1 && c->trips >= HEALTH_TRIP_ALONE))) {
+    if (fsm_level(p->f) < CMD_LEVEL_BREAKERS || breaker_get(p->f, key) != NULL) {
+        return;
+    }
+    health_resolve(p, k);
+    sum = health_sum(k, &m->region, now_ms);
+    if (sum.tripped > 1 || (sum.users == 1 && c->trips >= HEALTH_TRIP_ALONE)) {
         health_propose(p, (struct breaker_op){.what = BREAKER_TRIP, .key = key});
     }
 }
@@ -319,50 +362,78 @@ static uint32_t health_capped(uint64_t n)
     return n < HEALTH_COUNTS_MAX ? (uint32_t)n : HEALTH_COUNTS_MAX;
 }
 
-/* What @to hears of its own region: the mean of the others' latencies, the newest verdict, and
- * whether the checks are its job. That goes by a hash, so the next leader chooses the same node. */
-static void health_of_region(const struct health_policy *p, const struct member *to,
-                             struct health_cell *c, uint64_t now_ms)
+/* @sign is -1 to take it out again. @s may be NULL. */
+static void health_add_latency(struct health_region *r, const struct health_seen *s, int64_t sign)
 {
-    const struct health_known *k = strmap_get(&p->cells, c->cell);
-    uint64_t first_us = 0, token_us = 0, firsts = 0, tokens = 0, newest_ms = 0, best = 0;
+    if (s != NULL && s->first_us > 0) {
+        r->first_us += sign * s->first_us;
+        r->firsts += sign;
+        r->token_us += sign * s->token_us;
+        r->tokens += sign * (s->token_us > 0);
+    }
+}
 
-    c->checks = false;
-    c->verdict = HEALTH_UNCHECKED;
-    for (size_t i = 0; i < k->n; i++) {
-        const struct health_seen *s = &k->nodes[i];
-        const struct member *m =
-            s->first_us > 0 || s->offer_ms > 0 ? fsm_member_by_raft_id(p->f, s->raft_id) : NULL;
-        if (m == NULL || !slice_eq(m->region, to->region)) {
+/* What the nodes of @region have said of a cell. The one that runs its checks is chosen by a hash,
+ * so the next leader chooses the same node. */
+static struct health_region health_of_region(const struct health_policy *p, struct slice cell,
+                                             struct slice region, uint64_t now_ms)
+{
+    struct health_region r = {.k = strmap_get(&p->cells, cell), .verdict = HEALTH_UNCHECKED};
+    uint64_t newest_ms = 0, best = 0;
+
+    for (size_t i = 0; i < r.k->n; i++) {
+        const struct health_seen *s = &r.k->nodes[i];
+        if ((s->first_us == 0 && s->offer_ms == 0) || !slice_eq(s->member->region, region)) {
             continue;
         }
-        if (s->first_us > 0 && s->raft_id != to->raft_id) {
-            first_us += s->first_us;
-            firsts++;
-            token_us += s->token_us;
-            tokens += s->token_us > 0;
-        }
-        if (s->offer_ms > now_ms && slice_hash(c->cell, s->raft_id) >= best) {
-            best = slice_hash(c->cell, s->raft_id);
-            c->checks = s->raft_id == to->raft_id;
+        health_add_latency(&r, s, 1);
+        if (s->offer_ms > now_ms && slice_hash(cell, s->raft_id) >= best) {
+            best = slice_hash(cell, s->raft_id);
+            r.checker = s->raft_id;
         }
         if (s->verdict_ms > newest_ms) {
             newest_ms = s->verdict_ms;
-            c->verdict = s->verdict;
+            r.verdict = s->verdict;
         }
     }
-    c->first_us = firsts > 0 ? (uint32_t)(first_us / firsts) : 0;
-    c->token_us = tokens > 0 ? (uint32_t)(token_us / tokens) : 0;
+    return r;
+}
+
+/* What @to hears of its own region: the mean of the others' latencies, the newest verdict, and
+ * whether the checks are its job. */
+static void health_address(struct health_region r, const struct member *to, struct health_cell *c)
+{
+    health_add_latency(&r, health_find(r.k, to->raft_id), -1);
+    c->checks = r.checker == to->raft_id;
+    c->verdict = r.verdict;
+    c->first_us = r.firsts > 0 ? (uint32_t)(r.first_us / r.firsts) : 0;
+    c->token_us = r.tokens > 0 ? (uint32_t)(r.token_us / r.tokens) : 0;
 }
 
 static void health_tell_each(struct health_policy *p, struct health_report *r, uint64_t now_ms)
 {
+    struct strmap regions; /* -> one struct health_region for each cell of @r */
+    struct strmap_entry *e;
+
+    strmap_init(&regions);
     for (const struct member *m = NULL; r->n > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
+        struct health_region *of = strmap_get(&regions, m->region);
+        if (of == NULL) {
+            of = mem_alloc(r->n * sizeof *of);
+            (void)strmap_put(&regions, m->region, of);
+            for (size_t i = 0; i < r->n; i++) {
+                of[i] = health_of_region(p, r->cells[i].cell, m->region, now_ms);
+            }
+        }
         for (size_t i = 0; i < r->n; i++) {
-            health_of_region(p, m, &r->cells[i], now_ms);
+            health_address(of[i], m, &r->cells[i]);
         }
         p->ops->tell(p->arg, m->name, r);
     }
+    for (size_t i = 0; (e = strmap_next(&regions, &i)) != NULL;) {
+        mem_free(e->value);
+    }
+    strmap_deinit(&regions);
     for (size_t i = 0; i < r->n; i++) {
         struct health_known *k = strmap_get(&p->cells, r->cells[i].cell);
         for (size_t n = 0; n < k->n; n++) {
@@ -380,7 +451,7 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
     r.cells = mem_alloc((p->cells.n_live + 1) * sizeof *r.cells);
     for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
         struct health_known *k = e->value;
-        struct health_sum sum = health_sum(p, k, NULL, now_ms);
+        struct health_sum sum = health_sum(k, NULL, now_ms);
         bool says = sum.users > 0 || k->cool_until_ms > now_ms || k->offer_ms > now_ms;
         if (says || k->told) {
             r.cells[r.n++] = (struct health_cell){
@@ -434,7 +505,7 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
     k->heard_ms = now_ms;
     k->unused = c->bad > 0 || c->token != 0 ? 0 : k->unused;
-    health_note(k, health_node(p, k, m->raft_id), c, now_ms);
+    health_note(k, health_node(k, m->raft_id), c, now_ms);
     if (c->trips > 0) {
         health_look_left(p, m, c, k, now_ms);
     }
@@ -479,6 +550,9 @@ void health_policy_tick(struct health_policy *p, uint64_t now_ms)
         fsm_level(p->f) >= CMD_LEVEL_BREAKERS; /* Else what is counted is kept for then. */
     struct strmap_entry *e;
 
+    for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
+        health_resolve(p, e->value);
+    }
     for (const struct breaker *b = NULL; (b = breaker_next(p->f, b)) != NULL;) {
         health_look_open(p, b, now_ms);
     }

@@ -15,27 +15,16 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "raft/policy/permit_split.h"
 
-#define PERMIT_ACTIVE_MS  5000  /* The wishes of a node unheard for longer count no more. */
-#define PERMIT_FORGET_MS  60000 /* ... and are forgotten. */
-#define PERMIT_TELL_MS    200   /* A cap is not told more often. */
-#define PERMIT_BUSY_MS    2000  /* A proposal that has not been applied by then is forgotten. */
-#define PERMIT_TIDY_TICKS 10    /* Forgetting looks at every pool, and is never urgent. */
-#define PERMIT_NODES_MAX  (MEMBERS_MAX + GATEWAYS_MAX)
-#define PERMIT_AMPLE_MS   60000 /* Spare permits of windows up to that are lent without need. */
-#define PERMIT_STILL      8     /* A part that differs by less than an eighth stays where it is. */
+#define PERMIT_ACTIVE_MS    5000  /* The wishes of a node unheard for longer count no more. */
+#define PERMIT_FORGET_MS    60000 /* ... and are forgotten. */
+#define PERMIT_TELL_MS      200   /* A cap is not told more often. */
+#define PERMIT_BUSY_MS      2000  /* A proposal that has not been applied by then is forgotten. */
+#define PERMIT_TIDY_TICKS   10    /* Forgetting looks at every pool, and is never urgent. */
+#define PERMIT_NODES_MAX    (MEMBERS_MAX + GATEWAYS_MAX)
+#define PERMIT_DEMAND_BYTES (PERMIT_KEY_BYTES + NAME_BYTES_MAX)
 
-struct permit_demand { /* What one node wants of one pool. */
-    struct list link;
-    struct slice node;
-    uint32_t inc;
-    uint64_t epoch;
-    int64_t R, want;
-    uint64_t told_ms;
-    int64_t target, cap;
-    bool is_short; /* The target is less than it wanted when that was decided. */
-    bool report;   /* R has not been proposed yet. */
-};
 struct permit_demand_pool {
     struct slice key;
     struct list demands;
@@ -55,10 +44,11 @@ struct permit_policy {
     void *arg;
     uint64_t began_ms;
     bool armed;
-    struct strmap pools; /* key -> permit_demand_pool */
-    struct strmap heard; /* node -> permit_heard */
-    struct strmap seen;  /* share key -> permit_seen */
-    uint64_t round;      /* Ticks. */
+    struct strmap pools;   /* key -> permit_demand_pool */
+    struct strmap demands; /* key, node -> permit_demand */
+    struct strmap heard;   /* node -> permit_heard */
+    struct strmap seen;    /* share key -> permit_seen */
+    uint64_t round;        /* Ticks. */
     struct list dirty;
 };
 
@@ -72,10 +62,20 @@ struct permit_policy *permit_policy_new(const struct fsm *f, const struct permit
     p->arg = arg;
     p->began_ms = now_ms;
     strmap_init(&p->pools);
+    strmap_init(&p->demands);
     strmap_init(&p->heard);
     strmap_init(&p->seen);
     list_init(&p->dirty);
     return p;
+}
+
+static struct slice permit_demand_key(char out[PERMIT_DEMAND_BYTES], struct slice pool,
+                                      struct slice node)
+{
+    ASSERT(pool.n + node.n <= PERMIT_DEMAND_BYTES);
+    memcpy(out, pool.p, pool.n);
+    memcpy(out + pool.n, node.p, node.n);
+    return slice_of(out, pool.n + node.n);
 }
 
 static void permit_demand_free(struct permit_demand *d)
@@ -112,6 +112,7 @@ void permit_policy_free(struct permit_policy *p)
         mem_free(e->value);
     }
     strmap_deinit(&p->pools);
+    strmap_deinit(&p->demands);
     strmap_deinit(&p->heard);
     strmap_deinit(&p->seen);
     mem_free(p);
@@ -133,20 +134,20 @@ static struct permit_demand_pool *permit_demand_pool(struct permit_policy *p, st
     return dp;
 }
 
-static struct permit_demand *permit_demand(struct permit_demand_pool *dp, struct slice node)
+static struct permit_demand *permit_demand(struct permit_policy *p, struct permit_demand_pool *dp,
+                                           struct slice node)
 {
-    struct permit_demand *d;
+    char bytes[PERMIT_DEMAND_BYTES];
+    const struct slice key = permit_demand_key(bytes, dp->key, node);
+    struct permit_demand *d = strmap_get(&p->demands, key);
 
-    LIST_EACH (it, &dp->demands) {
-        d = LIST_ENTRY(it, struct permit_demand, link);
-        if (slice_eq(d->node, node)) {
-            return d;
-        }
+    if (d == NULL) {
+        d = mem_zalloc(sizeof *d);
+        d->node = slice_of(mem_strndup(node.p, node.n), node.n);
+        d->cap = -1;
+        list_push_back(&dp->demands, &d->link);
+        (void)strmap_put(&p->demands, key, d);
     }
-    d = mem_zalloc(sizeof *d);
-    d->node = slice_of(mem_strndup(node.p, node.n), node.n);
-    d->cap = -1;
-    list_push_back(&dp->demands, &d->link);
     return d;
 }
 
@@ -164,9 +165,7 @@ static void permit_dirty(struct permit_policy *p, struct permit_demand_pool *dp)
 static int64_t permit_share_now(const struct permit_policy *p, struct slice pool,
                                 const struct permit_demand *d)
 {
-    const struct permit_share *s = permit_share_get(p->f, pool, d->node, d->inc);
-
-    return s != NULL ? s->G - s->R : 0;
+    return permit_size(permit_share_get(p->f, pool, d->node, d->inc));
 }
 
 /* --- answers --- */
@@ -231,7 +230,7 @@ void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint
             continue;
         }
         dp = permit_demand_pool(p, w->pool);
-        d = permit_demand(dp, a->node);
+        d = permit_demand(p, dp, a->node);
         d->inc = a->inc;
         d->epoch = w->epoch;
         d->R = w->R;
@@ -254,73 +253,6 @@ static bool permit_is_active(const struct permit_policy *p, const struct permit_
     const struct permit_heard *h = strmap_get(&p->heard, d->node);
 
     return h != NULL && h->inc == d->inc && now_ms - h->ms <= PERMIT_ACTIVE_MS;
-}
-
-/* Each its floor as far as it wants it; what is left by what they want beyond that, so that a
- * request is admitted as often on a busy node as on a quiet one. */
-static void permit_fill(struct permit_demand **all, size_t n, int64_t limit, int64_t floor)
-{
-    int64_t part = n == 0 || floor <= limit / (int64_t)n ? floor : limit / (int64_t)n;
-    i128 more = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        all[i]->target = all[i]->want < part ? all[i]->want : part;
-        limit -= all[i]->target;
-        more += all[i]->want - all[i]->target;
-    }
-    for (size_t i = 0; i < n && more > 0; i++) {
-        int64_t want = all[i]->want - all[i]->target;
-        int64_t gets = more <= limit ? want : (int64_t)((i128)want * limit / more);
-        all[i]->target += gets;
-        limit -= gets;
-        more -= want;
-    }
-}
-
-/* Wants are never still: who holds a little more than its part keeps it, and those who lack get so
- * much less. Else shares would go to and fro without end. */
-static void permit_settle_down(const struct permit_policy *p, struct slice pool,
-                               struct permit_demand **all, size_t n)
-{
-    i128 lacks = 0, kept = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        int64_t has = permit_share_now(p, pool, all[i]), target = all[i]->target;
-        if (has > target && has - target <= target / PERMIT_STILL) {
-            kept += has - target;
-            all[i]->target = has;
-        } else if (has < target) {
-            lacks += target - has;
-        }
-    }
-    for (size_t i = 0; i < n && kept > 0 && lacks > 0; i++) {
-        int64_t lack = all[i]->target - permit_share_now(p, pool, all[i]);
-        if (lack > 0) {
-            i128 less = kept < lacks ? lack * kept / lacks : lack;
-            all[i]->target -= (int64_t)less;
-            kept -= less;
-            lacks -= lack;
-        }
-    }
-}
-
-/* What nobody wants now, where it is soon free again: half of it goes to those who want some. */
-static void permit_ample(const struct permit_pool *pool, struct permit_demand **all, size_t n,
-                         int64_t left)
-{
-    size_t wanting = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        wanting += all[i]->want > 0;
-    }
-    if (wanting == 0 || permit_window_ms(pool->meter) > PERMIT_AMPLE_MS) {
-        return;
-    }
-    for (size_t i = 0; i < n; i++) {
-        if (all[i]->want > 0) {
-            all[i]->target += left / (int64_t)(wanting + 1);
-        }
-    }
 }
 
 struct permit_batch {
@@ -372,7 +304,7 @@ static void permit_caps(struct permit_policy *p, struct permit_demand_pool *dp,
                         struct permit_demand **all, size_t n, bool lack, uint64_t now_ms)
 {
     for (size_t i = 0; i < n; i++) {
-        int64_t has = permit_share_now(p, dp->key, all[i]);
+        int64_t has = permit_size(all[i]->share);
         int64_t cap = lack && has > all[i]->target ? all[i]->target : -1;
         bool dry = all[i]->want > has && all[i]->target <= has; /* Told, so that nobody waits. */
         all[i]->cap = cap;
@@ -388,9 +320,9 @@ static void permit_decide(struct permit_policy *p, struct permit_demand_pool *dp
 {
     const struct permit_pool *pool = permit_pool_get(p->f, dp->key);
     struct permit_demand *all[PERMIT_NODES_MAX];
-    int64_t avail, usable, wanted = 0, floor;
+    int64_t avail, usable, floor;
     size_t n = 0, before = b->cmd.permits.n;
-    bool lack = false, short_of = false;
+    bool lack = false;
 
     if (pool == NULL) {
         return;
@@ -400,31 +332,22 @@ static void permit_decide(struct permit_policy *p, struct permit_demand_pool *dp
     usable = avail;
     LIST_EACH (it, &dp->demands) {
         struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-        const struct permit_share *s = permit_share_get(p->f, dp->key, d->node, d->inc);
+        const struct permit_share *s;
         if (n == PERMIT_NODES_MAX || !permit_is_active(p, d, now_ms)) {
             continue;
         }
+        s = d->share = permit_share_get(p->f, dp->key, d->node, d->inc);
         /* Who uses it at all is to have its floor, should the leader go. */
         d->want = !pool->live || d->want == 0 ? 0 : d->want > floor ? d->want : floor;
-        if (s != NULL) {
-            usable += s->G - s->R;
-        }
+        usable += permit_size(s);
         if (s != NULL && s->epoch == d->epoch && d->R > s->R) {
             avail += (d->R < s->G ? d->R : s->G) - s->R;
         }
         all[n++] = d;
     }
-    permit_fill(all, n, usable > 0 ? usable : 0, floor);
+    permit_split(pool, all, n, usable, floor);
     for (size_t i = 0; i < n; i++) {
-        wanted += all[i]->target;
-        short_of = short_of || all[i]->target < all[i]->want;
-    }
-    if (short_of) {
-        permit_settle_down(p, dp->key, all, n);
-    }
-    permit_ample(pool, all, n, usable - wanted);
-    for (size_t i = 0; i < n; i++) {
-        const struct permit_share *s = permit_share_get(p->f, dp->key, all[i]->node, all[i]->inc);
+        const struct permit_share *s = all[i]->share;
         bool back = s != NULL && s->epoch == all[i]->epoch && all[i]->R > s->R;
         int64_t has = s == NULL ? 0 : s->G - (back ? all[i]->R : s->R);
         int64_t lacks = all[i]->target - has, g = lacks < avail ? lacks : avail;
@@ -450,7 +373,7 @@ void permit_policy_flush(struct permit_policy *p, uint64_t now_ms)
     struct list all;
 
     p->armed = false;
-    b.ops = mem_zalloc(PERMIT_OPS_MAX * sizeof *b.ops);
+    b.ops = mem_alloc(PERMIT_OPS_MAX * sizeof *b.ops);
     b.cmd.permits.ops = b.ops;
     list_init(&all);
     list_splice_back(&all, &p->dirty);
@@ -466,23 +389,36 @@ void permit_policy_flush(struct permit_policy *p, uint64_t now_ms)
     mem_free(b.ops);
 }
 
+static bool permit_is_lacked(const struct permit_policy *p, const struct permit_demand_pool *dp,
+                             uint64_t now_ms)
+{
+    LIST_EACH (it, &dp->demands) {
+        const struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
+        if (permit_is_active(p, d, now_ms) && permit_share_now(p, dp->key, d) < d->want) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_t now_ms)
 {
     for (size_t i = 0; c->type == CMD_PERMITS && i < c->permits.n; i++) {
         const struct permit_op *op = &c->permits.ops[i];
         struct permit_demand_pool *dp = strmap_get(&p->pools, op->pool);
+        const bool is_last = i + 1 == c->permits.n || !slice_eq(op[1].pool, op->pool);
+        char key[PERMIT_DEMAND_BYTES];
+        struct permit_demand *d;
         if (dp == NULL) {
             continue;
         }
         dp->busy_ms = 0;
-        LIST_EACH (it, &dp->demands) {
-            struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-            if (slice_eq(d->node, op->node) && d->inc == op->inc) {
-                permit_tell(p, dp, d, now_ms);
-            }
-            if (permit_is_active(p, d, now_ms) && permit_share_now(p, dp->key, d) < d->want) {
-                permit_dirty(p, dp);
-            }
+        d = strmap_get(&p->demands, permit_demand_key(key, dp->key, op->node));
+        if (d != NULL && d->inc == op->inc) {
+            permit_tell(p, dp, d, now_ms);
+        }
+        if (is_last && permit_is_lacked(p, dp, now_ms)) {
+            permit_dirty(p, dp);
         }
     }
     if (c->type == CMD_RESOURCES) { /* Limits may have changed. */
@@ -529,6 +465,11 @@ static void permit_forget_old(struct permit_policy *p, uint64_t now_ms)
 {
     struct strmap_entry *e;
 
+    for (size_t i = 0; (e = strmap_next(&p->heard, &i)) != NULL;) {
+        if (fsm_member(p->f, slice_of(e->key, e->key_n)) == NULL) {
+            mem_free(strmap_remove(&p->heard, slice_of(e->key, e->key_n)));
+        }
+    }
     for (size_t i = 0; (e = strmap_next(&p->pools, &i)) != NULL;) {
         struct permit_demand_pool *dp = e->value;
         LIST_EACH_SAFE (it, &dp->demands) {
@@ -536,17 +477,14 @@ static void permit_forget_old(struct permit_policy *p, uint64_t now_ms)
             const struct permit_heard *h = strmap_get(&p->heard, d->node);
             bool idle = d->want == 0 && permit_share_now(p, dp->key, d) == 0;
             if (idle || h == NULL || now_ms - h->ms > PERMIT_FORGET_MS) {
+                char key[PERMIT_DEMAND_BYTES];
+                (void)strmap_remove(&p->demands, permit_demand_key(key, dp->key, d->node));
                 permit_demand_free(d);
             }
         }
         if (list_empty(&dp->demands)) {
             (void)strmap_remove(&p->pools, dp->key);
             permit_pool_free(dp);
-        }
-    }
-    for (size_t i = 0; (e = strmap_next(&p->heard, &i)) != NULL;) {
-        if (fsm_member(p->f, slice_of(e->key, e->key_n)) == NULL) {
-            mem_free(strmap_remove(&p->heard, slice_of(e->key, e->key_n)));
         }
     }
     for (size_t i = 0; (e = strmap_next(&p->seen, &i)) != NULL;) {
@@ -564,7 +502,7 @@ void permit_policy_tick(struct permit_policy *p, uint64_t now_ms)
     const struct permit_share *s = NULL;
 
     p->round++;
-    b.ops = mem_zalloc(PERMIT_OPS_MAX * sizeof *b.ops);
+    b.ops = mem_alloc(PERMIT_OPS_MAX * sizeof *b.ops);
     b.cmd.permits.ops = b.ops;
     while ((s = permit_share_any(p->f, s)) != NULL) {
         const struct permit_pool *pool;

@@ -30,11 +30,12 @@ struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, voi
     p->ops = ops;
     p->arg = arg;
     list_init(&p->pending);
-    list_init(&p->nodes);
     list_init(&p->waiting);
     list_init(&p->returns);
     list_init(&p->tickets);
     strmap_init(&p->accts);
+    strmap_init(&p->nodes);
+    strmap_init(&p->demands);
     return p;
 }
 
@@ -59,12 +60,14 @@ void policy_free(struct policy *p)
     policy_drop_pending(p);
     policy_tickets_drop(p);
     for (size_t i = 0; (e = strmap_next(&p->accts, &i)) != NULL;) {
-        policy_acct_free(e->value);
+        policy_acct_free(p, e->value);
+    }
+    for (size_t i = 0; (e = strmap_next(&p->nodes, &i)) != NULL;) {
+        policy_node_free(p, e->value);
     }
     strmap_deinit(&p->accts);
-    LIST_EACH_SAFE (it, &p->nodes) {
-        policy_node_free(LIST_ENTRY(it, struct policy_node, link));
-    }
+    strmap_deinit(&p->nodes);
+    strmap_deinit(&p->demands);
     mem_free(p);
 }
 
@@ -129,19 +132,14 @@ static bool policy_current(const struct policy *p, struct slice node, uint32_t i
 static void policy_grant_now(struct policy *p, const struct account_view *v, struct slice node,
                              uint32_t inc, struct sync_grant *g)
 {
-    const struct policy_acct *a = strmap_get(&p->accts, slice_of((const char *)&v->acct, 8));
+    const struct policy_demand *d = policy_demand_find(p, v->acct, node);
     struct account_node lease = {.G = 0};
     const i128 left = v->limit - v->posted - v->presumed;
     const struct child_funds funds = policy_is_child(v)
                                          ? child_tree_funds(fsm_children(p->f), v->acct)
                                          : (struct child_funds){left - v->held, left};
-    bool waits = policy_ticket_waits(p, v->acct, node);
+    bool waits = d != NULL && (!list_empty(&d->wait) || policy_ticket_waits(p, d));
 
-    if (a != NULL) {
-        LIST_EACH (it, &a->waiters) {
-            waits = waits || slice_eq(LIST_ENTRY(it, struct policy_demand, wait)->node, node);
-        }
-    }
     (void)fsm_lease(p->f, v->acct, v->wid, node, inc, &lease);
     *g = (struct sync_grant){
         .acct = v->acct,

@@ -8,10 +8,14 @@
  *
  * One mechanism: the sizes follow from what is left. A gateway gets no more than it asks for,
  * because it may vanish with its journal, and what it held is then presumed spent. */
+#include <string.h>
+
 #include "base/check.h"
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
 #include "raft/state/child/child_tree.h"
+
+#define POLICY_KEY_BYTES (sizeof(uint64_t) + NAME_BYTES_MAX)
 
 /* --- accounts and demands --- */
 
@@ -38,8 +42,33 @@ struct policy_acct *policy_acct(struct policy *p, uint64_t id)
     return a;
 }
 
-static void policy_demand_free(struct policy_acct *a, struct policy_demand *d)
+static struct slice policy_demand_key(char out[POLICY_KEY_BYTES], uint64_t acct, struct slice node)
 {
+    ASSERT(node.n <= NAME_BYTES_MAX);
+    memcpy(out, &acct, sizeof acct);
+    memcpy(out + sizeof acct, node.p, node.n);
+    return slice_of(out, sizeof acct + node.n);
+}
+
+struct policy_demand *policy_demand_find(const struct policy *p, uint64_t acct, struct slice node)
+{
+    char key[POLICY_KEY_BYTES];
+
+    return strmap_get(&p->demands, policy_demand_key(key, acct, node));
+}
+
+static void policy_set_active(struct policy_acct *a, struct policy_demand *d, bool is_active)
+{
+    a->n_active += is_active - d->is_active;
+    d->is_active = is_active;
+}
+
+static void policy_demand_free(struct policy *p, struct policy_acct *a, struct policy_demand *d)
+{
+    char key[POLICY_KEY_BYTES];
+
+    (void)strmap_remove(&p->demands, policy_demand_key(key, a->id, d->node));
+    policy_set_active(a, d, false);
     a->ticket = a->ticket == d ? NULL : a->ticket;
     list_remove(&d->wait);
     list_remove(&d->link);
@@ -47,10 +76,10 @@ static void policy_demand_free(struct policy_acct *a, struct policy_demand *d)
     mem_free(d);
 }
 
-void policy_acct_free(struct policy_acct *a)
+void policy_acct_free(struct policy *p, struct policy_acct *a)
 {
     LIST_EACH_SAFE (it, &a->demands) {
-        policy_demand_free(a, LIST_ENTRY(it, struct policy_demand, link));
+        policy_demand_free(p, a, LIST_ENTRY(it, struct policy_demand, link));
     }
     list_remove(&a->link);
     list_remove(&a->got_back);
@@ -89,23 +118,18 @@ static void policy_wait(struct policy *p, struct policy_acct *a, struct policy_d
 struct policy_demand *policy_demand(struct policy *p, struct policy_acct *a, struct slice node,
                                     uint32_t inc, uint64_t now_ms)
 {
-    struct policy_demand *d = NULL;
+    struct policy_demand *d = policy_demand_find(p, a->id, node);
     struct account_view v;
 
-    LIST_EACH (it, &a->demands) {
-        d = LIST_ENTRY(it, struct policy_demand, link);
-        if (slice_eq(d->node, node)) {
-            break;
-        }
-        d = NULL;
-    }
     if (d == NULL) {
+        char key[POLICY_KEY_BYTES];
         d = mem_zalloc(sizeof *d);
         d->node = slice_of(mem_strndup(node.p, node.n), node.n);
         d->heard_ms = now_ms;
         d->is_gateway = policy_is_gateway(p, node);
         list_init(&d->wait);
         list_push_back(&a->demands, &d->link);
+        (void)strmap_put(&p->demands, policy_demand_key(key, a->id, node), d);
     }
     if (fsm_account_by_id(p->f, a->id, &v) == 0 && (d->inc != inc || d->wid != v.wid)) {
         d->inc = inc;
@@ -126,14 +150,15 @@ void policy_forget_old(struct policy *p, uint64_t now_ms)
         const uint64_t forget_ms = a->of_child_key ? POLICY_FORGET_CHILD_MS : POLICY_FORGET_MS;
         LIST_EACH_SAFE (it, &a->demands) {
             struct policy_demand *d = LIST_ENTRY(it, struct policy_demand, link);
+            policy_set_active(a, d, d->is_active && now_ms - d->heard_ms <= POLICY_ACTIVE_MS);
             if (list_empty(&d->wait) && now_ms - d->heard_ms > forget_ms) {
-                policy_demand_free(a, d);
+                policy_demand_free(p, a, d);
             }
         }
         if (list_empty(&a->demands) && now_ms >= a->pressed_until_ms &&
             (a->proposed == 0 || now_ms - a->proposed_ms > POLICY_PROPOSED_MS)) {
             (void)strmap_remove(&p->accts, policy_acct_key(&a->id));
-            policy_acct_free(a);
+            policy_acct_free(p, a);
         }
     }
 }
@@ -204,18 +229,6 @@ i128 policy_avail(struct policy *p, struct policy_acct *a, const struct account_
     return i128_max(0, policy_left(v) + a->returned - a->proposed);
 }
 
-static int64_t policy_active(const struct policy_acct *a, uint64_t now_ms)
-{
-    int64_t n = 0;
-
-    LIST_EACH (it, &a->demands) {
-        const struct policy_demand *d = LIST_ENTRY(it, struct policy_demand, link);
-        n += now_ms - d->heard_ms <= POLICY_ACTIVE_MS &&
-             (d->ask > 0 || d->gross > 0 || d->need_left > 0);
-    }
-    return n > 0 ? n : 1;
-}
-
 /* Exactly what parked requests need. A part of it only when one of them can go with that. */
 static i128 policy_exact(const struct policy_demand *d, i128 need, i128 avail)
 {
@@ -226,10 +239,10 @@ static i128 policy_exact(const struct policy_demand *d, i128 need, i128 avail)
 }
 
 static i128 policy_size(struct policy *p, const struct policy_acct *a,
-                        const struct policy_demand *d, i128 avail, uint64_t now_ms)
+                        const struct policy_demand *d, i128 avail)
 {
     i128 need = d->need_left, ask = i128_max(d->ask, need);
-    i128 cap = avail / 2 / policy_active(a, now_ms);
+    i128 cap = avail / 2 / (a->n_active > 0 ? a->n_active : 1);
     i128 want;
 
     if (ask == 0) {
@@ -277,6 +290,7 @@ i128 policy_decide(struct policy *p, const struct account_view *v, struct slice 
     /* What is on its way to the node is not asked for again. */
     d->ask = i128_max(0, it->ask - d->proposed);
     d->need_left = i128_max(0, it->need - d->proposed);
+    policy_set_active(a, d, d->ask > 0 || d->gross > 0 || d->need_left > 0);
     if (!v->live || v->mode != SPEC_MODE_HARD) {
         policy_unwait(a, d);
         return 0;
@@ -285,7 +299,7 @@ i128 policy_decide(struct policy *p, const struct account_view *v, struct slice 
      */
     is_next = !v->pending && (list_empty(&a->waiters) || a->waiters.next == &d->wait) &&
               !policy_ticket_stands(p, a) && !policy_is_pressed(p, a, now_ms);
-    g = is_next ? policy_size(p, a, d, policy_avail(p, a, v, now_ms), now_ms) : 0;
+    g = is_next ? policy_size(p, a, d, policy_avail(p, a, v, now_ms)) : 0;
     policy_propose(p, a, d, g, now_ms);
     if (d->need_left > 0) {
         policy_wait(p, a, d, now_ms);

@@ -27,6 +27,7 @@ struct policy_demand {
     struct slice node;
     uint32_t inc;
     bool is_gateway;
+    bool is_active; /* It is counted in policy_acct.n_active. */
     i128 free, gross, wmax, ask;
     uint64_t heard_ms;
     i128 need_left; /* What its parked requests still lack, */
@@ -39,6 +40,7 @@ struct policy_demand {
     uint64_t less_ms; /* It gave something back then, or got less than was proposed. */
     i128 claimed;     /* Of what it has, by its older tickets, in the round of that number. */
     uint64_t claim_round;
+    uint64_t short_round; /* The last round in which one of its tickets was short of it. */
 };
 struct policy_part { /* Of a ticket. */
     uint64_t acct;
@@ -46,9 +48,10 @@ struct policy_part { /* Of a ticket. */
     bool is_short;           /* What it lacks was not there. */
     struct policy_demand *d; /* While it is looked at. */
 };
-struct policy_ticket { /* policy_ticket.c */
-    struct list link;  /* In policy.tickets, in order of arrival. */
-    struct slice node;
+struct policy_ticket {         /* policy_ticket.c */
+    struct list link;          /* In policy.tickets, in order of arrival. */
+    struct policy_node *owner; /* It is not freed while it has tickets. */
+    struct slice node;         /* The owner's name. */
     uint32_t inc;
     uint64_t id, seen, until_ms, served_ms;
     struct policy_part *parts;
@@ -57,6 +60,7 @@ struct policy_ticket { /* policy_ticket.c */
 struct policy_acct {
     uint64_t id;
     struct list demands, waiters;
+    int64_t n_active;        /* Nodes that have lately asked for it or spent it. */
     struct list link;        /* In policy.waiting while waiters is not empty. */
     struct list got_back;    /* In policy.returns while returned is not 0. */
     i128 proposed, returned; /* returned: by the SYNCs of the batch being made. */
@@ -69,7 +73,7 @@ struct policy_acct {
     bool waiters_turn; /* What comes is for the waiters first, then for the tickets. */
 };
 struct policy_node {
-    struct list link;
+    struct strmap tickets;
     struct slice name;
     uint32_t inc;
     uint64_t seq, heard_ms;
@@ -91,16 +95,18 @@ struct policy {
     char token[48];
     bool armed;
     uint64_t armed_ms;
-    struct list pending, nodes, waiting, returns;
+    struct list pending, waiting, returns;
     size_t n_pending;
     int64_t n_members; /* As of the entry members_index. */
     uint64_t members_index;
-    struct strmap accts;
+    struct strmap accts, nodes;
+    struct strmap demands; /* By account and node. */
     uint64_t calendars_ms; /* Calendars were proposed then. */
     uint64_t calendars_revision;
     struct list tickets;
     size_t n_tickets;
     uint64_t seen_round, serve_round;
+    bool fences; /* Some node's `fence` may be set. */
 };
 struct policy_batch {
     struct policy *p;
@@ -129,7 +135,7 @@ void policy_add_proposed(struct policy *p, struct policy_acct *a, i128 more, uin
 
 /* policy_node.c */
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms);
-void policy_node_free(struct policy_node *n);
+void policy_node_free(struct policy *p, struct policy_node *n);
 bool policy_nodes_look(struct policy *p, uint64_t now_ms); /* Whether a fence is due. */
 void policy_batch_fences(struct policy *p, struct policy_batch *b, struct arena *arena);
 
@@ -144,7 +150,7 @@ void policy_tickets_recall(struct policy *p, uint64_t now_ms);
 bool policy_ticket_stands(const struct policy *p, const struct policy_acct *a);
 /* The node of all that are; none when there are several nodes, or no ticket. */
 struct slice policy_ticket_alone(const struct policy *p, const struct policy_acct *a);
-bool policy_ticket_waits(const struct policy *p, uint64_t acct, struct slice node);
+bool policy_ticket_waits(const struct policy *p, const struct policy_demand *d);
 
 /* policy_calendar.c: proposes boundaries that are wanted. */
 void policy_calendars(struct policy *p, uint64_t now_ms);
@@ -153,7 +159,8 @@ void policy_calendars(struct policy *p, uint64_t now_ms);
 struct policy_acct *policy_acct(struct policy *p, uint64_t id);
 struct policy_demand *policy_demand(struct policy *p, struct policy_acct *a, struct slice node,
                                     uint32_t inc, uint64_t now_ms);
-void policy_acct_free(struct policy_acct *a);
+struct policy_demand *policy_demand_find(const struct policy *p, uint64_t acct, struct slice node);
+void policy_acct_free(struct policy *p, struct policy_acct *a);
 /* Its node has returned @R in all, and the ledger knows of @known. */
 void policy_returned(struct policy *p, struct policy_acct *a, struct policy_demand *d, i128 R,
                      i128 known, uint64_t now_ms);

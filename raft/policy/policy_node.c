@@ -4,33 +4,36 @@
 
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms)
 {
-    struct policy_node *n;
+    struct policy_node *n = strmap_get(&p->nodes, name);
 
-    LIST_EACH (it, &p->nodes) {
-        n = LIST_ENTRY(it, struct policy_node, link);
-        if (slice_eq(n->name, name)) {
-            return n;
-        }
+    if (n == NULL) {
+        n = mem_zalloc(sizeof *n);
+        n->name = slice_of(mem_strndup(name.p, name.n), name.n);
+        n->heard_ms = now_ms;
+        strmap_init(&n->tickets);
+        (void)strmap_put(&p->nodes, name, n);
     }
-    n = mem_zalloc(sizeof *n);
-    n->name = slice_of(mem_strndup(name.p, name.n), name.n);
-    n->heard_ms = now_ms;
-    list_push_back(&p->nodes, &n->link);
     return n;
 }
 
-void policy_node_free(struct policy_node *n)
+void policy_node_free(struct policy *p, struct policy_node *n)
 {
-    list_remove(&n->link);
+    (void)strmap_remove(&p->nodes, n->name);
+    strmap_deinit(&n->tickets);
     mem_free((char *)(uintptr_t)n->name.p);
     mem_free(n);
 }
 
 void policy_batch_fences(struct policy *p, struct policy_batch *b, struct arena *arena)
 {
+    struct strmap_entry *e;
+
+    if (!p->fences) {
+        return;
+    }
     b->fence = arena_alloc(arena, (MEMBERS_MAX + 1) * sizeof *b->fence);
-    LIST_EACH (it, &p->nodes) {
-        struct policy_node *n = LIST_ENTRY(it, struct policy_node, link);
+    for (size_t i = 0; (e = strmap_next(&p->nodes, &i)) != NULL;) {
+        struct policy_node *n = e->value;
         const struct member *m = n->fence ? fsm_member(p->f, n->name) : NULL;
         if (m != NULL && b->n_fence == MEMBERS_MAX) {
             return; /* The others go with the next batch. */
@@ -40,25 +43,26 @@ void policy_batch_fences(struct policy *p, struct policy_batch *b, struct arena 
         }
         n->fence = false;
     }
+    p->fences = false;
 }
 
 bool policy_nodes_look(struct policy *p, uint64_t now_ms)
 {
     const struct member *m = NULL;
-    bool fences = false;
+    struct strmap_entry *e;
 
-    LIST_EACH_SAFE (it, &p->nodes) {
-        struct policy_node *n = LIST_ENTRY(it, struct policy_node, link);
-        if (fsm_member(p->f, n->name) == NULL) {
-            policy_node_free(n);
+    for (size_t i = 0; (e = strmap_next(&p->nodes, &i)) != NULL;) {
+        struct policy_node *n = e->value;
+        if (n->tickets.n_live == 0 && fsm_member(p->f, n->name) == NULL) {
+            policy_node_free(p, n);
         }
     }
     while ((m = fsm_node_next(p->f, m)) != NULL) {
         struct policy_node *n = policy_node(p, m->name, now_ms);
         if (m->inc > 0 && !m->fenced && now_ms - n->heard_ms > POLICY_FENCE_MS) {
-            n->fence = fences = true;
+            n->fence = p->fences = true;
             n->heard_ms += POLICY_FENCE_MS / 6; /* Proposed again later, if need be. */
         }
     }
-    return fences;
+    return p->fences;
 }

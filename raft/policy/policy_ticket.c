@@ -17,12 +17,22 @@
 #define POLICY_TICKETS_MAX 4096 /* Of all nodes. */
 #define POLICY_SERVED_MS   500  /* Wanted all the same after that: another has taken it. */
 
+struct policy_ticket_id {
+    uint64_t id, inc;
+};
+
+static struct slice policy_ticket_key(const struct policy_ticket_id *id)
+{
+    return slice_of((const char *)id, sizeof *id);
+}
+
 static void policy_ticket_free(struct policy *p, struct policy_ticket *t)
 {
     p->n_tickets--;
     p->serve_round += p->n_tickets == 0; /* Nobody is short any more. */
     list_remove(&t->link);
-    mem_free((char *)(uintptr_t)t->node.p);
+    (void)strmap_remove(&t->owner->tickets,
+                        policy_ticket_key(&(struct policy_ticket_id){t->id, t->inc}));
     mem_free(t->parts);
     mem_free(t);
 }
@@ -34,25 +44,15 @@ void policy_tickets_drop(struct policy *p)
     }
 }
 
-static struct policy_ticket *policy_ticket_find(struct policy *p, const struct sync_req *r,
-                                                uint64_t id)
-{
-    LIST_EACH (it, &p->tickets) {
-        struct policy_ticket *t = LIST_ENTRY(it, struct policy_ticket, link);
-        if (t->id == id && t->inc == r->inc && slice_eq(t->node, r->node)) {
-            return t;
-        }
-    }
-    return NULL;
-}
-
-static struct policy_ticket *policy_ticket_new(struct policy *p, const struct sync_req *r,
-                                               const struct sync_ticket *rows, size_t n)
+static struct policy_ticket *policy_ticket_new(struct policy *p, struct policy_node *node,
+                                               uint32_t inc, const struct sync_ticket *rows,
+                                               size_t n)
 {
     struct policy_ticket *t = mem_zalloc(sizeof *t);
 
-    t->node = slice_of(mem_strndup(r->node.p, r->node.n), r->node.n);
-    t->inc = r->inc;
+    t->owner = node;
+    t->node = node->name;
+    t->inc = inc;
     t->id = rows[0].id;
     t->n = n;
     t->parts = mem_zalloc(n * sizeof *t->parts);
@@ -67,23 +67,29 @@ static struct policy_ticket *policy_ticket_new(struct policy *p, const struct sy
 
 void policy_tickets_seen(struct policy *p, const struct sync_req *r, uint64_t now_ms)
 {
+    struct policy_node *node = policy_node(p, r->node, now_ms);
+    struct strmap_entry *e;
+
     p->seen_round++;
     for (size_t i = 0, n = 0; i < r->n_tickets; i += n) {
         const struct sync_ticket *rows = &r->tickets[i];
-        struct policy_ticket *t = policy_ticket_find(p, r, rows[0].id);
+        const struct policy_ticket_id id = {rows[0].id, r->inc};
+        struct policy_ticket *t = strmap_get(&node->tickets, policy_ticket_key(&id));
         for (n = 1; i + n < r->n_tickets && rows[n].id == rows[0].id; n++) {
         }
         if (t == NULL && p->n_tickets < POLICY_TICKETS_MAX) {
-            t = policy_ticket_new(p, r, rows, n);
+            t = policy_ticket_new(p, node, r->inc, rows, n);
+            (void)strmap_put(&node->tickets, policy_ticket_key(&id), t);
         }
         if (t != NULL) {
             t->until_ms = now_ms + POLICY_WAIT_MS;
             t->seen = p->seen_round;
         }
     }
-    LIST_EACH_SAFE (it, &p->tickets) { /* Those that it does not name any more are over. */
-        struct policy_ticket *t = LIST_ENTRY(it, struct policy_ticket, link);
-        if (slice_eq(t->node, r->node) && t->seen != p->seen_round) {
+    /* Those that it does not name any more are over. */
+    for (size_t i = 0; (e = strmap_next(&node->tickets, &i)) != NULL;) {
+        struct policy_ticket *t = e->value;
+        if (t->seen != p->seen_round) {
             policy_ticket_free(p, t);
         }
     }
@@ -109,17 +115,9 @@ struct slice policy_ticket_alone(const struct policy *p, const struct policy_acc
     return policy_ticket_stands(p, a) && !a->ticket_nodes ? a->ticket->node : slice_of(NULL, 0);
 }
 
-bool policy_ticket_waits(const struct policy *p, uint64_t acct, struct slice node)
+bool policy_ticket_waits(const struct policy *p, const struct policy_demand *d)
 {
-    LIST_EACH (it, &p->tickets) {
-        const struct policy_ticket *t = LIST_ENTRY(it, struct policy_ticket, link);
-        for (size_t i = 0; i < t->n && slice_eq(t->node, node); i++) {
-            if (t->parts[i].acct == acct && t->parts[i].is_short) {
-                return true;
-            }
-        }
-    }
-    return false;
+    return d->short_round != 0 && d->short_round == p->serve_round;
 }
 
 /* It has been granted what it lacked, and its node has all of that still. */
@@ -189,6 +187,7 @@ static void policy_ticket_stand(struct policy *p, struct policy_ticket *t)
         if (!t->parts[i].is_short) {
             continue;
         }
+        t->parts[i].d->short_round = p->serve_round;
         a = policy_acct(p, t->parts[i].acct);
         if (!policy_ticket_stands(p, a)) {
             a->ticket = t->parts[i].d;

@@ -52,6 +52,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_CHILD] = {"child key", 100, 0, child_bind, 0},
     [FSM_X_CHILD] = {"trees of child keys", 101, 0, NULL, 0},
     [FSM_T_LOGIN] = {"login", 85, 0, logins_bind, 0},
+    [FSM_X_HELD] = {"held permits", 110, 0, NULL, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},

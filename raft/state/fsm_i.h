@@ -60,6 +60,7 @@ enum fsm_table {
     FSM_X_QUOTA,          /* see fsm_quota.c */
     FSM_X_MEMBER,         /* see roster/roster.c */
     FSM_X_CHILD,          /* see child/child_tree.c */
+    FSM_X_HELD,           /* permit key -> the sum of its shares */
     FSM_ALL_N_
 };
 
@@ -92,6 +93,7 @@ struct fsm {
     struct authored_watcher authored_watcher;
     /* Rows of hours, and of days, before it name no users and tags. Not state: it follows. */
     uint32_t usage_folded[2];
+    uint32_t n_registered; /* Members that have had an incarnation. It follows too. */
     uint64_t
         n_faulty; /* SYNC items that claimed more than was granted. Of this process: not state. */
 };
@@ -251,6 +253,10 @@ void fsm_item_apply(struct fsm *f, struct slice keys);
 int permit_pool_bind(void *head, struct slice key, struct slice value);
 int permit_share_bind(void *head, struct slice key, struct slice value);
 void permit_pool_put(struct fsm *f, const struct permit_pool *p);
+void permit_share_rebuild(struct fsm *f); /* The sums. */
+/* NULL if that incarnation has no share. */
+const struct permit_share *permit_share_find(const struct fsm *f, struct slice pool, uint32_t node,
+                                             uint32_t inc);
 void permit_share_put(struct fsm *f, const struct permit_share *s);
 void permit_share_remove(struct fsm *f, const struct permit_share *s);
 

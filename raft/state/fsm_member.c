@@ -49,6 +49,11 @@ static void member_index(struct fsm *f, const struct fsm_member *m, bool is_ther
     roster_set(&f->tables[FSM_X_MEMBER], &e, is_there);
 }
 
+static bool member_is_registered(const struct fsm_member *m)
+{
+    return m != NULL && !m->removed && m->pub.inc > 0;
+}
+
 void fsm_member_rebuild(struct fsm *f)
 {
     const struct table *t = &f->tables[FSM_T_MEMBER];
@@ -56,6 +61,7 @@ void fsm_member_rebuild(struct fsm *f)
     for (const struct table_rec *rec = table_next(t, SLICE(""), true); rec != NULL;
          rec = table_next(t, table_key(rec), false)) {
         member_index(f, table_head(rec), true);
+        f->n_registered += member_is_registered(table_head(rec));
     }
 }
 
@@ -65,6 +71,8 @@ void fsm_member_put(struct fsm *f, const struct fsm_member *m)
     bool is_new_form = m->pub.gateway || m->forgotten_at != 0;
     struct buf *v = fsm_value(f);
 
+    f->n_registered += member_is_registered(m);
+    f->n_registered -= member_is_registered(old);
     if (old == NULL || old->removed != m->removed || old->pub.raft_id != m->pub.raft_id ||
         old->forgotten_at != m->forgotten_at) {
         if (old != NULL) {

@@ -394,6 +394,7 @@ int fsm_rebuild(struct fsm *f, struct errmsg *err)
     fsm_member_rebuild(f);
     fsm_rebuild_audit(f);
     usage_rebuild(f);
+    permit_share_rebuild(f);
     if (chain_check(&f->tables[FSM_T_CHANGE], f->s.audit_next) != 0) {
         errmsg_set(err, "the snapshot's audit log contradicts itself");
         return Q_EPROTO;

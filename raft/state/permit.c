@@ -45,25 +45,8 @@ const struct permit_share *permit_share_get(const struct fsm *f, struct slice po
                                             struct slice node, uint32_t inc)
 {
     const struct fsm_member *m = fsm_member_find(f, node);
-    const struct permit_share *s = NULL;
 
-    while (m != NULL && (s = permit_share_next(f, pool, s)) != NULL) {
-        if (s->node == m->node && s->inc == inc) {
-            return s;
-        }
-    }
-    return NULL;
-}
-
-int64_t permit_held(const struct fsm *f, struct slice pool)
-{
-    const struct permit_share *s = NULL;
-    int64_t held = 0;
-
-    while ((s = permit_share_next(f, pool, s)) != NULL) {
-        held += s->G - s->R;
-    }
-    return held;
+    return m != NULL ? permit_share_find(f, pool, m->node, inc) : NULL;
 }
 
 /* Whose it is, and whether that life still goes on. A removed member's does not. */
@@ -77,13 +60,7 @@ struct slice permit_share_owner(const struct fsm *f, const struct permit_share *
 
 int64_t permit_floor(const struct fsm *f, int64_t limit)
 {
-    const struct member *m = NULL;
-    int64_t n = 0;
-
-    while ((m = fsm_node_next(f, m)) != NULL) {
-        n += m->inc > 0;
-    }
-    return limit * PERMIT_FLOOR_PERCENT / 100 / (n > 0 ? n : 1);
+    return limit * PERMIT_FLOOR_PERCENT / 100 / (f->n_registered > 0 ? f->n_registered : 1);
 }
 
 /* --- operations --- */

@@ -2,7 +2,8 @@
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
 
-#define PERMIT_SHARE_TAIL 8 /* node, inc */
+#define PERMIT_SHARE_TAIL      8 /* node, inc */
+#define PERMIT_SHARE_KEY_BYTES (PERMIT_KEY_BYTES + PERMIT_SHARE_TAIL)
 
 const char *permit_meter_name(enum meter m)
 {
@@ -116,20 +117,75 @@ void permit_pool_put(struct fsm *f, const struct permit_pool *p)
     fsm_put(f, FSM_T_POOL);
 }
 
-static void permit_share_key(struct fsm *f, const struct permit_share *s)
+static struct slice permit_share_key(char out[PERMIT_SHARE_KEY_BYTES], struct slice pool,
+                                     uint32_t node, uint32_t inc)
 {
-    struct buf *k = fsm_key(f);
+    const uint64_t tail = (uint64_t)node << 32 | inc;
 
-    buf_add_slice(k, s->pool);
-    record_key_u32(k, s->node);
-    record_key_u32(k, s->inc);
+    ASSERT(pool.n <= PERMIT_KEY_BYTES);
+    memcpy(out, pool.p, pool.n);
+    for (size_t i = 0; i < PERMIT_SHARE_TAIL; i++) {
+        out[pool.n + i] = (char)(tail >> (56 - 8 * i));
+    }
+    return slice_of(out, pool.n + PERMIT_SHARE_TAIL);
+}
+
+const struct permit_share *permit_share_find(const struct fsm *f, struct slice pool, uint32_t node,
+                                             uint32_t inc)
+{
+    char key[PERMIT_SHARE_KEY_BYTES];
+
+    if (pool.n > PERMIT_KEY_BYTES) {
+        return NULL;
+    }
+    return table_head(table_get(&f->tables[FSM_T_SHARE], permit_share_key(key, pool, node, inc)));
+}
+
+int64_t permit_held(const struct fsm *f, struct slice pool)
+{
+    const struct table_rec *rec = table_get(&f->tables[FSM_X_HELD], pool);
+    struct record_reader r = {rec != NULL ? table_value(rec) : SLICE(""), false};
+
+    return rec != NULL ? (int64_t)record_u64(&r) : 0;
+}
+
+/* The sum is unsigned so that the numbers of a damaged snapshot cannot overflow it. */
+static void permit_held_add(struct fsm *f, struct slice pool, int64_t more)
+{
+    const uint64_t held = (uint64_t)permit_held(f, pool) + (uint64_t)more;
+
+    if (held == 0) {
+        (void)table_remove(&f->tables[FSM_X_HELD], pool);
+        return;
+    }
+    buf_add_slice(fsm_key(f), pool);
+    buf_add_u64le(fsm_value(f), held);
+    fsm_put(f, FSM_X_HELD);
+}
+
+void permit_share_rebuild(struct fsm *f)
+{
+    for (const struct permit_share *s = NULL; (s = permit_share_any(f, s)) != NULL;) {
+        permit_held_add(f, s->pool, s->G - s->R);
+    }
+}
+
+/* Counts @held in the place of what the share held before, and leaves its key in f->key. */
+static void permit_share_begin(struct fsm *f, const struct permit_share *s, int64_t held)
+{
+    const struct permit_share *old = permit_share_find(f, s->pool, s->node, s->inc);
+    char key[PERMIT_SHARE_KEY_BYTES];
+
+    permit_held_add(f, s->pool, held - (old != NULL ? old->G - old->R : 0));
+    buf_add_slice(fsm_key(f), permit_share_key(key, s->pool, s->node, s->inc));
 }
 
 void permit_share_put(struct fsm *f, const struct permit_share *s)
 {
-    struct buf *v = fsm_value(f);
+    struct buf *v;
 
-    permit_share_key(f, s);
+    permit_share_begin(f, s, s->G - s->R);
+    v = fsm_value(f);
     buf_add_u64le(v, s->epoch);
     buf_add_u64le(v, s->ver);
     buf_add_u64le(v, (uint64_t)s->G);
@@ -140,6 +196,6 @@ void permit_share_put(struct fsm *f, const struct permit_share *s)
 
 void permit_share_remove(struct fsm *f, const struct permit_share *s)
 {
-    permit_share_key(f, s);
+    permit_share_begin(f, s, 0);
     (void)table_remove(&f->tables[FSM_T_SHARE], buf_slice(&f->key));
 }

@@ -200,9 +200,14 @@ void rates_applied(const struct fsm *f)
     const struct permit_pool *p = NULL;
 
     while ((p = permit_pool_next(f, p)) != NULL) {
-        if (permit_held(f, p->key) > p->limit) {
-            sim_fail("the shares of %s are %lld of %lld", permit_meter_name(p->meter),
-                     (long long)permit_held(f, p->key), (long long)p->limit);
+        int64_t held = 0;
+        for (const struct permit_share *s = NULL; (s = permit_share_next(f, p->key, s)) != NULL;) {
+            held += s->G - s->R;
+        }
+        if (held > p->limit || held != permit_held(f, p->key)) {
+            sim_fail("the shares of %s are %lld of %lld, and their index says %lld",
+                     permit_meter_name(p->meter), (long long)held, (long long)p->limit,
+                     (long long)permit_held(f, p->key));
         }
     }
 }

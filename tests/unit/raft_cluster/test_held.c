@@ -11,7 +11,6 @@
 
 static struct folder f;
 static struct consensus c;
-static struct peer peer;
 static struct timer look;
 static unsigned n_looks;
 
@@ -23,11 +22,12 @@ static int make(void **state)
     folder_init(&f);
     assert_int_equal(folder_open(&f, &err), 0);
     c = (struct consensus){.loop = f.loop, .db = f.db, .mailbox = f.mailbox};
-    peer = (struct peer){.id = 2}; /* Not connected: what is sent to it is dropped. */
     list_init(&c.held);
     list_init(&c.writes);
     list_init(&c.peers.all);
-    list_push_back(&c.peers.all, &peer.link);
+    c.peers.loop = f.loop;
+    /* Not connected: what is sent to it is dropped. */
+    (void)peers_get(&c.peers, 2, SLICE(""), SLICE(""));
     loop_task_init(&c.flush, consensus_on_flush);
     n_looks = 0;
     return 0;
@@ -36,6 +36,8 @@ static int make(void **state)
 static int clean(void **state)
 {
     (void)state;
+    peers_forget(&c.peers, 2);
+    strmap_deinit(&c.peers.by_id);
     folder_deinit(&f);
     return 0;
 }

@@ -48,6 +48,13 @@ int engine_submit(struct engine *e, const struct slice *cmds, unsigned n, raft_i
     return -1;
 }
 
+struct raft *engine_raft(struct engine *e)
+{
+    (void)e;
+    fail_msg("nobody leads here");
+    return NULL;
+}
+
 void engine_tell_commit(struct engine *e, raft_id to)
 {
     (void)e;

@@ -1,0 +1,31 @@
+/* How the leader splits one pool of permits among the nodes that use it. Thread: raft. */
+#ifndef RAFT_PERMIT_SPLIT_H_
+#define RAFT_PERMIT_SPLIT_H_
+
+#include "base/list.h"
+#include "raft/state/permit.h"
+
+struct permit_demand { /* What one node wants of one pool. */
+    struct list link;
+    struct slice node;
+    uint32_t inc;
+    uint64_t epoch;
+    int64_t R, want;
+    uint64_t told_ms;
+    const struct permit_share *share; /* During a decision; NULL if it has none. */
+    int64_t target, cap;
+    bool is_short; /* The target is less than it wanted when that was decided. */
+    bool report;   /* R has not been proposed yet. */
+};
+
+static inline int64_t permit_size(const struct permit_share *s)
+{
+    return s != NULL ? s->G - s->R : 0;
+}
+
+/* Sets each demand's target from its `want` and `share`. @usable is what they hold together, and
+ * what nobody holds. */
+void permit_split(const struct permit_pool *pool, struct permit_demand **all, size_t n,
+                  int64_t usable, int64_t floor);
+
+#endif /* RAFT_PERMIT_SPLIT_H_ */
