@@ -317,6 +317,17 @@ static uint32_t usage_day_hour(const struct usage_cell *c)
                                                                    : c->hour - c->hour % 24;
 }
 
+/* Gateways come and go under ever new names, so those that have left share their rows. */
+static uint32_t usage_rest_node(const struct fsm *f, uint32_t node)
+{
+    const struct fsm_member *m = fsm_member_by_node(f, node);
+    bool has_left = m == NULL || (m->removed && m->pub.gateway);
+
+    return has_left && node != USAGE_NODE_RECOVERED && fsm_level(f) >= CMD_LEVEL_GATEWAYS
+               ? USAGE_NODE_DEPARTED
+               : node;
+}
+
 /* The first row of @t goes to @to (FSM_T_N_: nowhere) at its hour or, @day, its day. False: it is
  * of hour @before or later. */
 static bool usage_move(struct fsm *f, enum fsm_table t, int64_t before, enum fsm_table to, bool day)
@@ -333,6 +344,7 @@ static bool usage_move(struct fsm *f, enum fsm_table t, int64_t before, enum fsm
     }
     if (to != FSM_T_N_) {
         row.hour = day ? usage_day_hour(&row) : row.hour;
+        row.node = usage_rest_node(f, row.node);
         (fsm_level(f) >= CMD_LEVEL_DETAIL ? usage_rest : usage_rest_old)(f, to, &row);
     }
     usage_key(fsm_key(f), c);

@@ -22,6 +22,7 @@
 #define USAGE_ROWS_TEAM_FAIR   512    /* when half of all are used. */
 #define USAGE_MOVE_PER_COMMAND 64
 #define USAGE_NODE_RECOVERED   0
+#define USAGE_NODE_DEPARTED    UINT32_MAX /* At rest: all gateways that had left by then. */
 
 struct usage_cell {
     uint32_t hour, node, inc, worker; /* inc and worker are 0 where rows are at rest. */

@@ -9,12 +9,14 @@
 
 #include "base/limits.h"
 #include "kit.h"
-#include "raft/state/fsm_i.h"
+#include "raft/state/usage.h"
+#include "raft/usage/usage_scan.h"
 
 #define BUDGET                                                                                \
     "{\"match\":{\"team\":\"t\"},\"unit\":\"requests\",\"limit\":1000,\"window\":{\"every\":" \
     "\"once\"}}"
 #define RECORDS 1024
+#define HOUR_MS 3600000ll
 
 static int setup(void **state)
 {
@@ -163,6 +165,74 @@ static void records_are_pruned_but_presumed_credit_stays(void **state)
     assert_true(kit_view(k, "b").held == 0);
 }
 
+static void spend(struct kit *k, const char *name, uint32_t inc)
+{
+    struct sync_cell cell = {.hour = (uint32_t)(k->t_ms / HOUR_MS),
+                             .sums = {.requests = 1, .cost_pusd = 7}};
+    struct cmd_sync s = {.node = slice_str(name), .inc = inc, .cells = &cell, .n_cells = 1};
+
+    for (int i = 0; i < USAGE_DIMS_BASIC; i++) {
+        cell.dims.at[i] = SLICE("x");
+    }
+    assert_int_equal(
+        kit_apply(k, &(struct cmd){.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}}), 0);
+}
+
+static void assert_next_row(struct usage_scan *scan, const char *node, unsigned requests)
+{
+    struct usage_row row;
+
+    assert_true(usage_scan_next(scan, &row));
+    assert_true(slice_eq(row.node, slice_str(node)));
+    assert_int_equal(row.sums.requests, requests);
+    assert_true(row.sums.cost_pusd == 7 * requests);
+}
+
+static void departed_gateways_share_their_usage_at_rest(void **state)
+{
+    struct kit *k = *state;
+    struct usage_scan *scan;
+    struct usage_row row;
+
+    spend(k, "n1", 1);
+    spend(k, "stays", start(k, "stays"));
+    for (unsigned i = 0; i < RECORDS + 100; i++) { /* The first lose their records too. */
+        char name[16];
+        (void)snprintf(name, sizeof name, "pod%u", i);
+        spend(k, name, start(k, name));
+        forget(k, name);
+    }
+    k->t_ms += (USAGE_HOURS_LATE + 1) * HOUR_MS;
+    while (usage_n_open(k->f) > 0) {
+        assert_int_equal(kit_apply(k, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
+    }
+    scan = usage_scan_new(k->f, 0, UINT32_MAX);
+    assert_next_row(scan, "n1", 1);
+    assert_next_row(scan, "stays", 1);
+    assert_next_row(scan, "departed", RECORDS + 100);
+    assert_false(usage_scan_next(scan, &row));
+    usage_scan_free(scan);
+}
+
+/* The count behind the floor is kept up to date, and rebuilt from a snapshot. */
+static void the_floor_of_a_rate_limit_follows_the_members(void **state)
+{
+    struct kit *k = *state;
+    const int64_t alone = permit_floor(k->f, 1200);
+    struct fsm *copy;
+
+    (void)start(k, "g1");
+    (void)start(k, "g2");
+    assert_int_equal(join_as(k, "unregistered", fsm_raft_id_next(k->f)), 0);
+    assert_int_equal(permit_floor(k->f, 1200), alone / 3);
+    forget(k, "g1");
+    churn(k, 0, 10);
+    assert_int_equal(permit_floor(k->f, 1200), alone / 2);
+    copy = kit_copy(k->f);
+    assert_int_equal(permit_floor(copy, 1200), alone / 2);
+    fsm_free(copy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +241,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(results_outlast_silence_but_not_a_departure, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(records_are_pruned_but_presumed_credit_stays, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(departed_gateways_share_their_usage_at_rest, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_floor_of_a_rate_limit_follows_the_members, setup,
                                         teardown),
     };
 
