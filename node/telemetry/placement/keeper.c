@@ -7,13 +7,14 @@
 #include "base/metrics.h"
 #include "node/telemetry/placement/keeper_i.h"
 
-#define KEEPER_ROUND_MS     1000
-#define KEEPER_GATEWAY_MS   10000 /* A gateway only needs to know which servers have room. */
-#define KEEPER_POLL_BYTES   100   /* Per millisecond; larger catalogs are fetched less often. */
-#define KEEPER_SAVE_MS      5000
-#define KEEPER_IDLE_MS      250
-#define KEEPER_BUSY_MS      10
-#define KEEPER_MEMORY_BYTES (KEEPER_PEERS_MAX * CATALOG_BYTES_MAX)
+#define KEEPER_ROUND_MS      1000
+#define KEEPER_GATEWAY_MS    10000 /* A gateway only needs to know which servers have room. */
+#define KEEPER_POLL_BYTES    100   /* Per millisecond; larger catalogs are fetched less often. */
+#define KEEPER_GATEWAY_BYTES 4     /* The same for a gateway, of all catalogs together. */
+#define KEEPER_SAVE_MS       5000
+#define KEEPER_IDLE_MS       250
+#define KEEPER_BUSY_MS       10
+#define KEEPER_MEMORY_BYTES  (KEEPER_PEERS_MAX * CATALOG_BYTES_MAX)
 
 /* --- helpers --- */
 
@@ -296,6 +297,21 @@ static void keeper_load(struct keeper *k, struct store *s)
 
 /* --- rounds --- */
 
+/* Every gateway that has served leaves a segment in the catalogs, so gateways read long catalogs
+ * less often. They do not while a server is unfit, because they must see it recover. */
+static void keeper_pace_gateway(struct keeper *k)
+{
+    uint64_t next_ms = keeper_now_ms(k);
+
+    for (const struct keeper_peer *p = k->peers; p < k->peers + k->n_peers; p++) {
+        if (p->is_unfit || !p->is_reachable) {
+            return;
+        }
+        next_ms += p->bytes.n / KEEPER_GATEWAY_BYTES;
+    }
+    k->round_ms = k->round_ms > 0 && next_ms > k->round_ms ? next_ms : k->round_ms;
+}
+
 static void keeper_on_catalog(struct keeper_call *c)
 {
     struct keeper *k = c->keeper;
@@ -313,6 +329,9 @@ static void keeper_on_catalog(struct keeper_call *c)
         p->is_unfit = c->status != Q_EAGAIN; /* It is about to reach the feature level. */
     }
     if (--k->n_polling == 0 && !k->is_stopped) {
+        if (keeper_self(k) == NULL && k->is_current) {
+            keeper_pace_gateway(k);
+        }
         survey_run(k);
         if (keeper_now_ms(k) >= k->save_ms) {
             keeper_save(k);

@@ -467,6 +467,32 @@ static void test_rows_wait_for_their_region(void **state)
     world_end();
 }
 
+/* A running node that is no member is a gateway. Each of its lives leaves a segment behind. */
+static void test_a_gateway_reads_long_catalogs_less_often(void **state)
+{
+    struct world_node *gateway = &world.nodes[3];
+    unsigned rounds = 0;
+
+    (void)state;
+    begin_quiet(3);
+    *gateway = (struct world_node){.disk = "3"};
+    for (unsigned i = 0; i < 700; i++) {
+        world_start(gateway);
+        world_write(gateway, 'a', true, 1);
+        world_step();
+        world_crash(gateway);
+    }
+    world_start(gateway);
+    for (uint64_t end_ms = world.now_ms + 60000; world.now_ms < end_ms;) {
+        world_step();
+        rounds += gateway->status_ms == world.now_ms;
+    }
+    assert_int_equal(gateway->status.rows, 700);
+    assert_int_equal(rounds, 3); /* 84 kB each; short catalogs are read six times. */
+    world_remove(gateway);
+    world_end();
+}
+
 static void test_region_patterns(void **state)
 {
     (void)state;
@@ -484,6 +510,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_short_copy_gets_only_the_rest),
         cmocka_unit_test(test_a_loss_outlives_all_who_saw_it),
         cmocka_unit_test(test_rows_wait_for_their_region),
+        cmocka_unit_test(test_a_gateway_reads_long_catalogs_less_often),
         cmocka_unit_test(test_no_row_is_lost_or_comes_back),
     };
 
