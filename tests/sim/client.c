@@ -12,6 +12,7 @@
 #include "tests/sim/check.h"
 #include "tests/sim/children/children.h"
 #include "tests/sim/each.h"
+#include "tests/sim/fleet/fleet.h"
 #include "tests/sim/node.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/rates.h"
@@ -171,7 +172,8 @@ static bool client_sends(struct client_request *q, struct reservation *r)
 static void client_admitted(struct client_request *q, struct reservation *r)
 {
     /* Who leaves waits for its requests. */
-    unsigned long_ones = sim.shape.profile == SIM_PROFILE_members ? 2 : 50;
+    unsigned long_ones =
+        sim.shape.profile == SIM_PROFILE_members || sim.shape.fleet_usd > 0 ? 2 : 50;
     uint64_t us = sim_around(&sim.rng_load, q->user[0] != 0                        ? 10 * SIM_MS
                                             : sim_chance(&sim.rng_load, long_ones) ? 5 * SIM_S
                                                                                    : 300 * SIM_MS);
@@ -221,6 +223,7 @@ static void client_on_reserved(void *owner, struct reservation *r, const struct 
         return;
     }
     sim_trace(why->code);
+    fleet_refused(why);
     rates_taken(q->client->node, &q->hold, -1);
     permit_hold_end(&q->hold, NULL);
     client_refused(q);
@@ -239,7 +242,7 @@ static void client_reserve(struct client_request *q)
                               .user = slice_str(q->user),
                               .tags = &tag,
                               .n_tags = q->user[0] != 0,
-                              .park_ms = CLIENT_PARK_MS,
+                              .park_ms = sim.shape.fleet_usd > 0 ? PARK_MS : CLIENT_PARK_MS,
                               .owner = q,
                               .cb = client_on_reserved};
 

@@ -170,6 +170,11 @@ i128 money_billed(uint64_t acct, uint32_t wid)
     return money_book(acct, wid)->billed;
 }
 
+i128 money_open(uint64_t acct, uint32_t wid)
+{
+    return money_book(acct, wid)->open;
+}
+
 /* The first node that holds something of it. */
 static struct slice money_holder(const struct fsm *f, uint64_t acct, uint32_t wid)
 {

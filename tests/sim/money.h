@@ -16,6 +16,7 @@ void money_applied(const struct fsm *f, bool resources); /* The entry changed so
 /* Held and presumed are back in the pool everywhere; in a calm run posted is what was billed. */
 bool money_credit_is_back(const struct fsm *f, char *why, size_t cap);
 i128 money_billed(uint64_t acct, uint32_t wid);
+i128 money_open(uint64_t acct, uint32_t wid); /* The bounds of requests in flight. */
 /* And usage says the same of the operator's budgets. */
 bool money_is_back(const struct fsm *f, char *why, size_t cap);
 

@@ -331,6 +331,9 @@ static void node_on_stopped(struct sim_event *e)
     bool idle = true;
 
     if (n->db == NULL) {
+        if (n->departs) {
+            fsm_free(n->consensus->fsm); /* A run may have thousands of such lives. */
+        }
         node_crash(n, false, "stopped");
         n->gone = n->leaves;
         node_start_in(n, sim_between(&sim.rng_fault, 50 * SIM_MS, 2 * SIM_S));

@@ -20,7 +20,8 @@ struct sim_node {
     bool departs; /* When it has stopped, a gateway with another name takes its place. */
     bool was_active, has_released; /* It had an incarnation when it stopped, and has closed it. */
     bool is_timed;                 /* What its raft loop takes is added to cpu_ns. */
-    uint64_t cpu_ns, sent_bytes;
+    uint64_t cpu_ns;
+    uint64_t bytes_to_servers, bytes_to_gateways;
     struct disk disk;
     struct disk old;              /* A copy of it, made some time ago; empty: none. */
     uint64_t old_conf;            /* Index of the membership then. */

@@ -312,7 +312,8 @@ static void operator_on_turn(struct sim_event *e)
 static void operator_on_next(struct sim_event *e)
 {
     struct sim_node *n = sim.nodes[rng_below(&sim.rng_load, sim.n_nodes)];
-    const uint64_t mean_us = (sim.shape.children_only && operators.set_up ? 600 : 120) * SIM_MS;
+    const bool is_slow = sim.shape.children_only || sim.shape.fleet_usd > 0;
+    const uint64_t mean_us = (is_slow && operators.set_up ? 600 : 120) * SIM_MS;
     struct operator_op *op;
 
     sim_at(e, sim.now_us + 1 + sim_around(&sim.rng_load, mean_us));
@@ -335,6 +336,11 @@ void operator_start(void)
 bool operator_is_set_up(void)
 {
     return operators.set_up;
+}
+
+void operator_set_up_again(void)
+{
+    operators.set_up = false;
 }
 
 void operator_mark(void)

@@ -7,7 +7,8 @@
 struct sim_node;
 
 void operator_start(void);
-bool operator_is_set_up(void); /* The budgets are there. */
+bool operator_is_set_up(void);    /* The budgets are there. */
+void operator_set_up_again(void); /* With the limit that sim.shape has now. */
 /* A write since the last operator_mark() was acknowledged. */
 void operator_mark(void);
 bool operator_has_written(void);

@@ -305,7 +305,7 @@ void stream_write_copy(struct stream *s, const void *p, size_t n)
         return;
     }
     s->wrote = true;
-    s->node->sent_bytes += n;
+    *(s->far->is_gateway ? &s->node->bytes_to_gateways : &s->node->bytes_to_servers) += n;
     sim_trace(n);
     sim_trace(slice_hash(slice_of(p, n), 1));
     due = sim.now_us + net_travel_us(s->node, s->far);
