@@ -116,11 +116,12 @@ const cases = {
     const login = pc.start('claude mcp login gateway');
     await pc.allow();
     assert.equal((await login.done).code, 0, login.text());
-    assert.match(await pc.run(`claude --print go --model ${MODEL} --allowedTools mcp__gateway`), /Finished did-it/);
+    // By default, it begins without the tools of a server that is slow to connect.
+    assert.match(await pc.run(`CLAUDE_CODE_MCP_STARTUP_WAIT_MS=120000 claude --print go --model ${MODEL} --allowedTools mcp__gateway`), /Finished did-it/);
   },
 
   async 'Codex logs in to MCP, and calls a tool'(t) {
-    const pc = new Computer(t, 'cy', { '.codex/config.toml': codexProvider(`auth = { command = "quoratectl", args = ["token", "print"], timeout_ms = 30000 }\n[mcp_servers.gateway]\nurl = "${url}/mcp/steps"\nrequired = true`) });
+    const pc = new Computer(t, 'cy', { '.codex/config.toml': codexProvider(`auth = { command = "quoratectl", args = ["token", "print"], timeout_ms = 30000 }\n[mcp_servers.gateway]\nurl = "${url}/mcp/steps"\nrequired = true\nstartup_timeout_sec = 120`) });
     await pc.logInWithCli(url);
     const login = pc.start('codex mcp login gateway');
     await pc.allow((await login.sees(/http\S+authorize\S+resource=\S+steps/))[0]);
