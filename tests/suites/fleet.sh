@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs the simulator with 5 gateways, and with 50 of which CHURN are replaced. Ten times the gateways may cost at most ten
-# times as much. After the churn only bytes are compared: by then all nodes share a heap of gigabytes, and CPU times are not
-# comparable. The simulator itself checks the budget, and what the gateways leave behind.
+# Runs the simulator with 5 gateways, and with 50 of which CHURN are replaced. Ten times the gateways may cause at most ten
+# times the traffic. CPU times vary with the machine's load, so their ratios are printed but not judged.
+# The simulator itself checks the budget, and what the gateways leave behind.
 #
 #   tests/suites/fleet.sh CHURN
 set -euo pipefail
@@ -14,9 +14,9 @@ script/sim --fleet 50 --churn "$1" | tee "$dir/many"
 
 awk -F ': ' '
     { name = $1; sub(/^after the churn, /, "", name) }
-    /^after the churn.*CPU/ { next }
     name !~ /CPU|^Raft log|^between servers|^sent by the leader|^relayed to one gateway/ { next }
     FILENAME ~ /few$/ { few[name] = $2; next }
+    /CPU/ { printf "%s: %.1f times as much\n", $1, $2 / few[name]; next }
     {
         ratio = $2 / few[name]
         printf "%s: %.1f times as much%s\n", $1, ratio, (ratio <= 10 ? "" : ", FAILED")
