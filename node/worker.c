@@ -165,6 +165,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .mcp_host = &w->mcp_host,
                           .token_file = n->cfg.admin_token_file,
                           .node_name = n->cfg.name,
+                          .public_url = n->cfg.public_url,
                           .version = QUORATE_VERSION,
                           .is_draining = worker_is_draining,
                           .is_disk_low = worker_is_disk_low,

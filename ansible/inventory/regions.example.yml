@@ -12,6 +12,7 @@ all:
         quorate_raft_preset: wan
         quorate_metrics_port: 8083
         quorate_settings:
+          public_url: https://llm.example.com
           records: {size: 20GiB, keep: 14d}
       hosts:
         eu1: {ansible_host: 192.0.2.11, quorate_region: eu}

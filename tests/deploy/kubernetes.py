@@ -212,6 +212,10 @@ def check_variants() -> None:
         "cert-manager is asked for the Secrets that the pods mount",
         expected <= issued and all(f'"{name}"' in mounted for name in expected),
     )
+    check(
+        "nodes know the URL of the Ingress",
+        "public_url: https://llm.example.com\n" in get("configmap", "production-quorate-gateway")["data"]["gateway.yaml"],
+    )
     for values, message in (
         ("servers.replica=3", "replica"),
         ("peerTLS.source=cert-manager", "issuerRef.name is required"),

@@ -234,6 +234,10 @@ const cases = {
     assert.equal((await get('/oauth/token')).status, 405);
   },
 
+  async 'the dashboard is given the URL of the load balancer'() {
+    assert.deepEqual(await cluster.admin('GET', 'gateway'), { url });
+  },
+
   async 'a node does not start with a login that cannot work'() {
     const good = fs.readFileSync(path.join(cluster.dir, 'n1.yaml'), 'utf8'), file = path.join(cluster.dir, 'bad.yaml');
     for (const [from, to, why] of [[/^public_url.*/m, '', /oidc.login.enabled: requires public_url/], [/^public_url.*/m, '$&/path', /without a path/],

@@ -41,6 +41,7 @@ struct api_cfg {
     struct mcp_host *mcp_host;     /* Of the same worker. */
     const char *token_file;        /* Read at start; the token is at least 16 bytes. */
     const char *node_name;
+    const char *public_url;
     const char *version;
     bool (*is_draining)(void *arg);
     bool (*is_disk_low)(void *arg);

@@ -326,7 +326,6 @@ void events_on_writable(struct call *c);
 bool events_on_close(struct call *c);
 /* cluster.c */
 void cluster_get(struct call *c);
-void cluster_gateway(struct call *c);
 /* backups.c */
 void backups_download(struct call *c);
 void backups_on_writable(struct call *c);

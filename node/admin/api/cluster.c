@@ -160,26 +160,3 @@ void cluster_get(struct call *c)
 {
     call_to_raft(c, cluster_run, false);
 }
-
-static void cluster_run_gateway(struct call *c)
-{
-    const struct member *me =
-        fsm_member(consensus_fsm(c->api->cfg.consensus), slice_str(c->api->cfg.node_name));
-    struct jsonw w;
-
-    if (me == NULL) {
-        call_error(c, 503, "no_quorum",
-                   "This node has not joined the cluster yet. Retry later, or use another node.");
-        return;
-    }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_kslice(&w, "url", me->gateway_addr);
-    jsonw_obj_end(&w);
-    call_answer(c, 200);
-}
-
-void cluster_gateway(struct call *c)
-{
-    call_to_raft(c, cluster_run_gateway, false);
-}

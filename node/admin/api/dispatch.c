@@ -33,6 +33,17 @@ static void dispatch_schema(struct call *c)
     call_reply(c, 200);
 }
 
+static void dispatch_gateway(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "url", c->api->cfg.public_url);
+    jsonw_obj_end(&w);
+    call_reply(c, 200);
+}
+
 static const struct dispatch_row {
     const char *method, *path;
     unsigned who;

@@ -9,6 +9,8 @@ cluster:
   expect: 3
   join: ["quorate-eu-0.example.com:8082", "quorate-us-0.example.com:8082", "quorate-ap-0.example.com:8082"]
 settings:
+  # The name that leads clients to their nearest region.
+  public_url: https://llm.example.com
   raft: {preset: wan}
 peerTLS:
   source: cert-manager

@@ -33,6 +33,19 @@ app.kubernetes.io/component: {{ index . 1 }}
 
 {{- define "quorate.scheme" }}{{ ternary "https" "http" .Values.tls.enabled }}{{ end }}
 
+{{- define "quorate.serviceURL" -}}
+{{ include "quorate.scheme" . }}://{{ include "quorate.name" . }}.{{ .Release.Namespace }}.svc:{{ .Values.service.port }}
+{{- end }}
+
+{{- define "quorate.publicURL" -}}
+{{- $ingress := .Values.ingress -}}
+{{- if and $ingress.enabled (not (hasPrefix "*" $ingress.host)) -}}
+{{ ternary "http" "https" (empty $ingress.tlsSecretName) }}://{{ $ingress.host }}
+{{- else -}}
+{{ include "quorate.serviceURL" . }}
+{{- end -}}
+{{- end }}
+
 {{- define "quorate.tlsSecret" }}{{ .Values.tls.secretName | default (printf "%s-tls" (include "quorate.name" .)) }}{{ end }}
 
 {{- define "quorate.serversDomain" -}}
@@ -66,6 +79,7 @@ securityContext:
 {{- $config := dict
   "data_dir" "/var/lib/quorate/data"
   "listen" (dict "gateway" "[::]:8080" "admin" (ternary "[::]:8081" "127.0.0.1:8081" $v.tls.enabled) "metrics" "[::]:8083")
+  "public_url" (include "quorate.publicURL" $root)
   "peer_tls" (dict "ca" "/etc/quorate/peer/ca.crt" "cert" "/etc/quorate/peer/tls.crt" "key" "/etc/quorate/peer/tls.key")
   "cluster" (dict "join" ($v.cluster.join | default (list (printf "%s:8082" (include "quorate.serversDomain" $root)))))
   "admin_token_file" "/etc/quorate/secrets/admin.token"
