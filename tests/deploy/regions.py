@@ -5,7 +5,9 @@ import argparse
 import collections
 import json
 import os
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -214,6 +216,21 @@ def rotate_certificates(d: Deployment) -> None:
     check("no node was restarted", d.pids() == before)
 
 
+def stall(d: Deployment) -> None:
+    """Nodes that have failed their health checks get requests as soon as they respond again."""
+    balancer, began = d.hosts["ap-lb"], int(time.time())
+    d.each_node("systemctl kill --signal=STOP quorated")
+    until(
+        "the checks have failed",
+        lambda: "Server without_quorum/ap1 is DOWN" in balancer.shell(f"journalctl --unit haproxy --since @{began}"),
+    )
+    with ThreadPoolExecutor() as pool:
+        response = pool.submit(Client(balancer.place.address, 443, d.secrets).send, "GET", "/healthz", "")
+        d.hosts["ap1"].shell("systemctl kill --signal=CONT quorated")
+        check("a load balancer waits for a node that has stalled", response.result()[0] == 200, response.result())
+    d.each_node("systemctl kill --signal=CONT quorated")
+
+
 def lose_region(d: Deployment, load: Load) -> None:
     region = d.admin("GET", "cluster")["leader"][:2]
     say(f"losing {region}, which has the leader")
@@ -286,6 +303,7 @@ def test(work: Path) -> None:
         verify(d, load)
         if options.scenario == "maintenance":
             restore(d, load)
+            stall(d)
 
 
 if __name__ == "__main__":
