@@ -179,6 +179,7 @@ static void node_on_consensus_stopped(void *arg)
     struct node *n = arg;
 
     disk_watch_stop(n);
+    quiet_stop(n);
     loop_stop(n->loop);
 }
 
@@ -459,6 +460,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     gov_attach(n->gov, n->consensus);
     n->renew = (struct renew){.loop = n->loop, .consensus = n->consensus};
     disk_watch_start(n);
+    quiet_start(n);
     n->bodies.bytes_max = n->cfg.bodies_bytes_max;
     caches_start(n);
     n->seen = clean_cache_new();

@@ -19,6 +19,7 @@
 #include "node/llm/credentials/refresher.h"
 #include "node/mcp/login/host.h"
 #include "node/pipeline/request/req.h"
+#include "node/quiet.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/replication/replication.h"
@@ -89,6 +90,7 @@ struct node {
     _Atomic bool disk_low;
     struct timer disk_timer;
     int64_t disk_told; /* Free bytes, as /metrics has them. */
+    struct quiet quiet;
     bool rejoining;
     unsigned workers_left;
     bool stopping, failed;

@@ -204,6 +204,19 @@ static struct letter *db_write_group(struct db *db, struct letter *first)
     return end;
 }
 
+void db_flush(struct db *db)
+{
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+
+    rocksdb_flushoptions_set_wait(options, 0);
+    for (int i = 0; i < DB_CF_N_; i++) {
+        char *why = NULL;
+        rocksdb_flush_cf(db->rocks, options, db->cf[i], &why);
+        rocksdb_free(why); /* If the disk has failed, the next write fails too. */
+    }
+    rocksdb_flushoptions_destroy(options);
+}
+
 static void *db_thread(void *arg)
 {
     struct db *db = arg;

@@ -72,6 +72,8 @@ int db_get(struct db *db, enum db_cf cf, struct slice key, struct buf *out, stru
 int db_scan(struct db *db, enum db_cf cf, struct slice from,
             bool (*each)(void *arg, struct slice key, struct slice value), void *arg,
             struct errmsg *err);
+/* Starts to move the write buffers to disk, which frees them. Thread: storage, by db_run(). */
+void db_flush(struct db *db);
 /* Of the file system that holds the data. Thread: any. */
 uint64_t db_free_bytes(struct db *db);
 uint64_t db_size_bytes(struct db *db);

@@ -13,7 +13,6 @@
 #define CALL_SUBMIT_MS 5000
 #define CALL_WAIT_MS   3000 /* For recalled credit: to set it aside, or for the final bill. */
 #define CALL_RETRY_MS  60
-#define CALL_POLL_MS   5
 #define CALL_BYTES_MAX (16u << 20)
 
 struct child_call {
@@ -26,6 +25,7 @@ struct child_call {
     struct submit submit;
     struct barrier barrier;
     struct timer timer;
+    struct list link; /* In gov.revocations. */
     uint64_t until_ms;
     struct buf json;
     struct child_call_result result;
@@ -119,19 +119,45 @@ static bool call_may_wait(const struct child_call *c)
 }
 
 /* After a revocation, nodes report their last spending when they return their credit. */
-static void call_on_applied(struct child_call *c)
+static bool call_awaits_bill(const struct child_call *c)
 {
-    const uint64_t no = c->submit.result.revision;
     struct child_node n;
+
+    return c->cmd.op == CHILD_REVOKE &&
+           child_tree_node(call_tree(c), c->submit.result.revision, &n) &&
+           child_tree_total(&n).used > child_tree_total(&n).firm;
+}
+
+static void call_finish(struct child_call *c)
+{
     struct child child;
 
-    if (!child_tree_node(call_tree(c), no, &n) || !child_tree_get(call_tree(c), no, &child)) {
-        call_answer(c, Q_ENOTFOUND);
-    } else if (c->cmd.op == CHILD_REVOKE && child_tree_total(&n).used > child_tree_total(&n).firm &&
-               call_may_wait(c)) {
-        timer_start(&c->timer, CALL_POLL_MS);
-    } else {
+    list_remove(&c->link);
+    timer_stop(&c->timer);
+    if (child_tree_get(call_tree(c), c->submit.result.revision, &child)) {
         call_describe(c, &child);
+    } else {
+        call_answer(c, Q_ENOTFOUND);
+    }
+}
+
+static void call_on_applied(struct child_call *c)
+{
+    if (call_awaits_bill(c) && call_may_wait(c)) {
+        list_push_back(&c->gov->revocations, &c->link);
+        timer_start(&c->timer, c->until_ms - loop_now_ms(c->gov->loop));
+    } else {
+        call_finish(c);
+    }
+}
+
+void child_call_look(struct gov *g)
+{
+    LIST_EACH_SAFE (it, &g->revocations) {
+        struct child_call *c = LIST_ENTRY(it, struct child_call, link);
+        if (!call_awaits_bill(c)) {
+            call_finish(c);
+        }
     }
 }
 
@@ -163,7 +189,7 @@ static void call_on_timer(struct timer *t)
     struct child_call *c = CONTAINER_OF(t, struct child_call, timer);
 
     if (c->submit.result.status == 0) {
-        call_on_applied(c);
+        call_finish(c);
     } else {
         call_submit(c);
     }
@@ -173,6 +199,7 @@ static void call_deliver_ask(struct letter *l)
 {
     struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
 
+    list_init(&c->link);
     timer_init(&c->timer, c->gov->loop, call_on_timer);
     c->until_ms = loop_now_ms(c->gov->loop) + CALL_WAIT_MS;
     if (c->what == CHILD_CALL_CHANGE) {

@@ -6,6 +6,7 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/gov/child_call.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"
 
@@ -26,6 +27,11 @@ static void gov_deliver_build(struct letter *l)
 
     g->building = false;
     gov_on_applied(g);
+}
+
+static void gov_on_child_ended(void *arg, struct gacct *a)
+{
+    forget_ended(arg, a);
 }
 
 /* --- what the manager of rate limits asks --- */
@@ -99,6 +105,8 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
     g->builder = view_builder_new(&g->secrets, g->shared.seal_key, g->shared.pepper);
     view_builder_store(g->builder, cfg->permits);
     view_builder_keeper(g->builder, cfg->keeper);
+    view_builder_end_watcher(g->builder, (struct view_end_watcher){gov_on_child_ended, g});
+    list_init(&g->revocations);
     counts_init(&g->shared.counts, cfg->master_key);
     lease_init(g);
     register_init(g);
@@ -163,6 +171,7 @@ void gov_on_applied(struct gov *g)
     if (g->caught_up && !g->building && g->sm.state != GOV_STATE_STOPPED) {
         gov_build(g);
     }
+    child_call_look(g);
     health_manager_applied(&g->health);
     register_look(g);
     permit_takeover_look(&g->permits);

@@ -18,6 +18,7 @@ q_library(raft_cluster
           mail.c
           members.c
           members_hello.c
+          pace.c
           permit_leader.c
           read.c
           revive.c

@@ -156,6 +156,10 @@ int consensus_permit(struct consensus *c, const struct permit_ask *a);
 /* How providers answered this node; what the leader tells everybody comes by hooks->health. */
 int consensus_health(struct consensus *c, const struct health_report *r);
 
+/* Shortens the log, in memory too, by a snapshot. It does nothing while a server is away, which
+ * may need the entries. For a cluster that has been quiet for a while. */
+void consensus_compact(struct consensus *c);
+
 /* --- status --- */
 #define CONSENSUS_WARNING_BYTES (NAME_BYTES_MAX + 160)
 struct consensus_status {

@@ -6,6 +6,7 @@
  *   inbox.c       frames from peers
  *   call.c        questions to and from other nodes that are not ours
  *   submit.c      commands from here and from other nodes on their way to the log and back
+ *   pace.c        the commands of many child keys share a round
  *   announce.c    what this node says of itself; feature levels; stepping aside
  *   failover.c    the leader is gone: a new one soon
  *   transfer.c    leadership is handed over
@@ -82,6 +83,12 @@ struct remote_submit { /* Received from another node: in c->remotes, then of a p
     uint64_t seq;
     size_t n;
     char cmd[];
+};
+
+struct pace {
+    struct timer timer;
+    uint64_t next_ms, busy_until_ms;
+    raft_index index; /* The first entry of the last round that had commands of child keys. */
 };
 
 struct seeds {
@@ -167,6 +174,7 @@ struct consensus {
     struct list proposals, remotes;
     size_t n_submits, n_remotes;
     struct loop_task pump;
+    struct pace pace;
     uint64_t submit_seq, reqno;
     uint32_t origin_inc;
 
@@ -257,6 +265,7 @@ void consensus_meet(struct consensus *c, raft_id id, const char *address);
 void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame *f);
 /* submit.c */
 void submit_init(struct consensus *c);
+struct slice submit_cmd(const struct submit *s);
 void submit_pump_soon(struct consensus *c);
 void submit_on_remote(struct consensus *c, raft_id from, const struct wire_submit *m);
 void submit_on_result(struct consensus *c, const struct wire_result *m);
@@ -268,6 +277,11 @@ void submit_sweep(struct consensus *c);
 void submit_fail_all(struct consensus *c, int status);
 void submit_own(struct consensus *c, const struct cmd *cmd); /* Ours, fire and forget. */
 void submit_own_encoded(struct consensus *c, struct slice cmd);
+
+/* pace.c */
+void pace_init(struct consensus *c);
+/* Whether the waiting commands stay for a later round. If not, the caller proposes them. */
+bool pace_holds(struct consensus *c);
 /* call.c */
 void call_on_frame(struct consensus *c, raft_id from, enum wire_type type,
                    const struct wire_call *m);

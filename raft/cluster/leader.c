@@ -307,11 +307,13 @@ void leader_init(struct consensus *c)
     c->leaderless_ms = loop_now_ms(c->loop);
     permit_leader_init(c);
     mail_init(c);
+    pace_init(c);
     timer_init(&c->policy_timer, c->loop, leader_on_policy_timer);
 }
 
 void leader_deinit(struct consensus *c)
 {
+    timer_stop(&c->pace.timer);
     timer_stop(&c->policy_timer);
     policy_free(c->policy);
     c->policy = NULL;

@@ -40,7 +40,7 @@ static void submit_finish(struct consensus *c, struct submit *s)
     s->cb(s);
 }
 
-static struct slice submit_cmd(const struct submit *s)
+struct slice submit_cmd(const struct submit *s)
 {
     return slice_of((const char *)(uintptr_t)s->internal[COPY], s->cmd.n);
 }
@@ -159,6 +159,9 @@ static void submit_propose(struct consensus *c)
     struct submit_round r;
     raft_index first;
 
+    if (pace_holds(c)) {
+        return;
+    }
     submit_gather(c, &r);
     if (r.n == 0) {
         return;

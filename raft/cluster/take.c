@@ -18,7 +18,8 @@
 #include "raft/state/fsm_authored.h"
 #include "raft/table/snapshot_file.h"
 
-#define TAKE_POLL_MS 10
+#define TAKE_POLL_MS     10
+#define TAKE_QUIET_TRAIL 100
 
 struct take {
     struct consensus *c;
@@ -125,6 +126,16 @@ void take_begin(struct consensus *c, const struct snapshot_meta *meta, raft_inde
     buf_init(&t->plain, SNAPSHOT_CHUNK_BYTES);
     buf_init(&t->packed, SNAPSHOT_PACKED_BYTES_MAX);
     take_next(t);
+}
+
+void consensus_compact(struct consensus *c)
+{
+    const struct consensus_census census = consensus_census(c);
+
+    if (c->engine != NULL && !c->stopping && !c->cfg.gateway &&
+        census.servers_healthy == census.servers) {
+        engine_compact(c->engine, TAKE_QUIET_TRAIL);
+    }
 }
 
 void take_durable(struct consensus *c)

@@ -14,8 +14,10 @@
 #include "base/plant.h"
 #include "raft/command/calendar.h"
 #include "raft/command/cmd_pack_i.h"
+#include "raft/command/cmd_peek.h"
 
 #define CMD_LEVEL_AT   1
+#define CMD_TYPE_AT    2
 #define CMD_STAMP_AT   4
 #define CMD_JUMP_AT    12
 #define CMD_HEAD_BYTES 13
@@ -49,6 +51,11 @@ uint32_t cmd_level_of(struct slice encoded)
     uint8_t level = encoded.n > CMD_LEVEL_AT ? (uint8_t)encoded.p[CMD_LEVEL_AT] : 0;
 
     return level < 0x80 ? level : 0; /* A msgpack number of one byte. */
+}
+
+bool cmd_has_type(struct slice encoded, enum cmd_type type)
+{
+    return encoded.n > CMD_TYPE_AT && (uint8_t)encoded.p[CMD_TYPE_AT] == type;
 }
 
 /* Somebody asked for it: that is one more field. */
@@ -139,7 +146,7 @@ int cmd_encode(const struct cmd *c, struct buf *out)
     buf_init(&all, cmd_bytes_max(c));
     buf_add(&all, head, sizeof head);
     all.p[CMD_LEVEL_AT] = (char)cmd_level(c);
-    all.p[2] = (char)c->type;
+    all.p[CMD_TYPE_AT] = (char)c->type;
     cmd_stamp(all.p, all.n, c->t_ms, c->jump_ok);
     cmd_head_who(all.p, c);
     msgpack_packer_init(&k, &all, cmd_write);

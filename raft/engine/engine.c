@@ -91,12 +91,12 @@ bool engine_is_held(const struct engine *e)
 
 /* The first entry that a snapshot of now leaves in the log: so many for those that lag, but no more
  * than half of what memory may hold. */
-static raft_index engine_keep_from(const struct engine *e)
+static raft_index engine_keep_from(const struct engine *e, unsigned trailing)
 {
     size_t bytes = 0;
     raft_index keep = e->applied + 1;
 
-    while (keep > e->log.start && e->applied + 1 - keep < e->trailing) {
+    while (keep > e->log.start && e->applied + 1 - keep < trailing) {
         const struct entry *before = engine_log_get(&e->log, keep - 1);
         bytes += sizeof *before + before->n;
         if (bytes > e->log_bytes_max / 2) {
@@ -121,24 +121,40 @@ static bool engine_log_is_full(const struct engine *e, raft_index keep)
     return freed >= e->log_bytes_max / 4;
 }
 
+static bool engine_may_snapshot(const struct engine *e)
+{
+    return !e->halted && e->snapshot_entries != 0 && !e->taking && !e->installing &&
+           engine_log_get(&e->log, e->applied) != NULL && e->conf_index != 0 && !engine_is_held(e);
+}
+
+static void engine_begin_snapshot(struct engine *e, raft_index keep_from)
+{
+    e->taking = true;
+    e->take_keep = keep_from;
+    e->take = (struct snapshot_meta){.index = e->applied,
+                                     .term = engine_log_get(&e->log, e->applied)->term,
+                                     .conf_index = e->conf_index};
+    ASSERT(raft_conf_copy(&e->conf, &e->take.conf) == 0);
+    e->ops->snapshot_take(e->ctx, &e->take, keep_from);
+}
+
 static void engine_maybe_snapshot(struct engine *e)
 {
-    const struct entry *at = engine_log_get(&e->log, e->applied);
     bool due = e->applied >= e->snapshot.index + e->snapshot_entries;
 
-    if (e->halted || e->snapshot_entries == 0 || e->taking || e->installing || at == NULL ||
-        e->conf_index == 0 || (!due && e->log.bytes <= e->log_bytes_max) || engine_is_held(e)) {
-        return;
+    if ((due || e->log.bytes > e->log_bytes_max) && engine_may_snapshot(e)) {
+        raft_index keep = engine_keep_from(e, e->trailing);
+        if (due || engine_log_is_full(e, keep)) {
+            engine_begin_snapshot(e, keep);
+        }
     }
-    e->take_keep = engine_keep_from(e);
-    if (!due && !engine_log_is_full(e, e->take_keep)) {
-        return;
+}
+
+void engine_compact(struct engine *e, unsigned trailing)
+{
+    if (e->applied > e->snapshot.index && engine_may_snapshot(e)) {
+        engine_begin_snapshot(e, engine_keep_from(e, trailing));
     }
-    e->taking = true;
-    e->take =
-        (struct snapshot_meta){.index = e->applied, .term = at->term, .conf_index = e->conf_index};
-    ASSERT(raft_conf_copy(&e->conf, &e->take.conf) == 0);
-    e->ops->snapshot_take(e->ctx, &e->take, e->take_keep);
 }
 
 /* A committed membership goes back into the library. */

@@ -103,6 +103,8 @@ void engine_durable(struct engine *e, uint64_t seq); /* Everything numbered <= @
 bool engine_snapshot_wanted(const struct engine *e);
 /* The snapshot that was begun is durable, or has been given up. */
 void engine_snapshot_done(struct engine *e, bool durable);
+/* Takes a snapshot that leaves only @trailing entries in the log, unless none may be taken now. */
+void engine_compact(struct engine *e, unsigned trailing);
 /* Somebody fetches our snapshot: no newer one replaces it, within reason, and the log after it
  * stays, as long as it takes no more than @log_bytes (or what it may take anyway). 0: nobody does.
  */

@@ -156,8 +156,6 @@ void policy_child_applied(struct policy *p, const struct cmd *c, const struct fs
         if (!in_tree || !policy_child_press(p, r->revision, cmd.amount, now_ms)) {
             policy_press(p, r->revision, now_ms);
         }
-    } else if (r->status == 0 && cmd.op == CHILD_REVOKE) {
-        policy_child_each(p, r->revision, now_ms, policy_child_recall_one);
     } else if (r->status == 0 && cmd.op == CHILD_TOP_UP && cmd.amount > 0) {
         policy_child_each(p, r->revision, now_ms, policy_child_tell_one);
     }

@@ -141,6 +141,23 @@ struct policy_demand *policy_demand(struct policy *p, struct policy_acct *a, str
     return d;
 }
 
+/* A map keeps the size of its peak, which a burst of child keys makes large. */
+static void policy_shrink(struct strmap *m)
+{
+    struct strmap few;
+    struct strmap_entry *e;
+
+    if (m->n_entries < 8 * m->n_live + 256) {
+        return;
+    }
+    strmap_init(&few);
+    for (size_t i = 0; (e = strmap_next(m, &i)) != NULL;) {
+        (void)strmap_put(&few, slice_of(e->key, e->key_n), e->value);
+    }
+    strmap_deinit(m);
+    *m = few;
+}
+
 void policy_forget_old(struct policy *p, uint64_t now_ms)
 {
     struct strmap_entry *e;
@@ -161,6 +178,8 @@ void policy_forget_old(struct policy *p, uint64_t now_ms)
             policy_acct_free(p, a);
         }
     }
+    policy_shrink(&p->accts);
+    policy_shrink(&p->demands);
 }
 
 /* --- sizes --- */

@@ -249,8 +249,7 @@ static void child_remove(struct fsm *f, struct child *c)
     struct ledger_at at;
 
     child_pay(f, c, spent - c->paid);
-    child_tree_list(&f->tables[FSM_X_CHILD], c, false);
-    child_tree_remove(&f->tables[FSM_X_CHILD], n.no);
+    child_tree_remove(&f->tables[FSM_X_CHILD], c);
     (void)table_remove(&f->tables[FSM_T_CHILD], child_key(c, key));
     child_open(f, n.no, &at);
     ledger_forget(f, &at.a);

@@ -1,11 +1,20 @@
 /* Accounts of `each` values and of child keys: when nothing of one is out, and its number is never
  * used again, what this node has of it goes, a step a second:
  *
- *   current slot --> retired (retire.c) --> no slots --> not active --> no view has it --> gone */
+ *   current slot --> retired (retire.c) --> no slots --> not active --> no view has it --> gone
+ *
+ * A child key that is alive but unused becomes dormant. It keeps its slot, whose numbers are
+ * cumulative, but nothing looks at it until it is used again or ends. */
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
 
 #define FORGET_A_TICK 1024
+
+/* The ledger has heard that all of the slot's credit was spent or returned. */
+static bool forget_is_closed(const struct gacct *a, const struct slot *s)
+{
+    return s->G == s->S + s->R && standing_has_no_news(a, s);
+}
 
 static void forget_step(struct gov *g, struct gacct *a)
 {
@@ -13,7 +22,11 @@ static void forget_step(struct gov *g, struct gacct *a)
 
     if (s != NULL) {
         atomic_store_explicit(&a->cur, NULL, memory_order_release);
-        retire_slot(g, a, s);
+        if (a->of_child_key && forget_is_closed(a, s)) {
+            retire_told_slot(g, a, s);
+        } else {
+            retire_slot(g, a, s);
+        }
         mark_stop(g, s);
     } else if (list_empty(&a->slots)) {
         list_remove(&a->wanted);
@@ -37,6 +50,39 @@ static void forget_return(struct gov *g, struct gacct *a)
     }
 }
 
+void forget_ended(struct gov *g, struct gacct *a)
+{
+    const struct slot *s = lease_cur(a);
+
+    if (!a->is_active || g->sm.state != GOV_STATE_ACTIVE) {
+        return;
+    }
+    lease_wake(g, a);
+    if (s != NULL && !forget_is_closed(a, s)) {
+        forget_return(g, a);
+        lease_activate(g, a);
+        lease_sync_soon(g, LEASE_ENDED_MS);
+    }
+}
+
+static void forget_if_unused(struct gov *g, struct gacct *a)
+{
+    struct slot *s = lease_cur(a);
+
+    if (s == NULL || !list_empty(&a->wanted) || a->slots.next != a->slots.prev ||
+        !standing_is_idle(g, s)) {
+        return;
+    }
+    atomic_store(&s->low, 1); /* Even a reservation of nothing wakes the manager from now on. */
+    if (forget_is_closed(a, s)) {
+        atomic_store(&s->left_at_us, 0); /* The leader's last answer will not be refreshed. */
+        list_remove(&a->active);
+        list_push_back(&g->dormant, &a->active);
+        a->is_dormant = true;
+        g->n_active--;
+    }
+}
+
 void forget_look(struct gov *g)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
@@ -50,7 +96,9 @@ void forget_look(struct gov *g)
         if (atomic_load(&a->waiters) > 0 || atomic_load(&a->stray) > 0) {
             continue;
         }
-        if (fsm_account_rests(f, a->id)) {
+        if (a->of_child_key && !atomic_load(&a->ended)) {
+            forget_if_unused(g, a);
+        } else if (fsm_account_rests(f, a->id)) {
             forget_step(g, a);
         } else {
             forget_return(g, a);

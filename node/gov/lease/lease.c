@@ -23,8 +23,26 @@ static void lease_sync(struct gov *g);
 
 /* --- accounts --- */
 
+void lease_wake(struct gov *g, struct gacct *a)
+{
+    if (a->is_dormant) {
+        a->is_dormant = false;
+        list_remove(&a->active);
+        list_push_back(&g->active, &a->active);
+        g->n_active++;
+    }
+}
+
+static void lease_wake_all(struct gov *g)
+{
+    while (!list_empty(&g->dormant)) {
+        lease_wake(g, LIST_FIRST(&g->dormant, struct gacct, active));
+    }
+}
+
 void lease_activate(struct gov *g, struct gacct *a)
 {
+    lease_wake(g, a);
     if (!a->is_active) {
         a->is_active = true;
         list_push_back(&g->active, &gacct_ref(a)->active);
@@ -385,9 +403,14 @@ void gov_deliver_need(struct letter *l)
     LIST_EACH (it, &a->slots) { /* Also of a window that is over: a stream may need more of it. */
         mark_look(g, a, LIST_ENTRY(it, struct slot, link));
     }
+    if (atomic_load_explicit(&a->ended, memory_order_relaxed)) {
+        forget_ended(g, a);
+    }
     if (atomic_load_explicit(&a->waiters, memory_order_acquire) > 0) {
         /* A settlement elsewhere on this node may have freed enough; else the leader must help. */
-        gov_ping_workers(g, gov_deliver_retry);
+        if (s != NULL || !a->of_child_key) {
+            gov_ping_workers(g, gov_deliver_retry);
+        }
         if (!lease_has_idle(g, a, s)) {
             lease_sync_soon(g, LEASE_URGENT_MS);
         }
@@ -405,9 +428,11 @@ void gov_deliver_need(struct letter *l)
 void lease_init(struct gov *g)
 {
     list_init(&g->active);
+    list_init(&g->dormant);
     list_init(&g->wanted);
     list_init(&g->retired);
     list_init(&g->tickets);
+    mark_init(g);
     standing_init(g);
     timer_init(&g->tick, g->loop, lease_on_tick);
     timer_init(&g->soon, g->loop, lease_on_soon);
@@ -427,6 +452,8 @@ void lease_stop(struct gov *g)
     permit_manager_stop(&g->permits);
     timer_stop(&g->tick);
     timer_stop(&g->soon);
+    mark_flush(g); /* The write that closes the journal must come after all marks. */
+    lease_wake_all(g);
     LIST_EACH (it, &g->active) {
         struct gacct *a = LIST_ENTRY(it, struct gacct, active);
         struct slot *s = lease_cur(a);
@@ -488,6 +515,8 @@ void lease_deinit(struct gov *g)
 {
     timer_stop(&g->tick);
     timer_stop(&g->soon);
+    mark_deinit(g);
+    lease_wake_all(g);
     retire_deinit(g);
     batch_free(g->dropped);
     standing_deinit(g);

@@ -71,6 +71,7 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
     if (!current) {
         return;
     }
+    lease_wake(g, a);
     s->keep = r->keep;
     atomic_store(&s->limit, i128_to_i64_sat(r->limit));
     atomic_store(&s->left, i128_to_i64_sat(r->left));

@@ -81,6 +81,7 @@ struct gov {
     /* lease.c */
     struct list active; /* gaccts. */
     size_t n_active;
+    struct list dormant; /* Those of unused child keys, which are not counted. */
     struct list wanted;  /* Of them: who needs something, or has something to say at once. */
     bool report_all;     /* The next SYNC names the others, too. */
     struct list tickets; /* In order of arrival. */
@@ -94,6 +95,12 @@ struct gov {
     uint64_t ping_round, pong_round;
     size_t pings_due;
     uint64_t told_seq; /* The newest SYNC that was answered. */
+
+    /* mark.c */
+    struct mark_write *marks; /* The write of this turn, or NULL. */
+    struct loop_task marks_flush;
+
+    struct list revocations; /* child_call.c: calls that wait for a final bill. */
 
     /* standing.c */
     i128 typical[UNIT_N_]; /* Bounds of late. */
@@ -129,13 +136,15 @@ void lease_start(struct gov *g); /* The incarnation is registered. */
 void lease_stop(struct gov *g);  /* Admission ends; slots are retired. */
 void lease_sync_soon(struct gov *g, uint64_t ms);
 void lease_report_soon(struct gov *g, uint64_t ms); /* ... of all accounts in use. */
-#define LEASE_LOW_MS 30                             /* Running low, nobody waits yet. */
+#define LEASE_LOW_MS   30                           /* Running low, nobody waits yet. */
+#define LEASE_ENDED_MS 10 /* A child key has ended: only its final bill waits. */
 struct slot *lease_find(struct gacct *a, uint32_t wid);
 struct slot *lease_cur(const struct gacct *a); /* Of the present window; NULL: none. */
 struct slot *lease_open(struct gov *g, struct gacct *a, uint32_t wid); /* That is it now. */
 void lease_return(struct gov *g, struct gacct *a, struct slot *s, i128 most);
 /* SYNC looks at it from now on, and the next one names it. */
 void lease_activate(struct gov *g, struct gacct *a);
+void lease_wake(struct gov *g, struct gacct *a); /* It is not dormant any more. */
 /* At least one of the parked fits into what is @free: it is kept for him. A fragment serves nobody
  * here. Who has a ticket is given what is returned for it, with all else that it lacks. */
 bool lease_serves(const struct gacct *a, i128 free);
@@ -144,6 +153,9 @@ void lease_finals(struct gov *g, struct arena *a, struct cmd *ret);
 bool lease_idle(const struct gov *g); /* No reservation is open. */
 
 /* mark.c; in strict mode nothing is idle and nothing happens. */
+void mark_init(struct gov *g);
+void mark_deinit(struct gov *g);
+void mark_flush(struct gov *g); /* Hands the marks of this turn to the storage thread now. */
 i128 mark_idle(const struct gov *g, const struct slot *s);
 i128 mark_free(const struct gov *g, const struct slot *s); /* Not reserved: usable, idle, rising. */
 void mark_look(struct gov *g, struct gacct *a, struct slot *s); /* Raises or lowers if need be. */
@@ -163,6 +175,8 @@ i128 standing_keep(struct gov *g, const struct slot *s); /* What stays here alth
 i128 standing_typical(const struct gov *g, const struct slot *s); /* What a request may cost. */
 void standing_learn(struct gov *g, struct slot *s);
 bool standing_is_idle(const struct gov *g, const struct slot *s);
+/* Its last item was answered, and nothing has happened since. */
+bool standing_has_no_news(const struct gacct *a, const struct slot *s);
 /* There is nothing to say of it: the next SYNCs leave it out. */
 bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s);
 void standing_look(struct gov *g); /* Every second. */
@@ -184,6 +198,8 @@ void lost_look(struct gov *g); /* Every second. */
 
 /* forget.c */
 void forget_look(struct gov *g); /* Every second. */
+/* The child key has ended: its credit goes back, and what it has spent is reported. */
+void forget_ended(struct gov *g, struct gacct *a);
 
 /* sizes.c */
 void sizes_look(struct gov *g); /* Every second. */
@@ -191,6 +207,8 @@ void sizes_deinit(struct gov *g);
 
 /* retire.c */
 void retire_slot(struct gov *g, struct gacct *a, struct slot *s);
+/* The same for a slot whose last numbers the ledger has already. */
+void retire_told_slot(struct gov *g, struct gacct *a, struct slot *s);
 /* Its last numbers are on their way: need not be said again yet. */
 bool retire_is_said(struct gov *g, const struct slot *s);
 void retire_told(struct gov *g, uint64_t seq); /* That SYNC has been applied. */

@@ -7,17 +7,23 @@
  *   lower: x out of avail, then W(wm - x) durable, then x is idle; only idle credit is returned
  *
  * After a crash exactly wm is charged. So used <= wm at every instant, on disk as in memory. The
- * storage thread gives all writes that wait one sync. */
+ * storage thread gives all writes that wait one sync. Child keys come by the hundred, so their marks
+ * of one turn of the loop share a write from the start. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/plant.h"
 #include "node/gov/lease/manager.h"
 
+#define MARKS_A_WRITE 56
+
 struct mark_write {
     struct db_write write;
     struct gov *gov;
-    struct slot *slot;
-    struct gacct *acct; /* A reference. */
+    size_t n;
+    struct {
+        struct slot *slot;
+        struct gacct *acct; /* A reference. */
+    } marks[MARKS_A_WRITE];
 };
 
 i128 mark_idle(const struct gov *g, const struct slot *s)
@@ -52,46 +58,98 @@ static void mark_give_rest(struct gov *g, struct gacct *a, struct slot *s)
     }
 }
 
-static void mark_durable(struct db_write *w)
+/* Returns whether requests wait for the account. */
+static bool mark_durable(struct gov *g, struct gacct *a, struct slot *s)
 {
-    struct mark_write *m = CONTAINER_OF(w, struct mark_write, write);
-    struct gov *g = m->gov;
-    struct slot *s = m->slot;
     i128 more = s->wm_next - s->wm;
 
     s->wm = s->wm_next;
     s->wm_busy = false;
     if (more > 0) {
         atomic_fetch_add_explicit(&s->avail, (int64_t)more, memory_order_acq_rel);
-    } else {
-        lease_activate(g, m->acct);
-        lease_sync_soon(g, 1); /* What was lowered can go back now. */
+    } else { /* What was lowered can go back now. */
+        lease_activate(g, a);
+        lease_sync_soon(g, atomic_load(&a->ended) ? LEASE_ENDED_MS : 1);
     }
-    mark_give_rest(g, m->acct, s);
-    mark_look(g, m->acct, s);
-    if (atomic_load(&m->acct->waiters) > 0) {
-        gov_ping_workers(g, gov_deliver_retry);
+    mark_give_rest(g, a, s);
+    mark_look(g, a, s);
+    return atomic_load(&a->waiters) > 0;
+}
+
+static void mark_write_free(struct mark_write *m)
+{
+    for (size_t i = 0; i < m->n; i++) {
+        gacct_unref(m->marks[i].acct);
     }
-    gacct_unref(m->acct);
     mem_free(m);
+}
+
+static void mark_on_written(struct db_write *w)
+{
+    struct mark_write *m = CONTAINER_OF(w, struct mark_write, write);
+    bool has_waiters = false;
+
+    for (size_t i = 0; i < m->n; i++) {
+        has_waiters = mark_durable(m->gov, m->marks[i].acct, m->marks[i].slot) || has_waiters;
+    }
+    if (has_waiters) {
+        gov_ping_workers(m->gov, gov_deliver_retry);
+    }
+    mark_write_free(m);
+}
+
+void mark_flush(struct gov *g)
+{
+    struct mark_write *m = g->marks;
+
+    g->marks = NULL;
+    if (m != NULL) {
+        db_write(g->shared.db, &m->write);
+    }
+}
+
+static void mark_on_turn_end(struct loop_task *t)
+{
+    mark_flush(CONTAINER_OF(t, struct gov, marks_flush));
 }
 
 static void mark_write(struct gov *g, struct gacct *a, struct slot *s, i128 next)
 {
-    struct mark_write *m = mem_zalloc(sizeof *m);
+    struct mark_write *m = g->marks;
 
+    if (m == NULL) {
+        m = g->marks = mem_alloc(sizeof *m);
+        m->write =
+            (struct db_write){.batch = batch_new(), .reply = g->mailbox, .cb = mark_on_written};
+        m->gov = g;
+        m->n = 0;
+        loop_at_turn_end(g->loop, &g->marks_flush);
+    }
     s->wm_next = next;
     s->wm_busy = true;
-    m->gov = g;
-    m->slot = s;
-    m->acct = gacct_ref(a);
-    m->write.batch = batch_new();
+    m->marks[m->n].slot = s;
+    m->marks[m->n++].acct = gacct_ref(a);
     if (!PLANTED(journal_lazy)) {
         journal_put_mark(m->write.batch, s->inc, s->acct, s->wid, next);
     }
-    m->write.reply = g->mailbox;
-    m->write.cb = mark_durable;
-    db_write(g->shared.db, &m->write);
+    if (m->n == MARKS_A_WRITE || !s->of_child_key) {
+        mark_flush(g);
+    }
+}
+
+void mark_init(struct gov *g)
+{
+    loop_task_init(&g->marks_flush, mark_on_turn_end);
+}
+
+void mark_deinit(struct gov *g)
+{
+    loop_task_cancel(&g->marks_flush);
+    if (g->marks != NULL) {
+        batch_free(g->marks->write.batch);
+        mark_write_free(g->marks);
+        g->marks = NULL;
+    }
 }
 
 static void mark_move(struct gov *g, struct gacct *a, struct slot *s)

@@ -31,6 +31,14 @@ void retire_slot(struct gov *g, struct gacct *a, struct slot *s)
     list_push_back(&g->retired, &r->link);
 }
 
+void retire_told_slot(struct gov *g, struct gacct *a, struct slot *s)
+{
+    retire_slot(g, a, s);
+    LIST_ENTRY(g->retired.prev, struct retired_slot, link)->told = true;
+    s->said_seq = s->said_in_seq;
+    s->said_ms = loop_now_ms(g->loop);
+}
+
 bool retire_is_said(struct gov *g, const struct slot *s)
 {
     return s->said_seq != 0 && loop_now_ms(g->loop) - s->said_ms < RETIRE_SAY_AGAIN_MS;

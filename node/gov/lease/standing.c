@@ -153,13 +153,16 @@ static uint64_t standing_next_ms(const struct slot *s)
     return told_ms + STANDING_REPORT_MS + s->acct % 16 * (STANDING_REPORT_MS / 32);
 }
 
-/* Its last item was answered, nothing has happened since, and the next is not due. */
-bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s)
+bool standing_has_no_news(const struct gacct *a, const struct slot *s)
 {
     return !s->retired && !s->wm_busy && slot_inflight(s) == 0 && s->answered &&
-           loop_now_ms(g->loop) - s->used_ms < standing_next_ms(s) && s->S + s->O == s->said &&
-           s->R == s->said_R && slot_is_harvested(s) && atomic_load(&a->stray) == 0 &&
-           atomic_load(&a->waiters) == 0;
+           s->S + s->O == s->said && s->R == s->said_R && slot_is_harvested(s) &&
+           atomic_load(&a->stray) == 0 && atomic_load(&a->waiters) == 0;
+}
+
+bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s)
+{
+    return loop_now_ms(g->loop) - s->used_ms < standing_next_ms(s) && standing_has_no_news(a, s);
 }
 
 static bool standing_wanted(struct gov *g, struct slice budget)

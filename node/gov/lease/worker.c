@@ -18,7 +18,6 @@
 
 /* An answer of the leader is good for a refusal for so long. */
 #define WORKER_ANSWER_FRESH_US 1000000
-#define WORKER_FREE_MAX        1024
 
 /* --- reservations as objects --- */
 
@@ -33,6 +32,7 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
 
     if (list_empty(&w->free)) {
         r = mem_zalloc(sizeof *r);
+        list_init(&r->queue);
         timer_init(&r->park, w->loop, worker_park_expired);
     } else {
         r = LIST_FIRST(&w->free, struct reservation, link);
@@ -300,6 +300,7 @@ static void worker_discount_parked(struct reservation *r, const struct view_budg
 static void worker_unpark(struct reservation *r)
 {
     list_remove(&r->link);
+    list_remove(&r->queue);
     timer_stop(&r->park);
     r->worker->n_parked--;
     worker_discount_parked(r, r->short_of, r->short_by);
@@ -368,22 +369,44 @@ static void worker_park_expired(struct timer *t)
     }
 }
 
+static void worker_enqueue(struct gov_worker *w, struct reservation *r)
+{
+    r->queue_no = ++w->queue_no;
+    list_push_back(&w->parked, &r->link);
+    list_push_back(&w->queues[r->short_of->acct % GOV_QUEUES], &r->queue);
+}
+
+/* The first that waits for @b and lacks no more than @amount, or NULL. */
+static const struct reservation *worker_first_for(struct gov_worker *w, const struct view_budget *b,
+                                                  i128 amount)
+{
+    LIST_EACH (it, &w->queues[b->acct % GOV_QUEUES]) {
+        const struct reservation *p = LIST_ENTRY(it, struct reservation, queue);
+        if (p->short_of->acct == b->acct && p->short_by <= amount) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
 /* Who has been waiting for the same budget and lacks no more comes first: credit that arrives is
  * his. One that lacks more is overtaken by whoever fits into what is here: near the end of a budget
  * the large ones would keep back what many small ones can use, and use little of it themselves.
  * Gives the budget whose queue it is, or NULL. */
 static const struct view_budget *worker_queue_of(struct gov_worker *w, const struct reservation *r)
 {
-    LIST_EACH (it, &w->parked) {
-        const struct reservation *p = LIST_ENTRY(it, struct reservation, link);
-        for (size_t i = 0; i < r->path.n; i++) {
-            const struct view_budget *b = r->path.budgets[i];
-            if (b->acct == p->short_of->acct && p->short_by <= r->bound.amount[b->spec.unit]) {
-                return b;
-            }
+    const struct view_budget *queue = NULL;
+    uint64_t first_no = UINT64_MAX;
+
+    for (size_t i = 0; i < r->path.n && !list_empty(&w->parked); i++) {
+        const struct view_budget *b = r->path.budgets[i];
+        const struct reservation *p = worker_first_for(w, b, r->bound.amount[b->spec.unit]);
+        if (p != NULL && p->queue_no < first_no) {
+            first_no = p->queue_no;
+            queue = b;
         }
     }
-    return NULL;
+    return queue;
 }
 
 static void worker_park(struct reservation *r, uint64_t ms)
@@ -392,7 +415,7 @@ static void worker_park(struct reservation *r, uint64_t ms)
 
     r->step = RESERVATION_PARKED;
     r->parked_us = clock_mono_us(w->shared->clock);
-    list_push_back(&w->parked, &r->link);
+    worker_enqueue(w, r);
     w->n_parked++;
     if (r->path.n_hard > 1) {
         ticket_open(w, r);
@@ -438,6 +461,9 @@ void worker_retry_parked(struct gov_worker *w)
     list_init(&ready);
     list_init(&all);
     list_splice_back(&all, &w->parked);
+    LIST_EACH (it, &all) { /* Each of them queues only behind those that came before it. */
+        list_remove(&LIST_ENTRY(it, struct reservation, link)->queue);
+    }
     while (!list_empty(&all)) {
         struct reservation *r = LIST_FIRST(&all, struct reservation, link);
         const struct view_budget *spent;
@@ -454,7 +480,7 @@ void worker_retry_parked(struct gov_worker *w)
             list_push_back(&ready, &r->link);
         } else {
             list_remove(&r->link);
-            list_push_back(&w->parked, &r->link);
+            worker_enqueue(w, r);
         }
     }
     while (!list_empty(&ready)) { /* Callbacks last: they may reserve again. */

@@ -14,6 +14,7 @@
 
 #define GOV_SIZES  4096 /* sizes.c */
 #define GOV_CROWDS 1024 /* survey.c */
+#define GOV_QUEUES 256  /* Parked requests are hashed by the account that they wait for. */
 
 /* What both sides read without mail. */
 struct gov_shared {
@@ -113,6 +114,8 @@ struct reservation {
     struct gov_ticket *ticket;          /* Parked under several hard budgets; else NULL. */
     struct timer park;
     uint64_t parked_us;
+    struct list queue; /* Parked: in one of its worker's queues, */
+    uint64_t queue_no; /* and its place in the order of arrival. */
 };
 
 /* What was settled on a slot since the last write: reported when the journal has its usage. */
@@ -162,6 +165,8 @@ struct gov_worker {
     void *on_ready_arg;
     struct list parked;
     size_t n_parked;
+    struct list queues[GOV_QUEUES];
+    uint64_t queue_no;
     struct permit_desk permits;
     struct list free;             /* Reservations for reuse. */
     struct list spends;           /* struct gov_spend: their usage is in no write yet. */

@@ -42,12 +42,19 @@ static struct gov_spend *worker_spend(struct gov_worker *w, struct gacct *a, str
     return p;
 }
 
+/* Requests wait for what a settlement gives back, and a revocation for the final bill. */
+static bool worker_is_awaited(const struct gacct *a)
+{
+    return atomic_load_explicit(&a->waiters, memory_order_acquire) > 0 ||
+           atomic_load_explicit(&a->ended, memory_order_relaxed);
+}
+
 void worker_report(struct gov_worker *w, struct list *spends)
 {
     LIST_EACH (it, spends) {
         const struct gov_spend *p = LIST_ENTRY(it, struct gov_spend, link);
         slot_report(p->slot, p->spent, p->over, p->n);
-        if (atomic_load_explicit(&p->acct->waiters, memory_order_acquire) > 0) {
+        if (worker_is_awaited(p->acct)) {
             worker_wake_manager(w, p->acct); /* Now the leader can say whether any is left. */
         }
     }
@@ -145,7 +152,7 @@ void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_ac
     }
     for (size_t i = 0; i < r->n_slots; i++) {
         struct gacct *acct = view_budget_acct(r->path.budgets[i]);
-        if (atomic_load_explicit(&acct->waiters, memory_order_acquire) > 0) {
+        if (worker_is_awaited(acct)) {
             worker_wake_manager(w, acct); /* It mails every worker that has waiters, us too. */
         }
     }

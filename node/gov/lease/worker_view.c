@@ -155,6 +155,9 @@ struct gov_worker *gov_worker_new(struct gov *g, struct loop *l, unsigned no,
     w->on_ready = on_ready;
     w->on_ready_arg = arg;
     list_init(&w->parked);
+    for (size_t i = 0; i < GOV_QUEUES; i++) {
+        list_init(&w->queues[i]);
+    }
     permit_desk_init(&w->permits, l, gov_permits_of(g));
     list_init(&w->free);
     list_init(&w->spends);

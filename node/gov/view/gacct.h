@@ -41,7 +41,8 @@ struct gacct {
     struct list active; /* In gov's list of accounts that SYNC looks at, */
     struct list wanted; /* and of those that the very next one must name. */
     bool is_active;
-    i128 least; /* The smallest of those that wait, as of then. */
+    bool is_dormant; /* Then `active` links it among the dormant ones: lease/forget.c. */
+    i128 least;      /* The smallest of those that wait, as of then. */
     uint64_t least_ms;
     i128 raise; /* As of the last of them, then. */
     uint64_t raise_ms;

@@ -223,7 +223,8 @@ enum key_verdict view_key_again(const struct view *v, const struct view_key *was
 {
     const struct view_key *k =
         was->child != NULL ? view_child_find(v, was->child->id) : view_key_find(v, was->id);
-    enum key_verdict verdict = k != NULL ? keyring_verdict(v, k, true, false, now_ms) : KEY_UNKNOWN;
+    const enum key_verdict missing = was->child != NULL ? KEY_REVOKED : KEY_UNKNOWN;
+    enum key_verdict verdict = k != NULL ? keyring_verdict(v, k, true, false, now_ms) : missing;
 
     if (verdict == KEY_OK) {
         *ret = k;

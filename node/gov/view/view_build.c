@@ -26,9 +26,8 @@
 #include "raft/state/fsm_quota.h"
 #include "raft/state/login/logins.h"
 
-#define VIEW_FORGETS      512 /* Permits looked at at a time. */
-#define VIEW_FORGET_PAGES 32  /* Of accounts: thousands of child keys may end in a second. */
-#define VIEW_STEPS_PAGE   8   /* What it costs to free one. */
+#define VIEW_FORGETS    512 /* Permits looked at at a time. */
+#define VIEW_STEPS_PAGE 8   /* What it costs to free one. */
 
 struct view_builder {
     struct view_secrets secrets; /* Borrowed texts. */
@@ -48,6 +47,7 @@ struct view_builder {
     struct strmap permits; /* permit key -> permit */
     struct permit_store *store;
     struct view_keeper keeper;
+    struct view_end_watcher end_watcher;
     size_t forget_at; /* The permit that view_builder_forget() goes on with. */
 };
 
@@ -73,6 +73,11 @@ void view_builder_store(struct view_builder *b, struct permit_store *s)
 void view_builder_keeper(struct view_builder *b, struct view_keeper k)
 {
     b->keeper = k;
+}
+
+void view_builder_end_watcher(struct view_builder *b, struct view_end_watcher w)
+{
+    b->end_watcher = w;
 }
 
 void view_builder_reread(struct view_builder *b)
@@ -119,9 +124,7 @@ void view_builder_forget(struct view_builder *b, const struct fsm *f)
 {
     struct strmap_entry *e;
 
-    for (size_t i = 0; i < VIEW_FORGET_PAGES; i++) {
-        view_accts_forget(&b->accts);
-    }
+    view_accts_forget(&b->accts);
     for (size_t i = 0; i < VIEW_FORGETS; i++) {
         if ((e = strmap_next(&b->permits, &b->forget_at)) == NULL) {
             b->forget_at = 0;
@@ -258,6 +261,13 @@ struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account
         view_accts_add(&b->accts, acct);
     }
     return gacct_ref(acct);
+}
+
+void view_builder_set_ended(struct view_builder *b, struct gacct *a, bool ended)
+{
+    if (!atomic_exchange(&a->ended, ended) && ended && b->end_watcher.ended != NULL) {
+        b->end_watcher.ended(b->end_watcher.arg, a);
+    }
 }
 
 /* --- limits --- */

@@ -58,6 +58,12 @@ struct view_keeper {
     void *arg;
 };
 void view_builder_keeper(struct view_builder *b, struct view_keeper k);
+/* Is told once of the account of each child key that has ended, while a view is built. */
+struct view_end_watcher {
+    void (*ended)(void *arg, struct gacct *a);
+    void *arg;
+};
+void view_builder_end_watcher(struct view_builder *b, struct view_end_watcher w);
 /* Goes on towards the view of @f's present, for about @steps: a resource that has changed takes 32,
  * one that has not takes 1. False: there is more to do, call again. *@ret is a new view or NULL,
  * whatever is given back: there is none yet, or nothing has changed. */

@@ -129,7 +129,6 @@ static void entry_narrow(struct view_child_entry *e, const struct child *c, stru
     spec->can_prompts = spec->can_prompts && (t->can & CHILD_CAN_PROMPTS) != 0;
     spec->can_delete = spec->can_delete && (t->can & CHILD_CAN_DELETE) != 0;
     spec->can_delegate = spec->can_delegate && (t->can & CHILD_CAN_DELEGATE) != 0;
-    spec->revoked = spec->revoked || c->status == CHILD_REVOKED;
     if (c->expires_ms != 0 && (spec->expires_ms == 0 || c->expires_ms < spec->expires_ms)) {
         spec->expires_ms = c->expires_ms;
     }
@@ -159,7 +158,7 @@ static struct view_budget_entry *entry_budget(struct view_follow *s, const struc
                                      .window = {.every = WINDOW_ONCE}};
     struct gacct *acct = view_builder_acct_ref(s->builder, a);
 
-    atomic_store(&acct->ended, !a->live);
+    view_builder_set_ended(s->builder, acct, !a->live);
     return view_budget_pack(id, &spec, acct);
 }
 
@@ -200,7 +199,7 @@ static void follow_drop(struct view_follow *s, struct slice id)
     const struct view_child_entry *e = entry_of(pmap_get(&s->now.children, id));
 
     if (e != NULL) {
-        atomic_store(&e->budget->acct->ended, true);
+        view_builder_set_ended(s->builder, e->budget->acct, true);
         (void)pmap_remove(&s->now.children, id);
     }
 }
@@ -234,7 +233,9 @@ static void follow_child(struct view_follow *s, const struct child *c)
 
     s->changed = true;
     s->steps -= s->steps < CHILD_STEPS ? s->steps : CHILD_STEPS;
-    if (parent == NULL || fsm_account_by_id(s->f, child_no(c), &a) != 0) {
+    /* A revoked key needs no entry: its secret proves that it was issued (keyring.c). */
+    if (parent == NULL || c->status == CHILD_REVOKED ||
+        fsm_account_by_id(s->f, child_no(c), &a) != 0) {
         follow_drop(s, id);
         return;
     }

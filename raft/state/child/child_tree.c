@@ -116,6 +116,12 @@ static struct child_sums node_claim(const struct child_node *n)
     return s;
 }
 
+static bool sums_equal(const struct child_sums *a, const struct child_sums *b)
+{
+    return a->used == b->used && a->firm == b->firm && a->spent == b->spent &&
+           a->overrun == b->overrun && a->out == b->out && a->keys == b->keys;
+}
+
 void child_tree_set_books(struct table *index, uint64_t no, const struct child_books *books)
 {
     struct child_node n;
@@ -129,6 +135,9 @@ void child_tree_set_books(struct table *index, uint64_t no, const struct child_b
         struct child_sums parent_was;
         is = node_claim(&n);
         node_put(index, &n, key);
+        if (sums_equal(&is, &was)) {
+            return;
+        }
         key = node_get(index, n.parent, &n);
         if (key.n == 0) {
             return;
@@ -202,9 +211,13 @@ static int64_t due_ms_of(const struct child *c)
 bool child_tree_due(struct child_tree t, int64_t now_ms, struct child *ret)
 {
     const struct table_rec *rec = table_next(t.index, SLICE("d"), false);
+    uint64_t due;
 
-    return rec != NULL && table_key(rec).p[0] == 'd' && child_tree_get(t, number_of(rec), ret) &&
-           due_ms_of(ret) <= now_ms;
+    if (rec == NULL || table_key(rec).p[0] != 'd') {
+        return false;
+    }
+    memcpy(&due, table_key(rec).p + 1, sizeof due);
+    return (int64_t)be64toh(due) <= now_ms && child_tree_get(t, number_of(rec), ret);
 }
 
 uint64_t child_tree_count(struct child_tree t, struct slice team, struct slice root)
@@ -234,9 +247,8 @@ void child_tree_list(struct table *index, const struct child *c, bool is_there)
 {
     const uint64_t no = is_there ? child_no(c) : 0;
     const uint64_t due[2] = {htobe64((uint64_t)due_ms_of(c)), htobe64(child_no(c))};
-    struct index_key k = key_of('r', c->marks.request, sizeof c->marks.request);
+    struct index_key k;
 
-    number_set(index, &k, no);
     if (due_ms_of(c) != 0) {
         k = key_of('d', due, sizeof due);
         number_set(index, &k, no);
@@ -249,6 +261,13 @@ void child_tree_list(struct table *index, const struct child *c, bool is_there)
     }
 }
 
+static void request_set(struct table *index, const struct child *c, uint64_t no)
+{
+    const struct index_key k = key_of('r', c->marks.request, sizeof c->marks.request);
+
+    number_set(index, &k, no);
+}
+
 void child_tree_add(struct table *index, const struct child *c)
 {
     char key[CHILD_KEY_BYTES];
@@ -259,13 +278,16 @@ void child_tree_add(struct table *index, const struct child *c)
     n.parent = c->n_path > 1 ? c->path[c->n_path - 2] : 0;
     n.set_aside = c->terms.set_aside;
     node_put(index, &n, child_key(c, key));
+    request_set(index, c, n.no);
     child_tree_list(index, c, true);
 }
 
-void child_tree_remove(struct table *index, uint64_t no)
+void child_tree_remove(struct table *index, const struct child *c)
 {
-    const struct index_key k = node_key(no);
+    const struct index_key k = node_key(child_no(c));
 
-    child_tree_set_books(index, no, &(struct child_books){.live = false});
+    request_set(index, c, 0);
+    child_tree_list(index, c, false);
+    child_tree_set_books(index, child_no(c), &(struct child_books){.live = false});
     (void)table_remove(index, key_slice(&k));
 }

@@ -57,6 +57,6 @@ int64_t child_tree_expiry(struct child_tree t, const struct child *c); /* With i
 void child_tree_list(struct table *index, const struct child *c, bool is_there);
 void child_tree_add(struct table *index, const struct child *c); /* After its parent. */
 void child_tree_set_books(struct table *index, uint64_t no, const struct child_books *books);
-void child_tree_remove(struct table *index, uint64_t no); /* After its children. */
+void child_tree_remove(struct table *index, const struct child *c); /* After its children. */
 
 #endif /* RAFT_STATE_CHILD_CHILD_TREE_H_ */

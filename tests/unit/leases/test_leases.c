@@ -18,6 +18,7 @@
 #include "tests/sim/check.h"
 #include "tests/sim/money.h"
 #include "tests/sim/sim.h"
+#include "tests/unit/leases/children.h"
 #include "tests/unit/leases/cluster.h"
 #include "tests/unit/leases/load.h"
 #include "tests/unit/leases/room.h"
@@ -248,12 +249,33 @@ static void test_budgets_change_under_load(void **state)
     run_seeds(whatever_the_operator_does, 3);
 }
 
+static void test_overlapping_child_commands_share_rounds(void **state)
+{
+    (void)state;
+    run_seeds(children_share_rounds, 2);
+}
+
+static void test_a_revocation_gets_its_bill_promptly(void **state)
+{
+    (void)state;
+    run_seeds(children_are_billed_promptly, 4);
+}
+
+static void test_an_unused_child_key_is_not_looked_at(void **state)
+{
+    (void)state;
+    run_seeds(children_go_dormant, 4);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nobody_is_refused_while_there_is_money),
         cmocka_unit_test(test_a_stream_outlives_its_window),
         cmocka_unit_test(test_budgets_change_under_load),
+        cmocka_unit_test(test_overlapping_child_commands_share_rounds),
+        cmocka_unit_test(test_a_revocation_gets_its_bill_promptly),
+        cmocka_unit_test(test_an_unused_child_key_is_not_looked_at),
     };
 
     if (argc > 1) {

@@ -40,6 +40,54 @@ static void what_was_written_is_there_in_the_next_life(void **state)
     folder_deinit(&f);
 }
 
+static void flush_run(struct db_run *r, struct db *db)
+{
+    (void)r;
+    db_flush(db);
+}
+
+static void flush_done(struct db_run *r)
+{
+    (void)r;
+}
+
+static void count_file(void *arg, const char *name)
+{
+    (void)name;
+    ++*(unsigned *)arg;
+}
+
+static void a_flush_loses_nothing(void **state)
+{
+    struct db_run flush = {.run = flush_run, .done = flush_done};
+    struct batch *b = batch_new();
+    uint64_t before, after;
+    unsigned tables = 0;
+    struct errmsg err;
+    struct folder f;
+
+    (void)state;
+    folder_init(&f);
+    assert_int_equal(folder_open(&f, &err), 0);
+    for (int cf = 0; cf < DB_CF_N_; cf++) {
+        batch_put(b, (enum db_cf)cf, SLICE("a"), SLICE("1"));
+    }
+    folder_write(&f, b);
+    assert_int_equal(folder_digest(&f, &before, &err), 0);
+    flush.reply = f.mailbox;
+    db_run(f.db, &flush);
+    while (tables < DB_CF_N_) { /* RocksDB writes them in the background. */
+        folder_write(&f, batch_new());
+        tables = 0;
+        folder_each(f.dir, "", ".sst", count_file, &tables);
+    }
+    folder_close(&f);
+    assert_int_equal(folder_open(&f, &err), 0);
+    assert_int_equal(folder_digest(&f, &after, &err), 0);
+    assert_int_equal(after, before);
+    folder_deinit(&f);
+}
+
 static void two_processes_do_not_share_a_folder(void **state)
 {
     struct folder f;
@@ -272,6 +320,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_written_is_there_in_the_next_life),
+        cmocka_unit_test(a_flush_loses_nothing),
         cmocka_unit_test(two_processes_do_not_share_a_folder),
         cmocka_unit_test(the_note_is_in_the_mark),
         cmocka_unit_test(a_record_may_begin_anywhere_in_a_block),

@@ -1,0 +1,79 @@
+/* The leader proposes the commands of many child keys together.
+ *
+ * A round of replication costs every node a disk sync, a new view and several wake-ups, however few
+ * entries it has. While these commands overlap, they therefore share one round every PACE_MS, with
+ * the lease policy's batch. A client that sends one after another never waits, and any other
+ * command takes the waiting ones along. */
+#include "raft/cluster/consensus_i.h"
+#include "raft/command/cmd_peek.h"
+
+#define PACE_MS      8
+#define PACE_BUSY_MS 100 /* Rounds are paced for so long after commands have overlapped. */
+#define PACE_ENOUGH  128 /* So many commands are worth a round at once. */
+
+struct pace_waiting {
+    size_t children, others;
+};
+
+static bool pace_count(struct pace_waiting *w, struct slice cmd)
+{
+    *(cmd_has_type(cmd, CMD_CHILD) ? &w->children : &w->others) += 1;
+    return w->children + w->others < PACE_ENOUGH;
+}
+
+static struct pace_waiting pace_look(const struct consensus *c)
+{
+    struct pace_waiting w = {0};
+
+    LIST_EACH (it, &c->submits) {
+        if (!pace_count(&w, submit_cmd(LIST_ENTRY(it, struct submit, link)))) {
+            return w;
+        }
+    }
+    LIST_EACH (it, &c->remotes) {
+        const struct remote_submit *r = LIST_ENTRY(it, struct remote_submit, link);
+        if (!pace_count(&w, slice_of(r->cmd, r->n))) {
+            return w;
+        }
+    }
+    return w;
+}
+
+bool pace_holds(struct consensus *c)
+{
+    const struct pace_waiting w = pace_look(c);
+    const uint64_t now_ms = loop_now_ms(c->loop);
+    struct pace *p = &c->pace;
+
+    if (w.children == 0) {
+        return false;
+    }
+    if (w.children > 1 || engine_applied(c->engine) < p->index) {
+        p->busy_until_ms = now_ms + PACE_BUSY_MS;
+    }
+    if (now_ms < p->busy_until_ms && now_ms < p->next_ms && w.others == 0 &&
+        w.children < PACE_ENOUGH) {
+        if (!timer_is_running(&p->timer)) {
+            timer_start(&p->timer, p->next_ms - now_ms);
+        }
+        return true;
+    }
+    timer_stop(&p->timer);
+    p->next_ms = now_ms + PACE_MS;
+    p->index = engine_last(c->engine) + 1;
+    if (timer_is_running(&c->policy_timer)) {
+        timer_stop(&c->policy_timer);
+        policy_flush(c->policy, now_ms);
+    }
+    return false;
+}
+
+static void pace_on_timer(struct timer *t)
+{
+    submit_pump_soon(CONTAINER_OF(t, struct consensus, pace.timer));
+}
+
+void pace_init(struct consensus *c)
+{
+    timer_init(&c->pace.timer, c->loop, pace_on_timer);
+}
