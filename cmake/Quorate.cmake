@@ -164,6 +164,8 @@ function(q_test name)
     set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS unit ENVIRONMENT "${Q_TEST_ENVIRONMENT}")
     if(arg_LONG)
         set_tests_properties(${name} PROPERTIES TIMEOUT 3600 LABELS unit-long)
+    elseif(CMAKE_CROSSCOMPILING_EMULATOR)
+        set_tests_properties(${name} PROPERTIES TIMEOUT 3000) # Emulation is ten times slower.
     endif()
 endfunction()
 
