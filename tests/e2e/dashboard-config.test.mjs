@@ -343,10 +343,10 @@ async function gatewayScreens() {
   assert.match(decodeURIComponent(p.tab.url()), /#\/requests\?.*team=search/);
 
   await cluster.admin('PATCH', 'providers/broken', { api_key: { value: 'first-credential' } });
-  await cluster.admin('PATCH', 'providers/broken', { region: 'eu' });
+  await cluster.admin('PATCH', 'providers/broken', { region: 'us' });
   await p.go('audit');
-  await p.tab.getByRole('cell', { name: 'region: not set → eu', exact: true }).waitFor(); // The unchanged secret is left out.
-  await p.tab.getByRole('cell', { name: 'api_key: set', exact: true }).waitFor();
+  await p.tab.getByRole('cell', { name: 'region: not set → us', exact: true }).waitFor(); // The unchanged secret is left out.
+  await p.tab.getByRole('row').filter({ hasText: 'broken' }).getByRole('cell', { name: 'api_key: set', exact: true }).waitFor();
 
   await p.go('routes');
   await p.sees('sim/lorem (75%), sim/echo (25%)');

@@ -54,9 +54,9 @@ before(async () => {
     { kind: 'evaluator', name: 'mentions', spec: { type: 'contains', value: 'Question 1' } },
     { kind: 'prompt', name: 'hello', spec: { model: 'smart', params: { max_tokens: 40 }, labels: { production: 1 },
       messages: [{ role: 'system', content: 'Be brief.\nNever shout.' }, { role: 'user', content: 'Greet {{name}}.' }] } });
-  await cluster.key({ team: 'support', name: 'player' });
   ({ secret } = await cluster.key({ team: 'research', name: 'app', can: ['prompts'] }));
-  await keyIsKnown(cluster, secret);
+  // The check makes requests of its own, so it uses the later key.
+  await keyIsKnown(cluster, (await cluster.key({ team: 'support', name: 'player' })).secret);
   for (let i = 1; i <= 20; i++) await post('/v1/chat/completions', { model: 'smart', max_tokens: 40, messages: [{ role: 'user', content: `Question ${i}.` }] });
   await cluster.until('the requests are recorded', async () => (await query({ from: 'requests', filter: 'team=research', total: true })).total === 20);
   p = await Page.open({ after: (cleanup) => cleanups.push(cleanup) }, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });

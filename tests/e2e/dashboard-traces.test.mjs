@@ -289,7 +289,7 @@ test('recorded content runs no script and loads nothing from elsewhere', { skip 
   await p.go(`traces/${CONTENT}?team=research`);
   const input = region('Input');
   await input.getByRole('img').nth(1).waitFor();
-  assert.deepEqual(await input.locator('img, script, svg').evaluateAll((all) => all.map((e) => e.src)), [images[2], images[2]]);
+  assert.deepEqual(await input.locator('img, script, svg:not(.icon)').evaluateAll((all) => all.map((e) => e.src)), [images[2], images[2]]);
   assert.deepEqual(await input.locator('a').evaluateAll((all) => all.map((a) => a.href)), ['markdown.png', 'page', 'part.png'].map((name) => `${provider}/${name}`));
   await input.getByText('<script>document.title = 1</script>').waitFor();
   await p.isUsable('untrusted content'); // The console would report what the content security policy had to block.
