@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "node/policy/cache/disk_cache.h"
 #include "node/policy/cache/semantic_index.h"
+#include "node/policy/guardrails/clean_cache.h"
 
 #define CACHES_PAUSE_MS 20 /* Only for responses, which memory serves in the meantime. */
 
@@ -39,6 +40,7 @@ void caches_start(struct node *n)
         .disk = caches_start_disk(n, "items", n->cfg.responses_disk_bytes_max, true)};
 
     n->items = item_store_new(&items);
+    n->seen = clean_cache_new();
     if (n->cfg.cache_bytes_max > 0) {
         n->cache = cache_new(n->cfg.cache_bytes_max);
         n->claims = claims_new();

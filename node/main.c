@@ -463,7 +463,6 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     quiet_start(n);
     n->bodies.bytes_max = n->cfg.bodies_bytes_max;
     caches_start(n);
-    n->seen = clean_cache_new();
     node_start_records(n);
     pipeline_init(&n->pipeline, endpoints_table, filters_table);
     n->n_workers =

@@ -24,7 +24,7 @@ struct child_call *child_call_start(struct gov_worker *w, enum child_call_what w
 void child_call_cancel(struct child_call *c);
 
 struct gov;
-/* Answers the revocations whose final bill is known now. Thread: raft, after entries are applied. */
+/* Answers the revocations whose final bill is known. Thread: raft, after entries are applied. */
 void child_call_look(struct gov *g);
 
 #endif /* NODE_GOV_CHILD_CALL_H_ */

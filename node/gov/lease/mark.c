@@ -7,8 +7,8 @@
  *   lower: x out of avail, then W(wm - x) durable, then x is idle; only idle credit is returned
  *
  * After a crash exactly wm is charged. So used <= wm at every instant, on disk as in memory. The
- * storage thread gives all writes that wait one sync. Child keys come by the hundred, so their marks
- * of one turn of the loop share a write from the start. */
+ * storage thread gives all writes that wait one sync. Child keys come by the hundred, so their
+ * marks of one turn of the loop share a write from the start. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/plant.h"

@@ -50,10 +50,11 @@ static uint64_t agent_wait(const struct agent *a)
 static void agent_on_result(void *owner, const struct child_call_result *r)
 {
     struct agent *a = owner;
-    const char *id = memmem(r->json->p, r->json->n, "ck_", 3);
+    const char *id = memmem(r->json->p, r->json->n, "ck_", 3), *end;
 
     ASSERT(r->status == 0 && id != NULL);
-    ASSERT(slice_copy_str(slice_of(id, strcspn(id, "\"")), a->id, sizeof a->id));
+    end = memchr(id, '"', (size_t)(r->json->p + r->json->n - id));
+    ASSERT(slice_copy_str(slice_of(id, (size_t)(end - id)), a->id, sizeof a->id));
     a->is_waiting = false;
 }
 
