@@ -10,7 +10,7 @@ export class PlainTab {
   static async open(port, script, { width = 1440, height = 900 } = {}) {
     const tab = new PlainTab();
     const { webSocketDebuggerUrl } = await (await fetch(`http://127.0.0.1:${port}/json/version`)).json();
-    tab.socket = new WebSocket(webSocketDebuggerUrl);
+    tab.socket = new globalThis.WebSocket(webSocketDebuggerUrl);
     tab.socket.addEventListener('message', ({ data }) => tab.#receive(JSON.parse(data)));
     await once(tab.socket, 'open');
     const { browserContextId } = await tab.send('Target.createBrowserContext', { disposeOnDetach: true });
