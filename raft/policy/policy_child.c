@@ -132,7 +132,9 @@ bool policy_child_press(struct policy *p, uint64_t no, i128 need, uint64_t now_m
     struct child_node n;
 
     for (bool more = child_tree_node(tree, no, &n); more; more = child_tree_up(tree, &n)) {
-        if (n.below.out > 0 && policy_child_room(p, &n, now_ms) < need) {
+        /* An ancestor's own credit is missing for its descendants too. */
+        const i128 out = n.no == no ? n.below.out : child_tree_total(&n).out;
+        if (out > 0 && policy_child_room(p, &n, now_ms) < need) {
             highest = n.no;
         }
     }

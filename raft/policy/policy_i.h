@@ -127,7 +127,7 @@ void policy_tell_account(struct policy *p, uint64_t acct);
 bool policy_is_child(const struct account_view *v);
 i128 policy_child_avail(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
 i128 policy_child_ample(struct policy *p, uint64_t no); /* What one node may hold unused. */
-/* Presses the highest account that lacks @need and has credit out below it. False if none does. */
+/* Presses the highest account that lacks @need while others hold its credit. False if none does. */
 bool policy_child_press(struct policy *p, uint64_t no, i128 need, uint64_t now_ms);
 /* These two take any account. */
 bool policy_is_pressed(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
