@@ -7,6 +7,14 @@ import { chromium } from 'playwright-core';
 export const BROWSER = process.env.PATH.split(':').flatMap((dir) => [`${dir}/chromium`, `${dir}/google-chrome`]).find((f) => fs.existsSync(f));
 const AXE = fs.readFileSync(path.resolve(import.meta.dirname, '../node_modules/axe-core/axe.min.js'), 'utf8');
 const SHOTS = process.env.QUORATE_SHOTS; // If set, screenshots for manual review are saved in this directory.
+const LAG_MS = Number(process.env.QUORATE_LAG_MS ?? 0); // If set, the page's calls are delayed, to expose tests that do not wait.
+
+// Runs in the page. Each call is delayed before it is sent and after its response, in all by up to `ms`.
+function delayCalls(ms) {
+  const { fetch } = globalThis;
+  const pause = () => new Promise((ok) => { setTimeout(ok, Math.random() * ms / 2); });
+  globalThis.fetch = (...args) => pause().then(() => fetch(...args)).finally(pause);
+}
 
 // Sends n spans named "step-N", ten per trace, to build a long list.
 export function sendSteps(cluster, key, from, n) {
@@ -34,6 +42,7 @@ export class Page {
     t.after(() => p.browser.close());
     const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: zone, locale: 'en-GB' });
     context.setDefaultTimeout(30000);
+    if (LAG_MS > 0) await context.addInitScript(delayCalls, LAG_MS);
     p.tab = await context.newPage();
     p.wrong = [];
     p.tab.on('console', (line) => { if (['error', 'warning'].includes(line.type())) p.wrong.push(line.text()); });
