@@ -79,9 +79,8 @@ test('one node after another is restarted under load: every request is answered'
     c.run(n);
     await c.ready();
   }
-  stop = true;
+  await c.until('more than 500 requests are answered', async () => counts[200] > 500).finally(() => { stop = true; });
   await Promise.all(clients);
   assert.deepEqual(Object.keys(counts), ['200'], JSON.stringify(counts));
-  assert.ok(counts[200] > 500, `${counts[200]} requests`);
   assert.deepEqual(broken, []);
 });

@@ -2,6 +2,7 @@
 // is, floors without a leader, and what clients are told.
 import assert from 'node:assert';
 import test from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
 import { content, mostInWindow, nowMs, Stamps } from './lib/stamps.mjs';
 
@@ -75,7 +76,12 @@ test('40 requests a second: never over in any window, and nearly all of it on on
   assert.equal(held.held + held.free, 40);
   assert.equal(held.held, held.nodes.reduce((sum, n) => sum + n.held, 0));
   assert.ok(held.nodes.some((n) => n.held > 0), JSON.stringify(held));
-  assert.deepEqual(await status(), (await w.cluster.admin('GET', 'status/limits')).items);
+  const direct = async () => (await w.cluster.admin('GET', 'status/limits')).items;
+  const [listed, items] = await w.cluster.until('no permits move', async () => { // Nodes return them after the load has ended.
+    const before = await direct(), between = await status();
+    return isDeepStrictEqual(before, await direct()) && [between, before];
+  });
+  assert.deepEqual(listed, items);
   assert.match((await w.cluster.ctl('limit', 'status', 't')).out, /NAME +OF +RATE +LIMIT +HELD +FREE\nt +limit +requests_per_second +40 [^]*NODE +INCARNATION +HELD +FLOOR +CLOSING/);
   const { seen } = await w.stamps.read();
   const most = mostInWindow(seen, 1000);

@@ -61,17 +61,17 @@ test('usage by tag and user, page by page, survives kill -9 and is what the budg
     assert.equal((await ask(n, 'bob', 'y,"z')).status, 200);
   }
   // What a killed node has not reported yet is charged in full, as a request that failed: so this is awaited first.
-  const told = () => c.until('all is told', async () => {
+  const told = (groups) => c.until('all is told', async () => {
     const { rows: all } = await c.admin('GET', 'usage?group_by=org,user,tag.job&from=1d');
     const { spent } = await c.admin('GET', 'budgets/a/status');
     const sum = all.reduce((n, r) => n + Math.round(Number(r.cost_usd) * 1e12), 0);
-    return all.reduce((n, r) => n + r.requests, 0) >= 6 && sum === Math.round(Number(spent) * 1e12) ? all : null;
+    return all.length >= groups && all.reduce((n, r) => n + r.requests, 0) >= 6 && sum === Math.round(Number(spent) * 1e12) ? all : null;
   });
-  await told();
+  await told(2);
   await c.kill(c.nodes[2], 'SIGKILL');
   c.run(c.nodes[2]);
   await c.ready();
-  const all = await told(); // With what its marks were ahead of its use: of no org, no user, no job.
+  const all = await told(3); // With what its marks were ahead of its use: of no org, no user, no job.
   const rows = all.filter((r) => r.org === 'o');
   assert.equal(all.length, rows.length + 1);
   assert.deepEqual(rows.map((r) => [r.org, r.user, r['tag.job'], r.errors]), [['o', 'ann', 'x', 0], ['o', 'bob', 'y,"z', 0]]);

@@ -37,8 +37,8 @@ test('one filtered, paginated list has the requests of all nodes, including a de
   const list = async (query, n) => c.admin('GET', `requests?${query}`, undefined, n);
   for (const n of c.nodes) {
     await c.until(`${n.name} tells of all`, async () => {
-      const { items, missing } = await list('team=dev&kind=request&model=echo&limit=1000', n);
-      return missing.length === 0 && ids.slice(0, 30).every((id) => items.some((x) => x.id === id));
+      const { items, missing } = await list('team=dev&kind=request&limit=1000', n);
+      return missing.length === 0 && ids.every((id) => items.some((x) => x.id === id));
     });
   }
   assert.equal((await list('user=u3&limit=1000', c.nodes[2])).items.length, 6);

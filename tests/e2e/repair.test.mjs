@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { chat, post, teamsWithKeys } from './lib/records.mjs';
+import { chat, keyIsKnown, post, teamsWithKeys } from './lib/records.mjs';
 
 const REGIONS = { n1: 'eu', n2: 'eu', n3: 'us', n4: 'ap', n5: 'eu' };
 const span = (id) => ({ resourceSpans: [{ scopeSpans: [{ spans: [{ traceId: id.padStart(32, '0'), spanId: id.padStart(16, '0'), name: 'step' }] }] }] });
@@ -13,10 +13,12 @@ test('records keep two copies through region loss, replacement and removal', { t
   const c = await Cluster.start({ nodes: 4, region: (n) => REGIONS[n.name], more: 'records: {repair_delay: 1s}', env: { QUORATE_HOLD_LEVEL: '6' } });
   t.after(() => c.stop());
   const [n1, n2, n3, n4] = c.nodes;
-  const cluster = (n = n3) => c.admin('GET', 'cluster', undefined, n);
-  const settled = (n = n3) => c.until('every record has its copies', async () => {
-    const now = await cluster(n);
-    return now.data.records.under_replicated + now.data.records.unconverted === 0 && now.members.every((m) => m.records.reachable) && now;
+  const cluster = () => c.admin('GET', 'cluster', undefined, n3);
+  // Each node surveys the copies by itself, once a second. Only a survey that counts all listed records is recent enough.
+  const settled = () => c.until('every node knows that every record has its copies', async () => {
+    const { items, missing, lost = [] } = await c.admin('GET', 'requests?limit=1000', undefined, n3);
+    return missing.length === lost.length && (await c.statuses()).every(({ data: { records }, members }) =>
+      records.rows >= items.length && records.under_replicated + records.unconverted === 0 && members.every((m) => m.records.reachable));
   });
   const rowsOn = async (name) => (await cluster()).members.find((m) => m.name === name).records.rows;
   const list = (team, n = n3) => c.admin('GET', `requests?team=${team}&model=echo&status=200&limit=1000`, undefined, n);
@@ -37,7 +39,7 @@ test('records keep two copies through region loss, replacement and removal', { t
   // Half of the records of the team `world` are from before the feature level that has repair.
   await c.apply({ kind: 'team', name: 'world', spec: {} });
   const { secret: world } = await c.key({ team: 'world' });
-  for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers: { authorization: `Bearer ${world}` } })).ok);
+  await keyIsKnown(c, world);
   for (let i = 0; i < 6; i++) await chat(c, c.nodes[i % 4], world, 'hello');
   await stored('world', 6);
   await assert.rejects(c.apply({ kind: 'team', name: 'home', spec: { residency: ['eu'] } }), /residency/);
@@ -50,6 +52,8 @@ test('records keep two copies through region loss, replacement and removal', { t
   await stored('world', 12);
   await stored('home', 12);
   await settled();
+  await c.until('each region has a voter', async () => (await c.statuses())
+    .every(({ members }) => members.filter((m) => m.role === 'voter').map((m) => m.region).sort().join() === 'ap,eu,us'));
 
   await t.test('without a region, only the records that must stay in it are unavailable', async () => {
     await Promise.all([n1, n2].map((n) => c.kill(n)));
@@ -66,6 +70,7 @@ test('records keep two copies through region loss, replacement and removal', { t
     assert.match((await c.ctl('cluster', 'status')).out, /\d+ under-replicated/);
     await restart(n1, n2);
     await stored('home', 13);
+    await settled(); // The waiting record went to the node that was back first.
     assert.equal((await traces(keys.home)).headers.get('x-quorate-missing'), null);
   });
 
@@ -92,9 +97,10 @@ test('records keep two copies through region loss, replacement and removal', { t
   });
 
   await t.test('the last copy goes only with --i-know, and lists then say so', async () => {
-    const before = (await settled()).data.records.rows;
+    await settled();
+    const before = (await cluster()).data.records.rows;
     await chat(c, n3, keys.asia, 'hello');
-    await c.until('every node knows of it', async () => (await Promise.all(c.nodes.filter((n) => n.process).map(cluster)))
+    await c.until('every node knows of it', async () => (await c.statuses())
       .every((now) => now.data.records.rows > before && now.members.find((m) => m.name === 'n4').records.last_copies > 0));
     for (const state of ['running', 'dead']) {
       if (state === 'dead') await c.kill(n4);
@@ -106,7 +112,7 @@ test('records keep two copies through region loss, replacement and removal', { t
     assert.equal(removed.code, 0, removed.err);
     await c.until('the loss is known', async () => await metric('records_lost') > 0);
     // Each node hears of the loss by itself, and quoratectl may ask any of them.
-    for (const n of c.nodes.filter((node) => node.process)) {
+    for (const n of c.servers()) {
       await c.until(`${n.name} knows of the loss`, async () => (await c.admin('GET', 'requests', undefined, n)).lost?.includes('n4'));
     }
     const page = await list('asia');

@@ -55,7 +55,7 @@ test('the master key is rotated under load, with a node down, and backups of bot
   succeeded(await c.ctlOffline('master-key', 'add', file('master.key')));
   assert.match(fs.readFileSync(file('master.key'), 'utf8'), /^(07){32}\n[0-9a-f]{64}\n$/);
   assert.equal(fs.statSync(file('master.key')).mode & 0o777, 0o640);
-  await c.until('the key is pending', async () => await metric(c, n2, 'master_key_pending') === 1);
+  for (const n of [n1, n2, g1]) await c.until(`the key is pending on ${n.name}`, async () => await metric(c, n, 'master_key_pending') === 1);
   await c.until('n3 is named', async () => /lacks key 2 on n3/.test((await c.ctl('master-key', 'rotate', '--force')).err));
   await c.kill(n3, 'SIGTERM');
   await c.until('n3 is missed', async () => /n3 did not respond/.test((await c.ctl('master-key', 'rotate')).err));

@@ -192,6 +192,7 @@ test('a node that was replaced is left out from then on, the first one too', { t
   await start('--base-port', `${base}`, '--nodes', '2');
   const key = (await settings(dir)).QUORATE_KEY;
   await exec(quoratectl, ['cluster', 'remove', 'n1'], { env: { ...process.env, ...await settings(dir), QUORATE_ENDPOINT: `http://127.0.0.1:${base + 11}` } });
+  await until('n1 has heard of it', () => fs.readFileSync(path.join(dir, 'n1/quorated.log'), 'utf8').includes('this node leaves the cluster'));
   for (const stopped of [false, true]) {
     if (stopped) await server(dir, ['--stop']);
     const { stdout } = await start();

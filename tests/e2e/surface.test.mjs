@@ -362,7 +362,8 @@ test('events: each threshold once, on every node, through a change of leader; re
   }
   assert.deepEqual(streams[1].seen, streams[0].seen);
   await c.kill(leader);
-  await c.until('there is another leader', async () => (await c.admin('GET', 'cluster', undefined, others[0])).leader !== leader.name && (await ask(c, secret, {}, {}, others[0])).status === 200);
+  await c.caughtUp(); // Both others follow a new leader.
+  await c.until('budgets work', async () => (await ask(c, secret, {}, {}, others[0])).status === 200);
   await spend(25);
   const last = streams[c.nodes.indexOf(others[0])].seen;
   await c.until('the next threshold is told', async () => last.length >= 3);

@@ -21,9 +21,9 @@ const chat = (n, secret = key) => fetch(`${cluster.gatewayUrl(n)}/v1/chat/comple
 
 test('top shows the request rates of nodes and teams', async () => {
   for (const n of cluster.nodes) await cluster.until('the key is known', async () => (await chat(n)).status === 200);
-  const top = cluster.ctl('top', '-o', 'json');
-  const end = Date.now() + 1500;
-  while (Date.now() < end) assert.equal((await chat(cluster.nodes[1])).status, 200);
+  let sampled = false;
+  const top = cluster.ctl('top', '-o', 'json').finally(() => { sampled = true; });
+  while (!sampled) assert.equal((await chat(cluster.nodes[1])).status, 200);
   const { code, out } = await top;
   assert.equal(code, 0);
   const { nodes, teams } = JSON.parse(out);

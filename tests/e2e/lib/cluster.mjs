@@ -66,10 +66,9 @@ export class Cluster {
     for (const n of c.nodes) c.run(n);
     try {
       await c.ready();
-      await c.until('all are voters', async () => {
-        const { members } = await c.admin('GET', 'cluster', undefined, await c.leader());
-        return members.filter((m) => m.role === 'voter').length === Math.min(nodes, 3);
-      });
+      await c.until('every node knows the voters', async () => (await c.statuses())
+        .every(({ members }) => members.filter((m) => m.role === 'voter').length === Math.min(nodes, 3)));
+      await c.linked();
     } catch (e) {
       await c.stop(); // The caller has no cluster to stop, and running nodes would keep the test process alive.
       throw e;
@@ -175,9 +174,10 @@ ${this.settings.more}
   async until(what, fn, ms = 60000) {
     const end = Date.now() + ms;
     for (;;) {
-      const v = await fn().catch(() => null);
+      let failure = '';
+      const v = await fn().catch((e) => { failure = ` (last error: ${e?.message})`; });
       if (v) return v;
-      if (Date.now() > end) throw new Error(`${what}: not within ${ms} ms\n${this.logs()}`);
+      if (Date.now() > end) throw new Error(`${what}: not within ${ms} ms${failure}\n${this.logs()}`);
       await new Promise((ok) => setTimeout(ok, 50));
     }
   }
@@ -189,7 +189,37 @@ ${this.settings.more}
     });
   }
 
+  // What each running server says about the cluster.
+  statuses() {
+    return Promise.all(this.servers().map((n) => this.admin('GET', 'cluster', undefined, n)));
+  }
+
+  servers() { return this.nodes.filter((n) => n.process && !n.isGateway); }
+
+  // Waits until the running servers are connected to each other. A node is ready as soon as it reaches the leader.
+  linked() {
+    return this.until('the servers are connected', async () => (await this.statuses())
+      .every(({ members }) => this.servers().every((n) => members.some((m) => m.name === n.name && m.connected))));
+  }
+
+  // Waits until the nodes have applied every write that was acknowledged so far, which takes a leader.
+  async caughtUp(nodes = this.servers()) {
+    for (const n of nodes) await this.until(`${n.name} has caught up`, () => this.request('GET', 'teams?limit=1', undefined, n));
+    await Promise.all(nodes.map((n) => this.viewIsSent(n)));
+  }
+
+  // A node acknowledges most writes just before it sends the new view to its workers, in the same turn of its raft loop.
+  // The response to a later call to that loop therefore follows the view. The write may have stopped the node.
+  viewIsSent(n) { return this.request('GET', 'teams?limit=1&stale=true', undefined, n).catch(() => null); }
+
+  // After a write, @n serves requests with the change. Other nodes may not yet: see caughtUp().
   async admin(method, where, body, n = this.nodes.find((x) => x.process)) {
+    const response = await this.request(method, where, body, n);
+    if (method !== 'GET' && where !== 'query') await this.viewIsSent(n);
+    return response;
+  }
+
+  async request(method, where, body, n) {
     const r = await fetch(`${this.scheme()}://127.0.0.1:${n.admin}/admin/v1/${where}`, {
       method, headers: { authorization: `Bearer ${this.token}` },
       body: body === undefined ? undefined : JSON.stringify(body) });
