@@ -88,7 +88,7 @@ async function openLongSpan(p) {
 const cluster = await Cluster.start({ nodes: 1 });
 const ends = [() => cluster.stop()];
 try {
-  const { research: key } = await teamsWithKeys(cluster, { research: {} });
+  const { research: key } = await teamsWithKeys(cluster, { research: { quotas: { spans_per_second: 1000000, ingest_size_per_second: '1GiB' } } });
   const middle = await fill(cluster, key);
   const [url, [port]] = [`http://127.0.0.1:${cluster.nodes[0].admin}`, await freePorts(1)];
   const p = await Page.open({ after: (end) => ends.unshift(end) }, url, { token: cluster.token, args: [`--remote-debugging-port=${port}`] });

@@ -315,7 +315,7 @@ static void sql_remainder(const struct sql_scope *s, uint64_t split_us, struct b
     buf_printf(out, " AND (seen_us >= %" PRIu64, split_us);
     if (t->source == FROM_RECORDS) {
         buf_add_str(out, " OR ((tangled OR at_us = 0");
-        if (!statement_sums_rows(t)) {
+        if (statement_sums_span_usage(t)) {
             buf_add_str(out, " OR (kind != 0 AND greatest(input_tokens, output_tokens,"
                              " cached_tokens, cost_pusd, estimated_pusd) > 0"
                              " AND (team, trace, id) IN (SELECT team, trace, parent");

@@ -156,9 +156,10 @@ static unsigned statement_selectivity(const struct statement *s, const struct pr
     if (s->source == FROM_SESSIONS && tag == QUERY_TAG_user) {
         return 0; /* Not every trace of the session needs to name the user. */
     }
-    return tag == QUERY_TAG_id || tag == QUERY_TAG_trace ? 3
-           : tag == QUERY_TAG_session                    ? 2
-                                                         : tag == QUERY_TAG_user;
+    return tag == QUERY_TAG_trace     ? 4 /* Unlike an id, it also narrows the reading of traces. */
+           : tag == QUERY_TAG_id      ? 3
+           : tag == QUERY_TAG_session ? 2
+                                      : tag == QUERY_TAG_user;
 }
 
 /* The id of a trace, session or user is another field in its rows. */
@@ -305,13 +306,17 @@ void statement_count(struct statement *s)
 
 bool statement_sums_rows(const struct statement *s)
 {
-    bool does = (s->source & FROM_CALLS) != 0 && !s->needs.needs_scores && !s->needs.needs_trace;
+    return (s->source & FROM_CALLS) != 0 && !s->needs.needs_scores && !s->needs.needs_trace;
+}
+
+bool statement_sums_span_usage(const struct statement *s)
+{
+    bool does = false;
 
     for (const struct measure *m = s->measures; m < s->measures + s->n_measures; m++) {
-        does = does && (s->source == FROM_REQUESTS || m->kind != MEASURE_SUM ||
-                        !operand_is_usage(&m->operand));
+        does = does || (m->kind == MEASURE_SUM && operand_is_usage(&m->operand));
     }
-    return does;
+    return does && s->source == FROM_RECORDS;
 }
 
 /* --- the order and the page --- */

@@ -70,8 +70,10 @@ void statement_end(struct statement *s);
 bool statement_source(struct slice name, enum query_source *ret, enum row_kind *ret_kind);
 /* Turns a query for a page into one that counts all its items. */
 void statement_count(struct statement *s);
-/* Returns whether each record's own row decides what it adds to the groups. */
+/* Returns whether a row that is not tangled decides alone what it adds to the groups. */
 bool statement_sums_rows(const struct statement *s);
+/* Returns whether it sums usage that a span and its descendants may both report. */
+bool statement_sums_span_usage(const struct statement *s);
 bool statement_matches(const struct statement *s, const struct entity *e); /* Only the filter. */
 
 /* A row that starts in the period has arrived since this time, unless its clock is far ahead. */

@@ -14,11 +14,33 @@ uint64_t tangle_trace(const struct row *r)
     return tangle_key(r->team, r->trace.n > 0 ? r->trace : r->id);
 }
 
+static uint64_t tangle_span(const struct row *r, struct slice id)
+{
+    return slice_hash(id, tangle_trace(r)) & ~(uint64_t)TANGLE_ROLE;
+}
+
 uint64_t tangle_identity(const struct row *r)
 {
     const struct slice id = r->kind == ROW_REQUEST ? r->parent : r->id;
 
-    return id.n > 0 && tangle_is_record(r->kind) ? slice_hash(id, tangle_trace(r)) : 0;
+    return id.n > 0 && tangle_is_record(r->kind) ? tangle_span(r, id) : 0;
+}
+
+/* A request needs neither role: it repeats no usage, and it has its parent's identity. */
+size_t tangle_family(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX])
+{
+    size_t n = 0;
+
+    if (r->kind == ROW_REQUEST || !tangle_is_record(r->kind)) {
+        return 0;
+    }
+    if ((r->input_tokens | r->output_tokens | r->cached_tokens | row_cost(r)) != 0) {
+        ret[n++] = tangle_span(r, r->id) | TANGLE_HAS_USAGE;
+    }
+    if (r->parent.n > 0) {
+        ret[n++] = tangle_span(r, r->parent) | TANGLE_HAS_CHILD;
+    }
+    return n;
 }
 
 /* A request has the period in which it ends, and a span those in which its request may end. */

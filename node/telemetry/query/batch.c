@@ -78,8 +78,7 @@ static void batch_on_partners(struct query_run *r)
 }
 
 /* Adds the keys that a partner of @row would have. Returns whether there are any. */
-static bool batch_want(struct query_run *r, const struct row *row,
-                       size_t (*links)(const struct row *row, uint64_t keys[TANGLE_LINKS_MAX]))
+static bool batch_want(struct query_run *r, const struct row *row, tangle_linker links)
 {
     uint64_t keys[TANGLE_LINKS_MAX];
     const size_t n = links(row, keys);

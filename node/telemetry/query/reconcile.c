@@ -1,6 +1,6 @@
 /* Finds the tangled rows of the cluster, and remembers how far it has come. The identities of new
  * rows are compared with each other here, and with those of older rows by the nodes that have them,
- * so only the identities that repeat are kept. */
+ * so only the identities that repeat are kept. Parents with usage are found in the same way. */
 #include "base/clock.h"
 #include "node/telemetry/query/run_i.h"
 
@@ -13,7 +13,7 @@ static void reconcile_next(struct query_run *r);
 
 static void reconcile_start(struct reconciled *k)
 {
-    k->tangle.all = k->has_pairs = false;
+    k->tangle.all = k->parents.all = k->has_pairs = false;
     k->since_ms = clock_mono_ms(clock_system());
     strmap_init(&k->ends);
     arena_init(&k->arena, NULL);
@@ -29,6 +29,7 @@ void reconcile_init(struct reconciled *k)
 void reconcile_deinit(struct reconciled *k)
 {
     keyset_clear(&k->tangle.keys);
+    keyset_clear(&k->parents.keys);
     keyset_clear(&k->minutes);
     strmap_deinit(&k->ends);
     arena_deinit(&k->arena);
@@ -65,11 +66,15 @@ uint64_t reconcile_backlog(struct query_run *r)
 static void reconcile_finish(struct query_run *r, bool is_complete)
 {
     struct reconciled *k = &r->engine->reconciled;
+    const bool sums_usage = statement_sums_span_usage(&r->statement);
 
-    r->tangle.all = k->tangle.all || !is_complete;
-    r->may_pair = r->tangle.all || k->has_pairs || r->archive != NULL;
+    r->may_pair = k->tangle.all || !is_complete || k->has_pairs || r->archive != NULL;
+    r->tangle.all = k->tangle.all || !is_complete || (sums_usage && k->parents.all);
     if (!r->tangle.all) {
         keyset_write(&k->tangle.keys, &r->tangle_keys);
+        if (sums_usage) {
+            keyset_write(&k->parents.keys, &r->tangle_keys);
+        }
         keyset_add_written(&r->tangle.keys, buf_slice(&r->tangle_keys));
     }
     keyset_clear(&k->fresh);
@@ -97,10 +102,25 @@ static void reconcile_on_probed(struct query_run *r)
     reconcile_next(r);
 }
 
+/* Notes that a row has @key, and that it is in `fresh` because of another row. */
+static void reconcile_note(struct reconciled *k, uint64_t key)
+{
+    if ((key & TANGLE_ROLE) == 0) {
+        (void)keyset_add(&k->tangle.keys, key);
+    } else if (!k->parents.all) {
+        (void)keyset_add(&k->parents.keys, key & ~(uint64_t)TANGLE_ROLE);
+        k->parents.all = k->parents.keys.n > RECONCILE_KEYS;
+    }
+}
+
 static void reconcile_on_repeats(struct query_run *r, struct shard *s, struct slice data)
 {
+    uint64_t key;
+
     (void)s;
-    keyset_add_written(&r->engine->reconciled.tangle.keys, data);
+    while (row_numbers(&data, &key, 1)) {
+        reconcile_note(&r->engine->reconciled, key);
+    }
 }
 
 static void reconcile_on_listed(struct query_run *r)
@@ -131,9 +151,13 @@ static void reconcile_on_keys(struct query_run *r, struct shard *s, struct slice
 
     (void)s;
     while (row_numbers(&data, &key, 1) && key != 0) {
-        if (!keyset_add(&k->fresh, key)) {
-            (void)keyset_add(&k->tangle.keys, key);
+        const uint64_t other_role =
+            (key & TANGLE_ROLE) != 0 ? TANGLE_HAS_USAGE ^ TANGLE_HAS_CHILD : 0;
+
+        if (keyset_has(&k->fresh, key)) {
+            reconcile_note(k, key);
         }
+        (void)keyset_add(&k->fresh, key ^ other_role);
     }
     while (row_numbers(&data, &key, 1)) {
         if (keyset_add(&k->minutes, key) && keyset_has(&k->minutes, key ^ 1)) {

@@ -25,12 +25,13 @@ typedef void (*run_step)(struct query_run *r);
 
 struct reconciled { /* What this node knows about tangled rows in the cluster. */
     struct tangle tangle;
+    struct tangle parents; /* The identities of the spans that have both usage and children. */
     struct keyset minutes;
     struct strmap ends; /* Maps a segment's id to the position up to which that is known. */
     struct arena arena;
     uint64_t since_ms;
     bool has_pairs;      /* Some minute has both requests and spans of calls. */
-    struct keyset fresh; /* The identities of the rows that are being added. */
+    struct keyset fresh; /* The keys that would tangle one of the rows that are being added. */
     struct buf added;    /* Their ranges. */
     struct list queue;   /* The first query extends it, and the others wait. */
 };

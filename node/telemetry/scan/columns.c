@@ -145,11 +145,28 @@ static void builder_add_member(struct builder *b, const struct member *m)
     }
 }
 
+/* Adds the distinct keys that @links gives for the rows. Returns how many there are. */
+static size_t builder_add_links(struct builder *b, tangle_linker links, uint32_t *ret_at)
+{
+    struct keyset seen = {.n = 0};
+    uint64_t keys[TANGLE_LINKS_MAX];
+
+    *ret_at = builder_align(b);
+    for (size_t i = 0; i < b->columns.n; i++) {
+        for (size_t k = links(&b->rows[i], keys); k-- > 0;) {
+            if (keyset_add(&seen, keys[k])) {
+                buf_add(&b->out, &keys[k], sizeof keys[k]);
+            }
+        }
+    }
+    keyset_clear(&seen);
+    return (b->out.n - *ret_at) / sizeof *keys;
+}
+
 static void builder_add_keys(struct builder *b)
 {
     struct columns *t = &b->columns;
-    struct keyset minutes = {.n = 0};
-    uint64_t any = 0, keys[TANGLE_LINKS_MAX];
+    uint64_t any = 0;
 
     t->traces_at = builder_align(b);
     for (size_t i = 0; i < t->n; i++) {
@@ -158,22 +175,13 @@ static void builder_add_keys(struct builder *b)
         buf_add(&b->out, &trace, sizeof trace);
         b->codes[i] = tangle_identity(&b->rows[i]);
         any |= b->codes[i];
-        for (size_t k = tangle_minutes(&b->rows[i], keys); k > 0; k--) {
-            (void)keyset_add(&minutes, keys[k - 1]);
-        }
     }
-    t->minutes_at = builder_align(b);
-    for (size_t i = 0; minutes.n > 0 && i <= minutes.mask; i++) {
-        if (minutes.slots[i] != 0) {
-            buf_add(&b->out, &minutes.slots[i], sizeof(uint64_t));
-            t->n_minutes++;
-        }
-    }
-    keyset_clear(&minutes);
     if (any != 0) {
         t->identities_at = builder_align(b);
         buf_add(&b->out, b->codes, t->n * sizeof *b->codes);
     }
+    t->n_minutes = builder_add_links(b, tangle_minutes, &t->minutes_at);
+    t->n_families = builder_add_links(b, tangle_family, &t->families_at);
 }
 
 static void builder_read(struct builder *b, struct slice rows)
@@ -216,6 +224,9 @@ struct columns *columns_make(struct slice rows, const struct head *head)
         builder_add_member(b, &members[i]);
     }
     builder_add_keys(b);
+    b->columns.bloom_at = (uint32_t)b->out.n;
+    b->columns.bloom_bytes = (uint32_t)head->bloom.n;
+    buf_add_slice(&b->out, head->bloom);
     b->columns.bytes = b->out.n;
     t = mem_dup(b->out.p, b->out.n);
     *t = b->columns;

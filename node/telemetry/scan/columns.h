@@ -19,8 +19,9 @@ struct column {
 struct columns { /* One allocation, which its data follows. */
     size_t n, bytes;
     uint64_t tags; /* The QUERY_BIT()s of the fields that are here. Ids and long texts are not. */
-    uint32_t traces_at, identities_at, minutes_at;
-    size_t n_minutes;
+    uint32_t traces_at, identities_at, minutes_at, families_at;
+    size_t n_minutes, n_families;   /* The distinct tangle_minutes() and tangle_family() keys. */
+    uint32_t bloom_at, bloom_bytes; /* A copy of the Bloom filter, which saves reading the head. */
     struct column v[COLUMNS_TAGS];
 };
 
@@ -35,6 +36,11 @@ void columns_set(const struct columns *t, const struct column *c, size_t i, stru
 static inline const uint64_t *columns_numbers(const struct columns *t, uint32_t at)
 {
     return (const uint64_t *)(const void *)((const char *)t + at);
+}
+
+static inline struct slice columns_bloom(const struct columns *t)
+{
+    return slice_of((const char *)t + t->bloom_at, t->bloom_bytes);
 }
 
 /* Returns the number minus c->min, or the index of the text. */

@@ -2,10 +2,11 @@
 #include "node/telemetry/scan/scan_i.h"
 
 #define LOOKUP_BITS_PER_KEY 16
+#define LOOKUP_LOG_MIN      17 /* 16 KiB fit the first cache, and with few keys are mostly zero. */
 
 void lookup_begin(struct scan *c)
 {
-    unsigned log = 12;
+    unsigned log = LOOKUP_LOG_MIN;
     uint64_t key;
 
     keyset_add_written(&c->keys, c->request.keys);
@@ -19,20 +20,37 @@ void lookup_begin(struct scan *c)
     }
 }
 
-/* Keeps the rows whose number in the array at @at is one of the request's keys. */
+/* Returns the index of the first of the request's keys in @keys from @i up to @end, or @end. */
+static size_t lookup_next(const struct scan *c, const uint64_t *keys, size_t i, size_t end)
+{
+    const uint64_t *bits = c->bits;
+    const unsigned shift = c->bits_shift;
+
+    for (; i < end; i++) {
+        const uint64_t bit = keys[i] >> shift;
+
+        if ((bits[bit >> 6] >> (bit & 63) & 1) != 0 && keyset_has(&c->keys, keys[i])) {
+            break;
+        }
+    }
+    return i;
+}
+
+/* Keeps the rows whose number in the array at @at is one of the request's keys. Few rows have one,
+ * so the array is searched without regard to the selection. */
 static void lookup_keep(struct scan *c, uint32_t at)
 {
     struct selection *s = &c->selection;
-    const uint64_t *keys = columns_numbers(s->columns, at), *bits = c->bits;
-    const unsigned shift = c->bits_shift;
-    uint32_t *v = s->v;
-    size_t kept = 0;
+    const uint64_t *keys = columns_numbers(s->columns, at);
+    const size_t end = at > 0 && s->n > 0 ? s->v[s->n - 1] + 1u : 0;
+    size_t k = 0, kept = 0;
 
-    for (size_t k = 0, n = at > 0 ? s->n : 0; k < n; k++) {
-        const uint64_t key = keys[v[k]], bit = key >> shift;
-
-        if ((bits[bit >> 6] >> (bit & 63) & 1) != 0 && keyset_has(&c->keys, key)) {
-            v[kept++] = v[k];
+    for (size_t i = 0; (i = lookup_next(c, keys, i, end)) < end; i++) {
+        while (s->v[k] < i) {
+            k++;
+        }
+        if (s->v[k] == i) {
+            s->v[kept++] = s->v[k++];
         }
     }
     s->n = kept;
@@ -49,6 +67,9 @@ void lookup_keys(struct scan *c)
             buf_add_u64le(&c->data, identities[s->v[k]]);
         }
     }
+    for (size_t i = 0; i < t->n_families; i++) {
+        buf_add_u64le(&c->data, columns_numbers(t, t->families_at)[i]);
+    }
     for (size_t i = 0; i < t->n_minutes; i++) {
         (void)keyset_add(&c->found, columns_numbers(t, t->minutes_at)[i]);
     }
@@ -57,11 +78,15 @@ void lookup_keys(struct scan *c)
 void lookup_probe(struct scan *c)
 {
     const struct selection *s = &c->selection;
+    const struct columns *t = s->columns;
+    const uint64_t *families = columns_numbers(t, t->families_at);
 
-    lookup_keep(c, s->columns->identities_at);
+    lookup_keep(c, t->identities_at);
     for (size_t k = 0; k < s->n; k++) {
-        (void)keyset_add(&c->found,
-                         columns_numbers(s->columns, s->columns->identities_at)[s->v[k]]);
+        (void)keyset_add(&c->found, columns_numbers(t, t->identities_at)[s->v[k]]);
+    }
+    for (size_t i = 0; (i = lookup_next(c, families, i, t->n_families)) < t->n_families; i++) {
+        (void)keyset_add(&c->found, families[i]);
     }
 }
 
@@ -103,6 +128,7 @@ bool lookup_rows(struct scan *c, struct scan_range *range)
     struct selection *s = &c->selection;
     const struct column *positions = &s->columns->v[COLUMNS_POSITION];
 
+    match_source(c);
     if (c->request.op == SCAN_FETCH) {
         lookup_keep(c, s->columns->traces_at);
     } else if (!lookup_has_minute(c)) {

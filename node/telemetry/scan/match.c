@@ -27,7 +27,7 @@ static bool match_is_team(const void *arg, const struct entity *e)
     return slice_eq(e->item.row.team, *(const struct slice *)arg);
 }
 
-void match_scope(struct scan *c)
+void match_source(struct scan *c)
 {
     const enum query_source source = c->statement.source;
     const bool is_seed = c->request.op == SCAN_SEEDS || c->request.op == SCAN_AGGREGATE;
@@ -36,6 +36,11 @@ void match_scope(struct scan *c)
                          source == FROM_REQUESTS             ? ROW_REQUEST
                          : source == FROM_RECORDS && is_seed ? ROW_TRACE - 1
                                                              : ROW_TRACE);
+}
+
+void match_scope(struct scan *c)
+{
+    match_source(c);
     if ((c->request.flags & SCAN_ALL_TEAMS) == 0) {
         selection_keep(&c->selection, QUERY_BIT(team), match_is_team, &c->request.team);
     }

@@ -48,11 +48,11 @@ struct scan *scan_new(struct slice request)
 
 /* --- blocks --- */
 
-static bool scan_bloom_has(const struct head *h, unsigned tag, struct slice value)
+static bool scan_bloom_has(struct slice bloom, unsigned tag, struct slice value)
 {
     const struct query q = {.terms = {{tag, value}}, .n_terms = 1};
 
-    return bloom_may_match(h->bloom, &q);
+    return bloom_may_match(bloom, &q);
 }
 
 /* Returns whether the block's Bloom filter rules out the driver, where that is the quicker test. */
@@ -60,19 +60,18 @@ static bool scan_rules_out(struct scan *c, struct store *s, const struct walk_bl
 {
     const struct predicate *p = c->statement.driver;
     const struct columns *t = b->cached;
-    struct head h;
+    struct head h = {.bloom = t != NULL ? columns_bloom(t) : SLICE("")};
 
     if (p == NULL || p->n_values > SCAN_BLOOM_TERMS ||
         (c->request.op != SCAN_SEEDS && c->request.op != SCAN_AGGREGATE &&
          (c->request.flags & SCAN_BY_DRIVER) == 0) ||
-        (t != NULL && (c->request.op == SCAN_FETCH || (predicate_tags(p) & ~t->tags) == 0)) ||
-        !walk_head(s, b->at, &c->scratch, &h)) {
+        (t != NULL ? (predicate_tags(p) & ~t->tags) == 0 : !walk_head(s, b->at, &c->scratch, &h))) {
         return false;
     }
     for (size_t i = 0; i < p->n_values; i++) {
-        if (scan_bloom_has(&h, p->operand.field->tag, p->values[i].text) ||
+        if (scan_bloom_has(h.bloom, p->operand.field->tag, p->values[i].text) ||
             (p->operand.field->how == HOW_TRACE &&
-             scan_bloom_has(&h, QUERY_TAG_id, p->values[i].text))) {
+             scan_bloom_has(h.bloom, QUERY_TAG_id, p->values[i].text))) {
             return false;
         }
     }

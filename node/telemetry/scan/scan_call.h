@@ -11,8 +11,8 @@
 
 /* The order is part of the wire protocol. Keys are those of model/tangle.h. */
 enum scan_op {
-    SCAN_KEYS,      /* Returns the rows' identities, a zero, and their minutes. */
-    SCAN_PROBE,     /* Returns those of the identities in `keys` that a row has. */
+    SCAN_KEYS,      /* Returns the rows' identities and families, a zero, and their minutes. */
+    SCAN_PROBE,     /* Returns those of the identities and families in `keys` that a row has. */
     SCAN_AGGREGATE, /* Returns the groups of the matching rows that are not tangled. */
     SCAN_SEEDS,     /* Returns the first `limit` seeds after `after`, in order. */
     SCAN_FETCH,     /* Returns the rows of the traces in `keys`. */

@@ -31,7 +31,8 @@ struct scan {
 };
 
 void match_begin(struct scan *c);
-/* Keeps the rows of the request's team and source. */
+/* These keep the rows of the request's source, and those of its source and team. */
+void match_source(struct scan *c);
 void match_scope(struct scan *c);
 void match_aggregate(struct scan *c);
 void match_seeds(struct scan *c);

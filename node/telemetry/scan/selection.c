@@ -16,6 +16,7 @@ void selection_init(struct selection *s)
 void selection_deinit(struct selection *s)
 {
     mem_free(s->v);
+    mem_free(s->all);
     mem_free(s->encoded);
     buf_deinit(&s->rows);
     buf_deinit(&s->scratch);
@@ -43,15 +44,17 @@ struct slice selection_rows(struct selection *s)
 void selection_all(struct selection *s, const struct columns *columns)
 {
     s->columns = columns;
-    if (columns->n > s->alloc) {
-        s->alloc = columns->n;
-        s->v = mem_realloc(s->v, s->alloc * sizeof *s->v);
-        s->encoded = mem_realloc(s->encoded, s->alloc * sizeof *s->encoded);
-    }
-    for (size_t i = 0; i < columns->n; i++) {
-        s->v[i] = (uint32_t)i;
-    }
     s->n = columns->n;
+    if (s->n >= s->alloc) {
+        s->alloc = s->n + 1;
+        s->v = mem_realloc(s->v, s->alloc * sizeof *s->v);
+        s->all = mem_realloc(s->all, s->alloc * sizeof *s->all);
+        s->encoded = mem_realloc(s->encoded, s->alloc * sizeof *s->encoded);
+        for (size_t i = 0; i < s->alloc; i++) {
+            s->all[i] = (uint32_t)i;
+        }
+    }
+    memcpy(s->v, s->all, s->n * sizeof *s->v);
 }
 
 void selection_keep_range(struct selection *s, unsigned tag, uint64_t min, uint64_t max)

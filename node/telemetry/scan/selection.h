@@ -21,6 +21,7 @@ struct selection {
     struct store *store;
     uint64_t at;
     bool has_rows;
+    uint32_t *all;         /* 0, 1, 2 and so on, because copying is quicker than counting. */
     struct slice *encoded; /* Each row's bytes, if n_encoded is set. */
     size_t n_encoded, alloc;
     struct buf scratch;
