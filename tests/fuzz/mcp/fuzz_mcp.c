@@ -1,26 +1,76 @@
-/* The input is an MCP message, a header value, a session id and a handle at once. A message that is
- * accepted is accepted again as it is written, and agrees with the headers that are made for it. */
+/* The input is an MCP message, a header value, a session id, the plain text of a session id and a
+ * handle at once. A message that is accepted is accepted again as it is written or edited, and
+ * agrees with the headers that are made for it. */
 #include "base/check.h"
+#include "base/crypto.h"
 #include "node/mcp/token.h"
 #include "node/mcp/tools.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void fuzz_accepted(struct mcp_message *m, struct arena *a)
+static const uint8_t key[32] = {1};
+
+/* A header that names something else is refused, even after one that agrees. */
+static void fuzz_headers(const struct mcp_message *m, struct arena *a)
+{
+    yyjson_mut_val *version = mcp_get(mcp_get(m->params, "_meta"), MCP_META_VERSION);
+    const struct slice other = mcp_header_encode(m->text, a); /* It is longer than any member. */
+    struct headers h;
+
+    headers_init(&h, a);
+    ASSERT(mcp_headers_check(m, &h, true, a) != NULL);
+    mcp_headers_add(m, &h);
+    ASSERT(mcp_headers_check(m, &h, false, a) == NULL);
+    headers_add(&h, SLICE("mcp-protocol-version"), mcp_header_encode(mcp_text(version), a));
+    ASSERT((mcp_headers_check(m, &h, true, a) == NULL) == (m->kind != MCP_RESPONSE));
+    headers_add(&h, SLICE("mcp-name"), other);
+    ASSERT((mcp_headers_check(m, &h, false, a) == NULL) == (mcp_message_name(m) == NULL));
+    headers_add(&h, SLICE("mcp-method"), other);
+    ASSERT(mcp_headers_check(m, &h, false, a) != NULL);
+    ASSERT(!mcp_version_has_sessions(mcp_text(version)) ||
+           !yyjson_mut_equals_str(version, MCP_VERSION_STATELESS));
+}
+
+/* The gateway renames tools and removes metadata. The id must stay as the client wrote it. */
+static void fuzz_edits(struct mcp_message *m, struct arena *a)
+{
+    const struct slice id = mcp_json_text(m->id, a);
+    yyjson_mut_val *name = mcp_message_name(m);
+    struct mcp_message again;
+    struct errmsg err;
+    struct buf out;
+
+    if (name == NULL) {
+        return;
+    }
+    mcp_set_text(m, name, m->method);
+    mcp_remove(m, m->params, "_meta");
+    mcp_put(m, m->params, "arguments", yyjson_mut_obj(m->doc));
+    buf_init(&out, MCP_MESSAGE_BYTES_MAX);
+    mcp_message_write(m, &out);
+    ASSERT(mcp_message_parse(buf_slice(&out), &again, &err) == 0);
+    ASSERT(slice_eq(mcp_text(mcp_message_name(&again)), m->method));
+    ASSERT(mcp_get(again.params, "_meta") == NULL);
+    ASSERT(slice_eq(mcp_json_text(mcp_get(again.params, "arguments"), a), SLICE("{}")));
+    ASSERT(slice_eq(mcp_json_text(again.id, a), id));
+    mcp_message_deinit(&again);
+    buf_deinit(&out);
+}
+
+static void fuzz_accepted(struct mcp_message *m)
 {
     char before[MCP_DIGEST_CHARS + 1], after[MCP_DIGEST_CHARS + 1];
     struct mcp_message again;
     struct errmsg err;
-    struct headers h;
     struct buf out;
 
-    headers_init(&h, a);
-    mcp_headers_add(m, &h);
-    ASSERT(mcp_headers_check(m, &h, false, a) == NULL);
     (void)mcp_message_error(m);
     (void)mcp_result_is_stateless(m->result);
-    m->edited = true;
     buf_init(&out, MCP_MESSAGE_BYTES_MAX);
+    mcp_message_write(m, &out);
+    ASSERT(slice_find(buf_slice(&out), '\n') == out.n);
+    buf_clear(&out);
+    m->edited = true;
     mcp_message_write(m, &out);
     ASSERT(slice_find(buf_slice(&out), '\n') == out.n);
     ASSERT(mcp_message_parse(buf_slice(&out), &again, &err) == 0 && again.kind == m->kind);
@@ -31,9 +81,50 @@ static void fuzz_accepted(struct mcp_message *m, struct arena *a)
     buf_deinit(&out);
 }
 
+static bool same_binding(const struct mcp_binding *a, const struct mcp_binding *b)
+{
+    return slice_eq(a->server, b->server) && slice_eq(a->session, b->session) &&
+           slice_eq(a->version, b->version) && slice_eq(a->address, b->address) &&
+           a->url_hash == b->url_hash && a->before_login == b->before_login;
+}
+
+static void fuzz_opened(const struct mcp_sealer *by, const struct mcp_session *s, struct arena *a)
+{
+    const struct mcp_sealer stranger = {key, SLICE("stranger")};
+    const struct slice id = mcp_session_seal(by, s, a);
+    struct mcp_session back;
+
+    ASSERT(!mcp_session_open(&stranger, id, 0, a, &back));
+    ASSERT(!mcp_session_open(by, id, s->expires_ms, a, &back));
+    ASSERT(mcp_session_open(by, id, s->expires_ms - 1, a, &back));
+    ASSERT(back.n == s->n && back.opens_urls == s->opens_urls);
+    ASSERT(slice_eq(back.version, s->version));
+    for (size_t i = 0; i < s->n; i++) {
+        ASSERT(same_binding(&back.bindings[i], &s->bindings[i]));
+    }
+}
+
+/* The input is encrypted here, because no mutation gets past the authentication tag. */
+static void fuzz_session(struct slice plain, struct arena *a)
+{
+    const struct mcp_sealer by = {key, SLICE("caller")};
+    struct mcp_session session;
+    struct buf sealed, id;
+
+    buf_init(&sealed, plain.n + 64);
+    buf_init(&id, 2 * sealed.cap);
+    crypto_seal(key, by.caller, plain, &sealed);
+    base64url_encode(buf_slice(&sealed), &id);
+    ASSERT(!sealed.full && !id.full);
+    if (mcp_session_open(&by, buf_slice(&id), 0, a, &session)) {
+        fuzz_opened(&by, &session, a);
+    }
+    buf_deinit(&sealed);
+    buf_deinit(&id);
+}
+
 static void fuzz_tokens(struct slice text, struct arena *a)
 {
-    static const uint8_t key[32] = {1};
     const struct mcp_sealer by = {key, SLICE("caller")};
     struct mcp_handle h = {SLICE("server"), SLICE(""), text};
     struct mcp_session session;
@@ -57,9 +148,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 
     arena_init(&a, NULL);
     if (mcp_message_parse(text, &m, &err) == 0) {
-        fuzz_accepted(&m, &a);
+        fuzz_headers(&m, &a);
+        fuzz_accepted(&m);
+        fuzz_edits(&m, &a);
     }
     mcp_message_deinit(&m);
+    fuzz_session(text, &a);
     fuzz_tokens(text, &a);
     arena_deinit(&a);
     return 0;

@@ -79,6 +79,7 @@ static void run(const struct statement *s, struct slice input)
     }
     collector_finish(&c, &r);
     ASSERT(r.n_items + r.n_groups <= s->limit);
+    ASSERT(!scan_call_ranks_by_start(s) || s->n_sort > 0);
     jsonw_init(&w, &out);
     jsonw_obj(&w);
     output_result(&(struct output){.statement = s}, &r, &w);
@@ -103,18 +104,76 @@ static void run(const struct statement *s, struct slice input)
     buf_deinit(&out);
 }
 
+/* Only empty ranges are lost when the ranges are passed on. */
+static void check_ranges(struct slice ranges)
+{
+    struct scan_range range, back;
+    struct buf out;
+
+    buf_init(&out, FUZZ_BYTES);
+    for (; scan_call_next_range(&ranges, &range); buf_clear(&out)) {
+        struct slice written;
+        scan_call_write_range(&range, &out);
+        written = buf_slice(&out);
+        ASSERT(scan_call_next_range(&written, &back) == (range.from < range.to));
+        ASSERT(out.n == 0 || memcmp(&back, &range, sizeof back) == 0);
+    }
+    buf_deinit(&out);
+}
+
+/* Another node may send its seeds in any order, twice, or cut short. */
+static void check_seeds(struct slice data)
+{
+    const size_t limit = 4;
+    const struct seed bar = scan_call_seed(true, data, 0);
+    struct buf seeds;
+    size_t n;
+
+    buf_init(&seeds, FUZZ_BYTES);
+    buf_add(&seeds, &bar, sizeof bar);
+    buf_add_slice(&seeds, data);
+    n = scan_call_sort_seeds(&seeds, limit);
+    ASSERT(n >= 1 && n <= limit && seeds.n == n * sizeof bar);
+    ASSERT(memcmp(seeds.p, &bar, sizeof bar) <= 0);
+    for (size_t at = sizeof bar; at < seeds.n; at += sizeof bar) {
+        ASSERT(memcmp(seeds.p + at - sizeof bar, seeds.p + at, sizeof bar) < 0);
+    }
+    buf_deinit(&seeds);
+}
+
+/* A call is written as it was read. The readers ignore any bytes that follow it. */
+static void check_call(struct slice input)
+{
+    struct scan_response response;
+    struct scan_request request;
+    struct buf out;
+
+    buf_init(&out, FUZZ_BYTES);
+    if (scan_call_read(input, &request)) {
+        scan_call_write(&request, &out);
+        ASSERT(slice_starts(input, buf_slice(&out)));
+        ASSERT(!scan_call_read(slice_of(out.p, out.n - 1), &(struct scan_request){.op = 0}));
+        check_ranges(request.ranges);
+    }
+    buf_clear(&out);
+    if (scan_call_read_response(input, &response)) {
+        scan_call_write_response(&response, &out);
+        ASSERT(slice_starts(input, buf_slice(&out)));
+        check_ranges(response.ranges);
+        check_seeds(response.data);
+    }
+    buf_deinit(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     const struct slice input = n > 0 ? slice_of((const char *)data, n) : SLICE("");
-    struct scan_response response;
-    struct scan_request request;
     struct errmsg err = {{0}};
     struct statement s;
     struct buf json;
     struct jsonw w;
 
-    (void)scan_call_read(input, &request);
-    (void)scan_call_read_response(input, &response);
+    check_call(input);
     buf_init(&json, FUZZ_BYTES);
     if (slice_starts(input, SLICE("{"))) {
         buf_add_slice(&json, input);
