@@ -146,7 +146,9 @@ static void guard_read_texts(struct field_reader *r, const struct field_at *at,
         field_refuse(r, at, f, v);
         return;
     }
+    /* Several fields share the list. A check that has two of them is refused afterwards. */
     c->texts = arena_zalloc(r->arena, yyjson_arr_size(v) * sizeof *c->texts);
+    c->n_texts = 0;
     yyjson_arr_foreach(v, i, n, one)
     {
         struct field_at here = {at, NULL, i};

@@ -83,6 +83,9 @@ static void test_fields_that_would_do_nothing_are_refused(void **state)
                "spec.window.start: cannot be combined with anchor");
     refuse_new(KIND_BUDGET, BUDGET("\"rolling 24h\",\"tz\":\"Europe/Paris\"", ""),
                "spec.window.tz: not for rolling and once");
+    refuse_new(KIND_GUARDRAIL,
+               "{\"checks\":[{\"type\":\"list\",\"deny\":[\"a\"],\"words\":[\"b\"]}]}",
+               "deny: only for type regex or topics");
     refuse_new(KIND_BUDGET, BUDGET("\"once\",\"tz\":\"UTC\"", ""), "spec.window.tz: not for");
     refuse_new(KIND_BUDGET, BUDGET("\"day\"", ",\"mode\":\"soft\",\"clamp\":true"),
                "spec.clamp: only for mode hard");
