@@ -8,7 +8,9 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "node/policy/guardrails/adapters/adapter.h"
+#include "node/policy/guardrails/adapters/edits.h"
 
 static int setup(void **state)
 {
@@ -155,6 +157,39 @@ static void test_long_texts_are_split_with_an_overlap(void **state)
     }
 }
 
+static struct slice redact_range(struct arena *a, struct slice json, size_t from, size_t to)
+{
+    static const struct spec_check check = {.type = SPEC_CHECK_WEBHOOK};
+    struct slice texts[2] = {json};
+    struct content content = {
+        .texts = {.info = &(struct guard_text_info){.is_json = true}, .of = texts, .n = 1}};
+    struct adapter_span span = {.from = from, .to = to, .what = "name"};
+    struct edit edit = {&span, {.check = &check, .action = SPEC_GUARD_REDACT, .what = "name"}};
+
+    return edits_apply(&(struct guard_context){.arena = a}, &content, &edit, 1)[0];
+}
+
+/* Services do not know JSON's escapes, so a range can start and end anywhere. */
+static void test_json_stays_valid_whatever_range_is_redacted(void **state)
+{
+    struct slice json =
+        SLICE("{\"note\":\"Hi,\\nAnna \\u0007x \\\\\\\"B\\\"\",\"to\":[\"\\tC\\\\\"]}");
+    size_t name = slice_search(json, SLICE("nAnna"));
+
+    for (size_t from = 0; from < json.n; from++) {
+        for (size_t to = from + 1; to <= json.n; to++) {
+            struct slice now = redact_range(*state, json, from, to);
+            yyjson_doc *doc = yyjson_read(now.p, now.n, 0);
+            if (doc == NULL && from > 0) {
+                fail_msg("%zu to %zu: %.*s", from, to, SLICE_FMT(now));
+            }
+            yyjson_doc_free(doc);
+        }
+    }
+    assert_true(slice_starts(redact_range(*state, json, name, name + 5),
+                             SLICE("{\"note\":\"Hi,\\n<NAME_")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +197,7 @@ int main(void)
         cmocka_unit_test(test_a_model_is_understood_or_fails),
         cmocka_unit_test(test_a_response_without_a_verdict_never_passes),
         cmocka_unit_test(test_long_texts_are_split_with_an_overlap),
+        cmocka_unit_test(test_json_stays_valid_whatever_range_is_redacted),
     };
 
     return cmocka_run_group_tests(tests, setup, teardown);

@@ -59,7 +59,7 @@ static void edits_redact(struct guard_context *c, const struct guard_match *m, s
                                                    value.p[n] == '.' || value.p[n] == '-'))) {
             next = quotes_after(next, slice_of(value.p + n++, 1));
         }
-        n -= next == QUOTES_ESCAPED;
+        n -= n > 0 && next == QUOTES_ESCAPED;
         if (n > 0) {
             finding_redact(c, m, slice_of(value.p, n), quotes, out);
         } else {
@@ -73,6 +73,30 @@ static void edits_redact(struct guard_context *c, const struct guard_match *m, s
     }
 }
 
+struct edits_cursor {
+    size_t at;
+    enum quotes quotes;
+};
+
+/* Moves @cursor to @to, or to the end of the JSON escape that @to is in, and returns the position.
+ * A service sees "\nAnna" as it is written, and may report "nAnna". */
+static size_t edits_advance(struct edits_cursor *cursor, struct slice text, size_t to)
+{
+    while (cursor->at < to) {
+        struct slice rest = slice_of(text.p + cursor->at, text.n - cursor->at);
+        size_t n = cursor->quotes == QUOTES_NO_JSON ? to - cursor->at : 1;
+        if (cursor->quotes == QUOTES_INSIDE && rest.p[0] == '\\' && rest.n > 1) {
+            n = 2;
+            while (rest.p[1] == 'u' && n < 6 && n < rest.n && isxdigit((unsigned char)rest.p[n])) {
+                n++;
+            }
+        }
+        cursor->quotes = quotes_after(cursor->quotes, slice_of(rest.p, n));
+        cursor->at += n;
+    }
+    return cursor->at;
+}
+
 /* Applies the @n @edits of @text. Returns false if two of them conflict. */
 static bool edits_text(struct guard_context *c, struct slice text, bool is_json,
                        const struct edit *edits, size_t n, struct buf *out)
@@ -82,8 +106,11 @@ static bool edits_text(struct guard_context *c, struct slice text, bool is_json,
 
     for (size_t i = 0, next = 1; i < n; i = next++) {
         const struct adapter_span *first = edits[i].span;
-        struct slice gap = slice_of(text.p + done, first->from - done), value;
-        for (done = first->to;
+        struct edits_cursor cursor = {done, quotes};
+        bool is_exact = first->with.p != NULL;
+        size_t from = is_exact ? first->from : edits_advance(&cursor, text, first->from);
+        struct slice gap = slice_of(text.p + done, from - done), value;
+        for (done = is_exact ? first->to : edits_advance(&cursor, text, first->to);
              next < n && (edits[next].span->from < done || edits[next].span->from == first->from);
              next++) {
             if (edits_conflict(first, edits[next].span)) {
@@ -91,12 +118,12 @@ static bool edits_text(struct guard_context *c, struct slice text, bool is_json,
                 c->what = "another guardrail changes the same text";
                 return false;
             }
-            done = edits[next].span->to > done ? edits[next].span->to : done;
+            done = is_exact ? done : edits_advance(&cursor, text, edits[next].span->to);
         }
-        value = slice_of(text.p + first->from, done - first->from);
+        value = slice_of(text.p + from, done - from);
         buf_add_slice(out, gap);
         quotes = quotes_after(quotes, gap);
-        if (first->with.p != NULL) {
+        if (is_exact) {
             buf_add_slice(out, first->with);
         } else {
             edits_redact(c, &edits[i].match, value, quotes, out);
