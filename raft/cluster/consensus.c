@@ -274,13 +274,10 @@ static void consensus_meet_all(struct consensus *c)
 
     for (raft_index i = engine_last(c->engine); i > 0; i--) {
         const struct entry *e = engine_entry(c->engine, i);
-        struct raft_buffer text;
         if (e == NULL) {
             break;
         }
-        text.base = (void *)(uintptr_t)e->data;
-        text.len = e->n;
-        if (e->type == RAFT_CHANGE && raft_configuration_decode(&text, &found) == 0) {
+        if (e->type == RAFT_CHANGE && raft_conf_decode(slice_of(e->data, e->n), &found) == 0) {
             for (unsigned k = 0; k < found.n; k++) {
                 if (found.servers[k].id != c->id) {
                     consensus_meet(c, found.servers[k].id, found.servers[k].address);
@@ -315,10 +312,9 @@ static bool consensus_was_alone(const struct rlog_state *s)
 {
     for (size_t i = s->n; i > 0; i--) {
         const struct entry *e = s->entries[i - 1];
-        struct raft_buffer text = {(void *)(uintptr_t)e->data, e->n};
         struct raft_configuration found;
         bool only;
-        if (e->type == RAFT_CHANGE && raft_configuration_decode(&text, &found) == 0) {
+        if (e->type == RAFT_CHANGE && raft_conf_decode(slice_of(e->data, e->n), &found) == 0) {
             only = consensus_is_only_voter(&found, s->id);
             raft_configuration_close(&found);
             return only;

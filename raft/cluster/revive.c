@@ -46,7 +46,6 @@ int revive_snapshot(struct db *db, const struct rlog_state *s, struct fsm *fsm, 
 static int revive_apply(struct revive *r, raft_index index, const struct entry *e,
                         struct errmsg *err)
 {
-    struct raft_buffer text = {(void *)(uintptr_t)e->data, e->n};
     struct fsm_result res;
 
     if (e->type == RAFT_COMMAND) {
@@ -58,7 +57,7 @@ static int revive_apply(struct revive *r, raft_index index, const struct entry *
     }
     if (e->type == RAFT_CHANGE) {
         raft_configuration_close(&r->conf);
-        if (raft_configuration_decode(&text, &r->conf) != 0) {
+        if (raft_conf_decode(slice_of(e->data, e->n), &r->conf) != 0) {
             errmsg_set(err, "log entry %llu is damaged", (unsigned long long)index);
             return Q_ECORRUPT;
         }

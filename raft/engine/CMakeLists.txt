@@ -1,5 +1,6 @@
 q_library(raft_engine
   SOURCES engine.c
+          engine_conf.c
           engine_durable.c
           engine_elect.c
           engine_follow.c

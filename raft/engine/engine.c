@@ -27,20 +27,6 @@ static_assert(RAFT_VERSION_NUMBER == 2201, "the guards were written for libraft 
 
 /* --- small things --- */
 
-int raft_conf_copy(const struct raft_configuration *from, struct raft_configuration *to)
-{
-    raft_configuration_init(to);
-    for (unsigned i = 0; i < from->n; i++) {
-        int rv = raft_configuration_add(to, from->servers[i].id, from->servers[i].address,
-                                        from->servers[i].role);
-        if (rv != 0) {
-            raft_configuration_close(to);
-            return rv;
-        }
-    }
-    return 0;
-}
-
 void engine_meta_close(struct snapshot_meta *m)
 {
     raft_configuration_close(&m->conf);
@@ -160,11 +146,10 @@ void engine_compact(struct engine *e, unsigned trailing)
 /* A committed membership goes back into the library. */
 static void engine_apply_change(struct engine *e, const struct entry *entry)
 {
-    struct raft_buffer b = {(void *)(uintptr_t)entry->data, entry->n};
     struct raft_event ev = {.type = RAFT_CONFIGURATION};
 
     ev.configuration.index = e->applied;
-    ASSERT(raft_configuration_decode(&b, &ev.configuration.conf) == 0);
+    ASSERT(raft_conf_decode(slice_of(entry->data, entry->n), &ev.configuration.conf) == 0);
     raft_configuration_close(&e->conf);
     ASSERT(raft_conf_copy(&ev.configuration.conf, &e->conf) == 0);
     e->conf_index = e->applied;

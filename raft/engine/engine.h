@@ -127,5 +127,8 @@ void engine_append_parts(const struct raft_message *m, struct entry *const *entr
                                       struct entry *const *entries),
                          void *arg);
 int raft_conf_copy(const struct raft_configuration *from, struct raft_configuration *to);
+/* Use this instead of raft_configuration_decode(), which reads past the end of a damaged input.
+ * Returns a libraft error code. */
+int raft_conf_decode(struct slice bytes, struct raft_configuration *to);
 
 #endif /* RAFT_ENGINE_H_ */

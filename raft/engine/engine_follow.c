@@ -59,7 +59,7 @@ static void engine_follow_entry(struct engine *e, const struct raft_entry *entry
     if (e->halted) { /* That one was not applied. */
         e->applied--;
     } else if (entry->type == RAFT_CHANGE) {
-        ASSERT(raft_configuration_decode(&entry->buf, &conf) == 0);
+        ASSERT(raft_conf_decode(slice_of(entry->buf.base, entry->buf.len), &conf) == 0);
         raft_configuration_close(&e->conf);
         e->conf = conf;
     }

@@ -330,7 +330,6 @@ static int rlog_load_log(struct rlog *l, struct db *db, struct rlog_state *s, st
 
 static int rlog_load_snapshot(struct db *db, struct rlog_state *s, struct errmsg *err)
 {
-    struct raft_buffer conf;
     struct buf v;
     int rv;
 
@@ -344,9 +343,7 @@ static int rlog_load_snapshot(struct db *db, struct rlog_state *s, struct errmsg
     s->snapshot.term = rlog_get_le(v.p + 8, 8);
     s->snapshot.conf_index = rlog_get_le(v.p + 16, 8);
     s->snapshot_chunks = (uint32_t)rlog_get_le(v.p + 24, 4);
-    conf.base = v.p + 28;
-    conf.len = v.n - 28;
-    rv = raft_configuration_decode(&conf, &s->snapshot.conf);
+    rv = raft_conf_decode(slice_of(v.p + 28, v.n - 28), &s->snapshot.conf);
     buf_deinit(&v);
     if (rv != 0) {
         errmsg_set(err, "the record of snapshot %llu is damaged",

@@ -96,6 +96,18 @@ void wire_raft(struct buf *out, const struct raft_message *m, struct entry *cons
 
 /* --- reading --- */
 
+/* The library decodes a membership entry as soon as it arrives, and trusts it. */
+static bool wire_is_configuration(struct slice bytes)
+{
+    struct raft_configuration conf;
+
+    if (raft_conf_decode(bytes, &conf) != 0) {
+        return false;
+    }
+    raft_configuration_close(&conf);
+    return true;
+}
+
 static void wire_read_append(struct reader *r, struct raft_append_entries *a)
 {
     struct reader list;
@@ -124,7 +136,8 @@ static void wire_read_append(struct reader *r, struct raft_append_entries *a)
         data = read_bin(&list, WIRE_FRAME_BYTES_MAX);
         a->entries[i].buf.base = (void *)(uintptr_t)data.p;
         a->entries[i].buf.len = data.n;
-        list.bad = list.bad || a->entries[i].type < RAFT_COMMAND;
+        list.bad = list.bad || a->entries[i].type < RAFT_COMMAND ||
+                   (a->entries[i].type == RAFT_CHANGE && !wire_is_configuration(data));
         total += data.n;
     }
     if (list.bad) {
@@ -147,7 +160,6 @@ static void wire_read_append(struct reader *r, struct raft_append_entries *a)
 
 static void wire_read_install(struct reader *r, struct raft_install_snapshot *s)
 {
-    struct raft_buffer conf;
     struct slice text;
 
     s->version = (unsigned char)read_u64(r, UINT8_MAX);
@@ -156,9 +168,7 @@ static void wire_read_install(struct reader *r, struct raft_install_snapshot *s)
     s->last_term = read_u64(r, UINT64_MAX);
     s->conf_index = read_u64(r, UINT64_MAX);
     text = read_bin(r, CONF_BYTES_MAX);
-    conf.base = (void *)(uintptr_t)text.p;
-    conf.len = text.n;
-    if (r->bad || raft_configuration_decode(&conf, &s->conf) != 0) {
+    if (r->bad || raft_conf_decode(text, &s->conf) != 0) {
         r->bad = true;
         return;
     }

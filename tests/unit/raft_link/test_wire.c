@@ -145,6 +145,33 @@ static void what_the_leader_sees_arrives_and_no_more_than_a_cluster_has(void **s
     buf_deinit(&b);
 }
 
+/* Each cut is copied, so that the sanitizer sees a read past its end. */
+static void a_configuration_that_is_cut_short_is_refused(void **state)
+{
+    struct raft_configuration conf, back;
+    struct raft_buffer whole;
+
+    (void)state;
+    raft_configuration_init(&conf);
+    assert_int_equal(raft_configuration_add(&conf, 1, "127.0.0.1:1", RAFT_VOTER), 0);
+    assert_int_equal(raft_configuration_add(&conf, 2, "127.0.0.1:22", RAFT_STANDBY), 0);
+    assert_int_equal(raft_configuration_encode(&conf, &whole), 0);
+    for (size_t n = 1; n <= whole.len; n++) {
+        char *cut = memcpy(mem_alloc(n), whole.base, n);
+        int rv = raft_conf_decode(slice_of(cut, n), &back);
+        /* The library pads its 52 bytes to a multiple of 8. */
+        assert_int_equal(rv, n < 52 ? RAFT_MALFORMED : 0);
+        if (rv == 0) {
+            assert_string_equal(back.servers[1].address, "127.0.0.1:22");
+            assert_int_equal(back.servers[1].role, RAFT_STANDBY);
+            raft_configuration_close(&back);
+        }
+        mem_free(cut);
+    }
+    raft_free(whole.base);
+    raft_configuration_close(&conf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +180,7 @@ int main(void)
         cmocka_unit_test(frames_stay_small),
         cmocka_unit_test(a_part_commits_no_more_than_it_holds),
         cmocka_unit_test(what_the_leader_sees_arrives_and_no_more_than_a_cluster_has),
+        cmocka_unit_test(a_configuration_that_is_cut_short_is_refused),
     };
 
     return cmocka_run_group_tests_name("wire", tests, NULL, NULL);
