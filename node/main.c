@@ -35,6 +35,7 @@
 #include "node/gov/lease/survey.h"
 #include "node/gov/permit/permit_store.h"
 #include "node/gov/quota/quota_meter.h"
+#include "node/http/server/trim.h"
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/pipeline/pipeline.h"
@@ -506,6 +507,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
                                                     : "");
         return 1;
     }
+    trim_init();
     signals_start(n->loop, signals, node_on_signal, n);
     if (dev != NULL) {
         dev_start(dev, n);

@@ -8,7 +8,7 @@
 #define QUIET_BURST_ENTRIES 10000 /* Fewer leave too little behind to be worth a snapshot. */
 
 /* Each step needs the one before it to be over. By the first, ended child keys have gone. */
-enum { QUIET_COMPACT = 3, QUIET_FLUSH, QUIET_TRIM };
+enum { QUIET_COMPACT = 3, QUIET_FLUSH, QUIET_SHRINK, QUIET_TRIM };
 
 static void quiet_flush(struct db_run *r, struct db *db)
 {
@@ -16,9 +16,23 @@ static void quiet_flush(struct db_run *r, struct db *db)
     db_flush(db);
 }
 
+static void quiet_shrink(struct db_run *r, struct db *db)
+{
+    (void)r;
+    db_shrink(db);
+}
+
 static void quiet_on_flushed(struct db_run *r)
 {
     CONTAINER_OF(r, struct quiet, flush)->is_flushing = false;
+}
+
+static void quiet_set_eager(struct quiet *q, bool is_eager)
+{
+    if (q->is_eager != is_eager) {
+        q->is_eager = is_eager;
+        trim_set_eager(is_eager);
+    }
 }
 
 static void quiet_step(struct node *n)
@@ -27,11 +41,13 @@ static void quiet_step(struct node *n)
 
     if (q->looks == QUIET_COMPACT) {
         consensus_compact(n->consensus);
-    } else if (q->looks == QUIET_FLUSH && !q->is_flushing) {
+    } else if ((q->looks == QUIET_FLUSH || q->looks == QUIET_SHRINK) && !q->is_flushing) {
         q->is_flushing = true;
+        q->flush.run = q->looks == QUIET_FLUSH ? quiet_flush : quiet_shrink;
         db_run(n->db, &q->flush);
     } else if (q->looks >= QUIET_TRIM && trim_memory()) {
         q->burst = 0;
+        q->looks = 0;
     }
 }
 
@@ -49,7 +65,10 @@ static void quiet_on_timer(struct timer *t)
     } else if (q->burst >= QUIET_BURST_ENTRIES && !n->stopping && !atomic_load(&n->disk_low)) {
         q->looks++;
         quiet_step(n);
+    } else {
+        q->looks = 0;
     }
+    quiet_set_eager(q, q->looks >= QUIET_COMPACT);
     timer_start(t, QUIET_LOOK_MS);
 }
 

@@ -14,7 +14,7 @@ struct quiet {
     uint64_t applied; /* The index of the log at the last look. */
     uint64_t burst;   /* Entries that were applied in a hurry since the last release. */
     unsigned looks;   /* How many in a row have found the cluster quiet. */
-    bool is_flushing;
+    bool is_flushing, is_eager;
     struct db_run flush;
 };
 

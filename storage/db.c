@@ -217,6 +217,17 @@ void db_flush(struct db *db)
     rocksdb_flushoptions_destroy(options);
 }
 
+void db_shrink(struct db *db)
+{
+    static const enum db_cf families[] = {DB_CF_LOG, DB_CF_JOURNAL};
+
+    for (size_t i = 0; i < ARRAY_LEN(families); i++) {
+        char *why = NULL;
+        rocksdb_suggest_compact_range_cf(db->rocks, db->cf[families[i]], NULL, 0, NULL, 0, &why);
+        rocksdb_free(why);
+    }
+}
+
 static void *db_thread(void *arg)
 {
     struct db *db = arg;

@@ -5,7 +5,39 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-static _Atomic bool trim_runs; /* This is global because the allocator is. */
+#include "base/mem.h"
+
+#define TRIM_MAPPED_BYTES (8 << 20) /* Larger blocks get their own mapping. */
+#define TRIM_KEPT_BYTES   (2 * TRIM_MAPPED_BYTES)
+#define TRIM_BLOCK_BYTES  (64 << 10) /* glibc shrinks a heap when this much is freed at once. */
+
+/* These are global because the allocator is. */
+static _Atomic bool trim_runs;
+static pthread_mutex_t trim_mutex = PTHREAD_MUTEX_INITIALIZER;
+static unsigned trim_n_eager;
+
+void trim_init(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, TRIM_MAPPED_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, TRIM_KEPT_BYTES);
+}
+
+void trim_set_eager(bool is_eager)
+{
+    (void)pthread_mutex_lock(&trim_mutex);
+    trim_n_eager = is_eager ? trim_n_eager + 1 : trim_n_eager - 1;
+    (void)mallopt(M_TRIM_THRESHOLD, trim_n_eager > 0 ? 0 : TRIM_KEPT_BYTES);
+    (void)pthread_mutex_unlock(&trim_mutex);
+}
+
+static void trim_own_heap(void)
+{
+    void *volatile block = mem_alloc(TRIM_BLOCK_BYTES);
+
+    trim_set_eager(true);
+    mem_free(block);
+    trim_set_eager(false);
+}
 
 static void *trim_run(void *arg)
 {
@@ -23,6 +55,7 @@ bool trim_memory(void)
     if (atomic_exchange(&trim_runs, true)) {
         return false;
     }
+    trim_own_heap();
     (void)pthread_attr_init(&attr);
     (void)pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
     if (pthread_create(&thread, &attr, trim_run, NULL) != 0) {

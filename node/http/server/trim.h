@@ -5,8 +5,18 @@
 
 #include <stdbool.h>
 
+/* Lets each thread keep enough free memory for large requests, whose pages would otherwise be
+ * faulted in again every time. Call it after the large tables have been allocated, so that their
+ * unused pages stay unmapped. */
+void trim_init(void);
+
 /* Starts a trim on a separate thread, because it takes several milliseconds. Returns false if one
  * is already running. Thread: any. */
 bool trim_memory(void);
+
+/* A trim cannot reach the free end of another thread's heap, which can be megabytes. While this is
+ * on, a thread releases that end whenever it frees a large block. That slows down large requests,
+ * so it is meant for a few seconds. Calls nest. Thread: any. */
+void trim_set_eager(bool is_eager);
 
 #endif /* NODE_HTTP_SERVER_TRIM_H_ */
