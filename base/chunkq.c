@@ -1,5 +1,6 @@
 #include "base/chunkq.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -17,6 +18,14 @@
 #define BLOCK_POOL_MAX       256
 #define BLOCK_POOL_BYTES_MAX (4u << 20)
 #define CHUNK_POOL_MAX       1024
+#define CHUNK_SLAB_CHUNKS    100
+
+/* A translated turn has hundreds of chunks. If they were scattered over the heap, each step along
+ * its queue would miss the cache. */
+struct chunk_slab {
+    _Atomic size_t n_kept; /* In a queue, or in the pool of any thread. */
+    struct chunk v[CHUNK_SLAB_CHUNKS];
+};
 
 struct block_pool {
     size_t n;
@@ -92,6 +101,33 @@ void block_unref(struct block *b)
     }
 }
 
+static void chunk_pool_add(struct chunk *c)
+{
+    c->next = chunk_pool.first;
+    chunk_pool.first = c;
+    chunk_pool.n++;
+}
+
+__attribute__((noinline)) static void chunk_pool_fill(void)
+{
+    struct chunk_slab *slab = mem_alloc(sizeof *slab);
+
+    atomic_init(&slab->n_kept, CHUNK_SLAB_CHUNKS);
+    for (size_t i = CHUNK_SLAB_CHUNKS; i-- > 0;) {
+        slab->v[i].slab = slab;
+        chunk_pool_add(&slab->v[i]);
+    }
+}
+
+static void chunk_retire(struct chunk *c)
+{
+    struct chunk_slab *slab = c->slab;
+
+    if (atomic_fetch_sub(&slab->n_kept, 1) == 1) {
+        mem_free(slab);
+    }
+}
+
 void block_pool_release(void)
 {
     for (size_t i = 0; i < ARRAY_LEN(block_pools); i++) {
@@ -102,22 +138,22 @@ void block_pool_release(void)
     while (chunk_pool.first != NULL) {
         struct chunk *c = chunk_pool.first;
         chunk_pool.first = c->next;
-        mem_free(c);
+        chunk_retire(c);
     }
     chunk_pool.n = 0;
 }
 
 static struct chunk *chunk_new(struct block *block, const char *p, size_t n)
 {
-    struct chunk *c = chunk_pool.first;
+    struct chunk *c;
 
-    if (c != NULL) {
-        chunk_pool.first = c->next;
-        chunk_pool.n--;
-    } else {
-        c = mem_alloc(sizeof *c);
+    if (chunk_pool.first == NULL) {
+        chunk_pool_fill();
     }
-    *c = (struct chunk){.block = block_ref(block), .p = p, .n = n};
+    c = chunk_pool.first;
+    chunk_pool.first = c->next;
+    chunk_pool.n--;
+    *c = (struct chunk){.block = block_ref(block), .p = p, .n = n, .slab = c->slab};
     return c;
 }
 
@@ -125,11 +161,9 @@ static void chunk_free(struct chunk *c)
 {
     block_unref(c->block);
     if (chunk_pool.n < CHUNK_POOL_MAX) {
-        c->next = chunk_pool.first;
-        chunk_pool.first = c;
-        chunk_pool.n++;
+        chunk_pool_add(c);
     } else {
-        mem_free(c);
+        chunk_retire(c);
     }
 }
 

@@ -31,6 +31,7 @@ struct chunk {
     struct block *block; /* One reference held. */
     const char *p;       /* Inside block->data. */
     size_t n;
+    struct chunk_slab *slab; /* Internal. */
 };
 
 struct chunkq {
