@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
+#include <openssl/modes.h>
 #include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <pthread.h>
@@ -472,4 +473,50 @@ struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t fir
     sip.v[1] ^= 0xdd;
     id.v[1] = sip_end(&sip);
     return id;
+}
+
+struct ghash {
+    struct sip_id key;
+    GCM128_CONTEXT *gcm;
+};
+
+static const unsigned char ghash_iv[NONCE_BYTES];
+
+/* GCM takes its hash key and its mask from a block cipher. A constant in its place leaves GHASH,
+ * without the cost of OpenSSL's cipher interface for each text. */
+static void ghash_block(const unsigned char in[16], unsigned char out[16], const void *key)
+{
+    (void)in;
+    memcpy(out, key, 16);
+}
+
+struct ghash *crypto_ghash_new(struct sip_id key)
+{
+    struct ghash *g = mem_alloc(sizeof *g);
+
+    g->key = key;
+    g->gcm = CRYPTO_gcm128_new(&g->key, ghash_block);
+    ASSERT(g->gcm != NULL);
+    CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
+    return g;
+}
+
+void crypto_ghash_free(struct ghash *g)
+{
+    CRYPTO_gcm128_release(g->gcm);
+    mem_wipe(g, sizeof *g);
+    mem_free(g);
+}
+
+void crypto_ghash_add(struct ghash *g, struct slice piece)
+{
+    int rv = CRYPTO_gcm128_aad(g->gcm, (const unsigned char *)piece.p, piece.n);
+
+    ASSERT(rv == 0);
+}
+
+void crypto_ghash_end(struct ghash *g, uint8_t out[GHASH_BYTES])
+{
+    CRYPTO_gcm128_tag(g->gcm, out, GHASH_BYTES);
+    CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
 }

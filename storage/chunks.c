@@ -47,6 +47,7 @@ struct waste {
 struct chunks {
     struct shelf *shelf;
     uint8_t key[32];
+    struct ghash *ghash;
     uint64_t gear[256];
     struct pack *packs; /* Ordered by number. */
     size_t n_packs, alloc_packs, n_removed;
@@ -241,6 +242,16 @@ static size_t chunks_boundary(const struct chunks *c, struct slice text)
     return n;
 }
 
+/* Every turn's whole history is hashed, and SipHash alone would be the largest cost of that. */
+static struct sip_id chunks_hash(struct chunks *c, const uint64_t scope[2], struct slice chunk)
+{
+    uint8_t digest[GHASH_BYTES];
+
+    crypto_ghash_add(c->ghash, chunk);
+    crypto_ghash_end(c->ghash, digest);
+    return crypto_sip_id(c->key, scope, slice_of((const char *)digest, sizeof digest));
+}
+
 /* Consumes a chunk of @text and returns its slot. A history repeats in the same order, so the
  * length @guess is tried first, which saves the search for a boundary. */
 static struct slot *chunks_next(struct chunks *c, const uint64_t scope[2], size_t guess,
@@ -250,11 +261,11 @@ static struct slot *chunks_next(struct chunks *c, const uint64_t scope[2], size_
     struct slot *s = NULL;
 
     if (guess > 0 && guess < text->n) {
-        s = index_slot(c, crypto_sip_id(c->key, scope, chunk));
+        s = index_slot(c, chunks_hash(c, scope, chunk));
     }
     if (s == NULL || !chunks_has(c, s->no)) {
         chunk.n = chunks_boundary(c, *text);
-        s = index_slot(c, crypto_sip_id(c->key, scope, chunk));
+        s = index_slot(c, chunks_hash(c, scope, chunk));
     }
     if (!chunks_has(c, s->no)) {
         pack_add(c, s->hash, chunk);
@@ -538,6 +549,8 @@ int chunks_open(struct shelf *s, const uint8_t key[32], uint64_t now_ms, struct 
     c->shelf = s;
     c->next_no = now_ms * CHUNKS_PER_MS + 1;
     crypto_derive(key, "quorate chunk hashes v1", c->key);
+    c->ghash = crypto_ghash_new(
+        crypto_sip_id(c->key + SIP_KEY_BYTES, (const uint64_t[2]){0}, SLICE("chunk digests")));
     for (unsigned i = 0; i < 256; i++) {
         c->gear[i] = crypto_sip(c->key + SIP_KEY_BYTES, slice_of(&(char){(char)i}, 1));
     }
@@ -566,6 +579,7 @@ void chunks_close(struct chunks *c)
     buf_deinit(&c->lengths);
     buf_deinit(&c->texts);
     buf_deinit(&c->body);
+    crypto_ghash_free(c->ghash);
     mem_wipe(c->key, sizeof c->key);
     mem_free(c);
 }

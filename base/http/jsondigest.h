@@ -1,17 +1,16 @@
 /* A keyed hash of each message of a body. Guardrails and the response cache both identify messages
  * by it, so a body is hashed once.
  *
- * The hash is GHASH, which runs at several GB/s on CPUs with carry-less multiplication. Nobody can
- * find a collision without the key, but one digest reveals the key. Digests must therefore stay
- * secret: only hashes of them may be stored or sent.
+ * The hash is GHASH (base/crypto.h), so digests must stay secret.
  * Thread: any. */
 #ifndef BASE_HTTP_JSONDIGEST_H_
 #define BASE_HTTP_JSONDIGEST_H_
 
 #include "base/chunkq.h"
+#include "base/crypto.h"
 #include "base/http/jsonindex.h"
 
-#define JSONDIGEST_BYTES     16
+#define JSONDIGEST_BYTES     GHASH_BYTES
 #define JSONDIGEST_KEY_BYTES 32
 /* A smaller body is not worth indexing by digests. */
 #define JSONDIGEST_BODY_BYTES_MIN (16u << 10)
