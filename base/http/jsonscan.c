@@ -234,7 +234,7 @@ static bool scan_number_byte(struct jsonscan *s, char c)
 
 static inline void scan_wanted(struct jsonscan *s, enum jsonscan_kind kind)
 {
-    if (s->depth > 2) {
+    if (s->depth >= JSONSCAN_DEEP_DEPTH) {
         return;
     }
     s->item.at = (uint32_t)s->at;
@@ -387,7 +387,14 @@ int jsonscan_feed(struct jsonscan *s, const char *p, size_t n)
     s->piece = p;
     s->piece_at = base;
     while (rv == 0 && s->at < end) {
-        const char *next = p + (s->at - base);
+        const char *next;
+        if (s->expect < SCAN_OPENED && s->depth >= JSONSCAN_DEEP_DEPTH) {
+            jsonscan_deep_some(s, p + (s->at - base), end - s->at);
+        }
+        if (s->at == end) {
+            break;
+        }
+        next = p + (s->at - base);
         if (s->expect < SCAN_OPENED) {
             rv = scan_token_byte(s, *next);
             s->at++;

@@ -7,8 +7,9 @@
 #include "base/http/jsonvec.h"
 #include "base/limits.h"
 
-#define JSONSCAN_WORDS_MAX 16
-#define JSONSCAN_KEY_BYTES 128 /* Longer keys are none of those we look for. */
+#define JSONSCAN_WORDS_MAX  16
+#define JSONSCAN_DEEP_DEPTH 3   /* Values from here on are not indexed. */
+#define JSONSCAN_KEY_BYTES  128 /* Longer keys are none of those we look for. */
 
 /* What may come next. */
 enum scan_state {
@@ -82,7 +83,7 @@ void jsonscan_index_value(struct jsonscan *s, size_t end);
 /* A value has ended just before the offset @end. Deeper values are not recorded. */
 static inline void jsonscan_value_done(struct jsonscan *s, size_t end)
 {
-    if (s->depth <= 2) {
+    if (s->depth < JSONSCAN_DEEP_DEPTH) {
         jsonscan_index_value(s, end);
     }
     s->expect = SCAN_AFTER;
@@ -92,6 +93,10 @@ static inline bool jsonscan_in_array(const struct jsonscan *s)
 {
     return (s->is_array[s->depth / 64] >> (s->depth % 64) & 1) != 0;
 }
+
+/* jsonscan_deep.c: between values, at JSONSCAN_DEEP_DEPTH or deeper. Consumes some of the @n bytes
+ * at @p, which may be none, and advances s->at. */
+void jsonscan_deep_some(struct jsonscan *s, const char *p, size_t n);
 
 /* jsonscan_string.c: from the opening quote, which has been read, to the closing one. */
 /* The @n bytes at @p follow that quote; it consumes them if the string is short. */

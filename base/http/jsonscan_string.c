@@ -1,13 +1,8 @@
 /* Strings of the scanner: skipped in runs; a key, or a value that is asked for, is unescaped. */
 #include <stdio.h>
 #include <string.h>
-#if defined(__SSE2__)
-#include <emmintrin.h>
-#endif
 
-#include "base/http/jsonscan_i.h"
-
-#define SCAN_SHORT_BYTES 64
+#include "base/http/jsonscan_short.h"
 
 static void scan_text_byte(struct jsonscan *s, char c)
 {
@@ -37,27 +32,6 @@ static void scan_text_rune(struct jsonscan *s, uint32_t r)
     }
 }
 
-/* Returns the position of @text among the words, or w->n. */
-static inline size_t scan_find(const struct jsonscan_words *w, struct slice text)
-{
-    const uint8_t bit = jsonscan_word_bit(text);
-    size_t i = (w->filter[bit / 64] >> (bit % 64) & 1) != 0 ? 0 : w->n;
-
-    while (i < w->n && !slice_eq(text, slice_of(w->v[i], w->length[i]))) {
-        i++;
-    }
-    return i;
-}
-
-static inline void scan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts)
-{
-    size_t i = scan_find(w, text);
-
-    if (i < w->n) {
-        counts[i]++;
-    }
-}
-
 static int scan_top_key(struct jsonscan *s, struct slice key)
 {
     size_t i = scan_find(&s->fields, key);
@@ -84,11 +58,7 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
 {
     if (s->is_key) {
         s->expect = SCAN_COLON;
-        scan_count(&s->deep_keys, text, s->deep);
-        s->type_value = s->deep_types.n > 0 && slice_eq(text, SLICE("type"));
-        if (s->type_value && s->depth == 3) {
-            s->item.type_at = s->item.type_at == 0 ? (uint32_t)s->at : UINT32_MAX;
-        }
+        s->type_value = scan_note_key(s, text, s->depth, s->at);
         return s->depth == 1 ? scan_top_key(s, text) : 0;
     }
     if (s->type_value) {
@@ -103,57 +73,9 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
     return 0;
 }
 
-#if defined(__SSE2__)
-/* Bit i is set if byte i of the 16 at @p is a quote, a backslash or a control character. */
-static inline uint64_t scan_stops_16(const char *p)
-{
-    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
-    __m128i quote = _mm_cmpeq_epi8(v, _mm_set1_epi8('"'));
-    __m128i back = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
-    __m128i ctl = _mm_cmpeq_epi8(_mm_max_epu8(v, _mm_set1_epi8(0x1f)), _mm_set1_epi8(0x1f));
-
-    return (unsigned)_mm_movemask_epi8(_mm_or_si128(_mm_or_si128(quote, back), ctl));
-}
-#endif
-
-static inline size_t scan_plain_run(const char *p, size_t n)
-{
-    size_t i = 0;
-
-#if defined(__SSE2__)
-    for (; i + 16 <= n; i += 16) {
-        uint64_t stops = scan_stops_16(p + i);
-        if (stops != 0) {
-            return i + (size_t)__builtin_ctzll(stops);
-        }
-    }
-#endif
-    while (i < n && p[i] != '"' && p[i] != '\\' && (unsigned char)p[i] >= 0x20) {
-        i++;
-    }
-    return i;
-}
-
 size_t jsonscan_plain_run(const char *p, size_t n)
 {
     return scan_plain_run(p, n);
-}
-
-/* Marks the bytes that end a plain run among the first SCAN_SHORT_BYTES: all of them if that is
- * cheap, and otherwise the first. */
-static inline uint64_t scan_stops(const char *p, size_t n)
-{
-    const size_t most = n < SCAN_SHORT_BYTES ? n : SCAN_SHORT_BYTES;
-    size_t run;
-
-#if defined(__SSE2__)
-    if (most == SCAN_SHORT_BYTES) {
-        return scan_stops_16(p) | scan_stops_16(p + 16) << 16 | scan_stops_16(p + 32) << 32 |
-               scan_stops_16(p + 48) << 48;
-    }
-#endif
-    run = scan_plain_run(p, most);
-    return run < most ? 1ull << run : 0;
 }
 
 static void scan_string_open(struct jsonscan *s)
@@ -167,39 +89,17 @@ static void scan_string_open(struct jsonscan *s)
     s->expect = SCAN_STRING;
 }
 
-/* Whether the two bytes at @p, which follow a string deep in an object, are the separator that is
- * due and the quote that opens the next string. */
-static inline bool scan_next_is_string(const struct jsonscan *s, const char *p)
-{
-    return s->depth > 2 && p[1] == '"' &&
-           (s->is_key ? p[0] == ':' : p[0] == ',' && !jsonscan_in_array(s));
-}
-
-/* Most strings are keys and names, which end at once and need none of the state above. They also
- * follow each other, as in "type":"text","text", so this reads on while they do. */
 int jsonscan_string_begin(struct jsonscan *s, const char *p, size_t n)
 {
-    for (uint64_t stops = 0;;) {
-        size_t run;
-        int rv;
-        stops = stops != 0 ? stops : scan_stops(p, n);
-        run = stops != 0 ? (size_t)__builtin_ctzll(stops) : 0;
-        s->string_at = s->at - 1;
-        if (stops == 0 || p[run] != '"') {
-            scan_string_open(s);
-            return 0;
-        }
-        s->at += run + 1;
-        rv = scan_string_end(s, slice_of(p, run));
-        if (n - run < 3 || !scan_next_is_string(s, p + run + 1)) {
-            return rv;
-        }
-        s->is_key = !s->is_key;
-        s->at += 2;
-        p += run + 3;
-        n -= run + 3;
-        stops = stops >> run >> 3;
+    struct slice text;
+
+    s->string_at = s->at - 1;
+    if (!scan_short_string(p, n, &text)) {
+        scan_string_open(s);
+        return 0;
     }
+    s->at += text.n + 1;
+    return scan_string_end(s, text);
 }
 
 bool jsonscan_skip_text(struct jsonscan *s, size_t n)

@@ -107,7 +107,8 @@ const struct jsonvec *jsonvec_get(size_t i)
 {
     static const struct jsonvec portable = {"portable", jsonvec_portable_text,
                                             jsonvec_portable_is_utf8};
-    const struct jsonvec *const all[] = {jsonvec_avx2(), jsonvec_neon(), &portable};
+    const struct jsonvec *const all[] = {jsonvec_avx512(), jsonvec_avx2(), jsonvec_neon(),
+                                         &portable};
 
     for (size_t k = 0; k < sizeof all / sizeof all[0]; k++) {
         if (all[k] != NULL && i-- == 0) {

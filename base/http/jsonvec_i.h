@@ -14,6 +14,7 @@
 #define JSONVEC_INLINE      inline __attribute__((always_inline))
 
 /* These return NULL on other CPUs. */
+const struct jsonvec *jsonvec_avx512(void);
 const struct jsonvec *jsonvec_avx2(void);
 const struct jsonvec *jsonvec_neon(void);
 

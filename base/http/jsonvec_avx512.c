@@ -1,0 +1,76 @@
+/* The implementation for x86-64 with AVX-512, whose comparisons yield bit masks directly. Only
+ * these functions are compiled for it, so the program still runs on older CPUs. */
+#include "base/http/jsonvec_i.h"
+
+#if defined(__x86_64__)
+#include <immintrin.h>
+
+#define AVX512        __attribute__((target("avx512bw,bmi,bmi2")))
+#define AVX512_INLINE AVX512 JSONVEC_INLINE
+
+static AVX512_INLINE uint64_t avx512_is(__m512i v, char c)
+{
+    return _mm512_cmpeq_epi8_mask(v, _mm512_set1_epi8(c));
+}
+
+static AVX512_INLINE uint64_t avx512_between(__m512i v, char first, char last)
+{
+    return _mm512_cmple_epu8_mask(_mm512_sub_epi8(v, _mm512_set1_epi8(first)),
+                                  _mm512_set1_epi8((char)(last - first)));
+}
+
+static AVX512_INLINE struct jsonvec_bytes avx512_bytes(const char *block)
+{
+    const __m512i letters = _mm512_broadcast_i32x4(_mm_setr_epi8(JSONVEC_LETTERS));
+    const __m512i v = _mm512_loadu_si512(block);
+    const uint64_t quote = avx512_is(v, '"');
+
+    return (struct jsonvec_bytes){.backslash = avx512_is(v, '\\'),
+                                  .stop = quote | avx512_between(v, 0, 0x1f),
+                                  .simple =
+                                      quote | avx512_is(v, 'b') |
+                                      _mm512_cmpeq_epi8_mask(_mm512_shuffle_epi8(letters, v), v)};
+}
+
+static AVX512_INLINE struct jsonvec_digits avx512_digits(const char *block)
+{
+    const __m512i v = _mm512_loadu_si512(block);
+    const __m512i lower = _mm512_or_si512(v, _mm512_set1_epi8(0x20));
+    const uint64_t a_to_f = avx512_between(lower, 'a', 'f');
+    const uint64_t c_to_f = avx512_between(lower, 'c', 'f');
+
+    return (struct jsonvec_digits){.u = avx512_is(v, 'u'),
+                                   .hex = a_to_f | avx512_between(v, '0', '9'),
+                                   .d = avx512_is(lower, 'd'),
+                                   .high = (a_to_f & ~c_to_f) | avx512_between(v, '8', '9'),
+                                   .low = c_to_f};
+}
+
+static AVX512 size_t avx512_text(const char *p, size_t n)
+{
+    return jsonvec_text(p, n, avx512_bytes, avx512_digits);
+}
+
+static bool avx512_is_utf8(const char *p, size_t n)
+{
+    return jsonvec_avx2()->is_utf8(p, n);
+}
+
+/* CPUs that are older than VBMI2 lower their clock for vectors of this width. */
+const struct jsonvec *jsonvec_avx512(void)
+{
+    static const struct jsonvec avx512 = {"AVX-512", avx512_text, avx512_is_utf8};
+    const bool supported = jsonvec_avx2() != NULL && __builtin_cpu_supports("avx512bw") &&
+                           __builtin_cpu_supports("avx512vbmi2");
+
+    return supported ? &avx512 : NULL;
+}
+
+#else
+
+const struct jsonvec *jsonvec_avx512(void)
+{
+    return NULL;
+}
+
+#endif
