@@ -144,13 +144,27 @@ const struct spec_transform *view_transform_find(const struct view *v, struct sl
 
 void view_mark_key(const struct view *v, const struct view_key *k, uint8_t ret[32])
 {
+    /* Guardrails and the cache need this for every request, and an HMAC takes microseconds. */
+    static _Thread_local struct view_mark {
+        uint8_t pepper[sizeof v->pepper], key[32];
+        char text[NAME_BYTES_MAX + sizeof "placeholders org "];
+    } recent[8];
     const struct view_team *t = view_team_find(v, k);
-    char text[2 * NAME_BYTES_MAX + 16];
-    int n =
-        snprintf(text, sizeof text, "placeholders %s %.*s", t != NULL && t->org.n > 0 ? "org" : "",
-                 SLICE_FMT(t != NULL && t->org.n > 0 ? t->org : k->spec.team));
+    const bool has_org = t != NULL && t->org.n > 0;
+    const struct slice owner = has_org ? t->org : k->spec.team;
+    struct view_mark *m = &recent[slice_hash(owner, 0) % ARRAY_LEN(recent)];
+    char text[sizeof m->text] = {0};
+    char *end = stpcpy(text, has_org ? "placeholders org " : "placeholders  ");
 
-    crypto_hmac_sha256(v->pepper, sizeof v->pepper, slice_of(text, (size_t)n), ret);
+    ASSERT(owner.n <= NAME_BYTES_MAX);
+    memcpy(end, owner.n > 0 ? owner.p : "", owner.n);
+    if (memcmp(m->text, text, sizeof text) != 0 ||
+        memcmp(m->pepper, v->pepper, sizeof m->pepper) != 0) {
+        memcpy(m->text, text, sizeof text);
+        memcpy(m->pepper, v->pepper, sizeof m->pepper);
+        crypto_hmac_sha256(v->pepper, sizeof v->pepper, slice_str(text), m->key);
+    }
+    memcpy(ret, m->key, sizeof m->key);
 }
 
 struct slice view_undated(struct slice model)
