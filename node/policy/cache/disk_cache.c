@@ -50,6 +50,7 @@ struct disk_cache {
     struct disk_cache_cfg cfg;
     uint8_t sip[32];
     struct disk_index *index;
+    ZSTD_CCtx *packer;
     struct disk_file *files; /* Oldest first. */
     size_t n_files;
     uint32_t next_no;
@@ -176,7 +177,7 @@ static void disk_encode(const struct disk_cache *k, const struct disk_cache_job 
     uint8_t ad[CACHE_KEY_BYTES + 8];
     struct buf compressed;
 
-    disk_entry_pack(j, &compressed);
+    disk_entry_pack(k->packer, j, &compressed);
     buf_init(out, sizeof head + compressed.n + SEAL_OVERHEAD_BYTES + DISK_BLOCK);
     head.n = (uint32_t)(compressed.n + SEAL_OVERHEAD_BYTES);
     buf_add(out, &head, sizeof head);
@@ -436,6 +437,8 @@ static void *disk_thread(void *arg)
     bool reads, ok;
 
     (void)pthread_setname_np(pthread_self(), "answers");
+    k->packer = ZSTD_createCCtx();
+    ASSERT(k->packer != NULL);
     disk_open(k);
     (void)pthread_mutex_lock(&k->mutex);
     while ((j = disk_next(k, &reads)) != NULL) {
@@ -452,6 +455,7 @@ static void *disk_thread(void *arg)
         }
     }
     (void)pthread_mutex_unlock(&k->mutex);
+    (void)ZSTD_freeCCtx(k->packer);
     return NULL;
 }
 

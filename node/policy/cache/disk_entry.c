@@ -1,7 +1,6 @@
 #include "node/policy/cache/disk_entry.h"
 
 #include <string.h>
-#include <zstd.h>
 
 #include "base/check.h"
 
@@ -29,7 +28,7 @@ size_t disk_entry_bytes_max(void)
 }
 
 /* The compressed part is "provider\0model\0", the time and the response. */
-void disk_entry_pack(const struct disk_cache_job *j, struct buf *out)
+void disk_entry_pack(ZSTD_CCtx *packer, const struct disk_cache_job *j, struct buf *out)
 {
     struct buf plain;
     size_t room;
@@ -41,7 +40,8 @@ void disk_entry_pack(const struct disk_cache_job *j, struct buf *out)
     buf_add_slice(&plain, buf_slice(&j->text));
     room = ZSTD_compressBound(plain.n);
     buf_init(out, room + DISK_COST_BYTES);
-    out->n = ZSTD_compress(buf_reserve(out, room), room, plain.p, plain.n, DISK_ZSTD_LEVEL);
+    out->n =
+        ZSTD_compressCCtx(packer, buf_reserve(out, room), room, plain.p, plain.n, DISK_ZSTD_LEVEL);
     ASSERT(!plain.full && ZSTD_isError(out->n) == 0);
     buf_add(out, disk_cost_frame, sizeof disk_cost_frame);
     buf_add_u64le(out, j->source.cost_pusd);
