@@ -16,6 +16,7 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "base/ghash/wide_ghash.h"
 #include "base/chunkq.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -477,7 +478,8 @@ struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t fir
 
 struct ghash {
     struct sip_id key;
-    GCM128_CONTEXT *gcm;
+    GCM128_CONTEXT *gcm; /* NULL if the CPU can run the wide implementation. */
+    struct wide_ghash wide;
 };
 
 static const unsigned char ghash_iv[NONCE_BYTES];
@@ -495,28 +497,45 @@ struct ghash *crypto_ghash_new(struct sip_id key)
     struct ghash *g = mem_alloc(sizeof *g);
 
     g->key = key;
-    g->gcm = CRYPTO_gcm128_new(&g->key, ghash_block);
-    ASSERT(g->gcm != NULL);
-    CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
+    g->gcm = NULL;
+    if (!wide_ghash_init(&g->wide, (const uint8_t *)&g->key)) {
+        g->gcm = CRYPTO_gcm128_new(&g->key, ghash_block);
+        ASSERT(g->gcm != NULL);
+        CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
+    }
     return g;
 }
 
 void crypto_ghash_free(struct ghash *g)
 {
-    CRYPTO_gcm128_release(g->gcm);
+    if (g->gcm != NULL) {
+        CRYPTO_gcm128_release(g->gcm);
+    }
     mem_wipe(g, sizeof *g);
     mem_free(g);
 }
 
 void crypto_ghash_add(struct ghash *g, struct slice piece)
 {
-    int rv = CRYPTO_gcm128_aad(g->gcm, (const unsigned char *)piece.p, piece.n);
+    int rv = 0;
 
+    if (g->gcm != NULL) {
+        rv = CRYPTO_gcm128_aad(g->gcm, (const unsigned char *)piece.p, piece.n);
+    } else {
+        wide_ghash_add(&g->wide, piece.p, piece.n);
+    }
     ASSERT(rv == 0);
 }
 
 void crypto_ghash_end(struct ghash *g, uint8_t out[GHASH_BYTES])
 {
-    CRYPTO_gcm128_tag(g->gcm, out, GHASH_BYTES);
-    CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
+    if (g->gcm != NULL) {
+        CRYPTO_gcm128_tag(g->gcm, out, GHASH_BYTES);
+        CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
+        return;
+    }
+    wide_ghash_end(&g->wide, out);
+    for (size_t i = 0; i < GHASH_BYTES; i++) {
+        out[i] ^= ((const uint8_t *)&g->key)[i]; /* GCM's mask. */
+    }
 }
