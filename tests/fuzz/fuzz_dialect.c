@@ -157,13 +157,19 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
     return sent;
 }
 
-/* A server may send a JSON document in place of a stream. Empty events before it are forwarded if
- * they arrive earlier and dropped if they arrive with it; clients ignore them either way. */
+/* A server may send a JSON document in place of a stream. Events without fields before it are
+ * forwarded if they arrive earlier and dropped if they arrive with it; clients ignore them. */
 static bool may_be_late_document(struct slice s)
 {
-    size_t brace = slice_find(s, '{');
+    const size_t name_bytes_max = sizeof "\xef\xbb\xbf" "event" - 1;
 
-    return brace > 0 && brace < slice_find(s, ':');
+    for (size_t i = 0, line = 0; i < s.n; i++) {
+        if (i - line <= name_bytes_max && (s.p[i] == ':' || (s.p[i] == '{' && i == line))) {
+            return i > 0 && s.p[i] == '{';
+        }
+        line = s.p[i] == '\n' || s.p[i] == '\r' ? i + 1 : line;
+    }
+    return false;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
