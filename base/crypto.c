@@ -16,9 +16,9 @@
 #include <sys/random.h>
 
 #include "base/check.h"
-#include "base/ghash/wide_ghash.h"
 #include "base/chunkq.h"
 #include "base/err.h"
+#include "base/ghash/wide_ghash.h"
 #include "base/mem.h"
 
 #define NONCE_BYTES 12

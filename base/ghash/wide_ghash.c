@@ -72,9 +72,9 @@ static WIDE void wide_ghash_set_key(struct wide_ghash *g, const uint8_t key[16])
 {
     const __m128i reversed = _mm_shuffle_epi8(wide_ghash_load(key), REVERSAL);
     const __m128i overflow = _mm_srai_epi32(_mm_shuffle_epi32(reversed, 0xff), 31);
-    const __m128i times_x = _mm_ternarylogic_epi64(
-        _mm_slli_epi64(reversed, 1), _mm_slli_si128(_mm_srli_epi64(reversed, 63), 8),
-        _mm_and_si128(overflow, POLYNOMIAL), XOR_3);
+    const __m128i times_x = _mm_ternarylogic_epi64(_mm_slli_epi64(reversed, 1),
+                                                   _mm_slli_si128(_mm_srli_epi64(reversed, 63), 8),
+                                                   _mm_and_si128(overflow, POLYNOMIAL), XOR_3);
     __m128i power = times_x;
 
     for (size_t i = WIDE_GHASH_BATCH_BLOCKS; i-- > 0; power = wide_ghash_multiply(power, times_x)) {

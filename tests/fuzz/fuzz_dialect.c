@@ -161,7 +161,9 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
  * forwarded if they arrive earlier and dropped if they arrive with it; clients ignore them. */
 static bool may_be_late_document(struct slice s)
 {
-    const size_t name_bytes_max = sizeof "\xef\xbb\xbf" "event" - 1;
+    const size_t name_bytes_max = sizeof "\xef\xbb\xbf"
+                                         "event" -
+                                  1;
 
     for (size_t i = 0, line = 0; i < s.n; i++) {
         if (i - line <= name_bytes_max && (s.p[i] == ':' || (s.p[i] == '{' && i == line))) {
