@@ -1,4 +1,4 @@
-// What earlier versions stored opens whole: resources, money, keys and usage (tests/fixtures/README.md).
+// What earlier versions stored opens whole: resources, money, keys, logins and usage (tests/fixtures/README.md).
 import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -6,8 +6,11 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
 import { here } from './lib/here.mjs';
-import { ask, lookAt, lookAtRows, lookAtTraces } from './lib/stored.mjs';
+import { refresh, refusal } from './lib/issuer.mjs';
+import { refreshingProvider } from './lib/refreshing-idp.mjs';
+import { ask, lookAt, lookAtDeparted, lookAtGateways, lookAtMcpLogins, lookAtRows, lookAtTraces } from './lib/stored.mjs';
 
 const fixtures = path.resolve(here, '../fixtures');
 const formats = fs.readdirSync(fixtures).map((f) => /^stored-(\d+)\.tar\.gz$/.exec(f)?.[1]).filter(Boolean);
@@ -28,14 +31,19 @@ const money = ({ items }) => items.map(({ name, unit, limit, spent, presumed }) 
 const parents = ({ items }) => ({ items: items.filter((x) => !x.name.includes('/')) });
 const lasting = (all) => ({ ...all, budgets: parents(all.budgets), limits: parents(all.limits) });
 
+function unpack(t, format) {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stored-'));
+  t.after(() => fs.rmSync(dir, { recursive: true, force: true }));
+  execFileSync('tar', ['-xzf', path.join(fixtures, `stored-${format}.tar.gz`), '-C', dir]);
+  const stored = path.join(dir, `stored-${format}`);
+  const said = JSON.parse(fs.readFileSync(path.join(stored, 'said.json'), 'utf8'));
+  fs.rmSync(path.join(stored, 'said.json'));
+  return { stored, said };
+}
+
 for (const format of formats) {
   test(`what format ${format} stored opens whole, and goes on`, { timeout: 120000 }, async (t) => {
-    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stored-'));
-    t.after(() => fs.rmSync(dir, { recursive: true, force: true }));
-    execFileSync('tar', ['-xzf', path.join(fixtures, `stored-${format}.tar.gz`), '-C', dir]);
-    const stored = path.join(dir, `stored-${format}`);
-    const said = JSON.parse(fs.readFileSync(path.join(stored, 'said.json'), 'utf8'));
-    fs.rmSync(path.join(stored, 'said.json'));
+    const { stored, said } = unpack(t, format);
     const c = await Cluster.start({ nodes: 1, stored, more: 'records: {keep: 3650d}' });
     t.after(() => c.stop());
 
@@ -59,6 +67,8 @@ for (const format of formats) {
       assert.deepEqual(records, said.rows.records);
     }
     if (said.traces) holds(said.traces, await lookAtTraces(c, said.keys.author.secret), 'traces');
+    if (said.gateways) assert.deepEqual(await lookAtGateways(c), said.gateways);
+    if (said.mcpLogin) holds(said.mcpLogin.seen, await lookAtMcpLogins(c, said.mcpLogin.key), 'MCP logins');
     if (said.token) {
       c.token = said.token.secret;
       await c.admin('GET', 'teams');
@@ -82,6 +92,35 @@ for (const format of formats) {
     const after = [];
     for (let i = 0; i < 6; i++) after.push(await status(keys.bound.secret, { model: 'smart' }));
     assert.deepEqual(after, [200, 200, 200, 200, 429, 429], 'a budget of 9 requests had 5 spent');
+  });
+}
+
+// Logins and usage expire, so these nodes run two minutes after the sample was made. A replaced refresh token has no grace by then.
+for (const format of formats.filter((f) => Number(f) >= 7)) {
+  test(`format ${format} keeps the logins of agents and the usage of departed gateways`, { timeout: 120000, skip: !FAKETIME && 'it needs libfaketime' }, async (t) => {
+    const { stored, said } = unpack(t, format), { items, ended, replaced, current, providerToken } = said.logins;
+    const clock = new FakeClock(Date.parse(said.at) + 120000);
+    const idp = await refreshingProvider(t, clock, { sub: 'ann', email: 'ann@corp.example', email_verified: true, groups: ['coders'] });
+    const more = `public_url: http://127.0.0.1:1\noidc: ${JSON.stringify(idp.config)}`;
+    const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, more, env: clock.env }));
+    t.after(() => c.stop());
+    const renew = (tokens) => refresh(tokens, {}, c.gatewayUrl(c.nodes[0]));
+    const use = async (tokens) => {
+      const r = await ask(c, tokens.access_token);
+      return [r.status, (await r.json()).error?.code];
+    };
+    await c.caughtUp();
+
+    holds(said.departed, await lookAtDeparted(c), 'departed');
+    holds(items, (await c.admin('GET', 'agent-logins')).items, 'logins');
+    assert.deepEqual(await use(ended), [401, 'key_revoked']);
+    assert.deepEqual(await use(current), [200, undefined]);
+    const next = await renew(current);
+    assert.deepEqual([next.status, next.email, next.team], [200, 'ann@corp.example', 'coders']);
+    assert.deepEqual(idp.tokens, [providerToken], "the identity provider's sealed token was opened");
+    assert.deepEqual(await use(next), [200, undefined]);
+    assert.deepEqual(refusal(await renew(replaced)), [401, 'invalid_grant']);
+    assert.deepEqual((await c.admin('GET', 'agent-logins')).items, [], 'the replay has ended the login');
   });
 }
 

@@ -16,6 +16,7 @@ export async function loginCluster(t, oidc, options = {}) {
 
 // `groups` maps each person's name to their groups, and may be changed. A refresh token works once, and its reuse ends the grant.
 // While `failure` is set to [status, error], the token endpoint fails with it. `refreshes` counts the others. It waits for `beforeToken()`.
+// `lastRefreshToken` is the one that it issued last.
 // `policy` becomes the Content Security Policy of its pages.
 // Discovery waits for the promise `beforeDiscovery`.
 export async function identityProvider(t, gatewayUrl, groups) {
@@ -31,6 +32,7 @@ export async function identityProvider(t, gatewayUrl, groups) {
     findAccount: (ctx, id) => groups[id] && { accountId: id, claims: () => ({ sub: id, email: `${id}@corp.example`, email_verified: true, groups: groups[id] }) },
   });
   provider.on('refresh_token.consumed', () => { idp.refreshes++; });
+  provider.on('refresh_token.saved', (token) => { idp.lastRefreshToken = token.jti; });
   const answer = provider.callback();
   server.on('request', async (q, r) => {
     if (idp.policy) r.setHeader('content-security-policy', idp.policy);

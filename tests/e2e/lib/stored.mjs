@@ -58,6 +58,19 @@ export async function lookAtTraces(c, key) {
   };
 }
 
+// `logged_in` and `scope` come from the sealed tokens, and the node reads them without asking the MCP server.
+export async function lookAtMcpLogins(c, key) {
+  const r = await fetch(`${c.gatewayUrl(c.nodes[0])}/v1/quorate/mcp-logins`, { headers: { authorization: `Bearer ${key}` } });
+  if (!r.ok) throw new Error(`mcp-logins: ${r.status} ${await r.text()}`);
+  const own = (await r.json()).data.map(({ server, logged_in, scope, created_at }) => ({ server, logged_in, scope, created_at }));
+  return { own, all: (await c.admin('GET', 'mcp-logins')).items };
+}
+
+export const lookAtGateways = async (c) => (await c.admin('GET', 'cluster')).gateways.map(({ name, region }) => ({ name, region }));
+
+// Only gateways that have left served this team.
+export const lookAtDeparted = async (c) => (await c.admin('GET', 'usage?group_by=team,node')).rows.filter((r) => r.team === 'roaming');
+
 export async function lookAt(c) {
   const resources = {};
   for (const kind of kinds) resources[kind] = await c.admin('GET', kind);
