@@ -220,7 +220,11 @@ void db_flush(struct db *db)
 void db_shrink(struct db *db)
 {
     static const enum db_cf families[] = {DB_CF_LOG, DB_CF_JOURNAL};
+    const size_t capacity = rocksdb_cache_get_capacity(db->cache);
 
+    /* The indexes of deleted files stay in the cache until they are evicted. */
+    rocksdb_cache_set_capacity(db->cache, 0);
+    rocksdb_cache_set_capacity(db->cache, capacity);
     for (size_t i = 0; i < ARRAY_LEN(families); i++) {
         char *why = NULL;
         rocksdb_suggest_compact_range_cf(db->rocks, db->cf[families[i]], NULL, 0, NULL, 0, &why);

@@ -74,8 +74,8 @@ int db_scan(struct db *db, enum db_cf cf, struct slice from,
             struct errmsg *err);
 /* Starts to move the write buffers to disk, which frees them. Thread: storage, by db_run(). */
 void db_flush(struct db *db);
-/* Starts to rewrite the log's and the journal's files without what has been deleted. Thread:
- * storage, by db_run(). */
+/* Empties the block cache, and starts to rewrite the log's and the journal's files without what has
+ * been deleted. Thread: storage, by db_run(). */
 void db_shrink(struct db *db);
 /* Of the file system that holds the data. Thread: any. */
 uint64_t db_free_bytes(struct db *db);

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/plant.h"
+#include "storage/db_i.h"
 #include "storage/mark.h"
 #include "tests/unit/storage/folder.h"
 
@@ -85,6 +86,32 @@ static void a_flush_loses_nothing(void **state)
     assert_int_equal(folder_open(&f, &err), 0);
     assert_int_equal(folder_digest(&f, &after, &err), 0);
     assert_int_equal(after, before);
+    folder_deinit(&f);
+}
+
+static void shrinking_empties_the_block_cache_and_keeps_its_size(void **state)
+{
+    rocksdb_flushoptions_t *waiting = rocksdb_flushoptions_create();
+    struct batch *b = batch_new();
+    size_t capacity;
+    struct errmsg err;
+    struct folder f;
+    char *why = NULL;
+
+    (void)state;
+    folder_init(&f);
+    assert_int_equal(folder_open(&f, &err), 0);
+    batch_put(b, DB_CF_SNAPSHOT, SLICE("a"), SLICE("1"));
+    folder_write(&f, b);
+    rocksdb_flush_cf(f.db->rocks, waiting, f.db->cf[DB_CF_SNAPSHOT], &why);
+    assert_null(why);
+    capacity = rocksdb_cache_get_capacity(f.db->cache);
+    assert_true(rocksdb_cache_get_usage(f.db->cache) > rocksdb_cache_get_pinned_usage(f.db->cache));
+    db_shrink(f.db);
+    assert_int_equal(rocksdb_cache_get_usage(f.db->cache),
+                     rocksdb_cache_get_pinned_usage(f.db->cache));
+    assert_int_equal(rocksdb_cache_get_capacity(f.db->cache), capacity);
+    rocksdb_flushoptions_destroy(waiting);
     folder_deinit(&f);
 }
 
@@ -321,6 +348,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_written_is_there_in_the_next_life),
         cmocka_unit_test(a_flush_loses_nothing),
+        cmocka_unit_test(shrinking_empties_the_block_cache_and_keeps_its_size),
         cmocka_unit_test(two_processes_do_not_share_a_folder),
         cmocka_unit_test(the_note_is_in_the_mark),
         cmocka_unit_test(a_record_may_begin_anywhere_in_a_block),
