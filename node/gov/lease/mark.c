@@ -46,6 +46,15 @@ static i128 mark_chunk(const struct slot *s)
     return i128_max(1, i128_max(4 * wmax, s->gross_ps / 2));
 }
 
+/* A mark that is two chunks ahead goes back to one. If it stayed at the threshold, a decaying
+ * demand would lower it at every SYNC, and each lowering causes another SYNC. */
+static i128 mark_excess(const struct slot *s)
+{
+    const i128 avail = atomic_load(&s->avail), chunk = mark_chunk(s);
+
+    return avail > 2 * chunk ? avail - chunk : 0;
+}
+
 /* What was to be returned, and could not be before the disk said less, or while it was said more:
  * all of it now, or mark_look() would raise the mark by it again. */
 static void mark_give_rest(struct gov *g, struct gacct *a, struct slot *s)
@@ -194,7 +203,7 @@ void mark_give(struct gov *g, struct gacct *a, struct slot *s, i128 most)
     if (s->wm_busy) {
         return; /* Looked at again when it is durable. */
     }
-    most = i128_max(most - now, atomic_load(&s->avail) - 2 * mark_chunk(s));
+    most = i128_max(most - now, mark_excess(s));
     out = s->retired || most > 0 ? slot_withdraw(s, i128_to_i64_sat(most)) : 0;
     if (out > 0) {
         mark_write(g, a, s, s->wm - out);

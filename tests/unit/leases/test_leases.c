@@ -15,8 +15,10 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "node/gov/lease/manager.h"
 #include "tests/sim/check.h"
 #include "tests/sim/money.h"
+#include "tests/sim/node.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/leases/children.h"
 #include "tests/unit/leases/cluster.h"
@@ -249,6 +251,32 @@ static void test_budgets_change_under_load(void **state)
     run_seeds(whatever_the_operator_does, 3);
 }
 
+/* The estimate of demand decays with every SYNC, which must not cause the next one. */
+static void load_ends_suddenly(void)
+{
+    const struct load_shape shape = {
+        .think_us = 2 * SIM_MS, .takes_us = 2 * SIM_MS, .least = 1, .most = 2};
+    const struct gov *g = sim.nodes[1]->gov;
+    uint64_t before;
+
+    budget("org", "{\"org\":\"o\"}", "usd", 1000000, "once");
+    room_start();
+    load_start(&shape);
+    (void)sim_run(sim.now_us + 3 * SIM_S);
+    load_stop();
+    before = g->meta.seq;
+    (void)sim_run(sim.now_us + 20 * SIM_S);
+    if (g->meta.seq - before > 40) {
+        sim_fail("an idle node sent %d SYNCs in 20 s", (int)(g->meta.seq - before));
+    }
+}
+
+static void test_a_node_is_quiet_after_its_load(void **state)
+{
+    (void)state;
+    run_seeds(load_ends_suddenly, 3);
+}
+
 static void test_overlapping_child_commands_share_rounds(void **state)
 {
     (void)state;
@@ -273,6 +301,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_nobody_is_refused_while_there_is_money),
         cmocka_unit_test(test_a_stream_outlives_its_window),
         cmocka_unit_test(test_budgets_change_under_load),
+        cmocka_unit_test(test_a_node_is_quiet_after_its_load),
         cmocka_unit_test(test_overlapping_child_commands_share_rounds),
         cmocka_unit_test(test_a_revocation_gets_its_bill_promptly),
         cmocka_unit_test(test_an_unused_child_key_is_not_looked_at),
