@@ -10,7 +10,7 @@ import { LeanClient } from './lib/lean-http.mjs';
 const defaults = { rate: 500, seconds: 20, live: 0, keys: 1000000 };
 const { values } = parseArgs({ options: Object.fromEntries(Object.entries(defaults).map(([k, v]) => [k, { type: 'string', default: String(v) }])) });
 const [rate, seconds, kept, total] = Object.keys(defaults).map((k) => Number(values[k]));
-const PARALLEL = 256, REST_MS = 40000, P99_MS_MAX = 50, GROWTH_MAX = 1.1;
+const PARALLEL = 256, REST_MS = 45000, P99_MS_MAX = 50, GROWTH_MAX = 1.1;
 const KEYS = '/v1/quorate/keys', QUESTION = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'Hi' }] });
 // Request records have their own retention, and would hide what the keys leave behind.
 const c = await Cluster.start({ preset: 'lan', more: 'records: {size: 0}' });
