@@ -20,6 +20,7 @@ static void quiet_shrink(struct db_run *r, struct db *db)
 {
     (void)r;
     db_shrink(db);
+    trim_own_heap(); /* The write buffers were in it. */
 }
 
 static void quiet_on_flushed(struct db_run *r)
@@ -39,8 +40,12 @@ static void quiet_step(struct node *n)
 {
     struct quiet *q = &n->quiet;
 
+    trim_pools(n->loop);
     if (q->looks == QUIET_COMPACT) {
         consensus_compact(n->consensus);
+        for (unsigned i = 0; i < n->n_workers; i++) {
+            worker_trim(&n->workers[i]);
+        }
     } else if ((q->looks == QUIET_FLUSH || q->looks == QUIET_SHRINK) && !q->is_flushing) {
         q->is_flushing = true;
         q->flush.run = q->looks == QUIET_FLUSH ? quiet_flush : quiet_shrink;

@@ -12,6 +12,7 @@
 #include "base/prompt.h"
 #include "base/version/version.h"
 #include "node/auth/oidc_config.h"
+#include "node/http/server/trim.h"
 #include "node/http/server/ws_session.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/policy/routing/checker.h"
@@ -405,6 +406,16 @@ static void worker_on_tls(struct letter *l)
         serve_set_tls(w->admin, tls);
     }
     tls_ctx_unref(tls);
+}
+
+static void worker_on_trim(struct letter *l)
+{
+    trim_pools(worker_of(l, NULL)->loop);
+}
+
+void worker_trim(struct worker *w)
+{
+    worker_mail(w, worker_on_trim, NULL);
 }
 
 void worker_set_tls(struct worker *w, struct tls_ctx *tls)

@@ -192,7 +192,7 @@ static void serve_on_trim(struct timer *t)
 {
     struct serve *s = CONTAINER_OF(t, struct serve, trim_timer);
 
-    arena_pool_deinit(loop_arena_pool(s->cfg.loop)); /* Blocks that wait for more of them. */
+    trim_pools(s->cfg.loop);
     if (trim_memory()) {
         s->n_most = s->n_sessions;
     } else {

@@ -5,7 +5,10 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "base/arena.h"
+#include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/net/loop.h"
 
 #define TRIM_MAPPED_BYTES (8 << 20) /* Larger blocks get their own mapping. */
 #define TRIM_KEPT_BYTES   (2 * TRIM_MAPPED_BYTES)
@@ -30,13 +33,20 @@ void trim_set_eager(bool is_eager)
     (void)pthread_mutex_unlock(&trim_mutex);
 }
 
-static void trim_own_heap(void)
+void trim_own_heap(void)
 {
     void *volatile block = mem_alloc(TRIM_BLOCK_BYTES);
 
     trim_set_eager(true);
     mem_free(block);
     trim_set_eager(false);
+}
+
+void trim_pools(struct loop *loop)
+{
+    arena_pool_deinit(loop_arena_pool(loop));
+    block_pool_release();
+    trim_own_heap();
 }
 
 static void *trim_run(void *arg)

@@ -14,6 +14,13 @@ void trim_init(void);
  * is already running. Thread: any. */
 bool trim_memory(void);
 
+/* Releases the free end of the calling thread's heap. */
+void trim_own_heap(void);
+
+struct loop;
+/* Frees what the calling thread keeps for further requests. @loop is its own. */
+void trim_pools(struct loop *loop);
+
 /* A trim cannot reach the free end of another thread's heap, which can be megabytes. While this is
  * on, a thread releases that end whenever it frees a large block. That slows down large requests,
  * so it is meant for a few seconds. Calls nest. Thread: any. */
