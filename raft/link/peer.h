@@ -66,6 +66,7 @@ struct inbound { /* Somebody who sends to us. */
     uint64_t heard_ms; /* When bytes came last. */
     char name[NAME_BYTES_MAX + 1];
     bool is_gateway;
+    bool can_be_via; /* A gateway's link for the log and leases, not for calls. */
     bool told_gone;
     bool joining; /* A joiner's: answered on the same link. */
     bool refused; /* What still comes is not read. */

@@ -50,6 +50,29 @@ bool inbound_may_be(struct inbound *i, const char *name, bool is_gateway)
     return peer_is_server(i->stream, name);
 }
 
+static void inbound_use(struct inbound *i, struct peer *p)
+{
+    i->can_be_via = true;
+    p->via = i;
+    p->open = true;
+    p->feed_next = 0;
+    i->peers->ops->up(i->peers->ctx, p);
+}
+
+/* After our disk was replaced, a gateway dials us under both of our raft ids. It closes the link
+ * for the old one later, and that may be the one that we use. */
+static void inbound_use_other(struct peers *all, raft_id id)
+{
+    struct peer *p = peers_find(all, id);
+
+    LIST_EACH (it, &all->inbounds) {
+        struct inbound *i = LIST_ENTRY(it, struct inbound, link);
+        if (p != NULL && p->via == NULL && i->id == id && i->can_be_via && !i->refused) {
+            inbound_use(i, p);
+        }
+    }
+}
+
 static void inbound_of_gateway(struct inbound *i, const struct wire_hello *h)
 {
     struct peers *all = i->peers;
@@ -57,10 +80,7 @@ static void inbound_of_gateway(struct inbound *i, const struct wire_hello *h)
 
     p->heard_ms = loop_now_ms(all->loop);
     if (h->sender == WIRE_GATEWAY) {
-        p->via = i;
-        p->open = true;
-        p->feed_next = 0;
-        all->ops->up(all->ctx, p);
+        inbound_use(i, p);
     }
 }
 
@@ -181,6 +201,9 @@ static void inbound_on_close(struct stream *s, int status)
     }
     if (!all->closing) { /* A joiner has no id yet, and somebody may be about to answer it. */
         all->ops->inbound_lost(all->ctx, id);
+    }
+    if (was_via && !all->closing) {
+        inbound_use_other(all, id);
     }
     peers_stream_gone(all);
 }
