@@ -371,6 +371,24 @@ void node_stop(struct sim_node *n)
     }
 }
 
+void node_end_if_stranded(struct sim_node *n)
+{
+    if (!n->leaves || n->fate == NODE_DOWN ||
+        !fsm_member_gone(check_reference(), slice_str(n->name), n->consensus->id)) {
+        return;
+    }
+    LIST_EACH (it, &n->consensus->peers.all) {
+        const struct peer *p = LIST_ENTRY(it, struct peer, link);
+        const struct sim_node *server = node_find(slice_str(p->name));
+        if (server != NULL && !server->gone &&
+            (strcmp(server->addr, p->said) == 0 || strcmp(server->addr, p->listed) == 0)) {
+            return;
+        }
+    }
+    node_crash(n, false, "stranded");
+    n->gone = true;
+}
+
 void node_renew(struct sim_node *n)
 {
     ASSERT(n->gone && n->fate == NODE_DOWN);

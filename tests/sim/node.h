@@ -65,6 +65,9 @@ void node_start_in(struct sim_node *n, uint64_t us);
 /* What was in memory is gone. @power: the others are not told. */
 void node_crash(struct sim_node *n, bool power, const char *why);
 void node_stop(struct sim_node *n); /* Orderly. */
+/* Nobody dials a removed node. If every server has moved since it last heard of them, it cannot
+ * learn that it may stop, so the operator ends it. */
+void node_end_if_stranded(struct sim_node *n);
 void node_forget_permits(
     struct sim_node *n); /* What it has used of rate limits, while it is down. */
 /* An empty disk in a node that has gone; it joins like a new one. */

@@ -175,6 +175,9 @@ static char run_why[SIM_TEXT];
 
 static bool run_is_at_rest(void)
 {
+    for (unsigned i = 0; i < sim.shape.n_nodes; i++) {
+        node_end_if_stranded(sim.nodes[i]);
+    }
     return check_converged(run_why, sizeof run_why) &&
            (!sim.shape.each || each_is_forgotten(run_why, sizeof run_why)) &&
            (!sim.shape.children || children_are_gone(run_why, sizeof run_why));
