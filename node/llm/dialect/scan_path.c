@@ -56,6 +56,13 @@ static const struct jsonscan_value *path_either(const struct jsonscan *json, uns
     return v->kind != JSONSCAN_ABSENT ? v : jsonscan_get(json, field + 1);
 }
 
+/* The provider might obey the spelling that the cost bound has ignored, even if one is null. */
+static bool path_is_twice(const struct jsonscan *json, unsigned field)
+{
+    return jsonscan_get(json, field)->kind != JSONSCAN_ABSENT &&
+           jsonscan_get(json, field + 1)->kind != JSONSCAN_ABSENT;
+}
+
 struct slice scan_path_outline(const struct chat_scan *s, const struct chunkq *body,
                                struct arena *a)
 {
@@ -115,12 +122,11 @@ static int path_count(struct chat_scan *s, unsigned field, int64_t *ret)
     uint64_t n;
     size_t len;
 
+    if (path_is_twice(s->config, field)) {
+        return path_bad(s, s->path->config[field], "given once");
+    }
     if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL) {
         return 0;
-    }
-    if (jsonscan_get(s->config, field)->kind != JSONSCAN_ABSENT &&
-        jsonscan_get(s->config, field + 1)->kind != JSONSCAN_ABSENT) {
-        return path_bad(s, s->path->config[field], "given once");
     }
     if (jsonscan_u64(v, 1ull << 40, &n) != 0 &&
         (jsonscan_string(v, text, sizeof text, &len) != 0 ||
@@ -156,6 +162,11 @@ int scan_path_end(struct chat_scan *s)
     }
     if (turns->kind != JSONSCAN_ARRAY) {
         return path_bad(s, s->path->fields[PATH_TURNS], "an array");
+    }
+    for (unsigned field = PATH_CONFIG; field < PATH_TURNS; field += 2) {
+        if (path_is_twice(s->json, field)) {
+            return path_bad(s, s->path->fields[field], "given once");
+        }
     }
     f->max_output = -1;
     f->n = 1;

@@ -86,6 +86,10 @@ static void test_refused(void **state)
     static const char *const bad[][2] = {
         {"{}", "`contents` must be an array"},
         {"{\"generationConfig\":{},\"generation_config\":{}," TURNS "}", "given only once"},
+        {"{\"generationConfig\":null,\"generation_config\":{}," TURNS "}", "must be given once"},
+        {"{\"cachedContent\":null,\"cached_content\":\"c\"," TURNS "}", "must be given once"},
+        {"{\"generationConfig\":{\"maxOutputTokens\":null,\"max_output_tokens\":2}," TURNS "}",
+         "`maxOutputTokens` must be given once"},
         {"{\"generationConfig\":{\"maxOutputTokens\":1,\"max_output_tokens\":2}," TURNS "}",
          "`maxOutputTokens` must be given once"},
         {"{\"generationConfig\":{\"maxOutputTokens\":-1}," TURNS "}", "must be a whole number"},
