@@ -61,7 +61,7 @@ export async function startKeycloak(t, realms) {
   fs.mkdirSync(path.join(dir, 'data/import'), { recursive: true });
   for (const r of realms) fs.writeFileSync(path.join(dir, `data/import/${r.realm}-realm.json`), JSON.stringify({ enabled: true, ...r }));
   const server = spawn(path.join(dir, 'bin/kc.sh'), ['start-dev', '--import-realm', '--http-host=127.0.0.1', `--http-port=${port}`], {
-    env: { PATH: process.env.PATH, HOME: dir, JAVA_OPTS_APPEND: '-XX:TieredStopAtLevel=1 -Xmx1g -Djava.net.preferIPv4Stack=true' }, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+    env: { PATH: process.env.PATH, HOME: dir, JAVA_OPTS_APPEND: `-XX:TieredStopAtLevel=1 -Xmx1g -Djava.net.preferIPv4Stack=true -Djava.io.tmpdir=${dir}` }, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
   const closed = once(server, 'close');
   t.after(async () => {
     if (server.exitCode === null) process.kill(-server.pid, 'SIGKILL');

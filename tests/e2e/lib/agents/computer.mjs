@@ -96,7 +96,7 @@ export class Computer {
     const PATH = [this.path('bin'), path.dirname(process.execPath), path.dirname(binary), path.join(modules, 'node_modules/.bin'), '/usr/bin', '/bin'].join(':');
     const inside = `mount -t overlay overlay -o "lowerdir=$HOME/etc:/etc" /etc && exec python3 -c "$0" sh -c "stty cols ${SIZE.cols} rows ${SIZE.rows}; $1"`;
     const terminal = new Terminal(spawn('unshare', ['--map-root-user', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'sh', '-c', inside, PTY, command],
-      { cwd: this.home, env: { HOME: this.home, PATH, LANG: 'C.UTF-8', TERM: 'xterm', BROWSER: this.path('bin/xdg-open'), ENABLE_TOOL_SEARCH: 'false', ...QUIET, ...this.env } }));
+      { cwd: this.home, env: { HOME: this.home, TMPDIR: this.home, CLAUDE_CODE_TMPDIR: this.home, PATH, LANG: 'C.UTF-8', TERM: 'xterm', BROWSER: this.path('bin/xdg-open'), ENABLE_TOOL_SEARCH: 'false', ...QUIET, ...this.env } }));
     this.terminals.push(terminal);
     return terminal;
   }
