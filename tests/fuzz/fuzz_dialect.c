@@ -37,8 +37,11 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
         for (const struct chunk *c = out.first; c != NULL; c = c->next) {
             ASSERT(chat_scan_feed(again, c->p, c->n) == 0); /* Still JSON, and what was asked. */
         }
-        ASSERT(chat_scan_end(again, &facts) == 0);
-        ASSERT(strcmp(facts->model, "m") == 0 && facts->max_output == 7);
+        if (chat_scan_end(again, &facts) == 0) {
+            ASSERT(strcmp(facts->model, "m") == 0 && facts->max_output == 7);
+        } else { /* Adding include_usage may pass our limit for clients, which providers lack. */
+            ASSERT(n > 480 && strstr(chat_scan_error(again), "`stream_options` must be") != NULL);
+        }
         chat_scan_free(again);
     }
     chunkq_deinit(&body);
