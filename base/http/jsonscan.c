@@ -15,11 +15,11 @@ static void scan_words_init(struct jsonscan_words *w, const char *const *words, 
 {
     w->v = words;
     w->n = n;
-    for (size_t i = 0; i < n; i++) {
+    memset(w->first, (int)n, sizeof w->first);
+    for (size_t i = n; i-- > 0;) {
         struct slice word = slice_str(words[i]);
-        uint8_t bit = jsonscan_word_bit(word);
         w->length[i] = (uint8_t)word.n;
-        w->filter[bit / 64] |= 1ull << (bit % 64);
+        w->first[jsonscan_word_hash(word)] = (uint8_t)i;
     }
 }
 
@@ -74,7 +74,7 @@ void jsonscan_reset(struct jsonscan *s)
     s->expect = SCAN_START;
     s->at = 0;
     s->depth = 0;
-    memset(s->is_array, 0, sizeof s->is_array);
+    s->is_array = 0;
     s->type_value = false;
     s->surrogate = 0;
     s->value = NULL;
@@ -103,11 +103,7 @@ static int scan_open(struct jsonscan *s, bool array)
         return jsonscan_fail(s, "less nesting");
     }
     s->depth++;
-    if (array) {
-        s->is_array[s->depth / 64] |= 1ull << (s->depth % 64);
-    } else {
-        s->is_array[s->depth / 64] &= ~(1ull << (s->depth % 64));
-    }
+    s->is_array = s->is_array << 1 | array;
     s->expect = array ? SCAN_VALUE_FIRST : SCAN_KEY_FIRST;
     return 0;
 }
@@ -165,12 +161,23 @@ void jsonscan_index_value(struct jsonscan *s, size_t end)
     }
 }
 
+void jsonscan_next_item(struct jsonscan *s, size_t end, size_t at)
+{
+    scan_item_done(s, end);
+    s->item.at = (uint32_t)at;
+    s->item.type_at = 0;
+    if (s->value != NULL) {
+        s->value->n_items++;
+    }
+}
+
 static int scan_close(struct jsonscan *s, bool array)
 {
     if (jsonscan_in_array(s) != array) {
         return jsonscan_fail(s, array ? "}" : "]");
     }
     s->depth--;
+    s->is_array >>= 1;
     if (s->depth == 0) {
         s->expect = SCAN_END;
     } else {

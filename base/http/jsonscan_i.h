@@ -2,6 +2,8 @@
 #ifndef BASE_HTTP_JSONSCAN_I_H_
 #define BASE_HTTP_JSONSCAN_I_H_
 
+#include <assert.h>
+
 #include "base/http/jsonindex.h"
 #include "base/http/jsonscan.h"
 #include "base/http/jsonvec.h"
@@ -10,6 +12,8 @@
 #define JSONSCAN_WORDS_MAX  16
 #define JSONSCAN_DEEP_DEPTH 3   /* Values from here on are not indexed. */
 #define JSONSCAN_KEY_BYTES  128 /* Longer keys are none of those we look for. */
+
+static_assert(JSON_DEPTH_MAX <= 128, "is_array must have a bit for each level");
 
 /* What may come next. */
 enum scan_state {
@@ -36,11 +40,11 @@ enum number_state { NUM_MINUS, NUM_ZERO, NUM_INT, NUM_DOT, NUM_FRACTION, NUM_E, 
 struct jsonscan_words {
     const char *const *v;
     size_t n;
-    uint64_t filter[4]; /* Has the bit jsonscan_word_bit() of each word. */
+    uint8_t first[256]; /* By jsonscan_word_hash(): the first word that has it, or n. */
     uint8_t length[JSONSCAN_FIELDS_MAX];
 };
 
-static inline uint8_t jsonscan_word_bit(struct slice word)
+static inline uint8_t jsonscan_word_hash(struct slice word)
 {
     return word.n > 0 ? (uint8_t)(word.n * 27 + (uint8_t)word.p[word.n - 1]) : 0;
 }
@@ -53,7 +57,8 @@ struct jsonscan {
     enum number_state number;
     size_t at;      /* Offset of the next byte. */
     unsigned depth; /* 1: in the top-level object. */
-    uint64_t is_array[JSON_DEPTH_MAX / 64 + 1];
+    /* One bit for each open container; the lowest is that of the innermost. */
+    unsigned __int128 is_array;
     bool is_key;     /* The string is a key. */
     bool type_value; /* The next string is the value of a "type" key. */
     unsigned hex_left;
@@ -79,6 +84,8 @@ struct jsonscan {
 /* Q_EPROTO: "offset 17: expected " and @expected. */
 int jsonscan_fail(struct jsonscan *s, const char *expected);
 void jsonscan_index_value(struct jsonscan *s, size_t end);
+/* An element of a top-level array has ended before @end, and the next one starts at @at. */
+void jsonscan_next_item(struct jsonscan *s, size_t end, size_t at);
 
 /* A value has ended just before the offset @end. Deeper values are not recorded. */
 static inline void jsonscan_value_done(struct jsonscan *s, size_t end)
@@ -91,7 +98,7 @@ static inline void jsonscan_value_done(struct jsonscan *s, size_t end)
 
 static inline bool jsonscan_in_array(const struct jsonscan *s)
 {
-    return (s->is_array[s->depth / 64] >> (s->depth % 64) & 1) != 0;
+    return (s->is_array & 1) != 0;
 }
 
 /* jsonscan_deep.c: between values, at JSONSCAN_DEEP_DEPTH or deeper. Consumes some of the @n bytes
@@ -99,6 +106,8 @@ static inline bool jsonscan_in_array(const struct jsonscan *s)
 void jsonscan_deep_some(struct jsonscan *s, const char *p, size_t n);
 
 /* jsonscan_string.c: from the opening quote, which has been read, to the closing one. */
+/* Counts @text if it is one of the words. */
+void jsonscan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts);
 /* The @n bytes at @p follow that quote; it consumes them if the string is short. */
 int jsonscan_string_begin(struct jsonscan *s, const char *p, size_t n);
 /* Consumes some of the @n bytes at @p, which may be none, and advances s->at. */

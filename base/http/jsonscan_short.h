@@ -10,33 +10,50 @@
 #include "base/http/jsonscan_i.h"
 
 #define SCAN_SHORT_BYTES 64
+#define SCAN_STEP_BYTES  16
 
-#if defined(__SSE2__)
-/* Bit i is set if byte i of the 16 at @p is a quote, a backslash or a control character. */
-static inline uint64_t scan_stops_16(const char *p)
+static inline bool scan_is_plain(char c)
 {
-    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
-    __m128i quote = _mm_cmpeq_epi8(v, _mm_set1_epi8('"'));
-    __m128i back = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
-    __m128i ctl = _mm_cmpeq_epi8(_mm_max_epu8(v, _mm_set1_epi8(0x1f)), _mm_set1_epi8(0x1f));
-
-    return (unsigned)_mm_movemask_epi8(_mm_or_si128(_mm_or_si128(quote, back), ctl));
+    return c != '"' && c != '\\' && (unsigned char)c >= 0x20;
 }
+
+/* Counts the plain bytes at the start of the SCAN_STEP_BYTES at @p. */
+static inline size_t scan_step(const char *p)
+{
+#if defined(__SSE2__)
+    const __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+    const __m128i control = _mm_cmpeq_epi8(_mm_min_epu8(v, _mm_set1_epi8(0x1f)), v);
+    const __m128i backslash = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
+    const unsigned others = (unsigned)_mm_movemask_epi8(_mm_or_si128(control, backslash));
+    const unsigned quotes =
+        (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(v, _mm_set1_epi8('"'))) | 1u << SCAN_STEP_BYTES;
+
+    /* With a branch, the next token has to wait only for the search for the quote. */
+    if (__builtin_expect_with_probability((others & (quotes ^ (quotes - 1))) != 0, 0, 0.9999)) {
+        return (unsigned)__builtin_ctz(others);
+    }
+    return (unsigned)__builtin_ctz(quotes);
+#else
+    size_t i = 0;
+
+    while (i < SCAN_STEP_BYTES && scan_is_plain(p[i])) {
+        i++;
+    }
+    return i;
 #endif
+}
 
 static inline size_t scan_plain_run(const char *p, size_t n)
 {
     size_t i = 0;
 
-#if defined(__SSE2__)
-    for (; i + 16 <= n; i += 16) {
-        uint64_t stops = scan_stops_16(p + i);
-        if (stops != 0) {
-            return i + (size_t)__builtin_ctzll(stops);
+    for (; i + SCAN_STEP_BYTES <= n; i += SCAN_STEP_BYTES) {
+        const size_t plain = scan_step(p + i);
+        if (plain < SCAN_STEP_BYTES) {
+            return i + plain;
         }
     }
-#endif
-    while (i < n && p[i] != '"' && p[i] != '\\' && (unsigned char)p[i] >= 0x20) {
+    while (i < n && scan_is_plain(p[i])) {
         i++;
     }
     return i;
@@ -54,8 +71,7 @@ static inline bool scan_short_string(const char *p, size_t n, struct slice *ret)
 /* Returns the position of @text among the words, or w->n. */
 static inline size_t scan_find(const struct jsonscan_words *w, struct slice text)
 {
-    const uint8_t bit = jsonscan_word_bit(text);
-    size_t i = (w->filter[bit / 64] >> (bit % 64) & 1) != 0 ? 0 : w->n;
+    size_t i = w->first[jsonscan_word_hash(text)];
 
     while (i < w->n && !slice_eq(text, slice_of(w->v[i], w->length[i]))) {
         i++;
@@ -65,10 +81,8 @@ static inline size_t scan_find(const struct jsonscan_words *w, struct slice text
 
 static inline void scan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts)
 {
-    size_t i = scan_find(w, text);
-
-    if (i < w->n) {
-        counts[i]++;
+    if (__builtin_expect(w->first[jsonscan_word_hash(text)] < w->n, 0)) {
+        jsonscan_count(w, text, counts);
     }
 }
 

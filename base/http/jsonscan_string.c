@@ -32,6 +32,17 @@ static void scan_text_rune(struct jsonscan *s, uint32_t r)
     }
 }
 
+/* It is not inlined, so that the loops which rarely need it stay small. */
+__attribute__((noinline)) void jsonscan_count(const struct jsonscan_words *w, struct slice text,
+                                              unsigned *counts)
+{
+    size_t i = scan_find(w, text);
+
+    if (i < w->n) {
+        counts[i]++;
+    }
+}
+
 static int scan_top_key(struct jsonscan *s, struct slice key)
 {
     size_t i = scan_find(&s->fields, key);

@@ -75,9 +75,27 @@ static AVX2_INLINE struct jsonvec_digits avx2_digits(const char *block)
         .low = c_to_f};
 }
 
+/* Marks quotes that are not escaped, and escapes that are not common. */
+static AVX2_INLINE __m256i avx2_is_rare(const char *p)
+{
+    const __m256i letters = _mm256_setr_epi8(JSONVEC_COMMON_LETTERS, JSONVEC_COMMON_LETTERS);
+    const __m256i v = avx2_load(p),
+                  is_letter = _mm256_cmpeq_epi8(_mm256_shuffle_epi8(letters, v), v);
+
+    return _mm256_andnot_si256(is_letter, avx2_is(avx2_load(p - 1), '\\')) ^ avx2_is(v, '"');
+}
+
+static AVX2_INLINE bool avx2_is_common(const char *block)
+{
+    const __m256i least = _mm256_min_epu8(avx2_load(block), avx2_load(block + 32));
+
+    return _mm256_movemask_epi8(avx2_is_rare(block) | avx2_is_rare(block + 32) |
+                                avx2_between(least, 0, 0x1f)) == 0;
+}
+
 static AVX2 size_t avx2_text(const char *p, size_t n)
 {
-    return jsonvec_text(p, n, avx2_bytes, avx2_digits);
+    return jsonvec_text(p, n, avx2_bytes, avx2_digits, avx2_is_common);
 }
 
 /* --- UTF-8 --- */

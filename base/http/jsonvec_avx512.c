@@ -46,14 +46,36 @@ static AVX512_INLINE struct jsonvec_digits avx512_digits(const char *block)
                                    .low = c_to_f};
 }
 
-static AVX512 size_t avx512_text(const char *p, size_t n)
+static AVX512_INLINE bool avx512_is_common(const char *block)
 {
-    return jsonvec_text(p, n, avx512_bytes, avx512_digits);
+    const __m512i letters = _mm512_broadcast_i32x4(_mm_setr_epi8(JSONVEC_COMMON_LETTERS));
+    const __m512i v = _mm512_loadu_si512(block);
+    const __mmask64 escaped = avx512_is(_mm512_loadu_si512(block - 1), '\\');
+    const __mmask64 needs_quote =
+        _mm512_mask_cmpneq_epi8_mask(escaped, _mm512_shuffle_epi8(letters, v), v);
+
+    return _kortestz_mask64_u8(_kxor_mask64(needs_quote, avx512_is(v, '"')),
+                               avx512_between(v, 0, 0x1f)) != 0;
 }
 
-static bool avx512_is_utf8(const char *p, size_t n)
+static AVX512 size_t avx512_text(const char *p, size_t n)
 {
-    return jsonvec_avx2()->is_utf8(p, n);
+    return jsonvec_text(p, n, avx512_bytes, avx512_digits, avx512_is_common);
+}
+
+/* Most texts are ASCII. From the first block that is not, AVX2 takes over. */
+static AVX512 bool avx512_is_utf8(const char *p, size_t n)
+{
+    size_t i = 0;
+
+    while (n - i >= JSONVEC_BLOCK_BYTES && _mm512_movepi8_mask(_mm512_loadu_si512(p + i)) == 0) {
+        i += JSONVEC_BLOCK_BYTES;
+    }
+    if (n - i < JSONVEC_BLOCK_BYTES && _mm512_movepi8_mask(_mm512_maskz_loadu_epi8(
+                                           _bzhi_u64(~0ull, (unsigned)(n - i)), p + i)) == 0) {
+        return true;
+    }
+    return jsonvec_avx2()->is_utf8(p + i, n - i);
 }
 
 /* CPUs that are older than VBMI2 lower their clock for vectors of this width. */

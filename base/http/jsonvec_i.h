@@ -40,6 +40,8 @@ struct jsonvec_unicode {
 
 /* Indexed by the low half of a byte, it gives back that byte for / \ f n r t. */
 #define JSONVEC_LETTERS 1, 0, 'r', 0, 't', 0, 'f', 0, 0, 0, 0, 0, '\\', 0, 'n', '/'
+/* The same without the backslash. */
+#define JSONVEC_COMMON_LETTERS 1, 0, 'r', 0, 't', 0, 'f', 0, 0, 0, 0, 0, 0, 0, 'n', '/'
 
 /* Shifts @mask to later bytes, and shifts in the end of the previous block's mask. */
 static JSONVEC_INLINE uint64_t jsonvec_later(uint64_t mask, uint64_t previous, unsigned by)
@@ -66,10 +68,15 @@ static JSONVEC_INLINE uint64_t jsonvec_check_unicode(struct jsonvec_digits b, ui
            (jsonvec_later(now->high, was.high, 6) ^ (second & b.low));
 }
 
-/* Implements jsonvec.text. The two functions are inlined into each caller. */
+/* Implements jsonvec.text. The three functions are inlined into each caller.
+ *
+ * @is_common tells whether the string goes on and has only the escapes \" and those of the common
+ * letters. It takes every backslash, from the byte before the block on, for the start of an escape,
+ * so it needs no arithmetic on masks. */
 static JSONVEC_INLINE size_t jsonvec_text(const char *p, size_t n,
                                           struct jsonvec_bytes (*bytes)(const char *block),
-                                          struct jsonvec_digits (*digits)(const char *block))
+                                          struct jsonvec_digits (*digits)(const char *block),
+                                          bool (*is_common)(const char *block))
 {
     const uint64_t odd = 0xaaaaaaaaaaaaaaaaull;
     struct jsonvec_unicode was = {0, 0, 0};
@@ -98,6 +105,12 @@ static JSONVEC_INLINE size_t jsonvec_text(const char *p, size_t n,
             }
             was = now;
             unfinished = now.u >> 60 | now.high >> 58;
+        } else if ((b.backslash ^ starts) >> 63 == 0) {
+            while (n - i >= 2 * JSONVEC_BLOCK_BYTES && is_common(p + i + JSONVEC_BLOCK_BYTES)) {
+                i += JSONVEC_BLOCK_BYTES;
+            }
+            starts_before = (uint64_t)(p[i + JSONVEC_BLOCK_BYTES - 1] == '\\') << 63;
+            continue;
         }
         starts_before = starts;
     }

@@ -66,9 +66,26 @@ static JSONVEC_INLINE struct jsonvec_digits neon_digits(const char *block)
                                    .low = c_to_f};
 }
 
+static JSONVEC_INLINE bool neon_is_common(const char *block)
+{
+    const uint8x16_t letters = {JSONVEC_COMMON_LETTERS};
+    const uint8x16x4_t v = vld1q_u8_x4((const uint8_t *)block);
+    const uint8x16x4_t before = vld1q_u8_x4((const uint8_t *)block - 1);
+    uint8x16_t rare = vdupq_n_u8(0);
+
+#pragma GCC unroll 4
+    for (size_t i = 0; i < 4; i++) {
+        const uint8x16_t is_letter =
+            vceqq_u8(vqtbl1q_u8(letters, vandq_u8(v.val[i], vdupq_n_u8(15))), v.val[i]);
+        const uint8x16_t needs_quote = vbicq_u8(neon_in(before.val[i], '\\', '\\'), is_letter);
+        rare |= (needs_quote ^ neon_in(v.val[i], '"', '"')) | neon_in(v.val[i], 0, 0x1f);
+    }
+    return vmaxvq_u8(rare) == 0;
+}
+
 static size_t neon_text(const char *p, size_t n)
 {
-    return jsonvec_text(p, n, neon_bytes, neon_digits);
+    return jsonvec_text(p, n, neon_bytes, neon_digits, neon_is_common);
 }
 
 /* --- UTF-8 --- */

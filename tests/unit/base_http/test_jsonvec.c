@@ -139,6 +139,24 @@ static bool check_block_ends(const struct jsonvec *vec)
     return ok;
 }
 
+/* Every byte after a run of backslashes, around the ends of blocks that follow a plain one. */
+static bool check_later_blocks(const struct jsonvec *vec)
+{
+    bool ok = true;
+
+    for (size_t end = 64; end <= 192; end += 64) {
+        for (unsigned i = 0; i < 5 * 5 * 256 && ok; i++) {
+            const size_t at = end - 2 + i / 256 % 5, run = i / 256 / 5;
+            char text[320];
+            memset(text, 'n', sizeof text);
+            memset(text + at - run, '\\', run);
+            text[at] = (char)(i % 256);
+            ok = check(vec, text, sizeof text) && check(vec, text, end);
+        }
+    }
+    return ok;
+}
+
 /* Every pair of bytes, followed by up to three continuation bytes. */
 static bool check_utf8_pairs(const struct jsonvec *vec)
 {
@@ -165,7 +183,8 @@ int main(void)
     const struct jsonvec *vec;
 
     for (size_t i = 0; (vec = jsonvec_get(i)) != NULL; i++) {
-        bool ok = check_random_texts(vec) && check_block_ends(vec) && check_utf8_pairs(vec);
+        bool ok = check_random_texts(vec) && check_block_ends(vec) && check_later_blocks(vec) &&
+                  check_utf8_pairs(vec);
         printf("%s: %s\n", vec->name, ok ? "ok" : "FAILED");
         passed += ok;
         failed += !ok;
