@@ -139,10 +139,7 @@ char *arena_strdup(struct arena *a, struct slice s)
 {
     char *copy = arena_alloc(a, s.n + 1);
 
-    if (s.n > 0) {
-        memcpy(copy, s.p, s.n);
-    }
-    copy[s.n] = 0;
+    *slice_put(copy, s) = 0;
     return copy;
 }
 
@@ -155,13 +152,7 @@ char *arena_join(struct arena *a, struct slice first, struct slice second)
 {
     char *text = arena_alloc(a, first.n + second.n + 1);
 
-    if (first.n > 0) {
-        memcpy(text, first.p, first.n);
-    }
-    if (second.n > 0) {
-        memcpy(text + first.n, second.p, second.n);
-    }
-    text[first.n + second.n] = 0;
+    *slice_put(slice_put(text, first), second) = 0;
     return text;
 }
 

@@ -124,7 +124,14 @@ void crypto_derive(const uint8_t master[MASTER_KEY_BYTES], const char *label, ui
 
 bool crypto_equal(const void *a, const void *b, size_t n)
 {
-    return CRYPTO_memcmp(a, b, n) == 0;
+    const char *p = a, *q = b;
+    int differs = 0;
+
+    /* On x86-64, OpenSSL compares byte by byte unless it is given exactly 16. */
+    for (; n >= 16; n -= 16, p += 16, q += 16) {
+        differs |= CRYPTO_memcmp(p, q, 16);
+    }
+    return (differs | CRYPTO_memcmp(p, q, n)) == 0;
 }
 
 static void crypto_gcm_seal(const uint8_t key[32], struct slice aad, struct slice plain,

@@ -141,11 +141,11 @@ void base62_random(char *out, size_t n_chars)
 
 void base62_rng(struct rng *r, char *out, size_t n_chars)
 {
-    uint64_t v = 0;
-
-    for (size_t i = 0; i < n_chars; i++, v /= 62) {
-        v = i % 10 == 0 ? rng_below(r, 839299365868340224u) : v; /* 62^10 */
-        out[i] = base62[v % 62];
+    for (size_t i = 0; i < n_chars;) {
+        const size_t end = n_chars - i < 10 ? n_chars : i + 10;
+        for (uint64_t v = rng_below(r, 839299365868340224u); i < end; v /= 62) { /* 62^10 */
+            out[i++] = base62[v % 62];
+        }
     }
     out[n_chars] = 0;
 }

@@ -79,29 +79,24 @@ int amount_parse_number(struct slice text, int decimals, i128 *ret)
 char *amount_text(i128 v, int decimals, char out[AMOUNT_TEXT_BYTES])
 {
     unsigned __int128 u = v < 0 ? -(unsigned __int128)v : (unsigned __int128)v;
-    char digits[AMOUNT_TEXT_BYTES], *end = digits + sizeof digits, *first = end, *point;
-    size_t at = 0;
+    char digits[AMOUNT_TEXT_BYTES], *end = digits + sizeof digits, *first = end, *point, *to;
 
     ASSERT(decimals >= 0 && decimals <= 12);
+    memset(digits, '0', sizeof digits);
     point = end - decimals;
     for (; u > UINT64_MAX; u /= 10) { /* This is rare, and such a division is a function call. */
         *--first = (char)('0' + (int)(u % 10));
     }
-    for (uint64_t rest = (uint64_t)u; rest > 0 || first >= point; rest /= 10) {
-        *--first = (char)('0' + (int)(rest % 10));
-    }
+    first -= slice_u64((uint64_t)u, first - SLICE_U64_BYTES).n;
+    first = first < point ? first : point - 1;
     while (end > point && end[-1] == '0') {
         end--;
     }
-    if (v < 0) {
-        out[at++] = '-';
+    to = slice_put(out, v < 0 ? SLICE("-") : SLICE(""));
+    to = slice_put(to, slice_of(first, (size_t)(point - first)));
+    if (end > point) {
+        to = slice_put(slice_put(to, SLICE(".")), slice_of(point, (size_t)(end - point)));
     }
-    for (; first < end; first++) {
-        if (first == point) {
-            out[at++] = '.';
-        }
-        out[at++] = *first;
-    }
-    out[at] = 0;
+    *to = 0;
     return out;
 }

@@ -1,8 +1,14 @@
 #include "base/slice.h"
 
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
 #include <endian.h>
 
 #include "base/err.h"
+
+#define SLICE_SHORT_NEEDLE_BYTES 32 /* This bounds the comparisons for each byte of a text. */
 
 static char slice_lower(char c)
 {
@@ -65,10 +71,44 @@ size_t slice_find(struct slice s, char c)
     return at == NULL ? s.n : (size_t)(at - s.p);
 }
 
+#if defined(__SSE2__)
+/* Compares only where the first and the last byte match. memmem() builds a table first, which takes
+ * longer than most searches. @s has room for a vector after the needle's last byte. */
+static size_t slice_search_short(struct slice s, struct slice needle)
+{
+    const size_t last = needle.n - 1, final = s.n - last - SLICE_VECTOR_BYTES;
+    const signed char head = (signed char)needle.p[0], tail = (signed char)needle.p[last];
+
+    for (size_t at = 0;; at = at + SLICE_VECTOR_BYTES < final ? at + SLICE_VECTOR_BYTES : final) {
+        const slice_vector both =
+            (slice_vector_at(s.p + at) == head) & (slice_vector_at(s.p + at + last) == tail);
+        for (unsigned m = (unsigned)_mm_movemask_epi8((__m128i)both); m != 0; m &= m - 1) {
+            const size_t start = at + (size_t)__builtin_ctz(m);
+            if (s.p[start + 1] == needle.p[1] && memcmp(s.p + start, needle.p, last) == 0) {
+                return start;
+            }
+        }
+        if (at == final) {
+            return s.n;
+        }
+    }
+}
+#endif
+
 size_t slice_search(struct slice s, struct slice needle)
 {
-    const char *at = s.n == 0 || needle.n > s.n ? NULL : memmem(s.p, s.n, needle.p, needle.n);
+    const char *at;
 
+    if (s.n == 0 || needle.n > s.n) {
+        return s.n;
+    }
+#if defined(__SSE2__)
+    if (needle.n > 1 && needle.n <= SLICE_SHORT_NEEDLE_BYTES &&
+        s.n - needle.n >= SLICE_VECTOR_BYTES) {
+        return slice_search_short(s, needle);
+    }
+#endif
+    at = memmem(s.p, s.n, needle.p, needle.n);
     return at == NULL ? s.n : (size_t)(at - s.p);
 }
 
@@ -80,10 +120,7 @@ bool slice_copy_str(struct slice s, char *out, size_t cap)
         }
         return false;
     }
-    if (s.n > 0) {
-        memcpy(out, s.p, s.n);
-    }
-    out[s.n] = 0;
+    *slice_put(out, s) = 0;
     return true;
 }
 
@@ -102,6 +139,12 @@ static uint64_t slice_rest(struct slice s, size_t n)
     if (s.n >= sizeof w) { /* Most are: one load, from before the rest. */
         memcpy(&w, s.p + s.n - sizeof w, sizeof w);
         return n == 0 ? 0 : htole64(le64toh(w) >> (64 - 8 * n));
+    }
+    if (n >= sizeof(uint32_t)) { /* The two halves may overlap. */
+        uint32_t low, high;
+        memcpy(&low, s.p, sizeof low);
+        memcpy(&high, s.p + n - sizeof high, sizeof high);
+        return htole64(le32toh(low) | (uint64_t)le32toh(high) << 8 * (n - sizeof high));
     }
     for (size_t i = 0; i < n; i++) {
         w |= (uint64_t)(uint8_t)s.p[i] << 8 * i;
@@ -126,12 +169,19 @@ uint64_t slice_hash(struct slice s, uint64_t seed)
 
 struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES])
 {
+    static const char pairs[] = "00010203040506070809101112131415161718192021222324"
+                                "25262728293031323334353637383940414243444546474849"
+                                "50515253545556575859606162636465666768697071727374"
+                                "75767778798081828384858687888990919293949596979899";
     size_t at = SLICE_U64_BYTES;
 
-    do {
-        out[--at] = (char)('0' + (int)(v % 10));
-        v /= 10;
-    } while (v > 0);
+    for (; v >= 100; v /= 100) {
+        at -= 2;
+        memcpy(out + at, pairs + v % 100 * 2, 2);
+    }
+    at -= 2;
+    memcpy(out + at, pairs + v * 2, 2);
+    at += v < 10;
     return slice_of(out + at, SLICE_U64_BYTES - at);
 }
 

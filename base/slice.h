@@ -15,6 +15,11 @@ struct slice {
 };
 
 #define SLICE(literal) ((struct slice){(literal), sizeof(literal) - 1})
+/* The same for a static table. */
+#define SLICE_INIT(literal)            \
+    {                                  \
+        (literal), sizeof(literal) - 1 \
+    }
 /* For printf's "%.*s". */
 #define SLICE_FMT(s) (int)(s).n, (s).p
 
@@ -30,6 +35,82 @@ static inline bool slice_eq(struct slice a, struct slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
+static inline bool slice_is_among(struct slice s, const struct slice *list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (slice_eq(s, list[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sixteen bytes that are tested at once. The compiler uses SSE2 or NEON for them. */
+#define SLICE_VECTOR_BYTES 16
+typedef signed char slice_vector __attribute__((vector_size(SLICE_VECTOR_BYTES)));
+
+static inline slice_vector slice_vector_at(const char *p)
+{
+    slice_vector v;
+
+    memcpy(&v, p, sizeof v);
+    return v;
+}
+/* Returns all bytes of @s, which has 1 to 16, in any order and with repetitions. */
+static inline slice_vector slice_vector_of(struct slice s)
+{
+    typedef uint64_t halves __attribute__((vector_size(SLICE_VECTOR_BYTES)));
+    const unsigned char *p = (const unsigned char *)s.p;
+    uint64_t first, last;
+    uint32_t head, tail;
+
+    if (s.n >= sizeof first) {
+        memcpy(&first, p, sizeof first);
+        memcpy(&last, p + s.n - sizeof last, sizeof last);
+        return (slice_vector)(halves){first, last};
+    }
+    if (s.n >= sizeof head) {
+        memcpy(&head, p, sizeof head);
+        memcpy(&tail, p + s.n - sizeof tail, sizeof tail);
+    } else {
+        head = tail = p[0] * 0x101u | (uint32_t)p[s.n / 2] << 16 | (uint32_t)p[s.n - 1] << 24;
+    }
+    first = (uint64_t)head << 32 | tail;
+    return (slice_vector)(halves){first, first};
+}
+static inline bool slice_vector_any(slice_vector v)
+{
+    uint64_t halves[2];
+
+    memcpy(halves, &v, sizeof halves);
+    return (halves[0] | halves[1]) != 0;
+}
+
+/* Copies the first and the last @n bytes of @s, which may overlap. */
+static inline __attribute__((always_inline)) void slice_put_ends(char *to, struct slice s, size_t n)
+{
+    memcpy(to, s.p, n);
+    memcpy(to + s.n - n, s.p + s.n - n, n);
+}
+
+/* Copies @s to @to, and returns the end of the copy. It is faster than memcpy() for few bytes. */
+static inline char *slice_put(char *to, struct slice s)
+{
+    if (s.n > 32) {
+        memcpy(to, s.p, s.n);
+    } else if (s.n >= 16) {
+        slice_put_ends(to, s, 16);
+    } else if (s.n >= 8) {
+        slice_put_ends(to, s, 8);
+    } else if (s.n >= 4) {
+        slice_put_ends(to, s, 4);
+    } else if (s.n > 0) {
+        slice_put_ends(to, s, 1);
+        to[s.n / 2] = s.p[s.n / 2];
+    }
+    return to + s.n;
+}
+
 /* ASCII case-insensitive. */
 bool slice_ieq(struct slice a, struct slice b);
 bool slice_starts(struct slice s, struct slice prefix);

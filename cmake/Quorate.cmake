@@ -67,7 +67,7 @@ elseif(Q_MODE STREQUAL "fuzz")
 elseif(Q_MODE STREQUAL "release")
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
     set(Q_FLAGS ${Q_OPTIMIZE} -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
-                -fstack-clash-protection)
+                -fstack-clash-protection -fno-plt)
     set(Q_LINK_FLAGS -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,--as-needed)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
         list(APPEND Q_FLAGS -fcf-protection)

@@ -79,26 +79,18 @@ static bool h1_is_framing(struct slice name)
     return slice_eq(name, SLICE("content-length")) || header_is_hop_by_hop(name);
 }
 
-static char *h1_put(char *to, struct slice s)
-{
-    if (s.n > 0) {
-        memcpy(to, s.p, s.n);
-    }
-    return to + s.n;
-}
-
 static char *h1_put_number(char *to, uint64_t v)
 {
     char text[SLICE_U64_BYTES];
 
-    return h1_put(to, slice_u64(v, text));
+    return slice_put(to, slice_u64(v, text));
 }
 
 static char *h1_put_header(char *to, const struct header *h)
 {
-    char *value = h1_put(h1_put(to, h->name), SLICE(": "));
+    char *value = slice_put(slice_put(to, h->name), SLICE(": "));
 
-    to = h1_put(h1_put(value, h->value), SLICE("\r\n"));
+    to = slice_put(slice_put(value, h->value), SLICE("\r\n"));
     if (header_value_ok(h->value)) {
         return to;
     }
@@ -124,9 +116,10 @@ static char *h1_put_framing(char *to, enum h1_framing f, uint64_t length)
     case H1_NO_BODY:
         return to;
     case H1_LENGTH:
-        return h1_put(h1_put_number(h1_put(to, SLICE("content-length: ")), length), SLICE("\r\n"));
+        return slice_put(h1_put_number(slice_put(to, SLICE("content-length: ")), length),
+                         SLICE("\r\n"));
     case H1_CHUNKED:
-        return h1_put(to, SLICE("transfer-encoding: chunked\r\n"));
+        return slice_put(to, SLICE("transfer-encoding: chunked\r\n"));
     }
     UNREACHABLE();
 }
@@ -143,7 +136,7 @@ static struct block *h1_head_block(const struct headers *h, size_t more)
 /* Ends the text in @b with a line break at @to, and gives the block to @out. */
 static void h1_write_out(struct chunkq *out, struct block *b, char *to)
 {
-    to = h1_put(to, SLICE("\r\n"));
+    to = slice_put(to, SLICE("\r\n"));
     chunkq_add(out, b, b->data, (size_t)(to - b->data));
     block_unref(b);
 }
@@ -152,9 +145,9 @@ void h1_write_request(struct chunkq *out, struct slice method, struct slice targ
                       const struct headers *h, enum h1_framing f, uint64_t length)
 {
     struct block *b = h1_head_block(h, method.n + target.n);
-    char *to = h1_put(h1_put(b->data, method), SLICE(" "));
+    char *to = slice_put(slice_put(b->data, method), SLICE(" "));
 
-    to = h1_put(h1_put(to, target), SLICE(" HTTP/1.1\r\n"));
+    to = slice_put(slice_put(to, target), SLICE(" HTTP/1.1\r\n"));
     h1_write_out(out, b, h1_put_framing(h1_put_headers(to, h), f, length));
 }
 
@@ -163,16 +156,16 @@ void h1_write_response(struct chunkq *out, int status, const struct headers *h, 
 {
     struct slice reason = slice_str(http_reason(status));
     struct block *b = h1_head_block(h, reason.n + (connection != NULL ? strlen(connection) : 0));
-    char *to = h1_put_number(h1_put(b->data, SLICE("HTTP/1.1 ")), (uint64_t)status);
+    char *to = h1_put_number(slice_put(b->data, SLICE("HTTP/1.1 ")), (uint64_t)status);
 
-    to = h1_put(h1_put(h1_put(to, SLICE(" ")), reason), SLICE("\r\n"));
+    to = slice_put(slice_put(slice_put(to, SLICE(" ")), reason), SLICE("\r\n"));
     to = h1_put_framing(h1_put_headers(to, h), f, length);
     if (status == 101) {
-        to = h1_put(to, SLICE("upgrade: websocket\r\n"));
+        to = slice_put(to, SLICE("upgrade: websocket\r\n"));
     }
     if (connection != NULL) {
-        to = h1_put(h1_put(to, SLICE("connection: ")), slice_str(connection));
-        to = h1_put(to, SLICE("\r\n"));
+        to = slice_put(slice_put(to, SLICE("connection: ")), slice_str(connection));
+        to = slice_put(to, SLICE("\r\n"));
     }
     h1_write_out(out, b, to);
 }
@@ -193,7 +186,7 @@ void h1_write_chunk(struct chunkq *out, struct chunkq *body)
     }
     if (n <= CHUNK_COPY_BYTES_MAX) {
         struct block *b = block_new(sizeof line + n + 2);
-        char *to = h1_put(b->data, slice_of(line + at, sizeof line - at));
+        char *to = slice_put(b->data, slice_of(line + at, sizeof line - at));
         h1_write_out(out, b, to + chunkq_peek(body, 0, to, n));
         chunkq_deinit(body);
         return;
@@ -207,5 +200,5 @@ void h1_write_last_chunk(struct chunkq *out, const struct headers *trailers)
 {
     struct block *b = h1_head_block(trailers, 0);
 
-    h1_write_out(out, b, h1_put_headers(h1_put(b->data, SLICE("0\r\n")), trailers));
+    h1_write_out(out, b, h1_put_headers(slice_put(b->data, SLICE("0\r\n")), trailers));
 }

@@ -4,8 +4,6 @@
 
 #include "base/check.h"
 
-#define HEADERS_FIRST 8
-
 void headers_init(struct headers *h, struct arena *arena)
 {
     *h = (struct headers){.arena = arena};
@@ -24,15 +22,6 @@ void headers_reserve(struct headers *h, size_t n)
         memcpy(v, h->v, h->n * sizeof *v);
     }
     h->v = v;
-}
-
-void headers_add_static(struct headers *h, struct slice name, struct slice value)
-{
-    if (h->n == h->alloc) {
-        headers_reserve(h, h->n > HEADERS_FIRST ? h->n : HEADERS_FIRST);
-    }
-    h->v[h->n++] = (struct header){name, value};
-    h->n_bytes += name.n + value.n + 32;
 }
 
 /* What a name may consist of, in lower case; 0: nothing else. */
@@ -75,18 +64,32 @@ struct slice header_name_copy(struct arena *arena, struct slice name)
     return slice_of(name.n > 0 ? lower : NULL, name.n);
 }
 
-void headers_copy(struct headers *h, const struct headers *from)
+static struct slice header_put(char **to, struct slice s)
 {
-    headers_reserve(h, from->n);
-    for (size_t i = 0; i < from->n; i++) {
-        headers_add_static(h, arena_slice(h->arena, from->v[i].name),
-                           arena_slice(h->arena, from->v[i].value));
-    }
+    const struct slice copy = slice_of(*to, s.n);
+
+    *slice_put(*to, s) = 0;
+    *to += s.n + 1;
+    return copy;
 }
 
-void headers_add_str(struct headers *h, const char *name, const char *value)
+void headers_copy(struct headers *h, const struct headers *from)
 {
-    headers_add_static(h, slice_str(name), arena_slice(h->arena, slice_str(value)));
+    size_t bytes = 0;
+    char *to;
+
+    if (from->n == 0) {
+        return;
+    }
+    for (size_t i = 0; i < from->n; i++) {
+        bytes += from->v[i].name.n + from->v[i].value.n + 2;
+    }
+    headers_reserve(h, from->n);
+    to = arena_alloc(h->arena, bytes);
+    for (size_t i = 0; i < from->n; i++) {
+        const struct slice name = header_put(&to, from->v[i].name);
+        headers_add_static(h, name, header_put(&to, from->v[i].value));
+    }
 }
 
 void headers_remove(struct headers *h, const char *name)
@@ -109,21 +112,14 @@ void headers_set(struct headers *h, const char *name, struct slice value)
     headers_add(h, slice_str(name), value);
 }
 
-struct slice headers_get(const struct headers *h, const char *name)
+struct slice headers_find(const struct headers *h, struct slice name)
 {
-    size_t n = strlen(name);
-
     for (size_t i = 0; i < h->n; i++) {
-        if (h->v[i].name.n == n && memcmp(h->v[i].name.p, name, n) == 0) {
+        if (slice_eq(h->v[i].name, name)) {
             return h->v[i].value;
         }
     }
     return (struct slice){NULL, 0};
-}
-
-bool headers_has(const struct headers *h, const char *name)
-{
-    return headers_get(h, name).p != NULL;
 }
 
 bool header_name_ok(struct slice name)
@@ -136,35 +132,24 @@ bool header_name_ok(struct slice name)
     return ok;
 }
 
-#define HEADER_ONES 0x0101010101010101u
-
-/* The top bit of a byte is set if this or one before it is a control character. */
-static inline uint64_t header_word_bad(const char *p)
+static inline slice_vector header_unprintable(slice_vector v)
 {
-    uint64_t w, del;
-
-    memcpy(&w, p, sizeof w);
-    del = w ^ HEADER_ONES * 0x7f;
-    return ((w - HEADER_ONES * ' ') & ~w) | ((del - HEADER_ONES) & ~del);
+    return (v < ' ') | (v == 0x7f);
 }
 
-/* No control character, not even a tab. Eight bytes at a time; the last eight may be seen twice. */
+/* Only ASCII without control characters, not even a tab. Some bytes may be seen twice. */
 static bool header_is_printable(struct slice s)
 {
-    char few[8] = "        ";
-    uint64_t bad = 0;
+    slice_vector bad;
 
-    if (s.n < sizeof few) {
-        for (size_t i = 0; i < s.n; i++) {
-            few[i] = s.p[i];
-        }
-        s = slice_of(few, sizeof few);
+    if (s.n <= SLICE_VECTOR_BYTES) {
+        return s.n == 0 || !slice_vector_any(header_unprintable(slice_vector_of(s)));
     }
-    for (size_t i = 0; i + sizeof few < s.n; i += sizeof few) {
-        bad |= header_word_bad(s.p + i);
+    bad = header_unprintable(slice_vector_at(s.p + s.n - SLICE_VECTOR_BYTES));
+    for (size_t i = 0; i + SLICE_VECTOR_BYTES < s.n; i += SLICE_VECTOR_BYTES) {
+        bad |= header_unprintable(slice_vector_at(s.p + i));
     }
-    bad |= header_word_bad(s.p + s.n - sizeof few);
-    return (bad & HEADER_ONES * 0x80) == 0;
+    return !slice_vector_any(bad);
 }
 
 bool header_value_ok(struct slice value)

@@ -8,6 +8,8 @@
 #include "base/arena.h"
 #include "base/slice.h"
 
+#define HEADERS_FIRST 8 /* The first allocation has room for this many. */
+
 struct header {
     struct slice name; /* Lower case. */
     struct slice value;
@@ -27,15 +29,34 @@ void headers_reserve(struct headers *h, size_t n);
 void headers_copy(struct headers *h, const struct headers *from);
 /* Copies; lower-cases the name. The caller has checked the limits. */
 void headers_add(struct headers *h, struct slice name, struct slice value);
-void headers_add_str(struct headers *h, const char *name, const char *value);
 /* Borrows both for the life of the arena; @name must be lower case. */
-void headers_add_static(struct headers *h, struct slice name, struct slice value);
+static inline void headers_add_static(struct headers *h, struct slice name, struct slice value)
+{
+    if (h->n == h->alloc) {
+        headers_reserve(h, h->n > HEADERS_FIRST ? h->n : HEADERS_FIRST);
+    }
+    h->v[h->n++] = (struct header){name, value};
+    h->n_bytes += name.n + value.n + 32;
+}
+/* Borrows @name and copies @value. */
+static inline void headers_add_str(struct headers *h, const char *name, const char *value)
+{
+    headers_add_static(h, slice_str(name), arena_slice(h->arena, slice_str(value)));
+}
 void headers_set(struct headers *h, const char *name,
                  struct slice value); /* Replaces all of that name. */
 void headers_remove(struct headers *h, const char *name);
 /* The first value; NULL pointer in the slice when absent. */
-struct slice headers_get(const struct headers *h, const char *name);
-bool headers_has(const struct headers *h, const char *name);
+struct slice headers_find(const struct headers *h, struct slice name);
+/* These are inline, so that the length of a literal is known when they are compiled. */
+static inline struct slice headers_get(const struct headers *h, const char *name)
+{
+    return headers_find(h, slice_str(name));
+}
+static inline bool headers_has(const struct headers *h, const char *name)
+{
+    return headers_get(h, name).p != NULL;
+}
 /* Valid per RFC 9110: token characters / no CTL but HTAB, no leading or trailing space. */
 bool header_name_ok(struct slice name);
 /* Returns a lower-case copy of @name, or a NULL pointer in the slice if it is not valid. */

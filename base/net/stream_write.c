@@ -10,8 +10,10 @@
 #include "base/mem.h"
 #include "base/net/stream_i.h"
 
-#define STREAM_IOV_MAX      256
-#define STREAM_RECORD_BYTES IOBUF_GATHER_BYTES
+#define STREAM_IOV_MAX 256
+/* Up to this size, joining chunks costs less than the kernel's handling of a list. */
+#define STREAM_JOIN_BYTES_MAX (IOBUF_GATHER_BYTES / 2)
+#define STREAM_RECORD_BYTES   IOBUF_GATHER_BYTES
 /* A chunk this long is a record of its own; shorter ones are put together by copying. */
 #define STREAM_RECORD_BYTES_MIN   (STREAM_RECORD_BYTES / 2)
 #define STREAM_CIPHER_BATCH_BYTES (48u << 10)  /* records that go in one system call */
@@ -75,15 +77,26 @@ static void stream_write_submit(struct stream *s, struct chunkq *q)
     s->writing = true;
 }
 
+/* Sends some of @q, as tcp_send() does. *@ret_bytes is how much was offered. */
+static int stream_write_some(struct stream *s, const struct chunkq *q, size_t *ret_bytes)
+{
+    uv_buf_t bufs[STREAM_IOV_MAX];
+
+    if (q->n_bytes > STREAM_JOIN_BYTES_MAX || q->first->next == NULL) {
+        return tcp_send(s->tcp, bufs, stream_write_iov(q, bufs, ret_bytes));
+    }
+    *ret_bytes = chunkq_peek(q, 0, s->io->gather, q->n_bytes);
+    bufs[0] = uv_buf_init(s->io->gather, (unsigned)*ret_bytes);
+    return tcp_send(s->tcp, bufs, 1);
+}
+
 /* Gives @q to the kernel as far as it goes, and the next part to libuv. */
 static void stream_write_chunks(struct stream *s, struct chunkq *q)
 {
-    uv_buf_t bufs[STREAM_IOV_MAX];
     size_t bytes;
 
     while (!s->writing && !chunkq_empty(q)) {
-        unsigned n = stream_write_iov(q, bufs, &bytes);
-        int rv = tcp_send(s->tcp, bufs, n);
+        int rv = stream_write_some(s, q, &bytes);
         if (rv < 0 && rv != UV_EAGAIN) {
             stream_write_error(s, rv);
             return;

@@ -405,6 +405,20 @@ static size_t skim_string(struct skim *s, const char *p, size_t i, size_t n, siz
     return n;
 }
 
+/* From the byte after an opening quote on. Most strings have no escape and end in this piece. */
+static size_t skim_new_string(struct skim *s, const char *p, size_t i, size_t n, size_t at)
+{
+    const size_t end = i + jsonscan_plain_run(p + i, n - i);
+
+    if (end == n || p[end] != '"') {
+        s->in_string = true;
+        s->word_n = 0;
+        return skim_string(s, p, i, n, at);
+    }
+    skim_string_end(s, slice_of(p + i, end - i), end - i, at + end);
+    return end + 1 + (end + 1 < n && p[end + 1] == ':');
+}
+
 void skim_feed(struct skim *s, const char *p, size_t n, size_t at)
 {
     size_t i = s->in_string ? skim_string(s, p, 0, n, at) : 0;
@@ -412,12 +426,13 @@ void skim_feed(struct skim *s, const char *p, size_t n, size_t at)
     s->kept_from = 0;
     while (i < n) {
         char c = p[i];
-        switch (c) {
-        case '"':
-            s->in_string = true;
-            s->word_n = 0;
-            i = skim_string(s, p, i + 1, n, at);
+        if (c == '"') {
+            i = skim_new_string(s, p, i + 1, n, at);
             continue;
+        }
+        switch (c) {
+        case ' ':
+            break;
         case '{':
         case '[':
             skim_open(s, c == '[', i, at);
@@ -429,7 +444,7 @@ void skim_feed(struct skim *s, const char *p, size_t n, size_t at)
         case ',':
             skim_item(s);
             break;
-        default: /* Colons, spaces, numbers, true, false, null. */
+        default: /* Colons, numbers, true, false, null. */
             if (s->next == SKIM_INDEX && c >= '0' && c <= '9') {
                 s->index = 10 * s->index + (uint64_t)(c - '0');
             } else if (s->next == SKIM_VARIES && c >= '0' && c <= '9') {

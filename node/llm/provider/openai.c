@@ -8,7 +8,7 @@ static void provider_openai_headers(struct headers *out, struct slice credential
 {
     provider_forward_headers(out, client, stream);
     if (credential.n > 0) {
-        char *value = arena_printf(out->arena, "Bearer %.*s", SLICE_FMT(credential));
+        char *value = arena_join(out->arena, SLICE("Bearer "), credential);
         headers_add_static(out, SLICE("authorization"), slice_str(value));
     }
 }

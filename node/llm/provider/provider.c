@@ -55,26 +55,22 @@ struct slice provider_escape(struct arena *a, struct slice text, const char *als
  * is ours. */
 static bool provider_withholds(struct slice name)
 {
-    static const char *const names[] = {"authorization",   "x-api-key",
-                                        "x-goog-api-key",  "api-key",
-                                        "cookie",          "host",
-                                        "content-length",  "content-encoding",
-                                        "accept-encoding", "openai-organization",
-                                        "openai-project",  "expect",
-                                        "forwarded",       "via",
-                                        "traceparent",     "tracestate",
-                                        "content-type",    "accept",
-                                        "x-real-ip",       "origin",
-                                        "referer"};
+    static const struct slice names[] = {
+        SLICE_INIT("authorization"),   SLICE_INIT("x-api-key"),
+        SLICE_INIT("x-goog-api-key"),  SLICE_INIT("api-key"),
+        SLICE_INIT("cookie"),          SLICE_INIT("host"),
+        SLICE_INIT("content-length"),  SLICE_INIT("content-encoding"),
+        SLICE_INIT("accept-encoding"), SLICE_INIT("openai-organization"),
+        SLICE_INIT("openai-project"),  SLICE_INIT("expect"),
+        SLICE_INIT("forwarded"),       SLICE_INIT("via"),
+        SLICE_INIT("traceparent"),     SLICE_INIT("tracestate"),
+        SLICE_INIT("content-type"),    SLICE_INIT("accept"),
+        SLICE_INIT("x-real-ip"),       SLICE_INIT("origin"),
+        SLICE_INIT("referer")};
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (slice_eq(name, slice_str(names[i]))) {
-            return true;
-        }
-    }
-    return header_is_hop_by_hop(name) || slice_starts(name, SLICE("x-quorate-")) ||
-           slice_starts(name, SLICE("x-forwarded-")) || slice_starts(name, SLICE("cf-")) ||
-           slice_starts(name, SLICE("sec-")) ||
+    return slice_is_among(name, names, ARRAY_LEN(names)) || header_is_hop_by_hop(name) ||
+           slice_starts(name, SLICE("x-quorate-")) || slice_starts(name, SLICE("x-forwarded-")) ||
+           slice_starts(name, SLICE("cf-")) || slice_starts(name, SLICE("sec-")) ||
            /* What clients say to a gateway: our own key, too. */
            slice_starts(name, SLICE("x-portkey-")) || slice_starts(name, SLICE("helicone-")) ||
            slice_starts(name, SLICE("x-litellm-"));
@@ -101,23 +97,24 @@ void provider_forward_headers(struct headers *out, const struct headers *client,
 void provider_response_headers(const struct headers *upstream, struct slice secret,
                                struct headers *out)
 {
-    static const char *const dropped[] = {"set-cookie",
-                                          "content-length",
-                                          "date",
-                                          "server",
-                                          "via",
-                                          "alt-svc",
-                                          "strict-transport-security",
-                                          "nel",
-                                          "report-to",
-                                          "retry-after",
-                                          "x-should-retry"};
+    static const struct slice dropped[] = {SLICE_INIT("set-cookie"),
+                                           SLICE_INIT("content-length"),
+                                           SLICE_INIT("date"),
+                                           SLICE_INIT("server"),
+                                           SLICE_INIT("via"),
+                                           SLICE_INIT("alt-svc"),
+                                           SLICE_INIT("strict-transport-security"),
+                                           SLICE_INIT("nel"),
+                                           SLICE_INIT("report-to"),
+                                           SLICE_INIT("retry-after"),
+                                           SLICE_INIT("x-should-retry")};
 
     bool named = headers_connection_names(upstream);
 
     for (size_t i = 0; i < upstream->n; i++) {
         const struct header *h = &upstream->v[i];
-        bool drop = header_is_hop_by_hop(h->name) || slice_starts(h->name, SLICE("x-ratelimit-")) ||
+        bool drop = slice_is_among(h->name, dropped, ARRAY_LEN(dropped)) ||
+                    header_is_hop_by_hop(h->name) || slice_starts(h->name, SLICE("x-ratelimit-")) ||
                     slice_starts(h->name, SLICE("anthropic-ratelimit-")) ||
                     slice_starts(h->name, SLICE("ratelimit")) ||
                     slice_starts(h->name, SLICE("x-quorate-")) ||
@@ -129,10 +126,6 @@ void provider_response_headers(const struct headers *upstream, struct slice secr
         if (secret.n > 0 && slice_search(h->value, secret) < h->value.n) {
             continue;
         }
-        for (size_t k = 0; !drop && k < ARRAY_LEN(dropped); k++) {
-            drop = slice_eq(h->name, slice_str(dropped[k]));
-        }
-
         if (slice_eq(h->name, SLICE("x-request-id")) || slice_eq(h->name, SLICE("request-id"))) {
             headers_set(out, "x-quorate-upstream-request-id", h->value);
         } else if (!drop) {

@@ -67,6 +67,7 @@ static void attempt_record_left_out(struct attempt *a)
 void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
 {
     struct req *r = a->req;
+    const uint64_t now_us = loop_now_us(a->worker->loop);
     struct header room[RESPONSE_HEADERS_USUAL]; /* A stream would keep these for its whole life. */
     struct headers h = {.arena = r->arena, .v = room, .alloc = ARRAY_LEN(room)};
 
@@ -80,7 +81,7 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     /* The provider's time lasts until now: its first event or its body may come long after its
      * headers, and its fetch is gone if the response is complete. */
     if (a->upstream.sent_us > 0) {
-        r->log.upstream_us += loop_now_us(a->worker->loop) - a->upstream.sent_us;
+        r->log.upstream_us += now_us - a->upstream.sent_us;
     }
     req_response_headers(r, &h);
     if (a->translation.translator != NULL || a->translation.reasoning_removed ||
@@ -92,7 +93,7 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     }
     r->responded = true;
     r->record->status = a->upstream.status;
-    r->record->first_byte_us = loop_now_us(a->worker->loop) - exchange_started_us(r->exchange);
+    r->record->first_byte_us = now_us - exchange_started_us(r->exchange);
     if (!r->head_sent) {
         exchange_respond(r->exchange, a->upstream.status, &h, length);
     }

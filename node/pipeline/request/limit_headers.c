@@ -9,34 +9,39 @@
 #define LIMIT_ITEM_BYTES (2 * PERMIT_KEY_BYTES + 2 * SLICE_U64_BYTES + 32)
 
 struct limit_names {
-    const char *limit, *remaining, *reset;
+    struct slice limit, remaining, reset;
 };
-#define OPENAI(unit)                                                                        \
-    {                                                                                       \
-        "x-ratelimit-limit-" unit, "x-ratelimit-remaining-" unit, "x-ratelimit-reset-" unit \
+#define NAMES(limit, remaining, reset)                              \
+    {                                                               \
+        SLICE_INIT(limit), SLICE_INIT(remaining), SLICE_INIT(reset) \
     }
-#define ANTHROPIC(unit)                                                                 \
-    {                                                                                   \
-        "anthropic-ratelimit-" unit "-limit", "anthropic-ratelimit-" unit "-remaining", \
-            "anthropic-ratelimit-" unit "-reset"                                        \
-    }
+#define OPENAI(unit) \
+    NAMES("x-ratelimit-limit-" unit, "x-ratelimit-remaining-" unit, "x-ratelimit-reset-" unit)
+#define ANTHROPIC(unit)                                                                   \
+    NAMES("anthropic-ratelimit-" unit "-limit", "anthropic-ratelimit-" unit "-remaining", \
+          "anthropic-ratelimit-" unit "-reset")
 static const struct {
     enum unit unit;
     struct limit_names openai, anthropic;
 } limit_units[LIMIT_UNITS] = {{UNIT_REQUESTS, OPENAI("requests"), ANTHROPIC("requests")},
                               {UNIT_TOKENS, OPENAI("tokens"), ANTHROPIC("tokens")},
-                              {UNIT_INPUT_TOKENS, {NULL}, ANTHROPIC("input-tokens")},
-                              {UNIT_OUTPUT_TOKENS, {NULL}, ANTHROPIC("output-tokens")}};
+                              {UNIT_INPUT_TOKENS, NAMES("", "", ""), ANTHROPIC("input-tokens")},
+                              {UNIT_OUTPUT_TOKENS, NAMES("", "", ""), ANTHROPIC("output-tokens")}};
+
+/* Every format has these numbers, so they are written once. */
+struct limit_amounts {
+    struct slice limit, remaining;
+};
 
 struct limit_text {
     size_t n;
     char p[LIMIT_UNITS * LIMIT_ITEM_BYTES];
 };
 
-static void limit_put(struct limit_text *t, struct slice s)
+static inline __attribute__((always_inline)) void limit_put(struct limit_text *t, struct slice s)
 {
     ASSERT(s.n <= sizeof t->p - t->n);
-    memcpy(t->p + t->n, s.p, s.n);
+    (void)slice_put(t->p + t->n, s);
     t->n += s.n;
 }
 
@@ -67,43 +72,47 @@ static void limit_put_duration(struct limit_text *t, uint64_t ms)
     }
 }
 
-static void limit_add(struct headers *h, const char *name, struct slice value)
+static struct slice limit_copy(struct headers *h, const struct limit_text *t)
 {
-    headers_add_static(h, slice_str(name), arena_slice(h->arena, value));
+    return arena_slice(h->arena, slice_of(t->p, t->n));
 }
 
-static void limit_add_three(struct headers *h, const struct limit_names *names,
-                            const struct permit_view *v, struct slice reset)
+static struct slice limit_number(struct headers *h, int64_t v)
 {
     char digits[SLICE_U64_BYTES];
 
-    limit_add(h, names->limit, slice_u64((uint64_t)v->limit, digits));
-    limit_add(h, names->remaining, slice_u64((uint64_t)v->remaining, digits));
-    limit_add(h, names->reset, reset);
+    return arena_slice(h->arena, slice_u64((uint64_t)v, digits));
 }
 
-static void limit_openai(struct headers *h, const struct limit_names *names,
-                         const struct permit_view *v)
+static void limit_add_three(struct headers *h, const struct limit_names *names,
+                            const struct limit_amounts *amounts, struct slice reset)
+{
+    headers_add_static(h, names->limit, amounts->limit);
+    headers_add_static(h, names->remaining, amounts->remaining);
+    headers_add_static(h, names->reset, reset);
+}
+
+static struct slice limit_openai_reset(struct headers *h, const struct permit_view *v)
 {
     struct limit_text reset;
 
     reset.n = 0;
     limit_put_duration(&reset, v->reset_ms);
-    limit_add_three(h, names, v, slice_of(reset.p, reset.n));
+    return limit_copy(h, &reset);
 }
 
-static void limit_anthropic(struct req *r, struct headers *h, const struct limit_names *names,
-                            const struct permit_view *v)
+static struct slice limit_anthropic_reset(struct req *r, struct headers *h,
+                                          const struct permit_view *v)
 {
     char text[CIVIL_TEXT_BYTES];
 
     civil_text(loop_wall_ms(r->worker->loop) + (int64_t)v->reset_ms + 999, text);
-    limit_add_three(h, names, v, slice_str(text));
+    return arena_slice(h->arena, slice_str(text));
 }
 
 /* Appends one item to each of the two lists of draft-ietf-httpapi-ratelimit-headers. */
-static void limit_ietf(const struct permit_view *v, struct limit_text *policy,
-                       struct limit_text *now)
+static void limit_ietf(const struct permit_view *v, const struct limit_amounts *amounts,
+                       struct limit_text *policy, struct limit_text *now)
 {
     size_t at = policy->n;
 
@@ -113,17 +122,20 @@ static void limit_ietf(const struct permit_view *v, struct limit_text *policy,
     limit_put(policy, slice_str(permit_meter_name(v->meter)));
     limit_put(now, slice_of(policy->p + at, policy->n - at));
     limit_put(policy, SLICE("\";q="));
-    limit_put_number(policy, (uint64_t)v->limit, SLICE(";w="));
+    limit_put(policy, amounts->limit);
+    limit_put(policy, SLICE(";w="));
     limit_put_number(policy, (uint64_t)permit_window_ms(v->meter) / 1000,
                      permit_unit(v->meter) == UNIT_REQUESTS ? SLICE("") : SLICE(";qu=\"tokens\""));
     limit_put(now, SLICE("\";r="));
-    limit_put_number(now, (uint64_t)v->remaining, SLICE(";t="));
+    limit_put(now, amounts->remaining);
+    limit_put(now, SLICE(";t="));
     limit_put_number(now, (v->reset_ms + 999) / 1000, SLICE(""));
 }
 
 void req_limit_headers(struct req *r, struct headers *h)
 {
     struct limit_text policy, now;
+    struct limit_amounts amounts;
     struct permit_view v;
     bool open = false;
 
@@ -138,18 +150,20 @@ void req_limit_headers(struct req *r, struct headers *h)
                                   &v)) {
             continue;
         }
-        if (limit_units[i].openai.limit != NULL) {
-            limit_openai(h, &limit_units[i].openai, &v);
+        amounts = (struct limit_amounts){limit_number(h, v.limit), limit_number(h, v.remaining)};
+        if (limit_units[i].openai.limit.n > 0) {
+            limit_add_three(h, &limit_units[i].openai, &amounts, limit_openai_reset(h, &v));
         }
         if (r->dialect == DIALECT_ANTHROPIC) {
-            limit_anthropic(r, h, &limit_units[i].anthropic, &v);
+            limit_add_three(h, &limit_units[i].anthropic, &amounts,
+                            limit_anthropic_reset(r, h, &v));
         }
-        limit_ietf(&v, &policy, &now);
+        limit_ietf(&v, &amounts, &policy, &now);
         open = open || v.open;
     }
     if (policy.n > 0) {
-        limit_add(h, "ratelimit-policy", slice_of(policy.p, policy.n));
-        limit_add(h, "ratelimit", slice_of(now.p, now.n));
+        headers_add_static(h, SLICE("ratelimit-policy"), limit_copy(h, &policy));
+        headers_add_static(h, SLICE("ratelimit"), limit_copy(h, &now));
     }
     if (open) {
         headers_add_str(h, "x-ratelimit-degraded", "open");
