@@ -57,15 +57,18 @@ static bool json_tree_depth_ok(yyjson_val *v)
     yyjson_val *ends[JSON_DEPTH_MAX];
     unsigned depth = 0;
 
-    for (yyjson_val *end = unsafe_yyjson_get_next(v); v < end; v++) {
-        if (unsafe_yyjson_is_ctn(v)) {
-            while (depth > 0 && ends[depth - 1] <= v) {
-                depth--;
-            }
+    for (yyjson_val *end = unsafe_yyjson_get_next(v), *next; v < end; v = next) {
+        next = unsafe_yyjson_get_next(v);
+        while (depth > 0 && ends[depth - 1] <= v) {
+            depth--;
+        }
+        /* Each level takes a value, so a small container can be skipped. */
+        if (unsafe_yyjson_is_ctn(v) && (size_t)(next - v) > JSON_DEPTH_MAX - depth) {
             if (depth == JSON_DEPTH_MAX) {
                 return false;
             }
-            ends[depth++] = unsafe_yyjson_get_next(v);
+            ends[depth++] = next;
+            next = v + 1;
         }
     }
     return true;
@@ -102,6 +105,24 @@ static const yyjson_val *json_duplicate_of_few(yyjson_val *obj)
     return NULL;
 }
 
+/* Keys that differ in their length or first byte, as most do, need no comparison. */
+static inline bool json_may_have_duplicate(yyjson_val *obj)
+{
+    yyjson_val *key = unsafe_yyjson_get_first(obj);
+    uint64_t seen = 0;
+
+    for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--) {
+        /* An empty key has its final 0. */
+        const size_t hash = unsafe_yyjson_get_len(key) * 5 + (uint8_t)unsafe_yyjson_get_str(key)[0];
+        if ((seen >> hash % 64 & 1) != 0) {
+            return true;
+        }
+        seen |= 1ull << hash % 64;
+        key = unsafe_yyjson_get_next(key + 1);
+    }
+    return false;
+}
+
 static const yyjson_val *json_duplicate_in(yyjson_val *obj)
 {
     size_t n = yyjson_obj_size(obj), i = 0;
@@ -132,8 +153,7 @@ static const yyjson_val *json_duplicate(yyjson_val *v)
     const yyjson_val *found = NULL;
 
     for (yyjson_val *end = unsafe_yyjson_get_next(v); v < end && found == NULL; v++) {
-        found =
-            unsafe_yyjson_is_obj(v) && unsafe_yyjson_get_len(v) > 1 ? json_duplicate_in(v) : NULL;
+        found = unsafe_yyjson_is_obj(v) && json_may_have_duplicate(v) ? json_duplicate_in(v) : NULL;
     }
     return found;
 }
@@ -152,18 +172,29 @@ static void json_place(struct slice text, size_t at, unsigned *ret_line, unsigne
     }
 }
 
+/* Returns NULL if @text is invalid or too deep. */
+static yyjson_doc *json_read(struct slice text, yyjson_read_flag flags, yyjson_read_err *why)
+{
+    yyjson_doc *doc = NULL;
+
+    if (text.n <= JSON_READ_FIRST_BYTES || json_depth_ok(text)) {
+        doc = yyjson_read_opts((char *)(uintptr_t)text.p, text.n, flags, NULL, why);
+    }
+    if (doc != NULL && !json_tree_depth_ok(yyjson_doc_get_root(doc))) {
+        yyjson_doc_free(doc);
+        return NULL;
+    }
+    return doc;
+}
+
 static int json_parse_flags(struct slice text, yyjson_read_flag flags, yyjson_doc **ret,
                             struct errmsg *err)
 {
     const yyjson_val *twice;
     yyjson_read_err why = {0};
-    yyjson_doc *doc = NULL;
+    yyjson_doc *doc = json_read(text, flags, &why);
 
-    if (text.n <= JSON_READ_FIRST_BYTES || json_depth_ok(text)) {
-        doc = yyjson_read_opts((char *)(uintptr_t)text.p, text.n, flags, NULL, &why);
-    }
-    if (doc != NULL ? !json_tree_depth_ok(yyjson_doc_get_root(doc)) : !json_depth_ok(text)) {
-        yyjson_doc_free(doc);
+    if (doc == NULL && !json_depth_ok(text)) {
         errmsg_set(err, "nested deeper than %d levels", JSON_DEPTH_MAX);
         return Q_EPROTO;
     }
@@ -200,7 +231,7 @@ static int json_parse_any(struct slice text, yyjson_read_flag flags, yyjson_doc 
 {
     static const yyjson_read_flag loose =
         YYJSON_READ_ALLOW_INVALID_UNICODE | YYJSON_READ_ALLOW_INF_AND_NAN;
-    yyjson_doc *doc = json_depth_ok(text) ? yyjson_read(text.p, text.n, loose | flags) : NULL;
+    yyjson_doc *doc = json_read(text, loose | flags, NULL);
 
     if (doc == NULL) {
         return Q_EPROTO;
@@ -246,7 +277,7 @@ int json_parse_in_place(char *text, size_t n, yyjson_doc **ret)
                                           YYJSON_READ_ALLOW_INF_AND_NAN;
 
     memset(text + n, 0, JSON_ROOM);
-    *ret = json_depth_ok(slice_of(text, n)) ? yyjson_read_opts(text, n, flags, NULL, NULL) : NULL;
+    *ret = json_read(slice_of(text, n), flags, NULL);
     return *ret != NULL ? 0 : Q_EPROTO;
 }
 

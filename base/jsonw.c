@@ -95,29 +95,26 @@ static void jsonw_escape(struct buf *out, unsigned char c)
     }
 }
 
-/* Returns 0 if the bytes of @v are plain. Otherwise its lowest bit is in the lowest byte that is
- * not, because a subtraction borrows only from higher bytes. */
-static inline uint64_t jsonw_stops(uint64_t v)
+/* Marks control characters, quotes, backslashes and bytes beyond ASCII. */
+static inline slice_vector jsonw_stops(slice_vector v)
 {
-    const uint64_t ones = 0x0101010101010101ull, high = 0x8080808080808080ull;
-    const uint64_t quote = v ^ (ones * '"'), slash = v ^ (ones * '\\');
-
-    return (v | (v - ones * 0x20) | (quote - ones) | (slash - ones)) & high;
+    return (v < ' ') | (v == '"') | (v == '\\');
 }
 
-/* Counts the bytes before the first control, quote, backslash or byte beyond ASCII. The last word
- * overlaps the one before it. */
+/* Counts the bytes before the first of those. */
 static inline size_t jsonw_plain(const unsigned char *p, size_t n)
 {
     size_t i = 0;
 
-    for (; n >= 8 && i < n; i += 8) {
-        uint64_t v, stops;
-        i = i < n - 8 ? i : n - 8;
-        memcpy(&v, p + i, 8);
-        stops = jsonw_stops(le64toh(v));
-        if (stops != 0) {
-            return i + (size_t)__builtin_ctzll(stops) / 8;
+    for (; n >= SLICE_VECTOR_BYTES && i < n; i += SLICE_VECTOR_BYTES) {
+        slice_vector stops;
+        uint64_t halves[2];
+        i = i < n - SLICE_VECTOR_BYTES ? i : n - SLICE_VECTOR_BYTES; /* The last ones overlap. */
+        stops = jsonw_stops(slice_vector_at((const char *)p + i));
+        memcpy(halves, &stops, sizeof halves);
+        if (slice_vector_any(stops)) {
+            return i + (halves[0] == 0 ? 8 : 0) +
+                   (size_t)__builtin_ctzll(le64toh(halves[halves[0] == 0])) / 8;
         }
     }
     while (i < n && p[i] >= 0x20 && p[i] < 0x80 && p[i] != '"' && p[i] != '\\') {
@@ -126,18 +123,11 @@ static inline size_t jsonw_plain(const unsigned char *p, size_t n)
     return i;
 }
 
-static void jsonw_text(struct buf *out, struct slice s)
+__attribute__((noinline)) static void jsonw_text(struct buf *out, struct slice s)
 {
     const unsigned char *p = (const unsigned char *)(s.n > 0 ? s.p : "");
-    size_t from = 0, i = jsonw_plain(p, s.n);
+    size_t from = 0, i = 0;
 
-    if (i == s.n && s.n + 2 <= out->alloc - out->n) { /* Most keys and names. */
-        char *to = out->p + out->n;
-        to[0] = to[s.n + 1] = '"';
-        memcpy(to + 1, p, s.n);
-        out->n += s.n + 2;
-        return;
-    }
     buf_add_u8(out, '"');
     while (i < s.n) {
         size_t len;
@@ -162,11 +152,31 @@ static void jsonw_text(struct buf *out, struct slice s)
     buf_add_u8(out, '"');
 }
 
+/* Writes a string and @after. Most keys and names are short and plain, and need one check for room. */
+static inline __attribute__((always_inline)) void jsonw_string(struct jsonw *w, struct slice s,
+                                                               struct slice after)
+{
+    struct buf *out = w->out;
+    char *to;
+
+    if (s.n == 0 || s.n > SLICE_VECTOR_BYTES || out->alloc - out->n < SLICE_VECTOR_BYTES + 4 ||
+        slice_vector_any(jsonw_stops(slice_vector_of(s)))) {
+        jsonw_item(w);
+        jsonw_text(out, s);
+        buf_add_slice(out, after);
+        return;
+    }
+    to = out->p + out->n;
+    *to = ',';
+    to += w->has_item >> w->depth & 1;
+    w->has_item |= 1ull << w->depth;
+    to = slice_put(slice_put(slice_put(to, SLICE("\"")), s), SLICE("\""));
+    out->n = (size_t)(slice_put(to, after) - out->p);
+}
+
 void jsonw_key_slice(struct jsonw *w, struct slice key)
 {
-    jsonw_item(w);
-    jsonw_text(w->out, key);
-    buf_add_u8(w->out, ':');
+    jsonw_string(w, key, SLICE(":"));
     w->has_item &= ~(1ull << w->depth); /* The value is not another item. */
 }
 
@@ -177,8 +187,7 @@ void jsonw_key(struct jsonw *w, const char *key)
 
 void jsonw_slice(struct jsonw *w, struct slice v)
 {
-    jsonw_item(w);
-    jsonw_text(w->out, v);
+    jsonw_string(w, v, SLICE(""));
 }
 
 void jsonw_str(struct jsonw *w, const char *v)

@@ -11,6 +11,7 @@
 #define GAPS_HEAD_BYTES    32
 #define GAPS_EDGE_BYTES    240 /* How much of each end of a string is searched for a cut. */
 #define GAPS_ESCAPE_BYTES  6
+#define GAPS_FIRST         256 /* Growing the list from nothing would cost more than filling it. */
 
 static_assert(2 * GAPS_EDGE_BYTES + 2 < JSONINDEX_TEXT_BYTES_MIN, "the ends must not overlap");
 
@@ -22,9 +23,23 @@ struct gaps_place {
 
 static void gaps_digits(uint64_t v, char *out, size_t n)
 {
-    for (; n > 0; v /= 10) {
+    memset(out, '0', n);
+    for (; n > 0 && v > 0; v /= 10) {
         out[--n] = (char)('0' + v % 10);
     }
+}
+
+/* One system call serves many requests. */
+static uint64_t gaps_random(void)
+{
+    static _Thread_local uint64_t pool[32];
+    static _Thread_local size_t n;
+
+    if (n == 0) {
+        crypto_random(pool, sizeof pool);
+        n = ARRAY_LEN(pool);
+    }
+    return pool[--n];
 }
 
 void jsongaps_init(struct jsongaps *g, const struct chunkq *body, struct slice suffix)
@@ -49,9 +64,8 @@ struct jsongap *jsongaps_list(const struct jsongaps *g, size_t *ret_n)
 void jsongaps_add(struct jsongaps *g, size_t at, size_t end)
 {
     if (g->gaps.n == 0) {
-        uint64_t random;
-        crypto_random(&random, sizeof random);
-        gaps_digits(random, g->random, sizeof g->random);
+        (void)buf_reserve(&g->gaps, GAPS_FIRST * sizeof(struct jsongap));
+        gaps_digits(gaps_random(), g->random, sizeof g->random);
         g->random[0] = '7'; /* A JSON number must not begin with 0. */
     }
     (void)chunk_cursor_piece(&g->cursor, at, end);

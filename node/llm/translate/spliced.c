@@ -16,10 +16,13 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     c.gaps = &s->gaps;
     jsongaps_outline(&s->gaps, &outline);
     rv = translate_read(&c, from, buf_slice(&outline), to, &doc);
+    buf_clear(&s->out);
+    if (outline.n < s->out.cap / 2) { /* Most translations are a little longer than the original. */
+        (void)buf_reserve(&s->out, outline.n + outline.n / 4);
+    }
     buf_deinit(&outline);
     /* A marker may be the cause of an error, and it shifts the position that the error reports. */
     done = rv == 0 ? splice_confirm(&c) : !splice_give_up(&s->gaps);
-    buf_clear(&s->out);
     s->translator = rv == 0 && done ? translate_write(&c, from, *to, &s->out) : NULL;
     translate_fault(&c, &s->error);
     yyjson_doc_free(doc);

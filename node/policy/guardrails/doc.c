@@ -394,8 +394,11 @@ static void doc_parts(struct doc_walk *w, yyjson_val *v, const struct doc_contex
 static void doc_where(struct doc_walk *w, struct slice key, size_t index)
 {
     if (!w->refused) {
-        (void)snprintf(w->edit->where, sizeof w->edit->where, "%.*s.%zu",
-                       (int)(key.n < 32 ? key.n : 32), key.p, index);
+        char digits[SLICE_U64_BYTES];
+        char *to;
+        key.n = key.n < 32 ? key.n : 32;
+        to = slice_put(w->edit->where, slice_of(key.p, slice_find(key, 0)));
+        *slice_put(slice_put(to, SLICE(".")), slice_u64(index, digits)) = 0;
     }
 }
 

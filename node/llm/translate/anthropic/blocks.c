@@ -119,18 +119,18 @@ static int anthropic_read_reference(struct conv *c, struct conv_part *p, yyjson_
 }
 
 static const struct anthropic_block {
-    const char *type;
+    struct slice type;
     enum conv_kind kind;
     int (*read)(struct conv *c, struct conv_part *p, yyjson_val *b);
 } anthropic_blocks[] = {
-    {"text", CONV_TEXT, anthropic_read_text},
-    {"image", CONV_IMAGE, anthropic_read_source},
-    {"document", CONV_FILE, anthropic_read_source},
-    {"thinking", CONV_THINKING, anthropic_read_thinking},
-    {"redacted_thinking", CONV_THINKING, anthropic_read_thinking},
-    {"tool_use", CONV_CALL, anthropic_read_call},
-    {"tool_result", CONV_RESULT, anthropic_read_result},
-    {"tool_reference", CONV_TEXT, anthropic_read_reference},
+    {SLICE_INIT("text"), CONV_TEXT, anthropic_read_text},
+    {SLICE_INIT("image"), CONV_IMAGE, anthropic_read_source},
+    {SLICE_INIT("document"), CONV_FILE, anthropic_read_source},
+    {SLICE_INIT("thinking"), CONV_THINKING, anthropic_read_thinking},
+    {SLICE_INIT("redacted_thinking"), CONV_THINKING, anthropic_read_thinking},
+    {SLICE_INIT("tool_use"), CONV_CALL, anthropic_read_call},
+    {SLICE_INIT("tool_result"), CONV_RESULT, anthropic_read_result},
+    {SLICE_INIT("tool_reference"), CONV_TEXT, anthropic_read_reference},
 };
 
 static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv_part *within,
@@ -142,7 +142,7 @@ static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv
     for (size_t i = 0; i < sizeof anthropic_blocks / sizeof anthropic_blocks[0]; i++) {
         const struct anthropic_block *row = &anthropic_blocks[i];
         bool nests = row->kind == CONV_TEXT || row->kind == CONV_IMAGE || row->kind == CONV_FILE;
-        if (!slice_eq(type, slice_str(row->type)) || (within != NULL && !nests)) {
+        if (!slice_eq(type, row->type) || (within != NULL && !nests)) {
             continue;
         }
         p = within != NULL ? conv_add_within(c, within, row->kind) : conv_add(c, t, row->kind);

@@ -36,6 +36,25 @@ static yyjson_val *take_snake_case(yyjson_val *obj, const char *key)
     return yyjson_obj_getn(obj, other, n);
 }
 
+/* Most lookups miss, and the first byte shows that. */
+static inline yyjson_val *take_find(yyjson_val *obj, const char *name)
+{
+    yyjson_val *key = unsafe_yyjson_get_first(obj);
+
+    for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--) {
+        const char *text = unsafe_yyjson_get_str(key);
+        size_t i = 0;
+        while (text[i] == name[i] && name[i] != 0) {
+            i++;
+        }
+        if (name[i] == 0 && i == unsafe_yyjson_get_len(key)) {
+            return key + 1;
+        }
+        key = unsafe_yyjson_get_next(key + 1);
+    }
+    return NULL;
+}
+
 yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
 {
     yyjson_val *v;
@@ -46,7 +65,7 @@ yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
     if (*take_mark(c, obj) == TAKE_UNREAD) {
         *take_mark(c, obj) = TAKE_OPENED;
     }
-    v = yyjson_obj_get(obj, key);
+    v = take_find(obj, key);
     if (v == NULL && c->snake_case) {
         v = take_snake_case(obj, key);
     }
@@ -240,6 +259,12 @@ static bool take_is_opened(const struct conv *c, yyjson_val *v)
     return *take_mark(c, v) == TAKE_OPENED;
 }
 
+static inline bool take_is_done(const struct conv *c, yyjson_val *v)
+{
+    return *take_mark(c, v) == TAKE_CONSUMED || yyjson_is_null(v) ||
+           (yyjson_is_arr(v) && yyjson_arr_size(v) == 0);
+}
+
 /* JSON_DEPTH_MAX bounds the recursion. */
 static int take_rest(struct conv *c, const struct take_step *at, yyjson_val *v)
 {
@@ -248,20 +273,16 @@ static int take_rest(struct conv *c, const struct take_step *at, yyjson_val *v)
     size_t i, n;
     int rv = 0;
 
-    if (*take_mark(c, v) == TAKE_CONSUMED || yyjson_is_null(v) ||
-        (yyjson_is_arr(v) && yyjson_arr_size(v) == 0)) {
-        return 0;
-    }
     if (at != NULL && !take_is_opened(c, v)) {
         return take_left(c, at, v);
     }
     yyjson_obj_foreach(v, i, n, step.key, child)
     {
-        rv = rv != 0 ? rv : take_rest(c, &step, child);
+        rv = rv != 0 || take_is_done(c, child) ? rv : take_rest(c, &step, child);
     }
     yyjson_arr_foreach(v, i, n, child)
     {
-        rv = rv != 0 ? rv : take_rest(c, &step, child);
+        rv = rv != 0 || take_is_done(c, child) ? rv : take_rest(c, &step, child);
     }
     return rv;
 }
@@ -274,5 +295,5 @@ int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c
     c->n_marks = (size_t)(unsafe_yyjson_get_next(request) - request);
     c->marks = arena_zalloc(c->arena, c->n_marks);
     rv = read(c, request);
-    return rv != 0 ? rv : take_rest(c, NULL, request);
+    return rv != 0 || take_is_done(c, request) ? rv : take_rest(c, NULL, request);
 }

@@ -341,16 +341,13 @@ static bool root_is_plain(yyjson_val *schema, bool keep_unions)
            (keep_unions || yyjson_is_obj(yyjson_obj_get(schema, "properties")));
 }
 
-yyjson_val *schema_object_root(struct arena *a, yyjson_val *schema, bool keep_unions,
+static yyjson_val *root_merged(struct arena *a, yyjson_val *schema, bool keep_unions,
                                bool *loosened)
 {
     struct root_merge m = {.root = schema, .keep_unions = keep_unions};
     const struct conv in_arena = {.arena = a};
     yyjson_mut_val *out;
 
-    if (!yyjson_is_obj(schema) || root_is_plain(schema, keep_unions)) {
-        return schema;
-    }
     schema_copy_init(&m.x, a);
     m.x.convert = root_repoint;
     strmap_init(&m.properties);
@@ -369,4 +366,12 @@ yyjson_val *schema_object_root(struct arena *a, yyjson_val *schema, bool keep_un
     strmap_deinit(&m.required);
     strmap_deinit(&m.others);
     return schema_copy_end(&m.x, out);
+}
+
+yyjson_val *schema_object_root(struct arena *a, yyjson_val *schema, bool keep_unions,
+                               bool *loosened)
+{
+    return !yyjson_is_obj(schema) || root_is_plain(schema, keep_unions)
+               ? schema
+               : root_merged(a, schema, keep_unions, loosened);
 }

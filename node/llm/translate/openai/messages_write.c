@@ -120,15 +120,20 @@ static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_
 
 static void openai_write_result(struct jsonw *w, const struct conv_part *p)
 {
+    const struct conv_part *first = p->parts;
+    const bool is_one_text =
+        !p->failed && first != NULL && first->next == NULL && first->kind == CONV_TEXT;
     struct buf b;
 
     buf_init(&b, MESSAGE_BYTES_MAX);
-    buf_add_str(&b, p->failed ? "Error: " : "");
-    conv_add_texts(&b, p);
+    if (!is_one_text) {
+        buf_add_str(&b, p->failed ? "Error: " : "");
+        conv_add_texts(&b, p);
+    }
     jsonw_obj(w);
     jsonw_kstr(w, "role", "tool");
     jsonw_kslice(w, "tool_call_id", p->id);
-    openai_write_content(w, buf_slice(&b), p);
+    openai_write_content(w, is_one_text ? first->text : buf_slice(&b), p);
     jsonw_obj_end(w);
     buf_deinit(&b);
 }
