@@ -37,7 +37,8 @@ struct pack {
 struct slot {
     struct sip_id hash;
     uint64_t no;
-    uint32_t next_bytes; /* The length of the chunk that followed it last time. */
+    /* The length of the chunk that followed it last time, and where that is in the index. */
+    uint32_t next_bytes, next_set;
 };
 
 struct waste {
@@ -253,14 +254,16 @@ static struct sip_id chunks_hash(struct chunks *c, const uint64_t scope[2], stru
 }
 
 /* Consumes a chunk of @text and returns its slot. A history repeats in the same order, so the
- * length @guess is tried first, which saves the search for a boundary. */
-static struct slot *chunks_next(struct chunks *c, const uint64_t scope[2], size_t guess,
+ * length that followed @last before is tried first, which saves the search for a boundary. */
+static struct slot *chunks_next(struct chunks *c, const uint64_t scope[2], const struct slot *last,
                                 struct slice *text)
 {
+    const size_t guess = last != NULL ? last->next_bytes : 0;
     struct slice chunk = slice_of(text->p, guess);
     struct slot *s = NULL;
 
     if (guess > 0 && guess < text->n) {
+        __builtin_prefetch(c->index + last->next_set); /* It arrives while the chunk is hashed. */
         s = index_slot(c, chunks_hash(c, scope, chunk));
     }
     if (s == NULL || !chunks_has(c, s->no)) {
@@ -287,12 +290,13 @@ void chunks_put(struct chunks *c, struct slice scope, struct slice text, struct 
     buf_init(&runs, text.n + sizeof run);
     while (rest.n > 0) {
         const size_t before = rest.n;
-        struct slot *s = chunks_next(c, of.v, last != NULL ? last->next_bytes : 0, &rest);
+        struct slot *s = chunks_next(c, of.v, last, &rest);
         const uint64_t n = run & RUN_CHUNKS_MAX;
         /* The last chunk of a text ends at no boundary. If `last` has moved meanwhile, another
          * chunk gets a wrong guess, which is harmless. */
         if (last != NULL) {
             last->next_bytes = rest.n > 0 ? (uint32_t)(before - rest.n) : 0;
+            last->next_set = (uint32_t)(s - c->index);
         }
         last = s;
         if (n > 0 && (s->no != (run >> RUN_BITS) + n || n == RUN_CHUNKS_MAX)) {

@@ -120,6 +120,7 @@ struct keeper_call *keeper_call_new(struct keeper *k, uint64_t to, unsigned what
 
 void keeper_send(struct keeper_call *c)
 {
+    c->request = c->request.n > 0 ? c->request : buf_slice(&c->body);
     c->keeper->cfg.call(c->keeper->cfg.arg, c);
 }
 

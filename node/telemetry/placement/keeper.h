@@ -47,7 +47,8 @@ struct keeper_status {
 
 struct keeper_call { /* A call to a member, which may be this node. */
     uint64_t to;
-    unsigned what; /* From node/telemetry/store/peer_calls.h. */
+    unsigned what;        /* From node/telemetry/store/peer_calls.h. */
+    struct slice request; /* What is sent. It is `body`, unless the caller lends other bytes. */
     struct buf body, answer;
     int status; /* Q_EREFUSED or Q_ECANCELED if no response came. */
     /* Internal. */

@@ -35,7 +35,9 @@ struct part {
     struct keeper *keeper;
     struct job *job; /* NULL for the node's own rows. */
     char *regions;
-    struct buf rows;
+    /* Room for the start of a request, and then the rows, so that calls need no copy of them. */
+    struct buf request;
+    struct slice rows;
     uint64_t n, from;
     struct stream *stream;           /* Where it has a position, or NULL. */
     bool in_doubt[PLACEMENT_COPIES]; /* That target may have stored it without saying so. */
@@ -166,14 +168,17 @@ void writer_list(const struct keeper *k, const struct store *store, struct buf *
 
 static struct part *part_new(struct keeper *k, struct slice regions, struct slice rows)
 {
+    const size_t head = 1 + piece_head_bytes(regions);
     struct part *p = mem_zalloc(sizeof *p);
     struct slice bytes;
 
     p->keeper = k;
     p->regions = mem_strndup(regions.n > 0 ? regions.p : "", regions.n);
     p->began_ms = keeper_now_ms(k);
-    buf_init(&p->rows, rows.n + 1);
-    buf_add_slice(&p->rows, rows);
+    buf_init(&p->request, head + rows.n);
+    (void)buf_reserve(&p->request, head + rows.n);
+    (void)slice_put(p->request.p + head, rows);
+    p->rows = slice_of(p->request.p + head, rows.n);
     while (row_next(&rows, &bytes) == 1) {
         p->n++;
     }
@@ -191,7 +196,7 @@ static void part_leave_stream(struct part *p)
 static void part_free(struct part *p)
 {
     part_leave_stream(p);
-    buf_deinit(&p->rows);
+    buf_deinit(&p->request);
     mem_free(p->regions);
     mem_free(p);
 }
@@ -202,7 +207,7 @@ static void part_drop(struct part *p)
     struct keeper *k = p->keeper;
     struct catalog_entry *e = &k->writer.dropped;
     const struct keeper_peer *self = keeper_self(k);
-    struct slice rest = buf_slice(&p->rows), bytes;
+    struct slice rest = p->rows, bytes;
     struct row r;
 
     while (row_next(&rest, &bytes) == 1 && row_read(bytes, &r) == 0) {
@@ -324,7 +329,7 @@ static void part_send(struct part *p)
     struct keeper *k = p->keeper;
     struct store *s = keeper_store(k);
     struct piece piece = {p->stream->id, slice_str(p->regions), p->from,
-                          p->from,       p->from + p->n,        .data = buf_slice(&p->rows)};
+                          p->from,       p->from + p->n,        .data = p->rows};
     struct buf block;
 
     buf_init(&block, KEEPER_CALL_BYTES);
@@ -335,6 +340,10 @@ static void part_send(struct part *p)
         piece.is_block = !block.full && block.n < p->rows.n + KEEPER_PART_BYTES;
         piece.data = piece.is_block ? buf_slice(&block) : piece.data;
     }
+    buf_clear(&p->request); /* No earlier call is in flight, and the rows stay where they are. */
+    buf_add_u8(&p->request, p->job != NULL);
+    piece_write_head(&piece, &p->request);
+    ASSERT(p->request.p + p->request.n == p->rows.p);
     p->n_stored = 0;
     p->n_waiting = p->stream->n_targets;
     for (size_t i = 0; i < p->stream->n_targets; i++) {
@@ -344,8 +353,12 @@ static void part_send(struct part *p)
         if (peer != NULL) {
             peer->in_flight += p->rows.n;
         }
-        buf_add_u8(&c->body, p->job != NULL);
-        piece_write(&piece, &c->body);
+        if (piece.is_block) {
+            buf_add_slice(&c->body, buf_slice(&p->request));
+            buf_add_slice(&c->body, piece.data);
+        } else {
+            c->request = slice_of(p->request.p, p->request.n + p->rows.n);
+        }
         keeper_send(c);
     }
     buf_deinit(&block);

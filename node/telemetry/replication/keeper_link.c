@@ -92,9 +92,9 @@ static void link_serve(struct link_call *c, struct keeper_call *call)
     struct keeper_link *l = c->link;
     bool sync = false;
 
-    call->status = l->keeper == NULL ? Q_EAGAIN
-                                     : keeper_serve(l->keeper, call->what, buf_slice(&call->body),
-                                                    &call->answer, &sync);
+    call->status = l->keeper == NULL
+                       ? Q_EAGAIN
+                       : keeper_serve(l->keeper, call->what, call->request, &call->answer, &sync);
     l->must_sync = l->must_sync || sync;
     list_push_back(&l->served, &c->served);
     loop_at_turn_end(l->loop, &l->respond);
@@ -117,6 +117,7 @@ void keeper_link_serve(struct replication *n, unsigned what, struct slice body,
     buf_init(&c->incoming.body, body.n + 1);
     buf_init(&c->incoming.answer, LINK_ANSWER_BYTES);
     buf_add_slice(&c->incoming.body, body);
+    c->incoming.request = buf_slice(&c->incoming.body);
     if (n->records != NULL && !n->closing) {
         c->letter.deliver = link_on_incoming;
         records_post(n->records, &c->letter);
@@ -144,10 +145,8 @@ static void link_on_outgoing(struct letter *l)
 {
     struct link_call *c = CONTAINER_OF(l, struct link_call, letter);
 
-    c->remote = (struct consensus_call){.to = c->own->to,
-                                        .what = c->own->what,
-                                        .body = buf_slice(&c->own->body),
-                                        .cb = link_on_reply};
+    c->remote = (struct consensus_call){
+        .to = c->own->to, .what = c->own->what, .body = c->own->request, .cb = link_on_reply};
     consensus_call(c->link->owner->consensus, &c->remote);
 }
 

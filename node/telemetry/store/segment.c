@@ -12,7 +12,12 @@
 
 /* --- pieces --- */
 
-void piece_write(const struct piece *p, struct buf *out)
+size_t piece_head_bytes(struct slice regions)
+{
+    return PIECE_NUMBERS * sizeof(uint64_t) + regions.n;
+}
+
+void piece_write_head(const struct piece *p, struct buf *out)
 {
     const uint64_t v[PIECE_NUMBERS] = {
         p->id,        p->after, p->from, p->to, p->at, p->purged, p->is_block + p->has_long_texts,
@@ -22,6 +27,11 @@ void piece_write(const struct piece *p, struct buf *out)
         buf_add_u64le(out, v[i]);
     }
     buf_add_slice(out, p->regions);
+}
+
+void piece_write(const struct piece *p, struct buf *out)
+{
+    piece_write_head(p, out);
     buf_add_slice(out, p->data);
 }
 

@@ -41,6 +41,9 @@ struct piece {
     bool has_long_texts; /* The block has texts that its store would share. */
 };
 void piece_write(const struct piece *p, struct buf *out);
+/* The same without the data, which must follow. */
+void piece_write_head(const struct piece *p, struct buf *out);
+size_t piece_head_bytes(struct slice regions);
 /* Consumes the next piece, whose slices point into @bytes. Returns false at the end, or if it is
  * malformed. */
 bool piece_read(struct slice *bytes, struct piece *ret);

@@ -76,7 +76,7 @@ static void message_serve(struct message *m)
         to++;
     }
     if (to < world.nodes + MEMORY_DISKS && world_links(m->from, to) && !message_is_lost(m, to)) {
-        c->status = keeper_serve(to->keeper, c->what, buf_slice(&c->body), &c->answer, &sync);
+        c->status = keeper_serve(to->keeper, c->what, c->request, &c->answer, &sync);
         ASSERT(!sync || store_sync(to->store, NULL) == 0);
         is_answered = !message_is_lost(m, to);
     }
