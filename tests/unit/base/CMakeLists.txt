@@ -1,4 +1,5 @@
 q_test(base_text SOURCES test_text.c LINKS base)
+q_test(base_vectors SOURCES test_vectors.c LINKS base base_http)
 q_test(base_encode SOURCES test_encode.c LINKS base)
 q_test(base_memory SOURCES test_memory.c LINKS base)
 q_test(base_tz LONG SOURCES test_tz.c LINKS base)
