@@ -7,7 +7,8 @@
 #include "base/mem.h"
 
 /* A longer text is refused for its depth before memory is spent on its tree. */
-#define JSON_READ_FIRST_BYTES (256u << 10)
+#define JSON_READ_FIRST_BYTES  (256u << 10)
+#define JSON_WRAPPED_DEPTH_MAX (JSON_DEPTH_MAX + 16)
 
 /* --- depth, before anything recurses; the reader of yyjson does not --- */
 
@@ -31,7 +32,7 @@ static size_t json_string_end(struct slice text, size_t i)
     return text.n;
 }
 
-static bool json_depth_ok(struct slice text)
+static bool json_depth_ok(struct slice text, unsigned max)
 {
     unsigned depth = 0;
 
@@ -40,7 +41,7 @@ static bool json_depth_ok(struct slice text)
         if (c == '"') {
             i = json_string_end(text, i + 1);
         } else if (c == '{' || c == '[') {
-            if (++depth > JSON_DEPTH_MAX) {
+            if (++depth > max) {
                 return false;
             }
         } else if ((c == '}' || c == ']') && depth > 0) {
@@ -50,11 +51,11 @@ static bool json_depth_ok(struct slice text)
     return true;
 }
 
-/* Whether the values at @v nest no more than JSON_DEPTH_MAX deep. A document is one array in the
+/* Whether the values at @v nest no more than @max deep. A document is one array in the
  * order of the text, so this is much faster than reading the text again. */
-static bool json_tree_depth_ok(yyjson_val *v)
+static bool json_tree_depth_ok(yyjson_val *v, unsigned max)
 {
-    yyjson_val *ends[JSON_DEPTH_MAX];
+    yyjson_val *ends[JSON_WRAPPED_DEPTH_MAX];
     unsigned depth = 0;
 
     for (yyjson_val *end = unsafe_yyjson_get_next(v), *next; v < end; v = next) {
@@ -63,8 +64,8 @@ static bool json_tree_depth_ok(yyjson_val *v)
             depth--;
         }
         /* Each level takes a value, so a small container can be skipped. */
-        if (unsafe_yyjson_is_ctn(v) && (size_t)(next - v) > JSON_DEPTH_MAX - depth) {
-            if (depth == JSON_DEPTH_MAX) {
+        if (unsafe_yyjson_is_ctn(v) && (size_t)(next - v) > max - depth) {
+            if (depth == max) {
                 return false;
             }
             ends[depth++] = next;
@@ -173,29 +174,30 @@ static void json_place(struct slice text, size_t at, unsigned *ret_line, unsigne
 }
 
 /* Returns NULL if @text is invalid or too deep. */
-static yyjson_doc *json_read(struct slice text, yyjson_read_flag flags, yyjson_read_err *why)
+static yyjson_doc *json_read(struct slice text, yyjson_read_flag flags, unsigned depth_max,
+                             yyjson_read_err *why)
 {
     yyjson_doc *doc = NULL;
 
-    if (text.n <= JSON_READ_FIRST_BYTES || json_depth_ok(text)) {
+    if (text.n <= JSON_READ_FIRST_BYTES || json_depth_ok(text, depth_max)) {
         doc = yyjson_read_opts((char *)(uintptr_t)text.p, text.n, flags, NULL, why);
     }
-    if (doc != NULL && !json_tree_depth_ok(yyjson_doc_get_root(doc))) {
+    if (doc != NULL && !json_tree_depth_ok(yyjson_doc_get_root(doc), depth_max)) {
         yyjson_doc_free(doc);
         return NULL;
     }
     return doc;
 }
 
-static int json_parse_flags(struct slice text, yyjson_read_flag flags, yyjson_doc **ret,
-                            struct errmsg *err)
+static int json_parse_flags(struct slice text, yyjson_read_flag flags, unsigned depth_max,
+                            yyjson_doc **ret, struct errmsg *err)
 {
     const yyjson_val *twice;
     yyjson_read_err why = {0};
-    yyjson_doc *doc = json_read(text, flags, &why);
+    yyjson_doc *doc = json_read(text, flags, depth_max, &why);
 
-    if (doc == NULL && !json_depth_ok(text)) {
-        errmsg_set(err, "nested deeper than %d levels", JSON_DEPTH_MAX);
+    if (doc == NULL && !json_depth_ok(text, depth_max)) {
+        errmsg_set(err, "nested deeper than %u levels", depth_max);
         return Q_EPROTO;
     }
     if (doc == NULL) {
@@ -217,12 +219,17 @@ static int json_parse_flags(struct slice text, yyjson_read_flag flags, yyjson_do
 
 int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err)
 {
-    return json_parse_flags(text, YYJSON_READ_NOFLAG, ret, err);
+    return json_parse_flags(text, YYJSON_READ_NOFLAG, JSON_DEPTH_MAX, ret, err);
 }
 
 int json_parse_raw_numbers(struct slice text, yyjson_doc **ret, struct errmsg *err)
 {
-    return json_parse_flags(text, YYJSON_READ_NUMBER_AS_RAW, ret, err);
+    return json_parse_flags(text, YYJSON_READ_NUMBER_AS_RAW, JSON_DEPTH_MAX, ret, err);
+}
+
+int json_parse_wrapped(struct slice text, yyjson_doc **ret, struct errmsg *err)
+{
+    return json_parse_flags(text, YYJSON_READ_NUMBER_AS_RAW, JSON_WRAPPED_DEPTH_MAX, ret, err);
 }
 
 /* --- what others accept --- */
@@ -231,7 +238,7 @@ static int json_parse_any(struct slice text, yyjson_read_flag flags, yyjson_doc 
 {
     static const yyjson_read_flag loose =
         YYJSON_READ_ALLOW_INVALID_UNICODE | YYJSON_READ_ALLOW_INF_AND_NAN;
-    yyjson_doc *doc = json_read(text, loose | flags, NULL);
+    yyjson_doc *doc = json_read(text, loose | flags, JSON_DEPTH_MAX, NULL);
 
     if (doc == NULL) {
         return Q_EPROTO;
@@ -277,7 +284,7 @@ int json_parse_in_place(char *text, size_t n, yyjson_doc **ret)
                                           YYJSON_READ_ALLOW_INF_AND_NAN;
 
     memset(text + n, 0, JSON_ROOM);
-    *ret = json_read(slice_of(text, n), flags, NULL);
+    *ret = json_read(slice_of(text, n), flags, JSON_DEPTH_MAX, NULL);
     return *ret != NULL ? 0 : Q_EPROTO;
 }
 

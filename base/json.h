@@ -38,6 +38,9 @@ struct slice json_slice(const yyjson_val *str); /* Of a string value; empty othe
  * so that
  * decimal amounts stay exact. Numbers are then yyjson_is_raw(). */
 int json_parse_raw_numbers(struct slice text, yyjson_doc **ret, struct errmsg *err);
+/* The same for a response of the admin API, which wraps recorded content of the greatest depth in a
+ * few more levels. */
+int json_parse_wrapped(struct slice text, yyjson_doc **ret, struct errmsg *err);
 
 /* Writer: appends compact JSON to a buffer. Commas are its business. */
 struct jsonw {

@@ -203,7 +203,7 @@ int cli_call(struct cli *cli, const char *method, const char *path, const struct
     } else if (c.status < 200 || c.status > 299) {
         rc = cli_fail_reply(cli, &c);
     } else if (c.is_gateway ||
-               (c.reply.n && json_parse_raw_numbers(buf_slice(&c.reply), ret, &err) != 0)) {
+               (c.reply.n && json_parse_wrapped(buf_slice(&c.reply), ret, &err) != 0)) {
         rc = cli_fail_stranger(cli, &c);
     }
     http_call_deinit(&c);

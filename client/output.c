@@ -98,7 +98,7 @@ static void output_add_yaml_obj(struct buf *out, yyjson_val *val, int indent, bo
     }
 }
 
-/* @inline_first: the first line stands after "- " already. Depth is bounded by JSON_DEPTH_MAX. */
+/* @inline_first: the first line stands after "- " already. The parser has bounded the depth. */
 static void output_add_yaml_at(struct buf *out, yyjson_val *val, int indent, bool inline_first)
 {
     size_t i, n;

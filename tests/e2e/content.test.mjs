@@ -68,6 +68,18 @@ test('recorded content', { timeout: 300000 }, async (t) => {
     }
   });
 
+  await t.test('a request of the greatest depth can be read and exported', async () => {
+    const deep = JSON.parse(`${'['.repeat(127)}${']'.repeat(127)}`), user = hex(8);
+    const response = await call('POST', '/v1/chat/completions', { model: 'p/m', messages: [{ role: 'user', content: 'Hello.' }], deep },
+      { headers: { 'x-quorate-user': user } });
+    assert.equal(response.status, 200, await response.text());
+    await c.until('it is recorded', async () => (await list(`user=${user}`)).length);
+    assert.deepEqual((await c.admin('GET', `requests/${response.headers.get('x-request-id')}`, undefined, n1)).input?.deep, deep);
+    const done = await c.ctl('requests', 'export', '--filter', `user=${user},content=1`);
+    assert.equal(done.code, 0, done.err);
+    assert.deepEqual(JSON.parse(done.out).input.deep, deep);
+  });
+
   await t.test('what is too long stays valid JSON, and the sender is told', async () => {
     const s = span({ 'input.value': JSON.stringify([{ content: 'x'.repeat(5 << 20) }, { content: 'Why?' }]) });
     const told = await (await call('POST', '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: [s] }] }] })).json();

@@ -215,7 +215,7 @@ static void requests_recalled(struct records_query *a)
     if (page.n > 0) {
         jsonw_init(&w, &c->out);
         row_json(&w, &page.rows[0], true);
-        (void)json_parse_raw_numbers(buf_slice(&c->out), &row, NULL);
+        (void)json_parse_wrapped(buf_slice(&c->out), &row, NULL);
         buf_clear(&c->out);
     }
     jsonw_init(&w, &c->out);
