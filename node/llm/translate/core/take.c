@@ -36,25 +36,6 @@ static yyjson_val *take_snake_case(yyjson_val *obj, const char *key)
     return yyjson_obj_getn(obj, other, n);
 }
 
-/* Most lookups miss, and the first byte shows that. */
-static inline yyjson_val *take_find(yyjson_val *obj, const char *name)
-{
-    yyjson_val *key = unsafe_yyjson_get_first(obj);
-
-    for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--) {
-        const char *text = unsafe_yyjson_get_str(key);
-        size_t i = 0;
-        while (text[i] == name[i] && name[i] != 0) {
-            i++;
-        }
-        if (name[i] == 0 && i == unsafe_yyjson_get_len(key)) {
-            return key + 1;
-        }
-        key = unsafe_yyjson_get_next(key + 1);
-    }
-    return NULL;
-}
-
 yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
 {
     yyjson_val *v;
@@ -65,7 +46,7 @@ yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
     if (*take_mark(c, obj) == TAKE_UNREAD) {
         *take_mark(c, obj) = TAKE_OPENED;
     }
-    v = take_find(obj, key);
+    v = yyjson_obj_get(obj, key);
     if (v == NULL && c->snake_case) {
         v = take_snake_case(obj, key);
     }
