@@ -152,7 +152,7 @@ __attribute__((noinline)) static void jsonw_text(struct buf *out, struct slice s
     buf_add_u8(out, '"');
 }
 
-/* Writes a string and @after. Most keys and names are short and plain, and need one check for room. */
+/* Writes a string and @after. Most are short and plain, and need only one check for room. */
 static inline __attribute__((always_inline)) void jsonw_string(struct jsonw *w, struct slice s,
                                                                struct slice after)
 {

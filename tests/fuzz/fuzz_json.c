@@ -38,6 +38,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     if (json_parse_raw_numbers(s, &doc, &err) == 0) {
         yyjson_doc_free(doc);
+        ASSERT(json_parse_wrapped(s, &doc, &err) == 0);
+        yyjson_doc_free(doc);
+    } else if (json_parse_wrapped(s, &doc, &err) == 0) {
+        yyjson_doc_free(doc);
     }
     (void)yaml_to_json(s, fuzz_document, NULL, &err);
     (void)yaml_to_json_expanded(s, fuzz_document, NULL, &err);
