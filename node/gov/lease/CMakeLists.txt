@@ -28,6 +28,7 @@ q_library(node_gov_lease
           worker.c
           worker_cells.c
           worker_refuse.c
+          worker_revive.c
           worker_settle.c
           worker_view.c
           worker_write.c

@@ -52,6 +52,9 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     r->bound = q->bound;
     r->path = q->path;
     worker_skip_gone(r);
+    if (r->view != w->view) {
+        (void)worker_revive(r);
+    }
     r->cb = q->cb;
     r->owner = q->owner;
     r->n_slots = 0;
@@ -67,6 +70,7 @@ void worker_free_reservation(struct reservation *r)
     struct gov_worker *w = r->worker;
 
     timer_stop(&r->park);
+    worker_revive_release(r);
     view_unref(r->view);
     r->view = NULL;
     list_push_front(&w->free, &r->link);
@@ -436,6 +440,13 @@ static bool worker_retry(struct gov_worker *w, struct reservation *r)
     int64_t was_by = r->short_by;
 
     worker_skip_gone(r);
+    if (worker_revive(r)) {
+        if (r->ticket != NULL) { /* The ticket may name the old account. */
+            ticket_close(r);
+            ticket_open(w, r);
+        }
+        worker_wake_manager(w, view_budget_acct(was));
+    }
     queue = worker_queue_of(w, r);
     if (queue == NULL && worker_try(w, r)) {
         worker_unpark(r);

@@ -116,6 +116,10 @@ struct reservation {
     uint64_t parked_us;
     struct list queue; /* Parked: in one of its worker's queues, */
     uint64_t queue_no; /* and its place in the order of arrival. */
+    /* References to the budgets in @path that are newer than @view. */
+    const struct view_budget *revived[VIEW_EACH_MAX];
+    size_t n_revived;
+    bool awaits_child;
 };
 
 /* What was settled on a slot since the last write: reported when the journal has its usage. */
@@ -222,6 +226,10 @@ void worker_report(struct gov_worker *w, struct list *spends);
 
 /* The most that one request may hold of that budget. */
 i128 worker_share(const struct view_budget *b);
+
+/* worker_revive.c. Returns whether a child of an `each` budget has come back to the path. */
+bool worker_revive(struct reservation *r);
+void worker_revive_release(struct reservation *r);
 
 /* ticket.c; thread: the worker's. */
 void ticket_open(struct gov_worker *w, struct reservation *r);

@@ -253,6 +253,23 @@ void view_models_each(const struct view *v,
     }
 }
 
+void view_budget_unref(const struct view_budget *b)
+{
+    struct view_budget_entry *e = (struct view_budget_entry *)(void *)(uintptr_t)b;
+
+    if (atomic_fetch_sub_explicit(&e->refs, 1, memory_order_acq_rel) == 1) {
+        gacct_unref(e->acct);
+        mem_free(e);
+    }
+}
+
+void view_budget_ref(const struct view_budget *b)
+{
+    struct view_budget_entry *e = (struct view_budget_entry *)(void *)(uintptr_t)b;
+
+    atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
+}
+
 struct gacct *view_budget_acct(const struct view_budget *b)
 {
     return ((const struct view_budget_entry *)(const void *)b)->acct;

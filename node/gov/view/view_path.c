@@ -371,6 +371,41 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
     return n;
 }
 
+struct slice view_each_value_of(const struct view_budget *child)
+{
+    const struct spec_match *m = &child->spec.match;
+    const struct slice fixed[] = {m->user, m->session, m->key};
+    struct slice ret = SLICE("");
+    struct arena arena;
+
+    /* The child does not say which line of its match is the value, but its name is made of it. */
+    arena_init(&arena, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(fixed) + m->n_tags && ret.n == 0; i++) {
+        const struct slice value =
+            i < ARRAY_LEN(fixed) ? fixed[i] : m->tags[i - ARRAY_LEN(fixed)].value;
+
+        if (value.n > 0 && slice_eq(fsm_each_name(&arena, child->spec.of, value), child->name)) {
+            ret = value;
+        }
+    }
+    arena_deinit(&arena);
+    return ret;
+}
+
+const struct view_budget *view_budget_again(const struct view *v, const struct view_budget *b)
+{
+    char name[VIEW_LIST_NAME_BYTES];
+    const struct view_list *l =
+        view_list_find(&v->scope.budgets, view_list_of(&b->spec.match, name));
+
+    for (size_t i = 0; l != NULL && i < l->n; i++) {
+        if (slice_eq(l->budgets[i]->name, b->name)) {
+            return l->budgets[i];
+        }
+    }
+    return NULL;
+}
+
 /* --- guardrails --- */
 
 /* Routes in routes have no circles (raft/state/fsm_route.c). */

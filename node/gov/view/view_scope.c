@@ -38,29 +38,12 @@ static void scope_entry_free(struct pmap_entry *e)
     mem_free(e);
 }
 
-static void scope_budget_unref(const struct view_budget *b)
-{
-    struct view_budget_entry *e = (struct view_budget_entry *)(void *)(uintptr_t)b;
-
-    if (atomic_fetch_sub_explicit(&e->refs, 1, memory_order_acq_rel) == 1) {
-        gacct_unref(e->acct);
-        mem_free(e);
-    }
-}
-
-static void scope_budget_ref(const struct view_budget *b)
-{
-    struct view_budget_entry *e = (struct view_budget_entry *)(void *)(uintptr_t)b;
-
-    atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
-}
-
 static void scope_list_free(struct pmap_entry *e)
 {
     struct view_list *l = CONTAINER_OF(e, struct view_list, e);
 
     for (size_t i = 0; i < l->n; i++) {
-        scope_budget_unref(l->budgets[i]);
+        view_budget_unref(l->budgets[i]);
     }
     view_list_free(e);
 }
@@ -97,7 +80,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
     pmap_init(&s->now.grouped, scope_entry_free);
     pmap_init(&s->now.macs, scope_entry_free);
     pmap_init(&s->now.teams, scope_entry_free);
-    view_lists_init(&s->now.budgets, scope_budget_ref, scope_list_free);
+    view_lists_init(&s->now.budgets, view_budget_ref, scope_list_free);
     pmap_init(&s->now.prompts, view_prompts_shelf_free);
     strmap_init(&s->prompt_drafts);
     strmap_init(&s->orgs);
@@ -163,7 +146,7 @@ static void scope_budget_add(struct view_follow *s, struct view_budget_entry *e)
     (void)view_list_edit(&s->now.budgets, view_list_of(&e->pub.spec.match, text), e->pub.name,
                          &e->pub);
     s->changed = true;
-    scope_budget_unref(&e->pub);
+    view_budget_unref(&e->pub);
 }
 
 /* Whether a key leads to it. */
@@ -215,7 +198,7 @@ static void scope_budget(struct view_follow *s, const struct resource *was,
     if (e != NULL && scope_is_reached(s, &e->pub.spec.match)) {
         scope_budget_add(s, e);
     } else if (e != NULL) {
-        scope_budget_unref(&e->pub);
+        view_budget_unref(&e->pub);
     }
     arena_deinit(&arena);
 }
@@ -240,7 +223,7 @@ static void scope_enter(struct view_follow *s, enum view_list_kind kind, enum ki
         }
         arena_deinit(&arena);
         if (e != NULL && view_list_kind_of(&e->pub.spec.match) != kind) {
-            scope_budget_unref(&e->pub);
+            view_budget_unref(&e->pub);
         } else if (e != NULL) {
             if (n == room) {
                 room = 2 * room + 4;
@@ -254,7 +237,7 @@ static void scope_enter(struct view_follow *s, enum view_list_kind kind, enum ki
         s->changed = true;
     }
     while (n > 0) {
-        scope_budget_unref(list[--n]);
+        view_budget_unref(list[--n]);
     }
     mem_free(list);
 }

@@ -147,7 +147,10 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
     struct account_view v = {0};
     bool current;
 
-    assert_int_equal(fsm_account_by_id(lone->kit.f, it->acct, &v), 0);
+    if (fsm_account_by_id(lone->kit.f, it->acct, &v) != 0) {
+        return (struct sync_grant){
+            .acct = it->acct, .wid = it->wid, .flags = SYNC_FROZEN, .win_left_ms = -1};
+    }
     current = it->wid == v.wid;
     (void)fsm_lease(lone->kit.f, it->acct, current ? v.wid : it->wid, SLICE("n1"), inc, &node);
     return (struct sync_grant){.acct = it->acct,
@@ -362,7 +365,7 @@ static void lone_on_reserved(void *owner, struct reservation *r, const struct go
 
 struct reservation *lone_reserve(struct lone *n, unsigned worker, int64_t usd, uint64_t park_ms)
 {
-    struct view *v = gov_view(n->workers[worker]);
+    struct view *v = n->view != NULL ? n->view : gov_view(n->workers[worker]);
     const struct view_key *k = view_key_find(v, slice_str(n->key != NULL ? n->key : "k0000000001"));
     struct reservation *r, *pending = NULL;
     struct gov_reserve q = {.view = v,

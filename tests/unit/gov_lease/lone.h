@@ -38,6 +38,7 @@ struct lone {
     size_t max_items, n_ticket_rows; /* Most in a SYNC; of the last. */
     i128 need, wmax;                 /* Of the last item that needed something. */
     const char *key;                 /* Whose requests come; NULL: "k0000000001". */
+    struct view *view;               /* The view that they have; NULL: the worker's newest. */
     struct view_facts facts;         /* Of the requests to come: tags and user also for usage. */
     /* The last callback of lone_reserve(). */
     size_t n_open, n_refused, n_waiting;

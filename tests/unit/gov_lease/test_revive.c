@@ -1,0 +1,174 @@
+/* Requests that have found the child of an `each` budget just before it ends for idleness. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "node/gov/lease/manager.h"
+#include "tests/unit/gov_lease/lone.h"
+
+static struct lone n;
+static struct arena arena;
+static const char *child;
+
+static int setup(void **state)
+{
+    (void)state;
+    lone_init(&n);
+    arena_init(&arena, NULL);
+    kit_raise_level(&n.kit);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    arena_deinit(&arena);
+    lone_deinit(&n);
+    return 0;
+}
+
+static void make_child(const char *value)
+{
+    struct cmd c = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("devs"), slice_str(value)}};
+
+    assert_int_equal(kit_apply(&n.kit, &c), 0);
+    child = arena_strdup(&arena, fsm_each_name(&arena, SLICE("devs"), slice_str(value)));
+}
+
+/* Starts the node with a limit of one dollar for each value. Requests keep its first view. */
+static void start(const char *each, const char *value)
+{
+    char spec[256];
+
+    (void)snprintf(spec, sizeof spec,
+                   "{\"each\":\"%s\",\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":1,"
+                   "\"window\":{\"every\":\"once\"}}",
+                   each);
+    assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "devs", spec), 0);
+    make_child(value);
+    lone_start(&n);
+    n.view = view_ref(gov_view(n.workers[0]));
+}
+
+static void stop_with_posted(int64_t usd)
+{
+    view_unref(n.view);
+    lone_stop(&n, true);
+    assert_true(kit_view(&n.kit, child).posted == usd);
+}
+
+/* The node does not hear of it yet. */
+static void let_child_end(void)
+{
+    struct cmd tick = {.type = CMD_TICK, .jump_ok = true};
+
+    lone_pass_hour(&n);
+    for (int i = 0; i < 10 && fsm_get(n.kit.f, KIND_BUDGET, slice_str(child), NULL); i++) {
+        n.kit.t_ms += 1000;
+        assert_int_equal(kit_apply(&n.kit, &tick), 0);
+    }
+    assert_false(fsm_get(n.kit.f, KIND_BUDGET, slice_str(child), NULL));
+}
+
+static bool has_newer_view(struct lone *l)
+{
+    return gov_view(l->workers[0]) != l->view;
+}
+
+static bool has_response(struct lone *l)
+{
+    return l->n_open + l->n_refused == 1;
+}
+
+static void show_changes(void)
+{
+    gov_on_applied(n.gov);
+    lone_run(&n, has_newer_view);
+}
+
+static void admit_while_child_ends(void)
+{
+    let_child_end();
+    assert_non_null(lone_reserve(&n, 0, LONE_USD / 8, LONE_PARK_MS));
+    show_changes();
+    lone_run(&n, has_response);
+    assert_int_equal(n.n_open, 1);
+    lone_settle(&n, 0, n.open[0], LONE_USD / 16);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_the_child_ends_while_the_request_waits(void **state)
+{
+    (void)state;
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    admit_while_child_ends();
+}
+
+static void test_it_is_the_only_budget_and_its_value_is_hashed(void **state)
+{
+    static const struct spec_kv tag = {SLICE_INIT("app"), SLICE_INIT("night shift")};
+
+    (void)state;
+    assert_int_equal(kit_delete(&n.kit, KIND_BUDGET, "b"), 0);
+    n.facts.tags = &tag;
+    n.facts.n_tags = 1;
+    start("tag.app", "night shift");
+    admit_while_child_ends();
+}
+
+static void test_the_child_ends_before_the_request_reserves(void **state)
+{
+    (void)state;
+    n.facts.session = SLICE("s1");
+    start("session", "s1");
+    let_child_end();
+    show_changes();
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 8), LONE_USD / 16);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_another_request_has_brought_it_back(void **state)
+{
+    (void)state;
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    make_child("alice");
+    show_changes();
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 8), LONE_USD / 16);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_the_limit_still_holds(void **state)
+{
+    (void)state;
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    show_changes();
+    (void)lone_reserve(&n, 0, 2 * LONE_USD, LONE_PARK_MS);
+    lone_run(&n, has_response);
+    assert_int_equal(n.n_refused, 1);
+    assert_int_equal(n.refusal.code, GOV_EXCEEDED);
+    assert_string_equal(n.refusal.budget, child);
+    stop_with_posted(0);
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(test_the_child_ends_while_the_request_waits),
+        T(test_it_is_the_only_budget_and_its_value_is_hashed),
+        T(test_the_child_ends_before_the_request_reserves),
+        T(test_another_request_has_brought_it_back),
+        T(test_the_limit_still_holds),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
