@@ -11,7 +11,7 @@
 #define HTTP_BODY_BYTES_MAX (32u << 20)  /* refuse: 413; configurable downwards and upwards */
 #define HTTP_BODY_BYTES_CAP (256u << 20) /* the most `limits.body` may be set to */
 #define BODY_SMALL_BYTES    (64u << 10)  /* up to that a body is not counted */
-#define BODY_TRIM_BYTES     (64u << 20)  /* freed: then the system gets its memory back ... */
+#define BODY_TRIM_BYTES     (16u << 20)  /* below the peak: the system gets its memory back ... */
 #define BODY_TRIM_MS        1000         /* ... so much later */
 #define HTTP_HEAD_BYTES_MAX (32u << 10)  /* refuse: 431; all header names and values */
 #define HTTP_HEADERS_MAX    100          /* refuse: 431 */

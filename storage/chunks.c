@@ -25,7 +25,8 @@
 #define RUN_CHUNKS_MAX  ((1u << RUN_BITS) - 1)
 #define REF_HEAD_BYTES  12
 #define INDEX_WAYS      4
-#define INDEX_SETS      (1u << 16) /* The index knows the last 700 MB or so that were used. */
+#define INDEX_SETS_MIN  (1u << 8)
+#define INDEX_SETS_MAX  (1u << 16) /* The index knows the last 700 MB or so that were used. */
 
 struct pack {
     uint64_t first;
@@ -53,6 +54,7 @@ struct chunks {
     struct pack *packs; /* Ordered by number. */
     size_t n_packs, alloc_packs, n_removed;
     struct slot *index; /* NULL until the first chunk. */
+    size_t n_sets, n_entered;
     uint64_t next_no, bytes;
     struct buf dirty; /* The numbers of the packs that may have chunks without a hold. */
     struct buf waste; /* An array of struct waste. */
@@ -206,17 +208,39 @@ static struct slot *index_slot(struct chunks *c, struct sip_id hash)
     struct slot *set, found = {.hash = hash};
     size_t i = 0;
 
-    if (c->index == NULL) {
-        c->index = mem_zalloc(sizeof *c->index * INDEX_SETS * INDEX_WAYS);
-    }
-    set = c->index + hash.v[0] % INDEX_SETS * INDEX_WAYS;
+    set = c->index + (hash.v[0] & (c->n_sets - 1)) * INDEX_WAYS;
     while (i < INDEX_WAYS && memcmp(&set[i].hash, &hash, sizeof hash) != 0) {
         i++;
     }
+    c->n_entered += i == INDEX_WAYS;
     found = i < INDEX_WAYS ? set[i] : found;
     memmove(set + 1, set, (i < INDEX_WAYS ? i : INDEX_WAYS - 1) * sizeof *set);
     *set = found;
     return set;
+}
+
+/* Makes room for @n more hashes, which moves all slots. Below its greatest size the index has two
+ * sets for each hash, so that hardly any set overflows. */
+static void index_reserve(struct chunks *c, size_t n)
+{
+    struct slot *old = c->index;
+    const size_t n_old = c->n_sets;
+
+    c->n_sets = n_old > 0 ? n_old : INDEX_SETS_MIN;
+    while (c->n_sets < INDEX_SETS_MAX && c->n_sets < 2 * (c->n_entered + n)) {
+        c->n_sets *= 2;
+    }
+    if (c->n_sets == n_old) {
+        return;
+    }
+    c->index = mem_zalloc(sizeof *c->index * c->n_sets * INDEX_WAYS);
+    c->n_entered = 0;
+    for (size_t i = n_old * INDEX_WAYS; i-- > 0;) { /* Backwards, so that sets keep their order. */
+        if (old[i].no != 0) {
+            *index_slot(c, old[i].hash) = old[i];
+        }
+    }
+    mem_free(old);
 }
 
 static bool chunks_has(const struct chunks *c, uint64_t no)
@@ -287,6 +311,7 @@ void chunks_put(struct chunks *c, struct slice scope, struct slice text, struct 
     uint64_t run = 0, added = 0;
     struct buf runs;
 
+    index_reserve(c, text.n / CHUNK_BYTES_MIN + 1);
     buf_init(&runs, text.n + sizeof run);
     while (rest.n > 0) {
         const size_t before = rest.n;
@@ -485,6 +510,11 @@ uint64_t chunks_bytes(const struct chunks *c)
     return c->bytes;
 }
 
+uint64_t chunks_waste_bytes(const struct chunks *c)
+{
+    return c->waste_bytes;
+}
+
 static int waste_cmp(const void *a, const void *b)
 {
     const struct waste *x = a, *y = b;
@@ -533,6 +563,7 @@ static bool chunks_load(void *arg, uint64_t first, struct slice head)
     c->bytes += p->bytes;
     c->next_no = first + n > c->next_no ? first + n : c->next_no;
     pack_mark(c, p);
+    index_reserve(c, n);
     for (size_t i = 0; i < n; i++) {
         const char *at = head.p + sizeof(uint32_t) + i * sizeof(struct sip_id);
         const struct sip_id hash = {{chunks_u64(at), chunks_u64(at + 8)}};

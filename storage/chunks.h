@@ -31,6 +31,7 @@ void chunks_release(struct chunks *c, struct slice refs);
 /* Removes the chunks that nothing holds. All earlier changes must have been committed. */
 void chunks_collect(struct chunks *c);
 uint64_t chunks_bytes(const struct chunks *c);
+uint64_t chunks_waste_bytes(const struct chunks *c); /* Of removed packs that are still on disk. */
 /* If more than @bytes of removed packs still take disk space, frees some of it by rewriting about
  * as much. Returns whether it did. */
 bool chunks_reclaim(struct chunks *c, uint64_t bytes);

@@ -3,8 +3,9 @@
  *
  * A cell is in the next write of the journal, once however many settlements it counts. Where a
  * settlement writes nothing else (watermark mode), that write comes CELLS_WRITE_MS later: nobody
- * waits for it, and waking the storage thread for each request costs more than settling it. The
- * manager gets what the journal has, twice a second.
+ * waits for it, and a synced write costs as much CPU time as dozens of requests. While settlements
+ * keep coming it waits for them, up to CELLS_BUSY_MS. The manager gets what the journal has, twice
+ * a second.
  *
  * Cells of an hour that is over and told are dropped, here and from the journal, which keeps the
  * sum of their costs: so a life may last for months, and the next one still begins at once. A
@@ -17,6 +18,7 @@
 
 #define CELLS_SEND_MS    500
 #define CELLS_WRITE_MS   20
+#define CELLS_BUSY_MS    100
 #define CELLS_KEEP_HOURS 1
 /* Late ones; a request that ends even later would restart a cell from 0 and be ignored. */
 #define CELLS_KEEP_LATE_HOURS 48
@@ -45,8 +47,14 @@ static void worker_cells_timer(struct timer *t)
 static void worker_cells_due(struct timer *t)
 {
     struct gov_worker *w = CONTAINER_OF(t, struct gov_worker, cells_due);
+    const uint64_t quiet_ms = w->cells_last_ms + CELLS_WRITE_MS, now_ms = loop_now_ms(w->loop);
+    const uint64_t due_ms = quiet_ms < w->cells_until_ms ? quiet_ms : w->cells_until_ms;
 
-    (void)worker_write(w);
+    if (due_ms > now_ms) {
+        timer_start(t, due_ms - now_ms);
+    } else {
+        (void)worker_write(w);
+    }
 }
 
 void worker_cells_init(struct gov_worker *w)
@@ -351,7 +359,9 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     if (list_empty(&c->dirty)) {
         list_push_back(&w->dirty_cells, &c->dirty);
     }
+    w->cells_last_ms = loop_now_ms(w->loop);
     if (w->open_write == NULL && !timer_is_running(&w->cells_due)) {
+        w->cells_until_ms = w->cells_last_ms + CELLS_BUSY_MS;
         timer_start(&w->cells_due, CELLS_WRITE_MS);
     }
     if (!timer_is_running(&w->cells_timer)) {

@@ -89,7 +89,7 @@ static void body_memory_on_timer(struct timer *t)
     struct req_bodies *all = CONTAINER_OF(t, struct req_worker, trim_timer)->bodies;
 
     if (trim_memory()) {
-        atomic_store(&all->freed_bytes, 0);
+        atomic_store(&all->peak_bytes, 0);
     } else {
         timer_start(t, BODY_TRIM_MS);
     }
@@ -100,9 +100,16 @@ void req_body_init_worker(struct req_worker *w)
     timer_init(&w->trim_timer, w->loop, body_memory_on_timer);
 }
 
+/* Only a fall from the peak leaves memory unused. Steady traffic reuses it, and after a trim would
+ * have to fault it in again. */
 void body_hold_release(struct body_hold *h, struct req_worker *w)
 {
-    if (atomic_fetch_add(&h->all->freed_bytes, h->bytes) + h->bytes >= BODY_TRIM_BYTES &&
+    const uint64_t bytes = atomic_load(&h->all->bytes);
+    uint64_t peak = atomic_load(&h->all->peak_bytes);
+
+    while (peak < bytes && !atomic_compare_exchange_weak(&h->all->peak_bytes, &peak, bytes)) {
+    }
+    if ((peak > bytes ? peak - bytes : 0) + h->bytes >= BODY_TRIM_BYTES &&
         !timer_is_running(&w->trim_timer)) {
         /* The blocks themselves are freed a moment later. */
         timer_start(&w->trim_timer, BODY_TRIM_MS);

@@ -31,7 +31,8 @@ struct pipeline {
 /* The memory that large request bodies occupy, summed over all workers. Thread: any. */
 struct req_bodies {
     uint64_t bytes_max;
-    _Atomic uint64_t bytes, freed_bytes;
+    _Atomic uint64_t bytes;
+    _Atomic uint64_t peak_bytes; /* Since the last trim. */
     struct quota_meters *meters; /* Each team's part of it, and its ingestion rates. */
     struct offload *parsers;     /* The threads that parse large bodies. */
 };

@@ -1,7 +1,8 @@
-/* Maps cache keys to locations on disk. It is a fixed-size, set-associative table that is read
- * without a lock; a full row overwrites its oldest entry. It stores 30 bits of each id, so rare
- * false hits occur. They are harmless, because decryption authenticates the whole key. Thread: any
- * for reads, one for writes. */
+/* Maps cache keys to locations on disk. It is a set-associative table that is read without a
+ * lock. A full row doubles the table, or at its greatest size overwrites its oldest entry. A read
+ * in that instant may miss. It stores 30 bits of each id, so rare false hits occur. They are
+ * harmless, because decryption authenticates the whole key.
+ * Thread: any for reads, one for writes. */
 #ifndef NODE_POLICY_CACHE_DISK_INDEX_H_
 #define NODE_POLICY_CACHE_DISK_INDEX_H_
 
@@ -15,7 +16,7 @@ struct disk_location {
 };
 
 struct disk_index;
-struct disk_index *disk_index_new(size_t n); /* Holds at least @n entries of 16 bytes. */
+struct disk_index *disk_index_new(size_t n); /* Grows to at least @n entries of 16 bytes. */
 void disk_index_free(struct disk_index *p);
 /* Finds an entry that has not expired and whose location is not below @oldest. */
 bool disk_index_find(const struct disk_index *p, struct sip_id id, uint64_t oldest, int64_t now_ms,

@@ -94,15 +94,15 @@ static size_t writer_strength(struct keeper *k, const uint64_t *ids, size_t n)
 static bool stream_is_good(struct keeper *k, const struct stream *s)
 {
     uint64_t best[PLACEMENT_COPIES];
-    size_t n;
+    const size_t n = writer_choose(k, s->id, slice_str(s->regions), best);
 
     for (size_t i = 0; i < s->n_targets; i++) {
         const struct keeper_peer *p = keeper_peer(k, s->targets[i]);
-        if (p == NULL || !writer_can_use(k, p, slice_str(s->regions))) {
+        const bool is_best = n > 0 && best[0] == s->targets[i]; /* Saves a look at the disk. */
+        if (p == NULL || !(is_best || writer_can_use(k, p, slice_str(s->regions)))) {
             return false;
         }
     }
-    n = writer_choose(k, s->id, slice_str(s->regions), best);
     return s->end < KEEPER_SEGMENT_ROWS && s->bytes < WRITER_STREAM_BYTES &&
            keeper_now_ms(k) < s->began_ms + WRITER_STREAM_MS &&
            writer_strength(k, s->targets, s->n_targets) >= writer_strength(k, best, n);

@@ -306,14 +306,17 @@ bool blocks_reclaim(struct store *s)
 {
     struct garbage *v = (struct garbage *)(void *)s->garbage.p;
     size_t n = s->garbage.n / sizeof *v, from = 0, to = 0;
+    const uint64_t least = BLOCKS_GARBAGE_UNITS * s->unit;
+    const bool has_garbage = s->garbage_bytes >= least && n > 0;
     uint64_t most = 0, bytes;
 
     /* This RocksDB aborts if a compaction fills the disk. */
-    if (s->failed || !shelf_has_room(s->cfg.dir, BLOCKS_RANGE_UNITS * s->unit)) {
+    if (s->failed || (!has_garbage && chunks_waste_bytes(s->chunks) <= least) ||
+        !shelf_has_room(s->cfg.dir, BLOCKS_RANGE_UNITS * s->unit)) {
         return false;
     }
-    if (s->garbage_bytes < BLOCKS_GARBAGE_UNITS * s->unit || n == 0) {
-        return chunks_reclaim(s->chunks, BLOCKS_GARBAGE_UNITS * s->unit);
+    if (!has_garbage) {
+        return chunks_reclaim(s->chunks, least);
     }
     qsort(v, n, sizeof *v, garbage_cmp);
     for (size_t first = 0, end; first < n; first = end) {
