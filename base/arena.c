@@ -102,6 +102,15 @@ void *arena_alloc(struct arena *a, size_t n)
     return p;
 }
 
+void arena_reserve(struct arena *a, size_t n)
+{
+    if (n > ARENA_BLOCK_BYTES_MAX) {
+        struct arena_block *b = mem_alloc(sizeof *b + n);
+        *b = (struct arena_block){.next = a->block, .cap = n};
+        a->block = b;
+    }
+}
+
 void arena_deinit(struct arena *a)
 {
     struct arena_pool *pool = a->pool;

@@ -31,6 +31,8 @@ void arena_init(struct arena *a, struct arena_pool *pool);
 void arena_deinit(struct arena *a);
 /* Never NULL; 16-byte aligned; uninitialised. */
 void *arena_alloc(struct arena *a, size_t n);
+/* Announces many small allocations of @n bytes in all, which then share one block. */
+void arena_reserve(struct arena *a, size_t n);
 void *arena_zalloc(struct arena *a, size_t n);
 void *arena_dup(struct arena *a, const void *p, size_t n);
 char *arena_strdup(struct arena *a, struct slice s); /* Adds the final 0. */

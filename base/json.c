@@ -97,8 +97,7 @@ static const yyjson_val *json_duplicate_of_few(yyjson_val *obj)
     {
         seen[i] = json_slice(key);
         for (size_t k = 0; k < i; k++) {
-            /* An empty key has its final 0. */
-            if (seen[k].p[0] == seen[i].p[0] && slice_eq(seen[k], seen[i])) {
+            if (slice_eq(seen[k], seen[i])) {
                 return key;
             }
         }

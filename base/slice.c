@@ -72,6 +72,13 @@ size_t slice_find(struct slice s, char c)
 }
 
 #if defined(__SSE2__)
+static inline unsigned slice_both_at(const char *p, signed char head, size_t last, signed char tail)
+{
+    const slice_vector both = (slice_vector_at(p) == head) & (slice_vector_at(p + last) == tail);
+
+    return (unsigned)_mm_movemask_epi8((__m128i)both);
+}
+
 /* Compares only where the first and the last byte match. memmem() builds a table first, which takes
  * longer than most searches. @s has room for a vector after the needle's last byte. */
 static size_t slice_search_short(struct slice s, struct slice needle)
@@ -79,10 +86,16 @@ static size_t slice_search_short(struct slice s, struct slice needle)
     const size_t last = needle.n - 1, final = s.n - last - SLICE_VECTOR_BYTES;
     const signed char head = (signed char)needle.p[0], tail = (signed char)needle.p[last];
 
-    for (size_t at = 0;; at = at + SLICE_VECTOR_BYTES < final ? at + SLICE_VECTOR_BYTES : final) {
-        const slice_vector both =
-            (slice_vector_at(s.p + at) == head) & (slice_vector_at(s.p + at + last) == tail);
-        for (unsigned m = (unsigned)_mm_movemask_epi8((__m128i)both); m != 0; m &= m - 1) {
+    for (size_t at = 0;; at += SLICE_VECTOR_BYTES) {
+        unsigned m = 0;
+        while (at < final && (m = slice_both_at(s.p + at, head, last, tail)) == 0) {
+            at += SLICE_VECTOR_BYTES;
+        }
+        if (at >= final) { /* The last vector may overlap the one before it. */
+            at = final;
+            m = slice_both_at(s.p + at, head, last, tail);
+        }
+        for (; m != 0; m &= m - 1) {
             const size_t start = at + (size_t)__builtin_ctz(m);
             if (s.p[start + 1] == needle.p[1] && memcmp(s.p + start, needle.p, last) == 0) {
                 return start;

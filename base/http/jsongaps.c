@@ -100,16 +100,18 @@ static bool gaps_may_cut(const char *p)
 /* Returns how much of @edge, the beginning of a string, to keep; 0 if there is no good cut. */
 static size_t gaps_head(struct slice edge)
 {
+    const size_t end = edge.n - GAPS_ESCAPE_BYTES;
+    size_t i = 0, units = 0;
     bool visible = false;
 
-    for (size_t i = 0, units = 0; i + GAPS_ESCAPE_BYTES <= edge.n; units++) {
-        if (units >= GAPS_HEAD_BYTES && visible && gaps_may_cut(edge.p + i)) {
-            return i;
-        }
-        visible = visible || gaps_is_visible(edge.p + i);
+    for (; i <= end && !visible; units++) {
+        visible = gaps_is_visible(edge.p + i);
         i += gaps_unit_bytes(edge.p + i);
     }
-    return 0;
+    for (; i <= end && (units < GAPS_HEAD_BYTES || !gaps_may_cut(edge.p + i)); units++) {
+        i += gaps_unit_bytes(edge.p + i);
+    }
+    return i <= end ? i : 0;
 }
 
 /* The same for the end of a string. Reading backwards, a byte is known to start a unit if it is the

@@ -161,14 +161,19 @@ void jsonscan_index_value(struct jsonscan *s, size_t end)
     }
 }
 
+static void scan_item_begin(struct jsonscan *s, size_t at, bool is_element)
+{
+    s->item.at = (uint32_t)at;
+    s->item.type_at = 0;
+    if (s->value != NULL && is_element) {
+        s->value->n_items++;
+    }
+}
+
 void jsonscan_next_item(struct jsonscan *s, size_t end, size_t at)
 {
     scan_item_done(s, end);
-    s->item.at = (uint32_t)at;
-    s->item.type_at = 0;
-    if (s->value != NULL) {
-        s->value->n_items++;
-    }
+    scan_item_begin(s, at, true);
 }
 
 static int scan_close(struct jsonscan *s, bool array)
@@ -244,8 +249,7 @@ static inline void scan_wanted(struct jsonscan *s, enum jsonscan_kind kind)
     if (s->depth >= JSONSCAN_DEEP_DEPTH) {
         return;
     }
-    s->item.at = (uint32_t)s->at;
-    s->item.type_at = 0;
+    scan_item_begin(s, s->at, s->depth == 2 && jsonscan_in_array(s));
     if (s->depth == 1) {
         s->member.at = s->item.at;
         s->item.no = 0;
@@ -253,8 +257,6 @@ static inline void scan_wanted(struct jsonscan *s, enum jsonscan_kind kind)
     if (s->value != NULL && s->depth == 1) {
         s->value->kind = kind;
         s->value->at = s->at;
-    } else if (s->value != NULL && s->depth == 2 && jsonscan_in_array(s)) {
-        s->value->n_items++;
     }
 }
 
@@ -396,7 +398,7 @@ int jsonscan_feed(struct jsonscan *s, const char *p, size_t n)
     while (rv == 0 && s->at < end) {
         const char *next;
         if (s->expect < SCAN_OPENED && s->depth >= JSONSCAN_DEEP_DEPTH) {
-            jsonscan_deep_some(s, p + (s->at - base), end - s->at);
+            s->vec->deep(s, p + (s->at - base), end - s->at);
         }
         if (s->at == end) {
             break;

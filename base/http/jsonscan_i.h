@@ -101,10 +101,6 @@ static inline bool jsonscan_in_array(const struct jsonscan *s)
     return (s->is_array & 1) != 0;
 }
 
-/* jsonscan_deep.c: between values, at JSONSCAN_DEEP_DEPTH or deeper. Consumes some of the @n bytes
- * at @p, which may be none, and advances s->at. */
-void jsonscan_deep_some(struct jsonscan *s, const char *p, size_t n);
-
 /* jsonscan_string.c: from the opening quote, which has been read, to the closing one. */
 /* Counts @text if it is one of the words. */
 void jsonscan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts);

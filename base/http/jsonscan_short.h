@@ -91,10 +91,10 @@ static inline bool scan_note_key(struct jsonscan *s, struct slice key, unsigned 
 {
     const bool is_type = slice_eq(key, SLICE("type")) && s->deep_types.n > 0;
 
-    scan_count(&s->deep_keys, key, s->deep);
-    if (is_type && depth == 3) {
+    if (__builtin_expect(is_type && depth == 3, 0)) {
         s->item.type_at = s->item.type_at == 0 ? (uint32_t)end : UINT32_MAX;
     }
+    scan_count(&s->deep_keys, key, s->deep);
     return is_type;
 }
 

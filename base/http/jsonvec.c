@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/http/jsonscan_deep.h"
 #include "base/http/jsonvec_i.h"
 
 #define JSONVEC_ONES 0x0101010101010101ull
@@ -50,6 +51,22 @@ static size_t jsonvec_portable_text(const char *p, size_t n)
             return i;
         }
     }
+}
+
+static JSONVEC_INLINE uint64_t jsonvec_portable_stops(const char *block)
+{
+    uint64_t stops = 0;
+
+    for (unsigned i = 0; i < JSONVEC_BLOCK_BYTES; i++) {
+        const char c = block[i];
+        stops |= (uint64_t)((c == '"') | (c == '\\') | ((unsigned char)c < 0x20)) << i;
+    }
+    return stops;
+}
+
+static void jsonvec_portable_deep(struct jsonscan *s, const char *p, size_t n)
+{
+    deep_scan(s, p, n, jsonvec_portable_stops);
 }
 
 /* --- UTF-8 --- */
@@ -106,7 +123,7 @@ static bool jsonvec_portable_is_utf8(const char *p, size_t n)
 const struct jsonvec *jsonvec_get(size_t i)
 {
     static const struct jsonvec portable = {"portable", jsonvec_portable_text,
-                                            jsonvec_portable_is_utf8};
+                                            jsonvec_portable_deep, jsonvec_portable_is_utf8};
     const struct jsonvec *const all[] = {jsonvec_avx512(), jsonvec_avx2(), jsonvec_neon(),
                                          &portable};
 

@@ -1,4 +1,4 @@
-/* The inner loops of the JSON scanner, which read the inside of strings 64 bytes at a time. There
+/* The inner loops of the JSON scanner, which read 64 bytes at a time. There
  * is one implementation per instruction set, and the best one is chosen at run time.
  * Thread: any. */
 #ifndef BASE_HTTP_JSONVEC_H_
@@ -7,11 +7,18 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#define JSONVEC_BLOCK_BYTES 64
+
+struct jsonscan;
+
 struct jsonvec {
     const char *name;
     /* Returns how many bytes from @p are valid contents of a string. It never stops within an
      * escape or a surrogate pair, but may stop before the string ends or an error occurs. */
     size_t (*text)(const char *p, size_t n);
+    /* Consumes tokens inside a message from the @n bytes at @p, or none, and advances s->at. @s is
+     * between values, at JSONSCAN_DEEP_DEPTH or deeper. */
+    void (*deep)(struct jsonscan *s, const char *p, size_t n);
     bool (*is_utf8)(const char *p, size_t n);
 };
 

@@ -1,5 +1,6 @@
 /* The implementation for x86-64 with AVX2. Only these functions are compiled for it, so the program
  * still runs on older CPUs. */
+#include "base/http/jsonscan_deep.h"
 #include "base/http/jsonvec_i.h"
 
 #if defined(__x86_64__)
@@ -93,6 +94,18 @@ static AVX2_INLINE bool avx2_is_common(const char *block)
                                 avx2_between(least, 0, 0x1f)) == 0;
 }
 
+static AVX2_INLINE uint64_t avx2_stops(const char *block)
+{
+    const struct jsonvec_bytes b = avx2_bytes(block);
+
+    return b.stop | b.backslash;
+}
+
+static AVX2 void avx2_deep(struct jsonscan *s, const char *p, size_t n)
+{
+    deep_scan(s, p, n, avx2_stops);
+}
+
 static AVX2 size_t avx2_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, avx2_bytes, avx2_digits, avx2_is_common);
@@ -145,7 +158,7 @@ static AVX2 bool avx2_is_utf8(const char *p, size_t n)
 
 const struct jsonvec *jsonvec_avx2(void)
 {
-    static const struct jsonvec avx2 = {"AVX2", avx2_text, avx2_is_utf8};
+    static const struct jsonvec avx2 = {"AVX2", avx2_text, avx2_deep, avx2_is_utf8};
     const bool supported = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") &&
                            __builtin_cpu_supports("bmi2");
 

@@ -1,5 +1,6 @@
 /* The implementation for x86-64 with AVX-512, whose comparisons yield bit masks directly. Only
  * these functions are compiled for it, so the program still runs on older CPUs. */
+#include "base/http/jsonscan_deep.h"
 #include "base/http/jsonvec_i.h"
 
 #if defined(__x86_64__)
@@ -58,9 +59,28 @@ static AVX512_INLINE bool avx512_is_common(const char *block)
                                avx512_between(v, 0, 0x1f)) != 0;
 }
 
+static AVX512_INLINE uint64_t avx512_stops(const char *block)
+{
+    const struct jsonvec_bytes b = avx512_bytes(block);
+
+    return b.stop | b.backslash;
+}
+
+static AVX512 void avx512_deep(struct jsonscan *s, const char *p, size_t n)
+{
+    deep_scan(s, p, n, avx512_stops);
+}
+
 static AVX512 size_t avx512_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, avx512_bytes, avx512_digits, avx512_is_common);
+}
+
+static AVX512_INLINE bool avx512_are_ascii(const char *four_blocks)
+{
+    const __m512i_u *v = (const void *)four_blocks;
+
+    return _mm512_movepi8_mask(v[0] | v[1] | v[2] | v[3]) == 0;
 }
 
 /* Most texts are ASCII. From the first block that is not, AVX2 takes over. */
@@ -68,6 +88,9 @@ static AVX512 bool avx512_is_utf8(const char *p, size_t n)
 {
     size_t i = 0;
 
+    while (n - i >= 4 * JSONVEC_BLOCK_BYTES && avx512_are_ascii(p + i)) {
+        i += 4 * JSONVEC_BLOCK_BYTES;
+    }
     while (n - i >= JSONVEC_BLOCK_BYTES && _mm512_movepi8_mask(_mm512_loadu_si512(p + i)) == 0) {
         i += JSONVEC_BLOCK_BYTES;
     }
@@ -81,7 +104,7 @@ static AVX512 bool avx512_is_utf8(const char *p, size_t n)
 /* CPUs that are older than VBMI2 lower their clock for vectors of this width. */
 const struct jsonvec *jsonvec_avx512(void)
 {
-    static const struct jsonvec avx512 = {"AVX-512", avx512_text, avx512_is_utf8};
+    static const struct jsonvec avx512 = {"AVX-512", avx512_text, avx512_deep, avx512_is_utf8};
     const bool supported = jsonvec_avx2() != NULL && __builtin_cpu_supports("avx512bw") &&
                            __builtin_cpu_supports("avx512vbmi2");
 

@@ -10,8 +10,7 @@
 
 #include "base/http/jsonvec.h"
 
-#define JSONVEC_BLOCK_BYTES 64
-#define JSONVEC_INLINE      inline __attribute__((always_inline))
+#define JSONVEC_INLINE inline __attribute__((always_inline))
 
 /* These return NULL on other CPUs. */
 const struct jsonvec *jsonvec_avx512(void);
@@ -106,9 +105,11 @@ static JSONVEC_INLINE size_t jsonvec_text(const char *p, size_t n,
             was = now;
             unfinished = now.u >> 60 | now.high >> 58;
         } else if ((b.backslash ^ starts) >> 63 == 0) {
-            while (n - i >= 2 * JSONVEC_BLOCK_BYTES && is_common(p + i + JSONVEC_BLOCK_BYTES)) {
-                i += JSONVEC_BLOCK_BYTES;
+            const char *next = p + i + JSONVEC_BLOCK_BYTES, *last = p + n - JSONVEC_BLOCK_BYTES;
+            while (next <= last && is_common(next)) {
+                next += JSONVEC_BLOCK_BYTES;
             }
+            i = (size_t)(next - p) - JSONVEC_BLOCK_BYTES;
             starts_before = (uint64_t)(p[i + JSONVEC_BLOCK_BYTES - 1] == '\\') << 63;
             continue;
         }

@@ -1,4 +1,5 @@
 /* The implementation for 64-bit Arm with NEON. */
+#include "base/http/jsonscan_deep.h"
 #include "base/http/jsonvec_i.h"
 
 #if defined(__aarch64__) && defined(__AARCH64EL__)
@@ -83,6 +84,18 @@ static JSONVEC_INLINE bool neon_is_common(const char *block)
     return vmaxvq_u8(rare) == 0;
 }
 
+static JSONVEC_INLINE uint64_t neon_stops(const char *block)
+{
+    const struct jsonvec_bytes b = neon_bytes(block);
+
+    return b.stop | b.backslash;
+}
+
+static void neon_deep(struct jsonscan *s, const char *p, size_t n)
+{
+    deep_scan(s, p, n, neon_stops);
+}
+
 static size_t neon_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, neon_bytes, neon_digits, neon_is_common);
@@ -131,7 +144,7 @@ static bool neon_is_utf8(const char *p, size_t n)
 
 const struct jsonvec *jsonvec_neon(void)
 {
-    static const struct jsonvec neon = {"NEON", neon_text, neon_is_utf8};
+    static const struct jsonvec neon = {"NEON", neon_text, neon_deep, neon_is_utf8};
 
     return (getauxval(AT_HWCAP) & HWCAP_ASIMD) != 0 ? &neon : NULL;
 }

@@ -2,6 +2,10 @@
 
 #include "node/llm/translate/translate_i.h"
 
+/* The parts of a conversation take about as much memory as its outline. One with large images takes
+ * far less. */
+#define SPLICED_RESERVE_BYTES_MAX (64u << 10)
+
 /* Returns false if some gaps had to be filled, so that another pass is needed. */
 static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialect from,
                          const struct translate_target *to)
@@ -15,6 +19,7 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     conv_init(&c, a);
     c.gaps = &s->gaps;
     jsongaps_outline(&s->gaps, &outline);
+    arena_reserve(a, outline.n < SPLICED_RESERVE_BYTES_MAX ? outline.n : SPLICED_RESERVE_BYTES_MAX);
     rv = translate_read(&c, from, buf_slice(&outline), to, &doc);
     buf_clear(&s->out);
     if (outline.n < s->out.cap / 2) { /* Most translations are a little longer than the original. */

@@ -11,9 +11,9 @@
 /* This only saves reading a request twice; splice_confirm() decides. */
 static bool splice_is_likely_text(struct chunk_cursor *c, struct jsonindex_text text)
 {
-    static const struct slice keys[] = {{"\"text\"", 6},      {"\"content\"", 9},
-                                        {"\"output\"", 8},    {"\"system\"", 8},
-                                        {"\"thinking\"", 10}, {"\"reasoning_content\"", 19}};
+    static const struct slice keys[] = {
+        SLICE_INIT("\"text\""),   SLICE_INIT("\"content\""),  SLICE_INIT("\"output\""),
+        SLICE_INIT("\"system\""), SLICE_INIT("\"thinking\""), SLICE_INIT("\"reasoning_content\"")};
     char space[24];
     struct slice before = slice_trim(
         chunk_cursor_view(c, text.at > sizeof space ? text.at - sizeof space : 0, text.at, space));

@@ -21,12 +21,29 @@ static uint8_t *take_mark(const struct conv *c, const yyjson_val *v)
 
 /* --- reading --- */
 
-static yyjson_val *take_snake_case(yyjson_val *obj, const char *key)
+/* Short keys are compared without memcmp(), whose call would take longer than the search. */
+static inline yyjson_val *take_find(yyjson_val *obj, struct slice name)
+{
+    yyjson_val *key = unsafe_yyjson_get_first(obj);
+
+    for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--, key = unsafe_yyjson_get_next(key + 1)) {
+        const struct slice s = slice_of(unsafe_yyjson_get_str(key), name.n);
+        if (unsafe_yyjson_get_len(key) == name.n &&
+            (name.n > 0 && name.n <= SLICE_VECTOR_BYTES
+                 ? !slice_vector_any(slice_vector_of(s) ^ slice_vector_of(name))
+                 : slice_eq(s, name))) {
+            return key + 1;
+        }
+    }
+    return NULL;
+}
+
+__attribute__((noinline)) static yyjson_val *take_snake_case(yyjson_val *obj, struct slice key)
 {
     char other[TAKE_KEY_MAX];
     size_t n = 0;
 
-    for (const char *p = key; *p != 0 && n + 2 < sizeof other; p++) {
+    for (const char *p = key.p; p < key.p + key.n && n + 2 < sizeof other; p++) {
         bool upper = *p >= 'A' && *p <= 'Z';
         if (upper) {
             other[n++] = '_';
@@ -36,7 +53,7 @@ static yyjson_val *take_snake_case(yyjson_val *obj, const char *key)
     return yyjson_obj_getn(obj, other, n);
 }
 
-yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
+yyjson_val *take_peek_slice(struct conv *c, yyjson_val *obj, struct slice key)
 {
     yyjson_val *v;
 
@@ -46,7 +63,7 @@ yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
     if (*take_mark(c, obj) == TAKE_UNREAD) {
         *take_mark(c, obj) = TAKE_OPENED;
     }
-    v = yyjson_obj_get(obj, key);
+    v = take_find(obj, key);
     if (v == NULL && c->snake_case) {
         v = take_snake_case(obj, key);
     }
@@ -61,36 +78,11 @@ yyjson_val *take_value(struct conv *c, yyjson_val *v)
     return v;
 }
 
-static yyjson_val *take_typed(struct conv *c, yyjson_val *obj, const char *key, yyjson_type type)
+yyjson_val *take_typed(struct conv *c, yyjson_val *obj, struct slice key, yyjson_type type)
 {
-    yyjson_val *v = take_peek(c, obj, key);
+    yyjson_val *v = take_peek_slice(c, obj, key);
 
     return yyjson_get_type(v) == type ? take_value(c, v) : NULL;
-}
-
-yyjson_val *take_any(struct conv *c, yyjson_val *obj, const char *key)
-{
-    return take_value(c, take_peek(c, obj, key));
-}
-
-yyjson_val *take_object(struct conv *c, yyjson_val *obj, const char *key)
-{
-    return take_typed(c, obj, key, YYJSON_TYPE_OBJ);
-}
-
-yyjson_val *take_list(struct conv *c, yyjson_val *obj, const char *key)
-{
-    return take_typed(c, obj, key, YYJSON_TYPE_ARR);
-}
-
-struct slice take_str(struct conv *c, yyjson_val *obj, const char *key)
-{
-    return json_slice(take_typed(c, obj, key, YYJSON_TYPE_STR));
-}
-
-bool take_flag(struct conv *c, yyjson_val *obj, const char *key)
-{
-    return yyjson_is_true(take_typed(c, obj, key, YYJSON_TYPE_BOOL));
 }
 
 int64_t take_count(struct conv *c, yyjson_val *obj, const char *key)

@@ -2,7 +2,8 @@
  * which marks it as consumed only if it has the expected type. take_request() then reports or
  * refuses whatever is left, at any depth. Forgetting a member can therefore not drop it silently.
  *
- * All functions accept a NULL or non-object @obj. A member that is null counts as absent. */
+ * All functions accept a NULL or non-object @obj. A member that is null counts as absent. Those
+ * that run for every message are inline, so that the compiler measures their keys. */
 #ifndef NODE_LLM_TRANSLATE_CORE_TAKE_H_
 #define NODE_LLM_TRANSLATE_CORE_TAKE_H_
 
@@ -13,16 +14,36 @@ int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c
 
 /* Returns a member without consuming it. From then on, the members of @obj are reported one by one
  * instead of @obj as a whole. */
-yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key);
+yyjson_val *take_peek_slice(struct conv *c, yyjson_val *obj, struct slice key);
+static inline yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return take_peek_slice(c, obj, slice_str(key));
+}
 /* Consumes @v with everything in it, and returns it. It accepts NULL. */
 yyjson_val *take_value(struct conv *c, yyjson_val *v);
 
 /* These consume a member of the expected type. Otherwise they return NULL, "", false or -1. */
-yyjson_val *take_any(struct conv *c, yyjson_val *obj, const char *key);
-yyjson_val *take_object(struct conv *c, yyjson_val *obj, const char *key);
-yyjson_val *take_list(struct conv *c, yyjson_val *obj, const char *key);
-struct slice take_str(struct conv *c, yyjson_val *obj, const char *key);
-bool take_flag(struct conv *c, yyjson_val *obj, const char *key);
+yyjson_val *take_typed(struct conv *c, yyjson_val *obj, struct slice key, yyjson_type type);
+static inline yyjson_val *take_any(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return take_value(c, take_peek(c, obj, key));
+}
+static inline yyjson_val *take_object(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return take_typed(c, obj, slice_str(key), YYJSON_TYPE_OBJ);
+}
+static inline yyjson_val *take_list(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return take_typed(c, obj, slice_str(key), YYJSON_TYPE_ARR);
+}
+static inline struct slice take_str(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return json_slice(take_typed(c, obj, slice_str(key), YYJSON_TYPE_STR));
+}
+static inline bool take_flag(struct conv *c, yyjson_val *obj, const char *key)
+{
+    return yyjson_is_true(take_typed(c, obj, slice_str(key), YYJSON_TYPE_BOOL));
+}
 int64_t take_count(struct conv *c, yyjson_val *obj, const char *key);
 
 /* These consume a member only if it has the given value, such as one value of an enum or a default

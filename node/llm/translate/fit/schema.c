@@ -8,12 +8,15 @@
 
 bool schema_word_in(struct slice word, const char *words)
 {
-    for (const char *p = words; *p != 0;) {
-        size_t n = strcspn(p, " ");
-        if (slice_eq(word, slice_of(p, n))) {
+    struct slice rest = slice_str(words);
+    size_t at;
+
+    while (word.n > 0 && (at = slice_search(rest, word)) < rest.n) {
+        const char *p = rest.p + at;
+        if ((p == words || p[-1] == ' ') && strcspn(p, " ") == word.n) {
             return true;
         }
-        p += n + (p[n] != 0);
+        rest = slice_of(p + 1, rest.n - at - 1);
     }
     return false;
 }

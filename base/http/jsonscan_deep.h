@@ -1,16 +1,26 @@
 /* The scanner's loop for the inside of messages and tools. Little is indexed there, and nearly all
  * tokens are brackets and short strings, so the state can stay in registers. It stops before
- * anything else, errors included, and leaves that to the byte machine. */
+ * anything else, errors included, and leaves that to the byte machine. Each implementation of
+ * jsonvec.h compiles it for its own instruction set. */
+#ifndef BASE_HTTP_JSONSCAN_DEEP_H_
+#define BASE_HTTP_JSONSCAN_DEEP_H_
+
 #include "base/http/jsonscan_short.h"
 
 #define DEEP_DEPTH_MAX 63 /* One word has the kinds of all containers down to here. */
-/* A token is read only if this many bytes are left: a space, the first step of a string, and what
- * may follow it. That saves a check for each byte. */
-#define DEEP_ROOM_BYTES (SCAN_STEP_BYTES + 4)
+/* A token is read only if this many bytes are left. That saves a check for each byte. */
+#define DEEP_ROOM_BYTES 4
 #define DEEP_INLINE     inline __attribute__((always_inline))
+
+static_assert(2 * JSONVEC_BLOCK_BYTES < JSONINDEX_TEXT_BYTES_MIN, "short strings are not indexed");
+
+/* Returns a bit for each quote, backslash and control character in a block. */
+typedef uint64_t (*deep_stops_fn)(const char *block);
 
 struct deep {
     const char *p, *limit;
+    const char *block_end;
+    uint64_t stops; /* Those of that block that are not consumed yet. */
     enum scan_state expect;
     unsigned depth;
     uint64_t is_array;
@@ -34,30 +44,54 @@ static DEEP_INLINE char deep_peek(struct deep *d)
     return *d->p;
 }
 
-static DEEP_INLINE bool deep_string(struct deep *d, struct slice *ret)
+/* Moves on to the next block if this one has no stops left. Returns false if that has none. */
+static DEEP_INLINE bool deep_has_stop(struct deep *d, deep_stops_fn stops)
 {
-    const char *text = d->p + 1;
-    size_t n = scan_step(text);
+    const char *end = d->limit + DEEP_ROOM_BYTES;
 
-    if (__builtin_expect(n == SCAN_STEP_BYTES, 0)) {
-        const size_t left = (size_t)(d->limit - d->p);
-        n += scan_plain_run(text + n, left < SCAN_SHORT_BYTES ? left : SCAN_SHORT_BYTES);
+    if (__builtin_expect(d->stops != 0, 1)) {
+        return true;
     }
-    if (text[n] != '"') {
+    if (__builtin_expect(end - d->block_end >= JSONVEC_BLOCK_BYTES, 1)) {
+        d->stops = stops(d->block_end);
+        d->block_end += JSONVEC_BLOCK_BYTES;
+    } else if (end > d->block_end) { /* The last block overlaps what has been read. */
+        d->stops = stops(end - JSONVEC_BLOCK_BYTES) & ~(UINT64_MAX >> (end - d->block_end));
+        d->block_end = end;
+    }
+    return d->stops != 0;
+}
+
+/* No stop lies between strings, so the next two are the quotes of a short string. They are taken
+ * from a mask, because a search would have to wait for the end of the previous token. */
+static DEEP_INLINE bool deep_string(struct deep *d, deep_stops_fn stops, struct slice *ret)
+{
+    const char *end;
+
+    if (!deep_has_stop(d, stops)) {
         return false;
     }
-    *ret = slice_of(text, n);
-    d->p = text + n + 1;
+    d->stops &= d->stops - 1;
+    if (!deep_has_stop(d, stops)) {
+        return false;
+    }
+    end = d->block_end - JSONVEC_BLOCK_BYTES + __builtin_ctzll(d->stops);
+    d->stops &= d->stops - 1;
+    if (*end != '"') {
+        return false;
+    }
+    *ret = slice_of(d->p + 1, (size_t)(end - d->p - 1));
+    d->p = end + 1;
     return true;
 }
 
 /* Each of the following consumes what it is named after, or returns false. */
 
-static DEEP_INLINE bool deep_key(struct jsonscan *s, struct deep *d)
+static DEEP_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_stops_fn stops)
 {
     struct slice key;
 
-    if (deep_peek(d) != '"' || !deep_string(d, &key)) {
+    if (deep_peek(d) != '"' || !deep_string(d, stops, &key)) {
         return false;
     }
     d->type_value = scan_note_key(s, key, d->depth, deep_offset(s, d->p));
@@ -71,12 +105,12 @@ static DEEP_INLINE bool deep_key(struct jsonscan *s, struct deep *d)
 }
 
 /* A string, or the start of a container. */
-static DEEP_INLINE bool deep_value(struct jsonscan *s, struct deep *d)
+static DEEP_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_stops_fn stops)
 {
     const char c = deep_peek(d);
     struct slice text;
 
-    if (c == '"' && deep_string(d, &text)) {
+    if (c == '"' && deep_string(d, stops, &text)) {
         if (d->type_value) {
             scan_count(&s->deep_types, text, s->types);
         }
@@ -127,17 +161,19 @@ static DEEP_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
     return false;
 }
 
-__attribute__((noinline)) void jsonscan_deep_some(struct jsonscan *s, const char *p, size_t n)
+/* Implements jsonvec.deep. */
+static DEEP_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n, deep_stops_fn stops)
 {
-    struct deep d = {p, p, s->expect, s->depth, (uint64_t)s->is_array, s->type_value};
+    struct deep d = {p, p, p, 0, s->expect, s->depth, (uint64_t)s->is_array, s->type_value};
 
-    if (n <= DEEP_ROOM_BYTES || d.depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON) {
+    if (n <= DEEP_ROOM_BYTES || (size_t)(p - s->piece) + n < JSONVEC_BLOCK_BYTES ||
+        d.depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON) {
         return;
     }
     d.limit = p + n - DEEP_ROOM_BYTES;
     while ((d.expect != SCAN_AFTER || deep_after(s, &d)) &&
-           ((d.expect != SCAN_KEY && d.expect != SCAN_KEY_FIRST) || deep_key(s, &d)) &&
-           deep_value(s, &d)) {
+           ((d.expect != SCAN_KEY && d.expect != SCAN_KEY_FIRST) || deep_key(s, &d, stops)) &&
+           deep_value(s, &d, stops)) {
     }
     s->at += (size_t)(d.p - p);
     s->expect = d.expect;
@@ -145,3 +181,5 @@ __attribute__((noinline)) void jsonscan_deep_some(struct jsonscan *s, const char
     s->is_array = d.is_array;
     s->type_value = d.type_value;
 }
+
+#endif /* BASE_HTTP_JSONSCAN_DEEP_H_ */
