@@ -54,15 +54,19 @@ static JSONVEC_INLINE uint64_t jsonvec_check_unicode(struct jsonvec_digits b, ui
                                                      uint64_t starts, struct jsonvec_unicode was,
                                                      struct jsonvec_unicode *now)
 {
-    uint64_t digits, second;
+    uint64_t digits, errors, second;
 
     now->u = others & b.u;
     digits = jsonvec_later(now->u, was.u, 1) | jsonvec_later(now->u, was.u, 2) |
              jsonvec_later(now->u, was.u, 3) | jsonvec_later(now->u, was.u, 4);
     now->d = jsonvec_later(now->u, was.u, 1) & b.d;
+    errors = (others & ~b.u) | (digits & ~b.hex);
+    if (__builtin_expect((now->d | was.d | was.high) == 0, 1)) { /* There is no surrogate. */
+        return errors;
+    }
     second = jsonvec_later(now->d, was.d, 1);
     now->high = second & b.high;
-    return (others & ~b.u) | (digits & ~b.hex) | (jsonvec_later(now->high, was.high, 3) & ~starts) |
+    return errors | (jsonvec_later(now->high, was.high, 3) & ~starts) |
            (jsonvec_later(now->high, was.high, 4) & ~now->u) |
            (jsonvec_later(now->high, was.high, 6) ^ (second & b.low));
 }

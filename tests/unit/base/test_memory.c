@@ -99,6 +99,7 @@ static void an_arena_aligns_and_keeps(void **state)
         char *all[90];
         arena_init(&a, &pool);
         for (size_t i = 0; i < 90; i++) {
+            arena_reserve(&a, i % 20 == 0 ? 1001 * i : 0);
             all[i] = arena_alloc(&a, sizes[i % 9]);
             assert_int_equal((uintptr_t)all[i] % 16, 0);
             memset(all[i], (int)i, sizes[i % 9]);

@@ -1,10 +1,12 @@
 /* Checks every implementation of base/http/jsonvec.h that this CPU can run against simple reference
- * code. It needs only libc, so that tests/suites/neon.sh can build it for another CPU. */
+ * code. It needs no library but libc, so that tests/suites/neon.sh can build it for another CPU. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/http/jsonindex.h"
+#include "base/http/jsonscan.h"
 #include "base/http/jsonvec.h"
 
 #define TEXT_BYTES_MAX 400
@@ -177,6 +179,86 @@ static bool check_utf8_pairs(const struct jsonvec *vec)
     return true;
 }
 
+static char *add_string(char *to)
+{
+    static const char *const words[] = {"type", "image", "", "a\\n", "t\\u0079pe"};
+    const size_t n = random_below(8) == 0 ? random_below(140) : random_below(12);
+
+    *to++ = '"';
+    to = random_below(2) ? stpcpy(to, words[random_below(5)]) : (char *)memset(to, 'x', n) + n;
+    *to++ = '"';
+    return to;
+}
+
+static char *add_value(char *to, unsigned depth)
+{
+    const size_t kind = depth == 0 ? 0 : depth > 3 ? 3 + random_below(4) : random_below(7);
+
+    if (kind > 2) {
+        return kind == 3 ? stpcpy(to, random_below(2) ? "12" : "null") : add_string(to);
+    }
+    *to++ = kind == 2 ? '[' : '{';
+    for (size_t i = 0, n = random_below(5); i < n; i++) {
+        to = stpcpy(to, i == 0 ? "" : random_below(4) ? "," : ", ");
+        to = kind == 2 ? to : stpcpy(add_string(to), random_below(4) ? ":" : ": ");
+        to = add_value(to, depth + 1);
+    }
+    *to++ = kind == 2 ? ']' : '}';
+    return to;
+}
+
+/* Describes all that a scan finds. Each piece has its own allocation, so that ASan sees a read
+ * outside it. */
+static void describe_scan(const struct jsonvec *vec, const char *text, size_t n, size_t step,
+                          char out[256])
+{
+    static const char *const fields[] = {"m"}, *const words[] = {"image"};
+    struct jsonscan *s = jsonscan_new(fields, 1, words, 1, words, 1);
+    const struct jsonindex *x = jsonscan_index(s);
+    int rv = 0;
+
+    jsonscan_use(s, vec);
+    for (size_t at = 0; at < n && rv == 0; at += step) {
+        const size_t bytes = step < n - at ? step : n - at;
+        char *piece = memcpy(malloc(bytes), text + at, bytes);
+        rv = jsonscan_feed(s, piece, bytes);
+        free(piece);
+    }
+    if (rv != 0 || jsonscan_end(s) != 0) {
+        (void)snprintf(out, 256, "%s", jsonscan_error(s));
+    } else {
+        (void)snprintf(out, 256, "%u %u %zu %llx", jsonscan_deep(s, 0), jsonscan_deep_type(s, 0),
+                       (size_t)jsonscan_get(s, 0)->n_items,
+                       (unsigned long long)slice_hash(buf_slice(&x->items), 0));
+    }
+    jsonscan_free(s);
+}
+
+/* Single bytes never reach the vector code, so they give the expected result. */
+static bool check_messages(const struct jsonvec *vec)
+{
+    static char text[1 << 20];
+
+    for (unsigned i = 0; i < 3000; i++) {
+        char *end = stpcpy(text, "{\"m\":["), want[256], got[256];
+        size_t n;
+        for (size_t k = random_below(6); k > 0; k--) {
+            end = stpcpy(add_value(end, 0), ",");
+        }
+        n = (size_t)(stpcpy(add_value(end, 0), "]}") - text);
+        if (i % 2 == 0) {
+            text[random_below(n)] = "\"\\\n,:{}[] x"[random_below(11)];
+        }
+        describe_scan(vec, text, n, 1, want);
+        describe_scan(vec, text, n, i % 3 == 0 ? n : 60 + random_below(150), got);
+        if (strcmp(want, got) != 0) {
+            printf("%s: %s instead of %s in: %s\n", vec->name, got, want, text);
+            return false;
+        }
+    }
+    return true;
+}
+
 int main(void)
 {
     unsigned passed = 0, failed = 0;
@@ -184,7 +266,7 @@ int main(void)
 
     for (size_t i = 0; (vec = jsonvec_get(i)) != NULL; i++) {
         bool ok = check_random_texts(vec) && check_block_ends(vec) && check_later_blocks(vec) &&
-                  check_utf8_pairs(vec);
+                  check_utf8_pairs(vec) && check_messages(vec);
         printf("%s: %s\n", vec->name, ok ? "ok" : "FAILED");
         passed += ok;
         failed += !ok;

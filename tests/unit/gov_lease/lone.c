@@ -16,8 +16,9 @@ static struct lone *lone; /* Behind the consensus of this program. */
 /* --- a clock that goes on by turns and looks: timers of seconds take a moment, and a slow machine
  * makes nothing late --- */
 
-#define LONE_LOOK_US 5500
-#define LONE_TURN_US 50000
+#define LONE_LOOK_US      5500
+#define LONE_TURN_US      50000
+#define LONE_FINE_LOOK_US 500
 
 static uint64_t lone_now_us = 1000000000;
 static int64_t lone_hours_ms; /* Since the ledger's time began. */
@@ -25,7 +26,7 @@ static int64_t lone_hours_ms; /* Since the ledger's time began. */
 static uint64_t lone_mono_us(struct clock *c)
 {
     (void)c;
-    lone_now_us += LONE_LOOK_US;
+    lone_now_us += lone->fine_clock ? LONE_FINE_LOOK_US : LONE_LOOK_US;
     return lone_now_us;
 }
 
@@ -230,7 +231,7 @@ static void lone_on_drive(struct timer *t)
 {
     struct lone *n = CONTAINER_OF(t, struct lone, driver);
 
-    lone_now_us += LONE_TURN_US;
+    lone_now_us += n->fine_clock ? 0 : LONE_TURN_US;
     lone_deliver(n);
     if (n->until(n)) {
         loop_stop(n->loop);

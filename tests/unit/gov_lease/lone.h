@@ -19,6 +19,7 @@ struct lone {
     struct gov *gov;
     struct gov_worker *workers[LONE_WORKERS];
     bool watermark;
+    bool fine_clock;   /* A turn takes one tick of the loop's timers. */
     size_t view_steps; /* 0: the default. */
     /* The leader's manners. */
     bool silent;    /* SYNCs are applied, nothing is answered. */

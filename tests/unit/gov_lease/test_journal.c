@@ -390,6 +390,44 @@ static void test_usage_costs_no_write_a_request(void **state)
     lone_deinit(&n);
 }
 
+/* Settles @count requests, one in each turn, and returns how long the first one's usage waited. */
+static uint64_t usage_wait_ms(size_t count)
+{
+    struct reservation *open[60];
+    uint64_t began_ms, waited_ms;
+    size_t i = 0;
+
+    lone_init(&n);
+    n.watermark = true;
+    lone_start(&n);
+    for (size_t k = 0; k < count; k++) {
+        open[k] = lone_admit(&n, 0, LONE_USD / 100);
+    }
+    n.fine_clock = true;
+    began_ms = loop_now_ms(n.loop);
+    do {
+        if (i < count) {
+            lone_settle(&n, 0, open[i++], LONE_USD / 100);
+        }
+        lone_run(&n, a_turn_has_passed);
+    } while (!list_empty(&n.workers[0]->unwritten_cells));
+    waited_ms = loop_now_ms(n.loop) - began_ms;
+    n.fine_clock = false;
+    while (i < count) {
+        lone_settle(&n, 0, open[i++], 0);
+    }
+    lone_stop(&n, true);
+    lone_deinit(&n);
+    return waited_ms;
+}
+
+static void test_usage_waits_20_ms_or_under_load_100(void **state)
+{
+    (void)state;
+    assert_in_range(usage_wait_ms(1), 20, 35);
+    assert_in_range(usage_wait_ms(60), 100, 115);
+}
+
 static size_t n_syncs_told;
 
 static bool more_syncs_were_told(struct lone *l)
@@ -541,6 +579,7 @@ int main(void)
         cmocka_unit_test(test_usage_after_a_crash_is_what_was_posted),
         cmocka_unit_test(test_usage_is_told_when_the_disk_has_it),
         cmocka_unit_test(test_usage_costs_no_write_a_request),
+        cmocka_unit_test(test_usage_waits_20_ms_or_under_load_100),
         cmocka_unit_test(test_the_ledger_hears_of_no_cost_before_the_journal),
         cmocka_unit_test(test_who_comes_after_the_last_money_is_refused_at_once),
         cmocka_unit_test(test_a_life_is_told_once),
