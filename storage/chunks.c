@@ -11,6 +11,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "storage/chunk_index.h"
 
 #define CHUNK_BYTES_MIN 1024
 #define CHUNK_BYTES_MAX (16u << 10)
@@ -24,22 +25,12 @@
 #define RUN_BITS        12
 #define RUN_CHUNKS_MAX  ((1u << RUN_BITS) - 1)
 #define REF_HEAD_BYTES  12
-#define INDEX_WAYS      4
-#define INDEX_SETS_MIN  (1u << 8)
-#define INDEX_SETS_MAX  (1u << 16) /* The index knows the last 700 MB or so that were used. */
 
 struct pack {
     uint64_t first;
     uint32_t n, bytes; /* `bytes` is 0 once it has been removed. */
     uint32_t *holds;   /* For each chunk; CHUNK_GONE if it has been removed. */
     bool is_dirty;
-};
-
-struct slot {
-    struct sip_id hash;
-    uint64_t no;
-    /* The length of the chunk that followed it last time, and where that is in the index. */
-    uint32_t next_bytes, next_set;
 };
 
 struct waste {
@@ -53,8 +44,7 @@ struct chunks {
     uint64_t gear[256];
     struct pack *packs; /* Ordered by number. */
     size_t n_packs, alloc_packs, n_removed;
-    struct slot *index; /* NULL until the first chunk. */
-    size_t n_sets, n_entered;
+    struct chunk_index index;
     uint64_t next_no, bytes;
     struct buf dirty; /* The numbers of the packs that may have chunks without a hold. */
     struct buf waste; /* An array of struct waste. */
@@ -199,50 +189,6 @@ static struct slice pack_text(const struct chunks *c, const struct pack *p, size
     return text;
 }
 
-/* --- the index of hashes; a chunk that it has forgotten is merely stored again --- */
-
-/* Moves the slot of @hash to the front of its set. If there is none, it takes the last, and its
- * number is 0. */
-static struct slot *index_slot(struct chunks *c, struct sip_id hash)
-{
-    struct slot *set, found = {.hash = hash};
-    size_t i = 0;
-
-    set = c->index + (hash.v[0] & (c->n_sets - 1)) * INDEX_WAYS;
-    while (i < INDEX_WAYS && memcmp(&set[i].hash, &hash, sizeof hash) != 0) {
-        i++;
-    }
-    c->n_entered += i == INDEX_WAYS;
-    found = i < INDEX_WAYS ? set[i] : found;
-    memmove(set + 1, set, (i < INDEX_WAYS ? i : INDEX_WAYS - 1) * sizeof *set);
-    *set = found;
-    return set;
-}
-
-/* Makes room for @n more hashes, which moves all slots. Below its greatest size the index has two
- * sets for each hash, so that hardly any set overflows. */
-static void index_reserve(struct chunks *c, size_t n)
-{
-    struct slot *old = c->index;
-    const size_t n_old = c->n_sets;
-
-    c->n_sets = n_old > 0 ? n_old : INDEX_SETS_MIN;
-    while (c->n_sets < INDEX_SETS_MAX && c->n_sets < 2 * (c->n_entered + n)) {
-        c->n_sets *= 2;
-    }
-    if (c->n_sets == n_old) {
-        return;
-    }
-    c->index = mem_zalloc(sizeof *c->index * c->n_sets * INDEX_WAYS);
-    c->n_entered = 0;
-    for (size_t i = n_old * INDEX_WAYS; i-- > 0;) { /* Backwards, so that sets keep their order. */
-        if (old[i].no != 0) {
-            *index_slot(c, old[i].hash) = old[i];
-        }
-    }
-    mem_free(old);
-}
-
 static bool chunks_has(const struct chunks *c, uint64_t no)
 {
     const struct pack *p = pack_of(c, no);
@@ -279,20 +225,21 @@ static struct sip_id chunks_hash(struct chunks *c, const uint64_t scope[2], stru
 
 /* Consumes a chunk of @text and returns its slot. A history repeats in the same order, so the
  * length that followed @last before is tried first, which saves the search for a boundary. */
-static struct slot *chunks_next(struct chunks *c, const uint64_t scope[2], const struct slot *last,
-                                struct slice *text)
+static struct chunk_slot *chunks_next(struct chunks *c, const uint64_t scope[2],
+                                      const struct chunk_slot *last, struct slice *text)
 {
     const size_t guess = last != NULL ? last->next_bytes : 0;
     struct slice chunk = slice_of(text->p, guess);
-    struct slot *s = NULL;
+    struct chunk_slot *s = NULL;
 
     if (guess > 0 && guess < text->n) {
-        __builtin_prefetch(c->index + last->next_set); /* It arrives while the chunk is hashed. */
-        s = index_slot(c, chunks_hash(c, scope, chunk));
+        __builtin_prefetch(c->index.slots +
+                           last->next_set); /* It arrives while the chunk is hashed. */
+        s = chunk_index_slot(&c->index, chunks_hash(c, scope, chunk));
     }
     if (s == NULL || !chunks_has(c, s->no)) {
         chunk.n = chunks_boundary(c, *text);
-        s = index_slot(c, chunks_hash(c, scope, chunk));
+        s = chunk_index_slot(&c->index, chunks_hash(c, scope, chunk));
     }
     if (!chunks_has(c, s->no)) {
         pack_add(c, s->hash, chunk);
@@ -307,21 +254,21 @@ void chunks_put(struct chunks *c, struct slice scope, struct slice text, struct 
     const struct sip_id of = crypto_sip_id(c->key, (const uint64_t[2]){0, 0}, scope);
     const size_t at = ref->n;
     struct slice rest = text;
-    struct slot *last = NULL;
+    struct chunk_slot *last = NULL;
     uint64_t run = 0, added = 0;
     struct buf runs;
 
-    index_reserve(c, text.n / CHUNK_BYTES_MIN + 1);
+    chunk_index_reserve(&c->index, text.n / CHUNK_BYTES_MIN + 1);
     buf_init(&runs, text.n + sizeof run);
     while (rest.n > 0) {
         const size_t before = rest.n;
-        struct slot *s = chunks_next(c, of.v, last, &rest);
+        struct chunk_slot *s = chunks_next(c, of.v, last, &rest);
         const uint64_t n = run & RUN_CHUNKS_MAX;
         /* The last chunk of a text ends at no boundary. If `last` has moved meanwhile, another
          * chunk gets a wrong guess, which is harmless. */
         if (last != NULL) {
             last->next_bytes = rest.n > 0 ? (uint32_t)(before - rest.n) : 0;
-            last->next_set = (uint32_t)(s - c->index);
+            last->next_set = (uint32_t)(s - c->index.slots);
         }
         last = s;
         if (n > 0 && (s->no != (run >> RUN_BITS) + n || n == RUN_CHUNKS_MAX)) {
@@ -563,14 +510,14 @@ static bool chunks_load(void *arg, uint64_t first, struct slice head)
     c->bytes += p->bytes;
     c->next_no = first + n > c->next_no ? first + n : c->next_no;
     pack_mark(c, p);
-    index_reserve(c, n);
+    chunk_index_reserve(&c->index, n);
     for (size_t i = 0; i < n; i++) {
         const char *at = head.p + sizeof(uint32_t) + i * sizeof(struct sip_id);
         const struct sip_id hash = {{chunks_u64(at), chunks_u64(at + 8)}};
         if ((hash.v[0] | hash.v[1]) == 0) {
             p->holds[i] = CHUNK_GONE;
         } else {
-            index_slot(c, hash)->no = first + i;
+            chunk_index_slot(&c->index, hash)->no = first + i;
         }
     }
     return true;
@@ -607,7 +554,7 @@ void chunks_close(struct chunks *c)
         mem_free(c->packs[i].holds);
     }
     mem_free(c->packs);
-    mem_free(c->index);
+    chunk_index_deinit(&c->index);
     buf_deinit(&c->dirty);
     buf_deinit(&c->waste);
     buf_deinit(&c->hashes);
