@@ -52,9 +52,7 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     r->bound = q->bound;
     r->path = q->path;
     worker_skip_gone(r);
-    if (r->view != w->view) {
-        (void)worker_revive(r);
-    }
+    (void)worker_revive(r);
     r->cb = q->cb;
     r->owner = q->owner;
     r->n_slots = 0;
@@ -191,6 +189,11 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
                now_us < atomic_load_explicit(&w->shared->fresh_until_us, memory_order_relaxed);
 
     ASSERT(r->n_slots == 0);
+    if (r->missing != NULL) { /* A soft one too, because its old account would lose the cost. */
+        r->short_of = r->missing;
+        r->short_by = i128_to_i64_sat(r->bound.amount[r->missing->spec.unit]);
+        return false;
+    }
     for (size_t i = 0; i < r->path.n; i++) {
         const struct view_budget *b = r->path.budgets[i];
         struct gacct *a = view_budget_acct(b);
@@ -441,8 +444,9 @@ static bool worker_retry(struct gov_worker *w, struct reservation *r)
 
     worker_skip_gone(r);
     if (worker_revive(r)) {
-        if (r->ticket != NULL) { /* The ticket may name the old account. */
+        if (r->ticket != NULL) { /* The leader reads a ticket's accounts only when its id is new. */
             ticket_close(r);
+            r->rid = ++w->rid_next;
             ticket_open(w, r);
         }
         worker_wake_manager(w, view_budget_acct(was));
@@ -514,7 +518,7 @@ struct reservation *gov_reserve(struct gov_worker *w, const struct gov_reserve *
     const struct view_budget *queue;
 
     ASSERT(!w->closing);
-    if (r->path.n_hard == 0) { /* Nothing can refuse it, nothing has to be durable. */
+    if (r->path.n_hard == 0 && r->missing == NULL) { /* Nothing has to wait or be durable. */
         bool taken = worker_try(w, r);
         ASSERT(taken);
         r->step = RESERVATION_OPEN;

@@ -119,7 +119,8 @@ struct reservation {
     /* References to the budgets in @path that are newer than @view. */
     const struct view_budget *revived[VIEW_EACH_MAX];
     size_t n_revived;
-    bool awaits_child;
+    uint64_t awaited; /* The sum of the accounts whose children it has asked for, */
+    const struct view_budget *missing; /* and one of those children, or NULL. */
 };
 
 /* What was settled on a slot since the last write: reported when the journal has its usage. */
@@ -228,8 +229,11 @@ void worker_report(struct gov_worker *w, struct list *spends);
 /* The most that one request may hold of that budget. */
 i128 worker_share(const struct view_budget *b);
 
-/* worker_revive.c. Returns whether a child of an `each` budget has come back to the path. */
+/* worker_revive.c. Before credit is taken. Returns whether a child of an `each` budget on the path
+ * has ended or come back since the last call. */
 bool worker_revive(struct reservation *r);
+/* Before settling. A soft budget holds no credit, so its child can end while the request runs. */
+void worker_revive_soft(struct reservation *r);
 void worker_revive_release(struct reservation *r);
 
 /* ticket.c; thread: the worker's. */

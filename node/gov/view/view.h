@@ -81,8 +81,9 @@ struct view_each {
 /* Those of a request, whatever provider and model it will ask; at most VIEW_EACH_MAX. */
 size_t view_each_lacking(const struct view *v, const struct view_key *k, const struct view_facts *f,
                          struct view_each ret[VIEW_EACH_MAX]);
-/* The value for which a budget with `each` made @child. */
-struct slice view_each_value_of(const struct view_budget *child);
+/* Describes how to make @child again, which has ended. False: no budget in @v would make it. */
+bool view_each_again(const struct view *v, const struct view_key *k,
+                     const struct view_budget *child, struct view_each *ret);
 /* Finds @b, a budget of another view, in @v. Returns NULL if it has ended. */
 const struct view_budget *view_budget_again(const struct view *v, const struct view_budget *b);
 /* A reference keeps a budget alive without its view. Thread: any. */

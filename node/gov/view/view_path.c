@@ -371,25 +371,25 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
     return n;
 }
 
-struct slice view_each_value_of(const struct view_budget *child)
+bool view_each_again(const struct view *v, const struct view_key *k,
+                     const struct view_budget *child, struct view_each *ret)
 {
     const struct spec_match *m = &child->spec.match;
-    const struct slice fixed[] = {m->user, m->session, m->key};
-    struct slice ret = SLICE("");
+    const struct view_facts facts = {
+        .user = m->user, .session = m->session, .tags = m->tags, .n_tags = m->n_tags};
+    struct view_each lacking[VIEW_EACH_MAX];
+    size_t n = view_each_lacking(v, k, &facts, lacking);
+    bool found = false;
     struct arena arena;
 
-    /* The child does not say which line of its match is the value, but its name is made of it. */
     arena_init(&arena, NULL);
-    for (size_t i = 0; i < ARRAY_LEN(fixed) + m->n_tags && ret.n == 0; i++) {
-        const struct slice value =
-            i < ARRAY_LEN(fixed) ? fixed[i] : m->tags[i - ARRAY_LEN(fixed)].value;
-
-        if (value.n > 0 && slice_eq(fsm_each_name(&arena, child->spec.of, value), child->name)) {
-            ret = value;
-        }
+    while (n > 0 && !found) {
+        *ret = lacking[--n];
+        found = ret->kind == KIND_BUDGET &&
+                slice_eq(fsm_each_name(&arena, ret->name, ret->value), child->name);
     }
     arena_deinit(&arena);
-    return ret;
+    return found;
 }
 
 const struct view_budget *view_budget_again(const struct view *v, const struct view_budget *b)

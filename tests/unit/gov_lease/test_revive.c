@@ -11,11 +11,12 @@
 
 static struct lone n;
 static struct arena arena;
-static const char *child;
+static const char *child, *mode;
 
 static int setup(void **state)
 {
     (void)state;
+    mode = "hard";
     lone_init(&n);
     arena_init(&arena, NULL);
     kit_raise_level(&n.kit);
@@ -38,16 +39,21 @@ static void make_child(const char *value)
     child = arena_strdup(&arena, fsm_each_name(&arena, SLICE("devs"), slice_str(value)));
 }
 
-/* Starts the node with a limit of one dollar for each value. Requests keep its first view. */
-static void start(const char *each, const char *value)
+static void put_parent(const char *each)
 {
     char spec[256];
 
     (void)snprintf(spec, sizeof spec,
                    "{\"each\":\"%s\",\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":1,"
-                   "\"window\":{\"every\":\"once\"}}",
-                   each);
+                   "\"mode\":\"%s\",\"window\":{\"every\":\"once\"}}",
+                   each, mode);
     assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "devs", spec), 0);
+}
+
+/* Starts the node with a limit of one dollar for each value. Requests keep its first view. */
+static void start(const char *each, const char *value)
+{
+    put_parent(each);
     make_child(value);
     lone_start(&n);
     n.view = view_ref(gov_view(n.workers[0]));
@@ -158,6 +164,84 @@ static void test_the_limit_still_holds(void **state)
     stop_with_posted(0);
 }
 
+static bool has_sent_ticket(struct lone *l)
+{
+    return l->n_ticket_rows > 0;
+}
+
+static void test_the_leader_gets_a_new_ticket(void **state)
+{
+    struct reservation *r;
+    uint64_t id;
+
+    (void)state;
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    r = lone_reserve(&n, 0, LONE_USD / 8, LONE_PARK_MS);
+    lone_run(&n, has_sent_ticket);
+    id = r->ticket->id;
+    n.stingy = true;
+    make_child("alice");
+    show_changes();
+    assert_true(r->ticket->id != id);
+    assert_int_equal(r->ticket->parts[1].acct->id, kit_view(&n.kit, child).acct);
+    gov_cancel(n.workers[0], r);
+    stop_with_posted(0);
+}
+
+static bool cost_is_posted(struct lone *l)
+{
+    return kit_view(&l->kit, child).posted > 0;
+}
+
+static void test_a_soft_budget_counts_the_request(void **state)
+{
+    (void)state;
+    mode = "soft";
+    assert_int_equal(kit_delete(&n.kit, KIND_BUDGET, "b"), 0);
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    show_changes();
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 8), LONE_USD / 16);
+    lone_run(&n, cost_is_posted);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_a_soft_child_ends_and_returns_during_the_request(void **state)
+{
+    struct reservation *r;
+
+    (void)state;
+    mode = "soft";
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    r = lone_admit(&n, 0, LONE_USD / 8);
+    let_child_end();
+    make_child("alice");
+    show_changes();
+    lone_settle(&n, 0, r, LONE_USD / 16);
+    lone_run(&n, cost_is_posted);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_a_parent_that_has_changed_makes_no_child(void **state)
+{
+    (void)state;
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    put_parent("session");
+    show_changes();
+    (void)lone_reserve(&n, 0, LONE_USD / 8, PARK_MS);
+    lone_run(&n, has_response);
+    assert_int_equal(n.n_refused, 1);
+    assert_false(fsm_get(n.kit.f, KIND_BUDGET, slice_str(child), NULL));
+    view_unref(n.view);
+    lone_stop(&n, true);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -168,6 +252,10 @@ int main(void)
         T(test_the_child_ends_before_the_request_reserves),
         T(test_another_request_has_brought_it_back),
         T(test_the_limit_still_holds),
+        T(test_the_leader_gets_a_new_ticket),
+        T(test_a_soft_budget_counts_the_request),
+        T(test_a_soft_child_ends_and_returns_during_the_request),
+        T(test_a_parent_that_has_changed_makes_no_child),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
