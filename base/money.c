@@ -95,7 +95,10 @@ char *amount_text(i128 v, int decimals, char out[AMOUNT_TEXT_BYTES])
     to = slice_put(out, v < 0 ? SLICE("-") : SLICE(""));
     to = slice_put(to, slice_of(first, (size_t)(point - first)));
     if (end > point) {
-        to = slice_put(slice_put(to, SLICE(".")), slice_of(point, (size_t)(end - point)));
+        *to++ = '.';
+    }
+    while (point < end) {
+        *to++ = *point++;
     }
     *to = 0;
     return out;
