@@ -406,8 +406,9 @@ static bool check_is_healed(char *why, size_t cap)
 
 bool check_converged(char *why, size_t cap)
 {
-    /* Every node reports once a second, so with gateways an entry is nearly always on its way. */
-    const uint64_t under_way = sim.shape.n_gateways > 0 ? sim.n_nodes : 0;
+    /* Every node reports once a second, so with gateways an entry is nearly always on its way.
+     * The reports of five servers can be spread so evenly that one always is. */
+    const uint64_t under_way = sim.shape.n_gateways > 0 ? sim.n_nodes : sim.n_nodes >= 5;
     uint64_t applied;
 
     why[0] = 0;
