@@ -1,5 +1,5 @@
-/* The inner loops of the JSON scanner, which read 64 bytes at a time. There
- * is one implementation per instruction set, and the best one is chosen at run time.
+/* The inner loops of the JSON scanner, which read 64 bytes at a time. There is one implementation
+ * per instruction set, and the best one is chosen at run time.
  * Thread: any. */
 #ifndef BASE_HTTP_JSONVEC_H_
 #define BASE_HTTP_JSONVEC_H_
