@@ -14,7 +14,7 @@
 
 struct arena_block {
     struct arena_block *next;
-    size_t cap, used;
+    size_t cap;
     _Alignas(16) char data[];
 };
 
@@ -60,11 +60,9 @@ static size_t arena_block_bytes(const struct arena *a, size_t n)
     return (cap + ARENA_STEP_BYTES - 1) / ARENA_STEP_BYTES * ARENA_STEP_BYTES;
 }
 
-/* Adds a block with room for @n bytes. It is not inlined, so that arena_alloc() can be. */
-__attribute__((noinline)) static struct arena_block *arena_grow(struct arena *a, size_t n)
+static char *arena_add_block(struct arena *a, size_t cap)
 {
-    size_t cap = arena_block_bytes(a, n);
-    struct arena_block **list = arena_free_list(a->pool, cap), *current = a->block, *b;
+    struct arena_block **list = arena_free_list(a->pool, cap), *b;
 
     if (list != NULL && *list != NULL) {
         b = *list;
@@ -74,30 +72,36 @@ __attribute__((noinline)) static struct arena_block *arena_grow(struct arena *a,
         b = mem_alloc(sizeof *b + cap);
         b->cap = cap;
     }
-    b->used = 0;
-    /* The block with more room left takes the next allocations. */
-    if (current != NULL && current->cap - current->used > cap - n) {
-        b->next = current->next;
-        current->next = b;
-    } else {
-        b->next = current;
-        a->block = b;
+    b->next = a->block;
+    a->block = b;
+    return b->data;
+}
+
+/* Allocates from a new block. It is not inlined, so that arena_alloc() can be. */
+__attribute__((noinline)) static void *arena_grow(struct arena *a, size_t size)
+{
+    const size_t cap = arena_block_bytes(a, size);
+    char *p = arena_add_block(a, cap);
+
+    if (cap - size >= a->room) { /* The block with more room left takes the next allocations. */
+        a->at = p + size;
+        a->room = cap - size;
     }
-    return b;
+    return p;
 }
 
 void *arena_alloc(struct arena *a, size_t n)
 {
-    size_t size = (n + 15) & ~(size_t)15;
-    struct arena_block *b = a->block;
-    void *p;
+    const size_t size = (n + 15) & ~(size_t)15;
+    char *p = a->at;
 
     ASSERT(size >= n);
-    if (b == NULL || b->cap - b->used < size) {
-        b = arena_grow(a, size);
+    if (size > a->room || p == NULL) {
+        p = arena_grow(a, size);
+    } else {
+        a->at += size;
+        a->room -= size;
     }
-    p = b->data + b->used;
-    b->used += size;
     a->used_bytes += size;
     return p;
 }
@@ -105,9 +109,8 @@ void *arena_alloc(struct arena *a, size_t n)
 void arena_reserve(struct arena *a, size_t n)
 {
     if (n > ARENA_BLOCK_BYTES_MAX) {
-        struct arena_block *b = mem_alloc(sizeof *b + n);
-        *b = (struct arena_block){.next = a->block, .cap = n};
-        a->block = b;
+        a->at = arena_add_block(a, n);
+        a->room = n;
     }
 }
 
@@ -167,9 +170,15 @@ char *arena_join(struct arena *a, struct slice first, struct slice second)
 
 char *arena_u64(struct arena *a, uint64_t v)
 {
-    char text[SLICE_U64_BYTES];
+    return (char *)(uintptr_t)arena_u64_slice(a, v).p;
+}
 
-    return arena_strdup(a, slice_u64(v, text));
+struct slice arena_u64_slice(struct arena *a, uint64_t v)
+{
+    char *text = arena_alloc(a, SLICE_U64_BYTES + 1), *end = slice_put_u64(text, v);
+
+    *end = 0;
+    return slice_of(text, (size_t)(end - text));
 }
 
 char *arena_printf(struct arena *a, const char *fmt, ...)

@@ -20,8 +20,10 @@ struct arena_pool {
 };
 
 struct arena {
-    struct arena_pool *pool; /* NULL: blocks come from and go to the heap. */
-    struct arena_block *block;
+    struct arena_pool *pool;   /* NULL: blocks come from and go to the heap. */
+    struct arena_block *block; /* The newest; each leads to the one before. */
+    char *at;                  /* Where the next allocation goes, */
+    size_t room;               /* and how much is left there. */
     size_t used_bytes; /* Sum of what was handed out; callers compare it with their limit. */
 };
 
@@ -40,6 +42,7 @@ struct slice arena_slice(struct arena *a, struct slice s);
 /* What "%s%s" and "%llu" would give, without their cost: for what is done per request. */
 char *arena_join(struct arena *a, struct slice first, struct slice second);
 char *arena_u64(struct arena *a, uint64_t v);
+struct slice arena_u64_slice(struct arena *a, uint64_t v);
 char *arena_printf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif /* BASE_ARENA_H_ */

@@ -21,16 +21,11 @@ bool slice_ieq(struct slice a, struct slice b)
         return false;
     }
     for (size_t i = 0; i < a.n; i++) {
-        if (slice_lower(a.p[i]) != slice_lower(b.p[i])) {
+        if (a.p[i] != b.p[i] && slice_lower(a.p[i]) != slice_lower(b.p[i])) {
             return false;
         }
     }
     return true;
-}
-
-bool slice_starts(struct slice s, struct slice prefix)
-{
-    return s.n >= prefix.n && (prefix.n == 0 || memcmp(s.p, prefix.p, prefix.n) == 0);
 }
 
 bool slice_ends(struct slice s, struct slice suffix)
@@ -180,22 +175,40 @@ uint64_t slice_hash(struct slice s, uint64_t seed)
     return slice_mix(h, k1 ^ seed);
 }
 
-struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES])
+/* Writes the digits of @v so that they end at @end, and returns where they start. */
+static inline char *slice_digits_before(char *end, uint64_t v)
 {
     static const char pairs[] = "00010203040506070809101112131415161718192021222324"
                                 "25262728293031323334353637383940414243444546474849"
                                 "50515253545556575859606162636465666768697071727374"
                                 "75767778798081828384858687888990919293949596979899";
-    size_t at = SLICE_U64_BYTES;
 
     for (; v >= 100; v /= 100) {
-        at -= 2;
-        memcpy(out + at, pairs + v % 100 * 2, 2);
+        end -= 2;
+        memcpy(end, pairs + v % 100 * 2, 2);
     }
-    at -= 2;
-    memcpy(out + at, pairs + v * 2, 2);
-    at += v < 10;
-    return slice_of(out + at, SLICE_U64_BYTES - at);
+    if (v >= 10) {
+        return memcpy(end - 2, pairs + v * 2, 2);
+    }
+    *--end = (char)('0' + v);
+    return end;
+}
+
+struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES])
+{
+    const char *first = slice_digits_before(out + SLICE_U64_BYTES, v);
+
+    return slice_of(first, (size_t)(out + SLICE_U64_BYTES - first));
+}
+
+char *slice_put_u64(char *to, uint64_t v)
+{
+    to++;
+    for (uint64_t rest = v / 10, power = 1; power <= rest; power *= 10) {
+        to++;
+    }
+    (void)slice_digits_before(to, v);
+    return to;
 }
 
 int scan_token(struct slice *s, char delim, size_t max, struct slice *ret_token)
@@ -220,10 +233,9 @@ int scan_u64(struct slice s, uint64_t max, uint64_t *ret)
     }
     for (size_t i = 0; i < s.n; i++) {
         uint64_t d = (uint64_t)(unsigned char)s.p[i] - '0';
-        if (d > 9 || v > (UINT64_MAX - d) / 10) {
+        if (d > 9 || __builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, d, &v)) {
             return Q_EPROTO;
         }
-        v = v * 10 + d;
     }
     if (v > max) {
         return Q_EPROTO;

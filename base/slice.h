@@ -4,6 +4,7 @@
 #ifndef BASE_SLICE_H_
 #define BASE_SLICE_H_
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -35,10 +36,17 @@ static inline bool slice_eq(struct slice a, struct slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
-static inline bool slice_is_among(struct slice s, const struct slice *list, size_t n)
+static inline bool slice_starts(struct slice s, struct slice prefix)
 {
+    return s.n >= prefix.n && (prefix.n == 0 || memcmp(s.p, prefix.p, prefix.n) == 0);
+}
+/* It is unrolled, so that a constant list turns into comparisons with constants. */
+static inline __attribute__((always_inline)) bool slice_is_among(struct slice s,
+                                                                 const struct slice *list, size_t n)
+{
+#pragma GCC unroll 32
     for (size_t i = 0; i < n; i++) {
-        if (slice_eq(s, list[i])) {
+        if (slice_eq(list[i], s)) {
             return true;
         }
     }
@@ -86,6 +94,39 @@ static inline bool slice_vector_any(slice_vector v)
     return (halves[0] | halves[1]) != 0;
 }
 
+/* Whether @test leaves every byte of @s zero. It may see some bytes twice. */
+static inline __attribute__((always_inline)) bool slice_has_none(struct slice s,
+                                                                 slice_vector (*test)(slice_vector))
+{
+    slice_vector found;
+
+    if (s.n <= SLICE_VECTOR_BYTES) {
+        return s.n == 0 || !slice_vector_any(test(slice_vector_of(s)));
+    }
+    found = test(slice_vector_at(s.p + s.n - SLICE_VECTOR_BYTES));
+    for (size_t i = 0; i + SLICE_VECTOR_BYTES < s.n; i += SLICE_VECTOR_BYTES) {
+        found |= test(slice_vector_at(s.p + i));
+    }
+    return !slice_vector_any(found);
+}
+/* Returns the index of the first byte for which the comparison @v holds, or SLICE_VECTOR_BYTES. */
+static inline size_t slice_vector_first(slice_vector v)
+{
+#if defined(__SSE2__)
+    typedef char chars __attribute__((vector_size(SLICE_VECTOR_BYTES)));
+    const unsigned bits = (unsigned)__builtin_ia32_pmovmskb128((chars)v);
+
+    return (size_t)__builtin_ctz(bits | 1u << SLICE_VECTOR_BYTES);
+#else
+    uint64_t halves[2];
+
+    memcpy(halves, &v, sizeof halves);
+    return halves[0] != 0   ? (size_t)__builtin_ctzll(le64toh(halves[0])) / 8
+           : halves[1] != 0 ? (size_t)__builtin_ctzll(le64toh(halves[1])) / 8 + 8
+                            : SLICE_VECTOR_BYTES;
+#endif
+}
+
 /* Copies the first and the last @n bytes of @s, which may overlap. */
 static inline __attribute__((always_inline)) void slice_put_ends(char *to, struct slice s, size_t n)
 {
@@ -113,7 +154,6 @@ static inline char *slice_put(char *to, struct slice s)
 
 /* ASCII case-insensitive. */
 bool slice_ieq(struct slice a, struct slice b);
-bool slice_starts(struct slice s, struct slice prefix);
 bool slice_ends(struct slice s, struct slice suffix);
 /* memcmp order, shorter first. */
 int slice_cmp(struct slice a, struct slice b);
@@ -136,6 +176,8 @@ struct slice scan_word(struct slice *rest);
 /* @v in decimal digits: the end of @out, not terminated. */
 #define SLICE_U64_BYTES 20
 struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES]);
+/* Writes the same digits from @to on, and returns their end. */
+char *slice_put_u64(char *to, uint64_t v);
 /* A whole slice as a decimal number without sign; Q_EPROTO when empty, above @max or not digits. */
 int scan_u64(struct slice s, uint64_t max, uint64_t *ret);
 int scan_i64(struct slice s, int64_t min, int64_t max, int64_t *ret);

@@ -43,8 +43,7 @@ target_compile_options(
               -Wswitch-enum
               -Wvla
               -Wundef
-              -Wformat=2
-              -fno-omit-frame-pointer)
+              -Wformat=2)
 
 set(Q_TEST_ENVIRONMENT "")
 # Sanitizer builds compile twice as fast with -Og and line tables alone, which is all that a
@@ -80,6 +79,11 @@ elseif(Q_MODE STREQUAL "release")
     endif()
 else()
     message(FATAL_ERROR "Q_MODE is '${Q_MODE}'; it must be dev, tsan, release or fuzz")
+endif()
+# Sanitizers unwind by frame pointers. To profile a release with `perf record -g`, configure it with
+# -DQ_OPTIMIZE="-O2;-fno-omit-frame-pointer".
+if(NOT Q_MODE STREQUAL "release")
+    list(APPEND Q_FLAGS -fno-omit-frame-pointer)
 endif()
 # A newer or different compiler may know more warnings: only the usual one makes them errors.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")

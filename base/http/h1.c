@@ -1,11 +1,12 @@
 /* HTTP/1.1 parsing by llhttp in strict mode. What llhttp lets pass and we do not is checked when
- * the head is complete. */
+ * the head is complete. A usual head (h1_usual.h) bypasses llhttp, and gets the same checks. */
 #include "base/http/h1.h"
 
 #include <llhttp.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/http/h1_usual.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -13,7 +14,7 @@
 
 struct h1 {
     llhttp_t parser;
-    bool is_request, no_body, begun, head_done, ended, pause, trailers;
+    bool is_request, no_body, begun, ended, trailers;
     struct h1_limits limits;
     const struct h1_ops *ops;
     void *owner;
@@ -25,13 +26,19 @@ struct h1 {
     struct buf split;
     size_t head_n;             /* The bytes of all tokens so far. */
     struct slice target, name; /* In the arena. @name is of the header whose value comes next. */
-    unsigned n_host, n_length, n_transfer;
-    struct block *block; /* Of the bytes being parsed. */
+    uint64_t body_left;        /* Of the body that follows a usual head, unless that is chunked. */
+    struct block *block;       /* Of the bytes being parsed. */
     int error_code;
     const char *error; /* Static; NULL if there is none. */
 };
 
-static llhttp_settings_t h1_settings;
+/* The headers that decide where a message ends and what follows it. */
+struct h1_control {
+    struct slice host, length, coding, expect; /* The first of each name. */
+    unsigned n_host, n_length, n_transfer;
+    bool closes;     /* There is a `connection: close`. */
+    bool is_unusual; /* There is another header about the connection, which llhttp must read. */
+};
 
 static int h1_refuse(struct h1 *p, int code, const char *why)
 {
@@ -73,19 +80,21 @@ static struct slice h1_token_take(struct h1 *p)
     return token;
 }
 
+static void h1_head_reset(struct h1 *p)
+{
+    p->head = (struct h1_head){.content_length = -1};
+    headers_init(&p->head.headers, p->arena);
+}
+
 static int h1_on_begin(llhttp_t *parser)
 {
     struct h1 *p = parser->data;
 
     p->begun = true;
-    p->head_done = false;
     p->trailers = false;
     p->head_n = 0;
     p->target = p->name = SLICE("");
-    p->n_host = p->n_length = p->n_transfer = 0;
-    memset(&p->head, 0, sizeof p->head);
-    headers_init(&p->head.headers, p->arena);
-    p->head.content_length = -1;
+    h1_head_reset(p);
     return 0;
 }
 
@@ -138,86 +147,114 @@ static int h1_on_value_complete(llhttp_t *parser)
     if (p->name.p == NULL || !header_value_ok(value)) {
         return h1_refuse(p, Q_EPROTO, "a header has characters that are not allowed");
     }
-    p->n_host += slice_eq(p->name, SLICE("host"));
-    p->n_length += slice_eq(p->name, SLICE("content-length"));
-    p->n_transfer += slice_eq(p->name, SLICE("transfer-encoding"));
     headers_add_static(&p->head.headers, p->name, arena_slice(p->arena, value));
     return 0;
 }
 
-static int h1_check_request(struct h1 *p)
+static void h1_find_control(const struct headers *h, struct h1_control *ret)
 {
-    p->head.method = slice_str(llhttp_method_name(llhttp_get_method(&p->parser)));
+    *ret = (struct h1_control){.n_host = 0};
+    for (size_t i = h->n; i-- > 0;) {
+        const struct slice name = h->v[i].name, value = h->v[i].value;
+        if (slice_eq(name, SLICE("host"))) {
+            ret->host = value;
+            ret->n_host++;
+        } else if (slice_eq(name, SLICE("content-length"))) {
+            ret->length = value;
+            ret->n_length++;
+        } else if (slice_eq(name, SLICE("transfer-encoding"))) {
+            ret->coding = value;
+            ret->n_transfer++;
+        } else if (slice_eq(name, SLICE("expect"))) {
+            ret->expect = value;
+        } else if (slice_eq(name, SLICE("connection")) && slice_ieq(value, SLICE("close"))) {
+            ret->closes = true;
+        } else if (slice_eq(name, SLICE("connection"))) {
+            ret->is_unusual = ret->is_unusual || !slice_ieq(value, SLICE("keep-alive"));
+        } else if (slice_eq(name, SLICE("upgrade")) || slice_eq(name, SLICE("proxy-connection"))) {
+            ret->is_unusual = true;
+        }
+    }
+}
+
+/* Like the other checks, it returns what is wrong, or NULL. */
+static const char *h1_check_request(struct h1 *p, const struct h1_control *c)
+{
     if (slice_eq(p->head.method, SLICE("CONNECT")) ||
         target_parse(p->target, p->arena, &p->head.target) != 0) {
-        return h1_refuse(p, Q_EPROTO, "the request target is not a path");
+        return "the request target is not a path";
     }
-    if (p->head.version_minor == 1 && p->n_host != 1) {
-        return h1_refuse(p, Q_EPROTO, "exactly one Host header is expected");
+    if (p->head.version_minor == 1 && c->n_host != 1) {
+        return "exactly one Host header is expected";
     }
-    if (p->n_host > 1) {
-        return h1_refuse(p, Q_EPROTO, "two Host headers");
+    if (c->n_host > 1) {
+        return "two Host headers";
     }
-    if (!target_host_ok(headers_get(&p->head.headers, "host"))) {
-        return h1_refuse(p, Q_EPROTO, "the Host header is no host");
+    if (!target_host_ok(c->host)) {
+        return "the Host header is no host";
     }
     p->head.expect_continue =
-        p->head.version_minor == 1 &&
-        slice_ieq(headers_get(&p->head.headers, "expect"), SLICE("100-continue"));
-    return 0;
+        p->head.version_minor == 1 && slice_ieq(c->expect, SLICE("100-continue"));
+    return NULL;
 }
 
 /* Lengths: one, or chunked, never both, nothing else. */
-static int h1_check_framing(struct h1 *p)
+static const char *h1_check_framing(struct h1 *p, const struct h1_control *c)
 {
-    struct slice length = headers_get(&p->head.headers, "content-length");
-    struct slice coding = headers_get(&p->head.headers, "transfer-encoding");
     uint64_t n;
 
-    if (p->n_length > 1 || p->n_transfer > 1 || (p->n_length == 1 && p->n_transfer == 1)) {
-        return h1_refuse(p, Q_EPROTO, "more than one length is given");
+    if (c->n_length + c->n_transfer > 1) {
+        return "more than one length is given";
     }
-    if (p->n_transfer == 1 &&
-        (p->head.version_minor == 0 || !slice_ieq(coding, SLICE("chunked")))) {
-        return h1_refuse(p, Q_EPROTO, "the only transfer coding is chunked, in HTTP/1.1");
+    if (c->n_transfer == 1 &&
+        (p->head.version_minor == 0 || !slice_ieq(c->coding, SLICE("chunked")))) {
+        return "the only transfer coding is chunked, in HTTP/1.1";
     }
-    if (p->n_length == 1) {
-        if (scan_u64(length, LENGTH_MAX, &n) != 0) {
-            return h1_refuse(p, Q_EPROTO, "Content-Length is not a number");
+    if (c->n_length == 1) {
+        if (scan_u64(c->length, LENGTH_MAX, &n) != 0) {
+            return "Content-Length is not a number";
         }
         p->head.content_length = (int64_t)n;
     }
-    p->head.has_body = p->n_transfer == 1 || p->head.content_length > 0;
-    if (!p->is_request && p->n_transfer == 0 && p->n_length == 0) {
+    p->head.has_body = c->n_transfer == 1 || p->head.content_length > 0;
+    if (!p->is_request && c->n_transfer == 0 && c->n_length == 0) {
         p->head.has_body = true; /* Until the connection closes. */
     }
-    return 0;
+    return NULL;
+}
+
+static const char *h1_check_head(struct h1 *p, const struct h1_control *c)
+{
+    const char *why = h1_check_framing(p, c);
+
+    return why == NULL && p->is_request ? h1_check_request(p, c) : why;
 }
 
 static int h1_on_headers_complete(llhttp_t *parser)
 {
     struct h1 *p = parser->data;
-    int rv;
+    struct h1_control control;
+    const char *why;
 
     if (parser->http_major != 1) {
         return h1_refuse(p, Q_EPROTO, "the version is not HTTP/1"), -1;
+    }
+    if (p->is_request) {
+        p->head.method = slice_str(llhttp_method_name(llhttp_get_method(parser)));
     }
     p->head.version_minor = parser->http_minor;
     p->head.status = llhttp_get_status_code(parser);
     p->head.keep_alive = llhttp_should_keep_alive(parser) != 0;
     p->head.upgrade = parser->upgrade != 0;
-    rv = h1_check_framing(p);
-    if (rv == 0 && p->is_request) {
-        rv = h1_check_request(p);
-    }
-    if (rv != 0) {
-        return -1;
+    h1_find_control(&p->head.headers, &control);
+    why = h1_check_head(p, &control);
+    if (why != NULL) {
+        return h1_refuse(p, Q_EPROTO, why), -1;
     }
     if (!p->is_request && (p->no_body || p->head.status == 204 || p->head.status == 304 ||
                            p->head.status / 100 == 1)) {
         p->head.has_body = false;
     }
-    p->head_done = true;
     p->trailers = true;
     p->ops->on_head(p, &p->head);
     /* 1: no body whatever the headers say. */
@@ -229,16 +266,98 @@ static int h1_on_body(llhttp_t *parser, const char *s, size_t n)
     struct h1 *p = parser->data;
 
     p->ops->on_body(p, p->block, s, n);
-    return p->pause ? HPE_PAUSED : 0;
+    return 0;
+}
+
+static void h1_end(struct h1 *p)
+{
+    p->ended = true;
+    p->ops->on_end(p);
 }
 
 static int h1_on_complete(llhttp_t *parser)
 {
-    struct h1 *p = parser->data;
-
-    p->ended = true;
-    p->ops->on_end(p);
+    h1_end(parser->data);
     return HPE_PAUSED; /* What follows is the next message's. */
+}
+
+static const llhttp_settings_t h1_settings = {
+    .on_message_begin = h1_on_begin,
+    .on_url = h1_on_url,
+    .on_url_complete = h1_on_url_complete,
+    .on_header_field = h1_on_token,
+    .on_header_field_complete = h1_on_name_complete,
+    .on_header_value = h1_on_token,
+    .on_header_value_complete = h1_on_value_complete,
+    .on_headers_complete = h1_on_headers_complete,
+    .on_body = h1_on_body,
+    .on_message_complete = h1_on_complete,
+};
+
+/* --- usual heads --- */
+
+/* Brings llhttp to the start of a chunked body, with a head that it reads without callbacks. */
+static void h1_expect_chunks(struct h1 *p)
+{
+    static const char head[] = "HTTP/1.1 200\r\ntransfer-encoding:chunked\r\n\r\n";
+    static const llhttp_settings_t no_callbacks;
+    llhttp_errno_t e;
+
+    llhttp_init(&p->parser, HTTP_RESPONSE, &no_callbacks);
+    e = llhttp_execute(&p->parser, head, sizeof head - 1);
+    ASSERT(e == HPE_OK);
+    p->parser.settings = (void *)(uintptr_t)&h1_settings;
+    p->parser.data = p;
+    p->trailers = true;
+    p->head_n = p->head.headers.n_bytes - 32 * p->head.headers.n; /* Trailers share the limit. */
+}
+
+/* Reports the head if it is a usual one, and returns its length. Otherwise it returns 0. */
+static size_t h1_take_usual_head(struct h1 *p, struct slice input)
+{
+    struct h1_control c;
+    size_t n;
+
+    h1_head_reset(p);
+    n = h1_usual_parse(input, p->is_request, &p->limits, &p->head, &p->target);
+    if (n == 0) {
+        return 0;
+    }
+    h1_find_control(&p->head.headers, &c);
+    if (c.is_unusual || (p->is_request ? c.n_transfer > 0 : c.n_length + c.n_transfer == 0) ||
+        h1_check_head(p, &c) != NULL) {
+        return 0;
+    }
+    p->begun = true;
+    p->head.keep_alive = !c.closes;
+    p->body_left = c.n_length > 0 ? (uint64_t)p->head.content_length : 0;
+    if (c.n_transfer > 0) {
+        h1_expect_chunks(p);
+    }
+    p->ops->on_head(p, &p->head);
+    if (!p->head.has_body) {
+        h1_end(p);
+    }
+    return n;
+}
+
+static size_t h1_take_body(struct h1 *p, struct block *block, const char *s, size_t n)
+{
+    n = n < p->body_left ? n : (size_t)p->body_left;
+    p->body_left -= n;
+    p->ops->on_body(p, block, s, n);
+    if (p->body_left == 0) {
+        h1_end(p);
+    }
+    return n;
+}
+
+/* --- the parser --- */
+
+static void h1_restart(struct h1 *p)
+{
+    llhttp_init(&p->parser, p->is_request ? HTTP_REQUEST : HTTP_RESPONSE, &h1_settings);
+    p->parser.data = p;
 }
 
 struct h1 *h1_new(bool is_request, const struct h1_limits *limits, const struct h1_ops *ops,
@@ -246,28 +365,12 @@ struct h1 *h1_new(bool is_request, const struct h1_limits *limits, const struct 
 {
     struct h1 *p = mem_zalloc(sizeof *p);
 
-    if (h1_settings.on_body == NULL) {
-        llhttp_settings_t s;
-        llhttp_settings_init(&s);
-        s.on_message_begin = h1_on_begin;
-        s.on_url = h1_on_url;
-        s.on_url_complete = h1_on_url_complete;
-        s.on_header_field = h1_on_token;
-        s.on_header_field_complete = h1_on_name_complete;
-        s.on_header_value = h1_on_token;
-        s.on_header_value_complete = h1_on_value_complete;
-        s.on_headers_complete = h1_on_headers_complete;
-        s.on_body = h1_on_body;
-        s.on_message_complete = h1_on_complete;
-        h1_settings = s;
-    }
     p->is_request = is_request;
     p->limits = *limits;
     p->ops = ops;
     p->owner = owner;
     buf_init(&p->split, limits->head_bytes);
-    llhttp_init(&p->parser, is_request ? HTTP_REQUEST : HTTP_RESPONSE, &h1_settings);
-    p->parser.data = p;
+    h1_restart(p);
     return p;
 }
 
@@ -290,16 +393,14 @@ void h1_begin(struct h1 *p, struct arena *arena, bool no_body)
     p->no_body = no_body;
     p->begun = false;
     p->ended = false;
-    p->head_done = false;
-    p->pause = false;
+    p->body_left = 0;
     p->error_code = 0;
     p->error = NULL;
     p->token = SLICE("");
     if (p->split.p != NULL) {
         buf_deinit(&p->split);
     }
-    llhttp_init(&p->parser, p->is_request ? HTTP_REQUEST : HTTP_RESPONSE, &h1_settings);
-    p->parser.data = p;
+    h1_restart(p);
 }
 
 static void h1_set_error(struct h1 *p)
@@ -318,18 +419,11 @@ static bool h1_is_method(const char *s, size_t n)
     return word > 0 && word < n && header_name_ok(slice_of(s, word));
 }
 
-int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n)
+static int64_t h1_execute(struct h1 *p, struct block *block, const char *s, size_t n)
 {
     llhttp_errno_t e;
 
-    if (p->ended || n == 0) {
-        return 0;
-    }
     p->block = block;
-    p->pause = false;
-    if (llhttp_get_errno(&p->parser) == HPE_PAUSED) {
-        llhttp_resume(&p->parser);
-    }
     e = llhttp_execute(&p->parser, s, n);
     p->block = NULL;
     h1_token_keep(p);
@@ -350,17 +444,25 @@ int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n)
     return p->error_code != 0 ? p->error_code : Q_EPROTO;
 }
 
+int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n)
+{
+    const size_t head = !p->begun && !p->no_body ? h1_take_usual_head(p, slice_of(s, n)) : 0;
+    int64_t rest;
+
+    if (p->ended || head == n) {
+        return (int64_t)head;
+    }
+    rest = p->body_left > 0 ? (int64_t)h1_take_body(p, block, s + head, n - head)
+                            : h1_execute(p, block, s + head, n - head);
+    return rest < 0 ? rest : (int64_t)head + rest;
+}
+
 int h1_eof(struct h1 *p)
 {
     if (!p->begun || p->ended) {
         return 0;
     }
-    if (llhttp_get_errno(&p->parser) == HPE_PAUSED) {
-        llhttp_resume(&p->parser);
-    }
-    if (llhttp_finish(&p->parser) == HPE_OK && p->ended) {
-        return 0;
-    }
+    (void)llhttp_finish(&p->parser);
     if (p->ended) {
         return 0;
     }
@@ -371,11 +473,6 @@ int h1_eof(struct h1 *p)
 bool h1_idle(const struct h1 *p)
 {
     return !p->begun;
-}
-
-void h1_pause(struct h1 *p)
-{
-    p->pause = true;
 }
 
 const char *h1_error(const struct h1 *p)

@@ -54,15 +54,13 @@ void *h1_owner(struct h1 *p);
  * HEAD. */
 void h1_begin(struct h1 *p, struct arena *arena, bool no_body);
 /* Parses @s[0..n) inside @block. Returns how many bytes were consumed (stops at the end of a
- * message, or after on_head when h1_pause() was called in a
- * callback) or a code: Q_EPROTO malformed, Q_ETOOBIG head too large, Q_ENOTFOUND no method that is
+ * message) or a code: Q_EPROTO malformed, Q_ETOOBIG head too large, Q_ENOTFOUND no method that is
  * known; h1_error() says what was expected. */
 int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n);
 /* The connection has ended: 0 when that ends the message properly (close-delimited response) or
  * nothing was begun; else Q_EPROTO (truncated). */
 int h1_eof(struct h1 *p);
 bool h1_idle(const struct h1 *p); /* No byte of a message has been seen since h1_begin(). */
-void h1_pause(struct h1 *p);
 const char *h1_error(const struct h1 *p);
 
 /* Writers. Names must be valid; control characters in values become spaces. Framing headers
@@ -72,7 +70,7 @@ void h1_write_request(struct chunkq *out, struct slice method, struct slice targ
                       const struct headers *h, enum h1_framing f, uint64_t length);
 /* @connection: what that header says; NULL: nothing. 101 switches to WebSocket. */
 void h1_write_response(struct chunkq *out, int status, const struct headers *h, enum h1_framing f,
-                       uint64_t length, const char *connection);
+                       uint64_t length, const char *connection, struct slice date);
 /* One chunk around @body (moved); nothing when empty. */
 void h1_write_chunk(struct chunkq *out, struct chunkq *body);
 /* The last chunk, with optional trailers. */

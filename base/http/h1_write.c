@@ -79,23 +79,16 @@ static bool h1_is_framing(struct slice name)
     return slice_eq(name, SLICE("content-length")) || header_is_hop_by_hop(name);
 }
 
-static char *h1_put_number(char *to, uint64_t v)
+static char *h1_put_header(char *to, struct slice name, struct slice value)
 {
-    char text[SLICE_U64_BYTES];
+    char *copy = slice_put(slice_put(to, name), SLICE(": "));
 
-    return slice_put(to, slice_u64(v, text));
-}
-
-static char *h1_put_header(char *to, const struct header *h)
-{
-    char *value = slice_put(slice_put(to, h->name), SLICE(": "));
-
-    to = slice_put(slice_put(value, h->value), SLICE("\r\n"));
-    if (header_value_ok(h->value)) {
+    to = slice_put(slice_put(copy, value), SLICE("\r\n"));
+    if (header_is_printable(value) || header_value_ok(value)) {
         return to;
     }
-    for (size_t i = 0; i < h->value.n; i++) { /* The last door: no value ends a line. */
-        value[i] = (unsigned char)value[i] < ' ' ? ' ' : value[i];
+    for (size_t i = 0; i < value.n; i++) { /* No value ends a line. */
+        copy[i] = (unsigned char)copy[i] < ' ' ? ' ' : copy[i];
     }
     return to;
 }
@@ -104,7 +97,7 @@ static char *h1_put_headers(char *to, const struct headers *h)
 {
     for (size_t i = 0; h != NULL && i < h->n; i++) {
         if (!h1_is_framing(h->v[i].name)) {
-            to = h1_put_header(to, &h->v[i]);
+            to = h1_put_header(to, h->v[i].name, h->v[i].value);
         }
     }
     return to;
@@ -116,7 +109,7 @@ static char *h1_put_framing(char *to, enum h1_framing f, uint64_t length)
     case H1_NO_BODY:
         return to;
     case H1_LENGTH:
-        return slice_put(h1_put_number(slice_put(to, SLICE("content-length: ")), length),
+        return slice_put(slice_put_u64(slice_put(to, SLICE("content-length: ")), length),
                          SLICE("\r\n"));
     case H1_CHUNKED:
         return slice_put(to, SLICE("transfer-encoding: chunked\r\n"));
@@ -152,14 +145,16 @@ void h1_write_request(struct chunkq *out, struct slice method, struct slice targ
 }
 
 void h1_write_response(struct chunkq *out, int status, const struct headers *h, enum h1_framing f,
-                       uint64_t length, const char *connection)
+                       uint64_t length, const char *connection, struct slice date)
 {
     struct slice reason = slice_str(http_reason(status));
-    struct block *b = h1_head_block(h, reason.n + (connection != NULL ? strlen(connection) : 0));
-    char *to = h1_put_number(slice_put(b->data, SLICE("HTTP/1.1 ")), (uint64_t)status);
+    struct block *b =
+        h1_head_block(h, reason.n + date.n + (connection != NULL ? strlen(connection) : 0));
+    char *to = slice_put_u64(slice_put(b->data, SLICE("HTTP/1.1 ")), (uint64_t)status);
 
     to = slice_put(slice_put(slice_put(to, SLICE(" ")), reason), SLICE("\r\n"));
-    to = h1_put_framing(h1_put_headers(to, h), f, length);
+    to = slice_put(slice_put(h1_put_headers(to, h), SLICE("date: ")), date);
+    to = h1_put_framing(slice_put(to, SLICE("\r\n")), f, length);
     if (status == 101) {
         to = slice_put(to, SLICE("upgrade: websocket\r\n"));
     }

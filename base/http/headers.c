@@ -39,11 +39,22 @@ static const char header_lower[256] = {
 #undef SAME
 };
 
+/* Marks all but lower-case letters, digits, hyphens and underscores. */
+static inline slice_vector header_unusual_in_name(slice_vector v)
+{
+    return ~(((v >= 'a') & (v <= 'z')) | ((v >= '0') & (v <= '9')) | (v == '-') | (v == '_'));
+}
+
+static bool header_name_is_usual(struct slice name)
+{
+    return slice_has_none(name, header_unusual_in_name);
+}
+
 void headers_add(struct headers *h, struct slice name, struct slice value)
 {
     char *lower = arena_strdup(h->arena, name);
 
-    for (size_t i = 0; i < name.n; i++) {
+    for (size_t i = header_name_is_usual(name) ? name.n : 0; i < name.n; i++) {
         char c = header_lower[(unsigned char)lower[i]];
         lower[i] = c != 0 ? c : lower[i];
     }
@@ -62,6 +73,22 @@ struct slice header_name_copy(struct arena *arena, struct slice name)
     }
     lower[name.n] = 0;
     return slice_of(name.n > 0 ? lower : NULL, name.n);
+}
+
+size_t header_name_lower(char *text)
+{
+    static const slice_vector index = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
+
+    for (size_t n = 0;; n += SLICE_VECTOR_BYTES) {
+        slice_vector v = slice_vector_at(text + n);
+        const slice_vector shift = (v >= 'A') & (v <= 'Z') & ('a' - 'A');
+        const size_t run = slice_vector_first(header_unusual_in_name(v | shift));
+        v |= shift & (index < (signed char)run);
+        memcpy(text + n, &v, sizeof v);
+        if (run < SLICE_VECTOR_BYTES) {
+            return n + run;
+        }
+    }
 }
 
 static struct slice header_put(char **to, struct slice s)
@@ -126,30 +153,26 @@ bool header_name_ok(struct slice name)
 {
     bool ok = name.n > 0;
 
-    for (size_t i = 0; i < name.n; i++) {
+    for (size_t i = header_name_is_usual(name) ? name.n : 0; i < name.n; i++) {
         ok = ok && header_lower[(unsigned char)name.p[i]] != 0;
     }
     return ok;
 }
 
-static inline slice_vector header_unprintable(slice_vector v)
+size_t header_printable_run(struct slice s)
 {
-    return (v < ' ') | (v == 0x7f);
-}
+    size_t i = 0;
 
-/* Only ASCII without control characters, not even a tab. Some bytes may be seen twice. */
-static bool header_is_printable(struct slice s)
-{
-    slice_vector bad;
-
-    if (s.n <= SLICE_VECTOR_BYTES) {
-        return s.n == 0 || !slice_vector_any(header_unprintable(slice_vector_of(s)));
+    for (; s.n - i >= SLICE_VECTOR_BYTES; i += SLICE_VECTOR_BYTES) {
+        const size_t run = slice_vector_first(header_unprintable(slice_vector_at(s.p + i)));
+        if (run < SLICE_VECTOR_BYTES) {
+            return i + run;
+        }
     }
-    bad = header_unprintable(slice_vector_at(s.p + s.n - SLICE_VECTOR_BYTES));
-    for (size_t i = 0; i + SLICE_VECTOR_BYTES < s.n; i += SLICE_VECTOR_BYTES) {
-        bad |= header_unprintable(slice_vector_at(s.p + i));
+    while (i < s.n && (signed char)s.p[i] >= ' ' && s.p[i] != 0x7f) {
+        i++;
     }
-    return !slice_vector_any(bad);
+    return i;
 }
 
 bool header_value_ok(struct slice value)

@@ -16,10 +16,16 @@
 #include "base/net/loop_i.h"
 #include "base/net/tls_i.h"
 
+static bool loop_has_tasks(const struct loop *l)
+{
+    return !list_empty(&l->tasks) || !list_empty(&l->last_tasks);
+}
+
 static void loop_run_tasks(struct loop *l)
 {
-    while (!list_empty(&l->tasks)) {
-        struct loop_task *t = LIST_FIRST(&l->tasks, struct loop_task, link);
+    while (loop_has_tasks(l)) {
+        struct list *tasks = !list_empty(&l->tasks) ? &l->tasks : &l->last_tasks;
+        struct loop_task *t = LIST_FIRST(tasks, struct loop_task, link);
         list_remove(&t->link);
         t->run(t);
     }
@@ -60,6 +66,7 @@ struct loop *loop_new(struct clock *clock)
     l->clock = clock;
     arena_pool_init(&l->arena_pool);
     list_init(&l->tasks);
+    list_init(&l->last_tasks);
     list_init(&l->next_tasks);
     (void)uv_prepare_init(&l->uv, &l->prepare);
     (void)uv_check_init(&l->uv, &l->check);
@@ -82,7 +89,7 @@ void loop_run(struct loop *l)
         loop_run_tasks(l);
         (void)uv_run(&l->uv, UV_RUN_DEFAULT);
         loop_time_expire(l);
-    } while (!l->stopping && (!list_empty(&l->tasks) || uv_loop_alive(&l->uv)));
+    } while (!l->stopping && (loop_has_tasks(l) || uv_loop_alive(&l->uv)));
 }
 
 void loop_stop(struct loop *l)
@@ -101,7 +108,7 @@ void loop_free(struct loop *l)
     dns_free(l->dns);
     l->dns = NULL;
     uv_unref((uv_handle_t *)&l->wheel.uv); /* A forgotten timer does not hold us. */
-    while (!list_empty(&l->tasks) || uv_loop_alive(&l->uv)) {
+    while (loop_has_tasks(l) || uv_loop_alive(&l->uv)) {
         loop_run_tasks(l);
         (void)uv_run(&l->uv, UV_RUN_ONCE);
     }
@@ -170,6 +177,13 @@ void loop_at_turn_end(struct loop *l, struct loop_task *t)
 {
     if (list_empty(&t->link)) {
         list_push_back(&l->tasks, &t->link);
+    }
+}
+
+void loop_after_turn_end(struct loop *l, struct loop_task *t)
+{
+    if (list_empty(&t->link)) {
+        list_push_back(&l->last_tasks, &t->link);
     }
 }
 

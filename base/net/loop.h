@@ -39,6 +39,9 @@ struct loop_task {
 };
 void loop_task_init(struct loop_task *t, void (*run)(struct loop_task *t));
 void loop_at_turn_end(struct loop *l, struct loop_task *t);
+/* The same, but after all those tasks. Writes of one turn then follow each other closely, so a peer
+ * that gets several of them wakes up once. */
+void loop_after_turn_end(struct loop *l, struct loop_task *t);
 void loop_task_cancel(struct loop_task *t);
 
 /* Coarse timers: one hashed wheel per loop, LOOP_TICK_MS wide, no uv_timer each. Never early;

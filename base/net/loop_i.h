@@ -24,6 +24,7 @@ struct loop {
     bool now_valid, wall_valid;
     bool stopping;
     struct list tasks;      /* This turn's. */
+    struct list last_tasks; /* For when @tasks is empty. */
     struct list next_tasks; /* Wait for the next turn, after its I/O. */
     struct wheel wheel;
     struct dns *dns;           /* NULL before the first name. */

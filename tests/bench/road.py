@@ -17,6 +17,28 @@ FIRST_GRANT_SECONDS = 60
 WORDS = "A plain answer of sixteen words that a fast upstream gives to whoever asks it anything today."
 USAGE = {"prompt_tokens": 20, "completion_tokens": 16, "total_tokens": 36}
 
+# The headers of OpenAI's Python SDK and of OpenAI's API, with made-up values.
+SDK_HEADERS = {
+    "Accept-Encoding": "gzip, deflate", "Connection": "keep-alive", "Accept": "application/json",
+    "User-Agent": "OpenAI/Python 2.8.1", "X-Stainless-Lang": "python", "X-Stainless-Package-Version": "2.8.1",
+    "X-Stainless-OS": "Linux", "X-Stainless-Arch": "x64", "X-Stainless-Runtime": "CPython",
+    "X-Stainless-Runtime-Version": "3.11.2", "X-Stainless-Async": "false", "x-stainless-retry-count": "0",
+    "x-stainless-read-timeout": "600"}
+VENDOR_HEADERS = {
+    "Date": "Tue, 14 Nov 2023 22:13:20 GMT", "Content-Type": "application/json", "Transfer-Encoding": "chunked",
+    "Connection": "keep-alive", "access-control-expose-headers": "X-Request-ID", "openai-organization": "org-bench",
+    "openai-processing-ms": "412", "openai-project": "proj_" + "a" * 24, "openai-version": "2020-10-01",
+    "x-envoy-upstream-service-time": "437", "x-ratelimit-limit-requests": "1000000000",
+    "x-ratelimit-limit-tokens": "150000000000", "x-ratelimit-remaining-requests": "999999999",
+    "x-ratelimit-remaining-tokens": "149999999000", "x-ratelimit-reset-requests": "2ms", "x-ratelimit-reset-tokens": "0s",
+    "x-request-id": "req_" + "b" * 32, "cf-cache-status": "DYNAMIC", "Set-Cookie": f"__cf_bm={'c' * 150}; path=/; HttpOnly",
+    "Strict-Transport-Security": "max-age=31536000; includeSubDomains; preload", "X-Content-Type-Options": "nosniff",
+    "Server": "cloudflare", "CF-RAY": "d" * 16 + "-FRA", "alt-svc": 'h3=":443"; ma=86400'}
+VENDOR_USAGE = {
+    **USAGE, "prompt_tokens_details": {"cached_tokens": 0, "audio_tokens": 0},
+    "completion_tokens_details": {"reasoning_tokens": 0, "audio_tokens": 0, "accepted_prediction_tokens": 0,
+                                  "rejected_prediction_tokens": 0}}
+
 
 class Kind(NamedTuple):
     """A kind of request."""
@@ -35,6 +57,7 @@ class Kind(NamedTuple):
     burst: bool = False  # All events arrive together.
     language: str = ""  # The request is a coding agent's turn in this language.
     model: str = ""  # What the client asks for, if not the provider's model.
+    sdk: bool = False  # Both ends send all the headers and fields that real ones do.
 
 
 KINDS = (
@@ -43,6 +66,7 @@ KINDS = (
     Kind("large", "a prompt of 100 KB", prompt=100_000),
     Kind("refused", "a hard budget is spent", team="spent", status=429),
     Kind("limited", "three budgets, limits of requests, tokens and concurrency", team="limited"),
+    Kind("sdk", "the same with the headers and fields of OpenAI's SDK and API", team="limited", sdk=True),
     Kind("h2", "HTTP/2", h2=True),
     Kind("h2-stream", "HTTP/2, 18 events that come one by one", h2=True, stream=True),
     Kind("anthropic", "Anthropic's dialect, 20 events that come one by one", path="/v1/messages", stream=True),
@@ -72,6 +96,8 @@ def model(kind: Kind) -> str:
 def question(kind: Kind) -> bytes:
     text = ("Say something plain. " * (kind.prompt // 21 + 1))[:kind.prompt]
     body: dict[str, Any] = {"model": model(kind), "messages": [{"role": "user", "content": text}], "max_tokens": 64}
+    if kind.sdk:
+        del body["max_tokens"]
     if kind.stream:
         body["stream"] = True
         if kind.path != "/v1/messages":
@@ -122,14 +148,22 @@ def pieces(kind: Kind) -> list[bytes]:
                 openai_event([{"index": 0, "delta": {}, "finish_reason": "stop"}]),
                 openai_event([], usage=USAGE) + b"data: [DONE]\n\n"]
     choice = {"index": 0, "message": {"role": "assistant", "content": WORDS}, "finish_reason": "stop"}
-    return [json.dumps({"id": "chatcmpl-1", "object": "chat.completion", "created": 1700000000, "model": "m",
-                        "choices": [choice], "usage": USAGE}).encode()]
+    whole = {"id": "chatcmpl-1", "object": "chat.completion", "created": 1700000000, "model": "m", "choices": [choice],
+             "usage": USAGE}
+    if kind.sdk:
+        choice |= {"message": {"role": "assistant", "content": WORDS, "refusal": None, "annotations": []}, "logprobs": None}
+        whole |= {"usage": VENDOR_USAGE, "service_tier": "default", "system_fingerprint": "fp_0123456789"}
+    return [json.dumps(whole, indent=2 if kind.sdk else None).encode()]
 
 
 # --- both ends of the gateway ---
 
 def chunked(data: bytes) -> bytes:
     return b"%x\r\n%s\r\n" % (len(data), data)
+
+
+def header_lines(headers: dict[str, str]) -> str:
+    return "".join(f"{name}: {value}\r\n" for name, value in headers.items())
 
 
 class Client:
@@ -143,7 +177,8 @@ class Client:
     def ask(self, kind: Kind, key: str, body: bytes) -> None:
         self.text = b""
         head = (f"POST {kind.path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n"
-                f"authorization: Bearer {key}\r\ncontent-length: {len(body)}\r\n\r\n")
+                f"authorization: Bearer {key}\r\ncontent-length: {len(body)}\r\n"
+                f"{header_lines(SDK_HEADERS) if kind.sdk else ''}\r\n")
         self.socket.sendall(head.encode() + body)
 
     def read(self) -> None:
@@ -271,6 +306,9 @@ class Road:
         return self.provider.read(ready)
 
     def answer(self, s: socket.socket) -> None:
+        if self.kind.sdk:
+            s.sendall(f"HTTP/1.1 200 OK\r\n{header_lines(VENDOR_HEADERS)}\r\n".encode() + chunked(self.pieces[0]) + b"0\r\n\r\n")
+            return
         if not self.kind.stream:
             body = self.pieces[0]
             s.sendall(b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))

@@ -200,11 +200,6 @@ void conn_drop_gently(struct conn *c)
     }
 }
 
-struct slice conn_authority(const struct conn *c, struct arena *arena)
-{
-    return url_host_text(c->pool->https, c->pool->host, c->pool->port, arena);
-}
-
 bool conn_take(struct conn *c, struct fetch *f)
 {
     bool reused = c->has_served;

@@ -119,9 +119,8 @@ static void conn_h1_on_eof(struct conn *c)
 static void conn_h1_write_forward(const struct conn *c, struct fetch *f, const struct headers *all,
                                   bool has_length, struct chunkq *out)
 {
-    const struct slice authority = conn_authority(c, &f->arena);
     const char *target =
-        arena_printf(&f->arena, "http://%.*s%.*s", SLICE_FMT(authority), SLICE_FMT(f->target));
+        arena_printf(&f->arena, "http://%s%.*s", c->pool->authority, SLICE_FMT(f->target));
     const char *end = c->forward[0] != 0
                           ? arena_printf(&f->arena, "proxy-authorization: %s\r\n\r\n", c->forward)
                           : "\r\n";
@@ -151,7 +150,7 @@ static bool conn_h1_take(struct conn *c, struct fetch *f)
     h->dirty = false;
     h->n_interim = 0;
     h1_begin(h->parser, &f->arena, slice_eq(f->method, SLICE("HEAD")));
-    headers_add_static(&all, SLICE("host"), conn_authority(c, &f->arena));
+    headers_add_static(&all, SLICE("host"), slice_str(c->pool->authority));
     for (size_t i = 0; i < f->headers.n; i++) {
         if (!slice_eq(f->headers.v[i].name, SLICE("host"))) {
             headers_add_static(&all, f->headers.v[i].name, f->headers.v[i].value);

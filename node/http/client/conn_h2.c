@@ -184,7 +184,7 @@ static bool conn_h2_take(struct conn *c, struct fetch *f)
     bool post = slice_eq(f->method, SLICE("POST"));
     struct h2_request r = {.method = f->method,
                            .scheme = c->pool->https ? SLICE("https") : SLICE("http"),
-                           .authority = conn_authority(c, &f->arena),
+                           .authority = slice_str(c->pool->authority),
                            .target = f->target,
                            .headers = &f->headers,
                            .body = f->has_body || post ? &f->body : NULL,

@@ -38,6 +38,7 @@ struct pool { /* An origin's connections. */
     struct list link;
     struct upstream *upstream;
     char host[256];
+    char *authority;  /* The value of Host. */
     char address[48]; /* As in struct origin, or empty. */
     uint16_t port;
     bool https, allow_private, h2_prior;
@@ -147,8 +148,6 @@ void conn_release(struct conn *c, struct fetch *f); /* Its fetch is over. */
 void conn_update(struct conn *c);                   /* Its room may have changed. */
 void conn_drop(struct conn *c);
 void conn_drop_gently(struct conn *c); /* What is written leaves first. */
-/* The value of Host, in @arena. */
-struct slice conn_authority(const struct conn *c, struct arena *arena);
 /* conn_h1.c, conn_h2.c */
 void conn_h1_start(struct conn *c);
 void conn_h2_start(struct conn *c);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/http/url.h"
 #include "base/mem.h"
 #include "node/http/client/fetch_i.h"
 
@@ -43,6 +44,7 @@ static void pool_free(struct pool *p)
     loop_task_cancel(&p->serve);
     tls_ctx_unref(p->tls);
     mem_free(p->proxy);
+    mem_free(p->authority);
     mem_free(p);
 }
 
@@ -259,6 +261,17 @@ void pool_fetch_gone(struct pool *p)
 
 /* --- origins --- */
 
+static char *pool_authority(const struct pool *p)
+{
+    struct arena arena;
+    char *text;
+
+    arena_init(&arena, NULL);
+    text = mem_strdup(arena_strdup(&arena, url_host_text(p->https, p->host, p->port, &arena)));
+    arena_deinit(&arena);
+    return text;
+}
+
 static struct pool *pool_new(struct upstream *u, const struct origin *o)
 {
     struct pool *p = mem_zalloc(sizeof *p);
@@ -269,6 +282,7 @@ static struct pool *pool_new(struct upstream *u, const struct origin *o)
                          sizeof p->address);
     p->port = o->port;
     p->https = o->https;
+    p->authority = pool_authority(p);
     p->allow_private = o->allow_private;
     p->h2_prior = o->h2_prior;
     p->tls = o->tls != NULL ? tls_ctx_ref(o->tls) : NULL;

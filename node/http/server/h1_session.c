@@ -17,7 +17,6 @@
 #include "node/http/server/session.h"
 
 #define H1_REST_BYTES_MAX (256 << 10)
-#define H1_HEADERS_USUAL  32
 
 struct h1_session {
     struct h1 *parser;
@@ -66,9 +65,9 @@ static void h1_session_refuse(struct session *s, int status, const char *why)
                  why);
     headers_init(&headers, &h->exchange->arena);
     serve_refusal_headers(&headers);
-    headers_add_str(&headers, "date", serve_date(s->serve));
     chunkq_init(&q);
-    h1_write_response(&q, status, &headers, H1_LENGTH, (uint64_t)n, "close");
+    h1_write_response(&q, status, &headers, H1_LENGTH, (uint64_t)n, "close",
+                      slice_str(serve_date(s->serve)));
     chunkq_add_copy(&q, body, (size_t)n);
     stream_write(s->stream, &q);
     session_close_gently(s);
@@ -117,7 +116,6 @@ static void h1_session_on_head(struct h1 *parser, struct h1_head *head)
     struct h1_session *h = h1_of(s);
     struct exchange *e = h->exchange;
 
-    timer_stop(&s->timer);
     h->keep_alive = head->keep_alive;
     h->version0 = head->version_minor == 0;
     h->expect_continue = head->expect_continue && head->has_body;
@@ -131,6 +129,8 @@ static void h1_session_on_head(struct h1 *parser, struct h1_head *head)
     h->begun = true;
     if (head->has_body) {
         timer_start(&s->timer, HTTP_BODY_STALL_MS);
+    } else {
+        timer_stop(&s->timer);
     }
     exchange_begin(e);
 }
@@ -262,15 +262,13 @@ static void h1_session_next(struct loop_task *t)
 static void h1_session_parse(struct session *s, struct block *block, const char *p, size_t n)
 {
     struct h1_session *h = h1_of(s);
+    const bool was_idle = h1_session_is_idle(h);
     int64_t took;
 
     if (h->begun && h->exchange->request_ended) {
         chunkq_add(&h->held, block, p, n);
         stream_pause(s->stream); /* One block of a next request is enough to hold. */
         return;
-    }
-    if (h1_session_is_idle(h)) {
-        timer_start(&s->timer, HTTP_HEAD_MS);
     }
     if (h->exchange == NULL) {
         h1_session_begin(s);
@@ -284,6 +282,9 @@ static void h1_session_parse(struct session *s, struct block *block, const char 
     if (took < 0) {
         h1_session_malformed(s, (int)took);
         return;
+    }
+    if (was_idle && !h->begun) { /* Most heads arrive whole, and need no timer. */
+        timer_start(&s->timer, HTTP_HEAD_MS);
     }
     if ((size_t)took < n) {
         chunkq_add(&h->held, block, p + took, n - (size_t)took);
@@ -428,16 +429,10 @@ static void h1_session_respond(struct exchange *e, int status, const struct head
     struct session *s = e->session;
     struct h1_session *h = h1_of(s);
     enum h1_framing f = length >= 0 ? H1_LENGTH : H1_CHUNKED;
-    struct header room[H1_HEADERS_USUAL];
-    struct headers all = {.arena = &e->arena, .v = room, .alloc = ARRAY_LEN(room)};
     struct chunkq q;
     const char *connection;
     bool keep;
 
-    for (size_t i = 0; in != NULL && i < in->n; i++) {
-        headers_add_static(&all, in->v[i].name, in->v[i].value);
-    }
-    headers_add_static(&all, SLICE("date"), slice_str(serve_date(s->serve)));
     if (f == H1_CHUNKED && h->version0) {
         f = H1_NO_BODY; /* Delimited by the close. */
         h->keep_alive = false;
@@ -451,7 +446,8 @@ static void h1_session_respond(struct exchange *e, int status, const struct head
     h->closing_after = !keep;
     connection = status == 101 ? "Upgrade" : !keep ? "close" : h->version0 ? "keep-alive" : NULL;
     chunkq_init(&q);
-    h1_write_response(&q, status, &all, f, length >= 0 ? (uint64_t)length : 0, connection);
+    h1_write_response(&q, status, in, f, length >= 0 ? (uint64_t)length : 0, connection,
+                      slice_str(serve_date(s->serve)));
     stream_write(s->stream, &q);
     if (e->request_ended) {
         timer_stop(&s->timer);
@@ -484,8 +480,7 @@ static void h1_session_end(struct exchange *e, const struct headers *trailers)
         h1_write_last_chunk(&q, trailers);
         stream_write(s->stream, &q);
     }
-    /* Finished once the kernel has all of it: on_drain, or now when nothing waits. */
-    loop_at_turn_end(s->loop, &h->next);
+    loop_after_turn_end(s->loop, &h->next);
 }
 
 static void h1_session_abort(struct exchange *e)

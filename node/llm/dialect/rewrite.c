@@ -1,6 +1,5 @@
 /* The few bytes that change in a same-dialect request: spliced between slices of the blocks it
  * arrived in. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -35,6 +34,13 @@ static struct buf *rewrite_splice(struct splices *s, size_t at, size_t end)
     return &s->v[i].text;
 }
 
+static void rewrite_key(struct buf *out, enum chat_field f)
+{
+    buf_add_u8(out, '"');
+    buf_add_str(out, chat_fields[f]);
+    buf_add_str(out, "\":");
+}
+
 /* The value of a field: replaced where it stands, else a first member of the object. All new
  * members share one splice. */
 static struct buf *rewrite_value(const struct chat_scan *s, struct splices *out, enum chat_field f,
@@ -46,7 +52,7 @@ static struct buf *rewrite_value(const struct chat_scan *s, struct splices *out,
     if (!*ret_is_new) {
         return rewrite_splice(out, v->at, v->end);
     }
-    buf_printf(fresh, "\"%s\":", chat_fields[f]);
+    rewrite_key(fresh, f);
     return fresh;
 }
 
@@ -56,7 +62,7 @@ static void rewrite_number(struct splices *out, const struct jsonscan_value *v, 
     uint64_t old;
 
     if (jsonscan_u64(v, INT64_MAX, &old) != 0 || old != (uint64_t)n) {
-        buf_printf(rewrite_splice(out, v->at, v->end), "%" PRId64, n);
+        buf_add_decimal(rewrite_splice(out, v->at, v->end), (uint64_t)n);
     }
 }
 
@@ -106,8 +112,9 @@ static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c
     bool is_new, is_other = s->dialect == DIALECT_OPENAI && w->kind == JSONSCAN_NUMBER;
 
     if (is_other && c->max_output_field_only && v->kind == JSONSCAN_ABSENT) {
-        buf_printf(rewrite_splice(out, w->key_at, w->end), "\"%s\":%" PRId64, chat_fields[field],
-                   c->max_output);
+        struct buf *member = rewrite_splice(out, w->key_at, w->end);
+        rewrite_key(member, field);
+        buf_add_decimal(member, (uint64_t)c->max_output);
         return;
     }
     if (is_other) {
@@ -116,7 +123,7 @@ static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c
     if (v->kind == JSONSCAN_NUMBER || (is_other && c->max_output_field_only)) {
         rewrite_number(out, v, c->max_output);
     } else if (!is_other) {
-        buf_printf(rewrite_value(s, out, field, fresh, &is_new), "%" PRId64, c->max_output);
+        buf_add_decimal(rewrite_value(s, out, field, fresh, &is_new), (uint64_t)c->max_output);
         if (is_new) {
             buf_add_str(fresh, ",");
         }
@@ -272,7 +279,7 @@ static void rewrite_apply(struct splices *s, const struct chunkq *body, struct c
 void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const struct chunkq *body,
                   struct chunkq *out)
 {
-    struct splices splices = {.n = 0};
+    struct splices splices;
     struct buf fresh;
     struct jsonw w;
     bool is_new;
@@ -282,6 +289,7 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
         scan_path_rewrite(s, c->max_output, out);
         return;
     }
+    splices.n = 0;
     buf_init(&fresh, 8192);
     if (c->version != NULL) {
         rewrite_version(s, c, &splices, &fresh);

@@ -371,11 +371,9 @@ static void skim_string_part(struct skim *s, const char *p, size_t n)
     s->word_n += n;
 }
 
-/* Inside a string, from @i on; gives where to go on. */
-static size_t skim_string(struct skim *s, const char *p, size_t i, size_t n, size_t at)
+/* Reads on at @i in a string whose part in this piece starts at @from. Returns where to go on. */
+static size_t skim_string(struct skim *s, const char *p, size_t from, size_t i, size_t n, size_t at)
 {
-    size_t from = i;
-
     while (i < n) {
         if (s->escaped) {
             s->escaped = false;
@@ -413,47 +411,61 @@ static size_t skim_new_string(struct skim *s, const char *p, size_t i, size_t n,
     if (end == n || p[end] != '"') {
         s->in_string = true;
         s->word_n = 0;
-        return skim_string(s, p, i, n, at);
+        return skim_string(s, p, i, end, n, at);
     }
     skim_string_end(s, slice_of(p + i, end - i), end - i, at + end);
-    return end + 1 + (end + 1 < n && p[end + 1] == ':');
+    return end + 1;
+}
+
+/* Returns the index of the next quote, bracket or comma from @i on, or @n. */
+static size_t skim_next_mark(const char *p, size_t i, size_t n)
+{
+    static const bool is_mark[256] = {
+        ['"'] = true, ['{'] = true, ['['] = true, ['}'] = true, [']'] = true, [','] = true};
+
+    while (i < n && !is_mark[(unsigned char)p[i]]) {
+        i++;
+    }
+    return i;
+}
+
+/* What lies between two marks: white space, a colon, a number, true, false or null. */
+static void skim_scalar(struct skim *s, const char *p, size_t i, size_t end, size_t at)
+{
+    for (; i < end; i++) {
+        const bool is_digit = p[i] >= '0' && p[i] <= '9';
+        if (is_digit && s->next == SKIM_INDEX) {
+            s->index = 10 * s->index + (uint64_t)(p[i] - '0');
+        } else if (is_digit && s->next == SKIM_VARIES) {
+            shape_gap_add(&s->gaps, SHAPE_DIGITS, at + i);
+            s->next = SKIM_OTHER;
+        }
+    }
 }
 
 void skim_feed(struct skim *s, const char *p, size_t n, size_t at)
 {
-    size_t i = s->in_string ? skim_string(s, p, 0, n, at) : 0;
+    size_t i = s->in_string ? skim_string(s, p, 0, 0, n, at) : 0;
 
     s->kept_from = 0;
     while (i < n) {
-        char c = p[i];
-        if (c == '"') {
-            i = skim_new_string(s, p, i + 1, n, at);
-            continue;
+        const size_t mark = skim_next_mark(p, i, n);
+        if (s->next == SKIM_INDEX || s->next == SKIM_VARIES) {
+            skim_scalar(s, p, i, mark, at);
         }
-        switch (c) {
-        case ' ':
+        if (mark == n) {
             break;
-        case '{':
-        case '[':
-            skim_open(s, c == '[', i, at);
-            break;
-        case '}':
-        case ']':
-            skim_close(s, p, i + 1, at);
-            break;
-        case ',':
+        }
+        i = mark + 1;
+        if (p[mark] == '"') {
+            i = skim_new_string(s, p, i, n, at);
+        } else if (p[mark] == ',') {
             skim_item(s);
-            break;
-        default: /* Colons, numbers, true, false, null. */
-            if (s->next == SKIM_INDEX && c >= '0' && c <= '9') {
-                s->index = 10 * s->index + (uint64_t)(c - '0');
-            } else if (s->next == SKIM_VARIES && c >= '0' && c <= '9') {
-                shape_gap_add(&s->gaps, SHAPE_DIGITS, at + i);
-                s->next = SKIM_OTHER;
-            }
-            break;
+        } else if (p[mark] == '{' || p[mark] == '[') {
+            skim_open(s, p[mark] == '[', mark, at);
+        } else {
+            skim_close(s, p, i, at);
         }
-        i++;
     }
     if (s->kept != NULL) {
         buf_add(&s->kept->text, p + s->kept_from, n - s->kept_from);

@@ -38,13 +38,17 @@ static bool usage_number(struct chat_usage *u, yyjson_val *v, uint64_t *ret)
     return false;
 }
 
-static bool usage_count(struct chat_usage *u, yyjson_val *obj, const char *name, uint64_t *ret)
+/* These are inlined, so that the length of each name is known when it is compiled. */
+static inline __attribute__((always_inline)) bool usage_count(struct chat_usage *u, yyjson_val *obj,
+                                                              const char *name, uint64_t *ret)
 {
-    return usage_number(u, yyjson_obj_get(obj, name), ret);
+    yyjson_val *v = yyjson_obj_get(obj, name);
+
+    return v != NULL && usage_number(u, v, ret);
 }
 
-static bool usage_count_either(struct chat_usage *u, yyjson_val *obj, const char *name,
-                               const char *other, uint64_t *ret)
+static inline __attribute__((always_inline)) bool usage_count_either(
+    struct chat_usage *u, yyjson_val *obj, const char *name, const char *other, uint64_t *ret)
 {
     return usage_count(u, obj, name, ret) || usage_count(u, obj, other, ret);
 }
@@ -113,29 +117,25 @@ static void usage_take(struct chat_usage *u, const struct usage_told *now)
 /* The counts among the members of `usage` and of its prompt details. */
 enum usage_detail { DETAIL_READ, DETAIL_WRITE, DETAIL_AUDIO, DETAIL_IMAGE, DETAIL_N_ };
 
-/* Compatible servers and proxies each have their own spelling, and some send several. */
-static const struct usage_spelling {
-    struct slice name;
-    enum usage_detail detail;
-} usage_spellings[] = {
-#define SPELLING(name, detail)                    \
-    {                                             \
-        {name, sizeof(name) - 1}, DETAIL_##detail \
-    }
-    SPELLING("cached_tokens", READ),
-    SPELLING("audio_tokens", AUDIO),
-    SPELLING("image_tokens", IMAGE),
-    SPELLING("cache_write_tokens", WRITE),
-    SPELLING("prompt_cache_hit_tokens", READ),
-    SPELLING("cache_read_input_tokens", READ),
-    SPELLING("cache_read_tokens", READ),
-    SPELLING("num_cached_tokens", READ),
-    SPELLING("cache_creation_input_tokens", WRITE),
-    SPELLING("cache_creation_tokens", WRITE),
-    SPELLING("cache_write_input_tokens", WRITE),
-    SPELLING("cached_creation_tokens", WRITE),
-#undef SPELLING
-};
+/* Compatible servers and proxies each have their own spelling, and some send several. Returns
+ * DETAIL_N_ for any other name. */
+static enum usage_detail usage_detail_of(struct slice name)
+{
+    static const struct slice reads[] = {
+        SLICE_INIT("cached_tokens"), SLICE_INIT("prompt_cache_hit_tokens"),
+        SLICE_INIT("cache_read_input_tokens"), SLICE_INIT("cache_read_tokens"),
+        SLICE_INIT("num_cached_tokens")};
+    static const struct slice writes[] = {
+        SLICE_INIT("cache_write_tokens"), SLICE_INIT("cache_creation_input_tokens"),
+        SLICE_INIT("cache_creation_tokens"), SLICE_INIT("cache_write_input_tokens"),
+        SLICE_INIT("cached_creation_tokens")};
+
+    return slice_is_among(name, reads, ARRAY_LEN(reads))     ? DETAIL_READ
+           : slice_is_among(name, writes, ARRAY_LEN(writes)) ? DETAIL_WRITE
+           : slice_eq(name, SLICE("audio_tokens"))           ? DETAIL_AUDIO
+           : slice_eq(name, SLICE("image_tokens"))           ? DETAIL_IMAGE
+                                                             : DETAIL_N_;
+}
 
 struct usage_details {
     uint64_t of[DETAIL_N_];
@@ -154,12 +154,10 @@ static void usage_openai_details(struct chat_usage *u, yyjson_val *obj, bool nes
         struct slice name = slice_of(unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
         uint64_t count;
         if (!yyjson_is_obj(v)) {
-            for (size_t k = 0; k < ARRAY_LEN(usage_spellings); k++) {
-                const struct usage_spelling *s = &usage_spellings[k];
-                if (slice_eq(name, s->name) && (nested || s->detail <= DETAIL_WRITE) &&
-                    usage_number(u, v, &count) && count > d->of[s->detail]) {
-                    d->of[s->detail] = count;
-                }
+            const enum usage_detail detail = usage_detail_of(name);
+            if (detail < (nested ? DETAIL_N_ : DETAIL_WRITE + 1) && usage_number(u, v, &count) &&
+                count > d->of[detail]) {
+                d->of[detail] = count;
             }
         } else if (slice_eq(name, SLICE("cached_tokens_details"))) {
             d->cached = v;

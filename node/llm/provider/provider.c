@@ -87,7 +87,7 @@ void provider_forward_headers(struct headers *out, const struct headers *client,
     for (size_t i = 0; i < client->n; i++) {
         if (!provider_withholds(client->v[i].name) &&
             !(named && headers_connection_has(client, client->v[i].name))) {
-            headers_add(out, client->v[i].name, client->v[i].value);
+            headers_add_static(out, client->v[i].name, client->v[i].value);
         }
     }
 }
@@ -123,13 +123,13 @@ void provider_response_headers(const struct headers *upstream, struct slice secr
                     slice_starts(h->name, SLICE("openai-organization")) ||
                     slice_starts(h->name, SLICE("openai-project")) ||
                     (named && headers_connection_has(upstream, h->name));
-        if (secret.n > 0 && slice_search(h->value, secret) < h->value.n) {
+        if (secret.n > 0 && h->value.n >= secret.n && slice_search(h->value, secret) < h->value.n) {
             continue;
         }
         if (slice_eq(h->name, SLICE("x-request-id")) || slice_eq(h->name, SLICE("request-id"))) {
             headers_set(out, "x-quorate-upstream-request-id", h->value);
         } else if (!drop) {
-            headers_add(out, h->name, h->value);
+            headers_add_static(out, h->name, h->value);
         }
     }
 }

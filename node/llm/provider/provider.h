@@ -72,7 +72,7 @@ size_t provider_limits(const struct headers *h, struct provider_limit *out);
 int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms);
 /* Response headers that may go back to the client: no set-cookie, no upstream rate headers, no
  * hop-by-hop, no framing, nothing that holds @secret (our credential); request ids become
- * x-quorate-upstream-request-id. Appended to @out. */
+ * x-quorate-upstream-request-id. Appended to @out, which borrows them from @upstream. */
 void provider_response_headers(const struct headers *upstream, struct slice secret,
                                struct headers *out);
 /* Is this answer in plain bytes? Its content type is not asked for: servers leave it out or give

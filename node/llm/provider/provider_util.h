@@ -6,7 +6,8 @@
 
 #include "base/http/headers.h"
 
-/* Adds the content headers and those client headers that may be forwarded. */
+/* Adds the content headers and those client headers that may be forwarded, which @out then
+ * borrows from @client. */
 void provider_forward_headers(struct headers *out, const struct headers *client, bool stream);
 
 /* Percent-encodes @text, except for letters, digits, "-_.~" and the characters in @also. */

@@ -6,7 +6,8 @@
 
 #define LIMIT_UNITS 4
 /* An item has two names, two numbers and some punctuation. */
-#define LIMIT_ITEM_BYTES (2 * PERMIT_KEY_BYTES + 2 * SLICE_U64_BYTES + 32)
+#define LIMIT_ITEM_BYTES     (2 * PERMIT_KEY_BYTES + 2 * SLICE_U64_BYTES + 32)
+#define LIMIT_DURATION_BYTES (SLICE_U64_BYTES + sizeof "h59m59s")
 
 struct limit_names {
     struct slice limit, remaining, reset;
@@ -33,55 +34,38 @@ struct limit_amounts {
     struct slice limit, remaining;
 };
 
-struct limit_text {
-    size_t n;
-    char p[LIMIT_UNITS * LIMIT_ITEM_BYTES];
+/* A list with an item for each unit. */
+struct limit_list {
+    char *end;
+    char text[LIMIT_UNITS * LIMIT_ITEM_BYTES];
 };
 
-static inline __attribute__((always_inline)) void limit_put(struct limit_text *t, struct slice s)
+static inline char *limit_put_number(char *to, uint64_t v, struct slice suffix)
 {
-    ASSERT(s.n <= sizeof t->p - t->n);
-    (void)slice_put(t->p + t->n, s);
-    t->n += s.n;
-}
-
-static void limit_put_number(struct limit_text *t, uint64_t v, struct slice suffix)
-{
-    char digits[SLICE_U64_BYTES];
-
-    limit_put(t, slice_u64(v, digits));
-    limit_put(t, suffix);
+    return slice_put(slice_put_u64(to, v), suffix);
 }
 
 /* Formats a duration as OpenAI does: "6m0s", "1.500s", "20ms". */
-static void limit_put_duration(struct limit_text *t, uint64_t ms)
+static char *limit_put_duration(char *to, uint64_t ms)
 {
     uint64_t s = ms / 1000;
 
     if (s == 0) {
-        limit_put_number(t, ms, SLICE("ms"));
-    } else if (s < 60) {
-        limit_put_number(t, s, slice_of(".00", ms % 1000 < 10 ? 3 : ms % 1000 < 100 ? 2 : 1));
-        limit_put_number(t, ms % 1000, SLICE("s"));
-    } else {
-        if (s >= 3600) {
-            limit_put_number(t, s / 3600, SLICE("h"));
-        }
-        limit_put_number(t, s / 60 % 60, SLICE("m"));
-        limit_put_number(t, s % 60, SLICE("s"));
+        return limit_put_number(to, ms, SLICE("ms"));
     }
+    if (s < 60) {
+        to = limit_put_number(to, s, slice_of(".00", ms % 1000 < 10 ? 3 : ms % 1000 < 100 ? 2 : 1));
+        return limit_put_number(to, ms % 1000, SLICE("s"));
+    }
+    if (s >= 3600) {
+        to = limit_put_number(to, s / 3600, SLICE("h"));
+    }
+    return limit_put_number(limit_put_number(to, s / 60 % 60, SLICE("m")), s % 60, SLICE("s"));
 }
 
-static struct slice limit_copy(struct headers *h, const struct limit_text *t)
+static struct slice limit_copy(struct headers *h, const struct limit_list *l)
 {
-    return arena_slice(h->arena, slice_of(t->p, t->n));
-}
-
-static struct slice limit_number(struct headers *h, int64_t v)
-{
-    char digits[SLICE_U64_BYTES];
-
-    return arena_slice(h->arena, slice_u64((uint64_t)v, digits));
+    return arena_slice(h->arena, slice_of(l->text, (size_t)(l->end - l->text)));
 }
 
 static void limit_add_three(struct headers *h, const struct limit_names *names,
@@ -94,11 +78,11 @@ static void limit_add_three(struct headers *h, const struct limit_names *names,
 
 static struct slice limit_openai_reset(struct headers *h, const struct permit_view *v)
 {
-    struct limit_text reset;
+    char *text = arena_alloc(h->arena, LIMIT_DURATION_BYTES);
+    char *end = limit_put_duration(text, v->reset_ms);
 
-    reset.n = 0;
-    limit_put_duration(&reset, v->reset_ms);
-    return limit_copy(h, &reset);
+    *end = 0;
+    return slice_of(text, (size_t)(end - text));
 }
 
 static struct slice limit_anthropic_reset(struct req *r, struct headers *h,
@@ -112,29 +96,27 @@ static struct slice limit_anthropic_reset(struct req *r, struct headers *h,
 
 /* Appends one item to each of the two lists of draft-ietf-httpapi-ratelimit-headers. */
 static void limit_ietf(const struct permit_view *v, const struct limit_amounts *amounts,
-                       struct limit_text *policy, struct limit_text *now)
+                       struct limit_list *policy, struct limit_list *now)
 {
-    size_t at = policy->n;
+    const struct slice meter = slice_str(permit_meter_name(v->meter));
+    char *to = policy->end > policy->text ? slice_put(policy->end, SLICE(", ")) : policy->end;
 
-    limit_put(policy, at > 0 ? SLICE(", \"") : SLICE("\""));
-    limit_put(policy, v->name);
-    limit_put(policy, SLICE("/"));
-    limit_put(policy, slice_str(permit_meter_name(v->meter)));
-    limit_put(now, slice_of(policy->p + at, policy->n - at));
-    limit_put(policy, SLICE("\";q="));
-    limit_put(policy, amounts->limit);
-    limit_put(policy, SLICE(";w="));
-    limit_put_number(policy, (uint64_t)permit_window_ms(v->meter) / 1000,
-                     permit_unit(v->meter) == UNIT_REQUESTS ? SLICE("") : SLICE(";qu=\"tokens\""));
-    limit_put(now, SLICE("\";r="));
-    limit_put(now, amounts->remaining);
-    limit_put(now, SLICE(";t="));
-    limit_put_number(now, (v->reset_ms + 999) / 1000, SLICE(""));
+    ASSERT(v->name.n + meter.n <= 2 * PERMIT_KEY_BYTES);
+    to = slice_put(slice_put(to, SLICE("\"")), v->name);
+    to = slice_put(slice_put(to, SLICE("/")), meter);
+    now->end = slice_put(now->end, slice_of(policy->end, (size_t)(to - policy->end)));
+    to = slice_put(slice_put(slice_put(to, SLICE("\";q=")), amounts->limit), SLICE(";w="));
+    to = slice_put_u64(to, (uint64_t)permit_window_ms(v->meter) / 1000);
+    policy->end =
+        permit_unit(v->meter) == UNIT_REQUESTS ? to : slice_put(to, SLICE(";qu=\"tokens\""));
+    to =
+        slice_put(slice_put(slice_put(now->end, SLICE("\";r=")), amounts->remaining), SLICE(";t="));
+    now->end = slice_put_u64(to, (v->reset_ms + 999) / 1000);
 }
 
 void req_limit_headers(struct req *r, struct headers *h)
 {
-    struct limit_text policy, now;
+    struct limit_list policy, now;
     struct limit_amounts amounts;
     struct permit_view v;
     bool open = false;
@@ -144,13 +126,15 @@ void req_limit_headers(struct req *r, struct headers *h)
         (void)view_permits_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""),
                                 SLICE(""), &r->limits);
     }
-    policy.n = now.n = 0;
+    policy.end = policy.text;
+    now.end = now.text;
     for (size_t i = 0; i < LIMIT_UNITS && r->limits.n > 0; i++) {
         if (!permit_path_tightest(gov_permits(r->worker->gov), &r->limits, limit_units[i].unit,
                                   &v)) {
             continue;
         }
-        amounts = (struct limit_amounts){limit_number(h, v.limit), limit_number(h, v.remaining)};
+        amounts = (struct limit_amounts){arena_u64_slice(h->arena, (uint64_t)v.limit),
+                                         arena_u64_slice(h->arena, (uint64_t)v.remaining)};
         if (limit_units[i].openai.limit.n > 0) {
             limit_add_three(h, &limit_units[i].openai, &amounts, limit_openai_reset(h, &v));
         }
@@ -161,7 +145,7 @@ void req_limit_headers(struct req *r, struct headers *h)
         limit_ietf(&v, &amounts, &policy, &now);
         open = open || v.open;
     }
-    if (policy.n > 0) {
+    if (policy.end > policy.text) {
         headers_add_static(h, SLICE("ratelimit-policy"), limit_copy(h, &policy));
         headers_add_static(h, SLICE("ratelimit"), limit_copy(h, &now));
     }

@@ -29,7 +29,7 @@ void req_response_headers(struct req *r, struct headers *h)
     }
     if (r->record->attempts > 0) {
         headers_add_static(h, SLICE("x-quorate-attempts"),
-                           slice_str(arena_u64(r->arena, r->record->attempts)));
+                           arena_u64_slice(r->arena, r->record->attempts));
         headers_add_static(h, SLICE("x-quorate-provider"),
                            arena_slice(r->arena, slice_str(r->record->provider)));
         headers_add_static(h, SLICE("x-quorate-model"),
@@ -50,8 +50,7 @@ void req_response_headers(struct req *r, struct headers *h)
         uint64_t total_us = loop_now_us(r->worker->loop) - exchange_started_us(r->exchange);
         uint64_t own_us = total_us > r->log.upstream_us ? total_us - r->log.upstream_us : 0;
         r->record->overhead_us = own_us;
-        headers_add_static(h, SLICE("x-quorate-overhead-us"),
-                           slice_str(arena_u64(r->arena, own_us)));
+        headers_add_static(h, SLICE("x-quorate-overhead-us"), arena_u64_slice(r->arena, own_us));
     }
 }
 

@@ -21,7 +21,7 @@ static void test_a_value_ends_no_line(void **state)
     headers_add_static(&h, SLICE("x-model"), SLICE("mini\r\nset-cookie: a=b\n\nbody"));
     headers_add_static(&h, SLICE("x-name"), SLICE("Z\xc3\xbcrich, 100 % ~"));
     chunkq_init(&out);
-    h1_write_response(&out, 200, &h, H1_NO_BODY, 0, NULL);
+    h1_write_response(&out, 200, &h, H1_NO_BODY, 0, NULL, SLICE("Tue, 14 Nov 2023 22:13:20 GMT"));
     got = slice_of(text, chunkq_peek(&out, 0, text, sizeof text));
     assert_true(slice_search(got, SLICE("\r\nset-cookie")) == got.n);
     assert_true(slice_search(got, SLICE("x-model: mini  set-cookie: a=b  body\r\n")) < got.n);
