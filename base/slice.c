@@ -122,7 +122,7 @@ size_t slice_search(struct slice s, struct slice needle)
 
 bool slice_copy_str(struct slice s, char *out, size_t cap)
 {
-    if (s.n + 1 > cap || slice_find(s, 0) < s.n) {
+    if (s.n >= cap || slice_find(s, 0) < s.n) {
         if (cap > 0) {
             out[0] = 0;
         }

@@ -233,8 +233,8 @@ static struct chunk_slot *chunks_next(struct chunks *c, const uint64_t scope[2],
     struct chunk_slot *s = NULL;
 
     if (guess > 0 && guess < text->n) {
-        __builtin_prefetch(c->index.slots +
-                           last->next_set); /* It arrives while the chunk is hashed. */
+        /* The slot arrives while the chunk is hashed. */
+        __builtin_prefetch(c->index.slots + last->next_set);
         s = chunk_index_slot(&c->index, chunks_hash(c, scope, chunk));
     }
     if (s == NULL || !chunks_has(c, s->no)) {

@@ -1,7 +1,7 @@
-/* The HTTP/1.1 head that nearly every peer sends, read a line at a time instead of a byte at a time.
+/* The HTTP/1.1 head that nearly every peer sends, read by lines instead of byte by byte.
  *
- * A usual head has arrived in one piece. It is a GET or POST of a path, or a final response that has
- * a body. Its lines are printable ASCII, and each header is "name: value" with no other padding.
+ * A usual head has arrived in one piece. It is a GET or POST of a path, or a final response with a
+ * body. Its lines are printable ASCII, and each header is "name: value" with no other padding.
  * Nothing is refused here: any other input is left to llhttp, from its first byte. fuzz_h1 checks
  * that both read every usual head alike. Pure. */
 #ifndef BASE_HTTP_H1_USUAL_H_

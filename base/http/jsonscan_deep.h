@@ -6,34 +6,33 @@
 #define BASE_HTTP_JSONSCAN_DEEP_H_
 
 #include "base/http/jsonscan_short.h"
+#include "base/http/jsonvec_i.h"
 
 #define DEEP_DEPTH_MAX 63 /* One word has the kinds of all containers down to here. */
 /* A token is read only if this many bytes are left. That saves a check for each byte. */
 #define DEEP_ROOM_BYTES 4
-#define DEEP_INLINE     inline __attribute__((always_inline))
 
 static_assert(2 * JSONVEC_BLOCK_BYTES < JSONINDEX_TEXT_BYTES_MIN, "short strings are not indexed");
 
-/* Returns a bit for each quote, backslash and control character in a block. */
-typedef uint64_t (*deep_stops_fn)(const char *block);
+typedef struct jsonvec_bytes (*deep_bytes_fn)(const char *block);
 
 struct deep {
     const char *p, *limit;
     const char *block_end;
-    uint64_t stops; /* Those of that block that are not consumed yet. */
+    uint64_t stops; /* Its deep_stops() that are not consumed yet. */
     enum scan_state expect;
     unsigned depth;
     uint64_t is_array;
     bool type_value;
 };
 
-static DEEP_INLINE size_t deep_offset(const struct jsonscan *s, const char *p)
+static JSONVEC_INLINE size_t deep_offset(const struct jsonscan *s, const char *p)
 {
     return s->piece_at + (size_t)(p - s->piece);
 }
 
 /* Skips a space, and returns the next byte, or 0 near the end. */
-static DEEP_INLINE char deep_peek(struct deep *d)
+static JSONVEC_INLINE char deep_peek(struct deep *d)
 {
     if (d->p >= d->limit) {
         return 0;
@@ -44,8 +43,16 @@ static DEEP_INLINE char deep_peek(struct deep *d)
     return *d->p;
 }
 
+/* Returns a bit for each quote, backslash and control character in a block. */
+static JSONVEC_INLINE uint64_t deep_stops(deep_bytes_fn bytes, const char *block)
+{
+    const struct jsonvec_bytes b = bytes(block);
+
+    return b.stop | b.backslash;
+}
+
 /* Moves on to the next block if this one has no stops left. Returns false if that has none. */
-static DEEP_INLINE bool deep_has_stop(struct deep *d, deep_stops_fn stops)
+static JSONVEC_INLINE bool deep_has_stop(struct deep *d, deep_bytes_fn bytes)
 {
     const char *end = d->limit + DEEP_ROOM_BYTES;
 
@@ -53,10 +60,11 @@ static DEEP_INLINE bool deep_has_stop(struct deep *d, deep_stops_fn stops)
         return true;
     }
     if (__builtin_expect(end - d->block_end >= JSONVEC_BLOCK_BYTES, 1)) {
-        d->stops = stops(d->block_end);
+        d->stops = deep_stops(bytes, d->block_end);
         d->block_end += JSONVEC_BLOCK_BYTES;
     } else if (end > d->block_end) { /* The last block overlaps what has been read. */
-        d->stops = stops(end - JSONVEC_BLOCK_BYTES) & ~(UINT64_MAX >> (end - d->block_end));
+        d->stops =
+            deep_stops(bytes, end - JSONVEC_BLOCK_BYTES) & ~(UINT64_MAX >> (end - d->block_end));
         d->block_end = end;
     }
     return d->stops != 0;
@@ -64,15 +72,15 @@ static DEEP_INLINE bool deep_has_stop(struct deep *d, deep_stops_fn stops)
 
 /* No stop lies between strings, so the next two are the quotes of a short string. They are taken
  * from a mask, because a search would have to wait for the end of the previous token. */
-static DEEP_INLINE bool deep_string(struct deep *d, deep_stops_fn stops, struct slice *ret)
+static JSONVEC_INLINE bool deep_string(struct deep *d, deep_bytes_fn bytes, struct slice *ret)
 {
     const char *end;
 
-    if (!deep_has_stop(d, stops)) {
+    if (!deep_has_stop(d, bytes)) {
         return false;
     }
     d->stops &= d->stops - 1;
-    if (!deep_has_stop(d, stops)) {
+    if (!deep_has_stop(d, bytes)) {
         return false;
     }
     end = d->block_end - JSONVEC_BLOCK_BYTES + __builtin_ctzll(d->stops);
@@ -87,11 +95,11 @@ static DEEP_INLINE bool deep_string(struct deep *d, deep_stops_fn stops, struct 
 
 /* Each of the following consumes what it is named after, or returns false. */
 
-static DEEP_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_stops_fn stops)
+static JSONVEC_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_bytes_fn bytes)
 {
     struct slice key;
 
-    if (deep_peek(d) != '"' || !deep_string(d, stops, &key)) {
+    if (deep_peek(d) != '"' || !deep_string(d, bytes, &key)) {
         return false;
     }
     d->type_value = scan_note_key(s, key, d->depth, deep_offset(s, d->p));
@@ -105,12 +113,12 @@ static DEEP_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_stops_
 }
 
 /* A string, or the start of a container. */
-static DEEP_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_stops_fn stops)
+static JSONVEC_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_bytes_fn bytes)
 {
     const char c = deep_peek(d);
     struct slice text;
 
-    if (c == '"' && deep_string(d, stops, &text)) {
+    if (c == '"' && deep_string(d, bytes, &text)) {
         if (d->type_value) {
             scan_count(&s->deep_types, text, s->types);
         }
@@ -128,7 +136,7 @@ static DEEP_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_stop
 }
 
 /* The end of an object in a top-level array, and the start of the next one. */
-static DEEP_INLINE bool deep_next_item(struct jsonscan *s, struct deep *d)
+static JSONVEC_INLINE bool deep_next_item(struct jsonscan *s, struct deep *d)
 {
     const char *next = d->p + 2 + (d->p[2] == ' ');
 
@@ -142,7 +150,7 @@ static DEEP_INLINE bool deep_next_item(struct jsonscan *s, struct deep *d)
 }
 
 /* The ends of containers, and a comma. */
-static DEEP_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
+static JSONVEC_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
 {
     for (; d->p < d->limit; d->p++, d->depth--, d->is_array >>= 1) {
         const bool in_array = (d->is_array & 1) != 0;
@@ -162,7 +170,8 @@ static DEEP_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
 }
 
 /* Implements jsonvec.deep. */
-static DEEP_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n, deep_stops_fn stops)
+static JSONVEC_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n,
+                                     deep_bytes_fn bytes)
 {
     struct deep d = {p, p, p, 0, s->expect, s->depth, (uint64_t)s->is_array, s->type_value};
 
@@ -172,8 +181,8 @@ static DEEP_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n, d
     }
     d.limit = p + n - DEEP_ROOM_BYTES;
     while ((d.expect != SCAN_AFTER || deep_after(s, &d)) &&
-           ((d.expect != SCAN_KEY && d.expect != SCAN_KEY_FIRST) || deep_key(s, &d, stops)) &&
-           deep_value(s, &d, stops)) {
+           ((d.expect != SCAN_KEY && d.expect != SCAN_KEY_FIRST) || deep_key(s, &d, bytes)) &&
+           deep_value(s, &d, bytes)) {
     }
     s->at += (size_t)(d.p - p);
     s->expect = d.expect;

@@ -3,53 +3,30 @@
 #ifndef BASE_HTTP_JSONSCAN_SHORT_H_
 #define BASE_HTTP_JSONSCAN_SHORT_H_
 
-#if defined(__SSE2__)
-#include <emmintrin.h>
-#endif
-
 #include "base/http/jsonscan_i.h"
 
 #define SCAN_SHORT_BYTES 64
-#define SCAN_STEP_BYTES  16
 
 static inline bool scan_is_plain(char c)
 {
     return c != '"' && c != '\\' && (unsigned char)c >= 0x20;
 }
 
-/* Counts the plain bytes at the start of the SCAN_STEP_BYTES at @p. */
+/* Counts the plain bytes at the start of the SLICE_VECTOR_BYTES at @p. */
 static inline size_t scan_step(const char *p)
 {
-#if defined(__SSE2__)
-    const __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
-    const __m128i control = _mm_cmpeq_epi8(_mm_min_epu8(v, _mm_set1_epi8(0x1f)), v);
-    const __m128i backslash = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
-    const unsigned others = (unsigned)_mm_movemask_epi8(_mm_or_si128(control, backslash));
-    const unsigned quotes =
-        (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(v, _mm_set1_epi8('"'))) | 1u << SCAN_STEP_BYTES;
+    const slice_vector v = slice_vector_at(p);
 
-    /* With a branch, the next token has to wait only for the search for the quote. */
-    if (__builtin_expect_with_probability((others & (quotes ^ (quotes - 1))) != 0, 0, 0.9999)) {
-        return (unsigned)__builtin_ctz(others);
-    }
-    return (unsigned)__builtin_ctz(quotes);
-#else
-    size_t i = 0;
-
-    while (i < SCAN_STEP_BYTES && scan_is_plain(p[i])) {
-        i++;
-    }
-    return i;
-#endif
+    return slice_vector_first((v == '"') | (v == '\\') | ((v & ~0x1f) == 0));
 }
 
 static inline size_t scan_plain_run(const char *p, size_t n)
 {
     size_t i = 0;
 
-    for (; i + SCAN_STEP_BYTES <= n; i += SCAN_STEP_BYTES) {
+    for (; i + SLICE_VECTOR_BYTES <= n; i += SLICE_VECTOR_BYTES) {
         const size_t plain = scan_step(p + i);
-        if (plain < SCAN_STEP_BYTES) {
+        if (plain < SLICE_VECTOR_BYTES) {
             return i + plain;
         }
     }

@@ -53,20 +53,22 @@ static size_t jsonvec_portable_text(const char *p, size_t n)
     }
 }
 
-static JSONVEC_INLINE uint64_t jsonvec_portable_stops(const char *block)
+/* Only deep_scan() calls it, which needs no simple escapes. */
+static JSONVEC_INLINE struct jsonvec_bytes jsonvec_portable_bytes(const char *block)
 {
-    uint64_t stops = 0;
+    struct jsonvec_bytes b = {0, 0, 0};
 
     for (unsigned i = 0; i < JSONVEC_BLOCK_BYTES; i++) {
         const char c = block[i];
-        stops |= (uint64_t)((c == '"') | (c == '\\') | ((unsigned char)c < 0x20)) << i;
+        b.stop |= (uint64_t)((c == '"') | ((unsigned char)c < 0x20)) << i;
+        b.backslash |= (uint64_t)(c == '\\') << i;
     }
-    return stops;
+    return b;
 }
 
 static void jsonvec_portable_deep(struct jsonscan *s, const char *p, size_t n)
 {
-    deep_scan(s, p, n, jsonvec_portable_stops);
+    deep_scan(s, p, n, jsonvec_portable_bytes);
 }
 
 /* --- UTF-8 --- */

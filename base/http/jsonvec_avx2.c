@@ -94,16 +94,9 @@ static AVX2_INLINE bool avx2_is_common(const char *block)
                                 avx2_between(least, 0, 0x1f)) == 0;
 }
 
-static AVX2_INLINE uint64_t avx2_stops(const char *block)
-{
-    const struct jsonvec_bytes b = avx2_bytes(block);
-
-    return b.stop | b.backslash;
-}
-
 static AVX2 void avx2_deep(struct jsonscan *s, const char *p, size_t n)
 {
-    deep_scan(s, p, n, avx2_stops);
+    deep_scan(s, p, n, avx2_bytes);
 }
 
 static AVX2 size_t avx2_text(const char *p, size_t n)

@@ -59,16 +59,9 @@ static AVX512_INLINE bool avx512_is_common(const char *block)
                                avx512_between(v, 0, 0x1f)) != 0;
 }
 
-static AVX512_INLINE uint64_t avx512_stops(const char *block)
-{
-    const struct jsonvec_bytes b = avx512_bytes(block);
-
-    return b.stop | b.backslash;
-}
-
 static AVX512 void avx512_deep(struct jsonscan *s, const char *p, size_t n)
 {
-    deep_scan(s, p, n, avx512_stops);
+    deep_scan(s, p, n, avx512_bytes);
 }
 
 static AVX512 size_t avx512_text(const char *p, size_t n)

@@ -84,16 +84,9 @@ static JSONVEC_INLINE bool neon_is_common(const char *block)
     return vmaxvq_u8(rare) == 0;
 }
 
-static JSONVEC_INLINE uint64_t neon_stops(const char *block)
-{
-    const struct jsonvec_bytes b = neon_bytes(block);
-
-    return b.stop | b.backslash;
-}
-
 static void neon_deep(struct jsonscan *s, const char *p, size_t n)
 {
-    deep_scan(s, p, n, neon_stops);
+    deep_scan(s, p, n, neon_bytes);
 }
 
 static size_t neon_text(const char *p, size_t n)

@@ -180,6 +180,12 @@ static struct slot *worker_take(struct gov_worker *w, struct gacct *a, uint32_t 
     return s;
 }
 
+static void worker_is_short_of(struct reservation *r, const struct view_budget *b)
+{
+    r->short_of = b;
+    r->short_by = i128_to_i64_sat(r->bound.amount[b->spec.unit]);
+}
+
 /* Takes credit on the whole path or nothing; on false r->short_of says where it failed. */
 static bool worker_try(struct gov_worker *w, struct reservation *r)
 {
@@ -190,8 +196,7 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
 
     ASSERT(r->n_slots == 0);
     if (r->missing != NULL) { /* A soft one too, because its old account would lose the cost. */
-        r->short_of = r->missing;
-        r->short_by = i128_to_i64_sat(r->bound.amount[r->missing->spec.unit]);
+        worker_is_short_of(r, r->missing);
         return false;
     }
     for (size_t i = 0; i < r->path.n; i++) {
@@ -320,13 +325,6 @@ static void worker_let_next(struct gov_worker *w, struct gacct *a)
     if (atomic_load_explicit(&a->waiters, memory_order_acquire) > 0) {
         worker_wake_manager(w, a);
     }
-}
-
-/* It is not parked any more: another budget of its path may be the reason. */
-static void worker_is_short_of(struct reservation *r, const struct view_budget *b)
-{
-    r->short_of = b;
-    r->short_by = i128_to_i64_sat(r->bound.amount[b->spec.unit]);
 }
 
 /* The ledger hears of the first. */

@@ -1,7 +1,8 @@
 /* Maps cache keys to locations on disk. It is a set-associative table that is read without a
  * lock. A full row doubles the table, or at its greatest size overwrites its oldest entry. A read
- * in that instant may miss. It stores 30 bits of each id, so rare false hits occur. They are
- * harmless, because decryption authenticates the whole key.
+ * in that instant may miss. It stores 30 bits of each id, of which a grown table uses some for the
+ * row, so up to 4 in a million lookups are false hits. They cost a read and are otherwise harmless,
+ * because decryption authenticates the whole key.
  * Thread: any for reads, one for writes. */
 #ifndef NODE_POLICY_CACHE_DISK_INDEX_H_
 #define NODE_POLICY_CACHE_DISK_INDEX_H_
