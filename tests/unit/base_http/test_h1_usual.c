@@ -16,8 +16,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 static const char *const messages[] = {
-    "POST /v1/a?b=c HTTP/1.1\r\nHost: a:1\r\nX-Stainless-Runtime-Version: Ab C\r\n"
-    "Connection: keep-alive\r\nContent-Length: 2\r\n\r\n{}GET",
+    ("POST /v1/a?b=c HTTP/1.1\r\nHost: a:1\r\nX-Stainless-Runtime-Version: Ab C\r\n"
+     "Connection: keep-alive\r\nContent-Length: 2\r\n\r\n{}GET"),
     "GET / HTTP/1.1\r\nhost: a\r\nconnection: Close\r\nexpect: 100-continue\r\n\r\nx",
     "HTTP/1.1 200 OK\r\nContent-Length: 03\r\nx_y: z\r\n\r\nabcd",
     "HTTP/1.1 429 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\ngrpc-status: 0\r\n\r\nx",
@@ -121,7 +121,7 @@ static void test_seeded_insertions(void **state)
     for (size_t round = 0; round < SEEDED_ROUNDS; round++) {
         const char *message = messages[round % ARRAY_LEN(messages)];
         size_t n = strlen(message);
-        memcpy(text, message, n);
+        memcpy(text, message, n + 1);
         for (size_t k = 1 + rng_below(&rng, 4); k > 0; k--) {
             n = insert_piece(&rng, text, n);
         }
