@@ -465,8 +465,17 @@ static void policy_applied_batch(struct policy *p, const struct cmd *c, uint64_t
             }
         }
     }
+    /* Every reply reflects the whole batch. A node that got the reply to an earlier SYNC first
+     * would subtract the costs of its later ones again (slot_heard()). */
+    for (size_t i = c->batch.n_syncs; i-- > 0;) {
+        if (c->batch.syncs[i].seq != 0) {
+            policy_answer(p, &c->batch.syncs[i]);
+        }
+    }
     for (size_t i = 0; i < c->batch.n_syncs; i++) {
-        policy_answer(p, &c->batch.syncs[i]);
+        if (c->batch.syncs[i].seq == 0) {
+            policy_answer(p, &c->batch.syncs[i]);
+        }
     }
 }
 

@@ -21,6 +21,9 @@ static void on_reply(void *arg, struct slice node, const struct sync_reply *r)
     for (size_t i = 0; i < r->n_grants && i < 32; i++) {
         b->grants[i] = r->grants[i];
     }
+    if (b->replied != NULL) {
+        b->replied(r);
+    }
 }
 
 static void on_recall(void *arg, struct slice node, const struct sync_recall *r)

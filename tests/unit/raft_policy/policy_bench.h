@@ -22,6 +22,7 @@ struct bench {
     size_t n_replies, n_recalls;
     char recalled[8];
     void (*recalled_of)(const char *node, uint64_t acct); /* Also told of each; may be NULL. */
+    void (*replied)(const struct sync_reply *r);          /* Likewise for each reply. */
     uint64_t acct;
 };
 
