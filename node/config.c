@@ -337,8 +337,10 @@ int config_hold_level(uint32_t *ret, struct errmsg *err)
 
 int config_tls(const struct config *c, struct tls_ctx **ret, struct errmsg *err)
 {
-    const struct tls_ctx_cfg cfg = {
-        .server = true, .cert_file = c->tls_cert, .key_file = c->tls_key, .alpn = "h2,http/1.1"};
+    const struct tls_ctx_cfg cfg = {.server = true,
+                                    .cert_file = c->tls_cert,
+                                    .key_file = c->tls_key,
+                                    .alpn = "h2,http/1.1,http/1.0"};
 
     *ret = NULL;
     return c->tls_cert != NULL ? tls_ctx_new(&cfg, ret, err) : 0;

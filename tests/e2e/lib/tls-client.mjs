@@ -18,7 +18,7 @@ try {
     assert.equal(answer.choices[0].message.content, 'sealed');
     const message = await new Anthropic({ apiKey: secret, baseURL: url, maxRetries: 0 }).messages.stream({ model: 'sim/lorem', max_tokens: 12, messages: [{ role: 'user', content: 'x' }] }).finalMessage();
     assert.match(message.content[0].text, /^lorem/);
-    for (const version of ['--http1.1', '--http2']) {
+    for (const version of ['--http1.0', '--http1.1', '--http2']) {
       const r = spawnSync('curl', ['-sS', '-m', '10', version, '--cacert', path.join(authority, 'ca.pem'), '-w', '\n%{http_version} %{http_code}', '-H', `authorization: Bearer ${secret}`,
         '-d', JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'curl' }] }), `${url}/v1/chat/completions`], { encoding: 'utf8' });
       assert.match(r.stdout, version === '--http2' ? /curl[\s\S]*\n2 200$/ : /curl[\s\S]*\n1\.1 200$/, r.stdout + r.stderr);
