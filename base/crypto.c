@@ -7,7 +7,6 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
-#include <openssl/modes.h>
 #include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <pthread.h>
@@ -18,8 +17,8 @@
 #include "base/check.h"
 #include "base/chunkq.h"
 #include "base/err.h"
-#include "base/ghash/wide_ghash.h"
 #include "base/mem.h"
+#include "base/nh/nh.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16
@@ -392,6 +391,9 @@ int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out)
 
 /* --- SipHash-2-4 --- */
 
+/* Inlining keeps the state in registers. */
+#define SIP_INLINE inline __attribute__((always_inline))
+
 struct sip {
     uint64_t v[4];
 };
@@ -401,10 +403,11 @@ static uint64_t sip_turn(uint64_t x, int n)
     return x << n | x >> (64 - n);
 }
 
-static void sip_rounds(struct sip *s, int n)
+static SIP_INLINE void sip_rounds(struct sip *s, int n)
 {
     uint64_t *v = s->v;
 
+#pragma GCC unroll 4
     for (; n > 0; n--) {
         v[0] += v[1];
         v[2] += v[3];
@@ -419,7 +422,7 @@ static void sip_rounds(struct sip *s, int n)
     }
 }
 
-static void sip_add(struct sip *s, uint64_t m)
+static SIP_INLINE void sip_add(struct sip *s, uint64_t m)
 {
     s->v[3] ^= m;
     sip_rounds(s, 2);
@@ -436,7 +439,7 @@ static struct sip sip_begin(const uint8_t key[SIP_KEY_BYTES])
 }
 
 /* @n: of all that was added, with @s. */
-static void sip_text(struct sip *sip, struct slice s, size_t n)
+static SIP_INLINE void sip_text(struct sip *sip, struct slice s, size_t n)
 {
     uint64_t m, rest = (uint64_t)n << 56;
     size_t i;
@@ -451,7 +454,7 @@ static void sip_text(struct sip *sip, struct slice s, size_t n)
     sip_add(sip, rest);
 }
 
-static uint64_t sip_end(struct sip *s)
+static SIP_INLINE uint64_t sip_end(struct sip *s)
 {
     sip_rounds(s, 4);
     return s->v[0] ^ s->v[1] ^ s->v[2] ^ s->v[3];
@@ -466,83 +469,110 @@ uint64_t crypto_sip(const uint8_t key[SIP_KEY_BYTES], struct slice s)
     return sip_end(&sip);
 }
 
-struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
-                            struct slice s)
+static struct sip sip_id_begin(const uint8_t key[SIP_KEY_BYTES])
 {
     struct sip sip = sip_begin(key);
-    struct sip_id id;
 
     sip.v[1] ^= 0xee;
-    sip_add(&sip, first[0]);
-    sip_add(&sip, first[1]);
-    sip_text(&sip, s, s.n + 2 * sizeof *first);
-    sip.v[2] ^= 0xee;
-    id.v[0] = sip_end(&sip);
-    sip.v[1] ^= 0xdd;
-    id.v[1] = sip_end(&sip);
+    return sip;
+}
+
+static SIP_INLINE struct sip_id sip_id_end(struct sip *s)
+{
+    struct sip_id id;
+
+    s->v[2] ^= 0xee;
+    id.v[0] = sip_end(s);
+    s->v[1] ^= 0xdd;
+    id.v[1] = sip_end(s);
     return id;
 }
 
-struct ghash {
-    struct sip_id key;
-    GCM128_CONTEXT *gcm; /* NULL if the CPU can run the wide implementation. */
-    struct wide_ghash wide;
+struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
+                            struct slice s)
+{
+    struct sip sip = sip_id_begin(key);
+
+    sip_add(&sip, first[0]);
+    sip_add(&sip, first[1]);
+    sip_text(&sip, s, s.n + 2 * sizeof *first);
+    return sip_id_end(&sip);
+}
+
+/* --- long texts --- */
+
+struct bulk_hash {
+    char nh_key[NH_KEY_BYTES];
+    char pending[NH_BLOCK_BYTES]; /* The incomplete block. */
+    nh_fn nh;
+    struct sip start, sip;
+    uint64_t n_bytes;
 };
 
-static const unsigned char ghash_iv[NONCE_BYTES];
-
-/* GCM takes its hash key and its mask from a block cipher. A constant in its place leaves GHASH,
- * without the cost of OpenSSL's cipher interface for each text. */
-static void ghash_block(const unsigned char in[16], unsigned char out[16], const void *key)
+/* One key can serve both layers, because no text gives SipHash an input of 16 bytes. */
+struct bulk_hash *crypto_bulk_hash_new(struct sip_id key)
 {
-    (void)in;
-    memcpy(out, key, 16);
+    struct bulk_hash *h = mem_alloc(sizeof *h);
+
+    for (size_t at = 0; at < NH_KEY_BYTES; at += sizeof key) {
+        const struct sip_id part =
+            crypto_sip_id((const uint8_t *)&key, (const uint64_t[2]){at, 0}, SLICE(""));
+        memcpy(h->nh_key + at, &part, sizeof part);
+    }
+    h->nh = nh_get(0);
+    h->start = h->sip = sip_id_begin((const uint8_t *)&key);
+    h->n_bytes = 0;
+    return h;
 }
 
-struct ghash *crypto_ghash_new(struct sip_id key)
+void crypto_bulk_hash_free(struct bulk_hash *h)
 {
-    struct ghash *g = mem_alloc(sizeof *g);
-
-    g->key = key;
-    g->gcm = NULL;
-    if (!wide_ghash_init(&g->wide, (const uint8_t *)&g->key)) {
-        g->gcm = CRYPTO_gcm128_new(&g->key, ghash_block);
-        ASSERT(g->gcm != NULL);
-        CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
-    }
-    return g;
+    mem_free_secret(h, sizeof *h);
 }
 
-void crypto_ghash_free(struct ghash *g)
+static void bulk_hash_block(struct bulk_hash *h, const char *p, size_t n)
 {
-    if (g->gcm != NULL) {
-        CRYPTO_gcm128_release(g->gcm);
+    uint64_t sums[NH_PASSES];
+    struct sip sip;
+
+    h->nh(h->nh_key, p, n, sums);
+    sip = h->sip;
+    for (size_t i = 0; i < NH_PASSES; i++) {
+        sip_add(&sip, sums[i]);
     }
-    mem_wipe(g, sizeof *g);
-    mem_free(g);
+    h->sip = sip;
 }
 
-void crypto_ghash_add(struct ghash *g, struct slice piece)
+void crypto_bulk_hash_add(struct bulk_hash *h, struct slice piece)
 {
-    int rv = 0;
-
-    if (g->gcm != NULL) {
-        rv = CRYPTO_gcm128_aad(g->gcm, (const unsigned char *)piece.p, piece.n);
-    } else {
-        wide_ghash_add(&g->wide, piece.p, piece.n);
+    while (piece.n > 0) {
+        const size_t at = h->n_bytes % NH_BLOCK_BYTES, room = NH_BLOCK_BYTES - at;
+        const size_t n = piece.n < room ? piece.n : room;
+        if (n < NH_BLOCK_BYTES) {
+            memcpy(h->pending + at, piece.p, n);
+        }
+        if (n == room) {
+            bulk_hash_block(h, at == 0 ? piece.p : h->pending, NH_BLOCK_BYTES);
+        }
+        h->n_bytes += n;
+        piece = slice_of(piece.p + n, piece.n - n);
     }
-    ASSERT(rv == 0);
 }
 
-void crypto_ghash_end(struct ghash *g, uint8_t out[GHASH_BYTES])
+void crypto_bulk_hash_end(struct bulk_hash *h, uint8_t out[BULK_HASH_BYTES])
 {
-    if (g->gcm != NULL) {
-        CRYPTO_gcm128_tag(g->gcm, out, GHASH_BYTES);
-        CRYPTO_gcm128_setiv(g->gcm, ghash_iv, sizeof ghash_iv);
-        return;
+    const size_t n = h->n_bytes % NH_BLOCK_BYTES, padding = -n % NH_UNIT_BYTES;
+    const size_t n_blocks = h->n_bytes / NH_BLOCK_BYTES + (n > 0);
+    struct sip_id id;
+
+    if (n > 0) {
+        memset(h->pending + n, 0, padding);
+        bulk_hash_block(h, h->pending, n + padding);
     }
-    wide_ghash_end(&g->wide, out);
-    for (size_t i = 0; i < GHASH_BYTES; i++) {
-        out[i] ^= ((const uint8_t *)&g->key)[i]; /* GCM's mask. */
-    }
+    sip_add(&h->sip, h->n_bytes);
+    sip_text(&h->sip, SLICE(""), (n_blocks * NH_PASSES + 1) * sizeof(uint64_t));
+    id = sip_id_end(&h->sip);
+    memcpy(out, &id, sizeof id);
+    h->sip = h->start;
+    h->n_bytes = 0;
 }

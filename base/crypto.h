@@ -72,16 +72,15 @@ struct sip_id {
 struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
                             struct slice s);
 
-/* GHASH, for long texts: it runs at several GB/s on CPUs with carry-less multiplication. Nobody can
- * find a collision without the key, but one digest reveals the key. Digests must therefore stay
- * secret: only hashes of them may be stored or sent. */
-#define GHASH_BYTES 16
-struct ghash;
-struct ghash *crypto_ghash_new(struct sip_id key);
-void crypto_ghash_free(struct ghash *g);
-void crypto_ghash_add(struct ghash *g, struct slice piece);
+/* A keyed hash for long texts, with the same guarantee and about ten times the speed: the SipHash
+ * of the NH sums (base/nh/nh.h) of each block, and of the text's length. */
+#define BULK_HASH_BYTES 16
+struct bulk_hash;
+struct bulk_hash *crypto_bulk_hash_new(struct sip_id key);
+void crypto_bulk_hash_free(struct bulk_hash *h);
+void crypto_bulk_hash_add(struct bulk_hash *h, struct slice piece);
 /* Gives the digest of the pieces since the last call. */
-void crypto_ghash_end(struct ghash *g, uint8_t out[GHASH_BYTES]);
+void crypto_bulk_hash_end(struct bulk_hash *h, uint8_t out[BULK_HASH_BYTES]);
 
 uint32_t crypto_crc32(struct slice data); /* IEEE, as zlib. */
 uint32_t crypto_crc32c(uint32_t crc, const void *p, size_t n);

@@ -40,7 +40,7 @@ struct waste {
 struct chunks {
     struct shelf *shelf;
     uint8_t key[32];
-    struct ghash *ghash;
+    struct bulk_hash *hash;
     uint64_t gear[256];
     struct pack *packs; /* Ordered by number. */
     size_t n_packs, alloc_packs, n_removed;
@@ -216,10 +216,10 @@ static size_t chunks_boundary(const struct chunks *c, struct slice text)
 /* Every turn's whole history is hashed, and SipHash alone would be the largest cost of that. */
 static struct sip_id chunks_hash(struct chunks *c, const uint64_t scope[2], struct slice chunk)
 {
-    uint8_t digest[GHASH_BYTES];
+    uint8_t digest[BULK_HASH_BYTES];
 
-    crypto_ghash_add(c->ghash, chunk);
-    crypto_ghash_end(c->ghash, digest);
+    crypto_bulk_hash_add(c->hash, chunk);
+    crypto_bulk_hash_end(c->hash, digest);
     return crypto_sip_id(c->key, scope, slice_of((const char *)digest, sizeof digest));
 }
 
@@ -531,7 +531,7 @@ int chunks_open(struct shelf *s, const uint8_t key[32], uint64_t now_ms, struct 
     c->shelf = s;
     c->next_no = now_ms * CHUNKS_PER_MS + 1;
     crypto_derive(key, "quorate chunk hashes v1", c->key);
-    c->ghash = crypto_ghash_new(
+    c->hash = crypto_bulk_hash_new(
         crypto_sip_id(c->key + SIP_KEY_BYTES, (const uint64_t[2]){0}, SLICE("chunk digests")));
     for (unsigned i = 0; i < 256; i++) {
         c->gear[i] = crypto_sip(c->key + SIP_KEY_BYTES, slice_of(&(char){(char)i}, 1));
@@ -561,7 +561,7 @@ void chunks_close(struct chunks *c)
     buf_deinit(&c->lengths);
     buf_deinit(&c->texts);
     buf_deinit(&c->body);
-    crypto_ghash_free(c->ghash);
+    crypto_bulk_hash_free(c->hash);
     mem_wipe(c->key, sizeof c->key);
     mem_free(c);
 }

@@ -1,7 +1,5 @@
 /* A keyed hash of each message of a body. Guardrails and the response cache both identify messages
  * by it, so a body is hashed once.
- *
- * The hash is GHASH (base/crypto.h), so digests must stay secret.
  * Thread: any. */
 #ifndef BASE_HTTP_JSONDIGEST_H_
 #define BASE_HTTP_JSONDIGEST_H_
@@ -10,7 +8,7 @@
 #include "base/crypto.h"
 #include "base/http/jsonindex.h"
 
-#define JSONDIGEST_BYTES     GHASH_BYTES
+#define JSONDIGEST_BYTES     BULK_HASH_BYTES
 #define JSONDIGEST_KEY_BYTES 32
 /* A smaller body is not worth indexing by digests. */
 #define JSONDIGEST_BODY_BYTES_MIN (16u << 10)

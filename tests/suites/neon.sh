@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the JSON scanner's vector code for 64-bit Arm and runs its unit test in an emulator.
+# Builds the vector code for 64-bit Arm and runs its unit tests in an emulator.
 set -euo pipefail
 if ! command -v aarch64-linux-gnu-gcc >/dev/null || ! command -v qemu-aarch64 >/dev/null; then
     echo "this needs the packages gcc-aarch64-linux-gnu, libc6-dev-arm64-cross and qemu-user"
@@ -7,6 +7,10 @@ if ! command -v aarch64-linux-gnu-gcc >/dev/null || ! command -v qemu-aarch64 >/
     exit 0
 fi
 cd "${QUORATE_ROOT:?}"
+program=${TMPDIR:-/tmp}/test_nh
+aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -o "$program" \
+    base/nh/nh.c tests/unit/base/test_nh.c
+qemu-aarch64 "$program" | grep '^NH: 2 of 2 '
 program=${TMPDIR:-/tmp}/test_jsonvec
 aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -o "$program" \
     -D_GNU_SOURCE -ffunction-sections -Wl,--gc-sections base/{buf,clock,err,log,mem,slice,sm}.c \
