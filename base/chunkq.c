@@ -14,7 +14,7 @@
 #define BLOCK_SMALL_MIN      (1u << BLOCK_SMALL_SHIFT)
 #define BLOCK_SMALL_MAX      (BLOCK_SMALL_MIN << (BLOCK_SMALL_SIZES - 1))
 #define BLOCK_READ_CAP       16384
-#define BLOCK_BULK_CAP       65536
+#define BLOCK_BULK_CAP       131072
 #define BLOCK_POOL_MAX       256
 #define BLOCK_POOL_BYTES_MAX (4u << 20)
 #define CHUNK_POOL_MAX       1024

@@ -9,7 +9,7 @@
 #define IOBUF_CIPHER_OUT_BYTES_MAX (4u << 20)
 /* With less space left a block is given up: large bodies should not be read in crumbs. */
 #define IOBUF_SPACE_BYTES_MIN (STREAM_READ_BYTES / 2)
-#define IOBUF_BULK_BYTES      65536
+#define IOBUF_BULK_BYTES      131072
 
 struct iobuf *iobuf_get(struct loop *l)
 {

@@ -36,6 +36,7 @@ static void loop_on_prepare(uv_prepare_t *h)
     struct loop *l = h->data;
 
     loop_run_tasks(l);
+    list_splice_back(&l->due_tasks, &l->next_tasks);
     l->turn++;
     loop_time_expire(l); /* The next callback comes after sleeping. */
 }
@@ -44,7 +45,7 @@ static void loop_on_check(uv_check_t *h)
 {
     struct loop *l = h->data;
 
-    list_splice_back(&l->tasks, &l->next_tasks);
+    list_splice_back(&l->tasks, &l->due_tasks);
     loop_run_tasks(l);
     if (list_empty(&l->next_tasks)) {
         (void)uv_idle_stop(&l->idle);
@@ -68,6 +69,7 @@ struct loop *loop_new(struct clock *clock)
     list_init(&l->tasks);
     list_init(&l->last_tasks);
     list_init(&l->next_tasks);
+    list_init(&l->due_tasks);
     (void)uv_prepare_init(&l->uv, &l->prepare);
     (void)uv_check_init(&l->uv, &l->check);
     (void)uv_idle_init(&l->uv, &l->idle);

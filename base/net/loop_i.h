@@ -26,6 +26,7 @@ struct loop {
     struct list tasks;      /* This turn's. */
     struct list last_tasks; /* For when @tasks is empty. */
     struct list next_tasks; /* Wait for the next turn, after its I/O. */
+    struct list due_tasks;  /* Those of the last turn. */
     struct wheel wheel;
     struct dns *dns;           /* NULL before the first name. */
     struct iobuf *iobuf;       /* NULL before the first stream. */

@@ -23,7 +23,7 @@
 #include "base/sm.h"
 
 #define STREAM_TURN_BYTES       65536   /* read in one turn, then others have theirs */
-#define STREAM_BULK_TURN_BYTES  262144  /* the same for a large plain body */
+#define STREAM_BULK_TURN_BYTES  524288  /* read or sent of a large plain body */
 #define STREAM_GATHER_BYTES     65536   /* unsent bytes that do not wait for the end of the turn */
 #define STREAM_LINGER_MS        2000    /* stream_close_gently() */
 #define STREAM_LINGER_FAILED_MS 500     /* an alert on its way */

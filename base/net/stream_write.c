@@ -28,14 +28,23 @@ static void stream_write_error(struct stream *s, int uv_status)
 static unsigned stream_write_iov(const struct chunkq *q, uv_buf_t bufs[STREAM_IOV_MAX],
                                  size_t *ret_bytes)
 {
+    size_t left = STREAM_BULK_TURN_BYTES;
     unsigned n = 0;
 
-    *ret_bytes = 0;
-    for (const struct chunk *c = q->first; c != NULL && n < STREAM_IOV_MAX; c = c->next) {
-        bufs[n++] = (uv_buf_t){.base = (char *)(uintptr_t)c->p, .len = c->n};
-        *ret_bytes += c->n;
+    for (const struct chunk *c = q->first; c != NULL && n < STREAM_IOV_MAX && left > 0;
+         c = c->next) {
+        bufs[n] = (uv_buf_t){.base = (char *)(uintptr_t)c->p, .len = c->n < left ? c->n : left};
+        left -= bufs[n++].len;
     }
+    *ret_bytes = STREAM_BULK_TURN_BYTES - left;
     return n;
+}
+
+/* Lets other streams have their turn before more is sent. */
+static void stream_write_yield(struct stream *s)
+{
+    loop_task_cancel(&s->flush_task);
+    loop_at_next_turn(s->loop, &s->flush_task);
 }
 
 static void stream_write_on_done(uv_write_t *req, int uv_status)
@@ -93,10 +102,16 @@ static int stream_write_some(struct stream *s, const struct chunkq *q, size_t *r
 /* Gives @q to the kernel as far as it goes, and the next part to libuv. */
 static void stream_write_chunks(struct stream *s, struct chunkq *q)
 {
+    const size_t before = q->n_bytes;
     size_t bytes;
 
     while (!s->writing && !chunkq_empty(q)) {
-        int rv = stream_write_some(s, q, &bytes);
+        int rv;
+        if (before - q->n_bytes >= STREAM_BULK_TURN_BYTES) {
+            stream_write_yield(s);
+            return;
+        }
+        rv = stream_write_some(s, q, &bytes);
         if (rv < 0 && rv != UV_EAGAIN) {
             stream_write_error(s, rv);
             return;
@@ -167,8 +182,7 @@ static void stream_write_tls(struct stream *s)
     while (!s->writing && chunkq_empty(&s->wire) && !chunkq_empty(&s->out) &&
            !stream_is(s, STREAM_CLOSING)) {
         if (before - s->out.n_bytes >= STREAM_TURN_SEND_BYTES) {
-            loop_task_cancel(&s->flush_task);
-            loop_at_next_turn(s->loop, &s->flush_task);
+            stream_write_yield(s);
             return;
         }
         while (!chunkq_empty(&s->out) && s->io->cipher_out.n < STREAM_CIPHER_BATCH_BYTES) {

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/net/addr_i.h"
+#include "base/net/loop_i.h"
 #include "base/net/mailbox.h"
 #include "base/rng.h"
 #include "pair.h"
@@ -396,12 +397,50 @@ static void listener_survives_without_descriptors(void **state)
     loop_free(s.loop);
 }
 
+struct yielder {
+    struct loop *loop;
+    uv_async_t event;
+    struct loop_task task;
+    uint64_t yielded_in, resumed_in;
+};
+
+static void yielder_resume(struct loop_task *t)
+{
+    struct yielder *y = CONTAINER_OF(t, struct yielder, task);
+
+    y->resumed_in = y->loop->turn;
+}
+
+static void yielder_on_event(uv_async_t *h)
+{
+    struct yielder *y = CONTAINER_OF(h, struct yielder, event);
+
+    y->yielded_in = y->loop->turn;
+    loop_at_next_turn(y->loop, &y->task);
+    uv_close((uv_handle_t *)h, NULL);
+}
+
+static void a_yield_during_io_waits_for_the_next_poll(void **state)
+{
+    struct fake_clock fake = {.clock.ops = &fake_ops, .step_us = 1};
+    struct yielder y = {.loop = loop_new(&fake.clock)};
+
+    (void)state;
+    loop_task_init(&y.task, yielder_resume);
+    assert_int_equal(uv_async_init(&y.loop->uv, &y.event, yielder_on_event), 0);
+    assert_int_equal(uv_async_send(&y.event), 0);
+    loop_run(y.loop);
+    assert_int_equal(y.resumed_in, y.yielded_in + 1);
+    loop_free(y.loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(timers_fire_in_order),
         cmocka_unit_test(callback_stops_and_starts),
         cmocka_unit_test(tasks_run_once),
+        cmocka_unit_test(a_yield_during_io_waits_for_the_next_poll),
         cmocka_unit_test(a_loop_stopped_while_idle_is_freed),
         cmocka_unit_test(mail_from_four_threads),
         cmocka_unit_test(close_delivers_what_is_inside),

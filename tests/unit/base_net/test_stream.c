@@ -73,6 +73,7 @@ static void send_8_mib_and_leave(struct end *e)
     pair_fill(&q, 8 * MIB, test_chunk);
     e->in_call = true;
     stream_write(e->s, &q);
+    assert_true(stream_unsent(e->s) >= 7 * MIB); /* The rest waits for later turns. */
     stream_close_gently(e->s);
     e->in_call = false;
 }
