@@ -59,8 +59,7 @@ static void row_send(const struct req *r, struct row *row)
     if (r->log.late != NULL) {
         row_hold(r, row, &r->log.late->row);
     } else if (r->log.with_content && row_content(r, row)) {
-        row_add_with_body(&out->rows, row, &r->body.data);
-        records_out_flush(out);
+        records_out_add_with_body(out, row, &r->body.data);
     } else {
         records_out_add(out, row);
     }

@@ -84,6 +84,9 @@ uint64_t keeper_tick(struct keeper *k);
 
 /* Stores this node's own rows, without an acknowledgement. */
 void keeper_add(struct keeper *k, struct slice rows);
+/* The same for the one row at the offset @at of @row. If the space before it is large enough for a
+ * call's header, the keeper takes the memory of @row instead of copying it. */
+void keeper_take(struct keeper *k, struct buf *row, size_t at);
 /* Stores @rows, which must live until done(). @status is 0 once they are synced on two nodes, or on
  * the only one that may store them; otherwise Q_ENOSPC or Q_ENOQUORUM. done() may run at once. */
 void keeper_write(struct keeper *k, struct slice rows, void (*done)(void *arg, int status),

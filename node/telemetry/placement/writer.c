@@ -37,6 +37,7 @@ struct part {
     char *regions;
     /* Room for the start of a request, and then the rows, so that calls need no copy of them. */
     struct buf request;
+    size_t request_at;
     struct slice rows;
     uint64_t n, from;
     struct stream *stream;           /* Where it has a position, or NULL. */
@@ -166,23 +167,41 @@ void writer_list(const struct keeper *k, const struct store *store, struct buf *
 
 /* --- parts --- */
 
-static struct part *part_new(struct keeper *k, struct slice regions, struct slice rows)
+static size_t part_head_bytes(struct slice regions)
 {
-    const size_t head = 1 + piece_head_bytes(regions);
+    return 1 + piece_head_bytes(regions);
+}
+
+/* Takes the memory of @request, whose rows start at the offset @at. */
+static struct part *part_take(struct keeper *k, struct slice regions, struct buf *request,
+                              size_t at)
+{
     struct part *p = mem_zalloc(sizeof *p);
-    struct slice bytes;
+    struct slice rest = slice_of(request->p + at, request->n - at), bytes;
 
     p->keeper = k;
     p->regions = mem_strndup(regions.n > 0 ? regions.p : "", regions.n);
     p->began_ms = keeper_now_ms(k);
-    buf_init(&p->request, head + rows.n);
-    (void)buf_reserve(&p->request, head + rows.n);
-    (void)slice_put(p->request.p + head, rows);
-    p->rows = slice_of(p->request.p + head, rows.n);
-    while (row_next(&rows, &bytes) == 1) {
+    p->request = *request;
+    p->request_at = at - part_head_bytes(regions);
+    p->rows = rest;
+    buf_init(request, request->cap);
+    while (row_next(&rest, &bytes) == 1) {
         p->n++;
     }
     return p;
+}
+
+static struct part *part_new(struct keeper *k, struct slice regions, struct slice rows)
+{
+    const size_t head = part_head_bytes(regions);
+    struct buf request;
+
+    buf_init(&request, head + rows.n);
+    (void)buf_reserve(&request, head + rows.n);
+    request.n = head;
+    buf_add_slice(&request, rows);
+    return part_take(k, regions, &request, head);
 }
 
 static void part_leave_stream(struct part *p)
@@ -330,6 +349,8 @@ static void part_send(struct part *p)
     struct store *s = keeper_store(k);
     struct piece piece = {p->stream->id, slice_str(p->regions), p->from,
                           p->from,       p->from + p->n,        .data = p->rows};
+    const struct slice head =
+        slice_of(p->request.p + p->request_at, part_head_bytes(piece.regions));
     struct buf block;
 
     buf_init(&block, KEEPER_CALL_BYTES);
@@ -340,7 +361,7 @@ static void part_send(struct part *p)
         piece.is_block = !block.full && block.n < p->rows.n + KEEPER_PART_BYTES;
         piece.data = piece.is_block ? buf_slice(&block) : piece.data;
     }
-    buf_clear(&p->request); /* No earlier call is in flight, and the rows stay where they are. */
+    p->request.n = p->request_at; /* No earlier call is in flight, and the rows stay in place. */
     buf_add_u8(&p->request, p->job != NULL);
     piece_write_head(&piece, &p->request);
     ASSERT(p->request.p + p->request.n == p->rows.p);
@@ -354,10 +375,10 @@ static void part_send(struct part *p)
             peer->in_flight += p->rows.n;
         }
         if (piece.is_block) {
-            buf_add_slice(&c->body, buf_slice(&p->request));
+            buf_add_slice(&c->body, head);
             buf_add_slice(&c->body, piece.data);
         } else {
-            c->request = slice_of(p->request.p, p->request.n + p->rows.n);
+            c->request = slice_of(head.p, head.n + p->rows.n);
         }
         keeper_send(c);
     }
@@ -436,6 +457,20 @@ void keeper_add(struct keeper *k, struct slice rows)
         writer_add(k, slice_of(e->key, e->key_n), buf_slice(e->value));
     }
     keeper_sorted_deinit(&sorted);
+}
+
+void keeper_take(struct keeper *k, struct buf *row, size_t at)
+{
+    const struct slice rows = slice_of(row->p + at, row->n - at);
+    struct slice rest = rows, bytes;
+    struct row r;
+
+    if (row_next(&rest, &bytes) == 1 && rest.n == 0 && row_read(bytes, &r) == 0 &&
+        part_head_bytes(keeper_regions(k, &r)) <= at) {
+        part_place(part_take(k, keeper_regions(k, &r), row, at));
+    } else {
+        keeper_add(k, rows);
+    }
 }
 
 void keeper_write(struct keeper *k, struct slice rows, void (*done)(void *arg, int status),

@@ -366,6 +366,16 @@ static bool link_write(struct records_placer *p, struct slice rows, struct recor
     return l->keeper != NULL;
 }
 
+static bool link_take(struct records_placer *p, struct buf *row, size_t at)
+{
+    struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
+
+    if (l->keeper != NULL) {
+        keeper_take(l->keeper, row, at);
+    }
+    return l->keeper != NULL;
+}
+
 static void link_start(struct records_placer *p, struct records *r, struct loop *loop)
 {
     struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
@@ -392,7 +402,7 @@ struct records_placer *keeper_link_new(struct replication *n, const struct keepe
 {
     struct keeper_link *l = mem_zalloc(sizeof *l);
 
-    l->placer = (struct records_placer){link_start, link_write, link_stop};
+    l->placer = (struct records_placer){link_start, link_write, link_take, link_stop};
     l->owner = n;
     l->cfg = *limits;
     l->cfg.clock = clock_system();

@@ -10,6 +10,8 @@ struct records_placer {
     /* Returns false if the rows are to be stored as at level 6. @k is NULL for the node's own rows,
      * which are borrowed. Otherwise this must lead to records_ingest_done(). */
     bool (*write)(struct records_placer *p, struct slice rows, struct records_ingest *k);
+    /* The same for one own row that starts at the offset @at. It may take the memory of @row. */
+    bool (*take)(struct records_placer *p, struct buf *row, size_t at);
     void (*stop)(struct records_placer *p); /* Releases the loop, except for records_hold(). */
 };
 

@@ -341,6 +341,7 @@ struct records_message {
     struct letter letter;
     struct records *records;
     struct buf rows;
+    size_t headroom; /* The unused start of `rows`. */
     struct retention *rules;
 };
 
@@ -348,22 +349,26 @@ static void records_on_add(struct letter *l)
 {
     struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
+    struct records_placer *placer = r->cfg.placer;
+    const struct slice rows = slice_of(m->rows.p + m->headroom, m->rows.n - m->headroom);
 
     atomic_fetch_sub(&r->waiting_bytes, m->rows.n);
     if (r->cfg.on_rows != NULL) {
-        r->cfg.on_rows(r->cfg.on_rows_arg, buf_slice(&m->rows));
+        r->cfg.on_rows(r->cfg.on_rows_arg, rows);
     }
-    gather_add(r, buf_slice(&m->rows));
+    if (m->headroom == 0 || placer == NULL || !placer->take(placer, &m->rows, m->headroom)) {
+        gather_add(r, rows);
+    }
     buf_deinit(&m->rows);
     mem_free(m);
 }
 
-void records_add(struct records *r, struct buf *rows)
+static void records_send(struct records *r, struct buf *rows, size_t headroom)
 {
     struct records_message *m;
 
     if (atomic_load(&r->waiting_bytes) + rows->n > RECORDS_WAITING_BYTES) {
-        records_drop(buf_slice(rows));
+        records_drop(slice_of(rows->p + headroom, rows->n - headroom));
         buf_clear(rows);
         return;
     }
@@ -371,9 +376,20 @@ void records_add(struct records *r, struct buf *rows)
     m->letter.deliver = records_on_add;
     m->records = r;
     m->rows = *rows;
+    m->headroom = headroom;
     buf_init(rows, rows->cap);
     atomic_fetch_add(&r->waiting_bytes, m->rows.n);
     mailbox_send(r->mailbox, &m->letter);
+}
+
+void records_add(struct records *r, struct buf *rows)
+{
+    records_send(r, rows, 0);
+}
+
+void records_add_long(struct records *r, struct buf *row)
+{
+    records_send(r, row, RECORDS_HEADROOM_BYTES);
 }
 
 static void records_on_datasets(struct letter *l)

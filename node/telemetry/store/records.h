@@ -74,6 +74,10 @@ void records_retain(struct records *r, struct retention *rules); /* Takes owners
 
 /* Takes the rows and leaves the buffer empty. Thread: any. */
 void records_add(struct records *r, struct buf *rows);
+/* The same for one long row that follows RECORDS_HEADROOM_BYTES of unused space. The call that
+ * stores it gets its header there, so the row is not copied. */
+#define RECORDS_HEADROOM_BYTES 512
+void records_add_long(struct records *r, struct buf *row);
 
 struct records_ingest {
     struct letter letter;
@@ -129,5 +133,9 @@ void records_out_init(struct records_out *o, struct loop *l);
 void records_out_deinit(struct records_out *o);
 void records_out_flush(struct records_out *o); /* Sends the buffered rows now. */
 void records_out_add(struct records_out *o, const struct row *r);
+struct chunkq;
+/* Sends @r at once, with @body as its input. */
+void records_out_add_with_body(struct records_out *o, const struct row *r,
+                               const struct chunkq *body);
 
 #endif /* NODE_TELEMETRY_STORE_RECORDS_H_ */

@@ -1,6 +1,7 @@
 /* Batches a worker's rows before they are sent to the records thread. */
 #include "base/check.h"
 #include "node/telemetry/store/records.h"
+#include "node/telemetry/store/row_body.h"
 
 #define OUT_BYTES (120u << 10)
 #define OUT_MS    100
@@ -41,4 +42,22 @@ void records_out_add(struct records_out *o, const struct row *r)
     } else if (!timer_is_running(&o->timer)) {
         timer_start(&o->timer, OUT_MS);
     }
+}
+
+void records_out_add_with_body(struct records_out *o, const struct row *r,
+                               const struct chunkq *body)
+{
+    if (o->to == NULL) {
+        return;
+    }
+    if (body->n_bytes <= RECORDS_PART_BYTES) { /* It can be gathered with others. */
+        row_add_with_body(&o->rows, r, body);
+        records_out_flush(o);
+        return;
+    }
+    records_out_flush(o);
+    (void)buf_reserve(&o->rows, RECORDS_HEADROOM_BYTES);
+    o->rows.n = RECORDS_HEADROOM_BYTES;
+    row_add_with_body(&o->rows, r, body);
+    records_add_long(o->to, &o->rows);
 }

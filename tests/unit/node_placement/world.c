@@ -277,15 +277,20 @@ static void batch_on_written(void *arg, int status)
 
 void world_write(struct world_node *n, char team, bool is_request, unsigned count)
 {
+    /* Some of these sizes have room for a call's header, and some do not. */
+    const size_t headroom = is_request && count == 1 ? world.n_rows % 200 : 0;
     struct batch *b = mem_alloc(sizeof *b);
 
     *b = (struct batch){.first = world.n_rows, .end = world.n_rows + count};
     buf_init(&b->rows, 1u << 20);
+    while (b->rows.n < headroom) {
+        buf_add_u8(&b->rows, 0);
+    }
     while (count-- > 0) {
         world_make_row(n, team, is_request, &b->rows);
     }
     if (is_request) {
-        keeper_add(n->keeper, buf_slice(&b->rows));
+        keeper_take(n->keeper, &b->rows, headroom);
         batch_on_written(b, Q_EUNKNOWN);
     } else {
         keeper_write(n->keeper, buf_slice(&b->rows), batch_on_written, b);
