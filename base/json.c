@@ -105,7 +105,7 @@ static const yyjson_val *json_duplicate_of_few(yyjson_val *obj)
     return NULL;
 }
 
-/* Keys that differ in their length or first byte, as most do, need no comparison. */
+/* Keys that differ in their length or middle byte, as most do, need no comparison. */
 static inline bool json_may_have_duplicate(yyjson_val *obj)
 {
     yyjson_val *key = unsafe_yyjson_get_first(obj);
@@ -113,7 +113,8 @@ static inline bool json_may_have_duplicate(yyjson_val *obj)
 
     for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--) {
         /* An empty key has its final 0. */
-        const size_t hash = unsafe_yyjson_get_len(key) * 5 + (uint8_t)unsafe_yyjson_get_str(key)[0];
+        const size_t len = unsafe_yyjson_get_len(key);
+        const size_t hash = len * 5 + (uint8_t)unsafe_yyjson_get_str(key)[len / 2];
         if ((seen >> hash % 64 & 1) != 0) {
             return true;
         }

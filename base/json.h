@@ -53,20 +53,37 @@ void jsonw_obj(struct jsonw *w); /* '{' */
 void jsonw_obj_end(struct jsonw *w);
 void jsonw_arr(struct jsonw *w);
 void jsonw_arr_end(struct jsonw *w);
-void jsonw_key(struct jsonw *w, const char *key);
 void jsonw_key_slice(struct jsonw *w, struct slice key);
-void jsonw_str(struct jsonw *w, const char *v);
 void jsonw_slice(struct jsonw *w, struct slice v); /* Escaped; invalid UTF-8 becomes U+FFFD. */
 void jsonw_i64(struct jsonw *w, int64_t v);
 void jsonw_u64(struct jsonw *w, uint64_t v);
 void jsonw_bool(struct jsonw *w, bool v);
 void jsonw_null(struct jsonw *w);
 void jsonw_raw(struct jsonw *w, struct slice json); /* A value that is JSON already. */
-void jsonw_kstr(struct jsonw *w, const char *key, const char *v);
-void jsonw_kslice(struct jsonw *w, const char *key, struct slice v);
 void jsonw_ki64(struct jsonw *w, const char *key, int64_t v);
 void jsonw_ku64(struct jsonw *w, const char *key, uint64_t v);
 void jsonw_kbool(struct jsonw *w, const char *key, bool v);
+
+/* These are inline, so that the compiler measures literals. */
+#define JSONW_INLINE inline __attribute__((always_inline))
+static JSONW_INLINE void jsonw_key(struct jsonw *w, const char *key)
+{
+    jsonw_key_slice(w, slice_str(key));
+}
+static JSONW_INLINE void jsonw_str(struct jsonw *w, const char *v)
+{
+    jsonw_slice(w, slice_str(v));
+}
+static JSONW_INLINE void jsonw_kstr(struct jsonw *w, const char *key, const char *v)
+{
+    jsonw_key(w, key);
+    jsonw_str(w, v);
+}
+static JSONW_INLINE void jsonw_kslice(struct jsonw *w, const char *key, struct slice v)
+{
+    jsonw_key(w, key);
+    jsonw_slice(w, v);
+}
 
 /* Writes the members of @json, an object or an array of objects, into the open object. Keys that
  * are in @taken are skipped and written keys are added to it, so the earlier object wins. Returns

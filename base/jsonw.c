@@ -1,5 +1,4 @@
 /* The JSON writer. */
-#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,14 +81,14 @@ static size_t jsonw_utf8(const unsigned char *p, size_t n)
     return v < least[len] || v > 0x10ffff || (v >= 0xd800 && v <= 0xdfff) ? 0 : len;
 }
 
+static const char jsonw_letters[256] = {
+    ['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
+
 static void jsonw_escape(struct buf *out, unsigned char c)
 {
-    static const char letters['\\' + 1] = {
-        ['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
-
-    if (letters[c] != 0) {
+    if (jsonw_letters[c] != 0) {
         buf_add_u8(out, '\\');
-        buf_add_u8(out, (uint8_t)letters[c]);
+        buf_add_u8(out, (uint8_t)jsonw_letters[c]);
     } else {
         buf_printf(out, "\\u%04x", c);
     }
@@ -107,14 +106,11 @@ static inline size_t jsonw_plain(const unsigned char *p, size_t n)
     size_t i = 0;
 
     for (; n >= SLICE_VECTOR_BYTES && i < n; i += SLICE_VECTOR_BYTES) {
-        slice_vector stops;
-        uint64_t halves[2];
+        size_t plain;
         i = i < n - SLICE_VECTOR_BYTES ? i : n - SLICE_VECTOR_BYTES; /* The last ones overlap. */
-        stops = jsonw_stops(slice_vector_at((const char *)p + i));
-        memcpy(halves, &stops, sizeof halves);
-        if (slice_vector_any(stops)) {
-            return i + (halves[0] == 0 ? 8 : 0) +
-                   (size_t)__builtin_ctzll(le64toh(halves[halves[0] == 0])) / 8;
+        plain = slice_vector_first(jsonw_stops(slice_vector_at((const char *)p + i)));
+        if (plain < SLICE_VECTOR_BYTES) {
+            return i + plain;
         }
     }
     while (i < n && p[i] >= 0x20 && p[i] < 0x80 && p[i] != '"' && p[i] != '\\') {
@@ -123,12 +119,12 @@ static inline size_t jsonw_plain(const unsigned char *p, size_t n)
     return i;
 }
 
-__attribute__((noinline)) static void jsonw_text(struct buf *out, struct slice s)
+/* Appends @s without quotes. */
+static void jsonw_text(struct buf *out, struct slice s)
 {
-    const unsigned char *p = (const unsigned char *)(s.n > 0 ? s.p : "");
+    const unsigned char *p = (const unsigned char *)s.p;
     size_t from = 0, i = 0;
 
-    buf_add_u8(out, '"');
     while (i < s.n) {
         size_t len;
         i += jsonw_plain(p + i, s.n - i);
@@ -149,50 +145,91 @@ __attribute__((noinline)) static void jsonw_text(struct buf *out, struct slice s
         from = ++i;
     }
     buf_add(out, p + from, i - from);
-    buf_add_u8(out, '"');
 }
 
-/* Writes a string and @after. Most are short and plain, and need only one check for room. */
+/* Appends the start of @s that is ASCII, has only the usual escapes and fits, and returns its
+ * length. Each vector is stored before it is tested, so the text is read only once. */
+static size_t jsonw_usual(struct buf *out, struct slice s)
+{
+    const char *p = s.p, *end = s.p + s.n;
+    char *to = out->p + out->n, *full = out->p + out->alloc;
+
+    while (p < end && full - to > SLICE_VECTOR_BYTES) {
+        unsigned char c;
+        if (end - p >= SLICE_VECTOR_BYTES) {
+            const slice_vector v = slice_vector_at(p);
+            const size_t n = slice_vector_first(jsonw_stops(v));
+            memcpy(to, &v, sizeof v);
+            if (__builtin_expect(n == sizeof v, 1)) {
+                p += sizeof v;
+                to += sizeof v;
+                continue;
+            }
+            p += n;
+            to += n;
+        }
+        c = (unsigned char)*p;
+        if (jsonw_letters[c] != 0) {
+            *to++ = '\\';
+            *to++ = jsonw_letters[c];
+        } else if (c >= ' ' && c < 0x80) {
+            *to++ = (char)c;
+        } else {
+            break;
+        }
+        p++;
+    }
+    out->n = (size_t)(to - out->p);
+    return (size_t)(p - s.p);
+}
+
+__attribute__((noinline)) static void jsonw_any_string(struct jsonw *w, struct slice s, bool is_key)
+{
+    size_t n;
+
+    jsonw_item(w);
+    buf_add_u8(w->out, '"');
+    n = s.n > 0 && w->out->p != NULL ? jsonw_usual(w->out, s) : 0;
+    if (n < s.n) {
+        jsonw_text(w->out, slice_of(s.p + n, s.n - n));
+    }
+    buf_add_u8(w->out, '"');
+    if (is_key) {
+        buf_add_u8(w->out, ':');
+        w->has_item &= ~(1ull << w->depth); /* The value is not another item. */
+    }
+}
+
+/* Most strings are short and plain, and need only one check for room. */
 static inline __attribute__((always_inline)) void jsonw_string(struct jsonw *w, struct slice s,
-                                                               struct slice after)
+                                                               bool is_key)
 {
     struct buf *out = w->out;
+    const uint64_t bit = 1ull << w->depth;
+    const size_t comma = (w->has_item & bit) != 0;
     char *to;
 
     if (s.n == 0 || s.n > SLICE_VECTOR_BYTES || out->alloc - out->n < SLICE_VECTOR_BYTES + 4 ||
-        slice_vector_any(jsonw_stops(slice_vector_of(s)))) {
-        jsonw_item(w);
-        jsonw_text(out, s);
-        buf_add_slice(out, after);
+        slice_vector_first(jsonw_stops(slice_vector_of(s))) < SLICE_VECTOR_BYTES) {
+        jsonw_any_string(w, s, is_key);
         return;
     }
     to = out->p + out->n;
-    *to = ',';
-    to += w->has_item >> w->depth & 1;
-    w->has_item |= 1ull << w->depth;
-    to = slice_put(slice_put(slice_put(to, SLICE("\"")), s), SLICE("\""));
-    out->n = (size_t)(slice_put(to, after) - out->p);
+    out->n += comma + s.n + 2 + is_key;
+    w->has_item = is_key ? w->has_item & ~bit : w->has_item | bit;
+    to[0] = ',';
+    to[comma] = '"';
+    (void)slice_put(slice_put(to + comma + 1, s), SLICE("\":"));
 }
 
 void jsonw_key_slice(struct jsonw *w, struct slice key)
 {
-    jsonw_string(w, key, SLICE(":"));
-    w->has_item &= ~(1ull << w->depth); /* The value is not another item. */
-}
-
-void jsonw_key(struct jsonw *w, const char *key)
-{
-    jsonw_key_slice(w, slice_str(key));
+    jsonw_string(w, key, true);
 }
 
 void jsonw_slice(struct jsonw *w, struct slice v)
 {
-    jsonw_string(w, v, SLICE(""));
-}
-
-void jsonw_str(struct jsonw *w, const char *v)
-{
-    jsonw_slice(w, slice_str(v));
+    jsonw_string(w, v, false);
 }
 
 static void jsonw_digits(struct jsonw *w, uint64_t v)
@@ -233,18 +270,6 @@ void jsonw_raw(struct jsonw *w, struct slice json)
 {
     jsonw_item(w);
     buf_add_slice(w->out, json);
-}
-
-void jsonw_kstr(struct jsonw *w, const char *key, const char *v)
-{
-    jsonw_key(w, key);
-    jsonw_str(w, v);
-}
-
-void jsonw_kslice(struct jsonw *w, const char *key, struct slice v)
-{
-    jsonw_key(w, key);
-    jsonw_slice(w, v);
 }
 
 void jsonw_ki64(struct jsonw *w, const char *key, int64_t v)

@@ -28,12 +28,6 @@ bool slice_ieq(struct slice a, struct slice b)
     return true;
 }
 
-bool slice_ends(struct slice s, struct slice suffix)
-{
-    return s.n >= suffix.n &&
-           (suffix.n == 0 || memcmp(s.p + s.n - suffix.n, suffix.p, suffix.n) == 0);
-}
-
 int slice_cmp(struct slice a, struct slice b)
 {
     size_t n = a.n < b.n ? a.n : b.n;

@@ -40,6 +40,11 @@ static inline bool slice_starts(struct slice s, struct slice prefix)
 {
     return s.n >= prefix.n && (prefix.n == 0 || memcmp(s.p, prefix.p, prefix.n) == 0);
 }
+static inline bool slice_ends(struct slice s, struct slice suffix)
+{
+    return s.n >= suffix.n &&
+           (suffix.n == 0 || memcmp(s.p + s.n - suffix.n, suffix.p, suffix.n) == 0);
+}
 /* It is unrolled, so that a constant list turns into comparisons with constants. */
 static inline __attribute__((always_inline)) bool slice_is_among(struct slice s,
                                                                  const struct slice *list, size_t n)
@@ -154,7 +159,6 @@ static inline char *slice_put(char *to, struct slice s)
 
 /* ASCII case-insensitive. */
 bool slice_ieq(struct slice a, struct slice b);
-bool slice_ends(struct slice s, struct slice suffix);
 /* memcmp order, shorter first. */
 int slice_cmp(struct slice a, struct slice b);
 /* Without leading and trailing spaces, tabs, CR, LF. */

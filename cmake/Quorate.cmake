@@ -66,10 +66,12 @@ elseif(Q_MODE STREQUAL "fuzz")
 elseif(Q_MODE STREQUAL "release")
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
     set(Q_FLAGS ${Q_OPTIMIZE} -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
-                -fstack-clash-protection -fno-plt)
+                -fstack-clash-protection -fno-plt -fno-semantic-interposition)
     set(Q_LINK_FLAGS -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,--as-needed)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
         list(APPEND Q_FLAGS -fcf-protection)
+        # GCC's own choice, `rep stos` and `rep movs`, is slow to start for a few hundred bytes.
+        list(APPEND Q_FLAGS $<$<C_COMPILER_ID:GNU>:-mstringop-strategy=libcall>)
     endif()
     # The whole program is optimised at once: 8 % fewer instructions a request, for a minute at the link.
     option(Q_WHOLE "optimise at link time" ON)

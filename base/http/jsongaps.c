@@ -108,6 +108,12 @@ static size_t gaps_head(struct slice edge)
         visible = gaps_is_visible(edge.p + i);
         i += gaps_unit_bytes(edge.p + i);
     }
+    while (units < GAPS_HEAD_BYTES && i + SLICE_VECTOR_BYTES <= end) {
+        const size_t plain = slice_vector_first(slice_vector_at(edge.p + i) == '\\');
+        const size_t n = plain < GAPS_HEAD_BYTES - units ? plain : GAPS_HEAD_BYTES - units - 1;
+        i += n + gaps_unit_bytes(edge.p + i + n);
+        units += n + 1;
+    }
     for (; i <= end && (units < GAPS_HEAD_BYTES || !gaps_may_cut(edge.p + i)); units++) {
         i += gaps_unit_bytes(edge.p + i);
     }
@@ -120,8 +126,10 @@ static size_t gaps_tail(struct slice edge)
 {
     for (size_t i = edge.n - 1; i >= GAPS_ESCAPE_BYTES; i--) {
         const char *p = edge.p + i;
-        size_t reach = p[0] == '\\' ? 1 : GAPS_ESCAPE_BYTES - 1;
-        if (memchr(p - reach, '\\', reach) == NULL && gaps_is_visible(p) && gaps_may_cut(p)) {
+        const slice_vector before =
+            slice_vector_of(slice_of(p - GAPS_ESCAPE_BYTES + 1, GAPS_ESCAPE_BYTES - 1));
+        const bool is_unit = p[0] == '\\' ? p[-1] != '\\' : !slice_vector_any(before == '\\');
+        if (is_unit && gaps_is_visible(p) && gaps_may_cut(p)) {
             return edge.n - i;
         }
     }
@@ -154,11 +162,34 @@ static bool gaps_is_utf8(struct chunk_cursor c, size_t at, size_t end)
     return true;
 }
 
+struct slice jsongaps_key_of(struct chunk_cursor *c, struct jsonindex_text text,
+                             char space[JSONGAPS_KEY_BYTES])
+{
+    const size_t from = text.at > JSONGAPS_KEY_BYTES ? text.at - JSONGAPS_KEY_BYTES : 0;
+    struct slice before = slice_trim(chunk_cursor_view(c, from, text.at, space));
+    const char *quote;
+
+    if (!slice_ends(before, SLICE(":"))) {
+        return SLICE("");
+    }
+    before = slice_trim(slice_of(before.p, before.n - 1));
+    quote = before.n > 0 ? memrchr(before.p, '"', before.n - 1) : NULL;
+    return quote != NULL ? slice_of(quote + 1, before.n - 2 - (size_t)(quote - before.p))
+                         : SLICE("");
+}
+
+size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text)
+{
+    char space[GAPS_EDGE_BYTES];
+
+    return gaps_head(chunk_cursor_view(c, text.at + 1, text.at + 1 + sizeof space, space));
+}
+
 void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text)
 {
     const size_t at = text.at + 1, end = text.end - 1;
     char space[GAPS_EDGE_BYTES];
-    size_t head = gaps_head(chunk_cursor_view(&g->cursor, at, at + sizeof space, space)), tail;
+    size_t head = jsongaps_head_of(&g->cursor, text), tail;
     struct chunk_cursor ahead = g->cursor;
 
     tail = gaps_tail(chunk_cursor_view(&ahead, end - sizeof space, end, space));
@@ -278,4 +309,15 @@ void jsongaps_join(const struct jsongaps *g, struct block *block, struct slice o
                    struct chunkq *out)
 {
     jsongaps_each(g, output, gaps_join_piece, &(struct gaps_join){block, out});
+}
+
+void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *out)
+{
+    struct block *block = block_new(output.n);
+    const bool found = jsongaps_find(g, output);
+
+    ASSERT(found);
+    (void)slice_put(block->data, output);
+    jsongaps_join(g, block, slice_of(block->data, output.n), out);
+    block_unref(block);
 }

@@ -29,6 +29,14 @@ struct jsongaps {
     struct buf gaps, found;
 };
 
+/* Returns the key whose value is @text, as it is written, or "" if it has none or a long one. Of a
+ * key that contains a quote, it returns what follows that. */
+#define JSONGAPS_KEY_BYTES 24
+struct slice jsongaps_key_of(struct chunk_cursor *c, struct jsonindex_text text,
+                             char space[JSONGAPS_KEY_BYTES]);
+/* Returns how many bytes after the opening quote jsongaps_add_middle() would keep, or 0 for all. */
+size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text);
+
 void jsongaps_init(struct jsongaps *g, const struct chunkq *body, struct slice suffix);
 void jsongaps_deinit(struct jsongaps *g);
 /* Gaps must be added in the body's order. */
@@ -61,5 +69,7 @@ void jsongaps_each(const struct jsongaps *g, struct slice output, jsongaps_cb cb
  * Thread: the one that owns the body. */
 void jsongaps_join(const struct jsongaps *g, struct block *block, struct slice output,
                    struct chunkq *out);
+/* Does all of that with a copy of @output, whose markers must have their suffixes. */
+void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *out);
 
 #endif /* BASE_HTTP_JSONGAPS_H_ */

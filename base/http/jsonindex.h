@@ -31,13 +31,15 @@ struct jsonindex_item {
 /* A long string value at any depth, with its quotes. */
 struct jsonindex_text {
     uint32_t at, end;
+    uint32_t depth; /* How many containers it lies in. */
 };
 
 struct jsonindex {
     size_t n_bytes;     /* The size of the body; 0 until all of it has been accepted. */
     struct buf members; /* It is `full` if there are too many. */
     struct buf items, texts;
-    struct buf digests; /* Belongs to jsondigest.c. */
+    struct buf digests;  /* Belongs to jsondigest.c. */
+    struct buf skeleton; /* An abridged copy of the body, if the scanner's owner has made one. */
 };
 
 static inline void jsonindex_deinit(struct jsonindex *x)
@@ -46,6 +48,7 @@ static inline void jsonindex_deinit(struct jsonindex *x)
     buf_deinit(&x->items);
     buf_deinit(&x->texts);
     buf_deinit(&x->digests);
+    buf_deinit(&x->skeleton);
 }
 
 static inline const struct jsonindex_member *jsonindex_members(const struct jsonindex *x,

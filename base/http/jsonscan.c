@@ -40,6 +40,7 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     buf_init(&s->index.items, UINT32_MAX);
     buf_init(&s->index.texts, UINT32_MAX);
     buf_init(&s->index.digests, UINT32_MAX);
+    buf_init(&s->index.skeleton, UINT32_MAX);
     jsonscan_reset(s);
     return s;
 }
@@ -86,6 +87,7 @@ void jsonscan_reset(struct jsonscan *s)
     scan_list_reset(&s->index.items);
     scan_list_reset(&s->index.texts);
     scan_list_reset(&s->index.digests);
+    scan_list_reset(&s->index.skeleton);
 }
 
 int jsonscan_fail(struct jsonscan *s, const char *expected)

@@ -21,14 +21,18 @@ struct deep {
     const char *block_end;
     uint64_t stops; /* Its deep_stops() that are not consumed yet. */
     enum scan_state expect;
-    unsigned depth;
-    uint64_t is_array;
+    uint64_t nest; /* jsonscan.is_array below a leading 1, whose position is the depth. */
     bool type_value;
 };
 
 static JSONVEC_INLINE size_t deep_offset(const struct jsonscan *s, const char *p)
 {
     return s->piece_at + (size_t)(p - s->piece);
+}
+
+static JSONVEC_INLINE bool deep_is_in_item(const struct deep *d)
+{
+    return d->nest < 2u << JSONSCAN_DEEP_DEPTH;
 }
 
 /* Skips a space, and returns the next byte, or 0 near the end. */
@@ -102,7 +106,10 @@ static JSONVEC_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_byt
     if (deep_peek(d) != '"' || !deep_string(d, bytes, &key)) {
         return false;
     }
-    d->type_value = scan_note_key(s, key, d->depth, deep_offset(s, d->p));
+    d->type_value = scan_note_key(s, key);
+    if (__builtin_expect(d->type_value && deep_is_in_item(d), 0)) {
+        scan_note_item_type(s, deep_offset(s, d->p));
+    }
     d->expect = SCAN_COLON;
     if (d->p >= d->limit || *d->p != ':') {
         return false;
@@ -123,10 +130,9 @@ static JSONVEC_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_b
             scan_count(&s->deep_types, text, s->types);
         }
         d->expect = SCAN_AFTER;
-    } else if ((c == '{' || c == '[') && d->depth < DEEP_DEPTH_MAX) {
+    } else if ((c == '{' || c == '[') && d->nest >> DEEP_DEPTH_MAX == 0) {
         d->p++;
-        d->depth++;
-        d->is_array = d->is_array << 1 | (c == '[');
+        d->nest = d->nest << 1 | (c == '[');
         d->expect = c == '[' ? SCAN_VALUE_FIRST : SCAN_KEY_FIRST;
     } else {
         return false;
@@ -140,7 +146,7 @@ static JSONVEC_INLINE bool deep_next_item(struct jsonscan *s, struct deep *d)
 {
     const char *next = d->p + 2 + (d->p[2] == ' ');
 
-    if ((d->is_array & 3) != 2 || d->p[1] != ',' || *next != '{') {
+    if ((d->nest & 3) != 2 || d->p[1] != ',' || *next != '{') {
         return false;
     }
     jsonscan_next_item(s, deep_offset(s, d->p + 1), deep_offset(s, next));
@@ -152,8 +158,8 @@ static JSONVEC_INLINE bool deep_next_item(struct jsonscan *s, struct deep *d)
 /* The ends of containers, and a comma. */
 static JSONVEC_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
 {
-    for (; d->p < d->limit; d->p++, d->depth--, d->is_array >>= 1) {
-        const bool in_array = (d->is_array & 1) != 0;
+    for (; d->p < d->limit; d->p++, d->nest >>= 1) {
+        const bool in_array = (d->nest & 1) != 0;
         if (*d->p == ',') {
             d->p++;
             d->expect = in_array ? SCAN_VALUE : SCAN_KEY;
@@ -162,7 +168,7 @@ static JSONVEC_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
         if (*d->p != (in_array ? ']' : '}')) {
             break;
         }
-        if (d->depth == JSONSCAN_DEEP_DEPTH) {
+        if (deep_is_in_item(d)) {
             return deep_next_item(s, d);
         }
     }
@@ -173,12 +179,13 @@ static JSONVEC_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
 static JSONVEC_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n,
                                      deep_bytes_fn bytes)
 {
-    struct deep d = {p, p, p, 0, s->expect, s->depth, (uint64_t)s->is_array, s->type_value};
+    struct deep d = {p, p, p, 0, s->expect, (uint64_t)s->is_array, s->type_value};
 
     if (n <= DEEP_ROOM_BYTES || (size_t)(p - s->piece) + n < JSONVEC_BLOCK_BYTES ||
-        d.depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON) {
+        s->depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON) {
         return;
     }
+    d.nest |= 1ull << s->depth;
     d.limit = p + n - DEEP_ROOM_BYTES;
     while ((d.expect != SCAN_AFTER || deep_after(s, &d)) &&
            ((d.expect != SCAN_KEY && d.expect != SCAN_KEY_FIRST) || deep_key(s, &d, bytes)) &&
@@ -186,8 +193,8 @@ static JSONVEC_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n
     }
     s->at += (size_t)(d.p - p);
     s->expect = d.expect;
-    s->depth = d.depth;
-    s->is_array = d.is_array;
+    s->depth = 63 - (unsigned)__builtin_clzll(d.nest);
+    s->is_array = d.nest ^ 1ull << s->depth;
     s->type_value = d.type_value;
 }
 

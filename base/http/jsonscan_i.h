@@ -46,7 +46,8 @@ struct jsonscan_words {
 
 static inline uint8_t jsonscan_word_hash(struct slice word)
 {
-    return word.n > 0 ? (uint8_t)(word.n * 27 + (uint8_t)word.p[word.n - 1]) : 0;
+    return __builtin_expect(word.n > 0, 1) ? (uint8_t)(word.n * 27 + (uint8_t)word.p[word.n - 1])
+                                           : 0;
 }
 
 struct jsonscan {

@@ -63,16 +63,17 @@ static inline void scan_count(const struct jsonscan_words *w, struct slice text,
     }
 }
 
-/* Counts a key that ends before the offset @end. Returns whether its value is a watched type. */
-static inline bool scan_note_key(struct jsonscan *s, struct slice key, unsigned depth, size_t end)
+/* Counts a key. Returns whether its value is a watched type. */
+static inline bool scan_note_key(struct jsonscan *s, struct slice key)
 {
-    const bool is_type = slice_eq(key, SLICE("type")) && s->deep_types.n > 0;
-
-    if (__builtin_expect(is_type && depth == 3, 0)) {
-        s->item.type_at = s->item.type_at == 0 ? (uint32_t)end : UINT32_MAX;
-    }
     scan_count(&s->deep_keys, key, s->deep);
-    return is_type;
+    return slice_eq(key, SLICE("type")) && s->deep_types.n > 0;
+}
+
+/* An item's own key "type" ends before the offset @end. */
+static inline void scan_note_item_type(struct jsonscan *s, size_t end)
+{
+    s->item.type_at = s->item.type_at == 0 ? (uint32_t)end : UINT32_MAX;
 }
 
 #endif /* BASE_HTTP_JSONSCAN_SHORT_H_ */

@@ -69,14 +69,17 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
 {
     if (s->is_key) {
         s->expect = SCAN_COLON;
-        s->type_value = scan_note_key(s, text, s->depth, s->at);
+        s->type_value = scan_note_key(s, text);
+        if (s->type_value && s->depth == JSONSCAN_DEEP_DEPTH) {
+            scan_note_item_type(s, s->at);
+        }
         return s->depth == 1 ? scan_top_key(s, text) : 0;
     }
     if (s->type_value) {
         scan_count(&s->deep_types, text, s->types);
     }
     if (s->at - s->string_at >= JSONINDEX_TEXT_BYTES_MIN) {
-        struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at};
+        struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at, s->depth};
         buf_add(&s->index.texts, &span, sizeof span);
     }
     s->type_value = false;

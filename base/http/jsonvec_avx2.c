@@ -130,7 +130,7 @@ static AVX2_INLINE __m256i avx2_utf8_errors(__m256i before, __m256i v)
                             _mm256_and_si256(within, _mm256_set1_epi8((char)JSONVEC_TWO_TAILS)));
 }
 
-static AVX2 bool avx2_is_utf8(const char *p, size_t n)
+static AVX2_INLINE bool avx2_validate_utf8(const char *p, size_t n)
 {
     __m256i errors = _mm256_setzero_si256(), before = errors;
     char last[JSONVEC_BLOCK_BYTES] = {0}; /* Its zeros expose a truncated character. */
@@ -147,6 +147,26 @@ static AVX2 bool avx2_is_utf8(const char *p, size_t n)
         before = b;
     }
     return _mm256_testz_si256(errors, errors) != 0;
+}
+
+static AVX2_INLINE bool avx2_are_ascii(const char *two_blocks)
+{
+    const __m256i_u *v = (const void *)two_blocks;
+
+    return _mm256_movemask_epi8(v[0] | v[1] | v[2] | v[3]) == 0;
+}
+
+/* Most texts are ASCII, which is quicker to recognize. */
+static AVX2 bool avx2_is_utf8(const char *p, size_t n)
+{
+    const size_t step = 2 * JSONVEC_BLOCK_BYTES;
+    size_t i = 0;
+
+    while (n - i > step && avx2_are_ascii(p + i)) {
+        i += step;
+    }
+    return (i > 0 && n - i <= step && avx2_are_ascii(p + n - step)) ||
+           avx2_validate_utf8(p + i, n - i);
 }
 
 const struct jsonvec *jsonvec_avx2(void)

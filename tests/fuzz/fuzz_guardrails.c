@@ -155,6 +155,14 @@ static void fuzz_unseen(const struct guard_context *rules, struct slice body,
         (void)inspect_unseen_init(&u, &skipping, chunks, jsonscan_index(scan), SIZE_MAX);
         rv = inspect_request(&plain, body, &out[0], where[0]);
         ASSERT(inspect_unseen_run(&u, &skipping, &out[1], where[1]) == rv);
+        if (rv == 0 && out[1].n > 0) {
+            struct chunkq whole;
+            chunkq_init(&whole);
+            jsongaps_restore(&u.gaps, buf_slice(&out[1]), &whole);
+            buf_clear(&out[1]);
+            out[1].n = chunkq_peek(&whole, 0, buf_reserve(&out[1], whole.n_bytes), whole.n_bytes);
+            chunkq_deinit(&whole);
+        }
         ASSERT(rv == 0 ? slice_eq(buf_slice(&out[0]), buf_slice(&out[1]))
                        : strcmp(where[0], where[1]) == 0);
         ASSERT(plain.n_found == skipping.n_found);

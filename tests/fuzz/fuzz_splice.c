@@ -1,10 +1,12 @@
 /* Translation that leaves long texts out gives the same result as translation that reads them. The
  * input is a request in which each ~ becomes a long run of plain text. The result is scanned with
  * chat_scan_feed_text(). */
+/* skeleton_kit_check() calls chat_scan_feed_all(), and checks the abridged views. */
 #include <stddef.h>
 #include <stdint.h>
 
 #include "base/check.h"
+#include "tests/unit/node_translate/skeleton_kit.h"
 #include "tests/unit/node_translate/splice_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -28,6 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
         ASSERT(splice_kit_compare(clients[i], buf_slice(&body), 5 + n % 700, &to).same);
+        (void)skeleton_kit_check(clients[i], buf_slice(&body), 5 + n % 700);
     }
     buf_deinit(&body);
     return 0;

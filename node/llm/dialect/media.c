@@ -4,8 +4,9 @@
 
 #include "base/crypto.h"
 
-#define IMAGE_HEAD_BYTES (96u << 10) /* A JPEG's dimensions may follow a 64 KiB thumbnail. */
-#define IMAGE_SIDE_MAX   65535
+#define IMAGE_HEAD_BYTES  (96u << 10) /* A JPEG's dimensions may follow a 64 KiB thumbnail. */
+#define IMAGE_FIRST_BYTES 40
+#define IMAGE_SIDE_MAX    65535
 
 /* OpenAI's patch limits for detail "original". Small models bill up to 2.46 tokens per patch. The
  * newest models accept more patches and bill 1.2 tokens each. */
@@ -111,17 +112,29 @@ bool media_image_size(struct slice s, uint32_t *ret_w, uint32_t *ret_h)
     return true;
 }
 
+/* Most images have their dimensions in the first bytes, so it decodes more only if it has to. */
 static bool image_size_of_base64(struct slice base64, uint32_t *ret_w, uint32_t *ret_h)
 {
-    size_t n = base64.n < IMAGE_HEAD_BYTES ? base64.n : IMAGE_HEAD_BYTES;
+    const size_t most = (base64.n < IMAGE_HEAD_BYTES ? base64.n : IMAGE_HEAD_BYTES) / 4 * 4;
+    bool valid = true, found = false;
     struct buf bytes;
-    bool ok;
 
     buf_init(&bytes, IMAGE_HEAD_BYTES);
-    ok = n >= 4 && base64_decode(slice_of(base64.p, n - n % 4), &bytes) == 0 &&
-         media_image_size(buf_slice(&bytes), ret_w, ret_h);
+    for (size_t n = 0; n < most && valid && !found;) {
+        n = 8 * n + IMAGE_FIRST_BYTES < most ? 8 * n + IMAGE_FIRST_BYTES : most;
+        buf_clear(&bytes);
+        valid = base64_decode(slice_of(base64.p, n), &bytes) == 0;
+        found = valid && media_image_size(buf_slice(&bytes), ret_w, ret_h);
+    }
     buf_deinit(&bytes);
-    return ok;
+    return found;
+}
+
+bool media_image_has_size(struct slice base64)
+{
+    uint32_t w, h;
+
+    return image_size_of_base64(base64, &w, &h);
 }
 
 static int64_t image_squares(int64_t w, int64_t h, int64_t side)

@@ -11,6 +11,8 @@
 
 /* Reads the dimensions from a PNG, JPEG, GIF or WebP header. Returns false if it cannot. */
 bool media_image_size(struct slice bytes, uint32_t *ret_w, uint32_t *ret_h);
+/* Whether @base64, which may be only the start of an image, shows its dimensions. */
+bool media_image_has_size(struct slice base64);
 /* @base64 is the image or a prefix of it. If it is empty, as for a URL, the result is the bound for
  * any image. @images selects the counting rule. Returns -1 if there is no bound. */
 int64_t media_image_tokens(enum dialect d, enum media_images images, struct slice base64);

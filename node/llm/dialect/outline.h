@@ -6,7 +6,7 @@
 #include "base/http/jsonindex.h"
 #include "node/llm/dialect/dialect.h"
 
-/* Returns the index of @body, or NULL if @s has not scanned it. */
+/* Returns the index of @body, or NULL if @s is NULL, is split or has not scanned it. */
 struct jsonindex *chat_scan_index(const struct chat_scan *s, const struct chunkq *body);
 /* Moves the parser and the index, which are most of the memory of @s, to a new scan and returns
  * that. @s keeps its facts, at the same address, and can otherwise only be freed. */
@@ -14,6 +14,8 @@ struct chat_scan *chat_scan_split(struct chat_scan *s);
 /* Whether chat_scan_split() has left only the facts. */
 bool chat_scan_is_split(const struct chat_scan *s);
 
+/* Feeds @body up to its first error, which chat_scan_end() repeats. */
+int chat_scan_feed_all(struct chat_scan *s, const struct chunkq *body);
 /* Like chat_scan_feed(), for the inside of a string that another scan has validated. Consecutive
  * calls must together cover whole escapes. */
 void chat_scan_feed_text(struct chat_scan *s, struct slice text);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
+#include "node/llm/dialect/skeleton.h"
 
 static bool prompt_is_one_of(struct slice s, const char *const *names, size_t n)
 {
@@ -21,6 +22,20 @@ static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
     p->unbounded = p->unbounded || tokens < 0 || tokens > 1ll << 40;
     p->tokens += tokens < 0 ? 0 : tokens;
     p->bytes += data.n;
+}
+
+/* Counts what an outline has left out of @data, and returns the part before that. It suffices only
+ * for an image whose dimensions it shows. */
+static struct slice prompt_head(struct prompt *p, struct slice data, bool is_image)
+{
+    struct slice head = data;
+    const struct jsongap *gap = p->gaps != NULL ? jsongaps_next(p->gaps, &data, &head) : NULL;
+
+    if (gap != NULL) {
+        p->bytes += gap->end - gap->at;
+        p->needs_whole = p->needs_whole || !is_image || !media_image_has_size(head);
+    }
+    return head;
 }
 
 /* Returns the base64 data of a data URL, and otherwise an empty slice. */
@@ -85,7 +100,7 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
     struct slice data;
 
     if (prompt_is_one_of(type, images, ARRAY_LEN(images))) {
-        data = prompt_image_data(p, part);
+        data = prompt_head(p, prompt_image_data(p, part), true);
         p->remote = p->remote || (data.n == 0 && !prompt_is_upload(part) &&
                                   !prompt_is_upload(yyjson_obj_get(part, "source")));
         prompt_add(p, data,
@@ -95,7 +110,7 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
         return true;
     }
     if (slice_eq(type, SLICE("input_audio"))) {
-        data = json_slice(yyjson_obj_get(audio, "data"));
+        data = prompt_head(p, json_slice(yyjson_obj_get(audio, "data")), false);
         prompt_add(p, data, media_audio_tokens(json_slice(yyjson_obj_get(audio, "format")), data));
         return true;
     }
@@ -205,6 +220,7 @@ static void prompt_path_part(struct prompt *p, struct slice key, yyjson_val *val
     if (data.n == 0) {
         p->unbounded = p->remote = true;
     } else if (image || slice_starts(mime, SLICE("image/"))) {
+        data = prompt_head(p, data, true);
         prompt_add(p, data, media_image_tokens(p->dialect, p->images, data));
     } else if (slice_eq(mime, SLICE("application/pdf")) ||
                yyjson_equals_str(yyjson_obj_get(val, "format"), "pdf")) {
@@ -265,18 +281,41 @@ int64_t prompt_bound(const struct prompt *p, int64_t by_bytes)
     return p->unbounded ? -1 : (p->cites ? 2 * text : text) + p->tokens;
 }
 
-int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *body,
-                              enum media_images images)
+static struct prompt prompt_of_outline(const struct chat_scan *s, const struct chunkq *body,
+                                       enum media_images images, bool abridges_media)
 {
-    yyjson_doc *doc = s->facts.state ? NULL : scan_document(body, 0, body->n_bytes);
-    struct prompt p = {.dialect = s->dialect, .images = images, .unbounded = doc == NULL};
+    struct jsongaps gaps;
+    struct prompt p = {.dialect = s->dialect, .images = images, .gaps = &gaps};
+    yyjson_doc *doc = NULL;
     yyjson_val *key, *val;
+    struct buf outline;
     size_t i, n;
 
+    skeleton_gap_tails(&gaps, s, body, abridges_media);
+    jsongaps_outline(&gaps, &outline);
+    p.unbounded = json_parse(buf_slice(&outline), &doc, NULL) != 0;
     yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
     {
         prompt_measure(&p, json_slice(key), val);
     }
     yyjson_doc_free(doc);
+    buf_deinit(&outline);
+    jsongaps_deinit(&gaps);
+    p.gaps = NULL;
+    return p;
+}
+
+int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *body,
+                              enum media_images images)
+{
+    struct prompt p;
+
+    if (s->facts.state) {
+        return -1;
+    }
+    p = prompt_of_outline(s, body, images, true);
+    if (p.needs_whole) {
+        p = prompt_of_outline(s, body, images, false);
+    }
     return prompt_bound(&p, chat_prompt_bound(&s->facts));
 }

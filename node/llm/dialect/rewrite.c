@@ -323,9 +323,9 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
 
 struct jsonindex *chat_scan_index(const struct chat_scan *s, const struct chunkq *body)
 {
-    struct jsonindex *x = jsonscan_index(s->json);
+    struct jsonindex *x = s != NULL && !chat_scan_is_split(s) ? jsonscan_index(s->json) : NULL;
 
-    return x->n_bytes == body->n_bytes && x->n_bytes > 0 ? x : NULL;
+    return x != NULL && x->n_bytes == body->n_bytes && x->n_bytes > 0 ? x : NULL;
 }
 
 struct slice chat_outline(const struct chat_scan *s, const struct chunkq *body, struct arena *a)

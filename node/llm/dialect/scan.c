@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
+#include "node/llm/dialect/skeleton.h"
 
 const char *const chat_fields[FIELD_N_] = {
 #define X(id, name) [FIELD_##id] = name,
@@ -130,6 +131,16 @@ int chat_scan_feed(struct chat_scan *s, const char *p, size_t n)
 {
     s->facts.body_bytes += n;
     return s->path != NULL ? scan_path_feed(s, p, n) : jsonscan_feed(s->json, p, n);
+}
+
+int chat_scan_feed_all(struct chat_scan *s, const struct chunkq *body)
+{
+    int rv = 0;
+
+    for (const struct chunk *c = body->first; c != NULL && rv == 0; c = c->next) {
+        rv = chat_scan_feed(s, c->p, c->n);
+    }
+    return rv;
 }
 
 void chat_scan_feed_text(struct chat_scan *s, struct slice text)
@@ -525,5 +536,17 @@ yyjson_doc *scan_document(const struct chunkq *body, size_t at, size_t end)
 
     (void)json_parse(slice_of(text, chunkq_peek(body, at, text, end - at)), &doc, NULL);
     mem_free(text);
+    return doc;
+}
+
+yyjson_doc *scan_skeleton_document(const struct chat_scan *s, const struct chunkq *body)
+{
+    const struct slice skeleton = skeleton_of(s, body);
+    yyjson_doc *doc = NULL;
+
+    if (skeleton.p == NULL) {
+        return scan_document(body, 0, body->n_bytes);
+    }
+    (void)json_parse(skeleton, &doc, NULL);
     return doc;
 }

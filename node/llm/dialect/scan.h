@@ -73,6 +73,8 @@ bool chat_is_plain(const char *text, size_t n);
 /* Parses the bytes [@at, @end) of @body, and returns NULL if they are not strict JSON. A provider
  * might use either value of a duplicate key. */
 struct yyjson_doc *scan_document(const struct chunkq *body, size_t at, size_t end);
+/* The same for the skeleton of all of @body (skeleton.h). */
+struct yyjson_doc *scan_skeleton_document(const struct chat_scan *s, const struct chunkq *body);
 
 /* scan_path.c */
 void scan_path_init(struct chat_scan *s);

@@ -258,7 +258,7 @@ void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struc
     tools_read_list(s, body, ret);
     /* Only now is the whole body worth parsing. */
     if (s->dialect == DIALECT_RESPONSES && (ret->hosted || s->facts.inline_tools)) {
-        doc = scan_document(body, 0, body->n_bytes);
+        doc = scan_skeleton_document(s, body);
         if (doc != NULL) {
             *ret = (struct chat_tools){.hosted = false};
             tools_responses_body(ret, yyjson_doc_get_root(doc));

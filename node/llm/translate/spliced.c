@@ -2,9 +2,17 @@
 
 #include "node/llm/translate/translate_i.h"
 
-/* The parts of a conversation take about as much memory as its outline. One with large images takes
- * far less. */
-#define SPLICED_RESERVE_BYTES_MAX (64u << 10)
+/* The parts of a conversation take about four times as much memory as its outline. One with large
+ * images takes far less. */
+#define SPLICED_RESERVE_FACTOR    4
+#define SPLICED_RESERVE_BYTES_MAX (160u << 10)
+
+static void spliced_reserve(struct arena *a, size_t outline_bytes)
+{
+    const size_t n = SPLICED_RESERVE_FACTOR * outline_bytes;
+
+    arena_reserve(a, n < SPLICED_RESERVE_BYTES_MAX ? n : SPLICED_RESERVE_BYTES_MAX);
+}
 
 /* Returns false if some gaps had to be filled, so that another pass is needed. */
 static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialect from,
@@ -19,7 +27,7 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     conv_init(&c, a);
     c.gaps = &s->gaps;
     jsongaps_outline(&s->gaps, &outline);
-    arena_reserve(a, outline.n < SPLICED_RESERVE_BYTES_MAX ? outline.n : SPLICED_RESERVE_BYTES_MAX);
+    spliced_reserve(a, outline.n);
     rv = translate_read(&c, from, buf_slice(&outline), to, &doc);
     buf_clear(&s->out);
     if (outline.n < s->out.cap / 2) { /* Most translations are a little longer than the original. */

@@ -2,10 +2,15 @@
  * Where Gemini requires a signature, a placeholder stands in for it. */
 #include "node/llm/translate/strip.h"
 
+#include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/json_iter.h"
 #include "node/llm/translate/gemini/gemini.h"
+
+#define OUR_PREFIX        "quorate-"
+#define OUR_PREFIX_BASE64 "cXVvcmF0ZS"
+#define OUR_ITEM_PREFIX   "rs_req_"
 
 struct strip {
     enum dialect dialect;
@@ -103,7 +108,7 @@ static bool strip_citations(yyjson_mut_val *content)
             continue;
         }
         while ((one = yyjson_mut_arr_iter_next(&citations)) != NULL) {
-            if (strip_begins(yyjson_mut_obj_get(one, "encrypted_index"), SLICE("quorate-"))) {
+            if (strip_begins(yyjson_mut_obj_get(one, "encrypted_index"), SLICE(OUR_PREFIX))) {
                 json_iter_remove(&citations);
                 any = true;
             }
@@ -263,7 +268,7 @@ static bool strip_rejects_item(const struct strip *s, yyjson_mut_val *item)
         return strip_begins(id, SLICE("rs_")) && strip_rejects(s, id);
     }
     return strip_has(item, "type", "reasoning") &&
-           (strip_begins(id, SLICE("rs_req_")) ||
+           (strip_begins(id, SLICE(OUR_ITEM_PREFIX)) ||
             strip_rejects(s, yyjson_mut_is_str(signature) ? signature : id));
 }
 
@@ -378,8 +383,22 @@ bool strip_reasoning(enum dialect d, struct slice body, strip_cb rejects, void *
 static bool strip_is_other_vendor(void *arg, struct slice signature)
 {
     (void)arg;
-    return slice_starts(signature, SLICE("quorate-")) ||
-           slice_starts(signature, SLICE("cXVvcmF0ZS"));
+    return slice_starts(signature, SLICE(OUR_PREFIX)) ||
+           slice_starts(signature, SLICE(OUR_PREFIX_BASE64));
+}
+
+/* Outside Chat Completions, all that is removed has one of our prefixes, unless an escape hides
+ * it. */
+static bool strip_may_have_other_vendor(enum dialect d, struct slice body)
+{
+    static const struct slice marks[] = {SLICE_INIT(OUR_PREFIX), SLICE_INIT(OUR_PREFIX_BASE64),
+                                         SLICE_INIT(OUR_ITEM_PREFIX), SLICE_INIT("\\u00")};
+    bool may = d == DIALECT_OPENAI;
+
+    for (size_t i = 0; i < ARRAY_LEN(marks) && !may; i++) {
+        may = slice_search(body, marks[i]) < body.n;
+    }
+    return may;
 }
 
 bool translate_strip(enum dialect d, struct slice body, bool no_signatures, struct buf *out)
@@ -389,7 +408,7 @@ bool translate_strip(enum dialect d, struct slice body, bool no_signatures, stru
                       .by_vendor = true,
                       .no_signatures = no_signatures};
 
-    return strip_body(&s, strip_request, body, out);
+    return strip_may_have_other_vendor(d, body) && strip_body(&s, strip_request, body, out);
 }
 
 /* --- the search that Codex offers by default --- */

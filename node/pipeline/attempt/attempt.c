@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
+#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/sizing.h"
 
@@ -181,6 +182,10 @@ static enum step_result attempt_walk(struct attempt *a, enum step_result next)
     while (next <= STEP_AGAIN) {
         a->step += next == STEP_NEXT;
         next = a->step->run(a);
+    }
+    if (next == STEP_WAIT && a->req != NULL) {
+        skeleton_release(a->req->body.scan);
+        skeleton_release(a->translation.own_scan);
     }
     if (next != STEP_WAIT && a->reservation.open != NULL) { /* The request will not be sent. */
         attempt_settle(a, CHARGE_NOTHING, next == STEP_REFUSED);

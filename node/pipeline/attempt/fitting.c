@@ -5,11 +5,8 @@
 #include "base/json.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/outline.h"
-#include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/strip.h"
-
-#define FITTED_BYTES_MAX (256u << 20)
 
 /* Returns the request without its messages and tools, which is cheap to parse. */
 static struct slice fitting_outline(struct attempt *a)
@@ -57,19 +54,6 @@ void attempt_choose_api(struct attempt *a)
     }
 }
 
-static bool fitting_finds_bad_ids(struct attempt *a, const struct translate_target *to)
-{
-    struct buf abridged;
-    bool found;
-
-    if (!splice_abridge(a->translation.scan, a->translation.body, &abridged)) {
-        return fit_native_suspects_ids(attempt_body(a), to);
-    }
-    found = fit_native_suspects_ids(buf_slice(&abridged), to);
-    buf_deinit(&abridged);
-    return found;
-}
-
 /* Whether earlier tool calls may have IDs that the model rejects. They come from whichever model
  * answered then. Other servers with the Messages API need their own IDs back. */
 static bool fitting_suspects_ids(struct attempt *a, const struct translate_target *to, bool routed)
@@ -82,7 +66,7 @@ static bool fitting_suspects_ids(struct attempt *a, const struct translate_targe
     return routed && a->dialect != DIALECT_GEMINI &&
            (p->call_id_max > 0 || p->call_id_chars != PROFILE_CHARS_ANY) &&
            (a->dialect != DIALECT_ANTHROPIC || strcmp(p->family, "claude") == 0) &&
-           fitting_finds_bad_ids(a, to);
+           fit_native_suspects_ids(attempt_skeleton(a), to);
 }
 
 static void fitting_report(struct attempt *a, const char *field)
@@ -95,15 +79,14 @@ static void fitting_report(struct attempt *a, const char *field)
 
 bool attempt_drop_cached_search(struct attempt *a)
 {
-    struct buf out;
+    struct attempt_edit e;
     bool dropped;
 
     if (a->dialect != DIALECT_RESPONSES || a->api->input != CALL_INPUT_CHAT) {
         return false;
     }
-    buf_init(&out, FITTED_BYTES_MAX);
-    dropped = strip_cached_search(attempt_body(a), &out) && attempt_set_body(a, &out) == STEP_NEXT;
-    buf_deinit(&out);
+    dropped = strip_cached_search(attempt_edit_begin(a, &e, ATTEMPT_EDIT_SETTINGS), &e.out);
+    dropped = attempt_edit_end(a, &e, dropped) == STEP_NEXT && dropped;
     if (dropped) {
         fitting_report(a, "tools.web_search");
     }
@@ -116,19 +99,18 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
 {
     const struct vendor *v = a->candidate.provider->biller;
     bool google = v != NULL && (strcmp(v->name, "gemini") == 0 || strcmp(v->name, "vertex") == 0);
-    enum step_result next = STEP_NEXT;
-    struct buf out;
+    struct attempt_edit e;
+    bool changed;
 
     if (a->dialect == DIALECT_GEMINI ? !routed : a->dialect != DIALECT_OPENAI || !google) {
         return STEP_NEXT;
     }
-    buf_init(&out, FITTED_BYTES_MAX);
-    if (strip_sign_calls(a->dialect, attempt_body(a), &out)) {
+    changed =
+        strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES), &e.out);
+    if (changed) {
         fitting_report(a, "thought_signature");
-        next = attempt_set_body(a, &out);
     }
-    buf_deinit(&out);
-    return next;
+    return attempt_edit_end(a, &e, changed);
 }
 
 /* A client that names a model gets that model's own verdict on its settings. One that names a route
@@ -142,7 +124,6 @@ enum step_result attempt_fit_native(struct attempt *a)
     enum step_result next = STEP_NEXT;
     struct model_profile p;
     unsigned what = 0;
-    struct buf out;
 
     if ((!routed && !(history && a->dialect == DIALECT_OPENAI)) || a->provider == NULL ||
         a->api->input != CALL_INPUT_CHAT) {
@@ -158,12 +139,10 @@ enum step_result attempt_fit_native(struct attempt *a)
         what |= FIT_CALL_IDS;
     }
     if (what != 0) {
-        buf_init(&out, FITTED_BYTES_MAX);
-        a->translation.fitted = fit_native(&a->arena, attempt_body(a), &to, what, &out);
-        if (a->translation.fitted != NULL) {
-            next = attempt_set_body(a, &out);
-        }
-        buf_deinit(&out);
+        struct attempt_edit e;
+        const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+        a->translation.fitted = fit_native(&a->arena, body, &to, what, &e.out);
+        next = attempt_edit_end(a, &e, a->translation.fitted != NULL);
     }
     return next == STEP_NEXT && history && p.call_signatures == PROFILE_SIGNATURES_REQUIRED
                ? fitting_sign_calls(a, routed)

@@ -1,5 +1,6 @@
 #include "node/pipeline/attempt/reasoning.h"
 
+#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -9,7 +10,6 @@
 #define ACCOUNT_NONE   0
 #define ACCOUNT_ANY    ACCOUNT_MASK /* Several accounts have issued the same signature. */
 #define OTHER_KEYS_MAX 3
-#define BODY_BYTES_MAX (256u << 20)
 
 /* --- the table of signatures --- */
 
@@ -82,12 +82,9 @@ static struct reasoning_check reasoning_check_of(struct attempt *a)
 
 static void reasoning_scan_body(struct reasoning_check *c, signature_cb cb)
 {
-    struct signature_scan scan;
+    const struct attempt_translation *t = &c->attempt->translation;
 
-    signature_scan_init(&scan, c->attempt->dialect);
-    for (const struct chunk *k = c->attempt->translation.body->first; k != NULL; k = k->next) {
-        signature_scan_feed(&scan, slice_of(k->p, k->n), cb, c);
-    }
+    signature_scan_body(c->attempt->dialect, t->body, chat_scan_index(t->scan, t->body), cb, c);
 }
 
 static bool reasoning_is_foreign(const struct reasoning_check *c, uint64_t fingerprint)
@@ -151,16 +148,13 @@ int attempt_reasoning_credential(struct attempt *a)
 static enum step_result reasoning_remove(struct reasoning_check *c, strip_cb rejects)
 {
     struct attempt *a = c->attempt;
-    enum step_result next = STEP_AGAIN;
-    struct buf out;
+    struct attempt_edit e;
+    const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+    const bool removed = strip_reasoning(a->dialect, body, rejects, c, &e.out);
+    const enum step_result next = attempt_edit_end(a, &e, removed);
 
-    buf_init(&out, BODY_BYTES_MAX);
-    if (strip_reasoning(a->dialect, attempt_body(a), rejects, c, &out)) {
-        a->translation.reasoning_removed = true;
-        next = attempt_set_body(a, &out);
-    }
-    buf_deinit(&out);
-    return next;
+    a->translation.reasoning_removed = a->translation.reasoning_removed || removed;
+    return removed ? next : STEP_AGAIN;
 }
 
 static bool reasoning_rejects_foreign(void *arg, struct slice signature)

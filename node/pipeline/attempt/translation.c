@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/outline.h"
+#include "node/llm/dialect/skeleton.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/pipeline/attempt/fitting.h"
@@ -72,18 +73,50 @@ static void translate_drop_body(struct attempt *a)
     }
 }
 
-static void translate_take_body(struct attempt *a, const struct buf *out)
+static void translate_take_body(struct attempt *a, struct chunkq *body)
 {
     translate_drop_body(a);
-    chunkq_add_copy(&a->translation.own_body, out->p, out->n);
+    chunkq_move(&a->translation.own_body, body);
     a->translation.own_scan = translate_begin_scan(a);
-    (void)chat_scan_feed(a->translation.own_scan, out->p, out->n); /* The end repeats an error. */
+    (void)chat_scan_feed_all(a->translation.own_scan, &a->translation.own_body);
 }
 
-enum step_result attempt_set_body(struct attempt *a, struct buf *out)
+struct slice attempt_edit_begin(struct attempt *a, struct attempt_edit *e,
+                                enum attempt_edit_scope scope)
 {
-    translate_take_body(a, out);
-    return translate_end_scan(a);
+    const struct attempt_translation *t = &a->translation;
+    const struct jsonindex *index = chat_scan_index(t->scan, t->body);
+
+    if (scope == ATTEMPT_EDIT_MESSAGES && index != NULL) {
+        splice_init(&e->gaps, a->dialect, t->body, index);
+    } else { /* Without an index, this leaves nothing out. */
+        skeleton_gap_messages(&e->gaps, t->scan, t->body);
+    }
+    jsongaps_outline(&e->gaps, &e->outline);
+    buf_init(&e->out, TRANSLATION_BYTES_MAX);
+    return buf_slice(&e->outline);
+}
+
+enum step_result attempt_edit_end(struct attempt *a, struct attempt_edit *e, bool changed)
+{
+    struct chunkq body;
+
+    if (changed) {
+        chunkq_init(&body);
+        jsongaps_restore(&e->gaps, buf_slice(&e->out), &body);
+        translate_take_body(a, &body);
+    }
+    jsongaps_deinit(&e->gaps);
+    buf_deinit(&e->outline);
+    buf_deinit(&e->out);
+    return changed ? translate_end_scan(a) : STEP_NEXT;
+}
+
+struct slice attempt_skeleton(struct attempt *a)
+{
+    const struct slice skeleton = skeleton_of(a->translation.scan, a->translation.body);
+
+    return skeleton.p != NULL ? skeleton : attempt_body(a);
 }
 
 struct slice attempt_body(struct attempt *a)
@@ -108,51 +141,37 @@ static bool translate_refuses_signs(const struct attempt *a)
     return p.call_signatures == PROFILE_SIGNATURES_REFUSED;
 }
 
-static bool translate_may_strip(const struct attempt *a)
+static bool translate_may_strip(struct attempt *a)
 {
-    struct buf abridged, unused;
-    bool strips;
+    struct buf unused;
 
-    if (!splice_abridge(a->translation.scan, a->translation.body, &abridged)) {
-        return true;
-    }
     buf_init(&unused, 0);
-    strips = translate_strip(a->dialect, buf_slice(&abridged), translate_refuses_signs(a), &unused);
-    buf_deinit(&abridged);
-    return strips;
+    return translate_strip(a->dialect, attempt_skeleton(a), translate_refuses_signs(a), &unused);
 }
 
 /* Even within one dialect, a conversation may hold reasoning signed by another vendor's model. */
 static enum step_result translate_strip_body(struct attempt *a)
 {
     const struct vendor *v = a->candidate.provider->vendor;
-    enum step_result next = STEP_NEXT;
-    struct buf out;
+    struct attempt_edit e;
+    struct slice body;
+    bool removed;
 
     if (a->provider == NULL || (a->dialect == DIALECT_OPENAI && v != NULL && v->shares_thoughts) ||
         !translate_may_strip(a)) {
         return STEP_NEXT;
     }
-    buf_init(&out, TRANSLATION_BYTES_MAX);
-    if (translate_strip(a->dialect, attempt_body(a), translate_refuses_signs(a), &out)) {
-        a->translation.reasoning_removed = true;
-        next = attempt_set_body(a, &out);
-    }
-    buf_deinit(&out);
-    return next;
+    body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+    removed = translate_strip(a->dialect, body, translate_refuses_signs(a), &e.out);
+    a->translation.reasoning_removed = a->translation.reasoning_removed || removed;
+    return attempt_edit_end(a, &e, removed);
 }
 
-static bool translate_may_have_developer(const struct attempt *a)
+static bool translate_may_have_developer(struct attempt *a)
 {
-    struct buf abridged;
-    bool found;
+    const struct slice skeleton = attempt_skeleton(a);
 
-    if (!splice_abridge(a->translation.scan, a->translation.body, &abridged)) {
-        return true;
-    }
-    found = slice_search(buf_slice(&abridged), SLICE("\"developer\"")) < abridged.n;
-    buf_deinit(&abridged);
-    return found;
+    return slice_search(skeleton, SLICE("\"developer\"")) < skeleton.n;
 }
 
 /* Replaces the role `developer` with `system` for vendors that lack it. The length of the body
@@ -282,7 +301,10 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
     a->translation.translator = (embeds ? translate_embed : translate_request)(
         &a->arena, a->req->dialect, attempt_body(a), to, &out, &err);
     if (a->translation.translator != NULL) {
-        translate_take_body(a, &out);
+        struct chunkq body;
+        chunkq_init(&body);
+        chunkq_add_copy(&body, out.p, out.n);
+        translate_take_body(a, &body);
     }
     buf_deinit(&out);
     return translate_on_result(a, a->translation.translator != NULL ? NULL : &err);

@@ -7,6 +7,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/http/server/subrequest.h"
 #include "node/llm/dialect/outline.h"
+#include "node/llm/dialect/skeleton.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000
@@ -134,7 +135,7 @@ enum step_result call_start(struct req *r)
         !req_body_reserve(r, (uint64_t)announced, &r->error)) {
         return STEP_REFUSED;
     }
-    call->scan = call_scan_take(r->worker, r->dialect);
+    r->body.scan = call->scan = call_scan_take(r->worker, r->dialect);
     if (!call_begin_api(call)) {
         return STEP_REFUSED;
     }
@@ -150,6 +151,7 @@ void call_end(struct req *r)
     if (call->keepalive.started) {
         timer_stop(&call->keepalive.timer);
     }
+    r->body.scan = NULL;
     call_scan_release(r->worker, r->dialect, call->scan);
 }
 
@@ -181,8 +183,9 @@ static enum step_result call_parse(struct req *r)
     struct call *call = call_of(r);
 
     if (call->compressed && r->body.done) {
-        if (!call_decompress(call)) {
-            return STEP_REFUSED;
+        const enum step_result next = call_decompress(call);
+        if (next != STEP_NEXT) {
+            return next;
         }
         call_scan_received(r);
     }
@@ -198,9 +201,10 @@ static enum step_result call_parse(struct req *r)
     return chat_scan_end(call->scan, &call->facts) == 0 ? STEP_NEXT : call_refuse_body(call);
 }
 
-const struct req_step call_parse_step = {"parse", .run = call_parse, .on_body = call_on_body};
+const struct req_step call_parse_step = {"parse", .run = call_parse,
+                                         .cancel = call_cancel_decompress, .on_body = call_on_body};
 
-bool call_set_body(struct call *call, struct slice body)
+static bool call_scan_again(struct call *call)
 {
     struct req *r = call->req;
     struct slice model = SLICE("");
@@ -210,7 +214,6 @@ bool call_set_body(struct call *call, struct slice body)
         stream = r->dialect == DIALECT_GEMINI && call->facts->stream;
         model = arena_slice(r->arena, slice_str(call->facts->model));
     }
-    req_body_replace(r, body);
     if (call_is_passthrough(call)) {
         return call->api->parse(call) == STEP_NEXT;
     }
@@ -222,12 +225,24 @@ bool call_set_body(struct call *call, struct slice body)
         (void)chat_scan_named(call->scan, model);
         (void)chat_scan_path(call->scan, model, stream);
     }
-    if (chat_scan_feed(call->scan, body.p, body.n) != 0 ||
+    if (chat_scan_feed_all(call->scan, &r->body.data) != 0 ||
         chat_scan_end(call->scan, &call->facts) != 0) {
         (void)call_refuse_body(call);
         return false;
     }
     return true;
+}
+
+bool call_set_body(struct call *call, struct slice body)
+{
+    req_body_replace(call->req, body);
+    return call_scan_again(call);
+}
+
+bool call_take_body(struct call *call, struct chunkq *body)
+{
+    req_body_take(call->req, body);
+    return call_scan_again(call);
 }
 
 /* --- authorize and resolve --- */
@@ -236,17 +251,23 @@ bool call_set_body(struct call *call, struct slice body)
 static bool call_transform(struct call *call, const struct spec_transform *t)
 {
     struct req *r = call->req;
-    struct buf out;
-    bool ok;
+    struct buf outline, out;
+    struct jsongaps gaps;
+    struct chunkq body;
 
     if (t == NULL || !call_has_prompt(call)) {
         return true;
     }
-    buf_init(&out, r->body.data.n_bytes + SPEC_BYTES_MAX);
-    transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT, req_body_text(r), &out);
-    ok = call_set_body(call, buf_slice(&out));
+    skeleton_gap_messages(&gaps, call->scan, &r->body.data);
+    jsongaps_outline(&gaps, &outline);
+    buf_init(&out, outline.n + SPEC_BYTES_MAX);
+    transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT, buf_slice(&outline), &out);
+    chunkq_init(&body);
+    jsongaps_restore(&gaps, buf_slice(&out), &body);
+    jsongaps_deinit(&gaps);
+    buf_deinit(&outline);
     buf_deinit(&out);
-    return ok;
+    return call_take_body(call, &body);
 }
 
 bool call_is_internal(const struct call *call)

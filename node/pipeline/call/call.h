@@ -124,6 +124,8 @@ bool call_allows_model(const struct call *call, struct slice model);
 /* Replaces the body and parses it again. A model name that did not come from the body is retained.
  * Returns false after req_fail(). */
 bool call_set_body(struct call *call, struct slice body);
+/* The same without a copy. It empties @body. */
+bool call_take_body(struct call *call, struct chunkq *body);
 /* Sets the error for a body that the scanner has rejected. */
 enum step_result call_refuse_body(struct call *call);
 /* Sets the error for a model name in the path that the scanner has rejected, and returns false. */
@@ -138,8 +140,10 @@ void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *s
 
 /* Sets call->compressed from the Content-Encoding header. Returns false after req_fail(). */
 bool call_read_encoding(struct call *call);
-/* Replaces the complete body with what it expands to. Returns false after setting the error. */
-bool call_decompress(struct call *call);
+/* Replaces the complete body with what it expands to. After STEP_WAIT or STEP_AGAIN the current
+ * step runs again, and must then call this again. It uses the step's state. */
+enum step_result call_decompress(struct call *call);
+void call_cancel_decompress(struct req *r);
 
 /* --- routing (route.c) --- */
 

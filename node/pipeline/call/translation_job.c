@@ -35,7 +35,7 @@ static bool job_translate(struct translation_job *j, size_t bytes_max)
     struct spliced_request *s = &j->request;
 
     if (s->gaps.body == NULL) {
-        splice_init(&s->gaps, &j->job.body, &j->job.index);
+        splice_init(&s->gaps, j->from, &j->job.body, &j->job.index);
     }
     if (!spliced_translate(s, &j->job.arena, j->from, &j->to, bytes_max)) {
         return false;

@@ -1,6 +1,7 @@
 #include "node/pipeline/request/agent.h"
 
 #include "base/json.h"
+#include "node/llm/dialect/outline.h"
 
 static const struct agent_row {
     enum agent_kind kind;
@@ -94,9 +95,12 @@ static struct slice agent_session_in_user_id(struct req *r)
 {
     static const char mark[] = "_session_";
     yyjson_doc *body = NULL, *ids = NULL;
+    const struct slice settings = chat_scan_index(r->body.scan, &r->body.data) != NULL
+                                      ? chat_outline(r->body.scan, &r->body.data, r->arena)
+                                      : req_body_text(r);
     struct slice id = SLICE("");
 
-    if (json_parse_loose_raw(req_body_text(r), &body) == 0) {
+    if (json_parse_loose_raw(settings, &body) == 0) {
         yyjson_val *metadata = yyjson_obj_get(yyjson_doc_get_root(body), "metadata");
         const struct slice user = json_slice(yyjson_obj_get(metadata, "user_id"));
         const size_t at = slice_search(user, SLICE(mark)) + sizeof mark - 1;

@@ -1,4 +1,5 @@
 /* The request body: buffering and access. body_memory.c limits the memory that it occupies. */
+#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/req.h"
 
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max)
@@ -47,10 +48,25 @@ struct slice req_body_text(struct req *r)
     return r->body.text;
 }
 
-void req_body_replace(struct req *r, struct slice body)
+struct slice req_body_skeleton(struct req *r)
+{
+    const struct slice skeleton = skeleton_of(r->body.scan, &r->body.data);
+
+    return skeleton.p != NULL ? skeleton : req_body_text(r);
+}
+
+void req_body_take(struct req *r, struct chunkq *body)
 {
     chunkq_deinit(&r->body.data);
-    chunkq_init(&r->body.data);
-    chunkq_add_copy(&r->body.data, body.p, body.n);
+    chunkq_move(&r->body.data, body);
     r->body.text.p = NULL;
+}
+
+void req_body_replace(struct req *r, struct slice body)
+{
+    struct chunkq q;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, body.p, body.n);
+    req_body_take(r, &q);
 }

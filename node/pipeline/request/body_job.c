@@ -15,13 +15,16 @@ void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
 {
     struct body_job *j = mem_zalloc(size);
 
-    ASSERT(index->n_bytes == body->n_bytes);
     j->ops = ops;
     j->worker = r->worker;
     j->view = view_ref(r->view);
     arena_init(&j->arena, NULL);
     chunkq_init(&j->body);
     chunkq_share(&j->body, body);
+    if (index == NULL) {
+        return j;
+    }
+    ASSERT(index->n_bytes == body->n_bytes);
     j->index.n_bytes = index->n_bytes;
     body_job_copy_list(&j->index.members, &index->members);
     body_job_copy_list(&j->index.items, &index->items);

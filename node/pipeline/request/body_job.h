@@ -35,7 +35,7 @@ struct body_job {
     _Atomic bool released;
 };
 
-/* Allocates a zeroed struct of @size bytes whose first member is a body_job. */
+/* Allocates a zeroed struct of @size bytes whose first member is a body_job. @index may be NULL. */
 void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
                    const struct chunkq *body, const struct jsonindex *index);
 /* Returns true if ops->done() will follow. Otherwise there was no room on the other threads, and

@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "base/sm.h"
 #include "node/http/server/subrequest.h"
+#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
 
@@ -93,6 +94,7 @@ void req_resume(struct req *r, enum step_result next)
         req_finish(r);
         return;
     }
+    skeleton_release(r->body.scan);
     if (r->body.counted > 0) {
         body_memory_count(r, 0);
     }

@@ -54,8 +54,9 @@ struct req_body {
     bool discard;       /* It is invalid or no longer needed; the rest is read and dropped. */
     bool too_large;     /* It is over the node's limit. */
     uint64_t counted;   /* Its share of worker->bodies, copies included. */
-    struct quota_meter *meter; /* The team that this also counts for, or NULL. */
-    struct slice text;         /* The result of req_body_text(), while it is current. */
+    struct quota_meter *meter;    /* The team that this also counts for, or NULL. */
+    struct slice text;            /* The result of req_body_text(), while it is current. */
+    const struct chat_scan *scan; /* Set for a model call. */
 };
 
 /* What one attempt has cost. */
@@ -190,7 +191,12 @@ extern const struct req_step req_body_step;
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max);
 /* Returns the body in one piece, in the request's arena. All callers share it. */
 struct slice req_body_text(struct req *r);
+/* Returns the skeleton of a model call (node/llm/dialect/skeleton.h), or else the whole body. It is
+ * valid until the request waits or its body is replaced. */
+struct slice req_body_skeleton(struct req *r);
 void req_body_replace(struct req *r, struct slice body);
+/* The same without a copy. It empties @body. */
+void req_body_take(struct req *r, struct chunkq *body);
 /* Counts a body of @bytes against the node's memory limit. Returns false, and the error in @ret, if
  * there is no room. */
 bool req_body_reserve(struct req *r, uint64_t bytes, struct req_error *ret);

@@ -115,6 +115,28 @@ static struct slice compaction_messages(struct req *r, yyjson_val *input)
     return messages;
 }
 
+/* Whether a request has a trigger or one of our summaries. A provider's own needs nothing. */
+static bool compaction_is_involved(struct slice skeleton)
+{
+    yyjson_val *item, *input;
+    yyjson_doc *doc = NULL;
+    bool found = false;
+    size_t i, n;
+
+    if (slice_search(skeleton, SLICE("\"compaction")) == skeleton.n ||
+        json_parse_loose_raw(skeleton, &doc) != 0) {
+        return false;
+    }
+    input = yyjson_obj_get(yyjson_doc_get_root(doc), "input");
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        found = found || responses_body_is(item, "type", TRIGGER) ||
+                compaction_summary_of(item).p != NULL;
+    }
+    yyjson_doc_free(doc);
+    return found;
+}
+
 static enum step_result compaction_run(struct req *r)
 {
     const char *operation = call_of(r)->operation;
@@ -122,16 +144,14 @@ static enum step_result compaction_run(struct req *r)
     yyjson_val *request, *input, *item;
     enum step_result next;
     yyjson_doc *doc = NULL;
-    struct slice body;
     size_t i, n;
 
     if (!responses_body_applies(r)) {
         return STEP_NEXT;
     }
-    body = req_body_text(r);
     is_endpoint = operation != NULL && strcmp(operation, COMPACTION_OPERATION) == 0;
-    if ((!is_endpoint && slice_search(body, SLICE("\"compaction")) == body.n) ||
-        json_parse_loose_raw(body, &doc) != 0) {
+    if ((!is_endpoint && !compaction_is_involved(req_body_skeleton(r))) ||
+        json_parse_loose_raw(req_body_text(r), &doc) != 0) {
         return STEP_NEXT;
     }
     request = yyjson_doc_get_root(doc);

@@ -269,17 +269,18 @@ static enum step_result guard_check_body(struct guardrails_state *g)
     if (chunkq_empty(&g->request)) {
         chunkq_share(&g->request, &r->body.data);
     }
-    buf_init(&result.body, GUARD_BODY_BYTES_MAX);
+    chunkq_init(&result.body);
+    buf_init(&result.edited, GUARD_BODY_BYTES_MAX);
     if (!guardrails_job_inspect(g, guard_on_inspected, &result)) {
         return STEP_WAIT;
     }
     guardrails_record_findings(r, &g->c, "request");
     if (result.status != 0) {
         next = guard_refuse(g, result.where);
-    } else if (result.body.n > 0) {
-        next = call_set_body(g->call, buf_slice(&result.body)) ? STEP_NEXT : STEP_REFUSED;
+    } else if (!chunkq_empty(&result.body)) {
+        next = call_take_body(g->call, &result.body) ? STEP_NEXT : STEP_REFUSED;
     }
-    buf_deinit(&result.body);
+    buf_deinit(&result.edited);
     guardrails_job_release(g);
     if (g->c.n_found > 0) {
         metric_inc(METRIC_guard_found_total);

@@ -46,7 +46,8 @@ enum step_result guardrails_check_external(struct guardrails_state *g);
 /* The outputs of inspect_request(). */
 struct guardrails_result {
     int status;
-    struct buf body;
+    struct buf edited;  /* What the checks write, which may have gaps. */
+    struct chunkq body; /* The new body; empty if nothing has changed. */
     char where[64];
 };
 

@@ -12,18 +12,24 @@ struct guardrails_job {
     void (*done)(struct guardrails_state *g);
     struct guard_context c; /* It points only into the job, the view and the node. */
     struct hs_scratch *scratch;
+    struct inspect_unseen unseen;
     struct guardrails_result result;
 };
+
+static void job_restore(struct inspect_unseen *u, struct guardrails_result *result)
+{
+    if (result->status == 0 && result->edited.n > 0) {
+        jsongaps_restore(&u->gaps, buf_slice(&result->edited), &result->body);
+    }
+}
 
 static void job_on_thread(struct body_job *job)
 {
     struct guardrails_job *j = (struct guardrails_job *)job;
-    struct inspect_unseen u;
 
     jsondigest_items(&job->index, &job->body, j->c.key);
-    (void)inspect_unseen_init(&u, &j->c, &job->body, &job->index, SIZE_MAX);
-    j->result.status = inspect_unseen_run(&u, &j->c, &j->result.body, j->result.where);
-    inspect_unseen_deinit(&u);
+    (void)inspect_unseen_init(&j->unseen, &j->c, &job->body, &job->index, SIZE_MAX);
+    j->result.status = inspect_unseen_run(&j->unseen, &j->c, &j->result.edited, j->result.where);
 }
 
 static void job_on_done(struct body_job *job)
@@ -37,8 +43,9 @@ static void job_deinit(struct body_job *job)
 {
     struct guardrails_job *j = (struct guardrails_job *)job;
 
+    inspect_unseen_deinit(&j->unseen);
     guard_rules_scratch_free(j->scratch);
-    buf_deinit(&j->result.body);
+    buf_deinit(&j->result.edited);
 }
 
 static void job_add_placeholders(struct guard_context *c, const struct guard_placeholder *p)
@@ -63,7 +70,8 @@ static void job_take_result(struct guardrails_state *g, struct guardrails_result
     g->c.placeholders = before.placeholders;
     job_add_placeholders(&g->c, j->c.placeholders);
     *ret = j->result;
-    buf_init(&j->result.body, 0);
+    buf_init(&j->result.edited, 0);
+    job_restore(&j->unseen, ret);
 }
 
 static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
@@ -81,7 +89,7 @@ static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
     j->c.placeholders = NULL;
     /* The job does not hold the earlier view that this may point into. */
     j->c.own = g->c.own != NULL ? view_transform_find(r->view, r->caller.attribution.asked) : NULL;
-    buf_init(&j->result.body, body_bytes_max);
+    buf_init(&j->result.edited, body_bytes_max);
     return body_job_start(&j->job, r);
 }
 
@@ -100,7 +108,8 @@ static bool job_inspect_here(struct guardrails_state *g, struct jsonindex *index
     light = inspect_unseen_init(&u, &g->c, body, index, BODY_JOB_PARSE_BYTES_MAX) <=
             BODY_JOB_PARSE_BYTES_MAX;
     if (light) {
-        ret->status = inspect_unseen_run(&u, &g->c, &ret->body, ret->where);
+        ret->status = inspect_unseen_run(&u, &g->c, &ret->edited, ret->where);
+        job_restore(&u, ret);
     }
     inspect_unseen_deinit(&u);
     return light;
@@ -114,17 +123,21 @@ bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guar
 
     if (g->job == NULL) {
         if (index == NULL || index->n_bytes < JSONDIGEST_BODY_BYTES_MIN) {
-            ret->status = inspect_request(&g->c, req_body_text(r), &ret->body, ret->where);
+            ret->status = inspect_request(&g->c, req_body_text(r), &ret->edited, ret->where);
+            chunkq_add_copy(&ret->body, ret->edited.p, ret->status == 0 ? ret->edited.n : 0);
             return true;
         }
         if (job_inspect_here(g, index, ret)) {
             return true;
         }
-        if (job_start(g, index, done, ret->body.cap)) {
+        if (job_start(g, index, done, ret->edited.cap)) {
             return false;
         }
     }
     job_take_result(g, ret);
+    if (index != NULL && index->digests.n == 0) { /* The cache need not hash the body again. */
+        buf_add_slice(&index->digests, buf_slice(&g->job->job.index.digests));
+    }
     return true;
 }
 

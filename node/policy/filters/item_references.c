@@ -4,7 +4,6 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "node/gov/lease/owners.h"
-#include "node/llm/translate/core/splice.h"
 #include "node/pipeline/call/call.h"
 #include "node/policy/filters/filters.h"
 
@@ -38,16 +37,15 @@ static void item_refs_add(struct item_refs *f, struct slice id)
 /* Every member is visited, because a provider might use either value of a duplicate key. */
 static void item_refs_find_in_entry(struct item_refs *f, yyjson_val *entry)
 {
-    static const char *const names[] = {"id", "approval_request_id", "container", "container_id"};
+    static const struct slice names[] = {SLICE_INIT("id"), SLICE_INIT("approval_request_id"),
+                                         SLICE_INIT("container"), SLICE_INIT("container_id")};
     yyjson_val *key, *value;
     size_t i, n;
 
     yyjson_obj_foreach(entry, i, n, key, value)
     {
-        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
-            if (yyjson_equals_str(key, names[k])) {
-                item_refs_add(f, json_slice(value));
-            }
+        if (slice_is_among(json_slice(key), names, ARRAY_LEN(names))) {
+            item_refs_add(f, json_slice(value));
         }
         if (yyjson_equals_str(key, "environment")) { /* The shell tool's container. */
             item_refs_add(f, json_slice(yyjson_obj_get(value, "container_id")));
@@ -137,7 +135,6 @@ static enum step_result item_refs_run(struct req *r)
     const struct call *call = call_of(r);
     yyjson_doc *doc = NULL;
     struct item_refs *f;
-    struct buf abridged;
 
     if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload) {
         return STEP_NEXT;
@@ -148,14 +145,10 @@ static enum step_result item_refs_run(struct req *r)
         item_refs_find_in_form(f, req_body_text(r));
         return item_refs_next(f);
     }
-    buf_init(&abridged, 0);
-    if (json_parse_loose(splice_abridge(call->scan, &r->body.data, &abridged) ? buf_slice(&abridged)
-                                                                              : req_body_text(r),
-                         &doc) == 0) {
+    if (json_parse_loose(req_body_skeleton(r), &doc) == 0) {
         item_refs_find(f, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
-    buf_deinit(&abridged);
     return item_refs_next(f);
 }
 

@@ -51,7 +51,8 @@ struct stored_items {
     struct stored_turn *turns; /* The earliest comes first. */
 
     /* What is stored with the response: the client's body, or the items that it expanded to. */
-    struct slice body, input, previous;
+    struct chunkq body;
+    struct slice input, previous;
     struct sse events;
     struct buf output; /* The finished items of a stream. */
     struct slice id;   /* The request id within the response's id, once it is known to be stored. */
@@ -191,7 +192,7 @@ static enum step_result stored_expand(struct stored_items *s)
     stored_add_input(s, &items, yyjson_obj_get(request, "input"));
     s->input =
         own < items.n ? arena_slice(r->arena, slice_of(items.p + own, items.n - own)) : SLICE("");
-    s->body = SLICE("");
+    chunkq_deinit(&s->body);
     next = responses_body_replace(r, request, s->previous.n > 0 ? replaced : replaced + 1, &items);
     buf_deinit(&items);
     stored_forget_values(s);
@@ -297,6 +298,7 @@ static enum step_result stored_run(struct req *r)
 {
     const struct view_team *team;
     struct stored_items *s;
+    struct slice skeleton;
 
     if (!responses_body_applies(r) || r->worker->items == NULL ||
         view_feature_level(r->view) < ITEM_STORE_LEVEL) {
@@ -309,14 +311,16 @@ static enum step_result stored_run(struct req *r)
     s = filter_attach(r, &stored_items_filter, sizeof *s);
     s->req = r;
     s->keep_ms = team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
-    s->body = req_body_text(r);
+    chunkq_init(&s->body);
+    chunkq_share(&s->body, &r->body.data);
     s->previous = SLICE("");
     strmap_init(&s->values);
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
     call_of(r)->stores_items = true;
-    if (slice_search(s->body, SLICE(STORED_ID_MARK)) == s->body.n ||
-        json_parse_loose_raw(s->body, &s->request) != 0) {
+    skeleton = req_body_skeleton(r);
+    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n ||
+        json_parse_loose_raw(req_body_text(r), &s->request) != 0) {
         return STEP_NEXT;
     }
     return stored_begin(s);
@@ -341,12 +345,14 @@ static void stored_put(struct stored_items *s, const char *part, struct buf *val
 
 static void stored_put_input(struct stored_items *s)
 {
+    const size_t n = s->body.n_bytes;
+    char *body = mem_alloc(n + JSON_ROOM);
     yyjson_doc *doc = NULL;
     struct buf items, value;
     struct jsonw w;
 
     buf_init(&items, ITEM_VALUE_BYTES_MAX);
-    if (s->body.n > 0 && json_parse_loose_raw(s->body, &doc) == 0) {
+    if (n > 0 && json_parse_in_place(body, chunkq_peek(&s->body, 0, body, n), &doc) == 0) {
         stored_add_input(NULL, &items, yyjson_obj_get(yyjson_doc_get_root(doc), "input"));
     }
     buf_init(&value, ITEM_VALUE_BYTES_MAX);
@@ -354,12 +360,13 @@ static void stored_put_input(struct stored_items *s)
     jsonw_init(&w, &value);
     jsonw_obj(&w);
     jsonw_kslice(&w, "previous", s->previous);
-    responses_body_list(&w, "input", s->body.n > 0 ? buf_slice(&items) : s->input);
+    responses_body_list(&w, "input", n > 0 ? buf_slice(&items) : s->input);
     jsonw_obj_end(&w);
     value.full = value.full || items.full;
     stored_put(s, "/input", &value);
     buf_deinit(&items);
     yyjson_doc_free(doc);
+    mem_free(body);
 }
 
 /* @output is the response's list of items, or NULL for those that its stream has finished. */
@@ -457,6 +464,7 @@ static void stored_end(void *state)
     }
     stored_forget_values(s);
     strmap_deinit(&s->values);
+    chunkq_deinit(&s->body);
     sse_deinit(&s->events);
     buf_deinit(&s->output);
 }

@@ -30,7 +30,8 @@ struct inspect_unseen {
 size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c,
                            const struct chunkq *body, const struct jsonindex *index,
                            size_t bytes_max);
-/* Gives the same results as inspect_request(). @c must have the same rules as before. */
+/* Gives the same results as inspect_request(), once u->gaps are restored in @out. @c must have the
+ * same rules as before. */
 int inspect_unseen_run(struct inspect_unseen *u, struct guard_context *c, struct buf *out,
                        char where[64]);
 void inspect_unseen_deinit(struct inspect_unseen *u);

@@ -171,35 +171,24 @@ static void unseen_remember(const struct inspect_unseen *u, struct clean_cache *
     }
 }
 
-static void unseen_add_piece(void *out, struct block *block, struct slice piece)
-{
-    (void)block;
-    buf_add_slice(out, piece);
-}
-
 int inspect_unseen_run(struct inspect_unseen *u, struct guard_context *c, struct buf *out,
                        char where[64])
 {
     struct inspect_trace trace = {.complete = false};
-    struct buf outline, edited;
+    struct buf outline;
     int rv;
 
     if (!u->has_checks) {
         return 0;
     }
     jsongaps_outline(&u->gaps, &outline);
-    buf_init(&edited, out->cap);
     buf_init(&trace.found_at, SIZE_MAX / 2);
-    rv = inspect_request_traced(c, buf_slice(&outline), &edited, where, &trace);
+    rv = inspect_request_traced(c, buf_slice(&outline), out, where, &trace);
     if (trace.complete) {
         unseen_remember(u, c->clean, &trace.found_at);
     }
     buf_deinit(&trace.found_at);
+    out->full = out->full || (out->n > 0 && out->n + u->gaps.body->n_bytes > out->cap + outline.n);
     buf_deinit(&outline);
-    if (rv == 0 && edited.n > 0) {
-        (void)jsongaps_find(&u->gaps, buf_slice(&edited)); /* There is no suffix to miss. */
-        jsongaps_each(&u->gaps, buf_slice(&edited), unseen_add_piece, out);
-    }
-    buf_deinit(&edited);
     return rv == 0 && out->full ? Q_EPERM : rv;
 }

@@ -49,7 +49,7 @@ static struct splice_outcome kit_compare(struct spliced_request *s, enum dialect
     struct buf expected;
     struct arena a;
     struct conv c;
-    bool same;
+    bool same, one_pass;
 
     arena_init(&a, NULL);
     conv_init(&c, &a);
@@ -57,8 +57,8 @@ static struct splice_outcome kit_compare(struct spliced_request *s, enum dialect
     buf_init(&got.json, KIT_BYTES_MAX);
     plain = translate_request(&a, from, body, to, &expected, &err);
     /* The first call has too little room, unless all the long texts are left out. */
-    same = spliced_translate(s, &a, from, to, jsongaps_outline_bytes(&s->gaps)) ||
-           spliced_translate(s, &a, from, to, SIZE_MAX);
+    one_pass = spliced_translate(s, &a, from, to, jsongaps_outline_bytes(&s->gaps));
+    same = one_pass || spliced_translate(s, &a, from, to, SIZE_MAX);
     same = same && (plain == NULL) == (s->translator == NULL) &&
            strcmp(err.text.text, s->error.text.text) == 0;
     if (same && plain != NULL) {
@@ -75,7 +75,7 @@ static struct splice_outcome kit_compare(struct spliced_request *s, enum dialect
     buf_deinit(&expected);
     buf_deinit(&got.json);
     arena_deinit(&a);
-    return (struct splice_outcome){same, plain != NULL, got.shared_bytes};
+    return (struct splice_outcome){same, plain != NULL, got.shared_bytes, one_pass};
 }
 
 struct splice_outcome splice_kit_compare(enum dialect from, struct slice body, size_t chunk_bytes,
@@ -91,7 +91,7 @@ struct splice_outcome splice_kit_compare(enum dialect from, struct slice body, s
         chunkq_add_copy(&q, body.p + at, chunk_bytes < body.n - at ? chunk_bytes : body.n - at);
     }
     if (jsonscan_feed(scan, body.p, body.n) == 0 && jsonscan_end(scan) == 0) {
-        splice_init(&s.gaps, &q, jsonscan_index(scan));
+        splice_init(&s.gaps, from, &q, jsonscan_index(scan));
         buf_init(&s.out, KIT_BYTES_MAX);
         outcome = kit_compare(&s, from, body, to);
         buf_deinit(&s.out);

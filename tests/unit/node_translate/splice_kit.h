@@ -8,6 +8,7 @@ struct splice_outcome {
     bool same;           /* Both gave equal JSON, or the same error. */
     bool translated;     /* The request was not refused. */
     size_t shared_bytes; /* How much of the result was not copied. */
+    bool one_pass;       /* The request was read only once. */
 };
 
 /* @body arrives in chunks of @chunk_bytes. One that the scanner refuses counts as the same. */

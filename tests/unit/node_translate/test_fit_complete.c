@@ -95,7 +95,7 @@ static const char *const others[] = {
     /* They are in the provider's URL, or concern only the client's response. */
     " model stream include_usage functions echo group local_name stores previous_response ",
     /* Readers use them to choose the tools; see test_tool_search.c. */
-    " deferred client_searches_tools provider_searches_tools found ",
+    " deferred client_searches_tools provider_searches_tools found withheld ",
     /* They identify something without instructing the model. */
     " id schema_name ",
     /* Gemini and Claude always enforce a schema; test_fit.c has the other providers. */

@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/rng.h"
+#include "tests/unit/node_translate/skeleton_kit.h"
 #include "tests/unit/node_translate/splice_kit.h"
 
 #define ROUNDS 12
@@ -38,6 +40,16 @@ static const struct {
      "{'role':'tool','tool_call_id':'a','content':'~'},{'role':'assistant','content':'~ '}]}"},
     {DIALECT_OPENAI, "{'model':'m','response_format':{'type':'json_object'},"
                      "'messages':[{'role':'user','content':'@ Use JSON. @'}]}"},
+    {DIALECT_OPENAI,
+     "{'model':'m','messages':[{'role':'user','content':'x'}],'tools':[{'type':'function',"
+     "'function':{'name':'f','description':'~'}},{'type':'custom','custom':{'name':'g',"
+     "'description':'~\\u0000~','format':{'type':'grammar','grammar':{'definition':'a'}}}}],"
+     "'response_format':{'type':'json_schema','json_schema':{'name':'s','description':'~',"
+     "'schema':{'type':'object','description':'~'}}}}"},
+    {DIALECT_GEMINI,
+     "{'contents':[{'role':'user','parts':[{'text':'x'}]}],'tools':[{"
+     "'functionDeclarations':[{'name':'f','description':'~'},{'name':'g','description':'~'}]}],"
+     "'toolConfig':{'functionCallingConfig':{'mode':'VALIDATED','allowedFunctionNames':['g']}}}"},
     {DIALECT_RESPONSES,
      "{'model':'m','instructions':'~','metadata':{'text':'~'},'input':[{'role':'user','content':"
      "[{'type':'input_text','text':'~'}]},{'type':'function_call','call_id':'a','name':'f',"
@@ -95,6 +107,7 @@ static void test_results_are_the_same(void **state)
         const size_t k = i / ROUNDS;
         struct buf body;
         expand(requests[k].body, &rng, &body);
+        assert_true(skeleton_kit_check(requests[k].from, buf_slice(&body), 1 + i * 7) > 0);
         for (enum dialect d = 0; d < DIALECT_N_; d++) {
             const struct translate_target to = {.dialect = d,
                                                 .model = slice_str(models[i % ARRAY_LEN(models)]),
@@ -134,6 +147,115 @@ static void test_message_text_is_not_copied(void **state)
 
     (void)state;
     assert_int_equal(o.shared_bytes, 2 * (700 - 32 - 1)); /* Arguments are escaped again. */
+    assert_true(o.one_pass);
+}
+
+static void test_tool_descriptions_are_not_copied(void **state)
+{
+    struct splice_outcome o = translate_one(
+        "{'model':'m','max_tokens':9,'messages':[{'role':'user','content':'x'}],'tools':["
+        "{'name':'f','description':'@','input_schema':{'type':'object','description':'@'}},"
+        "{'name':'g','description':'@','input_schema':{},'defer_loading':true}]}");
+
+    (void)state;
+    assert_int_equal(o.shared_bytes, 700 - 32 - 1);
+    assert_true(o.one_pass);
+}
+
+/* Returns how many of the texts @ the skeleton abridges. */
+static size_t count_abridged(enum dialect d, const char *template)
+{
+    struct buf body;
+    size_t saved;
+
+    expand(template, NULL, &body);
+    saved = body.n - skeleton_kit_check(d, buf_slice(&body), 100);
+    assert_true(saved < body.n);
+    buf_deinit(&body);
+    return saved / (700 - 32);
+}
+
+static void test_a_skeleton_keeps_ids(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        count_abridged(
+            DIALECT_RESPONSES,
+            "{'model':'m','instructions':'@','input':[{'type':'reasoning','id':'@',"
+            "'encrypted_content':'quorate-@'},{'type':'function_call','call_id':'@',"
+            "'arguments' : '@'},{'role':'user','content':[{'image_url':'@'},'@',{'text':'@'}]}],"
+            "'tools':[{'type':'web_search','external_web_access':false}]}"),
+        5);
+    assert_int_equal(
+        count_abridged(
+            DIALECT_ANTHROPIC,
+            "{'model':'m','messages':[{'role':'user','content':[{'source':{'data':'@'}}]},"
+            "{'role':'assistant','content':[{'type':'thinking','thinking':'@',"
+            "'signature':'quorate-x'},{'type':'thinking','signature':'@'},{'text':'@'}]}]}"),
+        4);
+}
+
+/* A JPEG of 640 by 480 pixels whose dimensions follow a segment of @skipped bytes. */
+static void add_jpeg(struct buf *out, size_t skipped)
+{
+    static char file[30000];
+
+    memset(file, 0, sizeof file);
+    (void)slice_put(file, SLICE("\xff\xd8\xff\xe1"));
+    file[4] = (char)(skipped >> 8);
+    file[5] = (char)skipped;
+    (void)slice_put(file + 4 + skipped, SLICE("\xff\xc0\0\x11\x08\x01\xe0\x02\x80"));
+    base64_encode(slice_of(file, sizeof file), out);
+}
+
+static void test_abridged_media_have_the_same_bound(void **state)
+{
+    static const struct {
+        enum dialect d;
+        const char *before, *after;
+    } parts[] = {
+        {DIALECT_ANTHROPIC, "'messages':[{'content':[{'type':'image','source':{'data':'", "'}}]}]"},
+        {DIALECT_ANTHROPIC, "'messages':[{'content':[{'type':'image','source':{'data':'",
+         "\\/AAA'}}]}]"},
+        {DIALECT_ANTHROPIC,
+         "'messages':[{'content':[{'type':'document','source':{'type':'text','data':'", "'}}]}]"},
+        {DIALECT_OPENAI,
+         "'messages':[{'content':[{'type':'image_url','image_url':{'url':'data:;base64,", "'}}]}]"},
+        {DIALECT_OPENAI, "'messages':[{'content':[{'type':'input_audio','input_audio':{'data':'",
+         "','format':'mp3'}}]}]"},
+        {DIALECT_RESPONSES, "'input':[{'content':[{'type':'input_image','image_url':'data:;base64,",
+         "'}]}]"},
+        {DIALECT_GEMINI, "'contents':[{'parts':[{'inlineData':{'mimeType':'image/jpeg','data':'",
+         "'}}]}]"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        /* The dimensions move across the end of what an outline keeps. */
+        for (size_t skipped = 4570; skipped < 4620; skipped += 2) {
+            struct buf template;
+            buf_init(&template, 1u << 20);
+            buf_printf(&template, "{'model':'m','system':'@',%s", parts[i].before);
+            add_jpeg(&template, skipped);
+            buf_printf(&template, "%s}%c", parts[i].after, 0);
+            assert_true(count_abridged(parts[i].d, template.p) > 1);
+            buf_deinit(&template);
+        }
+    }
+}
+
+static void test_an_escape_does_not_hide_another_vendors_reasoning(void **state)
+{
+    struct buf body, out;
+
+    (void)state;
+    expand("{'messages':[{'content':[{'type':'thinking','signature':'q\\u0075orate-x'}]}]}", NULL,
+           &body);
+    buf_init(&out, 100);
+    assert_true(translate_strip(DIALECT_ANTHROPIC, buf_slice(&body), false, &out));
+    assert_true(slice_eq(buf_slice(&out), SLICE("{\"messages\":[]}")));
+    buf_deinit(&body);
+    buf_deinit(&out);
 }
 
 static void test_errors_are_the_same(void **state)
@@ -150,6 +272,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_results_are_the_same),
         cmocka_unit_test(test_message_text_is_not_copied),
+        cmocka_unit_test(test_tool_descriptions_are_not_copied),
+        cmocka_unit_test(test_a_skeleton_keeps_ids),
+        cmocka_unit_test(test_an_escape_does_not_hide_another_vendors_reasoning),
+        cmocka_unit_test(test_abridged_media_have_the_same_bound),
         cmocka_unit_test(test_errors_are_the_same),
     };
 

@@ -73,6 +73,15 @@ struct conv_tool *conv_add_tool(struct conv *c, struct slice name)
     return t;
 }
 
+void conv_withhold_tool(struct conv *c, struct conv_tool **at)
+{
+    struct conv_tool *t = *at;
+
+    *at = t->next;
+    t->next = c->withheld;
+    c->withheld = t;
+}
+
 int conv_invalid(struct conv *c, const char *expected, const char *field, ...)
 {
     char name[160];

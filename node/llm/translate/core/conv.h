@@ -72,7 +72,7 @@ struct conv_turn {
 
 struct conv_tool {
     struct conv_tool *next;
-    struct slice name, description;
+    struct slice name, description; /* The description may be abridged; see splice.h. */
     /* The tool's namespace, if any, and its name within that namespace. */
     struct slice group, local_name;
     yyjson_val *schema; /* NULL if the tool declares no parameters. */
@@ -163,7 +163,8 @@ struct conv {
     struct slice previous_response;
     /* Who searches the deferred tools. The client's own search is the tool TOOL_SEARCH. */
     bool client_searches_tools, provider_searches_tools;
-    struct conv_tool *found; /* The names of the tools that searches have found. */
+    struct conv_tool *found;    /* The names of the tools that searches have found. */
+    struct conv_tool *withheld; /* The tools that the provider is not to see. */
 
     struct jsongaps *gaps; /* The long texts that were left out (splice.h), or NULL. */
 
@@ -192,6 +193,8 @@ struct conv_turn *conv_add_turn(struct conv *c, enum conv_role role, size_t at);
 struct conv_part *conv_add(struct conv *c, struct conv_turn *t, enum conv_kind kind);
 struct conv_part *conv_add_within(struct conv *c, struct conv_part *result, enum conv_kind kind);
 struct conv_tool *conv_add_tool(struct conv *c, struct slice name);
+/* Moves the tool at *@at to c->withheld. */
+void conv_withhold_tool(struct conv *c, struct conv_tool **at);
 /* Records the error "`FIELD` must be EXPECTED." and returns Q_EINVAL. The first error wins. */
 int conv_invalid(struct conv *c, const char *expected, const char *field, ...)
     __attribute__((format(printf, 3, 4)));

@@ -51,7 +51,7 @@ static void deferred_filter(struct conv *c, bool shows_all)
         if (found != NULL ? found == t : !t->deferred || shows_all || is_used) {
             at = &t->next;
         } else {
-            *at = t->next;
+            conv_withhold_tool(c, at);
         }
     }
     c->last_tool = at;

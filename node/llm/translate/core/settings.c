@@ -137,7 +137,7 @@ void settings_allow_tools(struct conv *c, struct slice *names, size_t n)
             settings_has_name(names, n, (*at)->group)) {
             at = &(*at)->next;
         } else {
-            *at = (*at)->next;
+            conv_withhold_tool(c, at);
         }
     }
     c->last_tool = at;

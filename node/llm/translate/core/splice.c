@@ -1,36 +1,40 @@
 #include "node/llm/translate/core/splice.h"
 
 #include "base/check.h"
-#include "node/llm/dialect/outline.h"
 
 /* A marker's suffix in JSON, and in a parsed string. JSON that is nested in a string, such as tool
  * arguments, has another form. */
 #define SPLICE_SUFFIX_JSON "\\t"
 #define SPLICE_SUFFIX      "\t"
 
-/* This only saves reading a request twice; splice_confirm() decides. */
-static bool splice_is_likely_text(struct chunk_cursor *c, struct jsonindex_text text)
-{
-    static const struct slice keys[] = {
-        SLICE_INIT("\"text\""),   SLICE_INIT("\"content\""),  SLICE_INIT("\"output\""),
-        SLICE_INIT("\"system\""), SLICE_INIT("\"thinking\""), SLICE_INIT("\"reasoning_content\"")};
-    char space[24];
-    struct slice before = slice_trim(
-        chunk_cursor_view(c, text.at > sizeof space ? text.at - sizeof space : 0, text.at, space));
+/* The arguments of a tool_use block lie here. Agents write files with one called `content`. */
+#define SPLICE_ANTHROPIC_INPUT_DEPTH 6
 
-    if (!slice_ends(before, SLICE(":"))) {
-        return false;
-    }
-    before = slice_trim(slice_of(before.p, before.n - 1));
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-        if (slice_ends(before, keys[i])) {
-            return true;
-        }
-    }
-    return false;
+/* Returns the depth at which tools have their descriptions, or 0 if those must be read. */
+static unsigned splice_tool_depth(enum dialect d)
+{
+    return d == DIALECT_ANTHROPIC ? 3 : d == DIALECT_OPENAI ? 4 : d == DIALECT_GEMINI ? 5 : 0;
 }
 
-void splice_init(struct jsongaps *g, const struct chunkq *body, const struct jsonindex *index)
+/* This only saves reading a request twice; splice_confirm() decides. */
+static bool splice_is_likely_text(struct chunk_cursor *c, enum dialect d,
+                                  struct jsonindex_text text)
+{
+    static const struct slice keys[] = {SLICE_INIT("text"),     SLICE_INIT("content"),
+                                        SLICE_INIT("output"),   SLICE_INIT("system"),
+                                        SLICE_INIT("thinking"), SLICE_INIT("reasoning_content")};
+    char space[JSONGAPS_KEY_BYTES];
+    const struct slice key = jsongaps_key_of(c, text, space);
+
+    if (d == DIALECT_ANTHROPIC && text.depth == SPLICE_ANTHROPIC_INPUT_DEPTH) {
+        return false;
+    }
+    return slice_is_among(key, keys, ARRAY_LEN(keys)) ||
+           (text.depth == splice_tool_depth(d) && slice_eq(key, SLICE("description")));
+}
+
+void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
+                 const struct jsonindex *index)
 {
     struct chunk_cursor c = chunk_cursor_of(body);
     size_t n;
@@ -38,35 +42,34 @@ void splice_init(struct jsongaps *g, const struct chunkq *body, const struct jso
 
     jsongaps_init(g, body, SLICE(SPLICE_SUFFIX_JSON));
     for (size_t i = 0; i < n; i++) {
-        if (splice_is_likely_text(&c, texts[i])) {
+        if (splice_is_likely_text(&c, d, texts[i])) {
             jsongaps_add_middle(g, texts[i]);
         }
     }
 }
 
-bool splice_abridge(const struct chat_scan *scan, const struct chunkq *body, struct buf *ret)
+static void splice_mark(const struct jsongaps *g, struct slice text)
 {
-    const struct jsonindex *index = chat_scan_index(scan, body);
-    struct jsongaps gaps;
+    struct slice before;
+    struct jsongap *gap;
 
-    if (index == NULL || body->n_bytes < SPLICE_BODY_BYTES_MIN) {
-        return false;
+    while (text.n > JSONGAPS_RANDOM_DIGITS && (gap = jsongaps_next(g, &text, &before)) != NULL) {
+        gap->seen = slice_starts(text, SLICE(SPLICE_SUFFIX));
     }
-    splice_init(&gaps, body, index);
-    jsongaps_outline(&gaps, ret);
-    jsongaps_deinit(&gaps);
-    return true;
 }
 
 static void splice_mark_parts(const struct jsongaps *g, const struct conv_part *p)
 {
     for (; p != NULL; p = p->next) {
-        struct slice rest = p->text, before;
-        struct jsongap *gap;
-        while ((gap = jsongaps_next(g, &rest, &before)) != NULL) {
-            gap->seen = slice_starts(rest, SLICE(SPLICE_SUFFIX));
-        }
+        splice_mark(g, p->text);
         splice_mark_parts(g, p->parts);
+    }
+}
+
+static void splice_mark_tools(const struct jsongaps *g, const struct conv_tool *t)
+{
+    for (; t != NULL; t = t->next) {
+        splice_mark(g, t->description);
     }
 }
 
@@ -84,6 +87,8 @@ bool splice_confirm(const struct conv *c)
     for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         splice_mark_parts(c->gaps, t->parts);
     }
+    splice_mark_tools(c->gaps, c->tools);
+    splice_mark_tools(c->gaps, c->withheld);
     while ((gap = jsongaps_next(c->gaps, &rest, &before)) != NULL) {
         gap->seen = false; /* The response would repeat the marker. */
     }

@@ -9,36 +9,9 @@
 #define TAKE_PATH_BYTES 160
 #define TAKE_KEY_MAX    64
 
-enum take_mark { TAKE_UNREAD, TAKE_OPENED, TAKE_CONSUMED };
-
-static uint8_t *take_mark(const struct conv *c, const yyjson_val *v)
-{
-    size_t at = (size_t)(v - c->request);
-
-    ASSERT(at < c->n_marks);
-    return &c->marks[at];
-}
-
 /* --- reading --- */
 
-/* Short keys are compared without memcmp(), whose call would take longer than the search. */
-static inline yyjson_val *take_find(yyjson_val *obj, struct slice name)
-{
-    yyjson_val *key = unsafe_yyjson_get_first(obj);
-
-    for (size_t n = unsafe_yyjson_get_len(obj); n > 0; n--, key = unsafe_yyjson_get_next(key + 1)) {
-        const struct slice s = slice_of(unsafe_yyjson_get_str(key), name.n);
-        if (unsafe_yyjson_get_len(key) == name.n &&
-            (name.n > 0 && name.n <= SLICE_VECTOR_BYTES
-                 ? !slice_vector_any(slice_vector_of(s) ^ slice_vector_of(name))
-                 : slice_eq(s, name))) {
-            return key + 1;
-        }
-    }
-    return NULL;
-}
-
-__attribute__((noinline)) static yyjson_val *take_snake_case(yyjson_val *obj, struct slice key)
+yyjson_val *take_snake_case(yyjson_val *obj, struct slice key)
 {
     char other[TAKE_KEY_MAX];
     size_t n = 0;
@@ -51,38 +24,6 @@ __attribute__((noinline)) static yyjson_val *take_snake_case(yyjson_val *obj, st
         other[n++] = (char)(upper ? *p - 'A' + 'a' : *p);
     }
     return yyjson_obj_getn(obj, other, n);
-}
-
-yyjson_val *take_peek_slice(struct conv *c, yyjson_val *obj, struct slice key)
-{
-    yyjson_val *v;
-
-    if (!yyjson_is_obj(obj)) {
-        return NULL;
-    }
-    if (*take_mark(c, obj) == TAKE_UNREAD) {
-        *take_mark(c, obj) = TAKE_OPENED;
-    }
-    v = take_find(obj, key);
-    if (v == NULL && c->snake_case) {
-        v = take_snake_case(obj, key);
-    }
-    return yyjson_is_null(v) ? NULL : v;
-}
-
-yyjson_val *take_value(struct conv *c, yyjson_val *v)
-{
-    if (v != NULL) {
-        *take_mark(c, v) = TAKE_CONSUMED;
-    }
-    return v;
-}
-
-yyjson_val *take_typed(struct conv *c, yyjson_val *obj, struct slice key, yyjson_type type)
-{
-    yyjson_val *v = take_peek_slice(c, obj, key);
-
-    return yyjson_get_type(v) == type ? take_value(c, v) : NULL;
 }
 
 int64_t take_count(struct conv *c, yyjson_val *obj, const char *key)
@@ -218,7 +159,7 @@ static int take_left(struct conv *c, const struct take_step *s, yyjson_val *v)
 }
 
 /* A list counts as opened once a reader has looked at one of its elements. */
-static bool take_is_opened(const struct conv *c, yyjson_val *v)
+static inline bool take_is_opened(const struct conv *c, yyjson_val *v)
 {
     yyjson_val *one;
     size_t i, n;

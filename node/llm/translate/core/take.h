@@ -3,46 +3,83 @@
  * refuses whatever is left, at any depth. Forgetting a member can therefore not drop it silently.
  *
  * All functions accept a NULL or non-object @obj. A member that is null counts as absent. Those
- * that run for every message are inline, so that the compiler measures their keys. */
+ * that run for every message are inline, so that their keys are compared as constants. */
 #ifndef NODE_LLM_TRANSLATE_CORE_TAKE_H_
 #define NODE_LLM_TRANSLATE_CORE_TAKE_H_
 
+#include "base/check.h"
 #include "node/llm/translate/core/conv.h"
 
 /* Runs @read on @request, the root of its document, and then deals with the rest. */
 int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c, yyjson_val *v));
 
+/* These are internal. */
+#define TAKE_INLINE inline __attribute__((always_inline))
+enum take_mark { TAKE_UNREAD, TAKE_OPENED, TAKE_CONSUMED };
+yyjson_val *take_snake_case(yyjson_val *obj, struct slice key);
+static inline uint8_t *take_mark(const struct conv *c, const yyjson_val *v)
+{
+    size_t at = (size_t)(v - c->request);
+
+    ASSERT(at < c->n_marks);
+    return &c->marks[at];
+}
+
 /* Returns a member without consuming it. From then on, the members of @obj are reported one by one
  * instead of @obj as a whole. */
-yyjson_val *take_peek_slice(struct conv *c, yyjson_val *obj, struct slice key);
-static inline yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
+static TAKE_INLINE yyjson_val *take_peek(struct conv *c, yyjson_val *obj, const char *key)
 {
-    return take_peek_slice(c, obj, slice_str(key));
+    yyjson_val *v;
+
+    if (!yyjson_is_obj(obj)) {
+        return NULL;
+    }
+    if (*take_mark(c, obj) == TAKE_UNREAD) {
+        *take_mark(c, obj) = TAKE_OPENED;
+    }
+    v = yyjson_obj_get(obj, key);
+    if (v == NULL && c->snake_case) {
+        v = take_snake_case(obj, slice_str(key));
+    }
+    return yyjson_is_null(v) ? NULL : v;
 }
+
 /* Consumes @v with everything in it, and returns it. It accepts NULL. */
-yyjson_val *take_value(struct conv *c, yyjson_val *v);
+static inline yyjson_val *take_value(struct conv *c, yyjson_val *v)
+{
+    if (v != NULL) {
+        *take_mark(c, v) = TAKE_CONSUMED;
+    }
+    return v;
+}
 
 /* These consume a member of the expected type. Otherwise they return NULL, "", false or -1. */
-yyjson_val *take_typed(struct conv *c, yyjson_val *obj, struct slice key, yyjson_type type);
-static inline yyjson_val *take_any(struct conv *c, yyjson_val *obj, const char *key)
+static TAKE_INLINE yyjson_val *take_typed(struct conv *c, yyjson_val *obj, const char *key,
+                                          yyjson_type type)
+{
+    yyjson_val *v = take_peek(c, obj, key);
+
+    return yyjson_get_type(v) == type ? take_value(c, v) : NULL;
+}
+static TAKE_INLINE yyjson_val *take_any(struct conv *c, yyjson_val *obj, const char *key)
 {
     return take_value(c, take_peek(c, obj, key));
 }
 static inline yyjson_val *take_object(struct conv *c, yyjson_val *obj, const char *key)
 {
-    return take_typed(c, obj, slice_str(key), YYJSON_TYPE_OBJ);
+    return take_typed(c, obj, key, YYJSON_TYPE_OBJ);
 }
 static inline yyjson_val *take_list(struct conv *c, yyjson_val *obj, const char *key)
 {
-    return take_typed(c, obj, slice_str(key), YYJSON_TYPE_ARR);
+    return take_typed(c, obj, key, YYJSON_TYPE_ARR);
 }
-static inline struct slice take_str(struct conv *c, yyjson_val *obj, const char *key)
+static TAKE_INLINE struct slice take_str(struct conv *c, yyjson_val *obj, const char *key)
 {
-    return json_slice(take_typed(c, obj, slice_str(key), YYJSON_TYPE_STR));
+    return json_slice(take_typed(c, obj, key, YYJSON_TYPE_STR));
 }
-static inline bool take_flag(struct conv *c, yyjson_val *obj, const char *key)
+static TAKE_INLINE bool take_flag(struct conv *c, yyjson_val *obj, const char *key)
 {
-    return yyjson_is_true(take_typed(c, obj, slice_str(key), YYJSON_TYPE_BOOL));
+    return yyjson_is_true(take_typed(c, obj, key, YYJSON_TYPE_BOOL));
 }
 int64_t take_count(struct conv *c, yyjson_val *obj, const char *key);
 

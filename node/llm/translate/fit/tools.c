@@ -3,6 +3,27 @@
 #include "node/llm/translate/fit/fit_i.h"
 
 #define CLAUDE_STRICT_TOOLS_MAX 20
+#define TOOLS_FEW               128
+
+/* Names with different hashes are different, which is quicker to see than filling a map. */
+static bool tools_may_repeat(const struct conv *c)
+{
+    uint64_t hashes[TOOLS_FEW];
+    size_t n = 0;
+
+    for (const struct conv_tool *t = c->tools; t != NULL; t = t->next, n++) {
+        if (n == TOOLS_FEW) {
+            return true;
+        }
+        hashes[n] = slice_hash(t->name, 0);
+        for (size_t i = 0; i < n; i++) {
+            if (hashes[i] == hashes[n]) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
 
 static int tools_check_unique(struct conv *c)
 {
@@ -70,7 +91,7 @@ int fit_tool_choice(struct fit *f)
         conv_ignore(c, "parallel_tool_calls");
         c->no_parallel_calls = false;
     }
-    return tools_check_unique(c);
+    return tools_may_repeat(c) ? tools_check_unique(c) : 0;
 }
 
 /* --- schemas --- */

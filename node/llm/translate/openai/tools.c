@@ -11,9 +11,10 @@ static void openai_read_grammar(struct conv *c, struct conv_tool *t, yyjson_val 
         json_slice(yyjson_obj_get(nested != NULL ? nested : format, "definition"));
 
     if (grammar.n > 0) {
+        const struct slice note = slice_str(
+            arena_join(c->arena, SLICE("\n\nIts input follows this grammar:\n"), grammar));
         t->description =
-            slice_str(arena_printf(c->arena, "%.*s\n\nIts input follows this grammar:\n%.*s",
-                                   SLICE_FMT(t->description), SLICE_FMT(grammar)));
+            slice_of(arena_join(c->arena, t->description, note), t->description.n + note.n);
     } else {
         (void)take_word(c, format, "type", "text");
     }
