@@ -11,7 +11,7 @@ import time
 from typing import Any, NamedTuple
 
 from servers import fail
-from turns import Turn
+from turns import USER_AGENTS, Turn
 
 FIRST_GRANT_SECONDS = 60
 WORDS = "A plain answer of sixteen words that a fast upstream gives to whoever asks it anything today."
@@ -58,6 +58,8 @@ class Kind(NamedTuple):
     language: str = ""  # The request is a coding agent's turn in this language.
     model: str = ""  # What the client asks for, if not the provider's model.
     sdk: bool = False  # Both ends send all the headers and fields that real ones do.
+    agent: str = ""  # The turn has what this agent sends besides text.
+    image: bool = False
 
 
 KINDS = (
@@ -76,6 +78,10 @@ KINDS = (
     Kind("burst", "OpenAI's dialect, 18 events that come together", stream=True, burst=True),
     Kind("turn", "a coding agent's turn of 200 KB in Anthropic's dialect", path="/v1/messages", prompt=200_000, language="en"),
     Kind("turn-zh", "the same in Chinese", path="/v1/messages", prompt=200_000, language="zh"),
+    Kind("turn-claude", "a turn of Claude Code, with signed thinking and a screenshot", path="/v1/messages", prompt=400_000,
+         language="en", agent="claude", image=True),
+    Kind("turn-codex", "a turn of Codex, with encrypted reasoning and its search tool", path="/v1/responses", prompt=200_000,
+         language="en", agent="codex", model="responses/m"),
     Kind("turn-all", "the turn with guardrails, a cache lookup, translation and recorded content", path="/v1/messages",
          prompt=200_000, language="en", team="all", provider="openai", model="cached-other"),
     Kind("turn-all-zh", "the same in Chinese", path="/v1/messages", prompt=200_000, language="zh", team="all",
@@ -127,6 +133,10 @@ def arrivals(kind: Kind) -> list[bytes]:
 def pieces(kind: Kind) -> list[bytes]:
     """The body of the provider's answer, as it is sent."""
     words = texts(kind)
+    if kind.path == "/v1/responses":
+        output = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": WORDS}]}
+        return [json.dumps({"id": "resp_1", "object": "response", "status": "completed", "store": False, "output": [output],
+                            "usage": {"input_tokens": 20, "output_tokens": 16}}).encode()]
     if dialect(kind) == "anthropic" and not kind.stream:
         return [json.dumps({"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "stop_reason": "end_turn",
                             "stop_sequence": None, "content": [{"type": "text", "text": WORDS}],
@@ -176,9 +186,10 @@ class Client:
 
     def ask(self, kind: Kind, key: str, body: bytes) -> None:
         self.text = b""
+        more = SDK_HEADERS if kind.sdk else {"user-agent": USER_AGENTS[kind.agent]} if kind.agent else {}
         head = (f"POST {kind.path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n"
                 f"authorization: Bearer {key}\r\ncontent-length: {len(body)}\r\n"
-                f"{header_lines(SDK_HEADERS) if kind.sdk else ''}\r\n")
+                f"{header_lines(more)}\r\n")
         self.socket.sendall(head.encode() + body)
 
     def read(self) -> None:
@@ -293,7 +304,8 @@ class Road:
         self.kind, self.key, self.provider = kind, key, provider
         self.client = Client2(gateway) if kind.h2 else Client(gateway)
         self.body, self.pieces, self.arrivals = question(kind), pieces(kind), arrivals(kind)
-        self.turn = Turn(kind.prompt, kind.language, "anthropic", model(kind)) if kind.language else None
+        self.turn = (Turn(kind.prompt, kind.language, "anthropic", model(kind), agent=kind.agent, image=kind.image)
+                     if kind.language else None)
 
     def wait(self) -> socket.socket | None:
         """For one thing to happen at either end."""

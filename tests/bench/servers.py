@@ -205,7 +205,8 @@ events {{ worker_connections 12288; }}
 http {{
   access_log off;
   keepalive_requests 1000000000;
-  client_body_buffer_size 512k;
+  client_max_body_size 4m;
+  client_body_buffer_size 4m;
   proxy_http_version 1.1;
   proxy_set_header Connection '';
   proxy_buffering off;

@@ -6,8 +6,9 @@
  * events in the file EVENTS one at a time, US microseconds apart. With `"brief": true` it sends
  * only the first and the last two. With `"hold": true` it sends only the first and keeps the stream
  * open until the client disconnects. With `"burst": true` it sends all events in one write, each
- * still in a chunk of its own. A path that starts with /stream/ or /burst/ does the same as those
- * flags, for gateways that rewrite the body. When Quorate lists MCP tools, it gets `search`.
+ * still in a chunk of its own, and with `"joined": true` without chunks. A path that starts with
+ * /stream/ or /burst/ does the same as those flags, for gateways that rewrite the body. When
+ * Quorate lists MCP tools, it gets `search`.
  *
  * All streams use the same delay, so a FIFO queue keeps the waiting ones in deadline order. */
 #include <arpa/inet.h>
@@ -39,7 +40,7 @@ struct conn {
     int fd;
     size_t missing; /* Bytes of the request body not yet received. */
     bool inspected; /* The start of the body has been inspected. */
-    bool stream, hold, brief, burst;
+    bool stream, hold, brief, burst, joined;
     char list_id[VENDOR_LOOK_BYTES]; /* The id of a request for the list of tools, or "". */
     size_t next;                     /* Index of the next event to send. */
     uint64_t due_us;
@@ -48,7 +49,7 @@ struct conn {
 
 struct vendor {
     int epoll, listener;
-    struct piece whole, burst;
+    struct piece whole, burst, joined;
     struct piece events[VENDOR_EVENTS_MAX];
     size_t n_events;
     uint64_t gap_us;
@@ -99,6 +100,10 @@ static void vendor_load(struct vendor *v, const char *answer, const char *events
         head, sizeof head,
         "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: %zu\r\n\r\n", body.n);
     v->whole = vendor_piece(head, body, "");
+    (void)snprintf(
+        head, sizeof head,
+        "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\ncontent-length: %zu\r\n\r\n", all.n);
+    v->joined = vendor_piece(head, all, "");
     for (char *at = all.p, *end; (end = strstr(at, "\n\n")) != NULL; at = end + 2) {
         struct piece event = {at, (size_t)(end + 2 - at)};
 
@@ -170,6 +175,8 @@ static void vendor_respond(struct vendor *v, struct conn *c)
 {
     if (c->list_id[0] != '\0') {
         vendor_send_tools(c);
+    } else if (c->joined) {
+        vendor_send(c, &v->joined);
     } else if (c->burst) {
         vendor_send(c, &v->burst);
     } else if (c->stream) {
@@ -203,6 +210,7 @@ static void vendor_read_flags(struct conn *c, const char *body)
 {
     c->stream = c->stream || vendor_has_flag(body, "\"stream\": true");
     c->burst = c->burst || vendor_has_flag(body, "\"burst\": true");
+    c->joined = vendor_has_flag(body, "\"joined\": true");
     c->hold = vendor_has_flag(body, "\"hold\": true");
     c->brief = vendor_has_flag(body, "\"brief\": true");
     c->list_id[0] = '\0';
