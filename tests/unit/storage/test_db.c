@@ -1,5 +1,7 @@
 /* The database and its thread: order, durability, space, and the end after a failed write. */
+#include <errno.h>
 #include <setjmp.h>
+#include <spawn.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -15,6 +17,22 @@
 #include "storage/db_i.h"
 #include "storage/mark.h"
 #include "tests/unit/storage/folder.h"
+
+#define CHILD_SUCCESS 42
+
+/* Runs this program again in a role that main() knows, and expects success. A forked copy would
+ * inherit the locks that RocksDB's threads hold at that moment, and could wait for them forever. */
+static void run_child(const char *role, struct folder *f)
+{
+    char *const argv[] = {program_invocation_name, (char *)(uintptr_t)role, f->dir, NULL};
+    int status;
+    pid_t child;
+
+    assert_int_equal(posix_spawn(&child, "/proc/self/exe", NULL, NULL, argv, environ), 0);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status));
+    assert_int_equal(WEXITSTATUS(status), CHILD_SUCCESS);
+}
 
 static void what_was_written_is_there_in_the_next_life(void **state)
 {
@@ -115,25 +133,26 @@ static void shrinking_empties_the_block_cache_and_keeps_its_size(void **state)
     folder_deinit(&f);
 }
 
+static struct folder child_folder;
+
+static int child_opens_a_busy_folder(void)
+{
+    struct errmsg err = {{0}};
+
+    return folder_open(&child_folder, &err) == Q_EBUSY && strstr(err.text, "another process") != NULL
+               ? CHILD_SUCCESS
+               : 1;
+}
+
 static void two_processes_do_not_share_a_folder(void **state)
 {
     struct folder f;
     struct errmsg err = {{0}};
-    int status;
-    pid_t child;
 
     (void)state;
     folder_init(&f);
     assert_int_equal(folder_open(&f, &err), 0);
-    child = fork();
-    if (child == 0) {
-        struct folder other = f;
-        _exit(folder_open(&other, &err) == Q_EBUSY && strstr(err.text, "another process") != NULL
-                  ? 42
-                  : 1);
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 42);
+    run_child("busy", &f);
     folder_deinit(&f);
 }
 
@@ -291,12 +310,9 @@ static void deleted_ranges_give_their_space_back(void **state)
 
 /* --- the end --- */
 
-static int said_pipe[2];
-
 static void say_and_end(const char *why)
 {
-    (void)!write(said_pipe[1], why, strlen(why));
-    _exit(42);
+    _exit(strstr(why, child_folder.dir) != NULL ? CHILD_SUCCESS : 4);
 }
 
 static void never(struct db_write *w)
@@ -305,45 +321,40 @@ static void never(struct db_write *w)
     _exit(1); /* Acknowledged all the same. */
 }
 
+static int child_writes_to_a_failing_disk(void)
+{
+    const struct db_cfg cfg = {.dir = child_folder.dir, .on_fatal = say_and_end};
+    struct loop *loop = loop_new(clock_system());
+    struct mailbox *mailbox = mailbox_new(loop);
+    struct db_write w[2];
+    struct errmsg err;
+    struct db *db;
+
+    if (db_open(&cfg, &db, &err) != 0) {
+        return 2;
+    }
+    plant_set("disk_fails");
+    for (unsigned i = 0; i < 2; i++) {
+        w[i] = (struct db_write){.batch = batch_new(), .reply = mailbox, .cb = never};
+        batch_put(w[i].batch, DB_CF_META, SLICE("a"), SLICE("1"));
+        db_write(db, &w[i]);
+    }
+    loop_run(loop);
+    return 3;
+}
+
 /* A write that fails is the last: nobody hears that it is durable, nothing is tried again. */
 static void a_failed_write_ends_the_process(void **state)
 {
     struct folder f;
-    char said[512] = "";
-    int status;
-    pid_t child;
 
     (void)state;
     folder_init(&f);
-    assert_int_equal(pipe(said_pipe), 0);
-    child = fork();
-    if (child == 0) {
-        const struct db_cfg cfg = {.dir = f.dir, .on_fatal = say_and_end};
-        struct db_write w[2];
-        struct errmsg err;
-        if (db_open(&cfg, &f.db, &err) != 0) {
-            _exit(2);
-        }
-        plant_set("disk_fails");
-        for (unsigned i = 0; i < 2; i++) {
-            w[i] = (struct db_write){.batch = batch_new(), .reply = f.mailbox, .cb = never};
-            batch_put(w[i].batch, DB_CF_META, SLICE("a"), SLICE("1"));
-            db_write(f.db, &w[i]);
-        }
-        loop_run(f.loop);
-        _exit(3);
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_true(WIFEXITED(status));
-    assert_int_equal(WEXITSTATUS(status), 42);
-    assert_true(read(said_pipe[0], said, sizeof said - 1) > 0);
-    assert_non_null(strstr(said, f.dir));
-    (void)close(said_pipe[0]);
-    (void)close(said_pipe[1]);
+    run_child("failing", &f);
     folder_deinit(&f);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_written_is_there_in_the_next_life),
@@ -356,5 +367,10 @@ int main(void)
         cmocka_unit_test(a_failed_write_ends_the_process),
     };
 
+    if (argc == 3) {
+        (void)snprintf(child_folder.dir, sizeof child_folder.dir, "%s", argv[2]);
+        _exit(strcmp(argv[1], "busy") == 0 ? child_opens_a_busy_folder()
+                                           : child_writes_to_a_failing_disk());
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
