@@ -132,6 +132,19 @@ void arena_deinit(struct arena *a)
     }
 }
 
+void arena_adopt(struct arena *a, struct arena *from)
+{
+    struct arena_block **last = &from->block;
+
+    while (*last != NULL) {
+        last = &(*last)->next;
+    }
+    *last = a->block;
+    a->block = from->block;
+    a->used_bytes += from->used_bytes;
+    arena_init(from, from->pool);
+}
+
 void *arena_zalloc(struct arena *a, size_t n)
 {
     return memset(arena_alloc(a, n), 0, n);

@@ -31,6 +31,8 @@ void arena_pool_init(struct arena_pool *p);
 void arena_pool_deinit(struct arena_pool *p);
 void arena_init(struct arena *a, struct arena_pool *pool);
 void arena_deinit(struct arena *a);
+/* Makes @a the owner of everything in @from, which becomes empty. */
+void arena_adopt(struct arena *a, struct arena *from);
 /* Never NULL; 16-byte aligned; uninitialised. */
 void *arena_alloc(struct arena *a, size_t n);
 /* Announces many small allocations of @n bytes in all, which then share one block. */

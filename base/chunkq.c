@@ -285,6 +285,17 @@ void chunkq_share(struct chunkq *q, const struct chunkq *from)
     }
 }
 
+void chunkq_share_range(struct chunkq *q, const struct chunkq *from, size_t at, size_t end)
+{
+    struct chunkq all;
+
+    chunkq_init(&all);
+    chunkq_share(&all, from);
+    chunkq_consume(&all, at);
+    chunkq_move_n(q, &all, end - at);
+    chunkq_deinit(&all);
+}
+
 void chunkq_consume(struct chunkq *q, size_t n)
 {
     ASSERT(n <= q->n_bytes);

@@ -57,6 +57,8 @@ void chunkq_move(struct chunkq *q, struct chunkq *from);
 void chunkq_move_n(struct chunkq *q, struct chunkq *from, size_t n);
 /* Adds references to all of @from to the end of @q; @from stays as it is. */
 void chunkq_share(struct chunkq *q, const struct chunkq *from);
+/* The same for the bytes from offset @at to offset @end. */
+void chunkq_share_range(struct chunkq *q, const struct chunkq *from, size_t at, size_t end);
 /* Drops the first @n bytes; n <= n_bytes. */
 void chunkq_consume(struct chunkq *q, size_t n);
 /* Copies up to @n bytes from offset @at into @out; returns how many. */

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/llm/bound/prefix_memo.h"
 #include "node/policy/cache/disk_cache.h"
 #include "node/policy/cache/semantic_index.h"
 #include "node/policy/guardrails/clean_cache.h"
@@ -41,6 +42,7 @@ void caches_start(struct node *n)
 
     n->items = item_store_new(&items);
     n->seen = clean_cache_new();
+    n->prefixes = prefix_memo_new();
     if (n->cfg.cache_bytes_max > 0) {
         n->cache = cache_new(n->cfg.cache_bytes_max);
         n->claims = claims_new();

@@ -36,6 +36,7 @@
 #include "node/gov/permit/permit_store.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/http/server/trim.h"
+#include "node/llm/bound/prefix_memo.h"
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/pipeline/pipeline.h"
@@ -525,6 +526,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     cache_free(n->cache);
     item_store_free(n->items);
     clean_cache_free(n->seen);
+    prefix_memo_free(n->prefixes);
     coordinator_free(n->finder.engine);
     records_free(n->records);
     replication_deinit(&n->replication);

@@ -78,7 +78,8 @@ struct node {
     struct cache *cache;
     struct item_store *items;
     struct clean_cache *seen; /* Texts that guardrails need not look at again. */
-    struct records *records;  /* NULL: none are kept. */
+    struct prefix_memo *prefixes;
+    struct records *records; /* NULL: none are kept. */
     struct replication replication;
     struct request_metrics *tally; /* Of requests, for Prometheus; NULL: no records are kept. */
     struct exporter *exporter;     /* NULL: requests go to no tracing backend. */

@@ -267,6 +267,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.cache = n->cache;
     w->req.items = n->items;
     w->req.seen = n->seen;
+    w->req.prefixes = n->prefixes;
     w->req.mailbox = w->mailbox;
     w->req.nearby = n->nearby;
     w->req.rows.to = n->records;

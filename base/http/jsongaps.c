@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/http/jsonvec.h"
+#include "base/json.h"
 
 #define GAPS_NUMBER_DIGITS 9
 #define GAPS_MARKER_DIGITS (JSONGAPS_RANDOM_DIGITS + GAPS_NUMBER_DIGITS)
@@ -205,15 +206,20 @@ size_t jsongaps_marker_bytes(const struct jsongaps *g)
     return GAPS_MARKER_DIGITS + g->suffix.n;
 }
 
-size_t jsongaps_outline_bytes(const struct jsongaps *g)
+size_t jsongaps_outline_offset(const struct jsongaps *g, size_t at)
 {
-    size_t n, bytes = g->body->n_bytes;
+    size_t n, bytes = at;
     const struct jsongap *gaps = jsongaps_list(g, &n);
 
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && gaps[i].at < at; i++) {
         bytes += gaps[i].filled ? 0 : jsongaps_marker_bytes(g) - (gaps[i].end - gaps[i].at);
     }
     return bytes;
+}
+
+size_t jsongaps_outline_bytes(const struct jsongaps *g)
+{
+    return jsongaps_outline_offset(g, g->body->n_bytes);
 }
 
 void jsongaps_outline(const struct jsongaps *g, struct buf *ret)
@@ -236,6 +242,24 @@ void jsongaps_outline(const struct jsongaps *g, struct buf *ret)
         }
     }
     chunk_cursor_copy(&c, at, g->body->n_bytes, ret);
+}
+
+void jsongaps_unescape(const struct jsongap *gap, struct buf *out)
+{
+    struct chunk_cursor c = gap->cursor;
+    yyjson_doc *doc = NULL;
+    struct buf json;
+    int rv;
+
+    buf_init(&json, gap->end - gap->at + 2);
+    buf_add_u8(&json, '"');
+    chunk_cursor_copy(&c, gap->at, gap->end, &json);
+    buf_add_u8(&json, '"');
+    rv = json_parse_loose(buf_slice(&json), &doc);
+    ASSERT(rv == 0); /* The scanner has validated these bytes. */
+    buf_add_slice(out, json_slice(yyjson_doc_get_root(doc)));
+    yyjson_doc_free(doc);
+    buf_deinit(&json);
 }
 
 /* --- the output --- */
@@ -320,4 +344,39 @@ void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *ou
     (void)slice_put(block->data, output);
     jsongaps_join(g, block, slice_of(block->data, output.n), out);
     block_unref(block);
+}
+
+/* Returns the first of the @n @texts that ends after @at. */
+static size_t gaps_first_text(const struct jsonindex_text *texts, size_t n, size_t at)
+{
+    size_t low = 0;
+
+    while (low < n) {
+        const size_t middle = low + (n - low) / 2;
+        if (texts[middle].end <= at) {
+            low = middle + 1;
+        } else {
+            n = middle;
+        }
+    }
+    return low;
+}
+
+void jsongaps_map_texts(const struct jsongaps *g, const struct jsonindex *x, struct buf *ret)
+{
+    const struct gaps_place *places = (const struct gaps_place *)(const void *)g->found.p;
+    size_t n, growth = 0; /* This and the shift may wrap around. */
+    const struct jsonindex_text *texts = jsonindex_texts(x, &n);
+
+    for (size_t i = 0; i < g->found.n / sizeof *places; i++) {
+        const struct jsongap *gap = places[i].gap;
+        const size_t shift = places[i].at + growth - gap->at;
+        for (size_t k = gaps_first_text(texts, n, gap->at); k < n && texts[k].at < gap->end; k++) {
+            const struct jsongaps_range range = {
+                shift + (texts[k].at < gap->at ? gap->at : texts[k].at + 1),
+                shift + (texts[k].end > gap->end ? gap->end : texts[k].end - 1)};
+            buf_add(ret, &range, sizeof range);
+        }
+        growth += gap->end - gap->at - jsongaps_marker_bytes(g);
+    }
 }

@@ -54,6 +54,11 @@ void jsongaps_outline(const struct jsongaps *g, struct buf *ret);
 /* Returns how many bytes of the outline stand for a gap. */
 size_t jsongaps_marker_bytes(const struct jsongaps *g);
 
+/* Returns where the outline has the body's offset @at, which must not lie in a gap. */
+size_t jsongaps_outline_offset(const struct jsongaps *g, size_t at);
+/* Appends the unescaped text of a gap that lies inside a string. */
+void jsongaps_unescape(const struct jsongap *gap, struct buf *out);
+
 /* Cuts *@rest after its next marker, without the suffix, and returns the marker's gap. Returns NULL
  * if there is none. In both cases *@ret_before is the text that was passed over. */
 struct jsongap *jsongaps_next(const struct jsongaps *g, struct slice *rest,
@@ -71,5 +76,12 @@ void jsongaps_join(const struct jsongaps *g, struct block *block, struct slice o
                    struct chunkq *out);
 /* Does all of that with a copy of @output, whose markers must have their suffixes. */
 void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *out);
+
+struct jsongaps_range {
+    size_t at, end;
+};
+/* After jsongaps_find(), appends to @ret where the restored output has the insides of the long
+ * strings that the body's index @x lists, as far as they lay in gaps. */
+void jsongaps_map_texts(const struct jsongaps *g, const struct jsonindex *x, struct buf *ret);
 
 #endif /* BASE_HTTP_JSONGAPS_H_ */

@@ -42,6 +42,8 @@ void loop_at_turn_end(struct loop *l, struct loop_task *t);
 /* The same, but after all those tasks. Writes of one turn then follow each other closely, so a peer
  * that gets several of them wakes up once. */
 void loop_after_turn_end(struct loop *l, struct loop_task *t);
+/* Like loop_at_turn_end(), but after the sockets were looked at once more. For work that yields. */
+void loop_at_next_turn(struct loop *l, struct loop_task *t);
 void loop_task_cancel(struct loop_task *t);
 
 /* Coarse timers: one hashed wheel per loop, LOOP_TICK_MS wide, no uv_timer each. Never early;

@@ -33,8 +33,6 @@ struct loop {
     struct sessions *sessions; /* TLS sessions to resume; NULL before the first. */
 };
 
-/* Like loop_at_turn_end(), but after the sockets were looked at once more. For work that yields. */
-void loop_at_next_turn(struct loop *l, struct loop_task *t);
 /* Forgets the cached time; what is called next reads the clock. */
 void loop_time_expire(struct loop *l);
 

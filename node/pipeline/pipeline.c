@@ -8,6 +8,7 @@
 #include "node/pipeline/attempt/gate.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/request/body_pause.h"
 
 /* STEP() appends one of the pipeline's own steps to @list. PHASE() appends the step of each filter
  * that has one for that phase. */
@@ -42,7 +43,9 @@ static void pipeline_build_call(struct pipeline *p)
     size_t n = 0;
 
     STEP(p->call_steps, call_parse_step);
+    STEP(p->call_steps, body_pause_step);
     PHASE(p->call_steps, rewrite);
+    STEP(p->call_steps, body_pause_step);
     STEP(p->call_steps, call_authorize_step);
     PHASE(p->call_steps, access);
     STEP(p->call_steps, req_each_step);
@@ -61,8 +64,10 @@ static void pipeline_build_attempt(struct pipeline *p)
     PHASE(p->attempt_steps, target);
     STEP(p->attempt_steps, attempt_translate_step);
     STEP(p->attempt_steps, attempt_memory_step);
+    STEP(p->attempt_steps, attempt_pause_step);
     STEP(p->attempt_steps, attempt_credential_step);
     STEP(p->attempt_steps, attempt_bound_step);
+    STEP(p->attempt_steps, attempt_pause_step);
     STEP(p->attempt_steps, attempt_limits_step);
     PHASE(p->attempt_steps, permitted);
     /* From here on budget is held, so no filter may wait. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/http/jsongaps.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialect.h"
@@ -85,7 +86,7 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
         for (size_t i = 0; i < facts->n_fallbacks; i++) {
             (void)chat_fallback(s, i, model, &max_output);
         }
-        (void)roles_plain(s, memcpy(copy, b->data, n), n);
+        (void)roles_plain(s, &(struct jsongaps){.body = &body}, memcpy(copy, b->data, n));
         mem_free(copy);
         chat_rewrite(s, d == DIALECT_OPENAI ? &openai : &anthropic, &body, &out);
         copy = mem_alloc(out.n_bytes);

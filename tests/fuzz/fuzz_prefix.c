@@ -7,23 +7,26 @@
 #include "base/json.h"
 #include "node/llm/bound/count_request.h"
 #include "node/llm/bound/prefix.h"
+#include "tests/unit/node_bound/prefix_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void check(const struct prefix_request *q)
+static void check(struct prefix_request q, const struct chat_scan *s, struct slice body)
 {
-    const struct count_target to = {q->dialect, SLICE("m"), q->body.n % 2 == 0};
+    const struct count_target to = {q.dialect, SLICE("m"), body.n % 2 == 0};
     struct prefixes p;
     yyjson_doc *doc;
     struct buf out;
 
-    prefixes_parse(q, &p);
+    prefix_kit_check(q, s, &p);
+    q.reads_pdfs = true;
+    ASSERT(prefixes_parse(&q, SIZE_MAX, &p));
     ASSERT(p.whole >= -1);
     for (size_t i = 1; i < p.n; i++) {
         ASSERT(p.rest[i - 1] == -1 || (p.rest[i] > 0 && p.rest[i] <= p.rest[i - 1]));
     }
     buf_init(&out, 1u << 20);
-    if (count_request_write(&to, q->body, &out) >= 0) {
+    if (count_request_write(&to, body, &out) >= 0) {
         doc = yyjson_read(out.p, out.n, YYJSON_READ_NUMBER_AS_RAW);
         ASSERT(doc != NULL);
         yyjson_doc_free(doc);
@@ -34,17 +37,21 @@ static void check(const struct prefix_request *q)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     static const uint8_t key[SIP_KEY_BYTES];
-    struct prefix_request q = {
-        .body = slice_of((const char *)data, n), .key = key, .reads_pdfs = true};
+    const struct slice text = slice_of((const char *)data, n);
+    struct chunkq body;
+    struct prefix_request q = {.body = &body, .key = key};
 
-    ASSERT(count_response_parse(q.body) >= -1);
+    ASSERT(count_response_parse(text) >= -1);
+    chunkq_init(&body);
+    chunkq_add_copy(&body, data, n);
     for (int d = 0; d < DIALECT_N_; d++) {
         struct chat_scan *s = chat_scan_new((enum dialect)d);
         q.dialect = (enum dialect)d;
-        if (chat_scan_feed(s, q.body.p, n) == 0 && chat_scan_end(s, &q.facts) == 0) {
-            check(&q);
+        if (chat_scan_feed(s, text.p, n) == 0 && chat_scan_end(s, &q.facts) == 0) {
+            check(q, s, text);
         }
         chat_scan_free(s);
     }
+    chunkq_deinit(&body);
     return 0;
 }

@@ -10,6 +10,7 @@
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
+#include "node/pipeline/request/body_read.h"
 #include "node/policy/filters/guardrails.h"
 #include "node/policy/guardrails/text.h"
 
@@ -116,6 +117,49 @@ static bool files_begin(struct call *call)
     return true;
 }
 
+static void files_count_form(void *upload, const struct body_source *from)
+{
+    tracker_count_upload(from->text, from->argument, from->arena, upload);
+}
+
+static void files_count_messages(void *upload, const struct body_source *from)
+{
+    (void)batch_read_messages(from->text, from->arena, upload);
+}
+
+static enum step_result files_end_count(struct files_call *k)
+{
+    k->call->is_batch_upload = k->upload.work.requests != 0;
+    return k->call->is_batch_upload || !k->anthropic
+               ? STEP_NEXT
+               : req_fail(k->call->req, 400, "invalid_request",
+                          "A message batch must be a JSON object with a list of requests.");
+}
+
+static void files_on_counted(void *owner)
+{
+    struct files_call *k = owner;
+
+    req_resume(k->call->req, files_end_count(k));
+}
+
+/* Counts the requests of a batch, if the body has one. */
+static enum step_result files_count(struct files_call *k, struct slice boundary)
+{
+    struct req *r = k->call->req;
+    const struct body_read q = {.run = k->anthropic ? files_count_messages : files_count_form,
+                                .state = &k->upload,
+                                .state_bytes = sizeof k->upload,
+                                .body = &r->body.data,
+                                .argument = boundary,
+                                .flattens = true,
+                                .here_bytes_max = call_parse_bytes_max(k->call),
+                                .done = files_on_counted,
+                                .owner = k};
+
+    return body_read_run(r, &q) ? files_end_count(k) : STEP_WAIT;
+}
+
 /* A message batch has its requests in the body, not in an uploaded file. */
 static enum step_result files_parse_message_batch(struct files_call *k)
 {
@@ -126,11 +170,7 @@ static enum step_result files_parse_message_batch(struct files_call *k)
                         "Message batches are unavailable until all nodes of the cluster have been "
                         "upgraded.");
     }
-    k->call->is_batch_upload = true;
-    return batch_read_messages(req_body_text(r), r->arena, &k->upload)
-               ? STEP_NEXT
-               : req_fail(r, 400, "invalid_request",
-                          "A message batch must be a JSON object with a list of requests.");
+    return files_count(k, SLICE(""));
 }
 
 static enum step_result files_parse(struct call *call)
@@ -147,10 +187,9 @@ static enum step_result files_parse(struct call *call)
         return k->starts == JOB_BATCH ? files_parse_message_batch(k) : STEP_NEXT;
     }
     if (files_is_upload(k)) {
-        tracker_count_upload(req_body_text(r), boundary, r->arena, &k->upload);
-        call->is_batch_upload = k->upload.work.requests != 0;
+        return files_count(k, boundary);
     }
-    if (!k->creates || files_is_upload(k)) {
+    if (!k->creates) {
         return STEP_NEXT;
     }
     if (json_parse(req_body_text(r), &doc, NULL) == 0) {

@@ -39,11 +39,14 @@ static enum step_result platform_parse(struct call *call, struct slice model, bo
     yyjson_doc *doc = NULL;
     yyjson_mut_doc *edited;
     yyjson_mut_val *body;
-    enum step_result next;
+    const struct chat_facts *unused;
+    struct body_edit e;
     size_t n = 0;
     char *text;
 
-    if (json_parse_loose_raw(req_body_text(r), &doc) != 0) {
+    (void)chat_scan_end(call->scan, &unused); /* It completes the index even without a model. */
+    if (json_parse_loose_raw(call_edit_begin(call, &e, BODY_EDIT_SETTINGS), &doc) != 0) {
+        body_edit_deinit(&e);
         return req_fail(r, 400, "invalid_request", "The request body is not a JSON object.");
     }
     platform_move_betas(r, yyjson_obj_get(yyjson_doc_get_root(doc), "anthropic_beta"));
@@ -59,11 +62,11 @@ static enum step_result platform_parse(struct call *call, struct slice model, bo
         (void)yyjson_mut_obj_add_bool(edited, body, "stream", streams);
     }
     text = yyjson_mut_write(edited, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
-    next = call_set_body(call, slice_of(text, n)) ? STEP_NEXT : STEP_REFUSED;
+    buf_add(&e.out, text, n);
     mem_free(text);
     yyjson_mut_doc_free(edited);
     yyjson_doc_free(doc);
-    return next;
+    return call_edit_end(call, &e, true) ? STEP_NEXT : STEP_REFUSED;
 }
 
 /* --- Vertex AI --- */

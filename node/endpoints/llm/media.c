@@ -3,6 +3,7 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "node/endpoints/jobs/tracker.h"
+#include "node/pipeline/request/body_read.h"
 #include "node/policy/guardrails/doc.h"
 
 #define MEDIA_NUMBER_MAX 1024
@@ -21,7 +22,8 @@
 
 /* The state of the call: what was read from its body. */
 struct media_call {
-    bool is_video, is_form, has_files, has_model;
+    bool is_video, is_form, has_files, has_model, is_valid;
+    bool is_pending; /* Another thread reads the body, and then parse() is called again. */
     struct slice model, size, quality;
     size_t model_at, model_end; /* Where the model's name is in the body. */
     bool insert;                /* The body names no model, so one is added. */
@@ -90,44 +92,84 @@ static size_t media_string_end(const struct chunkq *body, size_t at)
     return at + i;
 }
 
-/* Parses @body in place, so it must have JSON_ROOM bytes of padding. */
-static bool media_read_json(struct req *r, struct media_call *p, char *body, size_t n)
+static bool media_read_json(struct media_call *p, const struct body_source *from)
 {
+    char *body = (char *)(uintptr_t)from->text.p;
     yyjson_val *key, *val;
     yyjson_doc *doc = NULL;
     size_t i, max;
-    bool good = json_parse_in_place(body, n, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    bool good = json_parse_in_place(body, from->text.n, &doc) == 0 &&
+                yyjson_is_obj(yyjson_doc_get_root(doc));
 
     yyjson_obj_foreach(yyjson_doc_get_root(doc), i, max, key, val)
     {
         struct slice name = json_slice(key), text = doc_raw(val);
         p->has_files = p->has_files || (slice_starts(name, SLICE("image")) && !yyjson_is_raw(val));
         if (yyjson_is_str(val) || (yyjson_is_raw(val) && !slice_eq(name, SLICE("model")))) {
-            good = good && media_take(p, arena_slice(r->arena, name), arena_slice(r->arena, text),
-                                      (size_t)(text.p - body));
+            good = good && media_take(p, name, text, (size_t)(text.p - body));
         }
     }
     yyjson_doc_free(doc);
     if (p->has_model) {
-        p->model_end = media_string_end(&r->body.data, p->model_at);
+        p->model_end = media_string_end(from->body, p->model_at);
     }
     return good;
+}
+
+static void media_read_fields(void *state, const struct body_source *from)
+{
+    struct media_call *p = state;
+
+    p->is_valid =
+        p->is_form ? media_read_form(p, from->text, from->argument) : media_read_json(p, from);
+    p->model = arena_slice(from->arena, p->model);
+    p->size = arena_slice(from->arena, p->size);
+    p->quality = arena_slice(from->arena, p->quality);
+}
+
+static void media_on_read(void *req)
+{
+    req_resume(req, STEP_AGAIN);
+}
+
+/* Returns false if the request has to wait. */
+static bool media_start_read(struct call *call, struct media_call fresh)
+{
+    struct req *r = call->req;
+    struct media_call *p = call->api_state = arena_dup(r->arena, &fresh, sizeof fresh);
+    const struct body_read q = {.run = media_read_fields,
+                                .state = p,
+                                .state_bytes = sizeof *p,
+                                .body = &r->body.data,
+                                .argument = form_boundary(headers_get(
+                                    &exchange_request(r->exchange)->headers, "content-type")),
+                                .flattens = true,
+                                .here_bytes_max = call_parse_bytes_max(call),
+                                .done = media_on_read,
+                                .owner = r};
+
+    call->forwards_type = p->is_form = q.argument.n > 0;
+    p->is_pending = true;
+    return body_read_run(r, &q);
+}
+
+enum step_result media_without_facts(const struct call *call)
+{
+    return call->req->error.http != 0 ? STEP_REFUSED : STEP_WAIT;
 }
 
 /* @fresh is the initial state. It can hold a default for the model. */
 static struct media_call *media_read(struct call *call, struct media_call fresh)
 {
+    struct media_call *p = call->api_state;
     struct req *r = call->req;
-    struct slice boundary =
-        form_boundary(headers_get(&exchange_request(r->exchange)->headers, "content-type"));
-    struct media_call *p = call->api_state = arena_dup(r->arena, &fresh, sizeof fresh);
-    size_t n = r->body.data.n_bytes;
-    char *body = arena_alloc(r->arena, n + JSON_ROOM);
 
-    call->forwards_type = p->is_form = boundary.n > 0;
-    n = chunkq_peek(&r->body.data, 0, body, n);
-    if (!(p->is_form ? media_read_form(p, slice_of(body, n), boundary)
-                     : media_read_json(r, p, body, n))) {
+    if ((p == NULL || !p->is_pending) && !media_start_read(call, fresh)) {
+        return NULL;
+    }
+    p = call->api_state;
+    p->is_pending = false;
+    if (!p->is_valid) {
         (void)req_fail(r, 400, "invalid_request",
                        "The request body is not valid: expected %s, with each field once.",
                        p->is_form ? "a form (multipart/form-data)" : "a JSON object");
@@ -271,7 +313,7 @@ static int64_t media_image_tokens(const struct media_call *p)
 
 static enum step_result media_parse_audio(struct call *call)
 {
-    return media_parse_body(call) != NULL ? STEP_NEXT : STEP_REFUSED;
+    return media_parse_body(call) != NULL ? STEP_NEXT : media_without_facts(call);
 }
 
 static enum step_result media_parse_image(struct call *call)
@@ -280,7 +322,7 @@ static enum step_result media_parse_image(struct call *call)
     const struct media_call *p = call->api_state;
 
     if (f == NULL) {
-        return STEP_REFUSED;
+        return media_without_facts(call);
     }
     f->n = p->n > 0 ? (int64_t)p->n : 1;
     f->max_output = media_image_tokens(p);
@@ -303,7 +345,7 @@ static enum step_result media_parse_scoring(struct call *call, struct slice defa
     struct chat_facts *f = media_parse(call, (struct media_call){.model = default_model});
 
     if (f == NULL) {
-        return STEP_REFUSED;
+        return media_without_facts(call);
     }
     f->max_output = 1;
     return STEP_NEXT;
@@ -325,7 +367,7 @@ static enum step_result media_parse_video(struct call *call)
     struct media_call *p = call->api_state;
 
     if (f == NULL) {
-        return STEP_REFUSED;
+        return media_without_facts(call);
     }
     f->files = true; /* It may reference stored files. */
     p->video.seconds = p->seconds > 0 ? (int64_t)p->seconds : MEDIA_VIDEO_SECONDS;

@@ -8,8 +8,10 @@
 #include "node/endpoints/llm/passthrough.h"
 
 /* For other APIs with such a body: parses it and sets call->facts. Returns those facts for the
- * caller to amend, or NULL after req_fail(). */
+ * caller to amend, or NULL if the request has failed or must wait. */
 struct chat_facts *media_parse_body(struct call *call);
+/* What parse() must return if that gave NULL. After a wait, it is called again. */
+enum step_result media_without_facts(const struct call *call);
 /* The write_body() operation that goes with it. */
 bool media_write_body(struct attempt *a, struct chunkq *out);
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crypto.h"
+#include "base/http/jsonscan.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/policy/filters/responses_body.h"
@@ -177,7 +178,8 @@ static enum ws_action ws_warm_up(struct responses_websocket *t, yyjson_val *root
 }
 
 /* Writes the body of the POST, without the fields that only the WebSocket has. */
-static void ws_body(yyjson_val *root, const struct buf *items, bool continues, struct buf *out)
+static void ws_body(yyjson_val *root, const struct buf *items, bool continues, bool lacks_input,
+                    struct buf *out)
 {
     static const char *const replaced[] = {
         "previous_response_id", "input",           "type", "stream", "stream_id", "generate",
@@ -187,8 +189,9 @@ static void ws_body(yyjson_val *root, const struct buf *items, bool continues, s
     jsonw_init(&w, out);
     jsonw_obj(&w);
     jsonw_kbool(&w, "stream", true);
-    responses_body_members(&w, root, continues ? replaced : replaced + 2);
-    if (continues) {
+    responses_body_members(&w, root, replaced + (continues ? 0 : lacks_input ? 1 : 2));
+    if (continues || lacks_input) {
+        (void)buf_reserve(out, items->n + sizeof ",\"input\":[]}" - 1);
         responses_body_list(&w, "input", buf_slice(items));
     }
     jsonw_obj_end(&w);
@@ -204,8 +207,8 @@ static bool ws_is_busy(const struct responses_websocket *t, const char *lane)
     return false;
 }
 
-static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root, const char *lane,
-                                struct buf *out, void **ret_turn)
+static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root, struct slice input,
+                                const char *lane, struct buf *out, void **ret_turn)
 {
     yyjson_val *before = yyjson_obj_get(root, "previous_response_id");
     bool names_one = before != NULL && !yyjson_is_null(before);
@@ -218,6 +221,9 @@ static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root,
         buf_add_slice(&items, from->items);
     }
     ws_add_input(&items, yyjson_obj_get(root, "input"));
+    if (input.n > 0) {
+        buf_add_slice(responses_body_next(&items), input);
+    }
     if (yyjson_is_false(yyjson_obj_get(root, "generate"))) {
         enum ws_action next =
             names_one && from == NULL
@@ -228,7 +234,7 @@ static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root,
         buf_deinit(&items);
         return next;
     }
-    ws_body(root, &items, from != NULL, out);
+    ws_body(root, &items, from != NULL, input.n > 0, out);
     turn = mem_zalloc(sizeof *turn);
     (void)slice_copy_str(slice_str(lane), turn->lane, sizeof turn->lane);
     turn->remembers = (!names_one || from != NULL) && yyjson_obj_get(root, "conversation") == NULL;
@@ -238,16 +244,52 @@ static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root,
     return WS_ACTION_REQUEST;
 }
 
+/* Returns the input items of a large message, which need no parsing, or an empty part of @text. */
+static struct slice ws_large_input(struct slice text)
+{
+    static const char *const fields[] = {"input"};
+    struct slice input = slice_of(text.p, 0);
+    struct jsonscan *s;
+
+    if (text.n < BODY_EDIT_BYTES_MIN) {
+        return input;
+    }
+    s = jsonscan_new(fields, 1, NULL, 0, NULL, 0);
+    if (jsonscan_feed(s, text.p, text.n) == 0 && jsonscan_end(s) == 0) {
+        const struct jsonscan_value *v = jsonscan_get(s, 0);
+        if (v->kind == JSONSCAN_ARRAY && v->n_items > 0) {
+            input = slice_of(text.p + v->at + 1, v->end - v->at - 2);
+        }
+    }
+    jsonscan_free(s);
+    return input;
+}
+
+static yyjson_doc *ws_read_without(struct slice text, struct slice part)
+{
+    yyjson_doc *doc = NULL;
+    struct buf rest;
+
+    buf_init(&rest, text.n);
+    if (part.n > 0) {
+        buf_add(&rest, text.p, (size_t)(part.p - text.p));
+        buf_add(&rest, part.p + part.n, text.n - part.n - rest.n);
+    }
+    (void)json_parse_loose_raw(part.n > 0 ? buf_slice(&rest) : text, &doc);
+    buf_deinit(&rest);
+    return doc;
+}
+
 static enum ws_action ws_on_message(void *arg, struct slice text, struct buf *out, void **ret_turn)
 {
     struct responses_websocket *t = arg;
     char lane[LANE_BYTES_MAX + 1] = "";
     enum ws_action next;
-    yyjson_doc *doc = NULL;
+    const struct slice input = ws_large_input(text);
+    yyjson_doc *doc = ws_read_without(text, input);
     yyjson_val *root;
     struct slice id;
 
-    (void)json_parse_loose_raw(text, &doc);
     root = yyjson_doc_get_root(doc);
     id = json_slice(yyjson_obj_get(root, "stream_id"));
     if (!slice_eq(json_slice(yyjson_obj_get(root, "type")), SLICE("response.create"))) {
@@ -258,7 +300,8 @@ static enum ws_action ws_on_message(void *arg, struct slice text, struct buf *ou
                          "stream_id must be at most 64 bytes.");
     } else {
         (void)slice_copy_str(id, lane, sizeof lane);
-        next = ws_is_busy(t, lane) ? WS_ACTION_DEFER : ws_create(t, root, lane, out, ret_turn);
+        next =
+            ws_is_busy(t, lane) ? WS_ACTION_DEFER : ws_create(t, root, input, lane, out, ret_turn);
     }
     yyjson_doc_free(doc);
     return next;

@@ -1,11 +1,14 @@
 /* Token counts. Agents size their context by them, so the provider is called whenever it can count.
  * Otherwise the count is estimated, and a header says so. */
+#include "base/check.h"
 #include "base/json.h"
 #include "node/endpoints/llm/llm.h"
+#include "node/pipeline/request/body_read.h"
 
-#define COUNT_BYTES_A_TOKEN 4    /* This holds for English text and for JSON. */
-#define COUNT_MEDIA_BYTES   1024 /* A longer string without spaces is an image or a file. */
-#define COUNT_MEDIA_TOKENS  1600 /* What most models charge for one. */
+#define COUNT_BYTES_A_TOKEN  4    /* This holds for English text and for JSON. */
+#define COUNT_MEDIA_BYTES    1024 /* A longer string without spaces is an image or a file. */
+#define COUNT_MEDIA_TOKENS   1600 /* What most models charge for one. */
+#define COUNT_HERE_BYTES_MAX (384u << 10) /* About half a millisecond of work. */
 
 static uint64_t count_text(struct slice text)
 {
@@ -35,32 +38,64 @@ static uint64_t count_value(yyjson_val *v)
     return sum;
 }
 
-static uint64_t count_estimate(struct attempt *a)
+static void count_estimate(void *tokens, const struct body_source *from)
 {
-    uint64_t sum = 0;
     yyjson_doc *doc;
 
-    if (json_parse_loose(attempt_body(a), &doc) == 0) {
-        sum = count_value(yyjson_doc_get_root(doc));
+    if (json_parse_loose(from->text, &doc) == 0) {
+        *(uint64_t *)tokens = count_value(yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
-    return sum;
+}
+
+static const struct response_filter count_filter = {.end = NULL}; /* Its state is the estimate. */
+
+static void count_on_estimate(void *attempt);
+
+/* Returns the estimate, or NULL if another thread has begun to make it. */
+static const uint64_t *count_tokens_of(struct attempt *a)
+{
+    struct body_read q = {.run = count_estimate,
+                          .state = response_filter_state(a, &count_filter),
+                          .state_bytes = sizeof(uint64_t),
+                          .body = a->translation.body,
+                          .flattens = true,
+                          .here_bytes_max = COUNT_HERE_BYTES_MAX,
+                          .done = count_on_estimate,
+                          .owner = a};
+
+    if (q.state != NULL) {
+        return q.state;
+    }
+    q.state = response_filter_add(a, &count_filter, q.state_bytes);
+    return body_read_run(a->req, &q) ? q.state : NULL;
 }
 
 static enum step_result count_respond(struct attempt *a)
 {
+    const uint64_t *tokens = count_tokens_of(a);
     struct headers h;
     struct buf out;
 
+    ASSERT(tokens != NULL);
     buf_init(&out, 256);
-    translate_encode_count(a->req->dialect, count_estimate(a), &out);
+    translate_encode_count(a->req->dialect, *tokens, &out);
     headers_init(&h, a->req->arena);
     headers_add_static(&h, SLICE("x-quorate-estimated"), SLICE("true"));
     return req_respond_json(a->req, 200, &h, &out);
 }
 
+static void count_on_estimate(void *attempt)
+{
+    attempt_resume(attempt, llm_estimate_tokens(attempt));
+}
+
+/* A large body is estimated in any case, because the attempt cannot wait after an error. */
 enum step_result llm_estimate_tokens(struct attempt *a)
 {
+    if (a->translation.body->n_bytes > COUNT_HERE_BYTES_MAX && count_tokens_of(a) == NULL) {
+        return STEP_WAIT;
+    }
     return attempt_can_count(a) ? STEP_NEXT : count_respond(a);
 }
 

@@ -21,7 +21,7 @@ static enum step_result realtime_parse(struct call *call)
     const struct realtime *s;
 
     if (f == NULL) {
-        return STEP_REFUSED;
+        return media_without_facts(call);
     }
     if (t == NULL) {
         return req_fail(r, 400, "invalid_request",

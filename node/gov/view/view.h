@@ -127,6 +127,10 @@ bool view_pass_is_plain(const struct view_provider *p, const struct credential *
 void view_pass_show(const struct view_provider *p, const struct credential *pass,
                     const struct cred_grant *g, int64_t now_ms, struct slice target,
                     const struct chunkq *body, struct headers *h);
+/* The same for an AWS credential, given the SHA-256 of the body. */
+void view_pass_sign(const struct view_provider *p, const struct credential *pass,
+                    const struct cred_grant *g, int64_t now_ms, struct slice target,
+                    const uint8_t *body_hash, struct headers *h);
 
 struct view_member { /* Another node, or this one. */
     struct slice name, region;

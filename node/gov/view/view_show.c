@@ -55,7 +55,7 @@ static void show_place(const struct view_provider *p, struct sigv4 *q)
 }
 
 static void show_signed(const struct view_provider *p, const struct cred_grant *g, int64_t now_ms,
-                        const char *method, struct slice target, const struct chunkq *body,
+                        const char *method, struct slice target, const uint8_t *body_hash,
                         struct headers *h)
 {
     struct sigv4 q = {.method = method,
@@ -66,7 +66,7 @@ static void show_signed(const struct view_provider *p, const struct cred_grant *
 
     show_place(p, &q);
     q.host = url_host_text(p->url.https, p->url.host, p->url.port, h->arena);
-    crypto_sha256_chunks(body, q.body);
+    memcpy(q.body, body_hash, sizeof q.body);
     sigv4_sign(&q, &g->aws, h->arena, &said);
     headers_set(h, "x-amz-date", slice_str(said.date));
     headers_set(h, "x-amz-content-sha256", slice_str(said.body));
@@ -87,9 +87,12 @@ void view_pass_show_method(const struct view_provider *p, const struct credentia
                            const struct cred_grant *g, int64_t now_ms, const char *method,
                            struct slice target, const struct chunkq *body, struct headers *h)
 {
+    uint8_t hash[SHA256_BYTES];
+
     switch (pass->kind) {
     case CREDENTIAL_AWS:
-        show_signed(p, g, now_ms + atomic_load(&pass->skew_ms), method, target, body, h);
+        crypto_sha256_chunks(body, hash);
+        show_signed(p, g, now_ms + atomic_load(&pass->skew_ms), method, target, hash, h);
         break;
     case CREDENTIAL_KEY:
         view_key_show(p, g->token, h);
@@ -98,4 +101,11 @@ void view_pass_show_method(const struct view_provider *p, const struct credentia
         show_bearer(g->token, h);
         break;
     }
+}
+
+void view_pass_sign(const struct view_provider *p, const struct credential *pass,
+                    const struct cred_grant *g, int64_t now_ms, struct slice target,
+                    const uint8_t *body_hash, struct headers *h)
+{
+    show_signed(p, g, now_ms + atomic_load(&pass->skew_ms), NULL, target, body_hash, h);
 }

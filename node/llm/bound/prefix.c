@@ -1,149 +1,149 @@
 #include "node/llm/bound/prefix.h"
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/http/jsondigest.h"
+#include "base/http/jsonwalk.h"
+#include "base/mem.h"
 #include "node/llm/bound/members.h"
-#include "node/llm/bound/pdf.h"
-#include "node/llm/dialect/media.h"
-#include "node/llm/dialect/prompt.h"
+#include "node/llm/bound/prefix_memo.h"
 
-#define PREFIX_TEXT_BYTES_MAX  (1u << 30)
 #define PREFIX_MESSAGE_TOKENS  64   /* A message's role and framing. */
 #define PREFIX_PREAMBLE_TOKENS 1024 /* The instructions that come with tools or citations. */
 #define PREFIX_BYTES_PER_TOKEN 64   /* No real prompt has more on average. */
 #define PREFIX_TOKENS_MIN      32
+#define PREFIX_MEMO_BYTES_MIN  64 /* A shorter part is read as fast as it is looked up. */
 
 struct prefix_reader {
     const struct prefix_request *q;
     struct prefixes *out;
-    struct prompt part; /* The media of the part that is being read. */
+    struct prefix_part_reader parts;
+    struct jsongaps gaps;      /* The parts that are read one by one, or remembered. */
+    struct prefix_part *known; /* These three have an element for each gap. */
+    struct sip_id *keys;
+    const char **names;
     struct prompt all;
-    size_t pdf_work;
-    struct buf text;       /* The canonical form of that part. */
-    struct buf skipped;    /* What was left out of all parts. */
-    int64_t references;    /* In that part, to tools whose definitions are loaded on demand. */
+    int64_t skipped;       /* The bytes that were left out of all parts. */
     int64_t largest_tool;  /* In bytes. */
     struct sip_id id;      /* Of all parts so far. */
     bool edits_its_prompt; /* The provider may drop some of the prompt before it counts. */
 };
 
-/* --- the canonical form --- */
+/* --- parts of earlier turns --- */
 
-static void prefix_write(struct prefix_reader *r, yyjson_val *v, struct buf *out);
-
-static void prefix_write_string(struct slice s, struct buf *out)
+/* Returns @name as a constant if agents repeat that member, and otherwise NULL. */
+static const char *prefix_repeated(enum dialect d, struct slice name)
 {
-    struct jsonw w;
+    const char *const names[] = {members_turns(d), "tools", "system", "instructions"};
 
-    jsonw_init(&w, out);
-    jsonw_slice(&w, s);
-}
-
-/* Matches Bedrock's cache marker, and a system block that changes with every request. */
-static bool prefix_is_volatile(yyjson_val *item)
-{
-    bool alone = yyjson_obj_size(item) == 1;
-
-    return (alone && yyjson_obj_get(item, "cachePoint") != NULL) ||
-           ((alone || yyjson_equals_str(yyjson_obj_get(item, "type"), "text")) &&
-            slice_starts(json_slice(yyjson_obj_get(item, "text")),
-                         SLICE("x-anthropic-billing-header:")));
-}
-
-/* A text needs a block of its own to carry a cache marker, and is a plain string again when the
- * marker has moved on. Returns that text, or @content. */
-static yyjson_val *prefix_plain_content(yyjson_val *content)
-{
-    yyjson_val *block = yyjson_arr_size(content) == 1 ? yyjson_arr_get_first(content) : NULL;
-    yyjson_val *text = yyjson_obj_get(block, "text");
-    size_t members = yyjson_obj_get(block, "cache_control") != NULL ? 3 : 2;
-
-    return yyjson_equals_str(yyjson_obj_get(block, "type"), "text") && yyjson_is_str(text) &&
-                   yyjson_obj_size(block) == members
-               ? text
-               : content;
-}
-
-/* In a @message, `content` is the message's own. */
-static void prefix_write_object(struct prefix_reader *r, yyjson_val *obj, bool message,
-                                struct buf *out)
-{
-    yyjson_val *key, *val;
-    size_t i, n;
-
-    r->references += yyjson_equals_str(yyjson_obj_get(obj, "type"), "tool_reference");
-    buf_add_u8(out, '{');
-    yyjson_obj_foreach(obj, i, n, key, val)
-    {
-        struct buf *to = yyjson_equals_str(key, "cache_control") ? &r->skipped : out;
-        prefix_write_string(json_slice(key), to);
-        buf_add_u8(to, ':');
-        prefix_write(
-            r, message && yyjson_equals_str(key, "content") ? prefix_plain_content(val) : val, to);
-        buf_add_u8(to, ',');
-    }
-    buf_add_u8(out, '}');
-}
-
-/* The form is no shorter than compact JSON, so its length bounds the tokens. JSON_DEPTH_MAX bounds
- * the recursion. */
-static void prefix_write(struct prefix_reader *r, yyjson_val *v, struct buf *out)
-{
-    yyjson_val *item;
-    size_t i, n;
-
-    if (yyjson_is_obj(v)) {
-        prefix_write_object(r, v, false, out);
-    } else if (yyjson_is_arr(v)) {
-        buf_add_u8(out, '[');
-        yyjson_arr_foreach(v, i, n, item)
-        {
-            struct buf *to = prefix_is_volatile(item) ? &r->skipped : out;
-            prefix_write(r, item, to);
-            buf_add_u8(to, ',');
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (slice_eq(name, slice_str(names[i]))) {
+            return names[i];
         }
-        buf_add_u8(out, ']');
-    } else if (yyjson_is_str(v)) {
-        prefix_write_string(json_slice(v), out);
-    } else if (yyjson_is_raw(v)) {
-        buf_add(out, yyjson_get_raw(v), yyjson_get_len(v));
-    } else {
-        buf_add_str(out, yyjson_is_null(v) ? "null" : yyjson_is_true(v) ? "true" : "false");
     }
+    return NULL;
 }
 
-/* --- parts --- */
-
-static int64_t prefix_pdf(struct prompt *p, struct slice base64)
+/* Makes a gap of each repeated part, and looks it up. Returns the bytes of the unknown ones. */
+static size_t prefix_recall(struct prefix_reader *r)
 {
-    struct prefix_reader *r = CONTAINER_OF(p, struct prefix_reader, part);
-    struct pdf_size size;
-    struct buf bytes;
-    bool ok;
+    const struct prefix_request *q = r->q;
+    const uint64_t rules[2] = {q->target.v[0] + q->dialect, q->target.v[1] + q->images};
+    struct jsonwalk w = jsonwalk_of(q->index, q->body);
+    size_t n = 0, room, unknown = 0;
+    const struct jsongap *gaps;
 
-    r->out->has_pdfs = true;
-    buf_init(&bytes, base64.n);
-    ok = r->q->reads_pdfs && base64_decode(base64, &bytes) == 0 &&
-         pdf_parse(buf_slice(&bytes), &r->pdf_work, &size);
-    buf_deinit(&bytes);
-    return ok ? size.text_bytes + size.pages * media_page_tokens(p->dialect, p->images) : -1;
+    (void)jsonindex_items(q->index, &room);
+    r->known = mem_zalloc((room + 1) * sizeof *r->known);
+    r->keys = mem_alloc((room + 1) * sizeof *r->keys);
+    r->names = mem_alloc((room + 1) * sizeof *r->names);
+    while (jsonwalk_next(&w)) {
+        const char *name = prefix_repeated(q->dialect, w.name);
+        const struct sip_id salt = crypto_sip_id(q->key, rules, w.name);
+        for (size_t i = w.first; name != NULL && i < w.end; i++) {
+            if (w.items[i].end - w.items[i].at >= PREFIX_MEMO_BYTES_MIN) {
+                jsongaps_add(&r->gaps, w.items[i].at, w.items[i].end);
+                r->keys[n] = crypto_sip_id(q->key, salt.v, jsondigest_of(q->index, i));
+                r->names[n++] = name;
+            }
+        }
+    }
+    prefix_memo_get(q->memo, r->keys, r->known, n);
+    gaps = jsongaps_list(&r->gaps, &n);
+    for (size_t i = 0; i < n; i++) {
+        unknown += r->known[i].bytes == 0 ? gaps[i].end - gaps[i].at : 0;
+    }
+    return unknown;
 }
 
-static void prefix_begin_part(struct prefix_reader *r)
+/* Reads and remembers the part in a gap. Returns false if it is invalid. */
+static bool prefix_learn(struct prefix_reader *r, const struct jsongap *gap, size_t no)
 {
-    r->part = (struct prompt){.dialect = r->q->dialect, .images = r->q->images, .pdf = prefix_pdf};
-    r->references = 0;
-    buf_clear(&r->text);
+    struct chunk_cursor c = gap->cursor;
+    yyjson_doc *doc = NULL;
+    struct buf text;
+    bool valid;
+
+    buf_init(&text, gap->end - gap->at);
+    chunk_cursor_copy(&c, gap->at, gap->end, &text);
+    valid = json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0;
+    buf_deinit(&text);
+    if (valid) {
+        r->known[no] = prefix_part_of(&r->parts, slice_str(r->names[no]), yyjson_doc_get_root(doc));
+        prefix_memo_put(r->q->memo, r->keys[no], &r->known[no]);
+    }
+    yyjson_doc_free(doc);
+    return valid;
 }
 
-static void prefix_end_part(struct prefix_reader *r)
+/* Reads the unknown parts, and returns the outline. Returns NULL if anything is invalid. */
+static yyjson_doc *prefix_outline(struct prefix_reader *r)
 {
-    r->id = crypto_sip_id(r->q->key, r->id.v, buf_slice(&r->text));
-    r->all.tokens += r->part.tokens;
-    r->all.bytes += r->part.bytes;
-    r->all.cites = r->all.cites || r->part.cites;
-    r->all.unbounded = r->all.unbounded || r->part.unbounded;
-    r->all.remote = r->all.remote || r->part.remote || r->text.full;
+    size_t n;
+    const struct jsongap *gaps = jsongaps_list(&r->gaps, &n);
+    yyjson_doc *doc = NULL;
+    struct buf outline;
+
+    for (size_t i = 0; r->known != NULL && i < n; i++) {
+        if (r->known[i].bytes == 0 && !prefix_learn(r, &gaps[i], i)) {
+            return NULL;
+        }
+    }
+    jsongaps_outline(&r->gaps, &outline);
+    (void)json_parse_raw_numbers(buf_slice(&outline), &doc, NULL);
+    buf_deinit(&outline);
+    return doc;
+}
+
+/* --- adding up the parts --- */
+
+/* Returns the part that @v is or stands for, after adding it to the request's sums. */
+static struct prefix_part prefix_count(struct prefix_reader *r, struct slice name, yyjson_val *v)
+{
+    struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v)), before;
+    const struct jsongap *gap =
+        r->known != NULL && raw.p != NULL ? jsongaps_next(&r->gaps, &raw, &before) : NULL;
+    size_t n;
+    const struct prefix_part p = gap != NULL ? r->known[gap - jsongaps_list(&r->gaps, &n)]
+                                             : prefix_part_of(&r->parts, name, v);
+
+    r->skipped += p.skipped_bytes;
+    r->all.tokens += p.media_tokens;
+    r->all.bytes += p.media_bytes;
+    r->all.cites = r->all.cites || p.cites;
+    r->all.unbounded = r->all.unbounded || p.unbounded;
+    r->all.remote = r->all.remote || p.remote;
+    r->out->has_pdfs = r->out->has_pdfs || p.has_pdfs;
+    return p;
+}
+
+static void prefix_chain(struct prefix_reader *r, struct slice bytes)
+{
+    r->id = crypto_sip_id(r->q->key, r->id.v, bytes);
+}
+
+static void prefix_chain_part(struct prefix_reader *r, struct prefix_part p)
+{
+    prefix_chain(r, slice_of((const char *)p.id.v, sizeof p.id.v));
 }
 
 /* Clearing old reasoning is the only edit that is sure to clear as much from a longer prompt. */
@@ -164,19 +164,26 @@ static bool prefix_edits(struct slice name, yyjson_val *v)
     return !yyjson_is_obj(v);
 }
 
-static void prefix_read_tools(struct prefix_reader *r, yyjson_val *tools)
+static void prefix_read_list(struct prefix_reader *r, struct slice name, yyjson_val *list)
 {
-    yyjson_val *tool;
+    const bool has_tools = slice_eq(name, SLICE("tools"));
+    yyjson_val *item;
     size_t i, n;
 
-    yyjson_arr_foreach(tools, i, n, tool)
+    prefix_chain(r, SLICE("["));
+    yyjson_arr_foreach(list, i, n, item)
     {
-        size_t at = r->text.n;
-        prefix_write(r, tool, &r->text);
-        if ((int64_t)(r->text.n - at) > r->largest_tool) {
-            r->largest_tool = (int64_t)(r->text.n - at);
+        const struct prefix_part p = prefix_count(r, name, item);
+        if (p.is_volatile && !has_tools) {
+            r->skipped += p.bytes + 1;
+        } else {
+            prefix_chain_part(r, p);
+        }
+        if (has_tools && p.bytes > r->largest_tool) {
+            r->largest_tool = p.bytes;
         }
     }
+    prefix_chain(r, SLICE("]"));
 }
 
 /* Reads all members of @root but @turns. */
@@ -185,71 +192,41 @@ static void prefix_read_head(struct prefix_reader *r, yyjson_val *root, yyjson_v
     yyjson_val *key, *val;
     size_t i, n;
 
-    prefix_begin_part(r);
     yyjson_obj_foreach(root, i, n, key, val)
     {
         struct slice name = json_slice(key);
         if (val == turns || yyjson_is_null(val) || members_is_setting(name)) {
             continue;
         }
-        r->part.remote = r->part.remote || members_is_remote(name);
+        r->all.remote = r->all.remote || members_is_remote(name);
         r->edits_its_prompt = r->edits_its_prompt || prefix_edits(name, val);
-        prompt_measure(&r->part, name, val);
-        prefix_write_string(name, &r->text);
-        if (slice_eq(name, SLICE("tools")) && yyjson_is_arr(val)) {
-            prefix_read_tools(r, val);
+        prefix_chain(r, SLICE(","));
+        prefix_chain(r, name);
+        if (yyjson_is_arr(val)) {
+            prefix_read_list(r, name, val);
         } else {
-            prefix_write(r, val, &r->text);
+            prefix_chain_part(r, prefix_count(r, name, val));
         }
     }
-    prefix_end_part(r);
-}
-
-/* Whether an item of the Responses API stands for content that the provider has stored. */
-static bool prefix_is_stored(yyjson_val *item)
-{
-    yyjson_val *type = yyjson_obj_get(item, "type");
-
-    if (yyjson_equals_str(type, "reasoning")) {
-        return json_slice(yyjson_obj_get(item, "encrypted_content")).n == 0 &&
-               yyjson_arr_size(yyjson_obj_get(item, "content")) == 0;
-    }
-    return (!yyjson_is_str(type) && yyjson_obj_get(item, "role") == NULL) ||
-           yyjson_equals_str(type, "web_search_call") ||
-           yyjson_equals_str(type, "file_search_call") ||
-           yyjson_equals_str(type, "image_generation_call");
-}
-
-static bool prefix_is_reply(yyjson_val *message)
-{
-    yyjson_val *role = yyjson_obj_get(message, "role");
-
-    return !yyjson_equals_str(role, "user") && !yyjson_equals_str(role, "system") &&
-           !yyjson_equals_str(role, "developer");
+    prefix_chain(r, SLICE("}"));
 }
 
 /* Returns a bound on the message's tokens, or -1. */
 static int64_t prefix_read_message(struct prefix_reader *r, yyjson_val *message)
 {
-    int64_t bytes;
+    const struct prefix_part p = prefix_count(r, slice_str(members_turns(r->q->dialect)), message);
+    const struct prompt media = {.tokens = p.media_tokens,
+                                 .bytes = p.media_bytes,
+                                 .cites = p.cites,
+                                 .unbounded = p.unbounded};
+    int64_t bytes = (int64_t)p.bytes + PREFIX_MESSAGE_TOKENS + p.references * r->largest_tool;
 
-    r->out->has_replies = r->out->has_replies || prefix_is_reply(message);
-    prefix_begin_part(r);
-    prompt_measure(&r->part, slice_str(members_turns(r->q->dialect)), message);
-    if (yyjson_is_obj(message)) {
-        prefix_write_object(r, message, true, &r->text);
-    } else {
-        prefix_write(r, message, &r->text);
-    }
-    prefix_end_part(r);
-    if (r->q->dialect == DIALECT_RESPONSES && prefix_is_stored(message)) {
-        return -1;
-    }
-    bytes = (int64_t)r->text.n + PREFIX_MESSAGE_TOKENS + r->references * r->largest_tool;
-    if (r->part.cites || r->references > 0 || yyjson_obj_get(message, "tools") != NULL) {
+    prefix_chain_part(r, p);
+    r->out->has_replies = r->out->has_replies || p.is_reply;
+    if (p.cites || p.references > 0 || p.has_tools) {
         bytes += PREFIX_PREAMBLE_TOKENS;
     }
-    return prompt_bound(&r->part, bytes);
+    return p.is_stored ? -1 : prompt_bound(&media, bytes);
 }
 
 /* --- the request --- */
@@ -276,34 +253,47 @@ static void prefix_read_messages(struct prefix_reader *r, yyjson_val *turns)
     }
 }
 
-void prefixes_parse(const struct prefix_request *q, struct prefixes *ret)
+static void prefix_read_request(struct prefix_reader *r, yyjson_val *root)
 {
-    struct prefix_reader r = {.q = q, .out = ret, .pdf_work = PDF_WORK_BYTES, .id = q->target};
-    yyjson_val *root, *turns;
+    const struct prefix_request *q = r->q;
+    yyjson_val *turns = yyjson_obj_get(root, members_turns(q->dialect));
+    struct prefixes *out = r->out;
+
+    turns = yyjson_is_arr(turns) ? turns : NULL;
+    prefix_read_head(r, root, turns);
+    prefix_read_messages(r, turns);
+    out->rest[out->n - 1] = r->skipped + PREFIX_MARGIN_TOKENS;
+    for (size_t k = out->n - 1; k > 0; k--) {
+        out->rest[k - 1] = prefix_sum(out->rest[k - 1], out->rest[k]);
+    }
+    out->whole = q->facts->state ? -1 : prompt_bound(&r->all, chat_prompt_bound(q->facts));
+    out->text_bytes = (int64_t)(q->body->n_bytes - r->all.bytes);
+    out->remote = r->all.remote || q->facts->thread;
+    out->n = out->remote || r->edits_its_prompt ? 0 : out->n;
+}
+
+bool prefixes_parse(const struct prefix_request *q, size_t bytes_max, struct prefixes *ret)
+{
+    struct prefix_reader r = {.q = q, .out = ret, .id = q->target};
     yyjson_doc *doc;
+    size_t bytes;
 
     *ret = (struct prefixes){.whole = -1, .remote = true, .has_stored = q->facts->state};
-    if (json_parse_raw_numbers(q->body, &doc, NULL) != 0) {
-        return;
+    prefix_part_reader_init(&r.parts, q);
+    jsongaps_init(&r.gaps, q->body, SLICE(""));
+    bytes = q->memo != NULL && q->index != NULL && !q->reads_pdfs ? prefix_recall(&r) : 0;
+    bytes += jsongaps_outline_bytes(&r.gaps);
+    doc = bytes <= bytes_max ? prefix_outline(&r) : NULL;
+    if (doc != NULL) {
+        prefix_read_request(&r, yyjson_doc_get_root(doc));
     }
-    root = yyjson_doc_get_root(doc);
-    turns = yyjson_obj_get(root, members_turns(q->dialect));
-    turns = yyjson_is_arr(turns) ? turns : NULL;
-    buf_init(&r.text, PREFIX_TEXT_BYTES_MAX);
-    buf_init(&r.skipped, PREFIX_TEXT_BYTES_MAX);
-    prefix_read_head(&r, root, turns);
-    prefix_read_messages(&r, turns);
-    ret->rest[ret->n - 1] = (int64_t)r.skipped.n + PREFIX_MARGIN_TOKENS;
-    for (size_t k = ret->n - 1; k > 0; k--) {
-        ret->rest[k - 1] = prefix_sum(ret->rest[k - 1], ret->rest[k]);
-    }
-    ret->whole = q->facts->state ? -1 : prompt_bound(&r.all, chat_prompt_bound(q->facts));
-    ret->text_bytes = (int64_t)(q->body.n - r.all.bytes);
-    ret->remote = r.all.remote || r.skipped.full || q->facts->thread;
-    ret->n = ret->remote || r.edits_its_prompt ? 0 : ret->n;
-    buf_deinit(&r.text);
-    buf_deinit(&r.skipped);
     yyjson_doc_free(doc);
+    jsongaps_deinit(&r.gaps);
+    prefix_part_reader_deinit(&r.parts);
+    mem_free(r.known);
+    mem_free(r.keys);
+    mem_free(r.names);
+    return bytes <= bytes_max;
 }
 
 int64_t prefixes_bound(const struct prefixes *p, const int64_t *tokens)

@@ -3,7 +3,8 @@
  *
  * A prefix is everything outside the list of messages, plus the first few messages. Two prefixes
  * have the same id if their values are identical, apart from what agents change on every turn:
- * cache markers and Claude Code's billing header. Those are paid for by their bytes. Pure. */
+ * cache markers and Claude Code's billing header. Those are paid for by their bytes.
+ * Thread: any. */
 #ifndef NODE_LLM_BOUND_PREFIX_H_
 #define NODE_LLM_BOUND_PREFIX_H_
 
@@ -18,7 +19,10 @@ struct prefix_request {
     enum dialect dialect;
     enum media_images images;
     const struct chat_facts *facts; /* Of @body. */
-    struct slice body;
+    const struct chunkq *body;
+    /* With both of these, only new messages are parsed. The index must have its digests. */
+    const struct jsonindex *index;
+    struct prefix_memo *memo;
     const uint8_t *key;   /* SIP_KEY_BYTES that no client knows. */
     struct sip_id target; /* All else that a count depends on, such as the model. */
     bool reads_pdfs;      /* Otherwise a PDF has no bound. */
@@ -38,7 +42,8 @@ struct prefixes {
     bool has_stored;  /* The messages continue a conversation that the provider has stored. */
 };
 
-void prefixes_parse(const struct prefix_request *q, struct prefixes *ret);
+/* Returns false, without a result, if it would have to parse more than @bytes_max. */
+bool prefixes_parse(const struct prefix_request *q, size_t bytes_max, struct prefixes *ret);
 /* Returns the lowest bound, given the reported @tokens of each prefix, which are -1 where none is
  * known. Returns -1 if there is no bound. */
 int64_t prefixes_bound(const struct prefixes *p, const int64_t *tokens);

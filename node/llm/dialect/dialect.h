@@ -46,6 +46,8 @@ struct chat_facts {
     int64_t n;     /* Choices; 1 when absent. */
     uint64_t body_bytes;
     uint64_t n_messages, n_tools;
+    uint32_t tools_at,
+        tools_end; /* Where the value of `tools` is, except for Gemini and Bedrock. */
     bool
         /* Some part refers to content that is not in the bytes (URL, file id, image, document,
          * audio, previous response): the prompt bound is the model's limit. */
@@ -106,9 +108,10 @@ bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body);
 bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
                    int64_t *ret_max_output);
 
-/* Turns `"role":"developer"` of messages into `"role":"system"` within the whole @body, which was
- * scanned: nothing moves. False: there was none. */
-bool roles_plain(const struct chat_scan *s, char *body, size_t n);
+struct jsongaps;
+/* Turns `"role":"developer"` of messages into `"role":"system"` within @body, the outline for
+ * @gaps of what was scanned: nothing moves. False: there was none. */
+bool roles_plain(const struct chat_scan *s, const struct jsongaps *gaps, char *body);
 
 struct chat_change {
     struct slice model;           /* Replaces the model name; "" leaves it. */

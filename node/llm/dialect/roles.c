@@ -1,6 +1,7 @@
 /* Rewrites the "developer" role to "system" in place, for vendors that do not support it. */
 #include <string.h>
 
+#include "base/http/jsongaps.h"
 #include "node/llm/dialect/scan.h"
 
 #define ROLE_DEPTH 2 /* The nesting depth of a message's members in the list. */
@@ -39,17 +40,17 @@ static size_t roles_value(char *p, size_t at, size_t end, bool *changed)
     return at;
 }
 
-bool roles_plain(const struct chat_scan *s, char *body, size_t n)
+bool roles_plain(const struct chat_scan *s, const struct jsongaps *gaps, char *body)
 {
     const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_MESSAGES);
-    size_t end = v->end < n ? v->end : n, depth = 0;
+    const size_t end = jsongaps_outline_offset(gaps, v->end);
+    size_t depth = 0;
     bool changed = false;
 
-    if (v->kind != JSONSCAN_ARRAY ||
-        memmem(body + v->at, end - v->at, "\"developer\"", 11) == NULL) {
+    if (v->kind != JSONSCAN_ARRAY) {
         return false;
     }
-    for (size_t at = v->at; at < end;) {
+    for (size_t at = jsongaps_outline_offset(gaps, v->at); at < end;) {
         char c = body[at];
         if (c == '"') {
             size_t after = roles_string_end(body, at, end);

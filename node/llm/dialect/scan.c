@@ -512,6 +512,8 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
     }
     f->stream = stream->kind == JSONSCAN_TRUE;
     f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
+    f->tools_at = (uint32_t)chat_get(s, FIELD_TOOLS)->at;
+    f->tools_end = (uint32_t)chat_get(s, FIELD_TOOLS)->end;
     chat_scan_thinking(s);
     chat_scan_tier(s);
     chat_scan_passes(s);

@@ -85,11 +85,11 @@ void skeleton_gap_messages(struct jsongaps *g, const struct chat_scan *s, const 
     if (chat_scan_index(s, body) == NULL) {
         return;
     }
-    list =
-        s->path != NULL
-            ? scan_path_turns(s)
-            : jsonscan_get(s->json, s->dialect == DIALECT_RESPONSES ? FIELD_INPUT : FIELD_MESSAGES);
-    if (list->kind == JSONSCAN_ARRAY && list->n_items > 1) {
+    list = s->path != NULL ? scan_path_turns(s)
+                           : jsonscan_get(s->json, s->dialect == DIALECT_RESPONSES || s->plain
+                                                       ? FIELD_INPUT
+                                                       : FIELD_MESSAGES);
+    if (list->kind == JSONSCAN_ARRAY && list->n_items > 0) {
         jsongaps_add(g, list->at + 1, list->end - 1);
     }
 }

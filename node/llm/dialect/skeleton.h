@@ -14,7 +14,7 @@
 struct slice skeleton_of(const struct chat_scan *s, const struct chunkq *body);
 void skeleton_release(const struct chat_scan *s); /* Accepts NULL. */
 
-/* Initializes @g so that one number stands for the messages in their list, if there are several. */
+/* Initializes @g so that one number stands for the messages in their list, if there are any. */
 void skeleton_gap_messages(struct jsongaps *g, const struct chat_scan *s,
                            const struct chunkq *body);
 /* Initializes @g with a gap for the rest of each text that a skeleton cuts. With @of_media, it also

@@ -4,6 +4,7 @@
 
 #include "base/http/chunk_cursor.h"
 #include "base/json.h"
+#include "node/llm/dialect/body_edit.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 
@@ -250,15 +251,25 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
     yyjson_doc_free(doc);
 }
 
+static yyjson_doc *tools_settings(const struct chat_scan *s, const struct chunkq *body)
+{
+    yyjson_doc *doc = NULL;
+    struct body_edit e;
+
+    (void)json_parse(body_edit_init(&e, s, body, BODY_EDIT_SETTINGS), &doc, NULL);
+    body_edit_deinit(&e);
+    return doc;
+}
+
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
 {
     yyjson_doc *doc;
 
     *ret = (struct chat_tools){.hosted = false};
     tools_read_list(s, body, ret);
-    /* Only now is the whole body worth parsing. */
+    /* Only now is more of the body worth parsing. */
     if (s->dialect == DIALECT_RESPONSES && (ret->hosted || s->facts.inline_tools)) {
-        doc = scan_skeleton_document(s, body);
+        doc = s->facts.inline_tools ? scan_skeleton_document(s, body) : tools_settings(s, body);
         if (doc != NULL) {
             *ret = (struct chat_tools){.hosted = false};
             tools_responses_body(ret, yyjson_doc_get_root(doc));

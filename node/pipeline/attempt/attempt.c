@@ -9,6 +9,8 @@
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/body_pause.h"
+#include "node/pipeline/request/body_read.h"
 
 /* Peeking returns to sending to retry with another credential, or to fetch another page. */
 #define TO(s) SM_BIT(ATTEMPT_##s)
@@ -183,7 +185,7 @@ static enum step_result attempt_walk(struct attempt *a, enum step_result next)
         a->step += next == STEP_NEXT;
         next = a->step->run(a);
     }
-    if (next == STEP_WAIT && a->req != NULL) {
+    if (next == STEP_WAIT && a->req != NULL && a->req->body.pause == NULL) {
         skeleton_release(a->req->body.scan);
         skeleton_release(a->translation.own_scan);
     }
@@ -210,6 +212,24 @@ void attempt_resume(struct attempt *a, enum step_result next)
         UNREACHABLE();
     }
 }
+
+static void attempt_after_pause(struct req *r)
+{
+    attempt_resume(call_of(r)->attempt, STEP_NEXT);
+}
+
+static enum step_result attempt_pause(struct attempt *a)
+{
+    return body_pause_start(a->req, attempt_after_pause);
+}
+
+static void attempt_cancel_pause(struct attempt *a)
+{
+    body_pause_cancel(a->req);
+}
+
+const struct attempt_step attempt_pause_step = {"pause", .run = attempt_pause,
+                                                .cancel = attempt_cancel_pause};
 
 enum step_result attempt_start(struct call *call, struct candidate c)
 {
@@ -299,9 +319,10 @@ static void attempt_drain(struct attempt *a)
 
 void attempt_detach(struct attempt *a)
 {
-    bool unsent =
-        a->upstream.delayed || (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
+    bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
+                  (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
 
+    body_read_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {
         if (a->step->cancel != NULL) {
             a->step->cancel(a);

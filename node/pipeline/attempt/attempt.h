@@ -94,6 +94,8 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
 /* The client has disconnected or its deadline has passed. The attempt lets go of the request, and
  * either cancels the provider's request or drains it. */
 void attempt_detach(struct attempt *a);
+/* Yields to other connections if the request is large. */
+extern const struct attempt_step attempt_pause_step;
 
 /* Sets call->last_error to a refusal by the gateway. The message is a complete sentence. */
 void attempt_error(struct attempt *a, int http, const char *code, const char *fmt, ...)

@@ -7,6 +7,7 @@
 #include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/body_job.h"
 
 void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
 {
@@ -33,6 +34,9 @@ static int64_t bound_pictures(const struct attempt *a, int64_t context)
 {
     struct model_profile profile;
 
+    if (a->reservation.measured != NULL) {
+        return bound_least(a->reservation.measured->whole, context);
+    }
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
     return bound_least(
         prompt_bound_of_media(a->translation.scan, a->translation.body, profile.image_tokens),
@@ -230,9 +234,6 @@ static bool bound_is_known(struct attempt *a)
     if (a->req->budgets.hard_usd && a->price == NULL) {
         return bound_refuse(a, "it has no price");
     }
-    if (a->reservation.prompt_bound < 0 && a->api->input == CALL_INPUT_CHAT) {
-        a->reservation.prompt_bound = sizing_prompt_of_pdfs(a);
-    }
     if (a->reservation.prompt_bound < 0) {
         return bound_refuse(a, "the request refers to external content and the model's "
                                "max_input_tokens is not known");
@@ -302,6 +303,22 @@ bool attempt_is_bounded(const struct attempt *a)
 {
     return a->reservation.output_bound >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
            (a->reservation.hard || a->req->caller.key->spec.max_output_tokens > 0);
+}
+
+/* PDFs are read only if the model's context cannot serve as their bound. */
+bool attempt_bound_prepare(struct attempt *a)
+{
+    const bool has_context = a->price != NULL && a->price->max_input_tokens > 0;
+
+    if (!a->translation.facts->refers || !a->reservation.hard || a->api->input != CALL_INPUT_CHAT ||
+        a->reservation.measured != NULL) {
+        return true;
+    }
+    if (a->translation.body->n_bytes <= BODY_JOB_READ_BYTES_MAX &&
+        (has_context || a->api->reserves_nothing || bound_pictures(a, -1) >= 0)) {
+        return true;
+    }
+    return sizing_prompt_measure(a, !has_context);
 }
 
 bool attempt_bound(struct attempt *a)

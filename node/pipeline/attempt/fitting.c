@@ -79,7 +79,7 @@ static void fitting_report(struct attempt *a, const char *field)
 
 bool attempt_drop_cached_search(struct attempt *a)
 {
-    struct attempt_edit e;
+    struct body_edit e;
     bool dropped;
 
     if (a->dialect != DIALECT_RESPONSES || a->api->input != CALL_INPUT_CHAT) {
@@ -99,7 +99,7 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
 {
     const struct vendor *v = a->candidate.provider->biller;
     bool google = v != NULL && (strcmp(v->name, "gemini") == 0 || strcmp(v->name, "vertex") == 0);
-    struct attempt_edit e;
+    struct body_edit e;
     bool changed;
 
     if (a->dialect == DIALECT_GEMINI ? !routed : a->dialect != DIALECT_OPENAI || !google) {
@@ -139,7 +139,7 @@ enum step_result attempt_fit_native(struct attempt *a)
         what |= FIT_CALL_IDS;
     }
     if (what != 0) {
-        struct attempt_edit e;
+        struct body_edit e;
         const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
         a->translation.fitted = fit_native(&a->arena, body, &to, what, &e.out);
         next = attempt_edit_end(a, &e, a->translation.fitted != NULL);

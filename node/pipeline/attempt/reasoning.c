@@ -148,7 +148,7 @@ int attempt_reasoning_credential(struct attempt *a)
 static enum step_result reasoning_remove(struct reasoning_check *c, strip_cb rejects)
 {
     struct attempt *a = c->attempt;
-    struct attempt_edit e;
+    struct body_edit e;
     const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
     const bool removed = strip_reasoning(a->dialect, body, rejects, c, &e.out);
     const enum step_result next = attempt_edit_end(a, &e, removed);

@@ -85,6 +85,9 @@ static enum step_result attempt_match(struct attempt *a)
         attempt_scope_byok(r);
     }
     a->reservation.hard = r->budgets.hard_bounds;
+    if (whole && !attempt_bound_prepare(a)) {
+        return STEP_WAIT;
+    }
     return whole && (a->api->bound != NULL ? a->api->bound(a) : attempt_bound(a)) ? STEP_NEXT
                                                                                   : STEP_REFUSED;
 }

@@ -17,6 +17,7 @@
 
 struct attempt_sizing;
 struct hosted_options;
+struct prefixes;
 
 enum attempt_charge {
     CHARGE_NOTHING,
@@ -42,9 +43,10 @@ struct attempt_reservation {
         i128 fees;
         bool allowed; /* The budgets' allowances are reserved in place of @runs and @fees. */
     } hosted;
-    struct attempt_sizing *sizing; /* NULL unless the bound is large for its budgets. */
-    struct bound bound;            /* What is reserved, including @extra. */
-    unsigned clamps;               /* How often @output_bound was lowered to fit a budget. */
+    const struct prefixes *measured; /* Set if another thread has bounded the media. */
+    struct attempt_sizing *sizing;   /* NULL unless the bound is large for its budgets. */
+    struct bound bound;              /* What is reserved, including @extra. */
+    unsigned clamps;                 /* How often @output_bound was lowered to fit a budget. */
 
     enum call_billing billing;
     uint64_t assumed_output; /* Output tokens of a passthrough response that reports no usage. */
@@ -65,6 +67,8 @@ void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
 /* Computes the bounds. Returns false after attempt_error() if a hard budget needs one and there is
  * none. */
 bool attempt_bound(struct attempt *a);
+/* Must precede that. Returns false if the step has to wait, and is then run again. */
+bool attempt_bound_prepare(struct attempt *a);
 /* Recomputes the reserved amount for @output tokens in total. */
 void attempt_bound_of(struct attempt *a, int64_t output);
 /* Returns what would be reserved for a prompt and an output of these sizes. */

@@ -30,12 +30,14 @@ static uint64_t cost_searches(const struct attempt *a, uint64_t reported)
 
 static void cost_read_options(const struct attempt *a, struct hosted_options *ret)
 {
-    size_t n = a->translation.body->n_bytes;
+    const struct chat_facts *f = a->translation.facts;
+    const size_t n = f->n_tools > 0 ? f->tools_end - f->tools_at : 0;
     char *flat = mem_alloc(n + 1);
     yyjson_doc *doc = NULL;
 
-    (void)json_parse_loose(slice_of(flat, chunkq_peek(a->translation.body, 0, flat, n)), &doc);
-    hosted_read_options(yyjson_obj_get(yyjson_doc_get_root(doc), "tools"), ret);
+    (void)json_parse_loose(slice_of(flat, chunkq_peek(a->translation.body, f->tools_at, flat, n)),
+                           &doc);
+    hosted_read_options(yyjson_doc_get_root(doc), ret);
     yyjson_doc_free(doc);
     mem_free(flat);
 }

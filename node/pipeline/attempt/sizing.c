@@ -51,20 +51,19 @@ static void sizing_on_pause(struct timer *t)
 
 static struct attempt_sizing *sizing_of(struct attempt *a)
 {
+    static const struct prefixes unread;
     struct attempt_sizing *s = a->reservation.sizing;
     uint64_t client_ms = a->req->timeout_ms / 2;
 
     if (s == NULL) {
         s = a->reservation.sizing = arena_zalloc(&a->arena, sizeof *s);
         s->attempt = a;
+        s->prompt.prefixes = &unread;
         s->wait_until_ms =
             loop_now_ms(a->worker->loop) +
             (client_ms > 0 && client_ms < SIZING_WAIT_MS ? client_ms : SIZING_WAIT_MS);
         s->pause_ms = SIZING_PAUSE_MS;
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
-    }
-    if (sizing_has_long_prompt(a)) {
-        sizing_prompt_read(s);
     }
     return s;
 }
@@ -239,11 +238,11 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
 
     sizing_prompt_apply(s);
     if (!sizing_fits(s, share) && !sizing_is_hopeless(s, left)) {
-        if (sizing_prompt_count(s)) {
+        if (sizing_prompt_count(s) || !sizing_prompt_read_pdfs(s)) {
             s->needs = SIZING_SURVEY;
             return STEP_WAIT;
         }
-        sizing_prompt_read_pdfs(s);
+        sizing_prompt_apply(s);
     }
     if (!sizing_fits(s, i128_min(left, s->crowd.left - s->crowd.busy))) {
         sizing_allow_tools(s);
@@ -269,6 +268,9 @@ enum step_result sizing_run(struct attempt *a)
         sizing_begin(a);
     }
     s = a->reservation.sizing;
+    if (s != NULL && sizing_has_long_prompt(a) && !sizing_prompt_read(s)) {
+        return STEP_WAIT;
+    }
     if (s == NULL || s->needs == SIZING_NOTHING) {
         return STEP_NEXT;
     }
@@ -276,8 +278,8 @@ enum step_result sizing_run(struct attempt *a)
         return sizing_decide(s);
     }
     static_assert(PREFIXES_MAX <= SURVEY_IDS_MAX, "one survey asks for all prefixes");
-    s->survey = survey_start(a->worker->gov, s->budget, s->prompt.prefixes.ids,
-                             s->prompt.prefixes.n, sizing_on_survey, s);
+    s->survey = survey_start(a->worker->gov, s->budget, s->prompt.prefixes->ids,
+                             s->prompt.prefixes->n, sizing_on_survey, s);
     return STEP_WAIT;
 }
 

@@ -18,14 +18,15 @@
 struct sizing_prompt {
     bool is_read;
     struct sip_id target; /* Identifies the team, the provider, the model and its options. */
-    struct prefixes prefixes;
+    const struct prefixes *prefixes;
     bool has_reasoning;
     bool is_tight; /* Its bound has been lowered. */
 
     bool count_tried, pdfs_tried;
-    int64_t counted; /* The bound that the counter gave; 0 if it gave none. */
-    int64_t omitted; /* A bound on the tokens that the counter is not shown. */
-    struct buf text; /* The counter's request, and then its response. */
+    int64_t counted;       /* The bound that the counter gave; 0 if it gave none. */
+    int64_t omitted;       /* A bound on the tokens that the counter is not shown. */
+    struct chunkq request; /* To the counter. */
+    struct buf text;       /* Its response. */
     struct fetch *fetch;
     bool usable; /* The head of the response promises a count. */
 };
@@ -70,20 +71,21 @@ void sizing_end(struct attempt *a);
 
 /* --- sizing_prompt.c --- */
 
-/* Finds the prefixes of the request, unless that has been done. */
-void sizing_prompt_read(struct attempt_sizing *s);
-/* Lowers the prompt's bound to what the counts in s->crowd allow. */
+/* Finds the prefixes of the request, unless that has been done. Returns false if another thread
+ * does that; the attempt's current step is then run again. */
+bool sizing_prompt_read(struct attempt_sizing *s);
+/* Lowers the prompt's bound to what the counts in s->crowd and its PDFs allow. */
 void sizing_prompt_apply(struct attempt_sizing *s);
 /* Asks the provider's counter, if that could help and has not been tried. Returns true if it has;
  * the attempt's current step is then run again. */
 bool sizing_prompt_count(struct attempt_sizing *s);
-/* Lowers the prompt's bound by reading its PDFs, unless the provider has counted them. */
-void sizing_prompt_read_pdfs(struct attempt_sizing *s);
+/* Like sizing_prompt_read(), with the PDFs, unless the provider has counted them. */
+bool sizing_prompt_read_pdfs(struct attempt_sizing *s);
 void sizing_prompt_stop(struct attempt_sizing *s);
 /* Remembers the prompt's tokens that @u reports. The request may be gone. */
 void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u);
-/* Returns the bound of a prompt with PDFs, or -1. */
-int64_t sizing_prompt_of_pdfs(struct attempt *a);
+/* Like sizing_prompt_read(), into a->reservation.measured. */
+bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs);
 
 /* --- clamp.c --- */
 

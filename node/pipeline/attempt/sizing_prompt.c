@@ -1,29 +1,20 @@
 /* Tighter bounds on the prompt. They are computed from the body that the provider will get, after
  * guardrails have passed and redacted it, so the counter sees nothing that the model would not. */
 #include "base/check.h"
+#include "base/http/jsondigest.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/bound/count_request.h"
+#include "node/llm/dialect/outline.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/body_read.h"
 
 #define SIZING_COUNT_MS             10000
-#define SIZING_COUNT_REQUEST_BYTES  (256u << 20)
 #define SIZING_COUNT_RESPONSE_BYTES (64u << 10)
 
 static struct counts *sizing_counts(const struct attempt *a)
 {
     return survey_counts(a->worker->gov);
-}
-
-/* The result belongs to the caller. The arena would hold it until the response has ended. */
-static char *sizing_body(const struct attempt *a, struct slice *ret)
-{
-    size_t n = a->translation.body->n_bytes;
-    char *flat = mem_alloc(n + 1);
-
-    *ret = slice_of(flat, chunkq_peek(a->translation.body, 0, flat, n));
-    return flat;
 }
 
 static void sizing_lower(struct attempt_sizing *s, int64_t tokens)
@@ -64,61 +55,110 @@ static struct sip_id sizing_target(const struct attempt *a)
     return id;
 }
 
-static void sizing_parse(const struct attempt *a, struct sip_id target, bool reads_pdfs,
-                         struct prefixes *ret)
+/* The state of a body_read. */
+struct sizing_read {
+    struct prefix_request request;
+    struct chat_facts facts;
+    uint8_t digest_key[JSONDIGEST_KEY_BYTES];
+    struct prefixes prefixes;
+};
+
+static bool sizing_parse_within(struct sizing_read *x, const struct chunkq *body,
+                                struct jsonindex *index, size_t bytes_max)
 {
-    struct prefix_request q = {.dialect = a->dialect,
-                               .facts = a->translation.facts,
-                               .key = sizing_counts(a)->key,
-                               .target = target,
-                               .reads_pdfs = reads_pdfs};
-    char *body = sizing_body(a, &q.body);
+    struct prefix_request q = x->request;
+
+    q.facts = &x->facts;
+    q.body = body;
+    q.index = index;
+    if (index != NULL) {
+        jsondigest_items(index, body, x->digest_key);
+    }
+    return prefixes_parse(&q, bytes_max, &x->prefixes);
+}
+
+static void sizing_parse_all(void *state, const struct body_source *from)
+{
+    (void)sizing_parse_within(state, from->body, from->index, SIZE_MAX);
+}
+
+static void sizing_on_parsed(void *attempt)
+{
+    attempt_resume(attempt, STEP_AGAIN);
+}
+
+/* Points *@ret at the prefixes. Returns false if they are not there until the step runs again. */
+static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdfs,
+                         const struct prefixes **ret)
+{
+    const struct chunkq *body = a->translation.body;
+    struct jsonindex *index = !reads_pdfs && body->n_bytes >= JSONDIGEST_BODY_BYTES_MIN
+                                  ? chat_scan_index(a->translation.scan, body)
+                                  : NULL;
+    struct sizing_read *x = arena_zalloc(&a->arena, sizeof *x);
     struct model_profile profile;
 
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
-    q.images = profile.image_tokens;
-    prefixes_parse(&q, ret);
-    mem_free(body);
+    view_mark_key(a->req->view, a->req->caller.key, x->digest_key);
+    x->facts = *a->translation.facts;
+    x->request = (struct prefix_request){.dialect = a->dialect,
+                                         .images = profile.image_tokens,
+                                         .memo = a->worker->prefixes,
+                                         .key = sizing_counts(a)->key,
+                                         .target = target,
+                                         .reads_pdfs = reads_pdfs};
+    *ret = &x->prefixes;
+    /* Even a small PDF can inflate to many megabytes. */
+    if (!reads_pdfs && body->n_bytes <= BODY_JOB_READ_BYTES_MAX &&
+        sizing_parse_within(x, body, index, BODY_JOB_PARSE_BYTES_MAX)) {
+        return true;
+    }
+    return body_read_run(a->req, &(struct body_read){.run = sizing_parse_all,
+                                                     .state = x,
+                                                     .state_bytes = sizeof *x,
+                                                     .body = body,
+                                                     .index = index,
+                                                     .done = sizing_on_parsed,
+                                                     .owner = a});
 }
 
-void sizing_prompt_read(struct attempt_sizing *s)
+bool sizing_prompt_read(struct attempt_sizing *s)
 {
     struct sizing_prompt *p = &s->prompt;
 
-    if (!p->is_read) {
-        p->is_read = true;
-        p->target = sizing_target(s->attempt);
-        p->has_reasoning = s->attempt->translation.facts->thoughts;
-        sizing_parse(s->attempt, p->target, false, &p->prefixes);
+    if (p->is_read) {
+        return true;
     }
+    p->is_read = true;
+    p->target = sizing_target(s->attempt);
+    p->has_reasoning = s->attempt->translation.facts->thoughts;
+    return sizing_parse(s->attempt, p->target, false, &p->prefixes);
 }
 
 void sizing_prompt_apply(struct attempt_sizing *s)
 {
-    sizing_lower(s, prefixes_bound(&s->prompt.prefixes, s->crowd.tokens));
+    const struct sizing_prompt *p = &s->prompt;
+
+    sizing_lower(s, prefixes_bound(p->prefixes, s->crowd.tokens));
+    if (p->pdfs_tried && p->prefixes->whole >= 0) {
+        sizing_lower(s, p->prefixes->whole + s->attempt->reservation.hidden_tokens);
+    }
 }
 
-void sizing_prompt_read_pdfs(struct attempt_sizing *s)
+bool sizing_prompt_read_pdfs(struct attempt_sizing *s)
 {
     struct sizing_prompt *p = &s->prompt;
 
-    if (!p->prefixes.has_pdfs || p->pdfs_tried || p->counted > 0) {
-        return;
+    if (!p->prefixes->has_pdfs || p->pdfs_tried || p->counted > 0) {
+        return true;
     }
     p->pdfs_tried = true;
-    sizing_parse(s->attempt, p->target, true, &p->prefixes);
-    sizing_prompt_apply(s);
-    if (p->prefixes.whole >= 0) {
-        sizing_lower(s, p->prefixes.whole + s->attempt->reservation.hidden_tokens);
-    }
+    return sizing_parse(s->attempt, p->target, true, &p->prefixes);
 }
 
-int64_t sizing_prompt_of_pdfs(struct attempt *a)
+bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs)
 {
-    struct prefixes prefixes;
-
-    sizing_parse(a, (struct sip_id){{0, 0}}, true, &prefixes);
-    return prefixes.whole;
+    return sizing_parse(a, sizing_target(a), reads_pdfs, &a->reservation.measured);
 }
 
 /* --- the provider's counter --- */
@@ -160,7 +200,7 @@ static void sizing_count_finish(struct attempt_sizing *s, int64_t tokens)
 
     p->fetch = NULL;
     buf_deinit(&p->text);
-    if (prefixes_is_plausible(&p->prefixes, tokens)) {
+    if (prefixes_is_plausible(p->prefixes, tokens)) {
         p->counted = count_with_margin(tokens) + p->omitted;
         sizing_lower(s, p->counted);
     }
@@ -185,9 +225,7 @@ static void sizing_count_on_fail(struct fetch *fetch, const struct fetch_failure
 
 static bool sizing_count_write(struct attempt *a, struct chunkq *out)
 {
-    const struct buf *text = &a->reservation.sizing->prompt.text;
-
-    chunkq_add_copy(out, text->p, text->n);
+    chunkq_move(out, &a->reservation.sizing->prompt.request);
     return true;
 }
 
@@ -227,11 +265,11 @@ static bool sizing_count_could_help(const struct attempt_sizing *s)
     const struct sizing_prompt *p = &s->prompt;
     int64_t known = 0;
 
-    for (size_t i = 0; i < p->prefixes.n; i++) {
+    for (size_t i = 0; i < p->prefixes->n; i++) {
         known = s->crowd.tokens[i] >= 0 ? s->crowd.tokens[i] : known;
     }
     /* Google does not say that its counter includes the reasoning behind a signature. */
-    return p->is_read && !p->prefixes.remote &&
+    return p->is_read && !p->prefixes->remote &&
            !(a->dialect == DIALECT_GEMINI && p->has_reasoning) &&
            a->reservation.prompt_bound > count_with_margin(known);
 }
@@ -243,8 +281,8 @@ bool sizing_prompt_count(struct attempt_sizing *s)
     const struct count_target to = {a->dialect, a->candidate.model,
                                     attempt_is_vertex(a) ||
                                         a->candidate.provider->form == VIEW_FORM_VERTEX};
+    struct body_edit e;
     struct slice body;
-    char *flat;
 
     if (p->count_tried || !sizing_count_could_help(s)) {
         return false;
@@ -255,16 +293,15 @@ bool sizing_prompt_count(struct attempt_sizing *s)
         (a->credential.current != NULL && !attempt_credential_load(a))) {
         return false;
     }
-    flat = sizing_body(a, &body);
-    buf_init(&p->text, SIZING_COUNT_REQUEST_BYTES);
-    p->omitted = count_request_write(&to, body, &p->text);
-    mem_free(flat);
+    body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_SETTINGS);
+    p->omitted = count_request_write(&to, body, &e.out);
     if (p->omitted >= 0) {
+        body_edit_finish(&e, &p->request);
+        buf_init(&p->text, SIZING_COUNT_RESPONSE_BYTES);
         sizing_count_start(a);
     }
-    buf_deinit(&p->text);
-    buf_init(&p->text, SIZING_COUNT_RESPONSE_BYTES);
-    return p->fetch != NULL;
+    body_edit_deinit(&e);
+    return p->omitted >= 0;
 }
 
 void sizing_prompt_stop(struct attempt_sizing *s)
@@ -284,11 +321,11 @@ void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u)
 {
     const struct attempt *a = s->attempt;
     const struct sizing_prompt *p = &s->prompt;
-    const struct sip_id *ids = p->prefixes.ids;
+    const struct sip_id *ids = p->prefixes->ids;
     int64_t tokens = (int64_t)u->input_tokens;
     uint64_t now_ms = loop_now_ms(a->worker->loop);
     bool one_run = a->reservation.hosted.name == NULL;
-    size_t n = p->prefixes.n;
+    size_t n = p->prefixes->n;
 
     /* Another model may have answered, with another tokenizer. */
     if (u->total_only || u->n_parts != 1 ||
@@ -303,14 +340,14 @@ void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u)
                  LOG_SLICE("model", a->candidate.model));
         sizing_give_up_counter(s);
     }
-    if (n == 0 || !prefixes_is_plausible(&p->prefixes, tokens)) {
+    if (n == 0 || !prefixes_is_plausible(p->prefixes, tokens)) {
         return;
     }
     /* Shorter prefixes serve requests that differ in all messages, or only in the last. */
-    if (prefixes_is_covered(&p->prefixes, 0)) {
+    if (prefixes_is_covered(p->prefixes, 0)) {
         counts_put(sizing_counts(a), ids[0], tokens, false, now_ms);
     }
-    if (n > 2 && prefixes_is_covered(&p->prefixes, n - 2)) {
+    if (n > 2 && prefixes_is_covered(p->prefixes, n - 2)) {
         counts_put(sizing_counts(a), ids[n - 2], tokens, false, now_ms);
     }
     counts_put(sizing_counts(a), ids[n - 1], tokens, one_run, now_ms);

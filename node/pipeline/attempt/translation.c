@@ -73,15 +73,16 @@ static void translate_drop_body(struct attempt *a)
     }
 }
 
-static void translate_take_body(struct attempt *a, struct chunkq *body)
+/* Returns the scan that own_body must be fed to. */
+static struct chat_scan *translate_take_body(struct attempt *a, struct chunkq *body)
 {
     translate_drop_body(a);
     chunkq_move(&a->translation.own_body, body);
     a->translation.own_scan = translate_begin_scan(a);
-    (void)chat_scan_feed_all(a->translation.own_scan, &a->translation.own_body);
+    return a->translation.own_scan;
 }
 
-struct slice attempt_edit_begin(struct attempt *a, struct attempt_edit *e,
+struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
                                 enum attempt_edit_scope scope)
 {
     const struct attempt_translation *t = &a->translation;
@@ -92,23 +93,25 @@ struct slice attempt_edit_begin(struct attempt *a, struct attempt_edit *e,
     } else { /* Without an index, this leaves nothing out. */
         skeleton_gap_messages(&e->gaps, t->scan, t->body);
     }
-    jsongaps_outline(&e->gaps, &e->outline);
-    buf_init(&e->out, TRANSLATION_BYTES_MAX);
-    return buf_slice(&e->outline);
+    return body_edit_init_gaps(e, t->scan);
 }
 
-enum step_result attempt_edit_end(struct attempt *a, struct attempt_edit *e, bool changed)
+enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed)
 {
     struct chunkq body;
 
     if (changed) {
-        chunkq_init(&body);
-        jsongaps_restore(&e->gaps, buf_slice(&e->out), &body);
-        translate_take_body(a, &body);
+        const bool named = a->translation.facts->named;
+        struct chat_scan *scan;
+        body_edit_finish(e, &body);
+        scan = translate_take_body(a, &body);
+        if (named) { /* The path or a header names the model, so the body need not. */
+            (void)chat_scan_named(scan, a->candidate.model);
+            (void)chat_scan_path(scan, a->candidate.model, a->call->facts->stream);
+        }
+        body_edit_scan(e, &a->translation.own_body, scan);
     }
-    jsongaps_deinit(&e->gaps);
-    buf_deinit(&e->outline);
-    buf_deinit(&e->out);
+    body_edit_deinit(e);
     return changed ? translate_end_scan(a) : STEP_NEXT;
 }
 
@@ -153,7 +156,7 @@ static bool translate_may_strip(struct attempt *a)
 static enum step_result translate_strip_body(struct attempt *a)
 {
     const struct vendor *v = a->candidate.provider->vendor;
-    struct attempt_edit e;
+    struct body_edit e;
     struct slice body;
     bool removed;
 
@@ -174,23 +177,19 @@ static bool translate_may_have_developer(struct attempt *a)
     return slice_search(skeleton, SLICE("\"developer\"")) < skeleton.n;
 }
 
-/* Replaces the role `developer` with `system` for vendors that lack it. The length of the body
- * stays the same. */
-static void translate_roles(struct attempt *a)
+/* Replaces the role `developer` with `system` for vendors that lack it. */
+static enum step_result translate_roles(struct attempt *a)
 {
     const struct vendor *v = a->candidate.provider->vendor;
-    struct slice flat;
+    struct body_edit e;
 
     if (v == NULL || v->developer || a->dialect != DIALECT_OPENAI ||
         !translate_may_have_developer(a)) {
-        return;
+        return STEP_NEXT;
     }
-    flat = attempt_body(a);
-    if (roles_plain(a->translation.scan, (char *)(uintptr_t)flat.p, flat.n)) {
-        chunkq_consume(&a->translation.own_body, a->translation.own_body.n_bytes);
-        chunkq_add_copy(&a->translation.own_body, flat.p, flat.n);
-        a->translation.body = &a->translation.own_body;
-    }
+    buf_add_slice(&e.out,
+                  body_edit_init(&e, a->translation.scan, a->translation.body, BODY_EDIT_MESSAGES));
+    return attempt_edit_end(a, &e, roles_plain(a->translation.scan, &e.gaps, e.out.p));
 }
 
 /* Whether the request continues a conversation that Anthropic stores, and this target is not
@@ -225,8 +224,9 @@ bool attempt_can_count(const struct attempt *a)
 /* The body is in the provider's dialect now. */
 static enum step_result translate_finish(struct attempt *a)
 {
-    if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT) {
-        translate_roles(a);
+    if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT &&
+        translate_roles(a) != STEP_NEXT) {
+        return STEP_REFUSED;
     }
     return a->api->respond_locally != NULL ? a->api->respond_locally(a) : STEP_NEXT;
 }
@@ -294,7 +294,7 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
     struct translate_error err = {0};
     struct buf out;
 
-    if (!embeds && index != NULL && index->n_bytes >= SPLICE_BODY_BYTES_MIN) {
+    if (index != NULL && index->n_bytes >= SPLICE_BODY_BYTES_MIN) {
         return translate_start_job(a, to, index);
     }
     buf_init(&out, TRANSLATION_BYTES_MAX);
@@ -304,7 +304,7 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
         struct chunkq body;
         chunkq_init(&body);
         chunkq_add_copy(&body, out.p, out.n);
-        translate_take_body(a, &body);
+        (void)chat_scan_feed_all(translate_take_body(a, &body), &a->translation.own_body);
     }
     buf_deinit(&out);
     return translate_on_result(a, a->translation.translator != NULL ? NULL : &err);

@@ -9,6 +9,7 @@
 
 #include "base/chunkq.h"
 #include "base/http/jsongaps.h"
+#include "node/llm/dialect/body_edit.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/translate/translate.h"
 #include "node/pipeline/request/step.h"
@@ -37,20 +38,15 @@ struct slice attempt_body(struct attempt *a);
 /* Returns its skeleton (node/llm/dialect/skeleton.h), which is valid until the attempt waits. */
 struct slice attempt_skeleton(struct attempt *a);
 
-/* An edit of the provider's request body. The editor gets an outline (base/http/jsongaps.h), so
- * that the bulk is neither parsed nor copied, and writes its result to `out`. */
-struct attempt_edit {
-    struct jsongaps gaps;
-    struct buf outline, out;
-};
+/* An edit of the provider's request body. */
 enum attempt_edit_scope {
     ATTEMPT_EDIT_SETTINGS, /* The outline has no messages. */
     ATTEMPT_EDIT_MESSAGES  /* It has them, with their long texts abridged. */
 };
-struct slice attempt_edit_begin(struct attempt *a, struct attempt_edit *e,
+struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
                                 enum attempt_edit_scope scope);
 /* If @changed, the result replaces the body. */
-enum step_result attempt_edit_end(struct attempt *a, struct attempt_edit *e, bool changed);
+enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed);
 
 /* Whether the target is Gemini on Vertex AI. */
 bool attempt_is_vertex(const struct attempt *a);

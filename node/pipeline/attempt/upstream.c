@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/request/body_read.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -123,6 +124,8 @@ static void attempt_send_sim(struct attempt *a)
 
 /* --- the provider's request --- */
 
+#define SIGN_HERE_BYTES_MAX (192u << 10) /* Half a millisecond without SHA instructions. */
+
 static void attempt_rewrite_bound(const struct attempt *a, int64_t bound, struct chat_change *c)
 {
     struct slice field = a->candidate.provider->spec.max_tokens_field;
@@ -209,7 +212,8 @@ static void attempt_passthrough_headers(const struct attempt *a, struct headers 
     headers_set(h, "accept", accept.n > 0 ? accept : SLICE("*/*"));
 }
 
-static void attempt_provider_headers(struct attempt *a, struct headers *h, struct slice target,
+/* Returns false if the headers still lack a signature, for which the body is too large. */
+static bool attempt_provider_headers(struct attempt *a, struct headers *h, struct slice target,
                                      const struct chunkq *body)
 {
     const struct view_provider *p = a->candidate.provider;
@@ -232,8 +236,77 @@ static void attempt_provider_headers(struct attempt *a, struct headers *h, struc
         view_key_show(p, attempt_secret(a), h);
         /* This comes last, because it may sign the other headers. */
     } else if (a->credential.current != NULL && !as_is) {
+        if (a->credential.current->kind == CREDENTIAL_AWS && body->n_bytes > SIGN_HERE_BYTES_MAX) {
+            return false;
+        }
         view_pass_show(p, a->credential.current, &a->credential.grant,
                        loop_wall_ms(a->worker->loop), target, body, h);
+    }
+    return true;
+}
+
+static void attempt_fetch(struct attempt *a, const struct call_api *api, struct fetch_request *q,
+                          struct headers *h)
+{
+    if (api->send != NULL) {
+        api->send(a, q, h);
+    } else {
+        a->upstream.fetch = fetch_start(a->worker->upstream, q, &attempt_fetch_ops, a);
+    }
+}
+
+/* A request that waits while another thread hashes its body. */
+struct unsigned_request {
+    const struct call_api *api;
+    struct fetch_request request;
+    struct headers headers;
+    struct chunkq body;
+    uint8_t hash[SHA256_BYTES];
+};
+
+static void attempt_hash_body(void *hash, const struct body_source *from)
+{
+    crypto_sha256_chunks(from->body, hash);
+}
+
+static void attempt_drop_unsigned(struct attempt *a)
+{
+    if (a->upstream.signing != NULL) {
+        chunkq_deinit(&a->upstream.signing->body);
+        a->upstream.signing = NULL;
+        if (a->req != NULL) {
+            body_read_cancel(a->req);
+        }
+    }
+}
+
+static void attempt_on_hashed(void *attempt)
+{
+    struct attempt *a = attempt;
+    struct unsigned_request *u = a->upstream.signing;
+
+    view_pass_sign(a->candidate.provider, a->credential.current, &a->credential.grant,
+                   loop_wall_ms(a->worker->loop), u->request.target, u->hash, &u->headers);
+    u->request.headers = &u->headers;
+    u->request.body = &u->body;
+    attempt_fetch(a, u->api, &u->request, &u->headers);
+    attempt_drop_unsigned(a);
+}
+
+static void attempt_sign_and_fetch(struct attempt *a, const struct fetch_request *q)
+{
+    struct unsigned_request *u = a->upstream.signing = arena_alloc(&a->arena, sizeof *u);
+
+    *u = (struct unsigned_request){.api = a->api, .request = *q, .headers = *q->headers};
+    chunkq_init(&u->body);
+    chunkq_share(&u->body, q->body);
+    if (body_read_run(a->req, &(struct body_read){.run = attempt_hash_body,
+                                                  .state = u->hash,
+                                                  .state_bytes = sizeof u->hash,
+                                                  .body = &u->body,
+                                                  .done = attempt_on_hashed,
+                                                  .owner = a})) {
+        attempt_on_hashed(a);
     }
 }
 
@@ -253,7 +326,6 @@ void attempt_send_now(struct attempt *a)
         attempt_rewrite(a, &body);
     }
     q.target = attempt_target(a, &body);
-    attempt_provider_headers(a, &headers, q.target, &body);
     /* The client's deadline is enforced by the request, not here. */
     q.timeouts = route_timeouts(&a->call->plan, &a->candidate);
     q.origin = (struct origin){.https = p->url.https,
@@ -267,10 +339,10 @@ void attempt_send_now(struct attempt *a)
     }
     q.headers = &headers;
     q.body = &body;
-    if (a->api->send != NULL) {
-        a->api->send(a, &q, &headers);
+    if (attempt_provider_headers(a, &headers, q.target, &body)) {
+        attempt_fetch(a, a->api, &q, &headers);
     } else {
-        a->upstream.fetch = fetch_start(a->worker->upstream, &q, &attempt_fetch_ops, a);
+        attempt_sign_and_fetch(a, &q);
     }
     chunkq_deinit(&body);
 }
@@ -326,11 +398,13 @@ void attempt_upstream_cancel(struct attempt *a)
     if (f != NULL) {
         fetch_cancel(f);
     }
+    attempt_drop_unsigned(a);
     timer_stop(&a->upstream.timer);
 }
 
 void attempt_upstream_end(struct attempt *a)
 {
+    attempt_drop_unsigned(a);
     attempt_health_end(a);
     if (timer_is_running(&a->upstream.first_timer)) {
         timer_stop(&a->upstream.first_timer);

@@ -16,7 +16,8 @@
 struct attempt_upstream {
     struct fetch *fetch;
     struct sim *sim;
-    struct timer timer; /* Drives the simulator or a drill. */
+    struct unsigned_request *signing; /* Set until a large request has been signed. */
+    struct timer timer;               /* Drives the simulator or a drill. */
     /* Set while the simulator delivers a piece; cleared if that ends the attempt. */
     bool *sim_alive;
     bool delayed;      /* A drill is delaying the request, so nothing has been sent. */

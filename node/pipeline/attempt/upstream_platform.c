@@ -2,6 +2,7 @@
  * models on Azure's dated API. The model moves into the path and a few fields differ. Cohere's API
  * is close enough to OpenAI's to be handled the same way. */
 #include "base/check.h"
+#include "node/llm/dialect/outline.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/provider/provider_util.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -49,12 +50,27 @@ static char *platform_cohere(struct attempt *a, struct slice base, struct slice 
                : arena_join(&a->arena, base, path);
 }
 
+/* The model and the limits have been rewritten, so @body needs an index of its own. */
+static void platform_cohere_body(struct attempt *a, struct chunkq *body)
+{
+    struct chat_scan *scan = call_scan_take(a->worker, a->dialect);
+    const struct chat_facts *unused;
+    struct chunkq theirs;
+    struct body_edit e;
+
+    (void)chat_scan_feed_all(scan, body);
+    (void)chat_scan_end(scan, &unused);
+    cohere_request(body_edit_init(&e, scan, body, BODY_EDIT_MESSAGES), &e.out);
+    body_edit_finish(&e, &theirs);
+    body_edit_deinit(&e);
+    call_scan_release(a->worker, a->dialect, scan);
+    chunkq_consume(body, body->n_bytes);
+    chunkq_move(body, &theirs);
+}
+
 void attempt_platform_body(struct attempt *a, struct chunkq *body)
 {
     enum view_form form = a->candidate.provider->form;
-    size_t n = body->n_bytes;
-    struct buf theirs;
-    char *ours;
 
     a->translation.framed = a->translation.framed || (form == VIEW_FORM_INVOKE && a->stream);
     if (form != VIEW_FORM_COHERE || a->dialect != DIALECT_OPENAI ||
@@ -65,12 +81,7 @@ void attempt_platform_body(struct attempt *a, struct chunkq *body)
     a->translation.cohere = arena_alloc(&a->arena, sizeof *a->translation.cohere);
     cohere_init(a->translation.cohere, a->stream, a->candidate.model,
                 loop_wall_ms(a->worker->loop) / 1000);
-    ours = arena_alloc(&a->arena, n + 1);
-    buf_init(&theirs, INT32_MAX);
-    cohere_request(slice_of(ours, chunkq_peek(body, 0, ours, n)), &theirs);
-    chunkq_consume(body, n);
-    chunkq_add_copy(body, theirs.p, theirs.n);
-    buf_deinit(&theirs);
+    platform_cohere_body(a, body);
 }
 
 struct slice attempt_platform_target(struct attempt *a, struct slice path)

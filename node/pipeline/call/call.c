@@ -8,6 +8,7 @@
 #include "node/http/server/subrequest.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
+#include "node/pipeline/request/body_job.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000
@@ -204,7 +205,13 @@ static enum step_result call_parse(struct req *r)
 const struct req_step call_parse_step = {"parse", .run = call_parse,
                                          .cancel = call_cancel_decompress, .on_body = call_on_body};
 
-static bool call_scan_again(struct call *call)
+size_t call_parse_bytes_max(const struct call *call)
+{
+    return call->req->step->run == call_parse ? BODY_JOB_PARSE_BYTES_MAX : SIZE_MAX;
+}
+
+/* @e is the edit that has made the body, or NULL. */
+static bool call_scan_again(struct call *call, const struct body_edit *e)
 {
     struct req *r = call->req;
     struct slice model = SLICE("");
@@ -225,8 +232,8 @@ static bool call_scan_again(struct call *call)
         (void)chat_scan_named(call->scan, model);
         (void)chat_scan_path(call->scan, model, stream);
     }
-    if (chat_scan_feed_all(call->scan, &r->body.data) != 0 ||
-        chat_scan_end(call->scan, &call->facts) != 0) {
+    body_edit_scan(e, &r->body.data, call->scan);
+    if (chat_scan_end(call->scan, &call->facts) != 0) {
         (void)call_refuse_body(call);
         return false;
     }
@@ -236,13 +243,32 @@ static bool call_scan_again(struct call *call)
 bool call_set_body(struct call *call, struct slice body)
 {
     req_body_replace(call->req, body);
-    return call_scan_again(call);
+    return call_scan_again(call, NULL);
 }
 
 bool call_take_body(struct call *call, struct chunkq *body)
 {
     req_body_take(call->req, body);
-    return call_scan_again(call);
+    return call_scan_again(call, NULL);
+}
+
+struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope)
+{
+    return body_edit_init(e, call->scan, &call->req->body.data, scope);
+}
+
+bool call_edit_end(struct call *call, struct body_edit *e, bool changed)
+{
+    struct chunkq body;
+    bool ok = true;
+
+    if (changed) {
+        body_edit_finish(e, &body);
+        req_body_take(call->req, &body);
+        ok = call_scan_again(call, e);
+    }
+    body_edit_deinit(e);
+    return ok;
 }
 
 /* --- authorize and resolve --- */
@@ -251,23 +277,15 @@ bool call_take_body(struct call *call, struct chunkq *body)
 static bool call_transform(struct call *call, const struct spec_transform *t)
 {
     struct req *r = call->req;
-    struct buf outline, out;
-    struct jsongaps gaps;
-    struct chunkq body;
+    struct body_edit e;
 
     if (t == NULL || !call_has_prompt(call)) {
         return true;
     }
-    skeleton_gap_messages(&gaps, call->scan, &r->body.data);
-    jsongaps_outline(&gaps, &outline);
-    buf_init(&out, outline.n + SPEC_BYTES_MAX);
-    transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT, buf_slice(&outline), &out);
-    chunkq_init(&body);
-    jsongaps_restore(&gaps, buf_slice(&out), &body);
-    jsongaps_deinit(&gaps);
-    buf_deinit(&outline);
-    buf_deinit(&out);
-    return call_take_body(call, &body);
+    skeleton_gap_messages(&e.gaps, call->scan, &r->body.data);
+    transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT,
+                   body_edit_init_gaps(&e, call->scan), &e.out);
+    return call_edit_end(call, &e, true);
 }
 
 bool call_is_internal(const struct call *call)

@@ -8,6 +8,7 @@
 #ifndef NODE_PIPELINE_CALL_CALL_H_
 #define NODE_PIPELINE_CALL_CALL_H_
 
+#include "node/llm/dialect/body_edit.h"
 #include "node/pipeline/call/api.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/routing/route.h"
@@ -126,6 +127,13 @@ bool call_allows_model(const struct call *call, struct slice model);
 bool call_set_body(struct call *call, struct slice body);
 /* The same without a copy. It empties @body. */
 bool call_take_body(struct call *call, struct chunkq *body);
+/* Returns the outline for an edit of the body. */
+struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope);
+/* Frees @e. If @changed, its result replaces the body as with call_set_body(). */
+bool call_edit_end(struct call *call, struct body_edit *e, bool changed);
+/* Returns how much an API's parse() should read on the worker. When it is called again for a new
+ * body it must not wait, so there is no limit. */
+size_t call_parse_bytes_max(const struct call *call);
 /* Sets the error for a body that the scanner has rejected. */
 enum step_result call_refuse_body(struct call *call);
 /* Sets the error for a model name in the path that the scanner has rejected, and returns false. */

@@ -1,6 +1,7 @@
 #include "node/pipeline/call/translation_job.h"
 
 #include "node/llm/dialect/outline.h"
+#include "node/llm/translate/embed.h"
 #include "node/llm/translate/spliced.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/body_job.h"
@@ -10,6 +11,7 @@ struct translation_job {
     void (*done)(void *arg);
     void *arg;
     enum dialect from;
+    bool embeds;
     struct translate_target to; /* It points only into the job and the view. */
     struct model_profile profile;
     struct spliced_request request;
@@ -29,15 +31,33 @@ static void job_scan_piece(void *scan, struct block *block, struct slice piece)
     }
 }
 
+/* Embeddings have no history that would be worth leaving out. */
+static bool job_translate_embed(struct translation_job *j, size_t bytes_max)
+{
+    struct spliced_request *s = &j->request;
+    struct buf body;
+
+    if (j->job.body.n_bytes > bytes_max) {
+        return false;
+    }
+    jsongaps_init(&s->gaps, &j->job.body, SLICE(""));
+    jsongaps_outline(&s->gaps, &body);
+    s->translator =
+        translate_embed(&j->job.arena, j->from, buf_slice(&body), &j->to, &s->out, &s->error);
+    buf_deinit(&body);
+    return true;
+}
+
 /* Returns false if more than @bytes_max would have to be parsed. */
 static bool job_translate(struct translation_job *j, size_t bytes_max)
 {
     struct spliced_request *s = &j->request;
 
-    if (s->gaps.body == NULL) {
+    if (s->gaps.body == NULL && !j->embeds) {
         splice_init(&s->gaps, j->from, &j->job.body, &j->job.index);
     }
-    if (!spliced_translate(s, &j->job.arena, j->from, &j->to, bytes_max)) {
+    if (j->embeds ? !job_translate_embed(j, bytes_max)
+                  : !spliced_translate(s, &j->job.arena, j->from, &j->to, bytes_max)) {
         return false;
     }
     if (s->translator != NULL) {
@@ -85,6 +105,7 @@ struct translation_job *translation_job_new(struct req *r, const struct chunkq *
 
     j->scan = scan;
     j->from = r->dialect;
+    j->embeds = call_of(r)->api->output == CALL_OUTPUT_EMBEDDINGS;
     j->profile = *to->profile;
     j->to = *to;
     j->to.profile = &j->profile;

@@ -60,6 +60,7 @@ void req_body_take(struct req *r, struct chunkq *body)
     chunkq_deinit(&r->body.data);
     chunkq_move(&r->body.data, body);
     r->body.text.p = NULL;
+    r->body.version++;
 }
 
 void req_body_replace(struct req *r, struct slice body)

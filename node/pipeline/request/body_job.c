@@ -16,6 +16,7 @@ void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
     struct body_job *j = mem_zalloc(size);
 
     j->ops = ops;
+    (void)pthread_mutex_init(&j->busy, NULL);
     j->worker = r->worker;
     j->view = view_ref(r->view);
     arena_init(&j->arena, NULL);
@@ -37,13 +38,20 @@ void body_job_release(struct body_job *j)
 {
     if (j->running) {
         atomic_store(&j->released, true);
+        if (j->borrows) {
+            (void)pthread_mutex_lock(&j->busy);
+            (void)pthread_mutex_unlock(&j->busy);
+        }
         return;
     }
-    j->ops->deinit(j);
+    if (j->ops->deinit != NULL) {
+        j->ops->deinit(j);
+    }
     jsonindex_deinit(&j->index);
     chunkq_deinit(&j->body);
     arena_deinit(&j->arena);
     view_unref(j->view);
+    (void)pthread_mutex_destroy(&j->busy);
     mem_free(j);
 }
 
@@ -51,9 +59,11 @@ static void body_job_on_thread(struct offload_job *o)
 {
     struct body_job *j = CONTAINER_OF(o, struct body_job, offload);
 
+    (void)pthread_mutex_lock(&j->busy);
     if (!atomic_load(&j->released)) {
         j->ops->run(j);
     }
+    (void)pthread_mutex_unlock(&j->busy);
 }
 
 static void body_job_on_done(struct letter *l)

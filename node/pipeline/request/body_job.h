@@ -5,6 +5,8 @@
 #ifndef NODE_PIPELINE_REQUEST_BODY_JOB_H_
 #define NODE_PIPELINE_REQUEST_BODY_JOB_H_
 
+#include <pthread.h>
+
 #include "base/http/jsonindex.h"
 #include "node/pipeline/request/offload.h"
 #include "node/pipeline/request/req.h"
@@ -18,13 +20,15 @@ struct body_job;
 struct body_job_ops {
     void (*run)(struct body_job *j); /* On another thread. It may use only what the job owns. */
     void (*done)(struct body_job *j);
-    void (*deinit)(struct body_job *j); /* Frees what the owner has added to the job. */
+    void (*deinit)(struct body_job *j); /* Frees what the owner has added. May be NULL. */
 };
 
 struct body_job {
     struct chunkq body;
     struct jsonindex index;
     struct arena arena;
+    /* run() also uses the request's memory. If it has begun, body_job_release() waits for it. */
+    bool borrows;
 
     /* The rest is internal. */
     const struct body_job_ops *ops;
@@ -33,6 +37,7 @@ struct body_job {
     struct offload_job offload;
     bool running;
     _Atomic bool released;
+    pthread_mutex_t busy;
 };
 
 /* Allocates a zeroed struct of @size bytes whose first member is a body_job. @index may be NULL. */

@@ -5,8 +5,10 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/body_job.h"
 #include "node/pipeline/request/origin.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/store/row_body.h"
@@ -52,12 +54,79 @@ static void row_hold(const struct req *r, struct row *row, struct buf *out)
     r->worker->late_bytes += out->n;
 }
 
-static void row_send(const struct req *r, struct row *row)
+/* A row whose input exceeds the limit, and is shortened on another thread. */
+struct row_job {
+    struct body_job job;
+    struct buf row;
+};
+
+static bool row_decode(const struct buf *encoded, struct row *ret)
+{
+    struct slice rows = buf_slice(encoded), bytes;
+
+    return row_next(&rows, &bytes) == 1 && row_read(bytes, ret) == 0;
+}
+
+static void row_job_run(struct body_job *job)
+{
+    struct row_job *j = (struct row_job *)job;
+    char *text = mem_alloc(job->body.n_bytes);
+    struct buf bare = j->row;
+    struct row row;
+
+    buf_init(&j->row, ROW_LONG_BYTES_MAX);
+    if (row_decode(&bare, &row)) {
+        row.input = slice_of(text, chunkq_peek(&job->body, 0, text, job->body.n_bytes));
+        row_add(&j->row, &row);
+    }
+    buf_deinit(&bare);
+    mem_free(text);
+}
+
+static void row_job_done(struct body_job *job)
+{
+    struct row_job *j = (struct row_job *)job;
+    struct row row;
+
+    if (row_decode(&j->row, &row)) {
+        records_out_add(&job->worker->rows, &row);
+    }
+    job->worker->late_bytes -= job->body.n_bytes;
+    buf_deinit(&j->row);
+    body_job_release(job);
+}
+
+static void row_job_start(struct req *r, struct row *row)
+{
+    static const struct body_job_ops ops = {.run = row_job_run, .done = row_job_done};
+    struct row_job *j = body_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
+
+    row->output = r->log.output;
+    row->flags |= ROW_LONG;
+    buf_init(&j->row, ROW_LONG_BYTES_MAX);
+    row_add(&j->row, row);
+    r->worker->late_bytes += r->body.data.n_bytes;
+    if (!body_job_start(&j->job, r)) {
+        row_job_done(&j->job);
+    }
+}
+
+/* Such jobs leave half of the room to the rows that wait for a cost. */
+static bool row_needs_job(const struct req *r)
+{
+    return r->body.data.n_bytes > ROW_LONG_TEXT_BYTES_MAX &&
+           view_feature_level(r->view) >= ROW_LEVEL_LONG &&
+           r->worker->late_bytes + r->body.data.n_bytes <= LATE_BYTES / 2;
+}
+
+static void row_send(struct req *r, struct row *row)
 {
     struct records_out *out = &r->worker->rows;
 
     if (r->log.late != NULL) {
         row_hold(r, row, &r->log.late->row);
+    } else if (r->log.with_content && row_needs_job(r)) {
+        row_job_start(r, row);
     } else if (r->log.with_content && row_content(r, row)) {
         records_out_add_with_body(out, row, &r->body.data);
     } else {
@@ -103,7 +172,7 @@ static void row_meta(const struct req *r, struct buf *out)
     jsonw_obj_end(&w);
 }
 
-static void row_write(const struct req *r)
+static void row_write(struct req *r)
 {
     const struct record *rec = r->record;
     struct row row = {.at_us = (uint64_t)rec->at_ms * 1000,
@@ -212,7 +281,6 @@ void req_late_cost_begin(struct req_late_cost *l, struct req *r)
 
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
-    struct slice rows = buf_slice(&l->row), bytes;
     struct row row;
 
     if (l->req != NULL) {
@@ -222,7 +290,7 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
     if (l->row.n == 0) {
         return;
     }
-    if (row_next(&rows, &bytes) == 1 && row_read(bytes, &row) == 0) {
+    if (row_decode(&l->row, &row)) {
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.input_tokens += l->cost.input_tokens;
         row.output_tokens += l->cost.output_tokens;

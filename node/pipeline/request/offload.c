@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/chunkq.h"
 #include "base/mem.h"
 
 #define OFFLOAD_TEAMS_AT_ONCE 4
@@ -107,6 +108,7 @@ static void *offload_thread(void *arg)
         }
     }
     (void)pthread_mutex_unlock(&o->lock);
+    block_pool_release();
     return NULL;
 }
 

@@ -14,6 +14,7 @@
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
+#include "node/pipeline/request/body_read.h"
 
 #define REQ_ID_CHARS 20
 
@@ -94,7 +95,9 @@ void req_resume(struct req *r, enum step_result next)
         req_finish(r);
         return;
     }
-    skeleton_release(r->body.scan);
+    if (r->body.pause == NULL) {
+        skeleton_release(r->body.scan);
+    }
     if (r->body.counted > 0) {
         body_memory_count(r, 0);
     }
@@ -127,6 +130,7 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
 
 static void req_cancel_step(struct req *r)
 {
+    body_read_cancel(r);
     if (r->step->cancel != NULL) {
         r->step->cancel(r);
     }

@@ -53,10 +53,13 @@ struct req_body {
     bool done;          /* It is complete. */
     bool discard;       /* It is invalid or no longer needed; the rest is read and dropped. */
     bool too_large;     /* It is over the node's limit. */
+    unsigned version;   /* How often it has been replaced. */
     uint64_t counted;   /* Its share of worker->bodies, copies included. */
     struct quota_meter *meter;    /* The team that this also counts for, or NULL. */
     struct slice text;            /* The result of req_body_text(), while it is current. */
     const struct chat_scan *scan; /* Set for a model call. */
+    struct body_job *reading;     /* Belongs to body_read.c. */
+    struct body_pause *pause;     /* Set while the request yields to other connections. */
 };
 
 /* What one attempt has cost. */

@@ -92,6 +92,7 @@ struct req_worker {
     struct semantic_index *nearby;          /* The index of the semantic cache. */
     struct singleflight_worker flights;     /* Cache lookups at other nodes. */
     struct clean_cache *seen;               /* Texts that have already passed a guardrail. */
+    struct prefix_memo *prefixes;           /* What is known about the size of earlier messages. */
     struct hs_scratch *scratch;             /* Work space for matching guardrail patterns. */
     struct mcp_host *mcp_host;              /* Runs the work on users' logins at MCP servers. */
     struct req_bodies *bodies;

@@ -216,8 +216,7 @@ static enum step_result cache_on_miss(struct cache_state *c)
 {
     c->status = c->refresh ? "refresh" : "miss";
     if (c->spec->embeddings.n > 0 && c->semantic == NULL && !c->refresh) {
-        c->semantic = cache_semantic_start(c->attempt, c->spec, req_body_text(c->req), c->key,
-                                           cache_on_semantic);
+        c->semantic = cache_semantic_start(c->attempt, c->spec, c->key, cache_on_semantic);
         c->semantic_pending = c->semantic != NULL;
     }
     return c->semantic_pending ? STEP_WAIT : cache_try_other_nodes(c);

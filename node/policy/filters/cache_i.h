@@ -49,7 +49,7 @@ void cache_fill_begin(struct attempt *a);
 /* Looks for a cached response to a similar question. Returns NULL if the request has no question to
  * compare. Otherwise @done is called once, never from inside this call. */
 struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec_cache *spec,
-                                            struct slice body, const uint8_t key[CACHE_KEY_BYTES],
+                                            const uint8_t key[CACHE_KEY_BYTES],
                                             void (*done)(struct attempt *a, bool found));
 void cache_semantic_cancel(struct cache_semantic *s);
 /* Returns the key of the response that was found. */

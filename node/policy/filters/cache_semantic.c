@@ -8,10 +8,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/http/jsondigest.h"
+#include "base/http/jsonwalk.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/http/server/subrequest.h"
+#include "node/llm/dialect/outline.h"
 #include "node/policy/filters/cache_i.h"
 #include "node/policy/guardrails/texts.h"
 
@@ -50,6 +53,38 @@ static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
         return NULL;
     }
     return semantic_text_of(yyjson_obj_get(last, d == DIALECT_GEMINI ? "parts" : "content"));
+}
+
+/* Returns the body with a digest in place of each message that cannot hold the question. The exact
+ * cache has computed the digests of a large body. */
+static struct slice semantic_outline(struct req *r, struct arena *a)
+{
+    const struct jsonindex *x = chat_scan_index(r->body.scan, &r->body.data);
+    struct chunk_cursor c = chunk_cursor_of(&r->body.data);
+    struct jsonwalk w = jsonwalk_of(x, &r->body.data);
+    struct slice outline;
+    size_t at = 0;
+    struct buf out;
+
+    if (x == NULL || x->digests.n == 0) {
+        return req_body_text(r);
+    }
+    buf_init(&out, SIZE_MAX / 2);
+    while (jsonwalk_next(&w)) {
+        for (size_t i = w.first; i < w.end; i++) {
+            if (i + 1 < w.end || w.items[i].end - w.items[i].at > SEMANTIC_BODY_BYTES) {
+                chunk_cursor_copy(&c, at, w.items[i].at, &out);
+                buf_add_str(&out, "[\"");
+                base64_encode(jsondigest_of(x, i), &out);
+                buf_add_str(&out, "\"]");
+                at = w.items[i].end;
+            }
+        }
+    }
+    chunk_cursor_copy(&c, at, x->n_bytes, &out);
+    outline = arena_slice(a, buf_slice(&out));
+    buf_deinit(&out);
+    return outline;
 }
 
 /* Splits the body into the question and everything else, which must match exactly. */
@@ -217,8 +252,7 @@ static void semantic_on_embedding(void *owner, int status, struct slice response
 }
 
 struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec_cache *spec,
-                                            struct slice body, const uint8_t key[CACHE_KEY_BYTES],
-
+                                            const uint8_t key[CACHE_KEY_BYTES],
                                             void (*done)(struct attempt *a, bool found))
 {
     struct cache_semantic *s;
@@ -235,7 +269,7 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     s->spec = spec;
     s->done = done;
     memcpy(s->question.key, key, sizeof s->question.key);
-    if (!semantic_cut(a, body, s->question.text, &rest) ||
+    if (!semantic_cut(a, semantic_outline(a->req, &a->arena), s->question.text, &rest) ||
         !cache_request_key(a, &rest, spec->embeddings, s->question.part)) {
         return NULL;
     }

@@ -4,9 +4,11 @@
 #include "node/policy/filters/compaction.h"
 
 #include "base/crypto.h"
+#include "base/http/jsonwalk.h"
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "node/llm/dialect/outline.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/responses_body.h"
 
@@ -44,43 +46,48 @@ static struct slice compaction_summary_of(yyjson_val *item)
                : slice_of(NULL, 0);
 }
 
-static bool compaction_add_summary(struct buf *items, struct slice base64)
+/* The end of @abridged may be in a gap. */
+static bool compaction_add_summary(struct buf *items, const struct jsongaps *gaps,
+                                   struct slice abridged)
 {
-    struct buf text;
+    struct slice head;
+    const struct jsongap *rest = jsongaps_next(gaps, &abridged, &head);
+    struct buf base64, text;
     bool valid;
 
+    buf_init(&base64, INT32_MAX);
+    buf_add_slice(&base64, head);
+    if (rest != NULL) {
+        jsongaps_unescape(rest, &base64);
+    }
     buf_init(&text, sizeof summary_label + base64.n);
     buf_add_str(&text, summary_label);
-    valid = base64_decode(base64, &text) == 0;
+    valid = base64_decode(buf_slice(&base64), &text) == 0;
     responses_body_add_text(items, buf_slice(&text));
     buf_deinit(&text);
+    buf_deinit(&base64);
     return valid;
 }
 
-static enum step_result compaction_expand(struct req *r, yyjson_val *request)
+static enum step_result compaction_expand(struct req *r, struct body_edit *e, yyjson_val *request)
 {
     static const char *const replaced[] = {"input", NULL};
-    enum step_result next;
-    bool valid = true;
+    struct chunkq items;
     yyjson_val *item;
-    struct buf items;
     size_t i, n;
 
-    buf_init(&items, r->worker->body_bytes_max);
     yyjson_arr_foreach(yyjson_obj_get(request, "input"), i, n, item)
     {
         struct slice summary = compaction_summary_of(item);
-        if (summary.p != NULL) {
-            valid = compaction_add_summary(&items, summary) && valid;
-        } else {
-            responses_body_value(responses_body_next(&items), item);
+        if (summary.p == NULL) {
+            responses_body_value(responses_body_next(&e->out), item);
+        } else if (!compaction_add_summary(&e->out, &e->gaps, summary)) {
+            return req_fail(r, 400, "invalid_request",
+                            "A compaction item is damaged. Send it back unchanged.");
         }
     }
-    next = valid ? responses_body_replace(r, request, replaced, &items)
-                 : req_fail(r, 400, "invalid_request",
-                            "A compaction item is damaged. Send it back unchanged.");
-    buf_deinit(&items);
-    return next;
+    body_edit_finish(e, &items);
+    return responses_body_replace(r, &e->gaps, request, replaced, &items);
 }
 
 /* Output items have a type and a list of parts, which the short form of a message leaves out. */
@@ -93,8 +100,10 @@ static void compaction_add_message(struct buf *items, yyjson_val *content)
     buf_add_str(items, yyjson_is_str(content) ? "}]}" : "}");
 }
 
-static struct slice compaction_messages(struct req *r, yyjson_val *input)
+static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yyjson_val *input)
 {
+    struct chunkq whole;
+    char *text;
     struct slice messages;
     yyjson_val *item;
     struct buf items;
@@ -110,31 +119,75 @@ static struct slice compaction_messages(struct req *r, yyjson_val *input)
             compaction_add_message(&items, yyjson_obj_get(item, "content"));
         }
     }
-    messages = arena_slice(r->arena, buf_slice(&items));
+    chunkq_init(&whole);
+    jsongaps_restore(gaps, buf_slice(&items), &whole);
+    text = arena_alloc(r->arena, whole.n_bytes + 1);
+    messages = slice_of(text, chunkq_peek(&whole, 0, text, whole.n_bytes));
+    chunkq_deinit(&whole);
     buf_deinit(&items);
     return messages;
 }
 
-/* Whether a request has a trigger or one of our summaries. A provider's own needs nothing. */
-static bool compaction_is_involved(struct slice skeleton)
+/* Returns false only if the index shows that @item has another type, or none. */
+static bool compaction_may_be(struct chunk_cursor *c, const struct jsonindex_item *item)
 {
-    yyjson_val *item, *input;
-    yyjson_doc *doc = NULL;
-    bool found = false;
-    size_t i, n;
+    char space[sizeof ": \"com" - 1];
+    struct slice type;
 
-    if (slice_search(skeleton, SLICE("\"compaction")) == skeleton.n ||
-        json_parse_loose_raw(skeleton, &doc) != 0) {
-        return false;
+    if (item->type_at == 0 || item->type_at > item->end - sizeof space) {
+        return item->type_at != 0;
     }
-    input = yyjson_obj_get(yyjson_doc_get_root(doc), "input");
-    yyjson_arr_foreach(input, i, n, item)
-    {
-        found = found || responses_body_is(item, "type", TRIGGER) ||
-                compaction_summary_of(item).p != NULL;
+    type = chunk_cursor_view(c, item->type_at, item->type_at + sizeof space, space);
+    return !(slice_starts(type, SLICE(":\"")) || slice_starts(type, SLICE(": \""))) ||
+           slice_find(type, '\\') < type.n || slice_search(type, SLICE("\"com")) < type.n;
+}
+
+/* Makes a gap of each run of other input items. Returns whether any item remains. */
+static bool compaction_gap_others(struct jsongaps *g, const struct jsonindex *x)
+{
+    struct jsonwalk w = jsonwalk_of(x, g->body);
+    struct chunk_cursor c = chunk_cursor_of(g->body);
+    bool remains = false;
+
+    while (jsonwalk_next(&w)) {
+        size_t run = w.first;
+        if (!slice_eq(w.name, SLICE("input"))) {
+            continue;
+        }
+        for (size_t i = w.first; i <= w.end; i++) {
+            if (i < w.end && !compaction_may_be(&c, &w.items[i])) {
+                continue;
+            }
+            if (i > run) {
+                jsongaps_add(g, w.items[run].at, w.items[i - 1].end);
+            }
+            remains = remains || i < w.end;
+            run = i + 1;
+        }
+        return remains;
     }
-    yyjson_doc_free(doc);
-    return found;
+    return true;
+}
+
+/* Returns false, with nothing to free, if the request has neither a trigger nor a summary. */
+static bool compaction_begin_edit(struct req *r, struct body_edit *e)
+{
+    const struct jsonindex *x = chat_scan_index(r->body.scan, &r->body.data);
+    bool involved;
+
+    jsongaps_init(&e->gaps, &r->body.data, SLICE(""));
+    if (x != NULL && x->n_bytes >= BODY_EDIT_BYTES_MIN) {
+        involved = compaction_gap_others(&e->gaps, x);
+    } else {
+        const struct slice skeleton = req_body_skeleton(r);
+        involved = slice_search(skeleton, SLICE("\"compaction")) < skeleton.n;
+    }
+    if (involved) {
+        (void)body_edit_init_gaps(e, r->body.scan);
+    } else {
+        jsongaps_deinit(&e->gaps);
+    }
+    return involved;
 }
 
 static enum step_result compaction_run(struct req *r)
@@ -144,16 +197,19 @@ static enum step_result compaction_run(struct req *r)
     yyjson_val *request, *input, *item;
     enum step_result next;
     yyjson_doc *doc = NULL;
+    struct body_edit e;
     size_t i, n;
 
     if (!responses_body_applies(r)) {
         return STEP_NEXT;
     }
     is_endpoint = operation != NULL && strcmp(operation, COMPACTION_OPERATION) == 0;
-    if ((!is_endpoint && !compaction_is_involved(req_body_skeleton(r))) ||
-        json_parse_loose_raw(req_body_text(r), &doc) != 0) {
+    if (is_endpoint) {
+        (void)call_edit_begin(call_of(r), &e, BODY_EDIT_MESSAGES);
+    } else if (!compaction_begin_edit(r, &e)) {
         return STEP_NEXT;
     }
+    (void)json_parse_loose_raw(buf_slice(&e.outline), &doc);
     request = yyjson_doc_get_root(doc);
     input = yyjson_obj_get(request, "input");
     yyjson_arr_foreach(input, i, n, item)
@@ -165,10 +221,11 @@ static enum step_result compaction_run(struct req *r)
         struct compaction *c = filter_attach(r, &compaction_filter, sizeof *c);
         c->req = r;
         c->is_endpoint = is_endpoint;
-        c->messages = is_endpoint ? compaction_messages(r, input) : SLICE("");
+        c->messages = is_endpoint ? compaction_messages(r, &e.gaps, input) : SLICE("");
         chunkq_init(&c->held);
     }
-    next = has_summary ? compaction_expand(r, request) : STEP_NEXT;
+    next = has_summary ? compaction_expand(r, &e, request) : STEP_NEXT;
+    body_edit_deinit(&e);
     yyjson_doc_free(doc);
     return next;
 }
@@ -272,15 +329,13 @@ static bool compaction_ask_for_summary(struct compaction *c)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *request;
-    struct buf out;
+    struct body_edit e;
 
-    (void)json_parse_loose_raw(req_body_text(c->req), &doc);
+    (void)json_parse_loose_raw(call_edit_begin(call_of(c->req), &e, BODY_EDIT_MESSAGES), &doc);
     request = yyjson_doc_get_root(doc);
-    buf_init(&out, INT32_MAX);
-    compaction_write_request(request, yyjson_obj_get(request, "max_output_tokens") == NULL, &out);
+    compaction_write_request(request, yyjson_obj_get(request, "max_output_tokens") == NULL, &e.out);
     call_of(c->req)->operation = NULL;
-    c->summarizes = call_set_body(call_of(c->req), buf_slice(&out));
-    buf_deinit(&out);
+    c->summarizes = call_edit_end(call_of(c->req), &e, true);
     yyjson_doc_free(doc);
     return c->summarizes;
 }

@@ -4,8 +4,6 @@
 
 #include "node/policy/filters/filters.h"
 
-#define BODY_EXTRA_BYTES 4096
-
 struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
 {
     struct compat_state *s = filter_attach(r, &compat_filter, sizeof *s);
@@ -87,15 +85,22 @@ static struct slice compat_full_model(struct req *r, struct compat_options *h)
         arena_join(r->arena, slice_str(arena_join(r->arena, h->provider, SLICE("/"))), model));
 }
 
-static bool compat_rescan(struct req *r, struct slice body, struct slice model)
+static bool compat_rescan(struct req *r, struct body_edit *e, bool changed, struct slice model)
 {
     struct call *call = call_of(r);
+    struct chunkq body;
 
+    if (changed) {
+        body_edit_finish(e, &body);
+        req_body_take(r, &body);
+    }
     chat_scan_reset(call->scan);
-    req_body_replace(r, body);
-    return (call->api->begin == NULL || call->api->begin(call)) &&
-           chat_scan_named(call->scan, model) && chat_scan_feed(call->scan, body.p, body.n) == 0 &&
-           chat_scan_end(call->scan, &call->facts) == 0;
+    if ((call->api->begin != NULL && !call->api->begin(call)) ||
+        !chat_scan_named(call->scan, model)) {
+        return false;
+    }
+    body_edit_scan(e, &r->body.data, call->scan);
+    return chat_scan_end(call->scan, &call->facts) == 0;
 }
 
 /* Anthropic and Gemini bodies are scanned again only if they held options, but the path and headers
@@ -128,8 +133,7 @@ static enum step_result compat_rewrite(struct req *r)
 {
     struct compat_state *s = filter_state(r, &compat_filter);
     struct compat_options *h;
-    struct slice body;
-    struct buf out;
+    struct body_edit e;
     bool ok, changed;
 
     if (s == NULL || call_is_passthrough(call_of(r))) {
@@ -138,16 +142,13 @@ static enum step_result compat_rewrite(struct req *r)
     h = s->options;
     h->model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
     h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
-    body = req_body_text(r);
-    buf_init(&out, 2 * body.n + BODY_EXTRA_BYTES);
-    changed = compat_read_body(h, body, &out);
-    body = changed ? buf_slice(&out) : body;
+    changed = compat_read_body(h, call_edit_begin(call_of(r), &e, BODY_EDIT_SETTINGS), &e.out);
     if (!h->native_body) {
-        ok = compat_rescan(r, body, arena_slice(r->arena, compat_full_model(r, h)));
+        ok = compat_rescan(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
+        body_edit_deinit(&e);
     } else {
-        ok = !changed || call_set_body(call_of(r), body);
+        ok = call_edit_end(call_of(r), &e, changed);
     }
-    buf_deinit(&out);
     if (ok && h->native_body) {
         compat_rename_model(r, h);
     }

@@ -9,6 +9,7 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/body_read.h"
 #include "node/policy/filters/filters.h"
 
 #define REFERENCES_MAX       100
@@ -17,6 +18,8 @@
 
 struct references {
     struct req *req;
+    bool is_batch, too_many;
+    struct arena *arena; /* Set while the ids are being found. */
     struct slice *ids;
     size_t n, most;
     size_t at;               /* The id whose owner is being looked up. */
@@ -40,9 +43,9 @@ static bool references_add(struct references *f, struct slice name)
         return false;
     }
     if (f->ids == NULL) {
-        f->ids = arena_alloc(f->req->arena, f->most * sizeof *f->ids);
+        f->ids = arena_alloc(f->arena, f->most * sizeof *f->ids);
     }
-    f->ids[f->n++] = arena_slice(f->req->arena, name);
+    f->ids[f->n++] = arena_slice(f->arena, name);
     return true;
 }
 
@@ -103,19 +106,30 @@ static bool references_find_in_batch(struct references *f, struct slice file)
 }
 
 /* A form has ids in fields such as "input_reference[file_id]", or in a batch file. */
-static bool references_find_in_form(struct references *f, struct slice form)
+static bool references_find_in_form(struct references *f, struct slice form, struct slice boundary)
 {
-    struct slice boundary =
-        form_boundary(headers_get(&exchange_request(f->req->exchange)->headers, "content-type"));
     struct form_part part;
     bool good = true;
 
     while (good && boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
-        good = call_of(f->req)->is_batch_upload
+        good = f->is_batch
                    ? references_find_in_batch(f, part.value)
                    : !slice_ends(part.name, SLICE("[file_id]")) || references_add(f, part.value);
     }
     return good;
+}
+
+static void references_read(void *state, const struct body_source *from)
+{
+    struct references *f = state;
+    yyjson_doc *doc = NULL;
+
+    f->arena = from->arena;
+    f->too_many = json_parse_loose(from->text, &doc) != 0
+                      ? !references_find_in_form(f, from->text, from->argument)
+                      : !references_find(f, yyjson_doc_get_root(doc), 0);
+    f->arena = NULL;
+    yyjson_doc_free(doc);
 }
 
 /* --- looking up their owners --- */
@@ -160,6 +174,10 @@ static enum step_result references_next(struct references *f)
 {
     struct req *r = f->req;
 
+    if (f->too_many) {
+        return req_fail(r, 400, "invalid_request", "A request may refer to at most %zu files.",
+                        f->most);
+    }
     if (f->at == f->n) {
         return STEP_NEXT;
     }
@@ -170,13 +188,17 @@ static enum step_result references_next(struct references *f)
     return STEP_WAIT;
 }
 
+static void references_on_read(void *state)
+{
+    struct references *f = state;
+
+    req_resume(f->req, references_next(f));
+}
+
 static enum step_result references_run(struct req *r)
 {
     const struct call *call = call_of(r);
-    yyjson_doc *doc = NULL;
     struct references *f;
-    struct slice body;
-    bool few;
 
     if (!call->facts->files && !call->facts->state && !call->is_batch_upload) {
         return STEP_NEXT;
@@ -184,13 +206,10 @@ static enum step_result references_run(struct req *r)
     f = filter_attach(r, &file_references_filter, sizeof *f);
     f->req = r;
     f->most = call->is_batch_upload ? REFERENCES_BATCH_MAX : REFERENCES_MAX;
-    body = req_body_text(r);
-    few = json_parse_loose(body, &doc) != 0 ? references_find_in_form(f, body)
-                                            : references_find(f, yyjson_doc_get_root(doc), 0);
-    yyjson_doc_free(doc);
-    return few ? references_next(f)
-               : req_fail(r, 400, "invalid_request", "A request may refer to at most %zu files.",
-                          f->most);
+    f->is_batch = call->is_batch_upload;
+    return body_read_structure(r, references_read, f, sizeof *f, references_on_read)
+               ? references_next(f)
+               : STEP_WAIT;
 }
 
 static void references_cancel(struct req *r)

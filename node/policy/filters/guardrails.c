@@ -10,9 +10,8 @@
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
 
-#define GUARD_BODY_BYTES_MAX (512u << 20)
-#define GUARD_POLL_MS        5
-#define GUARD_WAIT_MS        15000 /* How long a request waits for patterns to be compiled. */
+#define GUARD_POLL_MS 5
+#define GUARD_WAIT_MS 15000 /* How long a request waits for patterns to be compiled. */
 
 /* --- refusals --- */
 
@@ -27,7 +26,7 @@ void guardrails_note_refusal(struct guardrails_state *g, const struct guard_cont
 }
 
 /* @where is the field that holds the finding, or "" if that is not known. */
-static enum step_result guard_refuse(struct guardrails_state *g, const char *where)
+enum step_result guardrails_refuse(struct guardrails_state *g, const char *where)
 {
     struct req *r = g->call->req;
     const struct guard_context *c = &g->c;
@@ -156,7 +155,7 @@ static bool guard_read_names(struct req *r)
     return list.n == 0;
 }
 
-static void guard_resume(struct guardrails_state *g, enum step_result next)
+void guardrails_resume(struct guardrails_state *g, enum step_result next)
 {
     if (g->attempt != NULL) {
         guardrails_target_resume(g, next);
@@ -167,7 +166,7 @@ static void guard_resume(struct guardrails_state *g, enum step_result next)
 
 static void guard_on_timer(struct timer *t)
 {
-    guard_resume(CONTAINER_OF(t, struct guardrails_state, timer), STEP_AGAIN);
+    guardrails_resume(CONTAINER_OF(t, struct guardrails_state, timer), STEP_AGAIN);
 }
 
 void guardrails_context_init(struct req *r, struct guard_context *c)
@@ -257,7 +256,7 @@ static enum step_result guard_check_api(struct call *call, const struct guard_ru
 
 static void guard_on_inspected(struct guardrails_state *g)
 {
-    guard_resume(g, STEP_AGAIN);
+    guardrails_resume(g, STEP_AGAIN);
 }
 
 static enum step_result guard_check_body(struct guardrails_state *g)
@@ -276,7 +275,7 @@ static enum step_result guard_check_body(struct guardrails_state *g)
     }
     guardrails_record_findings(r, &g->c, "request");
     if (result.status != 0) {
-        next = guard_refuse(g, result.where);
+        next = guardrails_refuse(g, result.where);
     } else if (!chunkq_empty(&result.body)) {
         next = call_take_body(g->call, &result.body) ? STEP_NEXT : STEP_REFUSED;
     }
@@ -361,6 +360,8 @@ static void guard_end(void *state)
 
     guard_inspector_free(g->restore);
     guardrails_job_release(g);
+    buf_deinit(&g->rewritten);
+    guardrails_target_free(g->target);
     chunkq_deinit(&g->request);
 }
 
@@ -372,108 +373,3 @@ const struct filter guardrails_filter = {
     .output = guard_restore,
     .error_body = guard_error_body,
     .end = guard_end};
-
-/* --- external checks of the request: a filter of their own, which shares the state --- */
-
-static enum step_result guard_external_result(struct guardrails_state *g)
-{
-    struct req *r = g->call->req;
-    struct guard_context *c = &g->c;
-    enum step_result next = STEP_NEXT;
-    unsigned found = c->n_found;
-    enum review_verdict is;
-    struct buf out;
-
-    buf_init(&out, GUARD_BODY_BYTES_MAX);
-    is = guardrails_external_end(r, g->external, &out);
-    g->external = NULL;
-    guardrails_record_findings(r, c, "request");
-    if (c->n_found > 0 && found == 0) {
-        metric_inc(METRIC_guard_found_total);
-    }
-    g->call->buffers_document = g->call->buffers_document || c->placeholders != NULL;
-    if (is == REVIEW_FAILED) {
-        next = req_fail(r, 503, "guardrail_unavailable",
-                        "The guardrail %.*s got no verdict from its external check, so the "
-                        "request is blocked. Retry later.",
-                        SLICE_FMT(guard_rules_name(c->blocked_by)));
-        r->error.retry_after_s = 1;
-    } else if (is == REVIEW_REFUSED) {
-        next = guard_refuse(g, "");
-    } else if (is == REVIEW_REWRITTEN) {
-        next = call_set_body(g->call, buf_slice(&out)) ? STEP_NEXT : STEP_REFUSED;
-    }
-    buf_deinit(&out);
-    return next;
-}
-
-static void guard_on_external(void *owner);
-
-/* Returns STEP_NEXT if there is nothing to send. */
-static enum step_result guard_external_start(struct guardrails_state *g, enum review_scope scope)
-{
-    struct req *r = g->call->req;
-
-    g->external = guardrails_external_start(r, (struct review_query){.guard = &g->c,
-                                                                     .scope = scope,
-                                                                     .kind = DOC_REQUEST,
-                                                                     .doc = req_body_text(r),
-                                                                     .done = guard_on_external,
-                                                                     .owner = g});
-    if (g->external != NULL) {
-        return STEP_WAIT;
-    }
-    return g->c.blocked_by != NULL ? guard_refuse(g, "") : STEP_NEXT;
-}
-
-/* Starts the checks by models if they have waited for services, whose result is @next. */
-static enum step_result guard_external_continue(struct guardrails_state *g, enum step_result next)
-{
-    if (next != STEP_NEXT || !g->models_wait) {
-        return next;
-    }
-    g->models_wait = false;
-    return guard_external_start(g, REVIEW_MODELS);
-}
-
-static void guard_on_external(void *owner)
-{
-    struct guardrails_state *g = owner;
-    enum step_result next = guard_external_continue(g, guard_external_result(g));
-
-    if (g->external == NULL) {
-        guard_resume(g, next);
-    }
-}
-
-/* A judge is a model at a provider, so it must not see what a service redacts. It does not check
- * the gateway's own calls, because that would recurse. */
-enum step_result guardrails_check_external(struct guardrails_state *g)
-{
-    bool internal = exchange_is_subrequest(g->call->req->exchange);
-
-    if (!review_is_needed(&g->c, SPEC_ON_INPUT)) {
-        return STEP_NEXT;
-    }
-    g->models_wait = !internal && review_redacts_for_model(&g->c, SPEC_ON_INPUT);
-    return guard_external_continue(
-        g, guard_external_start(g, internal || g->models_wait ? REVIEW_SERVICES : REVIEW_ALL));
-}
-
-static enum step_result guard_external_run(struct req *r)
-{
-    struct guardrails_state *g = filter_state(r, &guardrails_filter);
-
-    return g != NULL ? guardrails_check_external(g) : STEP_NEXT;
-}
-
-static void guard_external_cancel(struct req *r)
-{
-    struct guardrails_state *g = filter_state(r, &guardrails_filter);
-
-    review_cancel(g->external);
-    g->external = NULL;
-}
-
-const struct filter guardrails_external_filter = {
-    "guardrails_external", .access = {.run = guard_external_run, .cancel = guard_external_cancel}};

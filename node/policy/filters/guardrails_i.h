@@ -7,12 +7,16 @@
 #include "node/policy/guardrails/text.h"
 #include "node/policy/review/review.h"
 
+#define GUARD_BODY_BYTES_MAX (512u << 20)
+
 /* The filter's state. It is attached only if a guardrail applies to the request. */
 struct guardrails_state {
     struct call *call;
     struct guard_context c;
     struct guard_inspector *restore; /* Puts redacted values back into the response. */
     struct review *external;         /* Checks of the request that are in flight, or NULL. */
+    struct buf rewritten;            /* The body after their edits. */
+    enum review_verdict verdict;
     bool models_wait;   /* The checks by models start when those by services have ended. */
     struct timer timer; /* Polls while patterns are being compiled. */
     uint64_t until_ms;
@@ -34,6 +38,10 @@ bool guardrails_find(struct req *r, struct guard_rules *ret[GUARD_RULES_MAX], si
 void guardrails_context_init(struct req *r, struct guard_context *c);
 /* Refuses a request because the patterns of @rules are not compiled. */
 enum step_result guardrails_refuse_unready(struct req *r, const struct guard_rules *rules);
+/* Refuses the request for what g->c has found, or sends the guardrail's `answer`. */
+enum step_result guardrails_refuse(struct guardrails_state *g, const char *where);
+/* Resumes the request or the attempt that waits for the checks. */
+void guardrails_resume(struct guardrails_state *g, enum step_result next);
 /* Attaches the filter, without any rules. */
 struct guardrails_state *guardrails_attach(struct req *r);
 /* These run the local and the external checks of g->c.rules on the request's body. They refuse with
@@ -63,6 +71,7 @@ void guardrails_job_release(struct guardrails_state *g);
 /* The filter's `target` step. */
 enum step_result guardrails_target_run(struct attempt *a);
 void guardrails_target_cancel(struct attempt *a);
+void guardrails_target_free(struct guard_target *t); /* Accepts NULL. */
 void guardrails_target_resume(struct guardrails_state *g, enum step_result next);
 /* Whether a blocked request may get the guardrail's `answer`: no other target is left for it. */
 bool guardrails_target_may_reply(const struct guardrails_state *g);

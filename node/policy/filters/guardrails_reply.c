@@ -66,6 +66,23 @@ static void reply_write(const struct req *r, struct slice text, struct buf *b)
     buf_add_str(b, "data: [DONE]\n\n");
 }
 
+/* A reply does not depend on the messages, so a short one stands for those of a large request. */
+static struct slice reply_request(struct call *call)
+{
+    const char *message = call->req->dialect == DIALECT_GEMINI
+                              ? "{\"role\":\"user\",\"parts\":[{\"text\":\".\"}]}"
+                              : "{\"role\":\"user\",\"content\":\".\"}";
+    struct body_edit e;
+    struct slice rest = call_edit_begin(call, &e, BODY_EDIT_SETTINGS), before;
+    const char *text = jsongaps_next(&e.gaps, &rest, &before) != NULL
+                           ? arena_printf(call->req->arena, "%.*s%s%.*s", SLICE_FMT(before),
+                                          message, SLICE_FMT(rest))
+                           : arena_strdup(call->req->arena, before);
+
+    body_edit_deinit(&e);
+    return slice_str(text);
+}
+
 /* Returns false if the request cannot be translated, which the translator needs first. */
 static bool reply_translate(struct req *r, struct chunkq *q)
 {
@@ -78,16 +95,14 @@ static bool reply_translate(struct req *r, struct chunkq *q)
                                         .stores = call->stores_items,
                                         .previous_response = call->previous_response};
     struct translate_error err = {0};
-    size_t n = r->body.data.n_bytes;
-    char *body = arena_alloc(r->arena, n + 1);
+    const struct slice body = reply_request(call);
     struct translate *t;
     struct chunkq mine;
     struct buf request;
     int rv;
 
-    (void)chunkq_peek(&r->body.data, 0, body, n);
-    buf_init(&request, 4 * (n + REPLY_BYTES_MAX));
-    t = translate_request(r->arena, r->dialect, slice_of(body, n), &to, &request, &err);
+    buf_init(&request, 4 * (body.n + REPLY_BYTES_MAX));
+    t = translate_request(r->arena, r->dialect, body, &to, &request, &err);
     buf_deinit(&request);
     if (t == NULL) {
         return false;

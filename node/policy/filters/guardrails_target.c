@@ -20,7 +20,8 @@ struct rule_set {
 struct guard_target {
     struct rule_set shared; /* The guardrails of the whole request. */
     struct rule_set own;    /* The further guardrails of the latest target. */
-    struct slice body;      /* The body before any of those changed it. */
+    struct chunkq body;     /* The body before any of those changed it. */
+    unsigned version;       /* The request has that body while it has this version. */
     bool passed;            /* All checks of @own have passed, and the body is their result. */
     /* The latest guardrail that blocked the request. It is not asked again for another target,
      * which would give a judge a second chance to be wrong. */
@@ -203,7 +204,9 @@ static struct guard_target *target_new(struct guardrails_state *g)
 
     t->shared.n = g->n_shared;
     memcpy(t->shared.of, g->c.rules, g->n_shared * sizeof *g->c.rules);
-    t->body = req_body_text(r);
+    chunkq_init(&t->body);
+    chunkq_share(&t->body, &r->body.data);
+    t->version = r->body.version;
     return t;
 }
 
@@ -222,11 +225,14 @@ static enum step_result target_begin(struct guardrails_state *g, struct attempt 
     if (rules_have(own->of, own->n, t->blocker)) {
         return target_finish(g, target_block_again(g));
     }
-    if (a->req->body.text.p != t->body.p) {
-        if (!call_set_body(a->call, t->body)) {
+    if (a->req->body.version != t->version) {
+        struct chunkq body;
+        chunkq_init(&body);
+        chunkq_share(&body, &t->body);
+        if (!call_take_body(a->call, &body)) {
             return target_finish(g, STEP_REFUSED);
         }
-        a->req->body.text = t->body; /* This saves another copy. */
+        t->version = a->req->body.version;
     }
     if (own->n == 0) {
         return target_finish(g, STEP_NEXT);
@@ -280,4 +286,11 @@ void guardrails_target_cancel(struct attempt *a)
     review_cancel(g->external);
     g->external = NULL;
     g->attempt = NULL;
+}
+
+void guardrails_target_free(struct guard_target *t)
+{
+    if (t != NULL) {
+        chunkq_deinit(&t->body);
+    }
 }

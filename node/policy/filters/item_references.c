@@ -5,10 +5,13 @@
 #include "base/json.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/body_read.h"
 #include "node/policy/filters/filters.h"
 
 struct item_refs {
     struct req *req;
+    bool is_batch;
+    struct arena *arena; /* Set while the ids are being found. */
     struct slice *ids;
     size_t n, room;
     size_t at, n_asked;        /* The ids that are being looked up. */
@@ -25,13 +28,13 @@ static void item_refs_add(struct item_refs *f, struct slice id)
     if (f->n == f->room) {
         struct slice *more;
         f->room = 2 * f->room + 16;
-        more = arena_alloc(f->req->arena, f->room * sizeof *more);
+        more = arena_alloc(f->arena, f->room * sizeof *more);
         if (f->n > 0) {
             memcpy(more, f->ids, f->n * sizeof *more);
         }
         f->ids = more;
     }
-    f->ids[f->n++] = arena_slice(f->req->arena, id);
+    f->ids[f->n++] = arena_slice(f->arena, id);
 }
 
 /* Every member is visited, because a provider might use either value of a duplicate key. */
@@ -90,15 +93,22 @@ static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
     }
 }
 
-static void item_refs_find_in_form(struct item_refs *f, struct slice form)
+static void item_refs_read(void *state, const struct body_source *from)
 {
-    struct slice boundary =
-        form_boundary(headers_get(&exchange_request(f->req->exchange)->headers, "content-type"));
+    struct slice form = from->text, boundary = from->argument;
+    struct item_refs *f = state;
     struct form_part part;
+    yyjson_doc *doc = NULL;
 
-    while (boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
+    f->arena = from->arena;
+    while (f->is_batch && boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
         item_refs_find_in_batch(f, part.value);
     }
+    if (!f->is_batch && json_parse_loose(from->text, &doc) == 0) {
+        item_refs_find(f, yyjson_doc_get_root(doc));
+        yyjson_doc_free(doc);
+    }
+    f->arena = NULL;
 }
 
 /* --- looking up their owners --- */
@@ -130,10 +140,16 @@ static enum step_result item_refs_next(struct item_refs *f)
     return STEP_WAIT;
 }
 
+static void item_refs_on_read(void *state)
+{
+    struct item_refs *f = state;
+
+    req_resume(f->req, item_refs_next(f));
+}
+
 static enum step_result item_refs_run(struct req *r)
 {
     const struct call *call = call_of(r);
-    yyjson_doc *doc = NULL;
     struct item_refs *f;
 
     if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload) {
@@ -141,15 +157,10 @@ static enum step_result item_refs_run(struct req *r)
     }
     f = filter_attach(r, &item_references_filter, sizeof *f);
     f->req = r;
-    if (call->is_batch_upload) {
-        item_refs_find_in_form(f, req_body_text(r));
-        return item_refs_next(f);
-    }
-    if (json_parse_loose(req_body_skeleton(r), &doc) == 0) {
-        item_refs_find(f, yyjson_doc_get_root(doc));
-        yyjson_doc_free(doc);
-    }
-    return item_refs_next(f);
+    f->is_batch = call->is_batch_upload;
+    return body_read_structure(r, item_refs_read, f, sizeof *f, item_refs_on_read)
+               ? item_refs_next(f)
+               : STEP_WAIT;
 }
 
 static void item_refs_cancel(struct req *r)

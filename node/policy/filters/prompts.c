@@ -264,29 +264,28 @@ static bool prompt_may_be_in(const struct call *call, struct slice body)
 static enum step_result prompts_rewrite_body(struct call *call)
 {
     struct req *r = call->req;
-    struct slice text = req_body_text(r);
+    struct body_edit e;
+    const struct slice text = call_edit_begin(call, &e, BODY_EDIT_SETTINGS);
+    const uint64_t room = r->worker->body_bytes_max + text.n;
     struct prompt_ref q = {.param = NULL};
+    bool ok = true, expanded = false;
     yyjson_doc *doc = NULL;
-    struct buf out;
-    bool ok;
 
-    if (!prompt_may_be_in(call, text)) {
-        return STEP_NEXT;
+    /* The messages that the outline lacks count towards the limit too. */
+    buf_init(&e.out, room > r->body.data.n_bytes ? room - r->body.data.n_bytes : 0);
+    if (prompt_may_be_in(call, text)) {
+        ok = prompt_parse_body(r, text, &doc);
     }
-    buf_init(&out, r->worker->body_bytes_max);
-    ok = prompt_parse_body(r, text, &doc);
-    if (ok) {
+    if (ok && doc != NULL) {
         prompt_of_body(r, yyjson_doc_get_root(doc), &q);
         if (q.id.n > 0 && (!q.theirs || view_prompt_find(r->view, r->caller.key, q.id) != NULL)) {
-            ok = prompt_expand(r, &q, yyjson_doc_get_root(doc), &out) &&
-                 call_set_body(call, buf_slice(&out));
+            ok = expanded = prompt_expand(r, &q, yyjson_doc_get_root(doc), &e.out);
         } else if (call->facts->model[0] == 0) {
             ok = prompt_refuse_unnamed(r, q.id);
         }
     }
-    buf_deinit(&out);
     yyjson_doc_free(doc);
-    return ok ? STEP_NEXT : STEP_REFUSED;
+    return call_edit_end(call, &e, expanded) && ok ? STEP_NEXT : STEP_REFUSED;
 }
 
 /* The scanner does not note LiteLLM's fields in Gemini requests. */

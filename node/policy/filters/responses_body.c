@@ -75,28 +75,35 @@ void responses_body_list(struct jsonw *w, const char *key, struct slice items)
     jsonw_arr_end(w);
 }
 
-enum step_result responses_body_replace(struct req *r, yyjson_val *request,
-                                        const char *const *skipped, const struct buf *items)
+enum step_result responses_body_replace(struct req *r, struct jsongaps *gaps, yyjson_val *request,
+                                        const char *const *skipped, struct chunkq *items)
 {
     enum step_result next = STEP_REFUSED;
+    struct chunkq body;
     struct jsonw w;
-    struct buf out;
+    struct buf head;
 
-    buf_init(&out, r->worker->body_bytes_max);
-    jsonw_init(&w, &out);
+    buf_init(&head, INT32_MAX);
+    jsonw_init(&w, &head);
     jsonw_obj(&w);
     responses_body_members(&w, request, skipped);
-    responses_body_list(&w, "input", buf_slice(items));
-    jsonw_obj_end(&w);
-    if (out.full || items->full) {
+    jsonw_key(&w, "input");
+    jsonw_arr(&w);
+    chunkq_init(&body);
+    jsongaps_restore(gaps, buf_slice(&head), &body);
+    if (items != NULL) {
+        chunkq_move(&body, items);
+    }
+    chunkq_add_copy(&body, "]}", 2);
+    if (items == NULL || body.n_bytes > r->worker->body_bytes_max) {
         (void)req_fail(r, 413, "request_too_large",
                        "With the items that it refers to, the request exceeds the limit of %llu "
                        "bytes.",
                        (unsigned long long)r->worker->body_bytes_max);
-    } else if (req_body_reserve(r, out.n, &r->error) &&
-               call_set_body(call_of(r), buf_slice(&out))) {
+    } else if (req_body_reserve(r, body.n_bytes, &r->error) && call_take_body(call_of(r), &body)) {
         next = STEP_NEXT;
     }
-    buf_deinit(&out);
+    chunkq_deinit(&body);
+    buf_deinit(&head);
     return next;
 }

@@ -13,14 +13,17 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/responses_body.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 
-#define READS_MAX 20000 /* The most values that one request may need. */
-#define PREVIOUS  "previous_response_id"
+#define READS_MAX   20000 /* The most values that one request may need. */
+#define PREVIOUS    "previous_response_id"
+#define INPUT_START "{\"previous\":"
+#define INPUT_LIST  ",\"input\":["
 
 /* A read can outlive its request, so it is on the heap. */
 struct stored_read {
@@ -32,7 +35,13 @@ struct stored_read {
 /* An earlier response of the conversation. */
 struct stored_turn {
     struct stored_turn *later;
-    yyjson_val *input, *output;
+    const struct chunkq *input;
+    yyjson_val *output;
+};
+
+struct stored_value {
+    yyjson_doc *doc;
+    struct chunkq items; /* Those of an input, which are not parsed. */
 };
 
 struct stored_items {
@@ -40,8 +49,9 @@ struct stored_items {
     uint64_t keep_ms;
 
     /* The state of the expansion. */
-    yyjson_doc *request;
-    struct strmap values; /* Maps the names that have been read to their documents. */
+    struct body_edit *edit;
+    yyjson_doc *request;  /* Its outline. */
+    struct strmap values; /* Maps the names that have been read to a stored_value. */
     uint64_t bytes;       /* The size of those values. */
     size_t n_reads;
     struct stored_read *read;
@@ -50,9 +60,9 @@ struct stored_items {
     struct slice wanted;       /* The request id of the next earlier response, if there is one. */
     struct stored_turn *turns; /* The earliest comes first. */
 
-    /* What is stored with the response: the client's body, or the items that it expanded to. */
-    struct chunkq body;
-    struct slice input, previous;
+    /* What is stored with the response: the request's own items, or else its whole body. */
+    struct chunkq input, body;
+    struct slice previous;
     struct sse events;
     struct buf output; /* The finished items of a stream. */
     struct slice id;   /* The request id within the response's id, once it is known to be stored. */
@@ -64,19 +74,27 @@ struct stored_items {
 static void stored_on_read(void *owner, struct slice value);
 
 /* Returns a stored value. If it has not been read yet, this starts to read it and returns NULL. */
-static yyjson_val *stored_value(struct stored_items *s, struct slice id, const char *part)
+static const struct stored_value *stored_value(struct stored_items *s, struct slice id,
+                                               const char *part)
 {
     struct req *r = s->req;
     struct slice name = slice_str(arena_join(r->arena, id, slice_str(part)));
-    yyjson_doc *doc = strmap_get(&s->values, name);
+    const struct stored_value *value = strmap_get(&s->values, name);
 
-    if (doc == NULL) {
+    if (value == NULL) {
         s->read = mem_dup(&(struct stored_read){r->worker, s, name}, sizeof *s->read);
         r->worker->n_background++;
         item_store_get(r->worker->items, req_owner(r), name, r->worker->mailbox, stored_on_read,
                        s->read);
     }
-    return yyjson_doc_get_root(doc);
+    return value;
+}
+
+static yyjson_val *stored_output(struct stored_items *s, struct slice id)
+{
+    const struct stored_value *value = stored_value(s, id, "/output");
+
+    return value != NULL ? yyjson_doc_get_root(value->doc) : NULL;
 }
 
 /* Returns the request id that @item refers to, or an empty slice if it has content of its own. */
@@ -128,7 +146,7 @@ static yyjson_val *stored_find(struct stored_items *s, yyjson_val *reference)
     struct slice id = json_slice(yyjson_obj_get(reference, "id"));
     struct slice request = stored_reference(reference);
     size_t from = (size_t)(request.p - id.p) + request.n + 1;
-    yyjson_val *output = stored_value(s, request, "/output"), *item;
+    yyjson_val *output = stored_output(s, request), *item;
     uint64_t index;
 
     if (from > id.n || scan_u64(slice_of(id.p + from, id.n - from), UINT32_MAX, &index) != 0) {
@@ -162,39 +180,66 @@ static void stored_forget_values(struct stored_items *s)
     const struct strmap_entry *e;
 
     for (size_t i = 0; (e = strmap_next(&s->values, &i)) != NULL;) {
-        yyjson_doc_free(e->value);
+        struct stored_value *value = e->value;
+        yyjson_doc_free(value->doc);
+        chunkq_deinit(&value->items);
     }
     strmap_deinit(&s->values);
     strmap_init(&s->values);
     yyjson_doc_free(s->request);
     s->request = NULL;
+    if (s->edit != NULL) {
+        body_edit_deinit(s->edit);
+        s->edit = NULL;
+    }
+}
+
+static void stored_append(struct chunkq *items, const struct chunkq *more)
+{
+    chunkq_add_copy(items, ",", items->n_bytes > 0 && more->n_bytes > 0);
+    chunkq_share(items, more);
+}
+
+static void stored_append_turn(struct chunkq *items, const struct stored_turn *t)
+{
+    struct buf output;
+    yyjson_val *item;
+    size_t i, n;
+
+    stored_append(items, t->input);
+    buf_init(&output, INT32_MAX);
+    yyjson_arr_foreach(t->output, i, n, item)
+    {
+        stored_add_output(&output, item);
+    }
+    chunkq_add_copy(items, ",", items->n_bytes > 0 && output.n > 0);
+    chunkq_add_copy(items, output.p, output.n);
+    buf_deinit(&output);
 }
 
 /* All values have been read. */
 static enum step_result stored_expand(struct stored_items *s)
 {
     static const char *const replaced[] = {PREVIOUS, "input", NULL};
-    yyjson_val *request = yyjson_doc_get_root(s->request), *item;
+    yyjson_val *request = yyjson_doc_get_root(s->request);
+    struct body_edit *e = s->edit;
     struct req *r = s->req;
     enum step_result next;
-    struct buf items;
-    size_t i, n, own;
+    struct chunkq items;
 
-    buf_init(&items, r->worker->body_bytes_max);
+    chunkq_init(&items);
     for (const struct stored_turn *t = s->turns; t != NULL; t = t->later) {
-        stored_add_input(NULL, &items, t->input);
-        yyjson_arr_foreach(t->output, i, n, item)
-        {
-            stored_add_output(&items, item);
-        }
+        stored_append_turn(&items, t);
     }
-    own = items.n > 0 ? items.n + 1 : 0;
-    stored_add_input(s, &items, yyjson_obj_get(request, "input"));
-    s->input =
-        own < items.n ? arena_slice(r->arena, slice_of(items.p + own, items.n - own)) : SLICE("");
+    buf_init(&e->out, r->worker->body_bytes_max);
+    stored_add_input(s, &e->out, yyjson_obj_get(request, "input"));
     chunkq_deinit(&s->body);
-    next = responses_body_replace(r, request, s->previous.n > 0 ? replaced : replaced + 1, &items);
-    buf_deinit(&items);
+    chunkq_deinit(&s->input);
+    body_edit_finish(e, &s->input);
+    stored_append(&items, &s->input);
+    next = responses_body_replace(r, &e->gaps, request, s->previous.n > 0 ? replaced : replaced + 1,
+                                  e->out.full ? NULL : &items);
+    chunkq_deinit(&items);
     stored_forget_values(s);
     return next;
 }
@@ -203,17 +248,18 @@ static enum step_result stored_expand(struct stored_items *s)
 static enum step_result stored_continue(struct stored_items *s)
 {
     while (s->wanted.n > 0) {
-        yyjson_val *output = stored_value(s, s->wanted, "/output");
-        yyjson_val *turn = output != NULL ? stored_value(s, s->wanted, "/input") : NULL;
-        struct stored_turn t = {s->turns, yyjson_obj_get(turn, "input"), output};
+        yyjson_val *output = stored_output(s, s->wanted);
+        const struct stored_value *turn =
+            output != NULL ? stored_value(s, s->wanted, "/input") : NULL;
         if (turn == NULL) {
             return STEP_WAIT;
         }
         if (++s->n_reads > READS_MAX) { /* A cached response can even be its own predecessor. */
             return stored_not_found(s, NULL);
         }
-        s->turns = arena_dup(s->req->arena, &t, sizeof t);
-        s->wanted = json_slice(yyjson_obj_get(turn, "previous"));
+        s->turns = arena_dup(s->req->arena, &(struct stored_turn){s->turns, &turn->items, output},
+                             sizeof *s->turns);
+        s->wanted = json_slice(yyjson_doc_get_root(turn->doc));
     }
     for (; s->item != NULL; s->item = yyjson_arr_iter_next(&s->unchecked)) {
         if (stored_reference(s->item).n > 0 && stored_find(s, s->item) == NULL) {
@@ -223,10 +269,30 @@ static enum step_result stored_continue(struct stored_items *s)
     return stored_expand(s);
 }
 
+/* The document of an input is only its previous id. The scan of the new body checks its items. */
+static bool stored_split(struct slice name, struct slice text, struct stored_value *ret)
+{
+    const size_t from = sizeof INPUT_START - 1;
+    size_t to;
+
+    chunkq_init(&ret->items);
+    if (!slice_ends(name, SLICE("/input"))) {
+        return json_parse_loose_raw(text, &ret->doc) == 0;
+    }
+    to = slice_search(text, SLICE(INPUT_LIST));
+    if (!slice_starts(text, SLICE(INPUT_START)) || to == text.n || !slice_ends(text, SLICE("]}")) ||
+        json_parse_loose_raw(slice_of(text.p + from, to - from), &ret->doc) != 0) {
+        return false;
+    }
+    to += sizeof INPUT_LIST - 1;
+    chunkq_add_copy(&ret->items, text.p + to, text.n - to - 2);
+    return true;
+}
+
 static enum step_result stored_accept(struct stored_items *s, struct slice name, struct slice value)
 {
     struct req *r = s->req;
-    yyjson_doc *doc = NULL;
+    struct stored_value *read = arena_alloc(r->arena, sizeof *read);
 
     value = origin_unless_erased(r, value);
     s->bytes += value.n;
@@ -236,10 +302,10 @@ static enum step_result stored_accept(struct stored_items *s, struct slice name,
                         "limit of %llu bytes.",
                         (unsigned long long)r->worker->body_bytes_max);
     }
-    if (value.n == 0 || json_parse_loose_raw(value, &doc) != 0) {
+    if (value.n == 0 || !stored_split(name, value, read)) {
         return stored_not_found(s, s->wanted.n > 0 ? NULL : s->item);
     }
-    (void)strmap_put(&s->values, name, doc);
+    (void)strmap_put(&s->values, name, read);
     return req_body_reserve(r, r->body.data.n_bytes + s->bytes, &r->error) ? stored_continue(s)
                                                                            : STEP_REFUSED;
 }
@@ -294,6 +360,29 @@ static enum step_result stored_begin(struct stored_items *s)
     return stored_continue(s);
 }
 
+static void stored_keep_input(struct stored_items *s)
+{
+    const struct req_body *body = &s->req->body;
+    const struct jsongap *list;
+    struct jsongaps gaps;
+    size_t n;
+
+    chunkq_init(&s->input);
+    chunkq_init(&s->body);
+    if (body->data.n_bytes < BODY_EDIT_BYTES_MIN) {
+        chunkq_share(&s->body, &body->data);
+        return;
+    }
+    skeleton_gap_messages(&gaps, body->scan, &body->data);
+    list = jsongaps_list(&gaps, &n);
+    if (n > 0) {
+        chunkq_share_range(&s->input, &body->data, list->at, list->end);
+    } else {
+        chunkq_share(&s->body, &body->data);
+    }
+    jsongaps_deinit(&gaps);
+}
+
 static enum step_result stored_run(struct req *r)
 {
     const struct view_team *team;
@@ -311,18 +400,19 @@ static enum step_result stored_run(struct req *r)
     s = filter_attach(r, &stored_items_filter, sizeof *s);
     s->req = r;
     s->keep_ms = team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
-    chunkq_init(&s->body);
-    chunkq_share(&s->body, &r->body.data);
+    stored_keep_input(s);
     s->previous = SLICE("");
     strmap_init(&s->values);
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
     call_of(r)->stores_items = true;
     skeleton = req_body_skeleton(r);
-    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n ||
-        json_parse_loose_raw(req_body_text(r), &s->request) != 0) {
+    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n) {
         return STEP_NEXT;
     }
+    s->edit = arena_alloc(r->arena, sizeof *s->edit);
+    (void)json_parse_loose_raw(call_edit_begin(call_of(r), s->edit, BODY_EDIT_MESSAGES),
+                               &s->request);
     return stored_begin(s);
 }
 
@@ -357,11 +447,16 @@ static void stored_put_input(struct stored_items *s)
     }
     buf_init(&value, ITEM_VALUE_BYTES_MAX);
     origin_write(s->req, &value);
+    buf_add_str(&value, INPUT_START);
     jsonw_init(&w, &value);
-    jsonw_obj(&w);
-    jsonw_kslice(&w, "previous", s->previous);
-    responses_body_list(&w, "input", n > 0 ? buf_slice(&items) : s->input);
-    jsonw_obj_end(&w);
+    jsonw_slice(&w, s->previous);
+    buf_add_str(&value, INPUT_LIST);
+    (void)buf_reserve(&value, items.n + s->input.n_bytes + 2);
+    buf_add_slice(&value, buf_slice(&items));
+    for (const struct chunk *c = s->input.first; c != NULL; c = c->next) {
+        buf_add(&value, c->p, c->n);
+    }
+    buf_add_str(&value, "]}");
     value.full = value.full || items.full;
     stored_put(s, "/input", &value);
     buf_deinit(&items);
@@ -464,6 +559,7 @@ static void stored_end(void *state)
     }
     stored_forget_values(s);
     strmap_deinit(&s->values);
+    chunkq_deinit(&s->input);
     chunkq_deinit(&s->body);
     sse_deinit(&s->events);
     buf_deinit(&s->output);

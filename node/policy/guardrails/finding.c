@@ -7,8 +7,9 @@
 #include "node/policy/guardrails/escapes.h"
 #include "node/policy/guardrails/placeholder.h"
 
-#define FINDING_BYTES_MAX (512u << 20)
-#define ADDRESS_BYTES_MAX 256
+#define FINDING_BYTES_MAX   (512u << 20)
+#define FINDING_PIECE_BYTES 1024
+#define ADDRESS_BYTES_MAX   256
 
 /* --- addresses that belong to nobody --- */
 
@@ -54,6 +55,20 @@ static struct slice finding_example(struct slice text, size_t at, char space[ADD
     return slice_of(space, is ? to - from : 0);
 }
 
+/* Decodes only the pieces that can hold an address. No address or escape spans a space. */
+static void finding_decode(struct slice json, struct buf *out)
+{
+    for (size_t at = 0, end; at < json.n; at = end) {
+        struct slice piece;
+        end = json.n - at > FINDING_PIECE_BYTES ? at + FINDING_PIECE_BYTES : json.n;
+        end += slice_find(slice_of(json.p + end, json.n - end), ' ');
+        piece = slice_of(json.p + at, end - at);
+        if (slice_find(piece, '@') < piece.n || slice_search(piece, SLICE("u0040")) < piece.n) {
+            escapes_decode_json(piece, out);
+        }
+    }
+}
+
 /* Collects the request's example addresses once, when the response first contains one. */
 static void finding_read_request(struct guard_context *c)
 {
@@ -63,8 +78,7 @@ static void finding_read_request(struct guard_context *c)
     struct buf decoded;
 
     buf_init(&decoded, FINDING_BYTES_MAX);
-    escapes_decode_json(slice_of(json, chunkq_peek(c->request, 0, json, c->request->n_bytes)),
-                        &decoded);
+    finding_decode(slice_of(json, chunkq_peek(c->request, 0, json, c->request->n_bytes)), &decoded);
     mem_free(json);
     for (size_t at = 0; at < decoded.n; at++) {
         at += slice_find(slice_of(decoded.p + at, decoded.n - at), '@');

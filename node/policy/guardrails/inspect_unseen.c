@@ -1,14 +1,13 @@
 /* Leaves the messages that are known to be clean out of the inspection of a request. */
 #include "base/check.h"
 #include "base/http/jsondigest.h"
+#include "base/http/jsonwalk.h"
 #include "base/mem.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/inspect_i.h"
 #include "node/policy/guardrails/turns.h"
-
-#define UNSEEN_KEY_BYTES_MAX 32 /* No member with a longer name matters here. */
 
 struct unseen_message {
     size_t at, end; /* In the outline. */
@@ -84,24 +83,15 @@ static void unseen_list(struct unseen_walk *w, size_t list_end, size_t first, si
 
 static void unseen_members(struct unseen_walk *w)
 {
-    size_t n, n_items, item = 0;
-    const struct jsonindex_member *members = jsonindex_members(w->index, &n);
+    struct jsonwalk it = jsonwalk_of(w->index, w->u->gaps.body);
 
-    w->items = jsonindex_items(w->index, &n_items);
-    for (const struct jsonindex_member *m = members; n > 0; n--, m++) {
-        const size_t first = item, key_bytes = m->key_end - m->key_at - 2;
-        char space[UNSEEN_KEY_BYTES_MAX];
-        struct slice key = SLICE("");
-        while (item < n_items && w->items[item].at < m->end) {
-            item++;
-        }
-        if (key_bytes > 0 && key_bytes <= sizeof space) {
-            key = chunk_cursor_view(&w->cursor, m->key_at + 1, m->key_end - 1, space);
-        }
-        if (doc_is_setting(key)) {
+    while (jsonwalk_next(&it)) {
+        const struct jsonindex_member *m = it.member;
+        w->items = it.items;
+        if (doc_is_setting(it.name)) {
             unseen_leave_out(w, m->at, m->end);
-        } else if (turns_is_list(key) && item > first && w->items[first].at > m->at) {
-            unseen_list(w, m->end, first, item);
+        } else if (turns_is_list(it.name) && it.end > it.first && it.items[it.first].at > m->at) {
+            unseen_list(w, m->end, it.first, it.end);
         }
     }
 }

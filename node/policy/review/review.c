@@ -31,6 +31,7 @@ struct review {
     struct review_query query;
     unsigned side;
     struct content content;
+    const struct slice *edited; /* Its texts after all edits. */
     struct review_check *checks, **end;
     size_t n_open;
     struct loop_task task; /* Calls query.done(). */
@@ -65,9 +66,8 @@ static struct sip_id check_item_id(const struct review_check *c, const struct co
     uint64_t part = check << 24 | (uint64_t)item->kind << 16 | (uint64_t)item->place.role << 8 |
                     c->review->side;
 
-    /* Each call has a name and arguments, and the same arguments may be harmless under another. */
-    part ^= item->name.n > 0 ? clean_cache_id(clean, 0, 0, item->name).v[0] : 0;
-    return clean_cache_id(clean, guard_rules_id(c->rules), part, item->text);
+    return clean_cache_id(clean, guard_rules_id(c->rules), part,
+                          slice_of((const char *)item->digest.v, sizeof item->digest.v));
 }
 
 static bool check_has_passed(const struct review_check *c, const struct content_item *item)
@@ -159,7 +159,7 @@ static void check_choose(struct review_check *c)
 static void check_close(struct review_check *c)
 {
     timer_stop(&c->timer);
-    for (size_t i = 0; i < c->n_started; i++) {
+    for (size_t i = 0; i < c->n_calls; i++) {
         review_call_close(&c->calls[i]);
     }
 }
@@ -366,16 +366,35 @@ static void review_add(struct review *r, const struct guard_rules *rules,
     }
 }
 
+void review_read(enum doc_kind kind, struct slice doc, const struct clean_cache *clean,
+                 struct arena *a, struct review_document *ret)
+{
+    ret->is_valid = content_read(kind, doc, a, &ret->content);
+    for (size_t i = 0; ret->is_valid && clean != NULL && i < ret->content.n; i++) {
+        struct content_item *item = &ret->content.items[i];
+        /* The same arguments may be harmless in a call with another name. */
+        const uint64_t name = item->name.n > 0 ? clean_cache_id(clean, 0, 0, item->name).v[0] : 0;
+        item->digest = clean_cache_id(clean, 0, name, item->text);
+    }
+}
+
 struct review *review_start(const struct review_query *q)
 {
     struct review *r = arena_alloc(q->guard->arena, sizeof *r);
     struct guard_context *guard = q->guard;
+    struct review_document read;
 
     *r = (struct review){.query = *q,
                          .side = q->kind == DOC_REQUEST ? SPEC_ON_INPUT : SPEC_ON_OUTPUT,
                          .end = &r->checks};
     loop_task_init(&r->task, review_on_task);
-    if (!content_read(q->kind, q->doc, guard->arena, &r->content)) {
+    if (q->read != NULL) {
+        read = *q->read;
+    } else {
+        review_read(q->kind, q->doc, guard->clean, guard->arena, &read);
+    }
+    r->content = read.content;
+    if (!read.is_valid) {
         guard->blocked_by = review_find(guard, r->side, false);
         guard->what = "cannot be read";
         return NULL;
@@ -392,11 +411,39 @@ struct review *review_start(const struct review_query *q)
     if (r->checks == NULL || guard->blocked_by != NULL) {
         return NULL;
     }
+    if (!q->in_steps) {
+        review_send(r);
+    }
+    return r;
+}
+
+size_t review_send_bytes(const struct review *r)
+{
+    size_t bytes = 0;
+
+    for (const struct review_check *c = r->checks; c != NULL; c = c->next) {
+        for (size_t i = 0; i < c->n_items; i++) {
+            bytes += c->items[i].text.n;
+        }
+    }
+    return bytes;
+}
+
+void review_write_calls(struct review *r)
+{
+    for (struct review_check *c = r->checks; c != NULL; c = c->next) {
+        for (size_t i = 0; c->failure == NULL && i < c->n_calls && i < CALLS_AT_ONCE; i++) {
+            review_call_write(&c->calls[i]);
+        }
+    }
+}
+
+void review_send(struct review *r)
+{
     for (struct review_check *c = r->checks; c != NULL; c = c->next) {
         timer_start(&c->timer, c->spec->timeout_ms);
         check_advance(c);
     }
-    return r;
 }
 
 void review_cancel(struct review *r)
@@ -442,25 +489,32 @@ static void review_collect(const struct review_check *c, struct buf *edits)
     }
 }
 
-static enum review_verdict review_rewrite(struct review *r, struct buf *edits, struct buf *out)
+static enum review_verdict review_refuse_edits(struct review *r)
 {
-    struct guard_context *guard = r->query.guard;
-    const struct slice *now =
-        edits_apply(guard, &r->content, (void *)edits->p, edits->n / sizeof(struct edit));
+    r->query.guard->blocked_by = review_find(r->query.guard, r->side, false);
+    r->query.guard->what = "too much to redact";
+    return REVIEW_REFUSED;
+}
 
-    if (now == NULL) {
-        return REVIEW_REFUSED;
-    }
-    if (guard_texts_write(r->query.kind, r->query.doc, &r->content.texts, now, out) &&
-        !edits->full) {
+enum review_verdict review_write_document(struct review *r, struct buf *out)
+{
+    if (guard_texts_write(r->query.kind, r->query.doc, &r->content.texts, r->edited, out)) {
         return REVIEW_REWRITTEN;
     }
-    if (!out->full && !edits->full) {
-        return REVIEW_ALLOWED; /* Nothing has changed. */
+    return out->full ? review_refuse_edits(r) : REVIEW_ALLOWED; /* Nothing may have changed. */
+}
+
+static enum review_verdict review_rewrite(struct review *r, struct buf *edits, struct buf *out)
+{
+    r->edited =
+        edits_apply(r->query.guard, &r->content, (void *)edits->p, edits->n / sizeof(struct edit));
+    if (r->edited == NULL) {
+        return REVIEW_REFUSED;
     }
-    guard->blocked_by = review_find(guard, r->side, false);
-    guard->what = "too much to redact";
-    return REVIEW_REFUSED;
+    if (edits->full) {
+        return review_refuse_edits(r);
+    }
+    return r->query.in_steps ? REVIEW_REWRITTEN : review_write_document(r, out);
 }
 
 enum review_verdict review_end(struct review *r, struct buf *out, struct buf *notes)

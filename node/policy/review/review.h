@@ -14,6 +14,16 @@
 /* Which of the external checks run. */
 enum review_scope { REVIEW_ALL, REVIEW_SERVICES, REVIEW_MODELS };
 
+/* A document that has been read. That is most of the work on a large one. */
+struct review_document {
+    bool is_valid;
+    struct content content;
+};
+
+/* @clean may be NULL. Thread: any. */
+void review_read(enum doc_kind kind, struct slice doc, const struct clean_cache *clean,
+                 struct arena *a, struct review_document *ret);
+
 /* Everything in it must outlive the review. */
 struct review_query {
     struct loop *loop;
@@ -23,6 +33,8 @@ struct review_query {
     enum review_scope scope;
     enum doc_kind kind;
     struct slice doc;
+    const struct review_document *read; /* NULL unless the caller has read @doc already. */
+    bool in_steps; /* The caller uses the functions for large documents, below. */
     struct adapter_metadata facts;
     /* Calls a model for @guardrail. Returns NULL if there is no key to charge. */
     struct subrequest *(*ask)(void *arg, struct slice guardrail, struct slice path,
@@ -49,5 +61,15 @@ void review_cancel(struct review *r);
  * for each check without a verdict to @notes. Findings are added to the guard context, whose
  * blocked_by is set unless the document may pass. */
 enum review_verdict review_end(struct review *r, struct buf *out, struct buf *notes);
+
+/* --- large documents: the two writers may run on another thread while the owner waits --- */
+
+/* After review_start(): returns how much text has to be sent. */
+size_t review_send_bytes(const struct review *r);
+void review_write_calls(struct review *r);
+/* Starts the calls and their timeouts. */
+void review_send(struct review *r);
+/* After review_end() has returned REVIEW_REWRITTEN: writes @out and returns the final verdict. */
+enum review_verdict review_write_document(struct review *r, struct buf *out);
 
 #endif /* NODE_POLICY_REVIEW_REVIEW_H_ */

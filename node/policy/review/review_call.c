@@ -122,7 +122,7 @@ static bool call_post(struct review_call *call, struct slice body)
     q.target = adapter_target(call->part, slice_str(url.path), arena);
     q.headers = &h;
     chunkq_init(&out);
-    chunkq_add_copy(&out, body.p, body.n);
+    chunkq_add(&out, call->request, body.p, body.n);
     q.body = &out;
     if (p != NULL) {
         call_authorize(call, p, &q, &h);
@@ -132,27 +132,41 @@ static bool call_post(struct review_call *call, struct slice body)
     return true;
 }
 
+void review_call_write(struct review_call *call)
+{
+    struct buf body;
+
+    buf_init(&body, REQUEST_BYTES_MAX);
+    adapter_write(call->part, &body);
+    call->request = block_new(body.n);
+    call->request_bytes = body.full ? 0 : body.n;
+    memcpy(call->request->data, body.p, body.n);
+    buf_deinit(&body);
+}
+
 bool review_call_start(struct review_call *call, struct slice guardrail)
 {
     const char *endpoint = adapter_of(call->part->check)->endpoint;
     const struct review_query *q = call->query;
     bool started = false;
-    struct buf body;
+    struct slice body;
 
     buf_init(&call->response, RESPONSE_BYTES_MAX);
-    buf_init(&body, REQUEST_BYTES_MAX);
-    adapter_write(call->part, &body);
-    if (body.full) {
+    if (call->request == NULL) {
+        review_call_write(call);
+    }
+    body = slice_of(call->request->data, call->request_bytes);
+    if (body.n == 0) {
         call->failure = "the content is too large to send";
     } else if (endpoint == NULL) {
-        started = call_post(call, buf_slice(&body));
+        started = call_post(call, body);
     } else {
-        call->inner = q->ask(q->ask_arg, guardrail, slice_str(endpoint), buf_slice(&body),
-                             call_on_asked, call);
+        call->inner = q->ask(q->ask_arg, guardrail, slice_str(endpoint), body, call_on_asked, call);
         call->failure = "its model needs a key to charge";
         started = call->inner != NULL;
     }
-    buf_deinit(&body);
+    block_unref(call->request);
+    call->request = NULL;
     return started;
 }
 
@@ -163,6 +177,8 @@ void review_call_close(struct review_call *call)
 
     call->fetch = NULL;
     call->inner = NULL;
+    block_unref(call->request);
+    call->request = NULL;
     if (fetch != NULL) {
         fetch_cancel(fetch);
     }

@@ -12,12 +12,16 @@ struct review_call {
 
     struct fetch *fetch;
     struct subrequest *inner;
+    struct block *request; /* Set from its writing until it is sent. */
+    size_t request_bytes;  /* 0 if it is too large. */
     struct buf response;
     int status; /* 0 if there was no response. */
     struct adapter_verdict verdict;
     const char *failure; /* Why the verdict is ADAPTER_ERROR. */
 };
 
+/* Writes the request ahead of review_call_start(). Thread: any. */
+void review_call_write(struct review_call *call);
 /* Returns false, and does not call done(), if the call cannot be made. */
 bool review_call_start(struct review_call *call, struct slice guardrail);
 /* Ends the call if it is in flight. A zeroed call is fine. */

@@ -11,6 +11,7 @@
 #include "base/rng.h"
 #include "node/llm/bound/count_request.h"
 #include "node/llm/bound/prefix.h"
+#include "tests/unit/node_bound/prefix_kit.h"
 
 #define COUNT 1000000 /* What the provider has reported for the earlier request. */
 #define NONE  (-1)
@@ -31,20 +32,35 @@ static void unquote(const char *text, struct buf *out)
     }
 }
 
-static void parse(enum dialect d, const char *text, struct prefixes *ret)
+/* Returns whether at most @bytes_max of it were new. */
+static bool parse_within(enum dialect d, const char *text, size_t bytes_max, struct prefixes *ret)
 {
     static const uint8_t key[SIP_KEY_BYTES];
-    struct prefix_request q = {.dialect = d, .key = key};
+    struct prefix_request q = {.dialect = d, .key = key}, with_memo;
     struct chat_scan *s = chat_scan_new(d);
+    struct chunkq bytes;
     struct buf body;
+    bool fits;
 
     unquote(text, &body);
-    q.body = buf_slice(&body);
+    chunkq_init(&bytes);
+    chunkq_add_copy(&bytes, body.p, body.n);
+    q.body = &bytes;
     assert_int_equal(chat_scan_feed(s, body.p, body.n), 0);
     assert_int_equal(chat_scan_end(s, &q.facts), 0);
-    prefixes_parse(&q, ret);
+    with_memo = q;
+    prefix_kit_add_memo(&with_memo, s);
+    fits = prefixes_parse(&with_memo, bytes_max, ret);
+    prefix_kit_check(q, s, ret);
     chat_scan_free(s);
+    chunkq_deinit(&bytes);
     buf_deinit(&body);
+    return fits;
+}
+
+static void parse(enum dialect d, const char *text, struct prefixes *ret)
+{
+    assert_false(parse_within(d, text, 0, ret));
 }
 
 /* Returns what the bound of @later adds to the count of @earlier, or NONE. */
@@ -179,6 +195,24 @@ static void every_byte_after_a_prefix_counts(void **state)
     buf_deinit(&body);
 }
 
+static void a_turn_parses_only_its_new_messages(void **state)
+{
+    static char text[40000];
+    struct prefixes p;
+
+    (void)state;
+    (void)snprintf(text, sizeof text, ASK("", USER("'%30000s'")), "old");
+    assert_false(parse_within(DIALECT_ANTHROPIC, text, 2000, &p));
+    (void)snprintf(text, sizeof text, ASK("", USER("'%30000s'") "," USER("'%1000s'")), "old",
+                   "new");
+    assert_true(parse_within(DIALECT_ANTHROPIC, text, 2000, &p));
+    assert_true(p.rest[0] > 31000);
+    /* The same bytes can mean something else in another dialect or member. */
+    assert_false(parse_within(DIALECT_OPENAI, text, 2000, &p));
+    (void)snprintf(text, sizeof text, ASK("'tools':[" USER("'%30000s'") "],", HI), "old");
+    assert_false(parse_within(DIALECT_ANTHROPIC, text, 2000, &p));
+}
+
 static void the_counter_gets_only_what_it_accepts(void **state)
 {
     static const struct {
@@ -226,6 +260,7 @@ int main(void)
         cmocka_unit_test(a_count_covers_a_shorter_prefix_only_if_nothing_was_dropped),
         cmocka_unit_test(what_the_earlier_count_lacked_is_paid_for),
         cmocka_unit_test(every_byte_after_a_prefix_counts),
+        cmocka_unit_test(a_turn_parses_only_its_new_messages),
         cmocka_unit_test(the_counter_gets_only_what_it_accepts),
     };
 

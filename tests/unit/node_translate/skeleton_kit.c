@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "node/llm/dialect/body_edit.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/prompt.h"
 #include "node/llm/dialect/skeleton.h"
@@ -81,6 +82,56 @@ static void kit_check_edit(enum dialect d, bool of_settings, struct slice body,
     jsongaps_deinit(gaps);
 }
 
+/* A scan that skips the texts of an edited body must find what a full scan finds. */
+static void kit_check_rescan(enum dialect d, const struct body_edit *e, const struct chunkq *body)
+{
+    struct chat_scan *a = chat_scan_new(d), *b = chat_scan_new(d);
+    const struct chat_facts *f = NULL, *g = NULL;
+    const struct jsonindex *x, *y;
+
+    body_edit_scan(e, body, a);
+    (void)chat_scan_feed_all(b, body);
+    ASSERT(chat_scan_end(a, &f) == chat_scan_end(b, &g));
+    ASSERT(f == NULL || (f->refers == g->refers && f->thoughts == g->thoughts &&
+                         chat_prompt_bound(f) == chat_prompt_bound(g)));
+    x = chat_scan_index(a, body);
+    y = chat_scan_index(b, body);
+    ASSERT(x != NULL && y != NULL);
+    ASSERT(slice_eq(buf_slice(&x->items), buf_slice(&y->items)));
+    ASSERT(slice_eq(buf_slice(&x->texts), buf_slice(&y->texts)));
+    chat_scan_free(a);
+    chat_scan_free(b);
+}
+
+/* Moves all bytes of @body and, where the outline shows them, changes its roles. */
+static void kit_check_body_edit(enum dialect d, const struct chat_scan *s, const struct chunkq *q,
+                                struct slice body, bool of_settings)
+{
+    char *expected = mem_dup(body.p, body.n), *got = mem_alloc(body.n);
+    struct chunkq edited;
+    struct body_edit e;
+
+    if (of_settings) {
+        skeleton_gap_messages(&e.gaps, s, q);
+    } else {
+        skeleton_gap_tails(&e.gaps, s, q, true);
+    }
+    (void)body_edit_init_gaps(&e, s);
+    if (d == DIALECT_OPENAI && !of_settings) {
+        ASSERT(roles_plain(s, &e.gaps, e.outline.p) ==
+               roles_plain(s, &(struct jsongaps){.body = q}, expected));
+    }
+    buf_printf(&e.out, "   %.*s", SLICE_FMT(buf_slice(&e.outline)));
+    body_edit_finish(&e, &edited);
+    ASSERT(edited.n_bytes == body.n + 3);
+    ASSERT(memcmp(got, expected, chunkq_peek(&edited, 3, got, body.n)) == 0);
+    kit_check_rescan(d, &e, &edited);
+    chunkq_deinit(&edited);
+    body_edit_deinit(&e);
+    mem_free(expected);
+    mem_free(got);
+}
+
 static int64_t kit_bound(enum dialect d, yyjson_doc *whole, const struct chat_facts *facts)
 {
     struct prompt p = {.dialect = d, .images = MEDIA_IMAGES_UNKNOWN, .unbounded = facts->state};
@@ -116,6 +167,8 @@ size_t skeleton_kit_check(enum dialect d, struct slice body, size_t chunk_bytes)
         kit_check_edit(d, true, body, skeleton, &gaps);
         splice_init(&gaps, d, &q, chat_scan_index(scan, &q));
         kit_check_edit(d, false, body, skeleton, &gaps);
+        kit_check_body_edit(d, scan, &q, body, true);
+        kit_check_body_edit(d, scan, &q, body, false);
         ASSERT(facts == NULL ||
                prompt_bound_of_media(scan, &q, MEDIA_IMAGES_UNKNOWN) == kit_bound(d, whole, facts));
         skeleton_release(scan);

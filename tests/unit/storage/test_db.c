@@ -139,7 +139,8 @@ static int child_opens_a_busy_folder(void)
 {
     struct errmsg err = {{0}};
 
-    return folder_open(&child_folder, &err) == Q_EBUSY && strstr(err.text, "another process") != NULL
+    return folder_open(&child_folder, &err) == Q_EBUSY &&
+                   strstr(err.text, "another process") != NULL
                ? CHILD_SUCCESS
                : 1;
 }

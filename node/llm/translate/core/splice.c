@@ -112,24 +112,6 @@ bool splice_give_up(struct jsongaps *g)
     return any;
 }
 
-static void splice_add_gap(const struct jsongap *gap, struct buf *out)
-{
-    struct chunk_cursor c = gap->cursor;
-    yyjson_doc *doc = NULL;
-    struct buf json;
-    int rv;
-
-    buf_init(&json, gap->end - gap->at + 2);
-    buf_add_u8(&json, '"');
-    chunk_cursor_copy(&c, gap->at, gap->end, &json);
-    buf_add_u8(&json, '"');
-    rv = json_parse_loose(buf_slice(&json), &doc);
-    ASSERT(rv == 0); /* The scanner has validated these bytes. */
-    buf_add_slice(out, json_slice(yyjson_doc_get_root(doc)));
-    yyjson_doc_free(doc);
-    buf_deinit(&json);
-}
-
 struct slice splice_whole_text(const struct conv *c, struct slice text)
 {
     struct slice rest = text, before;
@@ -143,7 +125,7 @@ struct slice splice_whole_text(const struct conv *c, struct slice text)
     for (; gap != NULL; gap = jsongaps_next(c->gaps, &rest, &before)) {
         ASSERT(slice_starts(rest, SLICE(SPLICE_SUFFIX)));
         buf_add_slice(&whole, before);
-        splice_add_gap(gap, &whole);
+        jsongaps_unescape(gap, &whole);
         rest = slice_of(rest.p + 1, rest.n - 1);
     }
     buf_add_slice(&whole, before);

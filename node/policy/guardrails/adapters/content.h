@@ -3,6 +3,7 @@
 #ifndef NODE_POLICY_GUARDRAILS_ADAPTERS_CONTENT_H_
 #define NODE_POLICY_GUARDRAILS_ADAPTERS_CONTENT_H_
 
+#include "base/crypto.h"
 #include "node/policy/guardrails/texts.h"
 
 enum content_kind { CONTENT_TEXT = 1, CONTENT_CALL = 2, CONTENT_IMAGE = 4 };
@@ -13,6 +14,7 @@ struct content_item {
     /* A text, a call's arguments as JSON, or an image's URL, which may be a `data:` URL. */
     struct slice text;
     struct slice name, id; /* Of a call. */
+    struct sip_id digest;  /* Of the text and the name; review_read() sets it. */
     size_t index;          /* A text's index in content.texts. */
     size_t offset;         /* Where this piece starts, if a long text has been split. */
     bool is_prose;         /* The text is a message, not reasoning, a setting or tool data. */

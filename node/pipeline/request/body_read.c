@@ -1,0 +1,108 @@
+#include "node/pipeline/request/body_read.h"
+
+#include "base/check.h"
+#include "base/http/form.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "node/llm/dialect/skeleton.h"
+
+#define READ_SKELETON_BYTES_MAX (384u << 10) /* Parsing alone takes about half a millisecond. */
+
+struct read_job {
+    struct body_job job;
+    struct req *req; /* Only for the worker. */
+    struct body_read query;
+    _Alignas(16) char state[];
+};
+
+static void read_from(const struct body_read *q, void *state, struct body_source from)
+{
+    const size_t n = from.body->n_bytes;
+    char *text = q->flattens ? mem_alloc(n + JSON_ROOM) : NULL;
+
+    from.argument = q->argument;
+    from.text = slice_of(text, text != NULL ? chunkq_peek(from.body, 0, text, n) : 0);
+    q->run(state, &from);
+    mem_free(text);
+}
+
+static void read_on_thread(struct body_job *job)
+{
+    struct read_job *j = (struct read_job *)job;
+
+    read_from(&j->query, job->borrows ? j->query.state : j->state,
+              (struct body_source){.body = &job->body,
+                                   .index = j->query.index != NULL ? &job->index : NULL,
+                                   .arena = &job->arena});
+}
+
+static void read_take_result(struct read_job *j)
+{
+    memcpy(j->query.state, j->state, j->query.state_bytes);
+    arena_adopt(j->req->arena, &j->job.arena);
+    body_read_cancel(j->req);
+}
+
+static void read_on_done(struct body_job *job)
+{
+    const struct body_read q = ((struct read_job *)job)->query;
+
+    read_take_result((struct read_job *)job);
+    q.done(q.owner);
+}
+
+bool body_read_run(struct req *r, const struct body_read *q)
+{
+    static const struct body_job_ops ops = {.run = read_on_thread, .done = read_on_done};
+    struct read_job *j;
+
+    ASSERT(r->body.reading == NULL);
+    ASSERT(!q->borrows || q->state_bytes == 0);
+    if (q->body->n_bytes <= q->here_bytes_max) {
+        read_from(q, q->state,
+                  (struct body_source){.body = q->body, .index = q->index, .arena = r->arena});
+        return true;
+    }
+    j = body_job_new(&ops, sizeof *j + q->state_bytes, r, q->body, q->index);
+    j->req = r;
+    j->job.borrows = q->borrows;
+    j->query = *q;
+    j->query.argument = arena_slice(&j->job.arena, q->argument);
+    memcpy(j->state, q->state, q->state_bytes);
+    r->body.reading = &j->job;
+    if (body_job_start(&j->job, r)) {
+        return false;
+    }
+    read_take_result(j);
+    return true;
+}
+
+bool body_read_structure(struct req *r, void (*run)(void *state, const struct body_source *from),
+                         void *state, size_t state_bytes, void (*done)(void *state))
+{
+    const struct slice skeleton = skeleton_of(r->body.scan, &r->body.data);
+    const struct body_read q = {.run = run,
+                                .state = state,
+                                .state_bytes = state_bytes,
+                                .body = &r->body.data,
+                                .argument = form_boundary(headers_get(
+                                    &exchange_request(r->exchange)->headers, "content-type")),
+                                .flattens = true,
+                                .here_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
+                                .done = done,
+                                .owner = state};
+
+    if (skeleton.p == NULL || skeleton.n > READ_SKELETON_BYTES_MAX) {
+        return body_read_run(r, &q);
+    }
+    run(state, &(struct body_source){.argument = q.argument, .text = skeleton, .arena = r->arena});
+    return true;
+}
+
+void body_read_cancel(struct req *r)
+{
+    if (r->body.reading != NULL) {
+        body_job_release(r->body.reading);
+        r->body.reading = NULL;
+    }
+}
