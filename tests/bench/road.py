@@ -78,6 +78,7 @@ KINDS = (
     Kind("burst", "OpenAI's dialect, 18 events that come together", stream=True, burst=True),
     Kind("turn", "a coding agent's turn of 200 KB in Anthropic's dialect", path="/v1/messages", prompt=200_000, language="en"),
     Kind("turn-zh", "the same in Chinese", path="/v1/messages", prompt=200_000, language="zh"),
+    Kind("turn-modest", "the English turn under a budget of $100", path="/v1/messages", prompt=200_000, language="en", team="modest"),
     Kind("turn-claude", "a turn of Claude Code, with signed thinking and a screenshot", path="/v1/messages", prompt=400_000,
          language="en", agent="claude", image=True),
     Kind("turn-codex", "a turn of Codex, with encrypted reasoning and its search tool", path="/v1/responses", prompt=200_000,
