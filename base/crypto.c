@@ -83,16 +83,38 @@ void crypto_sha1(struct slice data, uint8_t out[SHA1_BYTES])
     (void)SHA1((const unsigned char *)data.p, data.n, out);
 }
 
-void crypto_sha256_chunks(const struct chunkq *q, uint8_t out[SHA256_BYTES])
+struct sha256 *crypto_sha256_begin(void)
 {
     EVP_MD_CTX *c = EVP_MD_CTX_new();
-    bool ok = c != NULL && EVP_DigestInit_ex(c, crypto_algorithms()->sha256, NULL) > 0;
+    const bool ok = c != NULL && EVP_DigestInit_ex(c, crypto_algorithms()->sha256, NULL) > 0;
 
-    for (const struct chunk *k = q->first; ok && k != NULL; k = k->next) {
-        ok = EVP_DigestUpdate(c, k->p, k->n) > 0;
+    ASSERT(ok);
+    return (struct sha256 *)c;
+}
+
+void crypto_sha256_add(struct sha256 *s, struct slice data)
+{
+    const int rv = EVP_DigestUpdate((EVP_MD_CTX *)s, data.p, data.n);
+
+    ASSERT(rv > 0);
+}
+
+void crypto_sha256_end(struct sha256 *s, uint8_t out[SHA256_BYTES])
+{
+    const int rv = EVP_DigestFinal_ex((EVP_MD_CTX *)s, out, NULL);
+
+    ASSERT(rv > 0);
+    EVP_MD_CTX_free((EVP_MD_CTX *)s);
+}
+
+void crypto_sha256_chunks(const struct chunkq *q, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 *s = crypto_sha256_begin();
+
+    for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+        crypto_sha256_add(s, slice_of(k->p, k->n));
     }
-    ASSERT(ok && EVP_DigestFinal_ex(c, out, NULL) > 0);
-    EVP_MD_CTX_free(c);
+    crypto_sha256_end(s, out);
 }
 
 void crypto_hmac_sha256(const void *key, size_t key_n, struct slice data, uint8_t out[SHA256_BYTES])

@@ -22,6 +22,11 @@ void crypto_sha256(struct slice data, uint8_t out[SHA256_BYTES]);
 void crypto_sha1(struct slice data, uint8_t out[SHA1_BYTES]); /* Where a protocol wants it. */
 struct chunkq;
 void crypto_sha256_chunks(const struct chunkq *q, uint8_t out[SHA256_BYTES]);
+/* The same piece by piece. crypto_sha256_end() frees the state. */
+struct sha256;
+struct sha256 *crypto_sha256_begin(void);
+void crypto_sha256_add(struct sha256 *s, struct slice data);
+void crypto_sha256_end(struct sha256 *s, uint8_t out[SHA256_BYTES]);
 void crypto_hmac_sha256(const void *key, size_t key_n, struct slice data,
                         uint8_t out[SHA256_BYTES]);
 /* HKDF-SHA256 with @label as info: the pepper of key MACs, the sealing key, check values. */

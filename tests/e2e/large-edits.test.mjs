@@ -169,7 +169,9 @@ test('edits of large requests', { timeout: 300000 }, async (t) => {
 
   await atEachSize('a guardrail answers in each dialect', async (messages) => {
     const contents = messages.map((m) => ({ role: 'user', parts: [{ text: m.content }] }));
+    const tool = { type: 'function', name: 'f' };
     for (const [path, request] of [['/v1/messages', { model: 'same/m', max_tokens: 9, messages }], ['/v1/responses', { model: 'same/m', input: messages }],
+      ['/v1/responses', { model: 'same/m', input: [{ type: 'additional_tools', role: 'developer', tools: [tool] }, ...messages], tool_choice: tool }],
       ['/v1beta/models/same/m:generateContent', { contents }]]) {
       assert.match(JSON.stringify((await ask(path, request, { team: 'answered' })).body), /"text":"Not that\."/);
     }
@@ -190,6 +192,16 @@ test('edits of large requests', { timeout: 300000 }, async (t) => {
     const first = history(1200 * KB), next = [...first, DONE, user('More.')];
     const changed = next.with(0, user(next[0].content.replace('(a)', '(b)')));
     assert.deepEqual([await counts(first), await counts(next), await counts(changed)], [1, 0, 1]);
+  });
+
+  await t.test('a large image is bounded by its pixels, even beside text that is not UTF-8', async () => {
+    const data = Buffer.concat([Buffer.from('\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\x05\0\0\0\x03\0', 'latin1'), Buffer.alloc(1200 * KB)]).toString('base64');
+    const content = [{ type: 'image', source: { type: 'base64', media_type: 'image/png', data } }, { type: 'text', text: `${'word '.repeat(200)}café.` }];
+    for (const encoding of ['utf8', 'latin1']) {
+      const body = Buffer.from(JSON.stringify({ model: 'same/m', max_tokens: 9, messages: [user(content)] }), encoding);
+      const r = await fetch(`${url}/v1/messages`, { method: 'POST', headers: { 'x-api-key': keys.tight }, body });
+      assert.equal(r.status, 200, await r.text());
+    }
   });
 
   await t.test('a recorded request over the limit keeps its last message', async () => {

@@ -285,6 +285,7 @@ bool prefixes_parse(const struct prefix_request *q, size_t bytes_max, struct pre
     bytes += jsongaps_outline_bytes(&r.gaps);
     doc = bytes <= bytes_max ? prefix_outline(&r) : NULL;
     if (doc != NULL) {
+        ret->is_valid = true;
         prefix_read_request(&r, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);

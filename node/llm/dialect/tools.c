@@ -3,8 +3,8 @@
 #include <ctype.h>
 
 #include "base/http/chunk_cursor.h"
+#include "base/http/jsonwalk.h"
 #include "base/json.h"
-#include "node/llm/dialect/body_edit.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 
@@ -251,14 +251,18 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
     yyjson_doc_free(doc);
 }
 
-static yyjson_doc *tools_settings(const struct chat_scan *s, const struct chunkq *body)
+/* Returns false only if the index shows that the request lacks `max_tool_calls`. */
+static bool tools_may_have_limit(const struct chat_scan *s, const struct chunkq *body)
 {
-    yyjson_doc *doc = NULL;
-    struct body_edit e;
+    const struct jsonindex *x = chat_scan_index(s, body);
+    struct jsonwalk w = jsonwalk_of(x, body);
+    bool may = x == NULL || x->members.full;
 
-    (void)json_parse(body_edit_init(&e, s, body, BODY_EDIT_SETTINGS), &doc, NULL);
-    body_edit_deinit(&e);
-    return doc;
+    while (!may && jsonwalk_next(&w)) {
+        may = w.name.n == 0 || slice_find(w.name, '\\') < w.name.n ||
+              slice_eq(w.name, SLICE("max_tool_calls"));
+    }
+    return may;
 }
 
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
@@ -267,9 +271,10 @@ void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struc
 
     *ret = (struct chat_tools){.hosted = false};
     tools_read_list(s, body, ret);
-    /* Only now is more of the body worth parsing. */
-    if (s->dialect == DIALECT_RESPONSES && (ret->hosted || s->facts.inline_tools)) {
-        doc = s->facts.inline_tools ? scan_skeleton_document(s, body) : tools_settings(s, body);
+    /* Only now is the whole body worth parsing. */
+    if (s->dialect == DIALECT_RESPONSES &&
+        (s->facts.inline_tools || (ret->hosted && tools_may_have_limit(s, body)))) {
+        doc = scan_skeleton_document(s, body);
         if (doc != NULL) {
             *ret = (struct chat_tools){.hosted = false};
             tools_responses_body(ret, yyjson_doc_get_root(doc));

@@ -34,7 +34,10 @@ static int64_t bound_pictures(const struct attempt *a, int64_t context)
 {
     struct model_profile profile;
 
-    if (a->reservation.measured != NULL) {
+    if (a->reservation.media_bound != 0) {
+        return bound_least(a->reservation.media_bound, context);
+    }
+    if (a->reservation.measured != NULL && a->reservation.measured->is_valid) {
         return bound_least(a->reservation.measured->whole, context);
     }
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
@@ -314,9 +317,12 @@ bool attempt_bound_prepare(struct attempt *a)
         a->reservation.measured != NULL) {
         return true;
     }
-    if (a->translation.body->n_bytes <= BODY_JOB_READ_BYTES_MAX &&
-        (has_context || a->api->reserves_nothing || bound_pictures(a, -1) >= 0)) {
-        return true;
+    if (a->translation.body->n_bytes <= BODY_JOB_READ_BYTES_MAX) {
+        const int64_t bound = bound_pictures(a, -1);
+        if (bound >= 0 || has_context || a->api->reserves_nothing) {
+            a->reservation.media_bound = bound;
+            return true;
+        }
     }
     return sizing_prompt_measure(a, !has_context);
 }

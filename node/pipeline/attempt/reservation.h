@@ -43,6 +43,7 @@ struct attempt_reservation {
         i128 fees;
         bool allowed; /* The budgets' allowances are reserved in place of @runs and @fees. */
     } hosted;
+    int64_t media_bound; /* Of a prompt with media, if it is known already; otherwise 0. */
     const struct prefixes *measured; /* Set if another thread has bounded the media. */
     struct attempt_sizing *sizing;   /* NULL unless the bound is large for its budgets. */
     struct bound bound;              /* What is reserved, including @extra. */

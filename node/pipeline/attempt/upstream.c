@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/http/chunk_cursor.h"
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/request/body_read.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -124,7 +124,7 @@ static void attempt_send_sim(struct attempt *a)
 
 /* --- the provider's request --- */
 
-#define SIGN_HERE_BYTES_MAX (192u << 10) /* Half a millisecond without SHA instructions. */
+#define SIGN_SLICE_BYTES (192u << 10) /* Half a millisecond without SHA instructions. */
 
 static void attempt_rewrite_bound(const struct attempt *a, int64_t bound, struct chat_change *c)
 {
@@ -236,7 +236,7 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
         view_key_show(p, attempt_secret(a), h);
         /* This comes last, because it may sign the other headers. */
     } else if (a->credential.current != NULL && !as_is) {
-        if (a->credential.current->kind == CREDENTIAL_AWS && body->n_bytes > SIGN_HERE_BYTES_MAX) {
+        if (a->credential.current->kind == CREDENTIAL_AWS && body->n_bytes > SIGN_SLICE_BYTES) {
             return false;
         }
         view_pass_show(p, a->credential.current, &a->credential.grant,
@@ -255,59 +255,74 @@ static void attempt_fetch(struct attempt *a, const struct call_api *api, struct 
     }
 }
 
-/* A request that waits while another thread hashes its body. */
+/* A request whose body is hashed one slice per turn of the loop. It must not queue for another
+ * thread, because its timeouts are running, and would count against the provider's health. */
 struct unsigned_request {
+    struct loop_task task;
+    struct attempt *attempt;
     const struct call_api *api;
     struct fetch_request request;
     struct headers headers;
     struct chunkq body;
-    uint8_t hash[SHA256_BYTES];
+    struct chunk_cursor cursor;
+    struct sha256 *hash;
+    size_t hashed;
 };
-
-static void attempt_hash_body(void *hash, const struct body_source *from)
-{
-    crypto_sha256_chunks(from->body, hash);
-}
 
 static void attempt_drop_unsigned(struct attempt *a)
 {
-    if (a->upstream.signing != NULL) {
-        chunkq_deinit(&a->upstream.signing->body);
+    struct unsigned_request *u = a->upstream.signing;
+    uint8_t unused[SHA256_BYTES];
+
+    if (u != NULL) {
+        loop_task_cancel(&u->task);
+        crypto_sha256_end(u->hash, unused);
+        chunkq_deinit(&u->body);
         a->upstream.signing = NULL;
-        if (a->req != NULL) {
-            body_read_cancel(a->req);
-        }
     }
 }
 
-static void attempt_on_hashed(void *attempt)
+static void attempt_hash_slice(struct loop_task *t)
 {
-    struct attempt *a = attempt;
-    struct unsigned_request *u = a->upstream.signing;
+    struct unsigned_request *u = CONTAINER_OF(t, struct unsigned_request, task);
+    const size_t left = u->body.n_bytes - u->hashed;
+    const size_t end = u->hashed + (left < SIGN_SLICE_BYTES ? left : SIGN_SLICE_BYTES);
+    struct attempt *a = u->attempt;
+    uint8_t hash[SHA256_BYTES];
 
+    while (u->hashed < end) {
+        const struct slice piece = chunk_cursor_piece(&u->cursor, u->hashed, end);
+        crypto_sha256_add(u->hash, piece);
+        u->hashed += piece.n;
+    }
+    if (end < u->body.n_bytes) {
+        loop_at_next_turn(a->worker->loop, t);
+        return;
+    }
+    a->upstream.signing = NULL;
+    crypto_sha256_end(u->hash, hash);
     view_pass_sign(a->candidate.provider, a->credential.current, &a->credential.grant,
-                   loop_wall_ms(a->worker->loop), u->request.target, u->hash, &u->headers);
-    u->request.headers = &u->headers;
-    u->request.body = &u->body;
+                   loop_wall_ms(a->worker->loop), u->request.target, hash, &u->headers);
     attempt_fetch(a, u->api, &u->request, &u->headers);
-    attempt_drop_unsigned(a);
+    chunkq_deinit(&u->body);
 }
 
 static void attempt_sign_and_fetch(struct attempt *a, const struct fetch_request *q)
 {
     struct unsigned_request *u = a->upstream.signing = arena_alloc(&a->arena, sizeof *u);
 
-    *u = (struct unsigned_request){.api = a->api, .request = *q, .headers = *q->headers};
+    *u = (struct unsigned_request){.attempt = a,
+                                   .api = a->api,
+                                   .request = *q,
+                                   .headers = *q->headers,
+                                   .hash = crypto_sha256_begin()};
     chunkq_init(&u->body);
     chunkq_share(&u->body, q->body);
-    if (body_read_run(a->req, &(struct body_read){.run = attempt_hash_body,
-                                                  .state = u->hash,
-                                                  .state_bytes = sizeof u->hash,
-                                                  .body = &u->body,
-                                                  .done = attempt_on_hashed,
-                                                  .owner = a})) {
-        attempt_on_hashed(a);
-    }
+    u->cursor = chunk_cursor_of(&u->body);
+    u->request.headers = &u->headers;
+    u->request.body = &u->body;
+    loop_task_init(&u->task, attempt_hash_slice);
+    loop_at_next_turn(a->worker->loop, &u->task);
 }
 
 void attempt_send_now(struct attempt *a)

@@ -66,7 +66,7 @@ static void reply_write(const struct req *r, struct slice text, struct buf *b)
     buf_add_str(b, "data: [DONE]\n\n");
 }
 
-/* A reply does not depend on the messages, so a short one stands for those of a large request. */
+/* A reply depends on messages only if they define tools, so a short one can stand for them. */
 static struct slice reply_request(struct call *call)
 {
     const char *message = call->req->dialect == DIALECT_GEMINI
@@ -95,7 +95,7 @@ static bool reply_translate(struct req *r, struct chunkq *q)
                                         .stores = call->stores_items,
                                         .previous_response = call->previous_response};
     struct translate_error err = {0};
-    const struct slice body = reply_request(call);
+    const struct slice body = call->facts->inline_tools ? req_body_text(r) : reply_request(call);
     struct translate *t;
     struct chunkq mine;
     struct buf request;
