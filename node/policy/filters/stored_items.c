@@ -453,7 +453,7 @@ static void stored_put_input(struct stored_items *s)
     buf_add_str(&value, INPUT_LIST);
     (void)buf_reserve(&value, items.n + s->input.n_bytes + 2);
     buf_add_slice(&value, buf_slice(&items));
-    for (const struct chunk *c = s->input.first; c != NULL; c = c->next) {
+    for (const struct chunk *c = s->input.first; c != NULL && !value.full; c = c->next) {
         buf_add(&value, c->p, c->n);
     }
     buf_add_str(&value, "]}");

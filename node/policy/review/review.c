@@ -275,7 +275,8 @@ static void check_plan(struct review_check *c)
                                        .facts = &q->facts,
                                        .all = &c->review->content,
                                        .items = c->items,
-                                       .n = c->n_items};
+                                       .n = c->n_items,
+                                       .joins_late = true};
     const struct adapter_part *parts = adapter_split(&whole, q->guard->arena, &c->n_calls);
 
     c->failure = parts == NULL ? "the content needs too many calls" : NULL;

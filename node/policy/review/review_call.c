@@ -137,6 +137,7 @@ void review_call_write(struct review_call *call)
     struct buf body;
 
     buf_init(&body, REQUEST_BYTES_MAX);
+    adapter_join(call->part);
     adapter_write(call->part, &body);
     call->request = block_new(body.n);
     call->request_bytes = body.full ? 0 : body.n;

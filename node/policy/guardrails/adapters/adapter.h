@@ -24,6 +24,7 @@ struct adapter_part {
     size_t n;
     struct slice text; /* The texts and calls among @items, joined. */
     size_t *starts;    /* Where each item starts in @text. */
+    bool joins_late;   /* @text is only allocated, until adapter_join() is called. */
 };
 
 /* Something that a service has found or changed in a text of the document. */
@@ -92,5 +93,7 @@ bool adapter_can_read(const struct spec_check *check, const struct content_item 
  * overlap. Returns NULL if there would be too many. */
 struct adapter_part *adapter_split(const struct adapter_part *whole, struct arena *a,
                                    size_t *ret_n);
+/* Writes p->text. Thread: any. */
+void adapter_join(const struct adapter_part *p);
 
 #endif /* NODE_POLICY_GUARDRAILS_ADAPTERS_ADAPTER_H_ */

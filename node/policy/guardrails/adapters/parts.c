@@ -89,22 +89,38 @@ static size_t parts_take(const struct adapter *adapter, const struct content_ite
     return taken;
 }
 
+static bool parts_joins(const struct adapter_part *p, size_t i)
+{
+    return p->items[i].kind == CONTENT_TEXT ||
+           (p->items[i].kind == CONTENT_CALL && (adapter_of(p->check)->flags & ADAPTER_MIXES) == 0);
+}
+
+void adapter_join(const struct adapter_part *p)
+{
+    char *text = (char *)(uintptr_t)p->text.p;
+
+    for (size_t i = 0; i < p->n; i++) {
+        if (parts_joins(p, i)) {
+            *slice_put(text + p->starts[i], p->items[i].text) = '\n';
+        }
+    }
+    text[p->text.n] = 0;
+}
+
 static void parts_join(struct adapter_part *p, struct arena *a)
 {
-    bool mixes = (adapter_of(p->check)->flags & ADAPTER_MIXES) != 0;
-    struct buf text;
+    size_t n = 0;
 
-    buf_init(&text, PARTS_BYTES_MAX);
     p->starts = arena_alloc(a, p->n * sizeof *p->starts);
     for (size_t i = 0; i < p->n; i++) {
-        bool joins =
-            p->items[i].kind == CONTENT_TEXT || (p->items[i].kind == CONTENT_CALL && !mixes);
-        buf_add_str(&text, joins && text.n > 0 ? "\n" : "");
-        p->starts[i] = text.n;
-        buf_add_slice(&text, joins ? p->items[i].text : SLICE(""));
+        const bool joins = parts_joins(p, i);
+        p->starts[i] = n + (joins && n > 0);
+        n = p->starts[i] + (joins ? p->items[i].text.n : 0);
     }
-    p->text = arena_slice(a, buf_slice(&text));
-    buf_deinit(&text);
+    p->text = slice_of(arena_alloc(a, n + 1), n);
+    if (!p->joins_late) {
+        adapter_join(p);
+    }
 }
 
 struct adapter_part *adapter_split(const struct adapter_part *whole, struct arena *a, size_t *ret_n)
