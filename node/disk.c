@@ -64,7 +64,7 @@ static void disk_on_timer(struct timer *t)
     struct node *n = CONTAINER_OF(t, struct node, disk_timer);
 
     disk_look(n);
-    timer_start(t, DISK_LOOK_MS);
+    timer_start_on_beat(t, DISK_LOOK_MS);
 }
 
 void disk_watch_start(struct node *n)

@@ -196,7 +196,7 @@ static void node_close_records(void *arg)
 {
     struct node *n = arg;
 
-    n->replication.closing = true;
+    replication_stop(&n->replication);
     if (n->records == NULL) {
         node_on_records_closed(&n->records_closed);
         return;
@@ -391,8 +391,7 @@ static void node_start_records(struct node *n)
     replication_init(&n->replication, &cfg, n->cfg.records_repair_delay_ms,
                      n->cfg.records_repair_bytes);
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
-    n->replication.records = n->records;
-    replication_on_applied(&n->replication);
+    replication_start(&n->replication, n->loop, n->records);
     n->finder = (struct cluster_query_env){.raft_mailbox = n->mailbox,
                                            .consensus = n->consensus,
                                            .records = n->records,

@@ -74,7 +74,7 @@ static void quiet_on_timer(struct timer *t)
         q->looks = 0;
     }
     quiet_set_eager(q, q->looks >= QUIET_COMPACT);
-    timer_start(t, QUIET_LOOK_MS);
+    timer_start_on_beat(t, QUIET_LOOK_MS);
 }
 
 void quiet_start(struct node *n)

@@ -175,7 +175,7 @@ static void rotation_on_timer(struct timer *t)
         rotation_reread_secrets(r);
     }
     rotation_publish_gauges(r);
-    timer_start(t, ROTATION_POLL_MS);
+    timer_start_on_beat(t, ROTATION_POLL_MS);
 }
 
 void rotation_reload(struct rotation *r)

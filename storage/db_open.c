@@ -124,8 +124,9 @@ void db_ballast(struct db *db)
     int fd;
 
     db_ballast_path(db, path);
-    if (db->cfg.ballast_bytes == 0 || db_free_bytes(db) < 4 * db->cfg.ballast_bytes ||
-        (stat(path, &st) == 0 && (uint64_t)st.st_size >= db->cfg.ballast_bytes)) {
+    if (db->cfg.ballast_bytes == 0 ||
+        (stat(path, &st) == 0 && (uint64_t)st.st_size >= db->cfg.ballast_bytes) ||
+        db_free_bytes(db) < 4 * db->cfg.ballast_bytes) {
         return;
     }
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);

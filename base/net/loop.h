@@ -64,4 +64,14 @@ static inline bool timer_is_running(const struct timer *t)
     return t->at_ms != 0;
 }
 
+/* Starts a timer of periodic upkeep. Its deadline is rounded to the nearest multiple of
+ * LOOP_BEAT_MS, so that such timers share their wake-ups. @period_ms is such a multiple too. */
+#define LOOP_BEAT_MS 100
+static inline void timer_start_on_beat(struct timer *t, uint64_t period_ms)
+{
+    const uint64_t latest_ms = period_ms + LOOP_BEAT_MS / 2;
+
+    timer_start(t, latest_ms - (loop_now_ms(t->loop) + latest_ms) % LOOP_BEAT_MS);
+}
+
 #endif /* BASE_NET_LOOP_H_ */

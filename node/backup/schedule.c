@@ -245,7 +245,7 @@ static void schedule_on_tick(struct timer *t)
     struct schedule_entry due;
     struct arena arena;
 
-    timer_start(t, SCHEDULE_TICK_MS);
+    timer_start_on_beat(t, SCHEDULE_TICK_MS);
     arena_init(&arena, NULL);
     schedule_update_metrics(c, &arena);
     if (s->run != NULL) {

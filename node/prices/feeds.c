@@ -250,7 +250,7 @@ static void feeds_on_tick(struct timer *t)
     struct feeds *f = CONTAINER_OF(t, struct feeds, tick);
     struct consensus_status status;
 
-    timer_start(t, FEEDS_TICK_MS);
+    timer_start_on_beat(t, FEEDS_TICK_MS);
     if (fsm_kind_revision(consensus_fsm(f->consensus), KIND_PRICEFEED) == 0) {
         return;
     }

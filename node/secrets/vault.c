@@ -8,7 +8,7 @@
 #include "node/secrets/vault_login.h"
 #include "node/secrets/vault_response.h"
 
-#define VAULT_TICK_MS       250
+#define VAULT_TICK_MS       200
 #define VAULT_LOADING_MS    3000 /* Changes to the configuration wait for at most this long. */
 #define VAULT_BACKOFF_STEPS 6
 #define VAULT_VALUE_BYTES   65536
@@ -198,7 +198,7 @@ static void vault_on_timer(struct timer *t)
         any_due = any_due || vault_is_due(s);
         all_tried = all_tried && (s->was_tried || !s->is_wanted);
     }
-    timer_start(t, VAULT_TICK_MS);
+    timer_start_on_beat(t, VAULT_TICK_MS);
     if (any_due && v->n_in_flight == 0) {
         vault_begin_round(v);
     }

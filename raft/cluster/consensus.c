@@ -172,7 +172,7 @@ static void consensus_on_sweep(struct timer *t)
 {
     struct consensus *c = CONTAINER_OF(t, struct consensus, sweep);
 
-    timer_start(&c->sweep, CONSENSUS_SWEEP_MS);
+    timer_start_on_beat(&c->sweep, CONSENSUS_SWEEP_MS);
     submit_sweep(c);
     read_sweep(c);
     call_sweep(c);

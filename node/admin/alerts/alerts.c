@@ -10,7 +10,7 @@
 #include "node/telemetry/query/trace_query.h"
 #include "raft/state/fsm_condition.h"
 
-#define ALERTS_TICK_MS 250
+#define ALERTS_TICK_MS 200
 /* Records take about a second to reach the store, so a window ends this long ago. */
 #define ALERTS_LAG_MS          2000
 #define ALERTS_QUERY_BYTES_MAX 65536
@@ -290,7 +290,7 @@ static void alerts_on_tick(struct timer *t)
     const struct fsm *f = consensus_fsm(a->finder->consensus);
     struct consensus_status status;
 
-    timer_start(t, ALERTS_TICK_MS);
+    timer_start_on_beat(t, ALERTS_TICK_MS);
     if (a->run != NULL || fsm_kind_revision(f, KIND_ALERT) == 0) {
         return;
     }

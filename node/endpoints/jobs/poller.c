@@ -421,7 +421,7 @@ static void poller_tick(struct timer *t)
     uint64_t revision = fsm_kind_revision(f, KIND_OBJECT);
     struct consensus_status status;
 
-    timer_start(t, POLLER_TICK_MS);
+    timer_start_on_beat(t, POLLER_TICK_MS);
     if (view == NULL || (revision == p->revision && list_empty(&p->jobs))) {
         return;
     }

@@ -130,7 +130,7 @@ static void health_on_timer(struct timer *t)
         health_metrics(m);
         distance_measure(m->meter, m->consensus, slice_str(m->name));
     }
-    timer_start(&m->timer, HEALTH_TICK_MS);
+    timer_start_on_beat(&m->timer, HEALTH_TICK_MS);
 }
 
 void health_manager_soon(struct health_manager *m)

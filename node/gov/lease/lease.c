@@ -377,7 +377,7 @@ static void lease_on_tick(struct timer *t)
     sizes_look(g);
     g->report_all = true;
     lease_sync(g);
-    timer_start(&g->tick, LEASE_TICK_MS);
+    timer_start_on_beat(&g->tick, LEASE_TICK_MS);
 }
 
 /* --- letters from workers --- */

@@ -245,7 +245,7 @@ static void checker_on_timer(struct timer *t)
         checker_prune(c);
         checker_mark(c, v);
     }
-    timer_start(t, CHECKER_TICK_MS);
+    timer_start_on_beat(t, CHECKER_TICK_MS);
 }
 
 struct checker *checker_new(struct loop *l, struct gov_worker *gov, struct upstream *u)

@@ -79,7 +79,7 @@ static void authored_on_store_tick(struct timer *t)
     struct errmsg err = {{0}};
 
     authored_check(a, rowdb_tick(a->db, &err), &err);
-    timer_start(t, AUTHORED_TICK_MS);
+    timer_start_on_beat(t, AUTHORED_TICK_MS);
 }
 
 static int authored_sync(struct authored_job *j, struct errmsg *err)
@@ -315,7 +315,7 @@ static void authored_on_tick(struct timer *t)
     struct authored *a = CONTAINER_OF(t, struct authored, tick);
     const struct rowdb_status now = rowdb_status(a->db);
 
-    timer_start(t, AUTHORED_TICK_MS);
+    timer_start_on_beat(t, AUTHORED_TICK_MS);
     metric_add(METRIC_authored_bytes, (int64_t)now.bytes - (int64_t)a->reported.bytes);
     metric_add(METRIC_authored_incomplete, now.incomplete - a->reported.incomplete);
     a->reported = now;

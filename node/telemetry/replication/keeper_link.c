@@ -8,7 +8,6 @@
 #include "node/telemetry/store/placer.h"
 #include "raft/command/spec.h"
 
-#define LINK_MEMBERS_MS   250 /* No event says that a link has come up or gone down. */
 #define LINK_ANSWER_BYTES (15u << 20)
 
 struct keeper_link { /* Thread: records, except for `owner`. */
@@ -19,7 +18,7 @@ struct keeper_link { /* Thread: records, except for `owner`. */
     struct loop *loop;
     struct keeper *keeper; /* NULL below the feature level of segments. */
     uint64_t self;
-    struct timer tick, members;
+    struct timer tick;
     struct list served; /* Calls whose responses wait for the end of the loop turn. */
     struct loop_task respond;
     bool must_sync;
@@ -205,29 +204,6 @@ static void link_report(void *arg, const struct keeper_status *s)
     mailbox_send(r->owner->mailbox, &r->letter);
 }
 
-struct link_request {
-    struct letter letter;
-    struct replication *owner;
-};
-
-static void link_on_request(struct letter *l)
-{
-    struct link_request *r = CONTAINER_OF(l, struct link_request, letter);
-
-    keeper_link_update(r->owner);
-    mem_free(r);
-}
-
-static void link_on_members_due(struct timer *t)
-{
-    struct link_request *r = mem_alloc(sizeof *r);
-
-    *r = (struct link_request){{.deliver = link_on_request},
-                               CONTAINER_OF(t, struct keeper_link, members)->owner};
-    mailbox_send(r->owner->mailbox, &r->letter);
-    timer_start(t, LINK_MEMBERS_MS);
-}
-
 static void link_on_tick(struct timer *t)
 {
     struct keeper_link *l = CONTAINER_OF(t, struct keeper_link, tick);
@@ -252,7 +228,6 @@ static void link_on_view(struct letter *letter)
 
     if (l->keeper == NULL) {
         l->keeper = keeper_new(&l->cfg);
-        timer_start(&l->members, LINK_MEMBERS_MS);
     }
     for (size_t i = 0; i < v->n_members; i++) {
         l->self = v->members[i].is_self ? v->members[i].id : l->self;
@@ -383,7 +358,6 @@ static void link_start(struct records_placer *p, struct records *r, struct loop 
     l->records = r;
     l->loop = loop;
     timer_init(&l->tick, loop, link_on_tick);
-    timer_init(&l->members, loop, link_on_members_due);
     loop_task_init(&l->respond, link_on_turn_end);
 }
 
@@ -392,7 +366,6 @@ static void link_stop(struct records_placer *p)
     struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
 
     timer_stop(&l->tick);
-    timer_stop(&l->members);
     if (l->keeper != NULL) {
         keeper_stop(l->keeper);
     }

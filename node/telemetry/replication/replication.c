@@ -7,6 +7,8 @@
 #include "node/telemetry/store/retention.h"
 #include "raft/state/fsm_authored.h"
 
+#define REPLICATION_POLL_MS 200 /* No event says that a link has come up or gone down. */
+
 /* --- copies below feature level 7; the other nodes are tried in turn --- */
 
 struct replication_out {
@@ -332,6 +334,28 @@ void replication_init(struct replication *n, struct records_cfg *cfg, uint64_t r
     cfg->tick = replication_tick;
     cfg->arg = n;
     cfg->placer = keeper_link_new(n, &limits);
+}
+
+static void replication_on_poll(struct timer *t)
+{
+    keeper_link_update(CONTAINER_OF(t, struct replication, poll));
+    timer_start_on_beat(t, REPLICATION_POLL_MS);
+}
+
+void replication_start(struct replication *n, struct loop *raft_loop, struct records *records)
+{
+    n->records = records;
+    timer_init(&n->poll, raft_loop, replication_on_poll);
+    timer_start_on_beat(&n->poll, REPLICATION_POLL_MS);
+    replication_on_applied(n);
+}
+
+void replication_stop(struct replication *n)
+{
+    n->closing = true;
+    if (timer_is_running(&n->poll)) {
+        timer_stop(&n->poll);
+    }
 }
 
 void replication_deinit(struct replication *n)

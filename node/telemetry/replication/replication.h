@@ -9,7 +9,7 @@
 #include "raft/cluster/consensus.h"
 
 struct keeper_link;
-/* The owner sets the first two fields, calls replication_init(), and then sets `records`. */
+/* The owner sets the first two fields, and calls replication_init() and replication_start(). */
 struct replication {
     struct mailbox *mailbox; /* The raft loop's. */
     struct consensus *consensus;
@@ -20,6 +20,7 @@ struct replication {
     uint64_t rules_revision;    /* The first revision of teams that the store does not have. */
     uint8_t key[32];            /* The store's. */
     struct keeper_link *link;
+    struct timer poll;
     uint64_t members_hash, residency_revision; /* Likewise for the keeper. */
     struct keeper_status status;               /* From the last survey, if has_status. */
     bool has_status;
@@ -30,8 +31,11 @@ struct replication {
 /* Fills in the callbacks of @cfg. The two limits are those of struct keeper_cfg. */
 void replication_init(struct replication *n, struct records_cfg *cfg, uint64_t repair_delay_ms,
                       uint64_t repair_bytes);
+/* @records is the store that was started with that configuration, or NULL. */
+void replication_start(struct replication *n, struct loop *raft_loop, struct records *records);
+void replication_stop(struct replication *n);   /* Before records_close(). */
 void replication_deinit(struct replication *n); /* After records_free(). */
-/* Call this once `records` is set, and after log entries have been applied. */
+/* Call this after log entries have been applied. */
 void replication_on_applied(struct replication *n);
 /* Serves a call from another node. */
 void replication_on_called(struct replication *n, const struct consensus_called *q);

@@ -16,7 +16,7 @@ struct records_placer {
 };
 
 void records_ingest_done(struct records_ingest *k, int status);
-bool records_has_room(const struct records *r, size_t bytes);
+bool records_has_room(struct records *r, size_t bytes);
 /* Call this after using records_store(). It has the store synced within a second, or closed if it
  * has failed. */
 void records_wrote(struct records *r);

@@ -19,6 +19,8 @@
 #define RECORDS_PENDING_BYTES     (256u << 20)
 #define RECORDS_REOPEN_MS         250 /* The first pause before reopening a failed store. */
 #define RECORDS_REOPEN_MS_MAX     30000
+#define RECORDS_PLENTY_BYTES      (2ull << 30)
+#define RECORDS_PLENTY_MS         1000
 #define RECORDS_DATASETS_DELAY_MS 600000 /* A rejoining node learns of datasets gradually. */
 
 /* --- the disk --- */
@@ -105,10 +107,22 @@ bool records_place(struct records *r, struct slice rows, struct records_ingest *
     return r->cfg.placer != NULL && r->cfg.placer->write(r->cfg.placer, rows, k);
 }
 
-bool records_has_room(const struct records *r, size_t bytes)
+/* Every write asks, so the file system is asked only now and then while there is plenty. */
+static bool records_has_plenty(struct records *r)
+{
+    const uint64_t now_ms = loop_now_ms(r->loop);
+
+    if (now_ms >= r->plenty_until_ms && shelf_has_room(r->cfg.dir, RECORDS_PLENTY_BYTES)) {
+        r->plenty_until_ms = now_ms + RECORDS_PLENTY_MS;
+    }
+    return now_ms < r->plenty_until_ms;
+}
+
+bool records_has_room(struct records *r, size_t bytes)
 {
     return r->store != NULL && (r->cfg.disk_low == NULL || !atomic_load(r->cfg.disk_low)) &&
-           shelf_has_room(r->cfg.dir, bytes);
+           ((bytes <= RECORDS_PLENTY_BYTES / 2 && records_has_plenty(r)) ||
+            shelf_has_room(r->cfg.dir, bytes));
 }
 
 int records_write_block(struct records *r, struct slice block)
@@ -201,7 +215,7 @@ static void records_on_expire(struct timer *t)
     struct errmsg err = {{0}};
     int64_t bytes;
 
-    timer_start(t, RECORDS_EXPIRE_MS);
+    timer_start_on_beat(t, RECORDS_EXPIRE_MS);
     if (r->cfg.tick != NULL) {
         r->cfg.tick(r->cfg.arg);
     }
@@ -216,7 +230,10 @@ static void records_on_expire(struct timer *t)
         records_failed(r, &err);
         return;
     }
-    timer_start(&r->tidy, 1);
+    records_on_tidy(&r->tidy);
+    if (r->store == NULL) {
+        return;
+    }
     bytes = (int64_t)store_bytes(r->store);
     metric_add(METRIC_records_bytes, bytes - r->reported_bytes);
     r->reported_bytes = bytes;

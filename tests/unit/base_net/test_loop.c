@@ -121,6 +121,40 @@ static void timers_fire_in_order(void **state)
     fire_all(3600000000, 20ull * 86400 * 1000, 100); /* Twenty days, an hour a turn. */
 }
 
+static void alarm_on_beat(struct timer *t)
+{
+    struct alarm *a = CONTAINER_OF(t, struct alarm, timer);
+    const uint64_t now_ms = loop_now_ms(world.loop);
+
+    if (a->fired) {
+        assert_in_range(now_ms % LOOP_BEAT_MS, 0, 3 * LOOP_TICK_MS);
+        assert_in_range(now_ms - a->due_ms, 300 - LOOP_BEAT_MS / 2, 315 + LOOP_BEAT_MS / 2);
+    }
+    a->fired = true;
+    a->due_ms = now_ms;
+    if (--world.n_left > 1) {
+        timer_start_on_beat(t, 300);
+    }
+}
+
+/* Timers that begin at different times meet on the beat, and lateness does not add up. */
+static void periodic_timers_share_a_beat(void **state)
+{
+    struct alarm alarms[2] = {{.fired = false}, {.fired = false}};
+    uint64_t began_ms;
+
+    (void)state;
+    world_init(2000);
+    world.n_left = 40;
+    began_ms = loop_now_ms(world.loop) / LOOP_BEAT_MS * LOOP_BEAT_MS;
+    for (size_t i = 0; i < 2; i++) {
+        timer_init(&alarms[i].timer, world.loop, alarm_on_beat);
+        timer_start(&alarms[i].timer, 17 + 55 * i);
+    }
+    world_run();
+    assert_in_range(alarms[0].due_ms - began_ms, 19 * 300, 19 * 300 + 3 * LOOP_TICK_MS);
+}
+
 static struct alarm stopped[8];
 
 static void alarm_on_stop_others(struct timer *t)
@@ -438,6 +472,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(timers_fire_in_order),
+        cmocka_unit_test(periodic_timers_share_a_beat),
         cmocka_unit_test(callback_stops_and_starts),
         cmocka_unit_test(tasks_run_once),
         cmocka_unit_test(a_yield_during_io_waits_for_the_next_poll),
