@@ -2,8 +2,8 @@
  * Under a secret random key, two blocks of the same length have the same four sums with a
  * probability of at most 2^-128. The sums reveal the key, so use it through crypto_bulk_hash_new()
  * in base/crypto.h. */
-#ifndef BASE_NH_NH_H_
-#define BASE_NH_NH_H_
+#ifndef BASE_HASH_NH_H_
+#define BASE_HASH_NH_H_
 
 #include <stddef.h>
 #include <stdint.h>
@@ -13,11 +13,10 @@
 #define NH_UNIT_BYTES  32 /* Each pass starts this much later in the key (a Toeplitz extension). */
 #define NH_KEY_BYTES   (NH_BLOCK_BYTES + (NH_PASSES - 1) * NH_UNIT_BYTES)
 
-/* @n is a multiple of NH_UNIT_BYTES, and at most NH_BLOCK_BYTES. */
-typedef void (*nh_fn)(const char key[NH_KEY_BYTES], const char *p, size_t n,
-                      uint64_t sums[NH_PASSES]);
+/* Hashes whole units of one block. @key has the offset in the key that @p has in the block. */
+typedef void (*nh_fn)(const char *key, const char *p, size_t n, uint64_t sums[NH_PASSES]);
 
 /* Returns the implementations that this CPU can run, the fastest at 0, and NULL after the last. */
 nh_fn nh_get(size_t i);
 
-#endif /* BASE_NH_NH_H_ */
+#endif /* BASE_HASH_NH_H_ */

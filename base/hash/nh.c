@@ -1,6 +1,6 @@
 /* A pass adds the key to the text in words of 32 bits, multiplies each pair of adjacent words, and
  * sums the products in 64 bits. */
-#include "base/nh/nh.h"
+#include "base/hash/nh.h"
 
 #include <endian.h>
 #include <string.h>
@@ -13,8 +13,7 @@ static uint32_t nh_word(const char *p)
     return le32toh(v);
 }
 
-static void nh_portable(const char key[NH_KEY_BYTES], const char *p, size_t n,
-                        uint64_t sums[NH_PASSES])
+static void nh_portable(const char *key, const char *p, size_t n, uint64_t sums[NH_PASSES])
 {
     for (size_t pass = 0; pass < NH_PASSES; pass++) {
         const char *k = key + pass * NH_UNIT_BYTES;
@@ -48,8 +47,7 @@ static inline NH_AVX2 __m128i nh_avx2_totals(__m256i a, __m256i b)
     return _mm_add_epi64(_mm256_castsi256_si128(v), _mm256_extracti128_si256(v, 1));
 }
 
-static NH_AVX2 void nh_avx2(const char key[NH_KEY_BYTES], const char *p, size_t n,
-                            uint64_t sums[NH_PASSES])
+static NH_AVX2 void nh_avx2(const char *key, const char *p, size_t n, uint64_t sums[NH_PASSES])
 {
     const __m256i_u *keys = (const void *)key, *units = (const void *)p;
     __m256i a = _mm256_setzero_si256(), b = a, c = a, d = a;
@@ -94,7 +92,7 @@ static inline uint64x2_t nh_neon_add(uint64x2_t sum, uint32x4x2_t text, uint32x4
     return vmlal_high_u32(vmlal_u32(sum, vget_low_u32(first), vget_low_u32(second)), first, second);
 }
 
-static void nh_neon(const char key[NH_KEY_BYTES], const char *p, size_t n, uint64_t sums[NH_PASSES])
+static void nh_neon(const char *key, const char *p, size_t n, uint64_t sums[NH_PASSES])
 {
     uint64x2_t a = vdupq_n_u64(0), b = a, c = a, d = a;
     uint32x4x2_t key_a = nh_neon_load(key), key_b = nh_neon_load(key + NH_UNIT_BYTES);
