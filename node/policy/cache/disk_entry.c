@@ -6,6 +6,9 @@
 
 #define DISK_PLAIN_MAX  (CACHE_ENTRY_BYTES + 2 * CACHE_NAME_BYTES + 16)
 #define DISK_ZSTD_LEVEL 1
+/* A negative level builds no Huffman table, which costs a short entry more than it saves. */
+#define DISK_ZSTD_LEVEL_SHORT (-1)
+#define DISK_SHORT_BYTES      1024
 
 /* The cost follows the compressed data as a skippable zstd frame, which older versions ignore. */
 static const char disk_cost_frame[8] = {0x50, 0x2a, 0x4d, 0x18, 8, 0, 0, 0};
@@ -41,7 +44,8 @@ void disk_entry_pack(ZSTD_CCtx *packer, const struct disk_cache_job *j, struct b
     room = ZSTD_compressBound(plain.n);
     buf_init(out, room + DISK_COST_BYTES);
     out->n =
-        ZSTD_compressCCtx(packer, buf_reserve(out, room), room, plain.p, plain.n, DISK_ZSTD_LEVEL);
+        ZSTD_compressCCtx(packer, buf_reserve(out, room), room, plain.p, plain.n,
+                          plain.n < DISK_SHORT_BYTES ? DISK_ZSTD_LEVEL_SHORT : DISK_ZSTD_LEVEL);
     ASSERT(!plain.full && ZSTD_isError(out->n) == 0);
     buf_add(out, disk_cost_frame, sizeof disk_cost_frame);
     buf_add_u64le(out, j->source.cost_pusd);
