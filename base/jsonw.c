@@ -151,24 +151,29 @@ static void jsonw_text(struct buf *out, struct slice s)
  * length. Each vector is stored before it is tested, so the text is read only once. */
 static size_t jsonw_usual(struct buf *out, struct slice s)
 {
-    const char *p = s.p, *end = s.p + s.n;
     char *to = out->p + out->n, *full = out->p + out->alloc;
+    size_t i = 0;
 
-    while (p < end && full - to > SLICE_VECTOR_BYTES) {
+    while (i < s.n && full - to > SLICE_VECTOR_BYTES) {
+        const struct slice rest = slice_of(s.p + i, s.n - i);
         unsigned char c;
-        if (end - p >= SLICE_VECTOR_BYTES) {
-            const slice_vector v = slice_vector_at(p);
+        if (rest.n >= SLICE_VECTOR_BYTES) {
+            const slice_vector v = slice_vector_at(rest.p);
             const size_t n = slice_vector_first(jsonw_stops(v));
             memcpy(to, &v, sizeof v);
             if (__builtin_expect(n == sizeof v, 1)) {
-                p += sizeof v;
+                i += sizeof v;
                 to += sizeof v;
                 continue;
             }
-            p += n;
+            i += n;
             to += n;
+        } else if (!slice_vector_any(jsonw_stops(slice_vector_of(rest)))) {
+            to = slice_put(to, rest);
+            i = s.n;
+            break;
         }
-        c = (unsigned char)*p;
+        c = (unsigned char)s.p[i];
         if (jsonw_letters[c] != 0) {
             *to++ = '\\';
             *to++ = jsonw_letters[c];
@@ -177,10 +182,10 @@ static size_t jsonw_usual(struct buf *out, struct slice s)
         } else {
             break;
         }
-        p++;
+        i++;
     }
     out->n = (size_t)(to - out->p);
-    return (size_t)(p - s.p);
+    return i;
 }
 
 __attribute__((noinline)) static void jsonw_any_string(struct jsonw *w, struct slice s, bool is_key)

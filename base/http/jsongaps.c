@@ -9,7 +9,6 @@
 
 #define GAPS_NUMBER_DIGITS 9
 #define GAPS_MARKER_DIGITS (JSONGAPS_RANDOM_DIGITS + GAPS_NUMBER_DIGITS)
-#define GAPS_HEAD_BYTES    32
 #define GAPS_EDGE_BYTES    240 /* How much of each end of a string is searched for a cut. */
 #define GAPS_ESCAPE_BYTES  6
 #define GAPS_FIRST         256 /* Growing the list from nothing would cost more than filling it. */
@@ -98,8 +97,9 @@ static bool gaps_may_cut(const char *p)
                         : p[1] != 'u' || (p[2] | 0x20) != 'd' || (p[3] | 0x20) < 'c';
 }
 
-/* Returns how much of @edge, the beginning of a string, to keep; 0 if there is no good cut. */
-static size_t gaps_head(struct slice edge)
+/* Returns how much of @edge, the beginning of a string, holds at least @least bytes of its text; 0
+ * if there is no good cut. */
+static size_t gaps_head(struct slice edge, size_t least)
 {
     const size_t end = edge.n - GAPS_ESCAPE_BYTES;
     size_t i = 0, units = 0;
@@ -109,13 +109,13 @@ static size_t gaps_head(struct slice edge)
         visible = gaps_is_visible(edge.p + i);
         i += gaps_unit_bytes(edge.p + i);
     }
-    while (units < GAPS_HEAD_BYTES && i + SLICE_VECTOR_BYTES <= end) {
+    while (units < least && i + SLICE_VECTOR_BYTES <= end) {
         const size_t plain = slice_vector_first(slice_vector_at(edge.p + i) == '\\');
-        const size_t n = plain < GAPS_HEAD_BYTES - units ? plain : GAPS_HEAD_BYTES - units - 1;
+        const size_t n = plain < least - units ? plain : least - units - 1;
         i += n + gaps_unit_bytes(edge.p + i + n);
         units += n + 1;
     }
-    for (; i <= end && (units < GAPS_HEAD_BYTES || !gaps_may_cut(edge.p + i)); units++) {
+    for (; i <= end && (units < least || !gaps_may_cut(edge.p + i)); units++) {
         i += gaps_unit_bytes(edge.p + i);
     }
     return i <= end ? i : 0;
@@ -179,18 +179,23 @@ struct slice jsongaps_key_of(struct chunk_cursor *c, struct jsonindex_text text,
                          : SLICE("");
 }
 
-size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text)
+static size_t gaps_head_of(struct chunk_cursor *c, struct jsonindex_text text, size_t least)
 {
     char space[GAPS_EDGE_BYTES];
 
-    return gaps_head(chunk_cursor_view(c, text.at + 1, text.at + 1 + sizeof space, space));
+    return gaps_head(chunk_cursor_view(c, text.at + 1, text.at + 1 + sizeof space, space), least);
 }
 
-void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text)
+size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text)
+{
+    return gaps_head_of(c, text, JSONGAPS_HEAD_BYTES);
+}
+
+void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text, size_t head_bytes)
 {
     const size_t at = text.at + 1, end = text.end - 1;
     char space[GAPS_EDGE_BYTES];
-    size_t head = jsongaps_head_of(&g->cursor, text), tail;
+    size_t head = gaps_head_of(&g->cursor, text, head_bytes), tail;
     struct chunk_cursor ahead = g->cursor;
 
     tail = gaps_tail(chunk_cursor_view(&ahead, end - sizeof space, end, space));

@@ -34,17 +34,19 @@ struct jsongaps {
 #define JSONGAPS_KEY_BYTES 24
 struct slice jsongaps_key_of(struct chunk_cursor *c, struct jsonindex_text text,
                              char space[JSONGAPS_KEY_BYTES]);
-/* Returns how many bytes after the opening quote jsongaps_add_middle() would keep, or 0 for all. */
+/* Returns how many bytes after the opening quote hold at least the first JSONGAPS_HEAD_BYTES of the
+ * text, and a character that is not white space. Returns 0 if there is no good cut after those. */
+#define JSONGAPS_HEAD_BYTES 32
 size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text);
 
 void jsongaps_init(struct jsongaps *g, const struct chunkq *body, struct slice suffix);
 void jsongaps_deinit(struct jsongaps *g);
 /* Gaps must be added in the body's order. */
 void jsongaps_add(struct jsongaps *g, size_t at, size_t end);
-/* Adds the middle of a string, if it is valid UTF-8. The outline keeps at least the first 32 bytes
- * of the text, and its first and last character that is not white space, so that testing a prefix
- * and trimming give the same result as on the whole text. */
-void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text);
+/* Adds the middle of a string, if it is valid UTF-8. The outline keeps at least the first
+ * @head_bytes of the text, and its first and last character that is not white space, so that
+ * testing a prefix and trimming give the same result as on the whole text. */
+void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text, size_t head_bytes);
 struct jsongap *jsongaps_list(const struct jsongaps *g, size_t *ret_n);
 
 /* Returns how large the outline is. */

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -38,6 +39,27 @@ static const struct {
      "{'role':'assistant','content':'~','reasoning_content':'~','tool_calls':[{'id':'a',"
      "'type':'function','function':{'name':'f','arguments':'{\\'text\\':\\'@\\'}'}}]},"
      "{'role':'tool','tool_call_id':'a','content':'~'},{'role':'assistant','content':'~ '}]}"},
+    {DIALECT_ANTHROPIC,
+     "{'model':'m','max_tokens':9,'messages':[{'role':'user','content':'x'},{'role':'assistant',"
+     "'content':[{'type':'thinking','thinking':'t','signature':'~'},{'type':'redacted_thinking',"
+     "'data':'@'},{'type':'thinking','thinking':'t','signature':'quorate-openai:~'},"
+     "{'type':'thinking','thinking':'t','signature':'quorate-openai:quorate-redacted@'},"
+     "{'type':'thinking','thinking':'','signature':'quorate-google:call:@:@'},"
+     "{'type':'tool_use','id':'@','name':'f','input':{'signature':'@'}}]},{'role':'user','content':"
+     "[{'type':'tool_result','tool_use_id':'@','content':'r'}]}]}"},
+    {DIALECT_OPENAI,
+     "{'model':'m','messages':[{'role':'user','content':'x'},{'role':'assistant',"
+     "'reasoning_details':[{'type':'reasoning.text','text':'t','signature':'~',"
+     "'format':'anthropic-claude-v1'},{'type':'reasoning.encrypted','data':'@',"
+     "'format':'openai-responses-v1'}],'tool_calls':[{'id':'a','type':'function','function':"
+     "{'name':'f','arguments':'{}'},'extra_content':{'google':{'thought_signature':'@'}}}]},"
+     "{'role':'tool','tool_call_id':'a','content':'r'}]}"},
+    {DIALECT_RESPONSES,
+     "{'model':'m','input':[{'role':'user','content':'x'},{'type':'reasoning','summary':[],"
+     "'encrypted_content':'@:@'},{'type':'reasoning','summary':[],'encrypted_content':"
+     "'quorate-anthropic:~'},{'type':'function_call','call_id':'a','name':'f','arguments':'{}'},"
+     "{'type':'reasoning','summary':[],'encrypted_content':'quorate-google-call:@'},"
+     "{'type':'function_call_output','call_id':'a','output':'r'}]}"},
     {DIALECT_OPENAI, "{'model':'m','response_format':{'type':'json_object'},"
                      "'messages':[{'role':'user','content':'@ Use JSON. @'}]}"},
     {DIALECT_OPENAI,
@@ -61,6 +83,35 @@ static const struct {
      "{'functionResponse':{'name':'f','response':{'output':'~'}}}]}]}"},
 };
 
+/* $ begins a PNG image. Not every provider accepts all of these. */
+static const struct {
+    enum dialect from;
+    const char *parts;
+    bool is_spliced;
+} media[] = {
+    {DIALECT_ANTHROPIC, "{'type':'image','source':{'type':'base64','data':'$@'}}", true},
+    {DIALECT_ANTHROPIC, "{'type':'image','source':{'type':'base64','data':'$\\/@\\/@'}}", true},
+    {DIALECT_ANTHROPIC, "{'type':'image','source':{'type':'base64','data':'@'}}", false},
+    {DIALECT_ANTHROPIC,
+     "{'type':'document','source':{'type':'base64','media_type':'application/pdf','data':'@'}}",
+     true},
+    {DIALECT_ANTHROPIC,
+     "{'type':'document','source':{'type':'base64','media_type':'text/plain','data':'%'}}", false},
+    {DIALECT_ANTHROPIC, "{'type':'document','source':{'type':'text','data':'@'}}", true},
+    {DIALECT_OPENAI, "{'type':'image_url','image_url':{'url':'data:image/jpeg;base64,$@ '}}", true},
+    {DIALECT_OPENAI, "{'type':'image_url','image_url':{'url':'data:image/png;@;base64,$@'}}",
+     false},
+    {DIALECT_OPENAI, "{'type':'image_url','image_url':{'url':'https://example.com/@'}}", false},
+    {DIALECT_OPENAI, "{'type':'input_audio','input_audio':{'data':'@','format':'wav'}}", true},
+    {DIALECT_OPENAI, "{'type':'file','file':{'file_data':'@'}}", true},
+    {DIALECT_OPENAI, "{'type':'file','file':{'file_data':'data:text/csv;base64,%'}}", false},
+    {DIALECT_OPENAI, "{'type':'file','file':{'file_data':'data:text/csv;@;base64,%'}}", false},
+    {DIALECT_OPENAI, "{'type':'file','file':{'file_data':'data:application/pdf;base64,^@'}}",
+     false},
+    {DIALECT_RESPONSES, "{'type':'input_image','image_url':'data:image/png;base64,$@'}", true},
+    {DIALECT_RESPONSES, "{'type':'input_file','file_data':'data:application/pdf;base64,@'}", true},
+};
+
 static const char *const models[] = {"claude-opus-4-5", "gpt-5.4", "gemini-3-pro", "deepseek-v4"};
 
 static void add_long_text(struct buf *b, struct rng *rng)
@@ -80,7 +131,15 @@ static void add_long_text(struct buf *b, struct rng *rng)
     }
 }
 
-/* Also replaces @ with a long text that has only letters. */
+static void repeat(struct buf *b, const char *text, unsigned n)
+{
+    while (n-- > 0) {
+        buf_add_str(b, text);
+    }
+}
+
+/* Also replaces @ with a long text that has only letters, % with a text in base64, and ^ with
+ * spaces. */
 static void expand(const char *template, struct rng *rng, struct buf *ret)
 {
     buf_init(ret, 1u << 20);
@@ -88,9 +147,13 @@ static void expand(const char *template, struct rng *rng, struct buf *ret)
         if (*p == '~') {
             add_long_text(ret, rng);
         } else if (*p == '@') {
-            for (unsigned i = 0; i < 100; i++) {
-                buf_add_str(ret, "letters");
-            }
+            repeat(ret, "letters", 100);
+        } else if (*p == '%') {
+            repeat(ret, "YSxi", 200);
+        } else if (*p == '^') {
+            repeat(ret, " ", 150);
+        } else if (*p == '$') {
+            buf_add_str(ret, "iVBORw0KGgoAAAAN");
         } else {
             buf_add_u8(ret, *p == '\'' ? '"' : (uint8_t)*p);
         }
@@ -125,6 +188,28 @@ static void test_results_are_the_same(void **state)
     }
 }
 
+static void test_media_is_not_copied_unless_it_must_be_read(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(media); i++) {
+        char template[300];
+        struct buf body;
+        (void)snprintf(template, sizeof template,
+                       "{'model':'m','max_tokens':9,'%s':[{'role':'user','content':[%s]}]}",
+                       media[i].from == DIALECT_RESPONSES ? "input" : "messages", media[i].parts);
+        expand(template, NULL, &body);
+        for (enum dialect d = 0; d < DIALECT_N_; d++) {
+            const struct translate_target to = {.dialect = d, .model = SLICE("m"), .max_output = 9};
+            const struct splice_outcome o =
+                splice_kit_compare(media[i].from, buf_slice(&body), 1 + i * 13, &to);
+            if (!o.same || (d == DIALECT_GEMINI && (o.shared_bytes > 500) != media[i].is_spliced)) {
+                fail_msg("media %zu to %s: %zu bytes shared", i, dialect_name(d), o.shared_bytes);
+            }
+        }
+        buf_deinit(&body);
+    }
+}
+
 static struct splice_outcome translate_one(const char *template)
 {
     const struct translate_target to = {.dialect = DIALECT_OPENAI, .model = SLICE("m")};
@@ -148,6 +233,24 @@ static void test_message_text_is_not_copied(void **state)
     (void)state;
     assert_int_equal(o.shared_bytes, 2 * (700 - 32 - 1)); /* Arguments are escaped again. */
     assert_true(o.one_pass);
+}
+
+static void test_signatures_are_not_parsed(void **state)
+{
+    const struct translate_target to = {
+        .dialect = DIALECT_BEDROCK, .model = SLICE("anthropic.claude-opus-4-5"), .max_output = 9};
+    struct splice_outcome o;
+    struct buf body;
+
+    (void)state;
+    expand("{'model':'m','max_tokens':9,'messages':[{'role':'user','content':'x'},{'role':"
+           "'assistant','content':[{'type':'thinking','thinking':'t','signature':'@'},"
+           "{'type':'text','text':'y'}]},{'role':'user','content':'z'}]}",
+           NULL, &body);
+    o = splice_kit_compare(DIALECT_ANTHROPIC, buf_slice(&body), 100, &to);
+    assert_true(o.same && o.one_pass);
+    assert_int_equal(o.shared_bytes, 700 - 128 - 1);
+    buf_deinit(&body);
 }
 
 static void test_tool_descriptions_are_not_copied(void **state)
@@ -272,7 +375,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_results_are_the_same),
         cmocka_unit_test(test_message_text_is_not_copied),
+        cmocka_unit_test(test_signatures_are_not_parsed),
         cmocka_unit_test(test_tool_descriptions_are_not_copied),
+        cmocka_unit_test(test_media_is_not_copied_unless_it_must_be_read),
         cmocka_unit_test(test_a_skeleton_keeps_ids),
         cmocka_unit_test(test_an_escape_does_not_hide_another_vendors_reasoning),
         cmocka_unit_test(test_abridged_media_have_the_same_bound),

@@ -34,32 +34,35 @@ enum conv_vendor {
     CONV_VENDOR_GOOGLE
 };
 
+/* Fitting walks all parts many times, so what it tests in each one shares the first cache line. */
 struct conv_part {
     struct conv_part *next;
+    struct conv_part *parts; /* The text and media nested in a RESULT or FILE. */
     enum conv_kind kind;
-    /* The message and part index in the client's request, for error messages. */
-    unsigned turn_at, at;
+    bool custom, failed; /* `custom` applies to a CALL, `failed` to a RESULT. */
+    /* A prompt cache breakpoint follows this part; `cache_long` asks for the one-hour TTL. */
+    bool cache_breakpoint, cache_long;
     /* Set for TEXT, REFUSAL, THINKING and a plain-text FILE. It may be abridged; see splice.h. */
     struct slice text;
-    /* Set for IMAGE, FILE and AUDIO. The content is either base64 in `data` or at `url`. */
-    struct slice mime, data, url, name, detail;
-    /* The title of a FILE and a note about it. Both are meant for the model. `name` repeats the
-     * title if the client gave no file name. */
-    struct slice title, context;
     struct slice id;   /* The tool call's ID, for CALL and RESULT. */
     struct slice tool; /* The tool's name. It is empty for a RESULT in dialects that match by ID. */
     /* The arguments of a CALL: a JSON object, or plain text for a custom tool. */
     struct slice args;
-    bool custom, failed;             /* `custom` applies to a CALL, `failed` to a RESULT. */
-    struct conv_part *parts, **last; /* The text and media nested in a RESULT or FILE. */
-    struct conv_part *pair;          /* Links a CALL and its RESULT to each other. */
-    struct conv_part *next_same_id;  /* The next CALL to which the client gave the same ID. */
-    struct slice signature;          /* The vendor expects this back with its THINKING or CALL. */
+    struct slice signature;         /* The vendor expects this back with its THINKING or CALL. */
+    struct conv_part **last;        /* The end of `parts`. */
+    struct conv_part *pair;         /* Links a CALL and its RESULT to each other. */
+    struct conv_part *next_same_id; /* The next CALL to which the client gave the same ID. */
+    /* The message and part index in the client's request, for error messages. */
+    unsigned turn_at, at;
     enum conv_vendor vendor;
     bool redacted; /* The THINKING is redacted: only its signature is known. */
-    /* A prompt cache breakpoint follows this part; `cache_long` asks for the one-hour TTL. */
-    bool cache_breakpoint, cache_long;
-    bool cites; /* The client wants citations from this FILE. */
+    bool cites;    /* The client wants citations from this FILE. */
+    /* Set for IMAGE, FILE and AUDIO. The content is either base64 in `data`, which may be
+     * abridged too, or at `url`. */
+    struct slice mime, data, url, name, detail;
+    /* The title of a FILE and a note about it. Both are meant for the model. `name` repeats the
+     * title if the client gave no file name. */
+    struct slice title, context;
 };
 
 struct conv_turn {
@@ -225,6 +228,7 @@ int conv_refuse_part(struct conv *c, const struct conv_part *p, const char *why)
 
 const char *conv_effort_name(enum conv_effort e);
 /* Sets an inline image's MIME type from its magic bytes, and rejects unknown formats. */
+#define CONV_IMAGE_MAGIC_BYTES 16 /* How much of the base64 text it reads. */
 int conv_check_image(struct conv *c, struct conv_part *p);
 /* Returns the call or result with @id in turn @t, or NULL. The search starts at @from because calls
  * and results are usually in the same order. */

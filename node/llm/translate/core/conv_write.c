@@ -30,7 +30,8 @@ static struct slice conv_image_kind(struct slice base64)
     struct buf b;
 
     buf_init(&b, 64);
-    if (base64.n >= 16 && base64_decode(slice_of(base64.p, 16), &b) == 0) {
+    if (base64.n >= CONV_IMAGE_MAGIC_BYTES &&
+        base64_decode(slice_of(base64.p, CONV_IMAGE_MAGIC_BYTES), &b) == 0) {
         head = buf_slice(&b);
         if (slice_starts(head, SLICE("\x89PNG\r\n\x1a\n"))) {
             kind = SLICE("image/png");

@@ -168,6 +168,7 @@ void conv_load_tools(struct conv *c);
 /* The Messages API has no field for a tool call's signature, so a thinking block carries it as
  * "call:ID:SIGNATURE". */
 struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice signature);
+bool reasoning_is_wrapped(const struct conv_part *p); /* Whether @p carries such a signature. */
 /* Returns such signatures to their calls. Call it before fitting rewrites the IDs. */
 void conv_restore_signatures(struct conv *c);
 /* Removes reasoning and signatures that @vendor did not issue, and reports signed ones. */

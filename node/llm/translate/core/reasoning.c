@@ -9,6 +9,12 @@ struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice 
     return slice_str(arena_printf(a, CALL_PREFIX "%.*s:%.*s", SLICE_FMT(id), SLICE_FMT(signature)));
 }
 
+bool reasoning_is_wrapped(const struct conv_part *p)
+{
+    return p->kind == CONV_THINKING && p->vendor == CONV_VENDOR_GOOGLE &&
+           slice_starts(p->signature, SLICE(CALL_PREFIX));
+}
+
 /* An ID may contain colons, but a signature is base64. */
 static void reasoning_unwrap_call(struct conv_turn *t, struct conv_part *carrier)
 {
@@ -34,8 +40,7 @@ void conv_restore_signatures(struct conv *c)
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         unsigned n = 0;
         for (struct conv_part *p = t->parts; p != NULL && n < TURN_WRAPPED_MAX; p = p->next) {
-            if (p->kind == CONV_THINKING && p->vendor == CONV_VENDOR_GOOGLE &&
-                slice_starts(p->signature, SLICE(CALL_PREFIX))) {
+            if (reasoning_is_wrapped(p)) {
                 reasoning_unwrap_call(t, p);
                 n++;
             }

@@ -1,6 +1,7 @@
 #include "node/llm/translate/core/splice.h"
 
 #include "base/check.h"
+#include "node/llm/translate/core/format.h"
 
 /* A marker's suffix in JSON, and in a parsed string. JSON that is nested in a string, such as tool
  * arguments, has another form. */
@@ -10,21 +11,20 @@
 /* The arguments of a tool_use block lie here. Agents write files with one called `content`. */
 #define SPLICE_ANTHROPIC_INPUT_DEPTH 6
 
+#define SPLICE_DATA_URL          "data:"
+#define SPLICE_BASE64_HEAD_BYTES 128 /* Enough for a data URL's longest usual media type. */
+
 /* Returns the depth at which tools have their descriptions, or 0 if those must be read. */
 static unsigned splice_tool_depth(enum dialect d)
 {
     return d == DIALECT_ANTHROPIC ? 3 : d == DIALECT_OPENAI ? 4 : d == DIALECT_GEMINI ? 5 : 0;
 }
 
-/* This only saves reading a request twice; splice_confirm() decides. */
-static bool splice_is_likely_text(struct chunk_cursor *c, enum dialect d,
-                                  struct jsonindex_text text)
+static bool splice_is_likely_text(enum dialect d, struct slice key, struct jsonindex_text text)
 {
     static const struct slice keys[] = {SLICE_INIT("text"),     SLICE_INIT("content"),
                                         SLICE_INIT("output"),   SLICE_INIT("system"),
                                         SLICE_INIT("thinking"), SLICE_INIT("reasoning_content")};
-    char space[JSONGAPS_KEY_BYTES];
-    const struct slice key = jsongaps_key_of(c, text, space);
 
     if (d == DIALECT_ANTHROPIC && text.depth == SPLICE_ANTHROPIC_INPUT_DEPTH) {
         return false;
@@ -33,6 +33,27 @@ static bool splice_is_likely_text(struct chunk_cursor *c, enum dialect d,
            (text.depth == splice_tool_depth(d) && slice_eq(key, SLICE("description")));
 }
 
+/* Media and signatures. Gemini's are decoded, because they may use the URL-safe alphabet. */
+static bool splice_is_likely_base64(struct chunk_cursor *c, enum dialect d, struct slice key,
+                                    struct jsonindex_text text)
+{
+    static const struct slice keys[] = {SLICE_INIT("data"), SLICE_INIT("file_data"),
+                                        SLICE_INIT("signature"), SLICE_INIT("thought_signature"),
+                                        SLICE_INIT("encrypted_content")};
+    char space[sizeof SPLICE_DATA_URL - 1];
+
+    if (d == DIALECT_GEMINI) {
+        return false;
+    }
+    if (slice_eq(key, SLICE("url")) || slice_eq(key, SLICE("image_url"))) {
+        return slice_eq(chunk_cursor_view(c, text.at + 1, text.at + 1 + sizeof space, space),
+                        SLICE(SPLICE_DATA_URL));
+    }
+    return slice_is_among(key, keys, ARRAY_LEN(keys)) ||
+           (d == DIALECT_RESPONSES && slice_eq(key, SLICE("result")));
+}
+
+/* A wrong guess only costs reading the request twice; splice_confirm() decides. */
 void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
                  const struct jsonindex *index)
 {
@@ -42,8 +63,12 @@ void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
 
     jsongaps_init(g, body, SLICE(SPLICE_SUFFIX_JSON));
     for (size_t i = 0; i < n; i++) {
-        if (splice_is_likely_text(&c, d, texts[i])) {
-            jsongaps_add_middle(g, texts[i]);
+        char space[JSONGAPS_KEY_BYTES];
+        const struct slice key = jsongaps_key_of(&c, texts[i], space);
+        if (splice_is_likely_text(d, key, texts[i])) {
+            jsongaps_add_middle(g, texts[i], JSONGAPS_HEAD_BYTES);
+        } else if (splice_is_likely_base64(&c, d, key, texts[i])) {
+            jsongaps_add_middle(g, texts[i], SPLICE_BASE64_HEAD_BYTES);
         }
     }
 }
@@ -58,10 +83,28 @@ static void splice_mark(const struct jsongaps *g, struct slice text)
     }
 }
 
+/* A text file is decoded, and a gap may have hidden the comma of a data URL or an image's magic
+ * bytes from the reader. */
+static void splice_mark_media(const struct jsongaps *g, const struct conv_part *p)
+{
+    struct slice rest = p->data, before;
+
+    if (!slice_starts(p->mime, SLICE("text/")) && !slice_starts(rest, SLICE(SPLICE_DATA_URL)) &&
+        jsongaps_next(g, &rest, &before) != NULL && before.n >= CONV_IMAGE_MAGIC_BYTES) {
+        splice_mark(g, p->data);
+    }
+}
+
 static void splice_mark_parts(const struct jsongaps *g, const struct conv_part *p)
 {
     for (; p != NULL; p = p->next) {
         splice_mark(g, p->text);
+        if (p->kind == CONV_IMAGE || p->kind == CONV_FILE || p->kind == CONV_AUDIO) {
+            splice_mark_media(g, p);
+        }
+        if (p->signature.n > 0 && !reasoning_is_wrapped(p)) { /* Unwrapping reads all of it. */
+            splice_mark(g, p->signature);
+        }
         splice_mark_parts(g, p->parts);
     }
 }

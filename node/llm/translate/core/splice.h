@@ -1,7 +1,8 @@
-/* Keeps long message texts and tool descriptions out of translation. The middle of each one is a
- * gap in the request (base/http/jsongaps.h), so the text of a conv_part or conv_tool may contain a
- * marker in its place. Copying, joining and trimming such a text, and testing its first 32 bytes,
- * need no care. Code that reads more of it must call splice_whole_text() first. */
+/* Keeps long message texts, tool descriptions, media and signatures out of translation. The middle
+ * of each one is a gap in the request (base/http/jsongaps.h), so the text, data or signature of a
+ * conv_part, or the description of a conv_tool, may contain a marker in its place. Copying, joining
+ * and trimming such a text, and testing its first 32 bytes (16 of data), need no care. Code that
+ * reads more of it must call splice_whole_text() first. The data of a text file is always whole. */
 #ifndef NODE_LLM_TRANSLATE_CORE_SPLICE_H_
 #define NODE_LLM_TRANSLATE_CORE_SPLICE_H_
 

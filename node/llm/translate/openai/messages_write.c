@@ -233,17 +233,23 @@ static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
 static void openai_write_answer(struct jsonw *w, const struct conv_turn *t)
 {
     const struct conv_part *marked = NULL;
+    struct slice text = SLICE("");
     struct buf b;
 
     buf_init(&b, MESSAGE_BYTES_MAX);
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
-        if (p->kind == CONV_TEXT || p->kind == CONV_REFUSAL) {
-            buf_add_slice(&b, p->text);
-            marked = p->cache_breakpoint ? p : marked;
+        if (p->kind != CONV_TEXT && p->kind != CONV_REFUSAL) {
+            continue;
         }
+        if (text.n > 0) { /* A single text, which is usual, needs no copy. */
+            buf_add_slice(&b, b.n == 0 ? text : SLICE(""));
+            buf_add_slice(&b, p->text);
+        }
+        text = text.n > 0 ? buf_slice(&b) : p->text;
+        marked = p->cache_breakpoint ? p : marked;
     }
-    if (b.n > 0) {
-        openai_write_content(w, buf_slice(&b), marked);
+    if (text.n > 0) {
+        openai_write_content(w, text, marked);
     } else {
         jsonw_key(w, "content");
         jsonw_null(w);
