@@ -237,6 +237,6 @@ void guardrails_check_response(struct attempt *a)
     g->flow = guard_inspector_new(&g->c, a->req->dialect, false);
     g->only_logs = g->flow != NULL && guard_inspector_only_logs(g->flow);
     g->has_external = review_is_needed(&g->c, SPEC_ON_OUTPUT);
-    a->relay.hold_document = a->relay.hold_document || g->flow != NULL;
     a->relay.hold_stream = g->has_external && review_may_refuse(&g->c, SPEC_ON_OUTPUT);
+    a->relay.hold_document = a->relay.hold_document || g->flow != NULL || a->relay.hold_stream;
 }
