@@ -4,7 +4,6 @@
 #include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/tools.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/body_job.h"

@@ -5,6 +5,7 @@
 #define NODE_PIPELINE_ATTEMPT_PRICE_H_
 
 #include "base/money.h"
+#include "node/llm/dialect/hosted.h"
 #include "node/llm/dialect/usage.h"
 #include "raft/command/spec.h"
 
@@ -44,5 +45,15 @@ i128 price_of_video(const struct spec_model *m, int64_t seconds, int64_t pixels)
  * exceeds it, and INT64_MAX if output is free. */
 int64_t price_affordable(const struct spec_model *m, const struct price_terms *t, int64_t input,
                          i128 amount);
+
+/* --- fees.c: tools that a provider runs --- */
+
+struct view;
+
+/* Returns what @tools cost in a response of the model @m. The image model is looked up among the
+ * models of @provider in @view, which may be NULL, and then among OpenAI's. */
+i128 fees_of_tools(const struct view *view, struct slice provider, const struct spec_model *m,
+                   const struct usage_tools *tools, const struct hosted_options *options,
+                   int64_t now_ms);
 
 #endif /* NODE_PIPELINE_ATTEMPT_PRICE_H_ */

@@ -6,7 +6,6 @@
 #include "base/metrics.h"
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/sizing.h"
 
 /* No model that hides its output generates faster than this. */
