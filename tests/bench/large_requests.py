@@ -40,13 +40,16 @@ class Provider(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
+    def respond(self, request: bytes) -> tuple[str, bytes] | None:
+        """Returns the content type and the body of the response, or None for an unknown path."""
+        known = {**RESPONSES, "/count_tokens": {"input_tokens": len(request) // 4}}
+        return next((("application/json", json.dumps(r).encode()) for end, r in known.items() if self.path.endswith(end)), None)
+
     def do_POST(self) -> None:
-        size = len(self.rfile.read(int(self.headers["content-length"])))
-        known = {**RESPONSES, "/count_tokens": {"input_tokens": size // 4}}
-        response = next((r for end, r in known.items() if self.path.endswith(end)), None)
-        text = json.dumps(response).encode()
+        response = self.respond(self.rfile.read(int(self.headers["content-length"])))
+        content_type, text = response or ("application/json", b"null")
         self.send_response_only(200 if response else 404)
-        self.send_header("content-type", "application/json")
+        self.send_header("content-type", content_type)
         self.send_header("content-length", str(len(text)))
         self.end_headers()
         self.wfile.write(text)
@@ -138,8 +141,8 @@ def rows(size: int) -> dict[str, Row]:
         "guardrails": claude("same/m", "guarded"),
         "guardrail of a provider": claude("same/m", "targeted"),
         "external guardrail": claude("same/m", "external", most=EXTERNAL_BYTES),
-        "cache": claude("cached", most=CACHE_BYTES),
-        "semantic cache": edited(chat("semantic", CACHE_BYTES), last={"role": "user", "content": "Where is the bug?"}),
+        "cache, 1 MB": claude("cached", most=CACHE_BYTES),
+        "semantic cache, 1 MB": edited(chat("semantic", CACHE_BYTES), last={"role": "user", "content": "Where is the bug?"}),
         "translated": claude("other/m"),
         "all features": claude("cached-other", "all"),
         "AWS signature": claude("aws/m"),
