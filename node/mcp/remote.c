@@ -96,23 +96,32 @@ static void remote_drop_events(struct mcp_remote *m)
     list_init(&m->events);
 }
 
-static bool remote_parse(struct mcp_remote *m, struct mcp_event *e)
+void mcp_remote_parse(const struct mcp_remote *m, struct mcp_event *e)
 {
-    struct errmsg err = {{0}};
+    e->leaks = m->secret.n >= SECRET_BYTES_MIN && slice_search(e->data, m->secret) < e->data.n;
+    e->valid = !e->leaks && (slice_trim(e->data).n == 0 ||
+                             mcp_message_parse(e->data, &e->message, &e->why) == 0);
+    e->parsed = true;
+}
 
-    if (m->secret.n >= SECRET_BYTES_MIN && slice_search(e->data, m->secret) < e->data.n) {
+static bool remote_accept(struct mcp_remote *m, struct mcp_event *e)
+{
+    if (!e->parsed) {
+        mcp_remote_parse(m, e);
+    }
+    if (e->leaks) {
         mcp_failure_set(&m->failure, MCP_FAILURE_BAD_RESPONSE,
                         "its response contains its credential");
-        return false;
-    }
-    if (slice_trim(e->data).n == 0 || mcp_message_parse(e->data, &e->message, &err) == 0) {
-        return true;
-    }
-    if (m->status < 400) { /* An error page is explained by its status. */
+    } else if (!e->valid && m->status < 400) { /* An error page is explained by its status. */
         mcp_failure_set(&m->failure, MCP_FAILURE_BAD_RESPONSE, "it sent an invalid message (%s)",
-                        err.text);
+                        e->why.text);
     }
-    return false;
+    return e->valid;
+}
+
+struct mcp_event *mcp_remote_peek(const struct mcp_remote *m)
+{
+    return list_empty(&m->events) ? NULL : LIST_FIRST(&m->events, struct mcp_event, link);
 }
 
 struct mcp_event *mcp_remote_next(struct mcp_remote *m)
@@ -130,7 +139,7 @@ struct mcp_event *mcp_remote_next(struct mcp_remote *m)
     e = LIST_FIRST(&m->events, struct mcp_event, link);
     list_remove(&e->link);
     m->waiting_bytes -= sizeof *e + e->data.n;
-    if (remote_parse(m, e)) {
+    if (remote_accept(m, e)) {
         return e;
     }
     mcp_event_free(e);
@@ -478,7 +487,9 @@ struct mcp_remote *mcp_remote_start(const struct mcp_link *link, const struct mc
     m->request = *request;
     m->token_until_ms = loop_now_ms(link->loop) + TOKEN_WAIT_MS;
     chunkq_init(&m->body);
-    if (request->body.n > 0) {
+    if (request->shared != NULL) {
+        chunkq_share(&m->body, request->shared);
+    } else if (request->body.n > 0) {
         chunkq_add_copy(&m->body, request->body.p, request->body.n);
     }
     loop_task_init(&m->news, remote_on_task);

@@ -60,12 +60,16 @@ struct mcp_event {
     uint64_t retry_ms;
     struct slice data;
     struct mcp_message message; /* Its kind is MCP_NONE if the event has no data. */
+    bool parsed, valid;
+    bool leaks;        /* It contains the server's credential. */
+    struct errmsg why; /* Why it is not valid otherwise. */
     char bytes[];
 };
 
 struct mcp_request {
     const char *method;
     struct slice body;             /* Copied. */
+    const struct chunkq *shared;   /* If it is not NULL, it is the body instead. */
     const struct headers *headers; /* Added to the link's own; copied. It may be NULL. */
     uint64_t silence_ms;           /* How long the server may send nothing. */
     bool repeatable;
@@ -107,6 +111,10 @@ struct mcp_remote *mcp_remote_start(const struct mcp_link *link, const struct mc
                                     void (*on_news)(struct mcp_remote *m), void *owner);
 /* Returns the next event, which the caller frees, or NULL if none is waiting. */
 struct mcp_event *mcp_remote_next(struct mcp_remote *m);
+/* Returns the event that is next, or NULL. It stays with the remote. */
+struct mcp_event *mcp_remote_peek(const struct mcp_remote *m);
+/* Does the parsing of mcp_remote_next() ahead of it. Thread: any. */
+void mcp_remote_parse(const struct mcp_remote *m, struct mcp_event *e);
 /* Whether the server has, or may have, received the request. */
 bool mcp_remote_was_sent(const struct mcp_remote *m);
 void mcp_remote_free(struct mcp_remote *m); /* Cancels the request. NULL is fine. */

@@ -22,11 +22,23 @@ static struct slice embeddings_flat(const struct chunkq *q, struct buf *space)
 
 struct batches {
     struct attempt *a;
-    struct slice *bodies;
     size_t n, done;
     uint64_t tokens; /* The usage of the batches that are done. */
     bool unmetered;  /* One of them reported no usage. */
+    bool joined;     /* The latest response has been added to the earlier ones. */
 };
+
+static size_t batches_bytes(const struct batches *b, size_t i)
+{
+    struct chunkq body;
+    size_t n;
+
+    chunkq_init(&body);
+    embed_write_batch(b->a->translation.translator, b->a->translation.body, i, &body);
+    n = body.n_bytes;
+    chunkq_deinit(&body);
+    return n;
+}
 
 /* The provider bills each batch that it has served, even if a later one fails. */
 static bool batches_settle(void *state, enum attempt_charge *charge)
@@ -48,15 +60,30 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
         return false;
     }
     for (size_t i = 0; i < b->n; i++) {
-        all += b->bodies[i].n;
-        bytes += i < served ? b->bodies[i].n : 0;
+        const size_t n = batches_bytes(b, i);
+        all += n;
+        bytes += i < served ? n : 0;
     }
     a->reservation.prompt_bound = a->reservation.prompt_bound * (int64_t)bytes / (int64_t)all;
     *charge = CHARGE_OBSERVED;
     return false;
 }
 
-static const struct response_filter batches_filter = {.on_settle = batches_settle};
+static void batches_on_page(void *state, const struct chunkq *doc)
+{
+    struct batches *b = state;
+    struct buf space;
+
+    b->joined = false;
+    if (b->done + 1 < b->n) {
+        b->joined =
+            embed_add_batch(b->a->translation.translator, embeddings_flat(doc, &space)) == 0;
+        buf_deinit(&space);
+    }
+}
+
+static const struct response_filter batches_filter = {.on_page = batches_on_page,
+                                                      .on_settle = batches_settle};
 
 bool llm_embeddings_write_body(struct attempt *a, struct chunkq *out)
 {
@@ -68,9 +95,9 @@ bool llm_embeddings_write_body(struct attempt *a, struct chunkq *out)
         }
         b = response_filter_add(a, &batches_filter, sizeof *b);
         b->a = a;
-        b->n = embed_split(a->translation.translator, attempt_body(a), &b->bodies);
+        b->n = embed_batches(a->translation.translator);
     }
-    chunkq_add_copy(out, b->bodies[b->done].p, b->bodies[b->done].n);
+    embed_write_batch(a->translation.translator, a->translation.body, b->done, out);
     return true;
 }
 
@@ -78,16 +105,11 @@ bool llm_embeddings_next_page(struct attempt *a, const struct chunkq *doc)
 {
     struct batches *b = response_filter_state(a, &batches_filter);
     const struct chat_usage *u = chat_answer_usage(a->relay.parser);
-    struct buf space;
-    int rv;
 
-    if (b == NULL || b->done + 1 == b->n) {
+    (void)doc;
+    /* An unusable response fails again as the last batch, which ends the attempt. */
+    if (b == NULL || !b->joined) {
         return false;
-    }
-    rv = embed_add_batch(a->translation.translator, embeddings_flat(doc, &space));
-    buf_deinit(&space);
-    if (rv != 0) {
-        return false; /* Translating it as the last batch fails too, which ends the attempt. */
     }
     b->done++;
     b->tokens += u->input_tokens;

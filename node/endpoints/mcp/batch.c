@@ -50,17 +50,15 @@ static void batch_on_response(void *owner, int status, struct slice response)
 }
 
 /* An array is not a message, but the parser still yields its values, within the limits of one. */
-static enum step_result batch_read(struct mcp_exchange *x, struct slice text)
+static enum step_result batch_read(struct mcp_exchange *x, int code, const struct errmsg *err)
 {
     struct arena *a = x->req->arena;
     struct mcp_batch *b = x->batch;
-    struct errmsg err = {{0}};
-    int code = mcp_message_parse(text, &x->in, &err);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(x->in.doc);
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(root);
 
     if (root == NULL) {
-        return mcp_refuse(x, 400, (enum mcp_error)code, "The batch is not valid: %s.", err.text);
+        return mcp_refuse(x, 400, (enum mcp_error)code, "The batch is not valid: %s.", err->text);
     }
     if (iter.max == 0 || iter.max > BATCH_MESSAGES_MAX) {
         return mcp_refuse(x, 400, MCP_INVALID_REQUEST, "A batch must have 1 to %d messages.",
@@ -75,7 +73,7 @@ static enum step_result batch_read(struct mcp_exchange *x, struct slice text)
     return STEP_NEXT;
 }
 
-enum step_result mcp_batch_start(struct mcp_exchange *x, struct slice text)
+enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct errmsg *err)
 {
     struct req *r = x->req;
 
@@ -85,7 +83,7 @@ enum step_result mcp_batch_start(struct mcp_exchange *x, struct slice text)
     }
     x->batch = arena_zalloc(r->arena, sizeof *x->batch);
     buf_init(&x->batch->out, MCP_OUTPUT_BYTES_MAX);
-    if (batch_read(x, text) != STEP_NEXT) {
+    if (batch_read(x, code, err) != STEP_NEXT) {
         return STEP_REFUSED;
     }
     headers_init(&x->batch->headers, r->arena);

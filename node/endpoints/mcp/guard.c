@@ -100,6 +100,7 @@ enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsign
                                               .doc = m->doc,
                                               .v = (yyjson_mut_val **)(void *)x->values.p,
                                               .n = x->values.n / sizeof(yyjson_mut_val *),
+                                              .bytes = m->text.n,
                                               .edited = &m->edited,
                                               .done = done,
                                               .owner = x});
@@ -146,11 +147,21 @@ static bool param_rewrite(struct mcp_exchange *x, yyjson_mut_val *before, struct
     return now != NULL;
 }
 
+void mcp_guard_keep_original(struct mcp_exchange *x)
+{
+    const struct headers *from = &exchange_request(x->req->exchange)->headers;
+    struct errmsg err;
+
+    for (size_t i = 0; i < from->n && x->original.doc == NULL; i++) {
+        if (slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
+            (void)mcp_message_parse(x->in.text, &x->original, &err);
+        }
+    }
+}
+
 static enum step_result guard_copy_params(struct mcp_exchange *x)
 {
     const struct headers *from = &exchange_request(x->req->exchange)->headers;
-    struct mcp_message original = {.doc = NULL};
-    struct errmsg err;
     bool ok = true;
 
     for (size_t i = 0; i < from->n && ok && x->purpose == MCP_FOR_TOOL; i++) {
@@ -158,13 +169,13 @@ static enum step_result guard_copy_params(struct mcp_exchange *x)
         if (!slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
             continue;
         }
-        if (x->guard != NULL && original.doc == NULL) {
-            (void)mcp_message_parse(x->in.text, &original, &err);
+        if (x->guard != NULL) {
+            mcp_guard_keep_original(x);
         }
-        ok = x->guard == NULL || param_rewrite(x, mcp_get(original.params, "arguments"), &value);
+        ok = x->guard == NULL || param_rewrite(x, mcp_get(x->original.params, "arguments"), &value);
         headers_add(&x->params, from->v[i].name, value);
     }
-    mcp_message_deinit(&original);
+    mcp_message_deinit(&x->original);
     return ok ? STEP_NEXT
               : mcp_refuse(x, 400, MCP_HEADER_MISMATCH,
                            "An Mcp-Param header has a value that no argument has.");

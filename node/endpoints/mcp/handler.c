@@ -63,28 +63,69 @@ static enum step_result handler_check_message(struct mcp_exchange *x)
     return x->stateless && is_request && !x->proxied ? handler_check_stateless(x) : STEP_NEXT;
 }
 
+struct mcp_parsed {
+    int code;
+    struct errmsg err;
+};
+
+static void handler_read(void *owner, struct arena *a)
+{
+    struct mcp_exchange *x = owner;
+    const struct chunkq *body = &x->req->body.data;
+    char *text = arena_alloc(a, body->n_bytes + 1);
+    const size_t n = chunkq_peek(body, 0, text, body->n_bytes);
+
+    x->parsed->code = mcp_message_parse(slice_trim(slice_of(text, n)), &x->in, &x->parsed->err);
+    if (x->parsed->code == 0 && body_work_is_large(n)) {
+        mcp_guard_keep_original(x);
+    }
+}
+
+static void handler_on_work_done(void *owner)
+{
+    req_resume(((struct mcp_exchange *)owner)->req, STEP_NEXT);
+}
+
+/* Runs @run, whose effort grows with the client's message. */
+static enum step_result handler_work(struct mcp_exchange *x,
+                                     void (*run)(void *owner, struct arena *a))
+{
+    const struct body_work w = {
+        .bytes = x->req->body.data.n_bytes, .run = run, .done = handler_on_work_done, .owner = x};
+
+    return body_work_run(x->req, &w) ? STEP_NEXT : STEP_WAIT;
+}
+
 static enum step_result handler_parse(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
-    struct errmsg err = {{0}};
-    struct slice text;
-    int code;
 
     x->version = handler_header(x, "mcp-protocol-version");
     x->stateless = x->version.n > 0 && !mcp_version_has_sessions(x->version);
     if (x->http != METHOD_POST) {
         return STEP_NEXT;
     }
-    text = slice_trim(req_body_text(r));
-    if (slice_starts(text, SLICE("[")) && !exchange_is_subrequest(r->exchange)) {
-        return mcp_batch_start(x, text);
+    x->parsed = arena_zalloc(r->arena, sizeof *x->parsed);
+    return handler_work(x, handler_read);
+}
+
+static enum step_result handler_validate(struct req *r)
+{
+    struct mcp_exchange *x = exchange_of(r);
+    const struct mcp_parsed *p = x->parsed;
+
+    if (p == NULL) {
+        return STEP_NEXT;
     }
-    code = mcp_message_parse(text, &x->in, &err);
+    if (slice_starts(x->in.text, SLICE("[")) && !exchange_is_subrequest(r->exchange)) {
+        return mcp_batch_start(x, p->code, &p->err);
+    }
     if (x->in.id != NULL && x->in.result == NULL && x->in.error == NULL) {
         x->id = mcp_json_text(x->in.id, r->arena);
     }
-    if (code != 0) {
-        return mcp_refuse(x, 400, (enum mcp_error)code, "The message is not valid: %s.", err.text);
+    if (p->code != 0) {
+        return mcp_refuse(x, 400, (enum mcp_error)p->code, "The message is not valid: %s.",
+                          p->err.text);
     }
     return handler_check_message(x);
 }
@@ -149,6 +190,28 @@ static enum step_result handler_guard(struct req *r)
     return guardrails_data_begin(r, &x->guard) ? mcp_guard_request(x) : STEP_REFUSED;
 }
 
+static void handler_write_message(void *owner, struct arena *unused)
+{
+    struct mcp_exchange *x = owner;
+    struct buf body;
+
+    (void)unused;
+    buf_init(&body, MCP_OUTPUT_BYTES_MAX);
+    mcp_message_write(&x->in, &body);
+    chunkq_add_copy(&x->written, body.p, body.n);
+    buf_deinit(&body);
+}
+
+/* A message for one server does not change after the guardrails. */
+static enum step_result handler_write(struct req *r)
+{
+    struct mcp_exchange *x = exchange_of(r);
+
+    return x->purpose >= MCP_FOR_TOOL && body_work_is_large(r->body.data.n_bytes)
+               ? handler_work(x, handler_write_message)
+               : STEP_NEXT;
+}
+
 static enum step_result handler_each(struct req *r)
 {
     return handler_is_metered(exchange_of(r)) ? req_each_step.run(r) : STEP_NEXT;
@@ -188,14 +251,16 @@ static void handler_record_content(struct mcp_exchange *x)
 {
     struct req *r = x->req;
     const struct view_team *team = view_team_find(r->view, r->caller.key);
-    struct buf body;
+    struct chunkq body;
 
     r->log.with_content = team != NULL && team->record_content;
     if (r->log.with_content && x->in.edited) {
-        buf_init(&body, MCP_OUTPUT_BYTES_MAX);
-        mcp_message_write(&x->in, &body);
-        req_body_replace(r, buf_slice(&body));
-        buf_deinit(&body);
+        if (chunkq_empty(&x->written)) {
+            handler_write_message(x, NULL);
+        }
+        chunkq_init(&body);
+        chunkq_share(&body, &x->written);
+        req_body_take(r, &body);
     }
 }
 
@@ -235,6 +300,7 @@ static void handler_stop(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
+    body_work_cancel(r);
     guardrails_data_cancel(x->guard);
     mcp_relay_stop(x);
     mcp_own_stop(x);
@@ -247,9 +313,11 @@ static void handler_stop(struct req *r)
 
 static const struct req_step handler_steps[] = {
     {"mcp parse", .run = handler_parse, .cancel = handler_stop},
+    {"mcp validate", .run = handler_validate, .cancel = handler_stop},
     {"mcp route", .run = handler_route},
     {"mcp lookup", .run = handler_lookup, .cancel = handler_stop},
     {"mcp guard", .run = handler_guard, .cancel = handler_stop},
+    {"mcp write", .run = handler_write, .cancel = handler_stop},
     {"mcp each", .run = handler_each, .cancel = handler_each_cancel},
     {"mcp limits", .run = handler_limit, .cancel = handler_stop},
     {"mcp reserve", .run = handler_reserve, .cancel = handler_stop},
@@ -338,6 +406,8 @@ static void handler_end(struct req *r)
 
     handler_stop(r);
     mcp_message_deinit(&x->in);
+    mcp_message_deinit(&x->original);
+    chunkq_deinit(&x->written);
     buf_deinit(&x->values);
 }
 

@@ -5,6 +5,7 @@
 #include "node/mcp/ask.h"
 #include "node/mcp/tools.h"
 #include "node/pipeline/charge/fixed_charge.h"
+#include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/guardrails_data.h"
 
 #define MCP_PROVIDER         "mcp" /* What budgets, guardrails and usage know tool calls by. */
@@ -51,7 +52,10 @@ struct mcp_exchange {
     struct mcp_sealer sealer;
 
     struct mcp_message in;
-    struct slice id; /* Of a request, as JSON; else empty. */
+    struct mcp_parsed *parsed;   /* handler.c */
+    struct mcp_message original; /* @in before guardrails, if Mcp-Param-* headers need it. */
+    struct chunkq written;       /* @in as the server gets it, once it has been written. */
+    struct slice id;             /* Of a request, as JSON; else empty. */
     enum mcp_purpose purpose;
     const char *member; /* Of a list: where the result has its items. */
     bool stateless;     /* The message is of a revision without sessions. */
@@ -73,8 +77,11 @@ struct mcp_exchange {
     struct fixed_charge charge;
 
     /* relay.c */
-    struct mcp_event *event; /* The event that the guardrails are checking, or NULL. */
+    struct mcp_event *event;    /* The event that the guardrails are checking, or NULL. */
+    struct mcp_event *unparsed; /* The event that another thread is parsing. */
     struct mcp_leg *from;
+    struct buf text;        /* The event as the client gets it, while it is written. */
+    struct chunkq out;      /* The same when it is complete. */
     struct mcp_message ack; /* The joined acknowledgement of a subscription, until it is sent. */
     struct timer tick;
     uint64_t sent_us, output_ms;
@@ -143,6 +150,8 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 /* Runs the guardrails on what @m carries for people and models. */
 enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsigned side,
                            void (*done)(void *owner, enum step_result result));
+/* Parses x->original if it will be needed. Thread: any. */
+void mcp_guard_keep_original(struct mcp_exchange *x);
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
 
@@ -171,7 +180,8 @@ bool mcp_own_has_tool(const struct mcp_exchange *x, struct slice tool);
 void mcp_own_write_tools(const struct mcp_exchange *x, struct jsonw *w);
 enum step_result mcp_own_start(struct mcp_exchange *x);
 void mcp_own_stop(struct mcp_exchange *x);
-enum step_result mcp_batch_start(struct mcp_exchange *x, struct slice text);
+/* @code and @err are the result of parsing the array into x->in. */
+enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct errmsg *err);
 void mcp_batch_stop(struct mcp_exchange *x);
 
 /* --- respond.c --- */
@@ -184,6 +194,8 @@ enum step_result mcp_refuse_session(struct mcp_exchange *x);
 bool mcp_send_error(struct req *r);
 /* Sends the last message, or none if @json is empty, as a document or on the open stream. */
 enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice json);
+/* The same, but it takes @json. */
+enum step_result mcp_respond_take(struct mcp_exchange *x, int status, struct chunkq *json);
 /* These write a result of the gateway's own, between which the caller adds members. */
 void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf *out);
 void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct jsonw *w,
@@ -191,6 +203,7 @@ void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct 
 enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w);
 void mcp_stream_open(struct mcp_exchange *x);
 void mcp_stream_send(struct mcp_exchange *x, struct slice bytes);
+void mcp_stream_take(struct mcp_exchange *x, struct chunkq *bytes);
 /* Sets x->new_session from the bindings of the legs. Returns false after req_fail(). */
 bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n);
 

@@ -9,11 +9,13 @@
 #define LISTEN_SILENCE_MS 86400000
 #define LISTEN_TICK_MS    1000
 #define LINGER_MS         1000 /* How long a server may keep a stream open after its response. */
+#define WORK_WAIT_MS      5
 #define SUBSCRIPTION_ID   "io.modelcontextprotocol/subscriptionId"
 #define ACKNOWLEDGED      "notifications/subscriptions/acknowledged"
 
 void mcp_relay_stop(struct mcp_exchange *x)
 {
+    body_work_cancel(x->req);
     for (size_t i = 0; i < x->n_legs; i++) {
         struct mcp_remote *m = x->legs[i].remote;
         /* A server that refuses has done no work. A proxy that times out leaves that open. */
@@ -26,6 +28,8 @@ void mcp_relay_stop(struct mcp_exchange *x)
     }
     mcp_event_free(x->event);
     x->event = NULL;
+    buf_deinit(&x->text);
+    chunkq_deinit(&x->out);
     mcp_message_deinit(&x->ack);
     if (x->sent_us != 0) {
         timer_stop(&x->tick);
@@ -110,53 +114,83 @@ static int relay_status(const struct mcp_exchange *x, int status)
     return x->prefixed && x->id.n > 0 && !prescribed ? 200 : status;
 }
 
-/* Sends x->event, which has passed the guardrails. */
-static enum step_result relay_deliver(struct mcp_exchange *x)
+static bool relay_streams(const struct mcp_exchange *x)
 {
-    struct req *r = x->req;
-    struct mcp_event *e = x->event;
-    const struct mcp_remote *m = x->from != NULL ? x->from->remote : NULL;
-    const bool final = relay_is_final(x, e), streams = m != NULL && m->is_stream && !x->buffered;
-    enum step_result result = STEP_NEXT;
-    struct buf out;
+    return x->from != NULL && x->from->remote != NULL && x->from->remote->is_stream && !x->buffered;
+}
 
-    buf_init(&out, MCP_OUTPUT_BYTES_MAX);
-    if (final && r->log.with_content) {
-        r->log.output = mcp_json_text(
-            e->message.result != NULL ? e->message.result : e->message.error, r->arena);
+/* Completes x->text, and moves it to x->out. */
+static void relay_write(void *owner, struct arena *a)
+{
+    struct mcp_exchange *x = owner;
+    const struct mcp_message *m = &x->event->message;
+    const bool is_event = x->text.n > 0;
+
+    if (x->req->log.with_content && relay_is_final(x, x->event)) {
+        x->req->log.output = mcp_json_text(m->result != NULL ? m->result : m->error, a);
     }
+    if (m->kind != MCP_NONE) {
+        mcp_message_write(m, &x->text);
+    }
+    buf_add_str(&x->text, is_event ? "\n\n" : "");
+    chunkq_add_copy(&x->out, x->text.p, x->text.n);
+    buf_deinit(&x->text);
+}
+
+static enum step_result relay_send_event(struct mcp_exchange *x)
+{
+    const struct mcp_remote *m = x->from != NULL ? x->from->remote : NULL;
+    const bool final = relay_is_final(x, x->event), streams = relay_streams(x);
+    enum step_result result = STEP_NEXT;
+
     if (streams) {
-        relay_write_head(x, e, &out);
-    }
-    if (e->message.kind != MCP_NONE) {
-        mcp_message_write(&e->message, &out);
-    }
-    if (streams) {
-        buf_add_str(&out, "\n\n");
-        mcp_stream_send(x, buf_slice(&out));
+        mcp_stream_take(x, &x->out);
     } else if (final) {
-        result = mcp_respond(x, m != NULL ? relay_status(x, m->status) : 200, buf_slice(&out));
+        result = mcp_respond_take(x, m != NULL ? relay_status(x, m->status) : 200, &x->out);
     }
     if (streams && final) {
         x->answered = true;
         timer_start(&x->tick, LINGER_MS);
     }
-    buf_deinit(&out);
-    mcp_event_free(e);
+    chunkq_deinit(&x->out);
+    mcp_event_free(x->event);
     x->event = NULL;
     return result;
 }
 
-static void relay_on_checked(void *owner, enum step_result result)
+/* Goes on after an event has waited. */
+static void relay_continue(struct mcp_exchange *x, enum step_result result)
 {
-    struct mcp_exchange *x = owner;
-
-    result = result == STEP_NEXT ? relay_deliver(x) : result;
     if (result == STEP_NEXT) {
         mcp_relay_resume(x);
     } else {
         relay_finish(x, result);
     }
+}
+
+static void relay_on_written(void *owner)
+{
+    relay_continue(owner, relay_send_event(owner));
+}
+
+/* Sends x->event, which has passed the guardrails. */
+static enum step_result relay_deliver(struct mcp_exchange *x)
+{
+    const struct body_work w = {.bytes = x->event->message.text.n,
+                                .run = relay_write,
+                                .done = relay_on_written,
+                                .owner = x};
+
+    buf_init(&x->text, MCP_OUTPUT_BYTES_MAX);
+    if (relay_streams(x)) {
+        relay_write_head(x, x->event, &x->text);
+    }
+    return body_work_run(x->req, &w) ? relay_send_event(x) : STEP_WAIT;
+}
+
+static void relay_on_checked(void *owner, enum step_result result)
+{
+    relay_continue(owner, result == STEP_NEXT ? relay_deliver(owner) : result);
 }
 
 /* Takes @e. Returns STEP_NEXT if more may follow. */
@@ -260,6 +294,35 @@ static void relay_drop(struct mcp_leg *leg)
     leg->remote = NULL;
 }
 
+static void relay_parse(void *owner, struct arena *unused)
+{
+    const struct mcp_exchange *x = owner;
+
+    (void)unused;
+    mcp_remote_parse(x->from->remote, x->unparsed);
+}
+
+static void relay_on_parsed(void *owner)
+{
+    mcp_relay_resume(owner);
+}
+
+/* Returns true if the next event of @leg is being parsed on another thread. */
+static bool relay_parse_large(struct mcp_leg *leg)
+{
+    struct mcp_exchange *x = leg->x;
+    struct mcp_event *e = mcp_remote_peek(leg->remote);
+
+    if (e == NULL || e->parsed || !body_work_is_large(e->data.n)) {
+        return false;
+    }
+    x->from = leg;
+    x->unparsed = e;
+    return !body_work_run(
+        x->req, &(struct body_work){
+                    .bytes = e->data.n, .run = relay_parse, .done = relay_on_parsed, .owner = x});
+}
+
 static enum step_result relay_leg(struct mcp_leg *leg)
 {
     struct mcp_exchange *x = leg->x;
@@ -275,6 +338,9 @@ static enum step_result relay_leg(struct mcp_leg *leg)
         /* What follows an acknowledgement waits for the joined one. */
         if (x->blocked || (leg->acknowledged && x->ack.doc != NULL)) {
             return STEP_NEXT;
+        }
+        if (relay_parse_large(leg)) {
+            return STEP_WAIT;
         }
         e = mcp_remote_next(m);
         if (e == NULL) {
@@ -323,7 +389,7 @@ void mcp_relay_resume(struct mcp_exchange *x)
 {
     enum step_result result = STEP_NEXT;
 
-    if (x->event != NULL) {
+    if (x->event != NULL || body_work_is_pending(x->req)) {
         return;
     }
     do {
@@ -372,6 +438,10 @@ static void relay_on_tick(struct timer *t)
     struct mcp_exchange *x = CONTAINER_OF(t, struct mcp_exchange, tick);
     const struct req_worker *w = x->req->worker;
 
+    if (body_work_is_pending(x->req)) { /* The exchange cannot end meanwhile. */
+        timer_start(t, WORK_WAIT_MS);
+        return;
+    }
     if (x->answered ||
         (x->purpose == MCP_FOR_LISTEN && x->req->head_sent && !relay_may_listen(x))) {
         guardrails_data_cancel(x->guard);
@@ -416,6 +486,8 @@ static void relay_send(struct mcp_leg *leg)
     buf_init(&body, MCP_OUTPUT_BYTES_MAX);
     if (x->purpose == MCP_FOR_LISTEN && !mcp_is_get(x)) {
         buf_add_slice(&body, mcp_edit_subscription(leg));
+    } else if (!chunkq_empty(&x->written)) {
+        q.shared = &x->written;
     } else if (x->http == METHOD_POST) {
         mcp_message_write(&x->in, &body);
     }

@@ -38,34 +38,38 @@ void mcp_stream_open(struct mcp_exchange *x)
     exchange_respond(r->exchange, 200, &h, -1);
 }
 
+void mcp_stream_take(struct mcp_exchange *x, struct chunkq *bytes)
+{
+    mcp_stream_open(x);
+    x->blocked = !exchange_send(x->req->exchange, bytes);
+    x->output_ms = loop_now_ms(x->req->worker->loop);
+}
+
 void mcp_stream_send(struct mcp_exchange *x, struct slice bytes)
 {
     struct chunkq q;
 
-    mcp_stream_open(x);
     chunkq_init(&q);
     chunkq_add_copy(&q, bytes.p, bytes.n);
-    x->blocked = !exchange_send(x->req->exchange, &q);
-    x->output_ms = loop_now_ms(x->req->worker->loop);
-    chunkq_deinit(&q);
+    mcp_stream_take(x, &q);
 }
 
 /* --- the last message --- */
 
-static enum step_result respond_with(struct mcp_exchange *x, int status, struct headers *h,
-                                     struct slice json)
+static enum step_result respond_take(struct mcp_exchange *x, int status, struct headers *h,
+                                     struct chunkq *json)
 {
     struct req *r = x->req;
-    const bool as_event = r->head_sent && json.n > 0;
+    const bool as_event = r->head_sent && json->n_bytes > 0;
     struct chunkq body;
 
     chunkq_init(&body);
     if (as_event) {
         chunkq_add_copy(&body, "event: message\ndata: ", sizeof "event: message\ndata: " - 1);
     }
-    if (json.n > 0) {
+    if (json->n_bytes > 0) {
         headers_add_static(h, SLICE("content-type"), SLICE("application/json"));
-        chunkq_add_copy(&body, json.p, json.n);
+        chunkq_move(&body, json);
     }
     if (as_event) {
         chunkq_add_copy(&body, "\n\n", 2);
@@ -78,12 +82,30 @@ static enum step_result respond_with(struct mcp_exchange *x, int status, struct 
     return STEP_RESPONDED;
 }
 
+static enum step_result respond_with(struct mcp_exchange *x, int status, struct headers *h,
+                                     struct slice json)
+{
+    struct chunkq q;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, json.p, json.n);
+    return respond_take(x, status, h, &q);
+}
+
 enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice json)
 {
     struct headers h;
 
     respond_headers(x, &h);
     return respond_with(x, status, &h, json);
+}
+
+enum step_result mcp_respond_take(struct mcp_exchange *x, int status, struct chunkq *json)
+{
+    struct headers h;
+
+    respond_headers(x, &h);
+    return respond_take(x, status, &h, json);
 }
 
 void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct jsonw *w,

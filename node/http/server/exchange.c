@@ -219,8 +219,10 @@ void exchange_respond(struct exchange *e, int status, const struct headers *h, i
     e->responded = true;
     e->status_sent = status;
     e->length = length;
-    exchange_count(status);
-    e->session->ops->respond(e, status, cors_headers(e, h), length);
+    if (!e->kept) {
+        exchange_count(status);
+        e->session->ops->respond(e, status, cors_headers(e, h), length);
+    }
 }
 
 bool exchange_send(struct exchange *e, struct chunkq *q)
@@ -307,10 +309,21 @@ void exchange_progress(struct exchange *e, size_t unsent)
     }
 }
 
+void exchange_keep(struct exchange *e)
+{
+    ASSERT(e->closed);
+    e->kept = true;
+}
+
+void exchange_free(struct exchange *e)
+{
+    struct arena arena = e->arena; /* e lies in it. */
+
+    arena_deinit(&arena);
+}
+
 void exchange_finish(struct exchange *e, int status)
 {
-    struct arena arena;
-
     ASSERT(!e->closed);
     e->closed = true;
     loop_task_cancel(&e->begin);
@@ -323,8 +336,9 @@ void exchange_finish(struct exchange *e, int status)
     }
     chunkq_deinit(&e->out);
     chunkq_deinit(&e->early);
-    arena = e->arena; /* e lies in it. */
-    arena_deinit(&arena);
+    if (!e->kept) {
+        exchange_free(e);
+    }
 }
 
 void exchange_watch(struct exchange *e, unsigned silent_ms)

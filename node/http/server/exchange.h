@@ -95,6 +95,10 @@ bool exchange_responded(const struct exchange *e); /* exchange_respond() has bee
 /* For an answer that may last for days: on_close(Q_ETIMEDOUT) follows when the client's machine has
  * been silent for so long (stream_watch()). The other exchanges of its connection end too. */
 void exchange_watch(struct exchange *e, unsigned silent_ms);
+/* From on_close: keeps the exchange and its arena until exchange_free(). The handler may still read
+ * the request, and what it sends is dropped. */
+void exchange_keep(struct exchange *e);
+void exchange_free(struct exchange *e);
 
 /* --- the listener side --- */
 struct serve;

@@ -82,6 +82,7 @@ struct exchange {
     bool accepted, request_ended, end_told, too_large, paused;
     bool responded, ended, aborted, closed;
     bool wants_writable;
+    bool kept;                /* See exchange_keep(). */
     bool cors;                /* A page asks, and `cors` is on. */
     struct slice cors_origin; /* Who may read the answer; "": nobody. */
     bool wanted;              /* The client has been told to send the body, if it asked. */

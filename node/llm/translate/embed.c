@@ -11,7 +11,6 @@
 #include "node/llm/translate/embed.h"
 
 #include "base/limits.h"
-#include "base/mem.h"
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/translate_i.h"
@@ -24,12 +23,16 @@ struct embed_form {
     const char *method;
     const char *inputs, *outputs; /* The lists in a request and a response; NULL for one text. */
     const char *values;           /* A JSON pointer from one output to its numbers. */
+    /* In a request's own copy: where its list is cut into batches. These are the offsets of the
+     * opening bracket, the commas between batches and the closing bracket. */
+    const size_t *cuts;
 };
 static const struct embed_form embed_batch = {"batchEmbedContents", "requests", "embeddings",
-                                              "/values"};
+                                              "/values", NULL};
 static const struct embed_form embed_predict = {"predict", "instances", "predictions",
-                                                "/embeddings/values"};
-static const struct embed_form embed_content = {"embedContent", NULL, NULL, "/embedding/values"};
+                                                "/embeddings/values", NULL};
+static const struct embed_form embed_content = {"embedContent", NULL, NULL, "/embedding/values",
+                                                NULL};
 
 /* --- responses --- */
 
@@ -245,15 +248,24 @@ static void embed_write_size(const struct conv *c, struct jsonw *w, const char *
     }
 }
 
-/* A method that takes one text gets a list too, which embed_split() takes apart. */
-static void embed_write_google(const struct conv *c, const struct embed_form *form, struct jsonw *w)
+/* A method that takes one text gets a list too, which embed_write_batch() takes apart. */
+static void embed_write_google(const struct conv *c, struct translate *translator, struct jsonw *w)
 {
     const char *model = arena_join(c->arena, SLICE("models/"), c->model);
+    const struct embed_form *form = translator->embed_form;
+    struct embed_form *own = arena_dup(c->arena, form, sizeof *form);
+    size_t *cut = arena_alloc(c->arena, (embed_batches(translator) + 1) * sizeof *cut);
+    size_t i = 0;
 
+    own->cuts = cut;
+    translator->embed_form = own;
     jsonw_obj(w);
     jsonw_key(w, form->inputs != NULL ? form->inputs : embed_batch.inputs);
     jsonw_arr(w);
-    for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+    for (const struct conv_turn *t = c->turns; t != NULL; t = t->next, i++) {
+        if (i % translator->batch_max == 0) {
+            *cut++ = w->out->n - (i == 0);
+        }
         jsonw_obj(w);
         if (form == &embed_predict) {
             jsonw_kslice(w, "content", t->parts->text);
@@ -275,6 +287,7 @@ static void embed_write_google(const struct conv *c, const struct embed_form *fo
         embed_write_size(c, w, form == &embed_content ? "embedContentConfig" : NULL);
         jsonw_obj_end(w);
     }
+    *cut = w->out->n;
     jsonw_arr_end(w);
     if (form == &embed_predict) {
         embed_write_size(c, w, "parameters");
@@ -318,52 +331,24 @@ bool embed_needs_batches(const struct translate *t)
            (t->n_inputs > t->batch_max || t->embed_form->inputs == NULL);
 }
 
-static void embed_add_json(struct buf *b, yyjson_val *v)
+size_t embed_batches(const struct translate *t)
 {
-    size_t len = 0;
-    char *text = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &len);
-
-    buf_add(b, text, len);
-    mem_free(text);
+    return (t->n_inputs + t->batch_max - 1) / t->batch_max;
 }
 
-size_t embed_split(const struct translate *t, struct slice body, struct slice **ret_bodies)
+void embed_write_batch(const struct translate *t, const struct chunkq *body, size_t i,
+                       struct chunkq *out)
 {
-    const char *inputs = t->embed_form->inputs;
-    yyjson_val *list, *parameters, *one;
-    yyjson_doc *doc = NULL;
-    size_t i, n, n_bodies = 0;
-    struct buf b;
+    const size_t *cuts = t->embed_form->cuts;
+    const bool has_list = t->embed_form->inputs != NULL;
 
-    (void)json_parse_loose_raw(body, &doc);
-    list = yyjson_obj_get(yyjson_doc_get_root(doc), inputs != NULL ? inputs : embed_batch.inputs);
-    parameters = yyjson_obj_get(yyjson_doc_get_root(doc), "parameters");
-    *ret_bodies = arena_alloc(t->arena, (yyjson_arr_size(list) / t->batch_max + 1) * sizeof body);
-    (*ret_bodies)[0] = body;
-    buf_init(&b, EMBED_BYTES_MAX);
-    yyjson_arr_foreach(list, i, n, one)
-    {
-        if (b.n > 0) {
-            buf_add_str(&b, ",");
-        } else if (inputs != NULL) {
-            buf_printf(&b, "{\"%s\":[", inputs);
-        }
-        embed_add_json(&b, one);
-        if ((i + 1) % t->batch_max != 0 && i + 1 < n) {
-            continue;
-        }
-        buf_add_str(&b, inputs != NULL ? "]" : "");
-        if (parameters != NULL) {
-            buf_add_str(&b, ",\"parameters\":");
-            embed_add_json(&b, parameters);
-        }
-        buf_add_str(&b, inputs != NULL ? "}" : "");
-        (*ret_bodies)[n_bodies++] = arena_slice(t->arena, buf_slice(&b));
-        buf_clear(&b);
+    if (has_list) {
+        chunkq_share_range(out, body, 0, cuts[0] + 1);
     }
-    buf_deinit(&b);
-    yyjson_doc_free(doc);
-    return n_bodies > 0 ? n_bodies : 1;
+    chunkq_share_range(out, body, cuts[i] + 1, cuts[i + 1]);
+    if (has_list) {
+        chunkq_share_range(out, body, cuts[embed_batches(t)], body->n_bytes);
+    }
 }
 
 /* Chooses Google's method and the size of its batches. */
@@ -403,18 +388,18 @@ struct translate *translate_embed(struct arena *a, enum dialect from, struct sli
         request = yyjson_doc_get_root(doc);
         if (take_request(&c, request, openai ? embed_read_openai : embed_read_google) == 0) {
             t = translate_new(&c, from, to->dialect);
+            for (const struct conv_turn *turn = c.turns; turn != NULL; turn = turn->next) {
+                t->n_inputs++;
+            }
             if (openai) {
                 embed_choose_form(t, to);
-                embed_write_google(&c, t->embed_form, &w);
+                embed_write_google(&c, t, &w);
             } else {
                 embed_write_openai(&c, &w);
             }
             t->convert = openai ? embed_encode_openai : embed_encode_google;
             t->single = take_peek(&c, request, "requests") == NULL;
             buf_init(&t->out, EMBED_BYTES_MAX); /* It holds the responses to all batches. */
-            for (const struct conv_turn *turn = c.turns; turn != NULL; turn = turn->next) {
-                t->n_inputs++;
-            }
             t->base64 = yyjson_equals_str(yyjson_obj_get(request, "encoding_format"), "base64");
             t->estimate = (body.n + 3) / 4;
         }

@@ -9,8 +9,11 @@ const char *embed_method(const struct translate *t);
 /* Whether the translated request has more inputs than the provider accepts at once. It accepts
  * NULL. */
 bool embed_needs_batches(const struct translate *t);
-/* Splits such a request into bodies that the provider accepts, and returns their number. */
-size_t embed_split(const struct translate *t, struct slice body, struct slice **ret_bodies);
+/* Returns the number of batches that such a request is sent in. */
+size_t embed_batches(const struct translate *t);
+/* Appends the body of batch @i, which shares the blocks of the translated request @body. */
+void embed_write_batch(const struct translate *t, const struct chunkq *body, size_t i,
+                       struct chunkq *out);
 /* Adds the response to a batch other than the last, which goes to translate_document(). Returns
  * Q_EPROTO for an unusable response. */
 int embed_add_batch(struct translate *t, struct slice response);

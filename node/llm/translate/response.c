@@ -122,3 +122,8 @@ const char *translate_left_out(const struct translate *t)
 {
     return t->left_out;
 }
+
+size_t translate_held_bytes(const struct translate *t)
+{
+    return t->out.n;
+}

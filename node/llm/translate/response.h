@@ -14,5 +14,7 @@ bool translate_is_filtered(const struct translate *t);
 bool translate_is_uncertain(const struct translate *t);
 /* Returns what the client's dialect could not carry, such as "response.executableCode". */
 const char *translate_left_out(const struct translate *t);
+/* Returns the size of the output that earlier batches have left for translate_document(). */
+size_t translate_held_bytes(const struct translate *t);
 
 #endif /* NODE_LLM_TRANSLATE_RESPONSE_H_ */

@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/body_pause.h"
 #include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/body_work.h"
 
 /* Peeking returns to sending to retry with another credential, or to fetch another page. */
 #define TO(s) SM_BIT(ATTEMPT_##s)
@@ -323,6 +324,7 @@ void attempt_detach(struct attempt *a)
                   (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
 
     body_read_cancel(a->req);
+    body_work_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {
         if (a->step->cancel != NULL) {
             a->step->cancel(a);
@@ -335,8 +337,8 @@ void attempt_detach(struct attempt *a)
     }
     attempt_fees_late(a);
     req_late_cost_begin(&a->late, a->req);
-    /* The response is complete, and only a filter was still waiting. */
-    if (a->relay.reviewer != NULL) {
+    /* The response is complete, and only a filter or another thread was still working on it. */
+    if (a->relay.reviewer != NULL || a->relay.offloaded) {
         (void)attempt_is_wanted(a);
         a->req = NULL;
         a->call = NULL;

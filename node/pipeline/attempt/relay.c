@@ -54,7 +54,7 @@ static void attempt_report_ignored(struct attempt *a, struct headers *h)
 }
 
 /* A stream's head has been sent before this is known, so the record is the only place for it. */
-static void attempt_record_left_out(struct attempt *a)
+void attempt_record_left_out(struct attempt *a)
 {
     const struct translate *t = a->translation.translator;
 
@@ -106,7 +106,7 @@ static void attempt_show_output(struct attempt *a, const struct chunkq *q)
     }
 }
 
-static void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
+void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
 {
     attempt_show_output(a, q);
     RESPONSE_FILTER_EACH (it, a, on_complete) {
@@ -277,8 +277,7 @@ static void attempt_peek(struct attempt *a)
     }
 }
 
-/* Sets the error for a response that cannot be parsed or translated. */
-static void attempt_unusable_error(struct attempt *a)
+void attempt_unusable_error(struct attempt *a)
 {
     if (translate_failure(a->translation.translator) == NULL) {
         attempt_upstream_error(a, 502, "upstream_bad_response", "its response is malformed");
@@ -406,20 +405,6 @@ bool attempt_holds_document(const struct attempt *a)
     return a->sm.state == ATTEMPT_PEEKING && !a->stream && !a->relay.raw;
 }
 
-static void attempt_send_document(struct attempt *a)
-{
-    if (a->api->finish_document != NULL) {
-        a->api->finish_document(a, &a->relay.hold);
-    }
-    attempt_show_last_output(a, &a->relay.hold);
-    call_filter_output(a->call, &a->relay.hold, OUTPUT_DOCUMENT);
-    attempt_record_left_out(a);
-    attempt_respond(a, (int64_t)a->relay.hold.n_bytes, true);
-    (void)exchange_send(a->req->exchange, &a->relay.hold);
-    exchange_end(a->req->exchange, NULL);
-    attempt_done(a, CHARGE_NOTHING, ATTEMPT_OK); /* It has already been settled. */
-}
-
 static void attempt_end_stream(struct attempt *a)
 {
     bool failed = chat_answer_error(a->relay.parser).n > 0 ||
@@ -457,9 +442,7 @@ static void attempt_send_rest(struct attempt *a)
     attempt_done(a, attempt_end_charge(a), ATTEMPT_OK);
 }
 
-/* Lets the filters from @link on review the complete response, and then sends what is left of
- * it. */
-static void attempt_review(struct attempt *a, struct response_filter_link *link)
+void attempt_review(struct attempt *a, struct response_filter_link *link)
 {
     bool document = attempt_holds_document(a);
 
@@ -482,50 +465,6 @@ static void attempt_review(struct attempt *a, struct response_filter_link *link)
 void attempt_review_done(struct attempt *a)
 {
     attempt_review(a, a->relay.reviewer->next);
-}
-
-static void attempt_add_cost(struct attempt *a)
-{
-    char text[AMOUNT_TEXT_BYTES];
-
-    if (a->call->include_cost) {
-        chat_answer_add_cost(a->relay.parser,
-                             slice_str(amount_text(a->req->record->cost_pusd, 12, text)),
-                             &a->relay.hold);
-    }
-}
-
-/* A JSON response is settled before it is sent, so that its cost can go into a header. */
-static void attempt_end_document(struct attempt *a)
-{
-    if (a->api->next_page != NULL && a->api->next_page(a, &a->relay.hold)) {
-        chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
-        chat_answer_over(a->relay.parser);
-        chat_answer_begin(a->relay.parser, false, false, 1);
-        a->upstream.status = 0;
-        sm_move(&a->sm, ATTEMPT_SENDING);
-        attempt_send_now(a);
-        return;
-    }
-    attempt_settle(a, attempt_end_charge(a), false);
-    attempt_add_cost(a);
-    if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
-        attempt_on_stopped(a);
-        return;
-    }
-    if (a->translation.translator != NULL &&
-        translate_document(a->translation.translator, &a->relay.hold) != 0) {
-        attempt_unusable_error(a);
-        attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED);
-        return;
-    }
-    RESPONSE_FILTER_EACH (it, a, on_document) {
-        if (it->filter->on_document(it->state, &a->relay.hold) != 0) {
-            attempt_on_stopped(a);
-            return;
-        }
-    }
-    attempt_review(a, a->filters);
 }
 
 void attempt_on_end(struct attempt *a)

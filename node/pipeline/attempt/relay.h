@@ -24,6 +24,7 @@ struct attempt_relay {
     struct chunkq hold;         /* The response before the commit point, or an error body. */
     bool truncated;             /* @hold lacks some of the body. */
     struct chunkq last;         /* The end of a relayed response, while filters review it. */
+    bool offloaded;             /* Another thread is working on the complete JSON response. */
     bool paused;                /* The client is slow, so the provider is not being read. */
 
     /* Response filters may set these two before the response arrives. */
@@ -61,6 +62,22 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
 
 /* Sends the head of the response. A negative @length means that it is unknown. */
 void attempt_respond(struct attempt *a, int64_t length, bool with_cost);
+/* Notes in the record what the client's dialect could not carry. */
+void attempt_record_left_out(struct attempt *a);
+/* Shows the end of the response to the response filters. */
+void attempt_show_last_output(struct attempt *a, const struct chunkq *q);
+/* Sets the error for a response that cannot be parsed or translated. */
+void attempt_unusable_error(struct attempt *a);
+/* Lets the filters from @link on review the complete response, and then sends what is left of it.
+ * This may free the attempt. */
+void attempt_review(struct attempt *a, struct response_filter_link *link);
+
+/* --- document.c: both may free the attempt --- */
+
+/* The JSON response in a->relay.hold is complete. */
+void attempt_end_document(struct attempt *a);
+/* It has been reviewed. */
+void attempt_send_document(struct attempt *a);
 
 /* --- relay_error.c --- */
 

@@ -4,7 +4,8 @@
  * A filter's send() hook or an API's operation adds one with response_filter_add(). Its state lives
  * in the attempt's arena and can outlive the request, so hooks must expect a->req to be NULL. Hooks
  * run in the reverse order of adding, and all are optional.
- * Thread: worker. */
+ * Thread: worker. For a large response, on_page() and on_document() run on another thread, where
+ * they may use the attempt and the request, but not the worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RESPONSE_FILTER_H_
 #define NODE_PIPELINE_ATTEMPT_RESPONSE_FILTER_H_
 
@@ -19,6 +20,8 @@ struct response_filter {
     /* Edits, or holds back, events of a stream in the client's dialect. Returns 0, the result of
      * attempt_stop_response(), or another error if the stream is malformed. */
     int (*on_events)(void *state, struct chunkq *events, bool end);
+    /* Reads a complete JSON response as the provider sent it, before the API's next_page(). */
+    void (*on_page)(void *state, const struct chunkq *doc);
     /* Edits a complete JSON response. Returns 0 or the result of attempt_stop_response(). */
     int (*on_document)(void *state, struct chunkq *doc);
     /* The response is complete, and @rest is what the client has not received. Returns true to

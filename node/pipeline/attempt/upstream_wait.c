@@ -2,6 +2,8 @@
  * sends only keep-alives would pass them for ever. */
 #include "node/pipeline/attempt/attempt.h"
 
+#define WAIT_AGAIN_MS 5
+
 /* A stream can have content and still be held, for a guardrail. */
 static bool wait_is_over(const struct attempt *a)
 {
@@ -20,7 +22,9 @@ static void wait_on_timer(struct timer *t)
                    ? "it sent no content within the timeout that the request sets"
                    : "it sent no content within the route's first_token timeout"};
 
-    if (!wait_is_over(a)) {
+    if (a->relay.offloaded) { /* The provider has responded, but another page may follow. */
+        timer_start(t, WAIT_AGAIN_MS);
+    } else if (!wait_is_over(a)) {
         attempt_upstream_cancel(a);
         attempt_on_fail(a, &late);
     }
@@ -30,7 +34,7 @@ static void wait_on_client_timer(struct timer *t)
 {
     struct attempt *a = CONTAINER_OF(t, struct attempt, upstream.first_timer);
 
-    a->upstream.client_gave_up = !wait_is_over(a);
+    a->upstream.client_gave_up = !a->relay.offloaded && !wait_is_over(a);
     wait_on_timer(t);
 }
 

@@ -34,14 +34,29 @@ void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
     return j;
 }
 
+bool body_job_withdraw(struct body_job *j)
+{
+    if (j->running && offload_withdraw(j->worker->bodies->parsers, &j->offload)) {
+        j->running = false;
+        j->worker->n_background--; /* Its request is still open, so the worker is not idle. */
+    }
+    return !j->running;
+}
+
+void body_job_wait(struct body_job *j)
+{
+    if (!body_job_withdraw(j)) {
+        atomic_store(&j->released, true);
+        (void)pthread_mutex_lock(&j->busy);
+        (void)pthread_mutex_unlock(&j->busy);
+    }
+}
+
+/* A job that stayed in its queue would keep the body, which no request accounts for any more. */
 void body_job_release(struct body_job *j)
 {
-    if (j->running) {
+    if (!body_job_withdraw(j)) {
         atomic_store(&j->released, true);
-        if (j->borrows) {
-            (void)pthread_mutex_lock(&j->busy);
-            (void)pthread_mutex_unlock(&j->busy);
-        }
         return;
     }
     if (j->ops->deinit != NULL) {

@@ -27,8 +27,6 @@ struct body_job {
     struct chunkq body;
     struct jsonindex index;
     struct arena arena;
-    /* run() also uses the request's memory. If it has begun, body_job_release() waits for it. */
-    bool borrows;
 
     /* The rest is internal. */
     const struct body_job_ops *ops;
@@ -46,6 +44,10 @@ void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
 /* Returns true if ops->done() will follow. Otherwise there was no room on the other threads, and
  * ops->run() has run already. */
 bool body_job_start(struct body_job *j, struct req *r);
+/* Takes a job that has not begun out of its queue. Returns false if its thread has it. */
+bool body_job_withdraw(struct body_job *j);
+/* Blocks until ops->run() has returned, or can no longer begin. body_job_release() must follow. */
+void body_job_wait(struct body_job *j);
 /* Frees the job, now or when its thread has finished. ops->done() is no longer called. */
 void body_job_release(struct body_job *j);
 

@@ -30,7 +30,7 @@ static void read_on_thread(struct body_job *job)
 {
     struct read_job *j = (struct read_job *)job;
 
-    read_from(&j->query, job->borrows ? j->query.state : j->state,
+    read_from(&j->query, j->state,
               (struct body_source){.body = &job->body,
                                    .index = j->query.index != NULL ? &job->index : NULL,
                                    .arena = &job->arena});
@@ -57,7 +57,6 @@ bool body_read_run(struct req *r, const struct body_read *q)
     struct read_job *j;
 
     ASSERT(r->body.reading == NULL);
-    ASSERT(!q->borrows || q->state_bytes == 0);
     if (q->body->n_bytes <= q->here_bytes_max) {
         read_from(q, q->state,
                   (struct body_source){.body = q->body, .index = q->index, .arena = r->arena});
@@ -65,7 +64,6 @@ bool body_read_run(struct req *r, const struct body_read *q)
     }
     j = body_job_new(&ops, sizeof *j + q->state_bytes, r, q->body, q->index);
     j->req = r;
-    j->job.borrows = q->borrows;
     j->query = *q;
     j->query.argument = arena_slice(&j->job.arena, q->argument);
     memcpy(j->state, q->state, q->state_bytes);

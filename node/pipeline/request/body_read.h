@@ -25,9 +25,6 @@ struct body_read {
     struct jsonindex *index; /* May be NULL. */
     struct slice argument;
     bool flattens;
-    /* The state is not copied, and run() may use the request's memory except for allocating from
-     * its arena. The price is that a cancellation can stall the worker until run() returns. */
-    bool borrows;
     size_t here_bytes_max; /* A larger body goes to another thread. */
     void (*done)(void *owner);
     void *owner;

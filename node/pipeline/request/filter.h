@@ -70,8 +70,9 @@ struct filter {
     void (*headers)(void *state, struct headers *h);
     /* Adds to the headers or trailers that report the cost; @usd is the amount. */
     void (*cost_headers)(void *state, const char *usd, struct headers *h);
-    /* Edits a model's response on its way to this client. Cached responses come through here
-     * too. */
+    /* Edits a model's response on its way to this client. Cached responses come through here too.
+     * A large OUTPUT_DOCUMENT comes on another thread, which may use the request but not the
+     * worker. */
     void (*output)(void *state, struct chunkq *q, enum filter_output part);
     /* Writes the body for r->error and returns true, or returns false to get the default. */
     bool (*error_body)(void *state, struct buf *out);

@@ -77,6 +77,7 @@ static void offload_run_one(struct offload *o, struct offload_team *t)
     struct offload_job *j = LIST_FIRST(&t->waiting, struct offload_job, link);
 
     list_remove(&j->link);
+    j->team = NULL;
     t->n_waiting--;
     t->n_running++;
     (void)pthread_mutex_unlock(&o->lock);
@@ -161,10 +162,31 @@ bool offload_submit(struct offload *o, struct slice team, struct offload_job *j)
     has_room = t->n_waiting < OFFLOAD_QUEUE_MAX;
     if (has_room) {
         list_push_back(&t->waiting, &j->link);
+        j->team = t;
         t->n_waiting++;
         offload_grow(o);
         (void)pthread_cond_signal(&o->wake);
     }
     (void)pthread_mutex_unlock(&o->lock);
     return has_room;
+}
+
+bool offload_withdraw(struct offload *o, struct offload_job *j)
+{
+    struct offload_team *t;
+    bool waits;
+
+    (void)pthread_mutex_lock(&o->lock);
+    t = j->team;
+    waits = t != NULL;
+    if (waits) {
+        list_remove(&j->link);
+        j->team = NULL;
+        if (--t->n_waiting + t->n_running == 0) {
+            list_remove(&t->link);
+            mem_free(t);
+        }
+    }
+    (void)pthread_mutex_unlock(&o->lock);
+    return waits;
 }

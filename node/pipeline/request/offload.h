@@ -15,7 +15,10 @@ struct offload_job {
     void (*run)(struct offload_job *j); /* Runs on one of the threads. */
     struct letter done;                 /* Then this goes to @reply. The caller sets deliver(). */
     struct mailbox *reply;
-    struct list link; /* Internal. */
+
+    /* The rest is internal. */
+    struct list link;
+    struct offload_team *team; /* NULL once the job has left the queue. */
 };
 
 struct offload;
@@ -23,5 +26,7 @@ struct offload *offload_new(unsigned threads_per_team);
 void offload_free(struct offload *o); /* All jobs must be done. NULL is fine. */
 /* Returns false if @team has too many jobs waiting. Thread: any. */
 bool offload_submit(struct offload *o, struct slice team, struct offload_job *j);
+/* Takes back a job that is still waiting. Returns false if it has begun. Thread: any. */
+bool offload_withdraw(struct offload *o, struct offload_job *j);
 
 #endif /* NODE_PIPELINE_REQUEST_OFFLOAD_H_ */

@@ -15,6 +15,7 @@
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/body_work.h"
 
 #define REQ_ID_CHARS 20
 
@@ -52,7 +53,7 @@ void req_switch_view(struct req *r, struct view *view)
 }
 
 /* The request lives in the exchange's arena, which is freed when on_close() returns, so this runs
- * inside that callback. */
+ * inside that callback unless the exchange has been kept. */
 static void req_finish(struct req *r)
 {
     struct req_worker *w = r->worker;
@@ -131,6 +132,7 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
 static void req_cancel_step(struct req *r)
 {
     body_read_cancel(r);
+    body_work_cancel(r);
     if (r->step->cancel != NULL) {
         r->step->cancel(r);
     }
@@ -150,7 +152,7 @@ void req_set_timeout(struct req *r, uint64_t timeout_ms)
     timer_start(&r->deadline, timeout_ms);
 }
 
-static void req_on_deadline(struct timer *t)
+static void req_expire(struct req *r)
 {
     static const struct req_error e = {
         .http = 504,
@@ -158,7 +160,6 @@ static void req_on_deadline(struct timer *t)
         .message = "The request exceeded the timeout set in x-quorate-timeout-ms.",
         .retry_after_s = -1,
         .should_retry = -1};
-    struct req *r = CONTAINER_OF(t, struct req, deadline);
 
     if (r->step->on_deadline != NULL && r->step->on_deadline(r, &e)) {
         return;
@@ -166,6 +167,15 @@ static void req_on_deadline(struct timer *t)
     if (r->error.http == 0 && !r->responded) {
         r->body.discard = true;
         req_fail_now(r, &e);
+    }
+}
+
+static void req_on_deadline(struct timer *t)
+{
+    struct req *r = CONTAINER_OF(t, struct req, deadline);
+
+    if (!body_work_delays(r, req_expire)) {
+        req_expire(r);
     }
 }
 
@@ -229,6 +239,22 @@ static void req_on_writable(struct exchange *e)
     }
 }
 
+static void req_leave_exchange(struct req *r)
+{
+    req_cancel_step(r);
+    r->exchange = NULL;
+    r->step = &req_close_step;
+    req_resume(r, STEP_AGAIN);
+}
+
+static void req_leave_kept_exchange(struct req *r)
+{
+    struct exchange *e = r->exchange;
+
+    req_leave_exchange(r);
+    exchange_free(e);
+}
+
 /* The response is complete, or the client has disconnected. */
 static void req_on_close(struct exchange *e, int status)
 {
@@ -238,10 +264,12 @@ static void req_on_close(struct exchange *e, int status)
         r->record->client_left = true;
         metric_inc(METRIC_client_aborted_total);
     }
-    req_cancel_step(r);
-    r->exchange = NULL;
-    r->step = &req_close_step;
-    req_resume(r, STEP_AGAIN);
+    if (body_work_delays(r, req_leave_kept_exchange)) {
+        timer_stop(&r->deadline);
+        exchange_keep(e);
+    } else {
+        req_leave_exchange(r);
+    }
 }
 
 static const struct exchange_ops req_exchange_ops = {

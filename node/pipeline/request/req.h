@@ -59,6 +59,7 @@ struct req_body {
     struct slice text;            /* The result of req_body_text(), while it is current. */
     const struct chat_scan *scan; /* Set for a model call. */
     struct body_job *reading;     /* Belongs to body_read.c. */
+    struct work_job *work;        /* Belongs to body_work.c. */
     struct body_pause *pause;     /* Set while the request yields to other connections. */
 };
 

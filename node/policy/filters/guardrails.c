@@ -360,7 +360,7 @@ static void guard_end(void *state)
 
     guard_inspector_free(g->restore);
     guardrails_job_release(g);
-    buf_deinit(&g->rewritten);
+    guardrails_round_end(g->external);
     guardrails_target_free(g->target);
     chunkq_deinit(&g->request);
 }

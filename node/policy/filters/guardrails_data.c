@@ -4,7 +4,9 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "base/metrics.h"
+#include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/guardrails_i.h"
 
 #define DATA_BYTES_MAX (128u << 20)
@@ -22,9 +24,28 @@ struct guardrails_data {
     struct guard_context output, *c;
     struct arena arena;
     struct buf strings; /* Of yyjson_mut_val *: what the external checks are given. */
-    struct review *review;
+    const struct data_stage *stage;
+    bool passed; /* The result of the local checks. */
+    struct guardrails_round round;
     bool models_wait;
 };
+
+/* A part of a check. If start() returns true, data_resume() follows. */
+struct data_stage {
+    bool (*start)(struct guardrails_data *g);
+    enum step_result (*end)(struct guardrails_data *g);
+};
+
+static void data_resume(void *data);
+
+static bool data_start_work(struct guardrails_data *g, void (*run)(void *data, struct arena *a),
+                            struct arena *arena)
+{
+    return !body_work_run(
+        g->req,
+        &(struct body_work){
+            .bytes = g->q.bytes, .run = run, .done = data_resume, .owner = g, .arena = arena});
+}
 
 static const char *data_subject(const struct guardrails_data *g)
 {
@@ -82,44 +103,69 @@ static bool data_read(struct guardrails_data *g, struct slice json)
     return ok;
 }
 
-static enum step_result data_check_local(struct guardrails_data *g)
+static void data_inspect(void *data)
 {
+    struct guardrails_data *g = data;
     struct buf in, out;
     char where[64];
-    bool ok;
 
     buf_init(&in, DATA_BYTES_MAX);
     buf_init(&out, DATA_BYTES_MAX);
     data_write(g, &in);
-    ok = (g->q.side == SPEC_ON_INPUT ? inspect_request(g->c, buf_slice(&in), &out, where)
-                                     : inspect_output_data(g->c, buf_slice(&in), &out)) == 0 &&
-         (out.n == 0 || data_read(g, buf_slice(&out)));
+    g->passed =
+        (g->q.side == SPEC_ON_INPUT ? inspect_request(g->c, buf_slice(&in), &out, where)
+                                    : inspect_output_data(g->c, buf_slice(&in), &out)) == 0 &&
+        (out.n == 0 || data_read(g, buf_slice(&out)));
     buf_deinit(&in);
     buf_deinit(&out);
-    return ok ? STEP_NEXT : data_refuse(g);
 }
 
-static void data_restore(struct guardrails_data *g)
+static void data_inspect_in(void *data, struct arena *a)
 {
+    guardrails_job_with(((struct guardrails_data *)data)->c, a, data_inspect, data);
+}
+
+static bool data_start_local(struct guardrails_data *g)
+{
+    return data_start_work(g, data_inspect_in, g->c->arena);
+}
+
+static enum step_result data_end_local(struct guardrails_data *g)
+{
+    return g->passed ? STEP_NEXT : data_refuse(g);
+}
+
+static void data_restore(void *data)
+{
+    struct guardrails_data *g = data;
     struct guard_inspector *restorer = guard_inspector_new(&g->input, DIALECT_OPENAI, true);
     struct chunkq doc;
     struct buf text;
     char *flat;
 
-    if (restorer == NULL) {
-        return;
-    }
     buf_init(&text, DATA_BYTES_MAX);
     data_write(g, &text);
     chunkq_init(&doc);
     chunkq_add_copy(&doc, text.p, text.n);
     buf_deinit(&text);
     if (guard_inspector_document(restorer, &doc) == 0) {
-        flat = arena_alloc(&g->arena, doc.n_bytes);
+        flat = mem_alloc(doc.n_bytes);
         (void)data_read(g, slice_of(flat, chunkq_peek(&doc, 0, flat, doc.n_bytes)));
+        mem_free(flat);
     }
     chunkq_deinit(&doc);
     guard_inspector_free(restorer);
+}
+
+static void data_restore_in(void *data, struct arena *a)
+{
+    guardrails_job_with(&((struct guardrails_data *)data)->input, a, data_restore, data);
+}
+
+static bool data_start_restore(struct guardrails_data *g)
+{
+    return g->q.side == SPEC_ON_OUTPUT && g->input.placeholders != NULL &&
+           data_start_work(g, data_restore_in, g->input.arena);
 }
 
 /* --- external checks --- */
@@ -145,8 +191,9 @@ static void data_add_strings(struct guardrails_data *g, yyjson_mut_val *v, struc
     }
 }
 
-static struct slice data_write_message(struct guardrails_data *g)
+static struct slice data_write_message(void *data, struct arena *a)
 {
+    struct guardrails_data *g = data;
     const bool input = g->q.side == SPEC_ON_INPUT;
     struct slice text;
     struct buf out;
@@ -163,13 +210,14 @@ static struct slice data_write_message(struct guardrails_data *g)
     }
     jsonw_arr_end(&w);
     buf_add_str(&out, input ? "}]}" : "}");
-    text = arena_slice(&g->arena, buf_slice(&out));
+    text = arena_slice(a, buf_slice(&out));
     buf_deinit(&out);
     return text;
 }
 
-static bool data_read_message(struct guardrails_data *g, struct slice json)
+static bool data_read_message(void *data, struct slice json)
 {
+    struct guardrails_data *g = data;
     yyjson_mut_val **strings = (yyjson_mut_val **)(void *)g->strings.p;
     const size_t n = g->strings.n / sizeof(yyjson_mut_val *);
     yyjson_doc *doc = NULL;
@@ -193,75 +241,53 @@ static bool data_read_message(struct guardrails_data *g, struct slice json)
     return ok;
 }
 
-static void data_on_reviewed(void *owner);
-
-static enum step_result data_review(struct guardrails_data *g, enum review_scope scope)
+static bool data_review(struct guardrails_data *g, bool needed, enum review_scope scope)
 {
-    g->review = guardrails_external_start(
-        g->req,
-        (struct review_query){.guard = g->c,
-                              .scope = scope,
-                              .kind = g->q.side == SPEC_ON_INPUT ? DOC_REQUEST : DOC_RESPONSE,
-                              .doc = data_write_message(g),
-                              .done = data_on_reviewed,
-                              .owner = g});
-    return g->review != NULL ? STEP_WAIT : g->c->blocked_by != NULL ? data_refuse(g) : STEP_NEXT;
+    g->round =
+        (struct guardrails_round){.req = g->req,
+                                  .guard = g->c,
+                                  .scope = scope,
+                                  .kind = g->q.side == SPEC_ON_INPUT ? DOC_REQUEST : DOC_RESPONSE,
+                                  .bytes = g->q.bytes,
+                                  .bytes_max = DATA_BYTES_MAX,
+                                  .write = data_write_message,
+                                  .apply = data_read_message,
+                                  .done = data_resume,
+                                  .owner = g};
+    g->round.sent = !needed; /* What is not needed counts as allowed. */
+    return needed && guardrails_round_start(&g->round);
+}
+
+/* A judge is a model at a provider, so it must not see what a service redacts. */
+static bool data_start_external(struct guardrails_data *g)
+{
+    g->models_wait = review_redacts_for_model(g->c, g->q.side);
+    return data_review(g, review_is_needed(g->c, g->q.side),
+                       g->models_wait ? REVIEW_SERVICES : REVIEW_ALL);
+}
+
+static bool data_start_models(struct guardrails_data *g)
+{
+    return data_review(g, g->models_wait, REVIEW_MODELS);
+}
+
+static enum step_result data_end_external(struct guardrails_data *g)
+{
+    const struct guardrails_round *x = &g->round;
+
+    if (x->verdict == REVIEW_FAILED) {
+        return req_fail(g->req, 503, "guardrail_unavailable",
+                        "A guardrail got no verdict from its external check, so the %s is "
+                        "blocked. Retry later.",
+                        data_subject(g));
+    }
+    return (x->sent ? x->verdict == REVIEW_REFUSED : g->c->blocked_by != NULL) ? data_refuse(g)
+                                                                               : STEP_NEXT;
 }
 
 /* --- one check --- */
 
-/* Starts the checks by models if they have waited for services, and otherwise ends the check. */
-static enum step_result data_continue(struct guardrails_data *g, enum step_result result)
-{
-    if (result == STEP_NEXT && g->models_wait) {
-        g->models_wait = false;
-        result = data_review(g, REVIEW_MODELS);
-    }
-    if (result == STEP_WAIT) {
-        return result;
-    }
-    if (result == STEP_NEXT && g->q.side == SPEC_ON_OUTPUT) {
-        data_restore(g);
-    }
-    if (g->c->n_found > 0) {
-        metric_inc(METRIC_guard_found_total);
-    }
-    guardrails_data_cancel(g);
-    return result;
-}
-
-static void data_resume(struct guardrails_data *g, enum step_result result)
-{
-    result = data_continue(g, result);
-    if (result != STEP_WAIT) {
-        g->q.done(g->q.owner, result);
-    }
-}
-
-static void data_on_reviewed(void *owner)
-{
-    struct guardrails_data *g = owner;
-    enum step_result result = STEP_NEXT;
-    enum review_verdict verdict;
-    struct buf out;
-
-    buf_init(&out, DATA_BYTES_MAX);
-    verdict = guardrails_external_end(g->req, g->review, &out);
-    g->review = NULL;
-    if (verdict == REVIEW_FAILED) {
-        result = req_fail(g->req, 503, "guardrail_unavailable",
-                          "A guardrail got no verdict from its external check, so the %s is "
-                          "blocked. Retry later.",
-                          data_subject(g));
-    } else if (verdict == REVIEW_REFUSED ||
-               (verdict == REVIEW_REWRITTEN && !data_read_message(g, buf_slice(&out)))) {
-        result = data_refuse(g);
-    }
-    buf_deinit(&out);
-    data_resume(g, result);
-}
-
-static enum step_result data_run(struct guardrails_data *g)
+static enum step_result data_await_patterns(struct guardrails_data *g)
 {
     for (size_t i = 0; i < g->c->n_rules; i++) {
         enum guard_ready ready = guard_rules_ready(g->c->rules[i]);
@@ -273,22 +299,49 @@ static enum step_result data_run(struct guardrails_data *g)
             return guardrails_refuse_unready(g->req, g->c->rules[i]);
         }
     }
-    if (data_check_local(g) != STEP_NEXT) {
-        return STEP_REFUSED;
+    return STEP_NEXT;
+}
+
+static const struct data_stage data_stages[] = {{NULL, data_await_patterns},
+                                                {data_start_local, data_end_local},
+                                                {data_start_external, data_end_external},
+                                                {data_start_models, data_end_external},
+                                                {data_start_restore, NULL}};
+
+/* Ends the current stage, which has been started, and runs the following ones. */
+static enum step_result data_continue(struct guardrails_data *g)
+{
+    enum step_result result = STEP_NEXT;
+
+    while (g->stage->end != NULL && (result = g->stage->end(g)) == STEP_NEXT) {
+        g->stage++;
+        if (g->stage->start(g)) {
+            return STEP_WAIT;
+        }
     }
-    if (!review_is_needed(g->c, g->q.side)) {
-        return STEP_NEXT;
+    if (result == STEP_WAIT) {
+        return result;
     }
-    /* A judge is a model at a provider, so it must not see what a service redacts. */
-    g->models_wait = review_redacts_for_model(g->c, g->q.side);
-    return data_review(g, g->models_wait ? REVIEW_SERVICES : REVIEW_ALL);
+    if (g->c->n_found > 0) {
+        metric_inc(METRIC_guard_found_total);
+    }
+    guardrails_data_cancel(g);
+    return result;
+}
+
+static void data_resume(void *data)
+{
+    struct guardrails_data *g = data;
+    const enum step_result result = data_continue(g);
+
+    if (result != STEP_WAIT) {
+        g->q.done(g->q.owner, result);
+    }
 }
 
 static void data_on_timer(struct timer *t)
 {
-    struct guardrails_data *g = CONTAINER_OF(t, struct guardrails_data, timer);
-
-    data_resume(g, data_run(g));
+    data_resume(CONTAINER_OF(t, struct guardrails_data, timer));
 }
 
 bool guardrails_data_begin(struct req *r, struct guardrails_data **ret)
@@ -321,7 +374,7 @@ enum step_result guardrails_data_check(struct guardrails_data *g, const struct g
     }
     g->q = *q;
     g->c = &g->input;
-    g->models_wait = false;
+    g->stage = data_stages;
     arena_init(&g->arena, loop_arena_pool(g->req->worker->loop));
     buf_init(&g->strings, DATA_BYTES_MAX);
     if (q->side == SPEC_ON_OUTPUT) { /* A stream has any number of them, so nothing may pile up. */
@@ -331,7 +384,7 @@ enum step_result guardrails_data_check(struct guardrails_data *g, const struct g
         g->output.placeholders = NULL;
         g->output.n_found = 0;
     }
-    return data_continue(g, data_run(g));
+    return data_continue(g);
 }
 
 void guardrails_data_cancel(struct guardrails_data *g)
@@ -339,8 +392,8 @@ void guardrails_data_cancel(struct guardrails_data *g)
     if (g == NULL || g->c == NULL) {
         return;
     }
-    review_cancel(g->review);
-    g->review = NULL;
+    body_work_cancel(g->req);
+    guardrails_round_end(&g->round);
     timer_stop(&g->timer);
     guardrails_record_findings(g->req, g->c, data_subject(g));
     buf_deinit(&g->strings);

@@ -12,6 +12,7 @@ struct guardrails_values {
     yyjson_mut_doc *doc;
     yyjson_mut_val **v;
     size_t n;
+    size_t bytes; /* About the size of @doc as JSON. */
     bool *edited; /* Set if a value changes. */
     void (*done)(void *owner, enum step_result result);
     void *owner;

@@ -1,6 +1,7 @@
 /* Connects the external checks (node/policy/review) to a request, and writes findings into its
  * record. */
 #include "base/json.h"
+#include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/guardrails_i.h"
 #include "node/policy/guardrails/finding.h"
 
@@ -17,28 +18,6 @@ static struct subrequest *external_ask(void *arg, struct slice guardrail, struct
     return subrequest_start(r->exchange, path, &h, body, cb, owner);
 }
 
-struct review *guardrails_external_start(struct req *r, struct review_query q)
-{
-    const struct view_facts *caller = &r->caller.attribution;
-
-    q.loop = r->worker->loop;
-    q.upstream = r->worker->upstream;
-    q.view = r->view;
-    q.facts = (struct adapter_metadata){.id = slice_str(r->id),
-                                        .key = r->caller.key->id,
-                                        .team = r->caller.key->spec.team,
-                                        .user = caller->user,
-                                        .session = caller->session,
-                                        .provider = slice_str(r->record->provider),
-                                        .model = slice_str(r->record->model_asked),
-                                        .tags = caller->tags,
-                                        .n_tags = caller->n_tags,
-                                        .stream = r->record->stream};
-    q.ask = external_ask;
-    q.ask_arg = r;
-    return review_start(&q);
-}
-
 static void external_note(struct req *r, struct buf *notes)
 {
     if (notes->n > 0) {
@@ -47,16 +26,173 @@ static void external_note(struct req *r, struct buf *notes)
     buf_deinit(notes);
 }
 
-enum review_verdict guardrails_external_end(struct req *r, struct review *review, struct buf *out)
+/* --- a round: read the document, write the calls, read the responses, rewrite the document --- */
+
+static void round_stop(void *round)
 {
-    enum review_verdict verdict;
+    review_stop(((struct guardrails_round *)round)->review);
+}
+
+/* Returns true if w.run() has finished. Otherwise w.done() follows. */
+static bool round_work(struct guardrails_round *x, struct body_work w)
+{
+    w.owner = x;
+    w.arena = x->guard->arena;
+    return body_work_run(x->req, &w);
+}
+
+static void round_finish(void *round)
+{
+    struct guardrails_round *x = round;
+
+    review_cancel(x->review);
+    x->review = NULL;
+    x->running = false;
+    x->done(x->owner);
+}
+
+static void round_apply(void *round)
+{
+    struct guardrails_round *x = round;
+    struct buf out;
+
+    buf_init(&out, x->bytes_max);
+    x->verdict = review_write_document(x->review, &out);
+    if (x->verdict == REVIEW_REWRITTEN && x->apply == NULL) {
+        chunkq_add_copy(&x->rewritten, out.p, out.n);
+    } else if (x->verdict == REVIEW_REWRITTEN && !x->apply(x->owner, buf_slice(&out))) {
+        x->verdict = REVIEW_REFUSED;
+    }
+    buf_deinit(&out);
+}
+
+static void round_rewrite(void *round, struct arena *a)
+{
+    guardrails_job_with(((struct guardrails_round *)round)->guard, a, round_apply, round);
+}
+
+static void round_on_reviewed(void *round)
+{
+    struct guardrails_round *x = round;
+    const struct body_work w = {.bytes = x->bytes, .run = round_rewrite, .done = round_finish};
     struct buf notes;
 
     buf_init(&notes, NOTES_BYTES_MAX);
-    verdict = review_end(review, out, &notes);
-    external_note(r, &notes);
-    return verdict;
+    x->verdict = review_end(x->review, NULL, &notes);
+    external_note(x->req, &notes);
+    if (x->verdict != REVIEW_REWRITTEN || round_work(x, w)) {
+        round_finish(x);
+    }
 }
+
+static void round_read_response(void *round, struct arena *a)
+{
+    review_read_response(((struct guardrails_round *)round)->review, a);
+}
+
+static void round_on_response_read(void *round)
+{
+    review_on_response_read(((struct guardrails_round *)round)->review);
+}
+
+static void round_on_large_response(void *round)
+{
+    if (round_work(round, (struct body_work){.bytes = SIZE_MAX,
+                                             .run = round_read_response,
+                                             .stop = round_stop,
+                                             .done = round_on_response_read})) {
+        round_on_response_read(round);
+    }
+}
+
+static void round_write_calls(void *round, struct arena *unused)
+{
+    (void)unused;
+    review_write_calls(((struct guardrails_round *)round)->review);
+}
+
+static void round_on_calls_written(void *round)
+{
+    review_send(((struct guardrails_round *)round)->review);
+}
+
+/* Returns false if there is nothing to send. */
+static bool round_send(struct guardrails_round *x)
+{
+    struct req *r = x->req;
+    const struct view_facts *caller = &r->caller.attribution;
+    const struct review_query q = {.loop = r->worker->loop,
+                                   .upstream = r->worker->upstream,
+                                   .view = r->view,
+                                   .guard = x->guard,
+                                   .scope = x->scope,
+                                   .kind = x->kind,
+                                   .doc = x->document.content.doc,
+                                   .read = &x->document,
+                                   .read_later = round_on_large_response,
+                                   .read_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
+                                   .facts = {.id = slice_str(r->id),
+                                             .key = r->caller.key->id,
+                                             .team = r->caller.key->spec.team,
+                                             .user = caller->user,
+                                             .session = caller->session,
+                                             .provider = slice_str(r->record->provider),
+                                             .model = slice_str(r->record->model_asked),
+                                             .tags = caller->tags,
+                                             .n_tags = caller->n_tags,
+                                             .stream = r->record->stream},
+                                   .ask = external_ask,
+                                   .ask_arg = r,
+                                   .done = round_on_reviewed,
+                                   .owner = x};
+
+    x->review = review_start(&q);
+    x->running = x->sent = x->review != NULL;
+    if (x->sent && round_work(x, (struct body_work){.bytes = review_send_bytes(x->review),
+                                                    .run = round_write_calls,
+                                                    .done = round_on_calls_written})) {
+        review_send(x->review);
+    }
+    return x->sent;
+}
+
+static void round_read(void *round, struct arena *a)
+{
+    struct guardrails_round *x = round;
+
+    review_read(x->kind, x->write(x->owner, a), x->guard->clean, a, &x->document);
+}
+
+static void round_on_read(void *round)
+{
+    if (!round_send(round)) {
+        round_finish(round);
+    }
+}
+
+bool guardrails_round_start(struct guardrails_round *x)
+{
+    const struct body_work w = {.bytes = x->bytes, .run = round_read, .done = round_on_read};
+
+    x->running = true;
+    return !round_work(x, w) || round_send(x);
+}
+
+void guardrails_round_end(struct guardrails_round *x)
+{
+    if (x == NULL) {
+        return;
+    }
+    if (x->running) {
+        body_work_cancel(x->req);
+        review_cancel(x->review);
+        x->review = NULL;
+        x->running = false;
+    }
+    chunkq_deinit(&x->rewritten);
+}
+
+/* --- findings --- */
 
 static void external_list_finding(struct req *r, const struct guard_finding *f,
                                   const char *document)

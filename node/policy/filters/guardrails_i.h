@@ -9,14 +9,39 @@
 
 #define GUARD_BODY_BYTES_MAX (512u << 20)
 
+/* One round of external checks on a document. Whatever is large is read and written on another
+ * thread, where write() and apply() run too. */
+struct guardrails_round {
+    struct req *req;
+    struct guard_context *guard;
+    enum review_scope scope;
+    enum doc_kind kind;
+    size_t bytes;     /* About the size of the document. */
+    size_t bytes_max; /* The most that it may have once it is rewritten. */
+    struct slice (*write)(void *owner, struct arena *a);
+    /* Takes the rewritten document, which otherwise goes to @rewritten. False refuses it. */
+    bool (*apply)(void *owner, struct slice doc);
+    void (*done)(void *owner);
+    void *owner;
+
+    /* The result. */
+    bool sent; /* If it is false there is no verdict, and guard->blocked_by may be set. */
+    enum review_verdict verdict;
+    struct chunkq rewritten;
+
+    /* The rest is internal. */
+    bool running;
+    struct review_document document;
+    struct review *review;
+};
+
 /* The filter's state. It is attached only if a guardrail applies to the request. */
 struct guardrails_state {
     struct call *call;
     struct guard_context c;
-    struct guard_inspector *restore; /* Puts redacted values back into the response. */
-    struct review *external;         /* Checks of the request that are in flight, or NULL. */
-    struct buf rewritten;            /* The body after their edits. */
-    enum review_verdict verdict;
+    struct guard_inspector *restore;   /* Puts redacted values back into the response. */
+    struct guardrails_round *external; /* NULL until the request has external checks. */
+    bool found_before;                 /* Something had been found when they began. */
     bool models_wait;   /* The checks by models start when those by services have ended. */
     struct timer timer; /* Polls while patterns are being compiled. */
     uint64_t until_ms;
@@ -63,6 +88,10 @@ struct guardrails_result {
  * then be called again after @done. The caller initializes @ret. */
 bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guardrails_state *g),
                             struct guardrails_result *ret);
+/* Calls @run while @c allocates from @a. Unless that is its own arena, this may be another thread,
+ * so @c also gets scratch space of its own. Inspectors must be created within @run. */
+void guardrails_job_with(struct guard_context *c, struct arena *a, void (*run)(void *arg),
+                         void *arg);
 /* Call this once the findings are recorded, or to cancel the checks. */
 void guardrails_job_release(struct guardrails_state *g);
 
@@ -86,10 +115,11 @@ enum step_result guardrails_reply(struct call *call, struct slice text);
 
 /* --- guardrails_external.c --- */
 
-/* Starts the checks of @q, of which the guard, the document and the callback are set. */
-struct review *guardrails_external_start(struct req *r, struct review_query q);
-/* Like review_end(). Checks without a verdict are noted in the record. */
-enum review_verdict guardrails_external_end(struct req *r, struct review *review, struct buf *out);
+/* Returns false if there is nothing to send. Otherwise x->done() follows, never from inside this
+ * call. Checks without a verdict are noted in the record. */
+bool guardrails_round_start(struct guardrails_round *x);
+/* Cancels the round if it is running, and frees its result. @x may be NULL or zeroed. */
+void guardrails_round_end(struct guardrails_round *x);
 /* Moves the findings of @c into the record. @document is "request" or "response". */
 void guardrails_record_findings(struct req *r, struct guard_context *c, const char *document);
 

@@ -148,3 +148,19 @@ void guardrails_job_release(struct guardrails_state *g)
         g->job = NULL;
     }
 }
+
+void guardrails_job_with(struct guard_context *c, struct arena *a, void (*run)(void *arg),
+                         void *arg)
+{
+    struct arena *const arena = c->arena;
+    struct hs_scratch **const scratch = c->scratch, *own = NULL;
+
+    c->arena = a;
+    c->scratch = a != arena ? &own : scratch;
+    run(arg);
+    c->arena = arena;
+    c->scratch = scratch;
+    if (own != NULL) {
+        guard_rules_scratch_free(own);
+    }
+}

@@ -4,6 +4,7 @@
  * can refuse, the whole response is held until then, even a stream. If they only log, a stream is
  * relayed and only its end waits. */
 #include "base/metrics.h"
+#include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
 #include "node/policy/guardrails/placeholder.h"
@@ -13,13 +14,15 @@
 struct guard_response {
     struct attempt *attempt;
     struct guard_context c;       /* A copy, because the attempt can outlive the request. */
+    struct hs_scratch *scratch;   /* For a large JSON response, which another thread checks. */
     struct guard_inspector *flow; /* NULL if no local check applies to output. */
     bool only_logs;               /* @flow reads a copy, so that it changes nothing. */
     bool has_external;
-    bool models_wait;        /* The checks by models start when those by services have ended. */
-    struct review *external; /* Checks in flight, or NULL. */
-    struct chunkq relayed;   /* What the client has already received, for external checks. */
-    struct chunkq *editable; /* The response under review; NULL if it has been relayed. */
+    bool models_wait; /* The checks by models start when those by services have ended. */
+    struct guardrails_round *external; /* NULL until they start. */
+    struct chunkq relayed; /* What the client has already received, for external checks. */
+    struct chunkq *rest;   /* The remainder of the response under review. */
+    bool editable;         /* They may rewrite it. */
 };
 
 /* Turns Q_EPERM from a check into a refusal of the response. */
@@ -91,7 +94,15 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
 
 static int guard_on_document(void *state, struct chunkq *doc)
 {
-    return guard_inspect(state, doc, false, true);
+    struct guard_response *g = state;
+    const struct req *r = g->attempt->req;
+
+    if (g->flow != NULL && body_work_is_pending(r)) {
+        guard_inspector_free(g->flow);
+        g->c.scratch = &g->scratch;
+        g->flow = guard_inspector_new(&g->c, r->dialect, false);
+    }
+    return guard_inspect(g, doc, false, true);
 }
 
 /* --- external checks --- */
@@ -109,65 +120,70 @@ static void guard_on_output(void *state, const struct chunkq *q)
 
 static bool guard_review_continue(struct guard_response *g);
 
-static void guard_on_reviewed(void *owner)
+/* Returns true if the response has been stopped, which frees the attempt. */
+static bool guard_apply_verdict(struct guard_response *g)
 {
-    struct guard_response *g = owner;
+    struct guardrails_round *x = g->external;
     struct attempt *a = g->attempt;
-    enum review_verdict verdict;
-    struct buf out;
 
-    buf_init(&out, REVIEW_BYTES_MAX);
-    verdict = guardrails_external_end(a->req, g->external, &out);
-    g->external = NULL;
-    guard_record(g);
-    if (verdict == REVIEW_REWRITTEN && g->editable != NULL) {
-        chunkq_consume(g->editable, g->editable->n_bytes);
-        chunkq_add_copy(g->editable, out.p, out.n);
+    if (x->sent) {
+        guard_record(g);
     }
-    buf_deinit(&out);
-    if (verdict == REVIEW_REFUSED) {
+    if (x->verdict == REVIEW_REWRITTEN && g->editable) {
+        chunkq_consume(g->rest, g->rest->n_bytes);
+        chunkq_move(g->rest, &x->rewritten);
+    }
+    if (x->sent ? x->verdict == REVIEW_REFUSED : g->c.blocked_by != NULL && a->relay.hold_stream) {
         (void)guard_stop(g, Q_EPERM);
-        attempt_on_stopped(a);
-    } else if (verdict == REVIEW_FAILED) {
+    } else if (x->verdict == REVIEW_FAILED) {
         (void)attempt_stop_response(
             a, 503, "guardrail_unavailable",
             "A guardrail got no verdict from its external check, so the response "
             "is blocked. Retry later.");
-        attempt_on_stopped(a);
-    } else if (!guard_review_continue(g)) {
-        attempt_review_done(a);
+    } else {
+        return false;
+    }
+    attempt_on_stopped(a);
+    return true;
+}
+
+static void guard_on_reviewed(void *owner)
+{
+    struct guard_response *g = owner;
+
+    if (!guard_apply_verdict(g) && !guard_review_continue(g)) {
+        attempt_review_done(g->attempt);
     }
 }
 
-static struct slice guard_whole_response(struct guard_response *g, const struct chunkq *rest)
+static struct slice guard_write_response(void *owner, struct arena *a)
 {
-    size_t first = g->relayed.n_bytes, n = first + rest->n_bytes;
-    char *text = arena_alloc(&g->attempt->arena, n + 1);
+    const struct guard_response *g = owner;
+    size_t first = g->relayed.n_bytes, n = first + g->rest->n_bytes;
+    char *text = arena_alloc(a, n + 1);
 
     (void)chunkq_peek(&g->relayed, 0, text, first);
-    (void)chunkq_peek(rest, 0, text + first, rest->n_bytes);
+    (void)chunkq_peek(g->rest, 0, text + first, g->rest->n_bytes);
     return slice_of(text, n);
 }
 
 /* Returns false if there is nothing to send, so that the response may pass. */
-static bool guard_review_start(struct guard_response *g, const struct chunkq *rest,
-                               enum review_scope scope)
+static bool guard_review_start(struct guard_response *g, enum review_scope scope)
 {
     struct attempt *a = g->attempt;
+    const struct guardrails_round x = {.req = a->req,
+                                       .guard = &g->c,
+                                       .scope = scope,
+                                       .kind = a->stream ? DOC_EVENT : DOC_RESPONSE,
+                                       .bytes = g->relayed.n_bytes + g->rest->n_bytes,
+                                       .bytes_max = REVIEW_BYTES_MAX,
+                                       .write = guard_write_response,
+                                       .done = guard_on_reviewed,
+                                       .owner = g};
 
-    g->external = guardrails_external_start(
-        a->req, (struct review_query){.guard = &g->c,
-                                      .scope = scope,
-                                      .kind = a->stream ? DOC_EVENT : DOC_RESPONSE,
-                                      .doc = guard_whole_response(g, rest),
-                                      .done = guard_on_reviewed,
-                                      .owner = g});
-    if (g->external == NULL && g->c.blocked_by != NULL && a->relay.hold_stream) {
-        (void)guard_stop(g, Q_EPERM);
-        attempt_on_stopped(a);
-        return true;
-    }
-    return g->external != NULL;
+    guardrails_round_end(g->external);
+    g->external = arena_dup(&a->arena, &x, sizeof x);
+    return guardrails_round_start(g->external) || guard_apply_verdict(g);
 }
 
 /* Starts the checks by models if they have waited for services. Returns like the function above. */
@@ -177,7 +193,7 @@ static bool guard_review_continue(struct guard_response *g)
         return false;
     }
     g->models_wait = false;
-    return guard_review_start(g, g->editable, REVIEW_MODELS);
+    return guard_review_start(g, REVIEW_MODELS);
 }
 
 /* A judge is a model at a provider, so it must not see what a service redacts. */
@@ -189,9 +205,10 @@ static bool guard_review(void *state, struct chunkq *rest)
     if (!g->has_external || a->req == NULL) {
         return false;
     }
-    g->editable = a->stream && !a->relay.hold_stream ? NULL : rest;
-    g->models_wait = g->editable != NULL && review_redacts_for_model(&g->c, SPEC_ON_OUTPUT);
-    return guard_review_start(g, rest, g->models_wait ? REVIEW_SERVICES : REVIEW_ALL) ||
+    g->rest = rest;
+    g->editable = !a->stream || a->relay.hold_stream;
+    g->models_wait = g->editable && review_redacts_for_model(&g->c, SPEC_ON_OUTPUT);
+    return guard_review_start(g, g->models_wait ? REVIEW_SERVICES : REVIEW_ALL) ||
            guard_review_continue(g);
 }
 
@@ -201,13 +218,14 @@ static void guard_response_end(void *state)
 {
     struct guard_response *g = state;
 
-    review_cancel(g->external);
+    guardrails_round_end(g->external);
     chunkq_deinit(&g->relayed);
     guard_record(g);
     if (g->c.n_found > 0) {
         metric_inc(METRIC_guard_found_total);
     }
     guard_inspector_free(g->flow);
+    guard_rules_scratch_free(g->scratch);
 }
 
 static const struct response_filter guard_response_filter = {.on_events = guard_on_events,

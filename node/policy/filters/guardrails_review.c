@@ -1,59 +1,36 @@
-/* The external checks of a request: a filter of their own, which shares the guardrails' state.
- * Reading a large body, and writing large calls or a new body, happen on another thread. */
+/* The external checks of a request: a filter of their own, which shares the guardrails' state. */
 #include "base/metrics.h"
-#include "node/pipeline/request/body_read.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
 
 static void guard_external_resume(struct guardrails_state *g, enum step_result next);
 
-/* Returns true if @run has finished. Otherwise @done follows. */
-static bool guard_write(struct guardrails_state *g, size_t bytes,
-                        void (*run)(void *g, const struct body_source *unused),
-                        void (*done)(void *g))
-{
-    struct req *r = g->call->req;
-    const struct body_read q = {.run = run,
-                                .state = g,
-                                .body = &r->body.data,
-                                .borrows = true,
-                                .here_bytes_max = bytes > BODY_JOB_PARSE_BYTES_MAX ? 0 : SIZE_MAX,
-                                .done = done,
-                                .owner = g};
-
-    return body_read_run(r, &q);
-}
-
-/* --- the verdict --- */
-
 static enum step_result guard_apply_verdict(struct guardrails_state *g)
 {
+    struct guardrails_round *x = g->external;
     struct req *r = g->call->req;
-    enum step_result next = STEP_NEXT;
 
-    g->external = NULL;
-    if (g->verdict == REVIEW_FAILED) {
-        next = req_fail(r, 503, "guardrail_unavailable",
-                        "The guardrail %.*s got no verdict from its external check, so the "
-                        "request is blocked. Retry later.",
-                        SLICE_FMT(guard_rules_name(g->c.blocked_by)));
-        r->error.retry_after_s = 1;
-    } else if (g->verdict == REVIEW_REFUSED) {
-        next = guardrails_refuse(g, "");
-    } else if (g->verdict == REVIEW_REWRITTEN) {
-        next = call_set_body(g->call, buf_slice(&g->rewritten)) ? STEP_NEXT : STEP_REFUSED;
+    if (!x->sent) {
+        return g->c.blocked_by != NULL ? guardrails_refuse(g, "") : STEP_NEXT;
     }
-    buf_deinit(&g->rewritten);
-    return next;
-}
-
-static void guard_write_body(void *state, const struct body_source *unused)
-{
-    struct guardrails_state *g = state;
-
-    (void)unused;
-    buf_init(&g->rewritten, GUARD_BODY_BYTES_MAX);
-    g->verdict = review_write_document(g->external, &g->rewritten);
+    guardrails_record_findings(r, &g->c, "request");
+    if (g->c.n_found > 0 && !g->found_before) {
+        metric_inc(METRIC_guard_found_total);
+    }
+    g->call->buffers_document = g->call->buffers_document || g->c.placeholders != NULL;
+    if (x->verdict == REVIEW_FAILED) {
+        (void)req_fail(r, 503, "guardrail_unavailable",
+                       "The guardrail %.*s got no verdict from its external check, so the "
+                       "request is blocked. Retry later.",
+                       SLICE_FMT(guard_rules_name(g->c.blocked_by)));
+        r->error.retry_after_s = 1;
+        return STEP_REFUSED;
+    }
+    if (x->verdict == REVIEW_REFUSED) {
+        return guardrails_refuse(g, "");
+    }
+    return x->verdict != REVIEW_REWRITTEN || call_take_body(g->call, &x->rewritten) ? STEP_NEXT
+                                                                                    : STEP_REFUSED;
 }
 
 static void guard_on_verdict(void *g)
@@ -61,98 +38,31 @@ static void guard_on_verdict(void *g)
     guard_external_resume(g, guard_apply_verdict(g));
 }
 
-static void guard_on_external(void *owner)
+static struct slice guard_write_request(void *owner, struct arena *a)
 {
-    struct guardrails_state *g = owner;
-    struct req *r = g->call->req;
-    const unsigned found = g->c.n_found;
+    const struct chunkq *body = &((struct guardrails_state *)owner)->call->req->body.data;
+    char *text = arena_alloc(a, body->n_bytes + 1);
 
-    g->verdict = guardrails_external_end(r, g->external, NULL);
-    guardrails_record_findings(r, &g->c, "request");
-    if (g->c.n_found > 0 && found == 0) {
-        metric_inc(METRIC_guard_found_total);
-    }
-    g->call->buffers_document = g->call->buffers_document || g->c.placeholders != NULL;
-    if (g->verdict != REVIEW_REWRITTEN ||
-        guard_write(g, r->body.data.n_bytes, guard_write_body, guard_on_verdict)) {
-        guard_on_verdict(g);
-    }
-}
-
-/* --- the calls --- */
-
-static void guard_write_calls(void *state, const struct body_source *unused)
-{
-    (void)unused;
-    review_write_calls(((struct guardrails_state *)state)->external);
-}
-
-static void guard_on_calls_written(void *state)
-{
-    review_send(((struct guardrails_state *)state)->external);
-}
-
-/* The state of a body_read. */
-struct guard_read {
-    struct guardrails_state *owner;
-    enum review_scope scope;
-    const struct clean_cache *clean;
-    struct review_document document;
-};
-
-static void guard_read_body(void *state, const struct body_source *from)
-{
-    char *text = arena_alloc(from->arena, from->body->n_bytes + 1);
-    struct guard_read *x = state;
-
-    review_read(DOC_REQUEST, slice_of(text, chunkq_peek(from->body, 0, text, from->body->n_bytes)),
-                x->clean, from->arena, &x->document);
-}
-
-static enum step_result guard_external_send(const struct guard_read *x)
-{
-    struct guardrails_state *g = x->owner;
-
-    g->external = guardrails_external_start(g->call->req,
-                                            (struct review_query){.guard = &g->c,
-                                                                  .scope = x->scope,
-                                                                  .kind = DOC_REQUEST,
-                                                                  .doc = x->document.content.doc,
-                                                                  .read = &x->document,
-                                                                  .in_steps = true,
-                                                                  .done = guard_on_external,
-                                                                  .owner = g});
-    if (g->external == NULL) {
-        return g->c.blocked_by != NULL ? guardrails_refuse(g, "") : STEP_NEXT;
-    }
-    if (guard_write(g, review_send_bytes(g->external), guard_write_calls, guard_on_calls_written)) {
-        review_send(g->external);
-    }
-    return STEP_WAIT;
-}
-
-static void guard_on_read(void *state)
-{
-    const struct guard_read *x = state;
-
-    guard_external_resume(x->owner, guard_external_send(x));
+    return slice_of(text, chunkq_peek(body, 0, text, body->n_bytes));
 }
 
 /* Returns STEP_NEXT if there is nothing to send. */
 static enum step_result guard_external_start(struct guardrails_state *g, enum review_scope scope)
 {
     struct req *r = g->call->req;
-    struct guard_read *x = arena_alloc(r->arena, sizeof *x);
-    const struct body_read q = {.run = guard_read_body,
-                                .state = x,
-                                .state_bytes = sizeof *x,
-                                .body = &r->body.data,
-                                .here_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
-                                .done = guard_on_read,
-                                .owner = x};
+    const struct guardrails_round x = {.req = r,
+                                       .guard = &g->c,
+                                       .scope = scope,
+                                       .kind = DOC_REQUEST,
+                                       .bytes = r->body.data.n_bytes,
+                                       .bytes_max = GUARD_BODY_BYTES_MAX,
+                                       .write = guard_write_request,
+                                       .done = guard_on_verdict,
+                                       .owner = g};
 
-    *x = (struct guard_read){.owner = g, .scope = scope, .clean = g->c.clean};
-    return body_read_run(r, &q) ? guard_external_send(x) : STEP_WAIT;
+    g->found_before = g->c.n_found > 0;
+    g->external = arena_dup(r->arena, &x, sizeof x);
+    return guardrails_round_start(g->external) ? STEP_WAIT : guard_apply_verdict(g);
 }
 
 /* Starts the checks by models if they have waited for services, whose result is @next. */
@@ -198,8 +108,7 @@ static void guard_external_cancel(struct req *r)
 {
     struct guardrails_state *g = filter_state(r, &guardrails_filter);
 
-    review_cancel(g->external);
-    g->external = NULL;
+    guardrails_round_end(g->external);
 }
 
 const struct filter guardrails_external_filter = {

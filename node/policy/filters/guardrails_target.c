@@ -283,8 +283,7 @@ void guardrails_target_cancel(struct attempt *a)
 
     timer_stop(&g->timer);
     guardrails_job_release(g);
-    review_cancel(g->external);
-    g->external = NULL;
+    guardrails_round_end(g->external);
     g->attempt = NULL;
 }
 

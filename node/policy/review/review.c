@@ -9,6 +9,7 @@
 #define CHECKS_MAX      64
 #define CALLS_AT_ONCE   8 /* Of one check. */
 #define EDITS_BYTES_MAX (256u << 20)
+#define READ_WAIT_MS    10
 
 /* One check of one guardrail. */
 struct review_check {
@@ -31,9 +32,11 @@ struct review {
     struct review_query query;
     unsigned side;
     struct content content;
-    const struct slice *edited; /* Its texts after all edits. */
+    struct buf edits; /* Of struct edit, between review_end() and review_write_document(). */
     struct review_check *checks, **end;
     size_t n_open;
+    struct review_call *reading; /* The call whose response the owner is reading, or NULL. */
+    bool decided;
     struct loop_task task; /* Calls query.done(). */
 };
 
@@ -176,6 +179,7 @@ static void check_finish(struct review_check *c)
         check_remember(c);
     }
     if (--r->n_open == 0 || check_refuses(c)) {
+        r->decided = true;
         loop_at_turn_end(r->query.loop, &r->task);
     }
 }
@@ -227,10 +231,36 @@ static void check_advance(struct review_check *c)
     }
 }
 
+static struct review_call *check_find_unread(const struct review_check *c)
+{
+    for (size_t i = 0; !c->over && i < c->n_started; i++) {
+        if (c->calls[i].unread) {
+            return &c->calls[i];
+        }
+    }
+    return NULL;
+}
+
+static void review_read_next(struct review *r)
+{
+    for (struct review_check *c = r->checks; c != NULL && r->reading == NULL && !r->decided;
+         c = c->next) {
+        r->reading = check_find_unread(c);
+        if (r->reading != NULL) {
+            r->reading->is_lent = true;
+            r->query.read_later(r->query.owner);
+        }
+    }
+}
+
 static void check_on_call(struct review_call *call)
 {
     struct review_check *c = call->owner;
 
+    if (call->unread) {
+        review_read_next(c->review);
+        return;
+    }
     if (c->over) { /* Another of its calls has decided it. */
         call->verdict.spans = NULL;
         return;
@@ -259,6 +289,10 @@ static void check_on_timer(struct timer *t)
 {
     struct review_check *c = CONTAINER_OF(t, struct review_check, timer);
 
+    if (check_find_unread(c) != NULL) { /* That response came in time, so its verdict counts. */
+        timer_start(t, READ_WAIT_MS);
+        return;
+    }
     for (size_t i = 0; i < c->n_calls; i++) {
         if (i >= c->n_started || c->calls[i].fetch != NULL || c->calls[i].inner != NULL) {
             check_on_failure(c, &c->calls[i], "it timed out");
@@ -289,59 +323,13 @@ static void check_plan(struct review_check *c)
 
 /* --- all checks of a document --- */
 
-static bool review_includes(enum review_scope scope, const struct spec_check *check)
-{
-    return spec_check_is_outside(check) &&
-           scope != (check->type == SPEC_CHECK_WEBHOOK ? REVIEW_MODELS : REVIEW_SERVICES);
-}
-
-/* Returns the first guardrail with an external check for @side, or NULL. */
-static const struct guard_rules *review_find(const struct guard_context *c, unsigned side,
-                                             bool with_logs)
-{
-    for (size_t i = 0; i < c->n_rules; i++) {
-        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
-        for (size_t k = 0; (g->on & side) != 0 && k < g->n_checks; k++) {
-            if (spec_check_is_outside(&g->checks[k]) &&
-                (with_logs || g->checks[k].action != SPEC_GUARD_LOG)) {
-                return c->rules[i];
-            }
-        }
-    }
-    return NULL;
-}
-
-bool review_is_needed(const struct guard_context *c, unsigned side)
-{
-    return review_find(c, side, true) != NULL;
-}
-
-bool review_may_refuse(const struct guard_context *c, unsigned side)
-{
-    return review_find(c, side, false) != NULL;
-}
-
-bool review_redacts_for_model(const struct guard_context *c, unsigned side)
-{
-    bool redacts = false, has_model = false;
-
-    for (size_t i = 0; i < c->n_rules; i++) {
-        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
-        for (size_t k = 0; (g->on & side) != 0 && k < g->n_checks; k++) {
-            const struct spec_check *check = &g->checks[k];
-            redacts = redacts || (review_includes(REVIEW_SERVICES, check) &&
-                                  check->action == SPEC_GUARD_REDACT);
-            has_model = has_model || review_includes(REVIEW_MODELS, check);
-        }
-    }
-    return redacts && has_model;
-}
-
 static void review_on_task(struct loop_task *t)
 {
     struct review *r = CONTAINER_OF(t, struct review, task);
 
-    r->query.done(r->query.owner);
+    if (r->reading == NULL) {
+        r->query.done(r->query.owner);
+    }
 }
 
 static void review_add(struct review *r, const struct guard_rules *rules,
@@ -412,7 +400,7 @@ struct review *review_start(const struct review_query *q)
     if (r->checks == NULL || guard->blocked_by != NULL) {
         return NULL;
     }
-    if (!q->in_steps) {
+    if (q->read_later == NULL) {
         review_send(r);
     }
     return r;
@@ -447,15 +435,42 @@ void review_send(struct review *r)
     }
 }
 
+void review_read_response(struct review *r, struct arena *a)
+{
+    review_call_read(r->reading, a);
+}
+
+void review_on_response_read(struct review *r)
+{
+    struct review_call *call = r->reading;
+
+    r->reading = NULL;
+    call->unread = call->is_lent = false;
+    if (r->decided) {
+        loop_at_turn_end(r->query.loop, &r->task);
+    }
+    check_on_call(call);
+    review_read_next(r);
+}
+
+void review_stop(struct review *r)
+{
+    for (struct review_check *c = r->checks; c != NULL; c = c->next) {
+        check_close(c);
+    }
+    loop_task_cancel(&r->task);
+}
+
 void review_cancel(struct review *r)
 {
     if (r == NULL) {
         return;
     }
-    for (struct review_check *c = r->checks; c != NULL; c = c->next) {
-        check_close(c);
+    if (r->reading != NULL) {
+        r->reading->is_lent = false;
     }
-    loop_task_cancel(&r->task);
+    review_stop(r);
+    buf_deinit(&r->edits);
 }
 
 /* --- the verdict --- */
@@ -490,42 +505,34 @@ static void review_collect(const struct review_check *c, struct buf *edits)
     }
 }
 
-static enum review_verdict review_refuse_edits(struct review *r)
+enum review_verdict review_write_document(struct review *r, struct buf *out)
 {
+    const bool full = r->edits.full;
+    const struct slice *edited = edits_apply(r->query.guard, &r->content, (void *)r->edits.p,
+                                             r->edits.n / sizeof(struct edit));
+
+    buf_deinit(&r->edits);
+    if (edited == NULL) {
+        return REVIEW_REFUSED;
+    }
+    if (!full && guard_texts_write(r->query.kind, r->query.doc, &r->content.texts, edited, out)) {
+        return REVIEW_REWRITTEN;
+    }
+    if (!full && !out->full) {
+        return REVIEW_ALLOWED; /* Nothing has changed. */
+    }
     r->query.guard->blocked_by = review_find(r->query.guard, r->side, false);
     r->query.guard->what = "too much to redact";
     return REVIEW_REFUSED;
-}
-
-enum review_verdict review_write_document(struct review *r, struct buf *out)
-{
-    if (guard_texts_write(r->query.kind, r->query.doc, &r->content.texts, r->edited, out)) {
-        return REVIEW_REWRITTEN;
-    }
-    return out->full ? review_refuse_edits(r) : REVIEW_ALLOWED; /* Nothing may have changed. */
-}
-
-static enum review_verdict review_rewrite(struct review *r, struct buf *edits, struct buf *out)
-{
-    r->edited =
-        edits_apply(r->query.guard, &r->content, (void *)edits->p, edits->n / sizeof(struct edit));
-    if (r->edited == NULL) {
-        return REVIEW_REFUSED;
-    }
-    if (edits->full) {
-        return review_refuse_edits(r);
-    }
-    return r->query.in_steps ? REVIEW_REWRITTEN : review_write_document(r, out);
 }
 
 enum review_verdict review_end(struct review *r, struct buf *out, struct buf *notes)
 {
     enum review_verdict verdict = REVIEW_ALLOWED;
     struct guard_context *guard = r->query.guard;
-    struct buf edits;
 
-    review_cancel(r);
-    buf_init(&edits, EDITS_BYTES_MAX);
+    review_stop(r);
+    buf_init(&r->edits, EDITS_BYTES_MAX);
     for (const struct review_check *c = r->checks; c != NULL && verdict == REVIEW_ALLOWED;
          c = c->next) {
         struct guard_match m = check_match(c, SPEC_GUARD_BLOCK, c->blocked);
@@ -540,12 +547,12 @@ enum review_verdict review_end(struct review *r, struct buf *out, struct buf *no
             guard->blocked_by = c->rules;
             guard->what = c->failure;
         } else {
-            review_collect(c, &edits);
+            review_collect(c, &r->edits);
         }
     }
-    if (verdict == REVIEW_ALLOWED && edits.n > 0) {
-        verdict = review_rewrite(r, &edits, out);
+    if (verdict == REVIEW_ALLOWED && r->edits.n > 0) {
+        return r->query.read_later != NULL ? REVIEW_REWRITTEN : review_write_document(r, out);
     }
-    buf_deinit(&edits);
+    buf_deinit(&r->edits);
     return verdict;
 }

@@ -34,7 +34,10 @@ struct review_query {
     enum doc_kind kind;
     struct slice doc;
     const struct review_document *read; /* NULL unless the caller has read @doc already. */
-    bool in_steps; /* The caller uses the functions for large documents, below. */
+    /* If it is set, the caller uses the functions for large documents, below. It asks the owner to
+     * read a response of more than @read_bytes_max, one at a time. */
+    void (*read_later)(void *owner);
+    size_t read_bytes_max;
     struct adapter_metadata facts;
     /* Calls a model for @guardrail. Returns NULL if there is no key to charge. */
     struct subrequest *(*ask)(void *arg, struct slice guardrail, struct slice path,
@@ -46,12 +49,6 @@ struct review_query {
 
 enum review_verdict { REVIEW_ALLOWED, REVIEW_REWRITTEN, REVIEW_REFUSED, REVIEW_FAILED };
 
-/* Whether any guardrail of @c has an external check for @side. */
-bool review_is_needed(const struct guard_context *c, unsigned side);
-/* Whether one of them does more than log. */
-bool review_may_refuse(const struct guard_context *c, unsigned side);
-/* Whether a service may redact what a model also checks on @side. */
-bool review_redacts_for_model(const struct guard_context *c, unsigned side);
 /* Returns NULL if there is nothing to send. If that is because a check which may refuse cannot be
  * made, q->guard->blocked_by is set. */
 struct review *review_start(const struct review_query *q);
@@ -62,14 +59,32 @@ void review_cancel(struct review *r);
  * blocked_by is set unless the document may pass. */
 enum review_verdict review_end(struct review *r, struct buf *out, struct buf *notes);
 
-/* --- large documents: the two writers may run on another thread while the owner waits --- */
+/* --- large documents: another thread may read and write them while the owner waits --- */
 
 /* After review_start(): returns how much text has to be sent. */
 size_t review_send_bytes(const struct review *r);
 void review_write_calls(struct review *r);
 /* Starts the calls and their timeouts. */
 void review_send(struct review *r);
-/* After review_end() has returned REVIEW_REWRITTEN: writes @out and returns the final verdict. */
+/* After read_later(). Calls go on meanwhile, and done() waits. */
+void review_read_response(struct review *r, struct arena *a);
+void review_on_response_read(struct review *r);
+/* Ends all calls while a response is being read. review_cancel() must follow afterwards. */
+void review_stop(struct review *r);
+/* After review_end() has returned REVIEW_REWRITTEN: applies the edits, which adds findings, and
+ * writes @out. Returns the final verdict. */
 enum review_verdict review_write_document(struct review *r, struct buf *out);
+
+/* --- review_rules.c --- */
+
+bool review_includes(enum review_scope scope, const struct spec_check *check);
+/* Returns the first guardrail with an external check for @side, or NULL. */
+const struct guard_rules *review_find(const struct guard_context *c, unsigned side, bool with_logs);
+/* Whether any guardrail of @c has an external check for @side. */
+bool review_is_needed(const struct guard_context *c, unsigned side);
+/* Whether one of them does more than log. */
+bool review_may_refuse(const struct guard_context *c, unsigned side);
+/* Whether a service may redact what a model also checks on @side. */
+bool review_redacts_for_model(const struct guard_context *c, unsigned side);
 
 #endif /* NODE_POLICY_REVIEW_REVIEW_H_ */

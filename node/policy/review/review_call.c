@@ -9,14 +9,26 @@ static void call_on_response(struct review_call *call, struct slice response)
 {
     struct arena *a = call->query->guard->arena;
 
-    if (call->status == 200) {
+    call->unread = call->status == 200 && call->query->read_later != NULL &&
+                   response.n > call->query->read_bytes_max;
+    if (call->unread && response.p != call->response.p) {
+        buf_add_slice(&call->response, response);
+    } else if (!call->unread && call->status == 200) {
         call->verdict = adapter_read(call->part, response, a);
     }
     call->failure = call->status == 200 ? "its response has no verdict"
                     : call->status == 0 ? "the connection failed"
                                         : arena_printf(a, "it returned status %d", call->status);
-    buf_deinit(&call->response);
+    if (!call->unread) {
+        buf_deinit(&call->response);
+    }
     call->done(call);
+}
+
+void review_call_read(struct review_call *call, struct arena *a)
+{
+    call->verdict = adapter_read(call->part, buf_slice(&call->response), a);
+    buf_deinit(&call->response);
 }
 
 static void call_on_head(struct fetch *f, int status, const struct headers *h)
@@ -186,5 +198,7 @@ void review_call_close(struct review_call *call)
     if (inner != NULL) {
         subrequest_cancel(inner);
     }
-    buf_deinit(&call->response);
+    if (!call->is_lent) {
+        buf_deinit(&call->response);
+    }
 }

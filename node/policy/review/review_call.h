@@ -15,7 +15,9 @@ struct review_call {
     struct block *request; /* Set from its writing until it is sent. */
     size_t request_bytes;  /* 0 if it is too large. */
     struct buf response;
-    int status; /* 0 if there was no response. */
+    int status;   /* 0 if there was no response. */
+    bool unread;  /* done() has come early: @response is large, and has no verdict yet. */
+    bool is_lent; /* Another thread is reading @response, so closing the call keeps it. */
     struct adapter_verdict verdict;
     const char *failure; /* Why the verdict is ADAPTER_ERROR. */
 };
@@ -24,6 +26,8 @@ struct review_call {
 void review_call_write(struct review_call *call);
 /* Returns false, and does not call done(), if the call cannot be made. */
 bool review_call_start(struct review_call *call, struct slice guardrail);
+/* Sets the verdict of an unread call. Thread: any. */
+void review_call_read(struct review_call *call, struct arena *a);
 /* Ends the call if it is in flight. A zeroed call is fine. */
 void review_call_close(struct review_call *call);
 

@@ -77,10 +77,33 @@ static void a_long_queue_does_not_delay_another_team(void **state)
     assert_int_equal(n_done, n_jobs);
 }
 
+static void only_a_waiting_job_can_be_withdrawn(void **state)
+{
+    struct loop *loop = loop_new(clock_system());
+    struct offload *o = offload_new(1);
+
+    (void)state;
+    n_jobs = n_done = 0;
+    mailbox = mailbox_new(loop);
+    (void)sem_init(&started, 0, 0);
+    assert_true(submit(o, "a"));
+    (void)sem_wait(&started);
+    assert_true(submit(o, "a"));
+    assert_false(offload_withdraw(o, &jobs[0].job));
+    assert_true(offload_withdraw(o, &jobs[1].job));
+    n_jobs--;
+    (void)sem_post(&jobs[0].go);
+    loop_run(loop);
+    offload_free(o);
+    loop_free(loop);
+    assert_ptr_equal(last_started, &jobs[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_queue_does_not_delay_another_team),
+        cmocka_unit_test(only_a_waiting_job_can_be_withdrawn),
     };
 
     return cmocka_run_group_tests_name("offload", tests, NULL, NULL);

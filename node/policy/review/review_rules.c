@@ -1,0 +1,48 @@
+/* Which external checks the guardrails of a request have. */
+#include "node/policy/review/review.h"
+
+bool review_includes(enum review_scope scope, const struct spec_check *check)
+{
+    return spec_check_is_outside(check) &&
+           scope != (check->type == SPEC_CHECK_WEBHOOK ? REVIEW_MODELS : REVIEW_SERVICES);
+}
+
+const struct guard_rules *review_find(const struct guard_context *c, unsigned side, bool with_logs)
+{
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        for (size_t k = 0; (g->on & side) != 0 && k < g->n_checks; k++) {
+            if (spec_check_is_outside(&g->checks[k]) &&
+                (with_logs || g->checks[k].action != SPEC_GUARD_LOG)) {
+                return c->rules[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+bool review_is_needed(const struct guard_context *c, unsigned side)
+{
+    return review_find(c, side, true) != NULL;
+}
+
+bool review_may_refuse(const struct guard_context *c, unsigned side)
+{
+    return review_find(c, side, false) != NULL;
+}
+
+bool review_redacts_for_model(const struct guard_context *c, unsigned side)
+{
+    bool redacts = false, has_model = false;
+
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        for (size_t k = 0; (g->on & side) != 0 && k < g->n_checks; k++) {
+            const struct spec_check *check = &g->checks[k];
+            redacts = redacts || (review_includes(REVIEW_SERVICES, check) &&
+                                  check->action == SPEC_GUARD_REDACT);
+            has_model = has_model || review_includes(REVIEW_MODELS, check);
+        }
+    }
+    return redacts && has_model;
+}
