@@ -85,7 +85,7 @@ bool attempt_drop_cached_search(struct attempt *a)
     if (a->dialect != DIALECT_RESPONSES || a->api->input != CALL_INPUT_CHAT) {
         return false;
     }
-    dropped = strip_cached_search(attempt_edit_begin(a, &e, ATTEMPT_EDIT_SETTINGS), &e.out);
+    dropped = strip_cached_search(attempt_edit_begin(a, &e, BODY_EDIT_SETTINGS), &e.out);
     dropped = attempt_edit_end(a, &e, dropped) == STEP_NEXT && dropped;
     if (dropped) {
         fitting_report(a, "tools.web_search");
@@ -106,7 +106,7 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
         return STEP_NEXT;
     }
     changed =
-        strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES), &e.out);
+        strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES), &e.out);
     if (changed) {
         fitting_report(a, "thought_signature");
     }
@@ -140,7 +140,7 @@ enum step_result attempt_fit_native(struct attempt *a)
     }
     if (what != 0) {
         struct body_edit e;
-        const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+        const struct slice body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
         a->translation.fitted = fit_native(&a->arena, body, &to, what, &e.out);
         next = attempt_edit_end(a, &e, a->translation.fitted != NULL);
     }

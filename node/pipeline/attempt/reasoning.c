@@ -149,7 +149,7 @@ static enum step_result reasoning_remove(struct reasoning_check *c, strip_cb rej
 {
     struct attempt *a = c->attempt;
     struct body_edit e;
-    const struct slice body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+    const struct slice body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
     const bool removed = strip_reasoning(a->dialect, body, rejects, c, &e.out);
     const enum step_result next = attempt_edit_end(a, &e, removed);
 

@@ -293,7 +293,7 @@ bool sizing_prompt_count(struct attempt_sizing *s)
         (a->credential.current != NULL && !attempt_credential_load(a))) {
         return false;
     }
-    body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_SETTINGS);
+    body = attempt_edit_begin(a, &e, BODY_EDIT_SETTINGS);
     p->omitted = count_request_write(&to, body, &e.out);
     if (p->omitted >= 0) {
         body_edit_finish(&e, &p->request);

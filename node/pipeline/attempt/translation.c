@@ -83,12 +83,12 @@ static struct chat_scan *translate_take_body(struct attempt *a, struct chunkq *b
 }
 
 struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
-                                enum attempt_edit_scope scope)
+                                enum body_edit_scope scope)
 {
     const struct attempt_translation *t = &a->translation;
     const struct jsonindex *index = chat_scan_index(t->scan, t->body);
 
-    if (scope == ATTEMPT_EDIT_MESSAGES && index != NULL) {
+    if (scope == BODY_EDIT_MESSAGES && index != NULL) {
         splice_init(&e->gaps, a->dialect, t->body, index);
     } else { /* Without an index, this leaves nothing out. */
         skeleton_gap_messages(&e->gaps, t->scan, t->body);
@@ -164,7 +164,7 @@ static enum step_result translate_strip_body(struct attempt *a)
         !translate_may_strip(a)) {
         return STEP_NEXT;
     }
-    body = attempt_edit_begin(a, &e, ATTEMPT_EDIT_MESSAGES);
+    body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
     removed = translate_strip(a->dialect, body, translate_refuses_signs(a), &e.out);
     a->translation.reasoning_removed = a->translation.reasoning_removed || removed;
     return attempt_edit_end(a, &e, removed);

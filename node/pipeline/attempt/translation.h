@@ -38,13 +38,10 @@ struct slice attempt_body(struct attempt *a);
 /* Returns its skeleton (node/llm/dialect/skeleton.h), which is valid until the attempt waits. */
 struct slice attempt_skeleton(struct attempt *a);
 
-/* An edit of the provider's request body. */
-enum attempt_edit_scope {
-    ATTEMPT_EDIT_SETTINGS, /* The outline has no messages. */
-    ATTEMPT_EDIT_MESSAGES  /* It has them, with their long texts abridged. */
-};
+/* An edit of the provider's request body. With BODY_EDIT_MESSAGES, it is abridged as for a
+ * translation. */
 struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
-                                enum attempt_edit_scope scope);
+                                enum body_edit_scope scope);
 /* If @changed, the result replaces the body. */
 enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed);
 
