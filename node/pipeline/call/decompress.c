@@ -3,8 +3,9 @@
 #include "base/check.h"
 #include "base/http/gunzip.h"
 #include "base/http/unzstd.h"
+#include "base/mem.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_job.h"
+#include "node/pipeline/request/body_work.h"
 
 /* The room grows by trial, because a sender's own statement of the size cannot be trusted. */
 #define TRIAL_BYTES_MIN (64u << 10)
@@ -46,48 +47,44 @@ bool call_read_encoding(struct call *call)
 }
 
 /* One trial. */
-struct decompress_job {
-    struct body_job job;
-    struct req *req; /* Only for the worker. */
+struct decompress_trial {
+    struct req *req;
     const struct encoding *encoding;
     uint64_t room;
     int status;
-    struct block *plain;
-    size_t plain_bytes;
+    struct chunkq plain;
 };
 
-static void decompress_run(struct body_job *job)
+static void decompress_run(void *trial, struct arena *unused)
 {
-    struct decompress_job *j = (struct decompress_job *)job;
-    char *packed = arena_alloc(&job->arena, job->body.n_bytes + 1);
-    const size_t n = chunkq_peek(&job->body, 0, packed, job->body.n_bytes);
+    struct decompress_trial *t = trial;
+    const struct chunkq *body = &t->req->body.data;
+    char *packed = mem_alloc(body->n_bytes + 1);
+    const size_t n = chunkq_peek(body, 0, packed, body->n_bytes);
     struct buf plain;
 
-    buf_init(&plain, j->room + 1); /* zlib needs room to find the end of a body at the limit. */
-    j->status = j->encoding->expand(slice_of(packed, n), &plain);
-    j->status = j->status == 0 && plain.n > j->room ? Q_ETOOBIG : j->status;
-    if (j->status == 0) {
-        j->plain = block_new(plain.n);
-        j->plain_bytes = plain.n;
-        (void)slice_put(j->plain->data, buf_slice(&plain));
+    (void)unused;
+    buf_init(&plain, t->room + 1); /* zlib needs room to find the end of a body at the limit. */
+    t->status = t->encoding->expand(slice_of(packed, n), &plain);
+    t->status = t->status == 0 && plain.n > t->room ? Q_ETOOBIG : t->status;
+    if (t->status == 0) {
+        chunkq_add_copy(&t->plain, plain.p, plain.n);
     }
     buf_deinit(&plain);
+    mem_free(packed);
 }
 
-static void decompress_on_done(struct body_job *job)
+static void decompress_on_done(void *trial)
 {
-    req_resume(((struct decompress_job *)job)->req, STEP_AGAIN);
-}
-
-static void decompress_deinit(struct body_job *job)
-{
-    block_unref(((struct decompress_job *)job)->plain);
+    req_resume(((struct decompress_trial *)trial)->req, STEP_AGAIN);
 }
 
 void call_cancel_decompress(struct req *r)
 {
-    if (r->step_state != NULL) {
-        body_job_release(r->step_state);
+    struct decompress_trial *t = r->step_state;
+
+    if (t != NULL) {
+        chunkq_deinit(&t->plain);
         r->step_state = NULL;
     }
 }
@@ -95,37 +92,32 @@ void call_cancel_decompress(struct req *r)
 /* Replaces the last trial with one that has more than @bytes of room. */
 static enum step_result decompress_try(struct req *r, uint64_t bytes)
 {
-    static const struct body_job_ops ops = {decompress_run, decompress_on_done, decompress_deinit};
     uint64_t room = bytes * TRIAL_FACTOR > TRIAL_BYTES_MIN ? bytes * TRIAL_FACTOR : TRIAL_BYTES_MIN;
-    struct decompress_job *j;
+    struct body_work w = {.run = decompress_run, .done = decompress_on_done};
+    struct decompress_trial trial = {.req = r, .encoding = encoding_find(encoding_header(r))};
 
     call_cancel_decompress(r);
     room = room < r->worker->body_bytes_max ? room : r->worker->body_bytes_max;
     if (!req_body_reserve(r, room, &r->error)) {
         return STEP_REFUSED;
     }
-    j = r->step_state = body_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
-    j->req = r;
-    j->encoding = encoding_find(encoding_header(r));
-    j->room = room;
-    if (room > TRIAL_BYTES_HERE_MAX) {
-        return body_job_start(&j->job, r) ? STEP_WAIT : STEP_AGAIN;
-    }
-    decompress_run(&j->job);
-    return STEP_AGAIN;
+    trial.room = room;
+    w.owner = r->step_state = arena_dup(r->arena, &trial, sizeof trial);
+    w.bytes = room > TRIAL_BYTES_HERE_MAX ? room : 0;
+    return body_work_run(r, &w) ? STEP_AGAIN : STEP_WAIT;
 }
 
 enum step_result call_decompress(struct call *call)
 {
     struct req *r = call->req;
-    const struct decompress_job *j = r->step_state;
+    struct decompress_trial *t = r->step_state;
     const uint64_t max = r->worker->body_bytes_max;
     int rv;
 
-    if (j == NULL || (j->status == Q_ETOOBIG && j->room < max)) {
-        return decompress_try(r, j == NULL ? r->body.data.n_bytes : j->room);
+    if (t == NULL || (t->status == Q_ETOOBIG && t->room < max)) {
+        return decompress_try(r, t == NULL ? r->body.data.n_bytes : t->room);
     }
-    rv = j->status;
+    rv = t->status;
     if (rv == Q_ETOOBIG) {
         (void)req_fail(r, 413, "request_too_large",
                        "The request body exceeds the limit of %llu bytes when decompressed.",
@@ -133,12 +125,9 @@ enum step_result call_decompress(struct call *call)
     } else if (rv != 0) {
         (void)req_fail(r, 400, "invalid_request",
                        "The request body is not valid %s, although content-encoding says so.",
-                       j->encoding->name);
+                       t->encoding->name);
     } else {
-        struct chunkq body;
-        chunkq_init(&body);
-        chunkq_add(&body, j->plain, j->plain->data, j->plain_bytes);
-        req_body_take(r, &body);
+        req_body_take(r, &t->plain);
     }
     call_cancel_decompress(r);
     call->compressed = false;
