@@ -131,7 +131,7 @@ static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yy
 /* Returns false only if the index shows that @item has another type, or none. */
 static bool compaction_may_be(struct chunk_cursor *c, const struct jsonindex_item *item)
 {
-    char space[sizeof ": \"com" - 1];
+    char space[sizeof ": \"compa" - 1];
     struct slice type;
 
     if (item->type_at == 0 || item->type_at > item->end - sizeof space) {
@@ -139,7 +139,7 @@ static bool compaction_may_be(struct chunk_cursor *c, const struct jsonindex_ite
     }
     type = chunk_cursor_view(c, item->type_at, item->type_at + sizeof space, space);
     return !(slice_starts(type, SLICE(":\"")) || slice_starts(type, SLICE(": \""))) ||
-           slice_find(type, '\\') < type.n || slice_search(type, SLICE("\"com")) < type.n;
+           slice_find(type, '\\') < type.n || slice_search(type, SLICE("\"compa")) < type.n;
 }
 
 /* Makes a gap of each run of other input items. Returns whether any item remains. */
