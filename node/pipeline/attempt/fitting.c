@@ -105,8 +105,7 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
     if (a->dialect == DIALECT_GEMINI ? !routed : a->dialect != DIALECT_OPENAI || !google) {
         return STEP_NEXT;
     }
-    changed =
-        strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES), &e.out);
+    changed = strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES), &e.out);
     if (changed) {
         fitting_report(a, "thought_signature");
     }

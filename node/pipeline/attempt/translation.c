@@ -82,8 +82,7 @@ static struct chat_scan *translate_take_body(struct attempt *a, struct chunkq *b
     return a->translation.own_scan;
 }
 
-struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
-                                enum body_edit_scope scope)
+struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum body_edit_scope scope)
 {
     const struct attempt_translation *t = &a->translation;
     const struct jsonindex *index = chat_scan_index(t->scan, t->body);

@@ -40,8 +40,7 @@ struct slice attempt_skeleton(struct attempt *a);
 
 /* An edit of the provider's request body. With BODY_EDIT_MESSAGES, it is abridged as for a
  * translation. */
-struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e,
-                                enum body_edit_scope scope);
+struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum body_edit_scope scope);
 /* If @changed, the result replaces the body. */
 enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed);
 

@@ -210,34 +210,39 @@ size_t call_parse_bytes_max(const struct call *call)
     return call->req->step->run == call_parse ? BODY_JOB_PARSE_BYTES_MAX : SIZE_MAX;
 }
 
-/* @e is the edit that has made the body, or NULL. */
+bool call_rescan(struct call *call, const struct body_edit *e, const struct slice *model)
+{
+    struct req *r = call->req;
+    /* Gemini has this in the path, not in the body. */
+    const bool stream = model != NULL && r->dialect == DIALECT_GEMINI && call->facts->stream;
+
+    chat_scan_reset(call->scan);
+    if (!call_begin_api(call) || (model != NULL && !(chat_scan_named(call->scan, *model) &&
+                                                     chat_scan_path(call->scan, *model, stream)))) {
+        return false;
+    }
+    body_edit_scan(e, &r->body.data, call->scan);
+    return chat_scan_end(call->scan, &call->facts) == 0;
+}
+
 static bool call_scan_again(struct call *call, const struct body_edit *e)
 {
     struct req *r = call->req;
     struct slice model = SLICE("");
-    bool stream = false; /* Gemini has this in the path, not in the body. */
 
-    if (call->facts != NULL && call->facts->named) {
-        stream = r->dialect == DIALECT_GEMINI && call->facts->stream;
-        model = arena_slice(r->arena, slice_str(call->facts->model));
-    }
     if (call_is_passthrough(call)) {
         return call->api->parse(call) == STEP_NEXT;
     }
-    chat_scan_reset(call->scan);
-    if (!call_begin_api(call)) {
-        return false;
+    if (call->facts != NULL && call->facts->named) {
+        model = arena_slice(r->arena, slice_str(call->facts->model));
     }
-    if (model.n > 0) {
-        (void)chat_scan_named(call->scan, model);
-        (void)chat_scan_path(call->scan, model, stream);
+    if (call_rescan(call, e, model.n > 0 ? &model : NULL)) {
+        return true;
     }
-    body_edit_scan(e, &r->body.data, call->scan);
-    if (chat_scan_end(call->scan, &call->facts) != 0) {
+    if (r->error.http == 0) {
         (void)call_refuse_body(call);
-        return false;
     }
-    return true;
+    return false;
 }
 
 bool call_set_body(struct call *call, struct slice body)

@@ -131,6 +131,9 @@ bool call_take_body(struct call *call, struct chunkq *body);
 struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope);
 /* Frees @e. If @changed, its result replaces the body as with call_set_body(). */
 bool call_edit_end(struct call *call, struct body_edit *e, bool changed);
+/* Scans the body again. @e is the edit that has made it, and @model replaces the body's own; both
+ * may be NULL. After false, call_refuse_body() must follow unless the request has failed. */
+bool call_rescan(struct call *call, const struct body_edit *e, const struct slice *model);
 /* Returns how much an API's parse() should read on the worker. When it is called again for a new
  * body it must not wait, so there is no limit. */
 size_t call_parse_bytes_max(const struct call *call);

@@ -85,22 +85,18 @@ static struct slice compat_full_model(struct req *r, struct compat_options *h)
         arena_join(r->arena, slice_str(arena_join(r->arena, h->provider, SLICE("/"))), model));
 }
 
-static bool compat_rescan(struct req *r, struct body_edit *e, bool changed, struct slice model)
+static bool compat_end_edit(struct req *r, struct body_edit *e, bool changed, struct slice model)
 {
-    struct call *call = call_of(r);
     struct chunkq body;
+    bool ok;
 
     if (changed) {
         body_edit_finish(e, &body);
         req_body_take(r, &body);
     }
-    chat_scan_reset(call->scan);
-    if ((call->api->begin != NULL && !call->api->begin(call)) ||
-        !chat_scan_named(call->scan, model)) {
-        return false;
-    }
-    body_edit_scan(e, &r->body.data, call->scan);
-    return chat_scan_end(call->scan, &call->facts) == 0;
+    ok = call_rescan(call_of(r), e, &model);
+    body_edit_deinit(e);
+    return ok;
 }
 
 /* Anthropic and Gemini bodies are scanned again only if they held options, but the path and headers
@@ -144,8 +140,7 @@ static enum step_result compat_rewrite(struct req *r)
     h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
     changed = compat_read_body(h, call_edit_begin(call_of(r), &e, BODY_EDIT_SETTINGS), &e.out);
     if (!h->native_body) {
-        ok = compat_rescan(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
-        body_edit_deinit(&e);
+        ok = compat_end_edit(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
     } else {
         ok = call_edit_end(call_of(r), &e, changed);
     }
