@@ -10,7 +10,9 @@ from typing import Any
 from large_requests import MESSAGE, USAGE, Provider, Row
 from turns import USER_AGENTS, file_text
 
-DIMENSIONS = 1536
+BYTES_MAX = 15_000_000  # A much larger tool result would be refused.
+ARGUMENTS_BYTES_MAX = 3_500_000  # So would much larger arguments.
+BATCH = 100  # The most inputs that Gemini takes at once.
 CACHE_BYTES = 900_000  # A larger response would not be stored.
 PRIVATE = "ann@corp.test"  # Guardrails redact it.
 
@@ -23,7 +25,7 @@ def text(size: int) -> str:
 
 def vectors(size: int) -> list[list[float]]:
     rng = random.Random(1)
-    return [[round(rng.uniform(-1, 1), 9) for _ in range(DIMENSIONS)] for _ in range(size // DIMENSIONS // 13)]
+    return [[round(rng.uniform(-1, 1), 9) for _ in range(size // BATCH // 13)] for _ in range(BATCH)]
 
 
 @functools.cache
@@ -59,15 +61,15 @@ class LargeProvider(Provider):
             tool = body["params"]["name"]
             result = response("result", 0 if tool == "write" else size)
             return ("text/event-stream", b"data: %s\n\n" % result) if tool == "stream" else ("application/json", result)
-        if "/models/gemini-embedding" in self.path and len(request) > 50_000:
+        if "/models/gemini-embedding" in self.path and b'"word"' not in request:
             return "application/json", json.dumps({"embeddings": [{"values": [1, 0]}] * len(body["requests"])}).encode()
         if "/models/gemini-embedding" in self.path:
-            return "application/json", response("values", (100 * 13 + 1) * DIMENSIONS)
+            return "application/json", response("values", size)
         return "application/json", response(body.get("model") or self.path.split("/")[-1].split(":")[0], size)
 
 
 def resources(url: str, size: int) -> list[dict[str, Any]]:
-    base = f"{url}/large/{size}"
+    base = f"{url}/large/{min(size, BYTES_MAX)}"
     checks = [{"type": "pii", "action": "redact", "restore": True}, {"type": "secrets", "action": "block"}]
     made: list[tuple[str, str, dict[str, Any]]] = [
         ("provider", f"large-{name}", {"api_key": {"value": "k"}, "base_url": base, "dialect": name})
@@ -85,7 +87,7 @@ def resources(url: str, size: int) -> list[dict[str, Any]]:
 
 
 def rows(size: int) -> dict[str, Row]:
-    turns = itertools.count()
+    size, turns = min(size, BYTES_MAX), itertools.count()
 
     def row(path: str, body: dict[str, Any], team: str = "open", expected: bytes = b"Done.", **headers: str) -> Row:
         data = json.dumps(body).encode()  # Each turn differs, so that no cache has seen it.
@@ -101,16 +103,16 @@ def rows(size: int) -> dict[str, Row]:
         return row("/v1/embeddings", {"model": model, "input": inputs, "encoding_format": encoding}, expected=b"embedding")
 
     def tool(name: str, team: str = "open") -> Row:
-        arguments = {"text": f"TURN {PRIVATE} {text(size) if name == 'write' else ''}"}
+        arguments = {"text": f"TURN {PRIVATE} {text(min(size, ARGUMENTS_BYTES_MAX)) if name == 'write' else ''}"}
         call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": arguments}}
         return row("/mcp/large", call, team, accept="application/json, text/event-stream")
 
-    words, chunks = ["word"] * len(vectors(size)), [text(size)[:size // 2000]] * 2000
+    words, chunks = ["word"] * BATCH, [text(size)[:size // 2000]] * 2000
     claude, batched = "large-anthropic/text", "large-gemini/gemini-embedding-001"
     return {
         "embeddings: large request": embed("other/m", chunks),
         "embeddings: split into batches": embed(batched, chunks),
-        "embeddings: batches joined": embed(batched, ["word"] * 300),
+        "embeddings: batches joined": embed(batched, words * 3),
         "embeddings: relayed": embed("large-openai/floats", words, "float"),
         "embeddings: converted to base64": embed("large-openai/floats", words),
         "embeddings: translated": embed("large-gemini/values", words, "float"),
