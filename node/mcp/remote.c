@@ -66,8 +66,8 @@ static void remote_fail(struct mcp_remote *m, enum mcp_failure_kind kind, const 
 
 /* --- events --- */
 
-static void remote_queue(struct mcp_remote *m, struct slice id, uint64_t retry_ms,
-                         struct slice data)
+static struct mcp_event *remote_queue(struct mcp_remote *m, struct slice id, uint64_t retry_ms,
+                                      struct slice data)
 {
     struct mcp_event *e = mem_alloc(sizeof *e + id.n + data.n);
 
@@ -78,12 +78,23 @@ static void remote_queue(struct mcp_remote *m, struct slice id, uint64_t retry_m
     memcpy(e->bytes + id.n, data.n > 0 ? data.p : "", data.n);
     list_push_back(&m->events, &e->link);
     m->waiting_bytes += sizeof *e + data.n;
+    return e;
+}
+
+/* The event takes the buffer, because copying a large one would stall the worker. */
+static void remote_queue_document(struct mcp_remote *m)
+{
+    struct mcp_event *e = remote_queue(m, SLICE(""), 0, SLICE(""));
+
+    e->data.p = e->document = buf_take(&m->document, &e->data.n);
+    m->waiting_bytes += e->data.n;
 }
 
 void mcp_event_free(struct mcp_event *e)
 {
     if (e != NULL) {
         mcp_message_deinit(&e->message);
+        mem_free(e->document);
         mem_free(e);
     }
 }
@@ -248,7 +259,8 @@ static void remote_on_sse(void *arg, const struct sse_event *e)
 
     if (!e->is_comment && is_message) {
         m->message_ms = now_ms;
-        remote_queue(m, e->id.n <= EVENT_ID_BYTES_MAX ? e->id : SLICE(""), e->retry_ms, e->data);
+        (void)remote_queue(m, e->id.n <= EVENT_ID_BYTES_MAX ? e->id : SLICE(""), e->retry_ms,
+                           e->data);
     }
     m->stalled = now_ms - m->message_ms > m->request.silence_ms;
 }
@@ -297,7 +309,7 @@ static void remote_on_end(struct fetch *f)
     if (m->document.n > 0 && remote_has_lost_session(m)) {
         mcp_failure_set(&m->failure, MCP_FAILURE_SESSION, "its session has ended");
     } else if (m->document.n > 0 && m->status != 202) {
-        remote_queue(m, SLICE(""), 0, buf_slice(&m->document));
+        remote_queue_document(m);
     }
     remote_notify(m);
 }

@@ -63,6 +63,7 @@ struct mcp_event {
     bool parsed, valid;
     bool leaks;        /* It contains the server's credential. */
     struct errmsg why; /* Why it is not valid otherwise. */
+    char *document;    /* Holds @data if @bytes does not; else NULL. */
     char bytes[];
 };
 

@@ -5,11 +5,12 @@
 #include "base/http/sse.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
+#include "node/pipeline/call/abridged.h"
 
 struct tracker {
     struct attempt *attempt;
     struct spec_object object;
-    struct buf document;      /* The response, if it is not a stream. */
+    struct abridged document; /* The response, if it is not a stream. */
     struct sse events;        /* Otherwise its events, until one has the object. */
     bool named;               /* The provider's object has been read. */
     bool synchronous;         /* The work was done while the client waited, so there is no job. */
@@ -119,7 +120,7 @@ static void tracker_on_upstream(void *state, const char *p, size_t n)
     struct tracker *j = state;
 
     if (!j->attempt->stream) {
-        buf_add(&j->document, p, n);
+        abridged_add(&j->document, slice_of(p, n));
     } else if (!j->named) {
         (void)sse_feed(&j->events, p, n, tracker_on_event, j);
     }
@@ -131,7 +132,8 @@ static bool tracker_on_settle(void *state, enum attempt_charge *charge)
     struct attempt *a = j->attempt;
     yyjson_doc *doc = NULL;
 
-    if (!j->named && j->document.n > 0 && json_parse_loose(buf_slice(&j->document), &doc) == 0) {
+    if (!j->named && j->document.text.n > 0 &&
+        json_parse_loose(buf_slice(&j->document.text), &doc) == 0) {
         tracker_on_object(j, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
@@ -160,7 +162,7 @@ static void tracker_end(void *state)
     if (j->writing != NULL) {
         gov_kept_cancel(j->writing);
     }
-    buf_deinit(&j->document);
+    buf_deinit(&j->document.text);
     sse_deinit(&j->events);
 }
 
@@ -176,7 +178,7 @@ static struct spec_object *tracker_add(struct attempt *a, const struct spec_work
     struct tracker *j = response_filter_add(a, &tracker_filter, sizeof *j);
 
     j->attempt = a;
-    buf_init(&j->document, UPSTREAM_JSON_BYTES_MAX);
+    buf_init(&j->document.text, UPSTREAM_JSON_BYTES_MAX);
     sse_init(&j->events, SSE_EVENT_BYTES_MAX);
     j->object.team = arena_slice(&a->arena, req_owner(a->req));
     j->object.provider = a->candidate.provider->name;

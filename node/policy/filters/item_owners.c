@@ -1,16 +1,15 @@
 /* Records which team is given the items of a stored response, so that item_references.c can refuse
  * them to other teams. They come from the provider, or from a cache that several teams share. */
-#include "base/http/jsonscan.h"
 #include "base/http/sse.h"
 #include "base/json.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/call/abridged.h"
 #include "node/pipeline/call/call.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/items/stored_id.h"
 
-#define ITEMS_AT_ONCE          64
-#define ITEMS_STRING_BYTES_MAX 4096 /* A longer string is content, such as an image, and no id. */
+#define ITEMS_AT_ONCE 64
 
 struct items_found {
     const struct req *req;
@@ -20,9 +19,7 @@ struct items_found {
 
 struct items_reader {
     const struct req *req;
-    struct buf document; /* The response, if it is not a stream. Long strings are empty. */
-    size_t string_at, string_bytes; /* The string that it ends in; 0 if there is none. */
-    bool escaped;
+    struct abridged document; /* The response, if it is not a stream. */
     struct sse events;
     bool is_stream;
     bool is_off; /* Nothing more is recorded. */
@@ -93,45 +90,8 @@ static void items_begin(struct items_reader *t, const struct req *r, bool is_str
 {
     t->req = r;
     t->is_stream = is_stream;
-    buf_init(&t->document, UPSTREAM_JSON_BYTES_MAX);
+    buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
     sse_init(&t->events, SSE_EVENT_BYTES_MAX);
-}
-
-/* Takes the bytes of the current string, and returns their number. */
-static size_t items_add_string(struct items_reader *t, const char *p, size_t n)
-{
-    size_t i = 0;
-
-    while (i < n) {
-        i += t->escaped ? 0 : jsonscan_plain_run(p + i, n - i);
-        if (i == n || (!t->escaped && p[i] == '"')) {
-            break;
-        }
-        t->escaped = !t->escaped && p[i] == '\\';
-        i++;
-    }
-    t->string_bytes += i;
-    if (t->string_bytes <= ITEMS_STRING_BYTES_MAX) {
-        buf_add(&t->document, p, i);
-    } else {
-        t->document.n = t->string_at;
-    }
-    return i;
-}
-
-static void items_add_document(struct items_reader *t, struct slice rest)
-{
-    while (rest.n > 0 && !t->document.full) {
-        size_t n = t->string_at > 0 ? items_add_string(t, rest.p, rest.n) : slice_find(rest, '"');
-        buf_add(&t->document, rest.p, t->string_at > 0 ? 0 : n);
-        if (n == rest.n) {
-            return;
-        }
-        buf_add_u8(&t->document, '"');
-        t->string_at = t->string_at > 0 ? 0 : t->document.n;
-        t->string_bytes = 0;
-        rest = slice_of(rest.p + n + 1, rest.n - n - 1);
-    }
 }
 
 static void items_feed(void *state, const char *p, size_t n)
@@ -141,14 +101,14 @@ static void items_feed(void *state, const char *p, size_t n)
     if (!t->is_off && t->is_stream) {
         (void)sse_feed(&t->events, p, n, items_on_event, t);
     } else if (!t->is_off) {
-        items_add_document(t, slice_of(p, n));
+        abridged_add(&t->document, slice_of(p, n));
     }
 }
 
 static void items_finish(struct items_reader *t)
 {
-    if (t->document.n > 0) {
-        items_read(t, buf_slice(&t->document));
+    if (t->document.text.n > 0) {
+        items_read(t, buf_slice(&t->document.text));
     }
 }
 
@@ -156,7 +116,7 @@ static void items_end(void *state)
 {
     struct items_reader *t = state;
 
-    buf_deinit(&t->document);
+    buf_deinit(&t->document.text);
     sse_deinit(&t->events);
 }
 

@@ -1,0 +1,41 @@
+#include "node/pipeline/call/abridged.h"
+
+#include "base/http/jsonscan.h"
+
+/* Takes the bytes of the current string, and returns their number. */
+static size_t abridged_add_string(struct abridged *a, const char *p, size_t n)
+{
+    size_t i = 0;
+
+    while (i < n) {
+        i += a->escaped ? 0 : jsonscan_plain_run(p + i, n - i);
+        if (i == n || (!a->escaped && p[i] == '"')) {
+            break;
+        }
+        a->escaped = !a->escaped && p[i] == '\\';
+        i++;
+    }
+    a->string_bytes += i;
+    if (a->string_bytes <= ABRIDGED_STRING_BYTES_MAX) {
+        buf_add(&a->text, p, i);
+    } else {
+        a->text.n = a->string_at;
+    }
+    return i;
+}
+
+void abridged_add(struct abridged *a, struct slice more)
+{
+    while (more.n > 0 && !a->text.full) {
+        size_t n =
+            a->string_at > 0 ? abridged_add_string(a, more.p, more.n) : slice_find(more, '"');
+        buf_add(&a->text, more.p, a->string_at > 0 ? 0 : n);
+        if (n == more.n) {
+            return;
+        }
+        buf_add_u8(&a->text, '"');
+        a->string_at = a->string_at > 0 ? 0 : a->text.n;
+        a->string_bytes = 0;
+        more = slice_of(more.p + n + 1, more.n - n - 1);
+    }
+}

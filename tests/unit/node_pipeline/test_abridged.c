@@ -1,0 +1,42 @@
+/* Tests that only long strings are left out of a response, however it is split. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/pipeline/call/abridged.h"
+
+static void only_long_strings_become_empty(void **state)
+{
+    struct buf in;
+
+    (void)state;
+    buf_init(&in, 1u << 20);
+    buf_add_str(&in, "{\"a\":\"\\\"\\\\\",\"image\":[\"");
+    while (in.n < 2 * ABRIDGED_STRING_BYTES_MAX) {
+        buf_add_str(&in, "x\\\"\\\\");
+    }
+    buf_add_str(&in, "\",\"\",1],\"id\":\"b\"}");
+    for (size_t step = 1; step < 2 * in.n; step += step / 4 + 1) {
+        struct abridged a = {.string_at = 0};
+        buf_init(&a.text, in.n);
+        for (size_t at = 0; at < in.n; at += step) {
+            abridged_add(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at));
+        }
+        buf_add_u8(&a.text, 0);
+        assert_string_equal(a.text.p, "{\"a\":\"\\\"\\\\\",\"image\":[\"\",\"\",1],\"id\":\"b\"}");
+        buf_deinit(&a.text);
+    }
+    buf_deinit(&in);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_long_strings_become_empty),
+    };
+
+    return cmocka_run_group_tests_name("abridged", tests, NULL, NULL);
+}
