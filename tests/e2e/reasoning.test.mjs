@@ -1,6 +1,6 @@
 // Tests that conversations with signed or encrypted reasoning continue across keys, fallbacks, nodes and dialects.
 import assert from 'node:assert';
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import test from 'node:test';
 import { provider, world } from './lib/provider.mjs';
 
@@ -8,7 +8,8 @@ const user = (content) => ({ role: 'user', content });
 const refuse = (message, code) => ({ status: 400, body: { type: 'error', error: { type: 'invalid_request_error', message, code } } });
 const accountOf = ({ headers }) => (headers['x-api-key'] ?? headers['x-goog-api-key'] ?? headers.authorization).at(-1);
 // A signature names its account. One that a test makes up is unknown to the node, like one that another node has relayed.
-const sign = (account) => `${account}/${randomUUID()}==`;
+// It is as long as a real one, because the gateway abridges long strings.
+const sign = (account) => `${account}/${randomBytes(751).toString('base64')}`;
 const isForeign = (signature, q) => signature[0] !== accountOf(q);
 const reasoningItem = (account) => ({ type: 'reasoning', id: 'rs_1', summary: [], encrypted_content: sign(account) });
 

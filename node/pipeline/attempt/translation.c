@@ -88,7 +88,7 @@ struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum bod
     const struct jsonindex *index = chat_scan_index(t->scan, t->body);
 
     if (scope == BODY_EDIT_MESSAGES && index != NULL) {
-        splice_init(&e->gaps, a->dialect, t->body, index);
+        splice_init_texts(&e->gaps, a->dialect, t->body, index);
     } else { /* Without an index, this leaves nothing out. */
         skeleton_gap_messages(&e->gaps, t->scan, t->body);
     }

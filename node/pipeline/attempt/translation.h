@@ -38,8 +38,8 @@ struct slice attempt_body(struct attempt *a);
 /* Returns its skeleton (node/llm/dialect/skeleton.h), which is valid until the attempt waits. */
 struct slice attempt_skeleton(struct attempt *a);
 
-/* An edit of the provider's request body. With BODY_EDIT_MESSAGES, it is abridged as for a
- * translation. */
+/* An edit of the provider's request body. With BODY_EDIT_MESSAGES, its texts are abridged as for a
+ * translation, and its signatures are whole. */
 struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum body_edit_scope scope);
 /* If @changed, the result replaces the body. */
 enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed);

@@ -165,7 +165,7 @@ size_t skeleton_kit_check(enum dialect d, struct slice body, size_t chunk_bytes)
         kit_check_structure(whole, skeleton);
         skeleton_gap_messages(&gaps, scan, &q);
         kit_check_edit(d, true, body, skeleton, &gaps);
-        splice_init(&gaps, d, &q, chat_scan_index(scan, &q));
+        splice_init_texts(&gaps, d, &q, chat_scan_index(scan, &q));
         kit_check_edit(d, false, body, skeleton, &gaps);
         kit_check_body_edit(d, scan, &q, body, true);
         kit_check_body_edit(d, scan, &q, body, false);

@@ -53,9 +53,8 @@ static bool splice_is_likely_base64(struct chunk_cursor *c, enum dialect d, stru
            (d == DIALECT_RESPONSES && slice_eq(key, SLICE("result")));
 }
 
-/* A wrong guess only costs reading the request twice; splice_confirm() decides. */
-void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
-                 const struct jsonindex *index)
+static void splice_add_gaps(struct jsongaps *g, enum dialect d, const struct chunkq *body,
+                            const struct jsonindex *index, bool with_base64)
 {
     struct chunk_cursor c = chunk_cursor_of(body);
     size_t n;
@@ -67,10 +66,23 @@ void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
         const struct slice key = jsongaps_key_of(&c, texts[i], space);
         if (splice_is_likely_text(d, key, texts[i])) {
             jsongaps_add_middle(g, texts[i], JSONGAPS_HEAD_BYTES);
-        } else if (splice_is_likely_base64(&c, d, key, texts[i])) {
+        } else if (with_base64 && splice_is_likely_base64(&c, d, key, texts[i])) {
             jsongaps_add_middle(g, texts[i], SPLICE_BASE64_HEAD_BYTES);
         }
     }
+}
+
+/* A wrong guess only costs reading the request twice; splice_confirm() decides. */
+void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
+                 const struct jsonindex *index)
+{
+    splice_add_gaps(g, d, body, index, true);
+}
+
+void splice_init_texts(struct jsongaps *g, enum dialect d, const struct chunkq *body,
+                       const struct jsonindex *index)
+{
+    splice_add_gaps(g, d, body, index, false);
 }
 
 static void splice_mark(const struct jsongaps *g, struct slice text)

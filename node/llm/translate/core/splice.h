@@ -15,6 +15,9 @@
 /* Initializes @g with a gap for each long string of @body that is probably such a text. */
 void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
                  const struct jsonindex *index);
+/* The same without media and signatures, for edits within one dialect, which read signatures. */
+void splice_init_texts(struct jsongaps *g, enum dialect d, const struct chunkq *body,
+                       const struct jsonindex *index);
 /* Checks that the reader has put every gap into a part or a tool, and nowhere else. Otherwise it
  * fills the other gaps and returns false, and the request must be read again. */
 bool splice_confirm(const struct conv *c);
