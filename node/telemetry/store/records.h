@@ -124,9 +124,12 @@ struct erasures *records_erasures(const struct records *r); /* Thread: any. */
 void records_query_done(struct records_query *a, int status);
 
 /* --- a worker's buffer, which batches rows for the records thread --- */
+#define RECORDS_OUT_LONG_MAX 8
 struct records_out {
     struct records *to; /* NULL if records are disabled. */
     struct buf rows;
+    struct buf long_rows[RECORDS_OUT_LONG_MAX]; /* One each, for records_add_long(). */
+    size_t n_long, long_bytes;
     struct timer timer;
 };
 void records_out_init(struct records_out *o, struct loop *l);
@@ -134,7 +137,7 @@ void records_out_deinit(struct records_out *o);
 void records_out_flush(struct records_out *o); /* Sends the buffered rows now. */
 void records_out_add(struct records_out *o, const struct row *r);
 struct chunkq;
-/* Sends @r at once, with @body as its input. */
+/* The same with @body as its input. */
 void records_out_add_with_body(struct records_out *o, const struct row *r,
                                const struct chunkq *body);
 

@@ -4,7 +4,9 @@
 #include "node/telemetry/store/row_body.h"
 
 #define OUT_BYTES (120u << 10)
-#define OUT_MS    100
+/* Waking the records thread for a long row costs about as much as storing it. */
+#define OUT_LONG_BYTES (2u << 20)
+#define OUT_MS         100
 
 void records_out_flush(struct records_out *o)
 {
@@ -12,6 +14,11 @@ void records_out_flush(struct records_out *o)
     if (o->to != NULL && o->rows.n > 0) {
         records_add(o->to, &o->rows);
     }
+    for (size_t i = 0; i < o->n_long; i++) {
+        records_add_long(o->to, &o->long_rows[i]);
+        buf_deinit(&o->long_rows[i]);
+    }
+    o->n_long = o->long_bytes = 0;
 }
 
 static void out_on_timer(struct timer *t)
@@ -22,6 +29,7 @@ static void out_on_timer(struct timer *t)
 void records_out_init(struct records_out *o, struct loop *l)
 {
     buf_init(&o->rows, ROW_LONG_BYTES_MAX + OUT_BYTES);
+    o->n_long = o->long_bytes = 0;
     timer_init(&o->timer, l, out_on_timer);
 }
 
@@ -29,6 +37,19 @@ void records_out_deinit(struct records_out *o)
 {
     timer_stop(&o->timer);
     buf_deinit(&o->rows);
+    while (o->n_long > 0) {
+        buf_deinit(&o->long_rows[--o->n_long]);
+    }
+}
+
+static void out_on_added(struct records_out *o)
+{
+    if (o->rows.n >= OUT_BYTES || o->long_bytes >= OUT_LONG_BYTES ||
+        o->n_long == RECORDS_OUT_LONG_MAX) {
+        records_out_flush(o);
+    } else if (!timer_is_running(&o->timer)) {
+        timer_start(&o->timer, OUT_MS);
+    }
 }
 
 void records_out_add(struct records_out *o, const struct row *r)
@@ -37,11 +58,7 @@ void records_out_add(struct records_out *o, const struct row *r)
         return;
     }
     row_add(&o->rows, r);
-    if (o->rows.n >= OUT_BYTES) {
-        records_out_flush(o);
-    } else if (!timer_is_running(&o->timer)) {
-        timer_start(&o->timer, OUT_MS);
-    }
+    out_on_added(o);
 }
 
 void records_out_add_with_body(struct records_out *o, const struct row *r,
@@ -52,12 +69,13 @@ void records_out_add_with_body(struct records_out *o, const struct row *r,
     }
     if (body->n_bytes <= RECORDS_PART_BYTES) { /* It can be gathered with others. */
         row_add_with_body(&o->rows, r, body);
-        records_out_flush(o);
-        return;
+    } else {
+        struct buf *row = &o->long_rows[o->n_long++];
+        buf_init(row, o->rows.cap);
+        (void)buf_reserve(row, RECORDS_HEADROOM_BYTES);
+        row->n = RECORDS_HEADROOM_BYTES;
+        row_add_with_body(row, r, body);
+        o->long_bytes += row->n;
     }
-    records_out_flush(o);
-    (void)buf_reserve(&o->rows, RECORDS_HEADROOM_BYTES);
-    o->rows.n = RECORDS_HEADROOM_BYTES;
-    row_add_with_body(&o->rows, r, body);
-    records_add_long(o->to, &o->rows);
+    out_on_added(o);
 }
