@@ -269,16 +269,31 @@ void jsongaps_unescape(const struct jsongap *gap, struct buf *out)
 
 /* --- the output --- */
 
+/* Returns SIZE_MAX unless @p has the digits of a gap's number. */
+static size_t gaps_number(const char *p)
+{
+    bool is_number = true;
+    size_t no = 0;
+
+#pragma GCC unroll 9
+    for (size_t i = 0; i < GAPS_NUMBER_DIGITS; i++) {
+        const unsigned digit = (unsigned char)p[i] - (unsigned)'0';
+        is_number &= digit <= 9;
+        no = no * 10 + digit;
+    }
+    return is_number ? no : SIZE_MAX;
+}
+
 struct jsongap *jsongaps_next(const struct jsongaps *g, struct slice *rest,
                               struct slice *ret_before)
 {
     size_t n;
     struct jsongap *gaps = jsongaps_list(g, &n);
     size_t at = n > 0 ? slice_search(*rest, slice_of(g->random, sizeof g->random)) : rest->n;
-    uint64_t no;
+    const size_t no =
+        rest->n - at < GAPS_MARKER_DIGITS ? n : gaps_number(rest->p + at + sizeof g->random);
 
-    if (rest->n - at < GAPS_MARKER_DIGITS ||
-        scan_u64(slice_of(rest->p + at + sizeof g->random, GAPS_NUMBER_DIGITS), n - 1, &no) != 0) {
+    if (no >= n) {
         *ret_before = *rest;
         return NULL;
     }

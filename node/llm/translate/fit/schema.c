@@ -33,7 +33,8 @@ static enum schema_holds schema_holds(struct slice key, yyjson_val *v)
     if (!yyjson_is_obj(v)) {
         return SCHEMA_HOLDS_DATA;
     }
-    if (schema_word_in(key, "properties $defs definitions patternProperties dependentSchemas")) {
+    if (slice_eq(key, SLICE("properties")) ||
+        schema_word_in(key, "$defs definitions patternProperties dependentSchemas")) {
         return SCHEMA_HOLDS_MAP;
     }
     return schema_word_in(key, "items additionalProperties additionalItems contains not if then "
@@ -219,7 +220,8 @@ static bool repair_is_needed(yyjson_val *schema, void *arg)
     {
         struct slice name = json_slice(key);
         if (slice_eq(name, SLICE("type"))) {
-            lacks_items = schema_has_type(schema, "array");
+            lacks_items = yyjson_is_arr(v) ? schema_has_type(schema, "array")
+                                           : slice_ieq(json_slice(v), SLICE("array"));
             if (repair_is_capital(yyjson_is_arr(v) ? yyjson_arr_get_first(v) : v)) {
                 return true;
             }
@@ -375,6 +377,17 @@ static bool pattern_has_class(yyjson_val *schema, void *unused)
     return false;
 }
 
+/* A document's values lie in one array, and reading that is much quicker than a walk. */
+static bool pattern_is_named(yyjson_val *schema)
+{
+    for (yyjson_val *v = schema, *end = unsafe_yyjson_get_next(v); v < end; v++) {
+        if (yyjson_equals_str(v, "pattern")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static yyjson_mut_val *pattern_move(struct schema_copy *x, yyjson_val *schema)
 {
     bool moves = pattern_has_class(schema, NULL);
@@ -404,7 +417,8 @@ yyjson_val *schema_plain_patterns(struct arena *a, yyjson_val *schema, bool *loo
 {
     struct schema_copy x;
 
-    if (!schema_any(schema, pattern_has_class, NULL)) {
+    if (schema == NULL || !pattern_is_named(schema) ||
+        !schema_any(schema, pattern_has_class, NULL)) {
         return schema;
     }
     *loosened = true;
