@@ -1,6 +1,6 @@
 /* A client connection to the HTTP server: HTTP/1.1, HTTP/2 with prior knowledge, and WebSocket.
  * The bytes arrive through a socket pair. Every request that the handler accepts must be closed
- * exactly once, and no callback may follow that.
+ * exactly once, and no callback may follow that. A kept request must outlive its connection.
  *
  * Input: the size of each write (0: all at once), a byte of options, then the client's bytes. The
  * second character of a request's path selects what the handler does. */
@@ -31,6 +31,34 @@ struct request {
 
 static struct loop *loop;
 static size_t n_open; /* Requests and WebSocket connections that have not been closed. */
+
+static struct exchange *kept; /* The last one that was closed. */
+static uint64_t kept_hash;
+
+static uint64_t hash_request(struct exchange *e)
+{
+    const struct exchange_request *q = exchange_request(e);
+    const struct slice parts[] = {q->method, q->path, q->query, q->authority, q->client_ip};
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        hash = slice_hash(parts[i], hash);
+    }
+    for (size_t i = 0; i < q->headers.n; i++) {
+        hash = slice_hash(q->headers.v[i].name, slice_hash(q->headers.v[i].value, hash));
+    }
+    return hash;
+}
+
+static void free_kept(void)
+{
+    if (kept != NULL) {
+        arena_pool_deinit(loop_arena_pool(loop)); /* The sanitizer does not see into the pool. */
+        ASSERT(hash_request(kept) == kept_hash);
+        exchange_free(kept);
+        kept = NULL;
+    }
+}
 
 static void reply(struct request *r, int status)
 {
@@ -98,6 +126,10 @@ static void on_close(struct exchange *e, int status)
     ASSERT(status <= 0 && n_open > 0);
     n_open--;
     loop_task_cancel(&r->resume);
+    free_kept();
+    exchange_keep(e);
+    kept = e;
+    kept_hash = hash_request(e);
     mem_free(r);
 }
 
@@ -261,6 +293,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         run_loop(fds[1]);
     }
     ASSERT(n_open == 0);
+    free_kept();
     (void)close(fds[1]);
     loop_free(loop);
     return 0;

@@ -313,6 +313,11 @@ void exchange_keep(struct exchange *e)
 {
     ASSERT(e->closed);
     e->kept = true;
+    /* These two belong to the connection. */
+    e->request.client_ip = arena_slice(&e->arena, e->request.client_ip);
+    if (e->request.peer_addr != NULL) {
+        e->request.peer_addr = arena_strdup(&e->arena, slice_str(e->request.peer_addr));
+    }
 }
 
 void exchange_free(struct exchange *e)

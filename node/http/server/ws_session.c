@@ -160,7 +160,6 @@ void ws_start_request(struct ws_session *ws, struct slice body, void *turn)
 {
     struct ws_turn *t = mem_zalloc(sizeof *t);
     struct exchange *e = exchange_new(ws->session);
-    const struct headers *from = &ws->head.headers;
     struct block *block = block_new(body.n > 0 ? body.n : 1);
 
     t->ws = ws;
@@ -173,14 +172,13 @@ void ws_start_request(struct ws_session *ws, struct slice body, void *turn)
     timer_stop(&ws->session->timer);
     e->proto = t;
     e->request.method = SLICE("POST");
-    e->request.path = ws->head.path;
-    e->request.query = ws->head.query;
-    e->request.authority = ws->head.authority;
+    /* These are copies, because a kept exchange outlives the session. */
+    e->request.path = arena_slice(&e->arena, ws->head.path);
+    e->request.query = arena_slice(&e->arena, ws->head.query);
+    e->request.authority = arena_slice(&e->arena, ws->head.authority);
     e->request.content_length = (int64_t)body.n;
     e->request.http_major = 1;
-    for (size_t i = 0; i < from->n; i++) {
-        headers_add_static(&e->request.headers, from->v[i].name, from->v[i].value);
-    }
+    headers_copy(&e->request.headers, &ws->head.headers);
     exchange_begin(e);
     memcpy(block->data, body.p != NULL ? body.p : "", body.n);
     if (body.n > 0) {
