@@ -84,6 +84,7 @@ struct mcp_exchange {
     struct chunkq out;      /* The same when it is complete. */
     struct mcp_message ack; /* The joined acknowledgement of a subscription, until it is sent. */
     struct timer tick;
+    bool tick_due; /* It has fired during work on another thread. */
     uint64_t sent_us, output_ms;
     bool blocked;   /* The client is not reading. */
     bool answered;  /* The response has been sent on the stream. */

@@ -392,6 +392,10 @@ void mcp_relay_resume(struct mcp_exchange *x)
     if (x->event != NULL || body_work_is_pending(x->req)) {
         return;
     }
+    if (x->tick_due) { /* A backlog of large events must not delay the check of rights. */
+        timer_start(&x->tick, 0);
+        return;
+    }
     do {
         for (size_t i = 0; i < x->n_legs && result == STEP_NEXT; i++) {
             result = x->legs[i].remote != NULL ? relay_leg(&x->legs[i]) : STEP_NEXT;
@@ -438,7 +442,8 @@ static void relay_on_tick(struct timer *t)
     struct mcp_exchange *x = CONTAINER_OF(t, struct mcp_exchange, tick);
     const struct req_worker *w = x->req->worker;
 
-    if (body_work_is_pending(x->req)) { /* The exchange cannot end meanwhile. */
+    x->tick_due = body_work_is_pending(x->req);
+    if (x->tick_due) { /* The exchange cannot end meanwhile. */
         timer_start(t, WORK_WAIT_MS);
         return;
     }

@@ -19,8 +19,8 @@ struct guard_placeholder {
 };
 /* The guardrail state of one request and its response. */
 struct guard_context {
-    struct arena *arena;         /* The request's arena. */
-    struct hs_scratch **scratch; /* The worker's Vectorscan scratch space. */
+    struct arena *arena;         /* The request's, or that of a job on another thread. */
+    struct hs_scratch **scratch; /* The current thread's Vectorscan scratch space. */
     uint8_t key[32];             /* The hash key for placeholder names. */
     struct guard_rules *rules[GUARD_RULES_MAX];
     size_t n_rules;
