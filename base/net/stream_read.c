@@ -11,6 +11,8 @@
 #include "base/net/stream_i.h"
 
 #define STREAM_COPY_BYTES_MAX 4096
+/* A response is also sent on in the turn that reads it, so its share is less than a request's. */
+#define STREAM_DIALED_TURN_BYTES 131072
 
 static bool stream_read_is_wanted(const struct stream *s)
 {
@@ -38,7 +40,8 @@ static struct iobuf_block *stream_read_block(const struct stream *s)
 static void stream_read_on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 {
     struct stream *s = ((struct tcp *)h->data)->owner;
-    const size_t share = s->bulk ? STREAM_BULK_TURN_BYTES : STREAM_TURN_BYTES;
+    const size_t bulk = s->host != NULL ? STREAM_DIALED_TURN_BYTES : STREAM_BULK_TURN_BYTES;
+    const size_t share = s->bulk ? bulk : STREAM_TURN_BYTES;
     size_t left, n = sizeof s->io->cipher_in;
     char *p = s->io->cipher_in;
 
