@@ -18,6 +18,7 @@
 #include "base/chunkq.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/nh/nh.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16
@@ -408,4 +409,183 @@ int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out)
     BIO_free(text);
     ERR_clear_error();
     return ok ? 0 : Q_EINVAL;
+}
+
+/* --- SipHash-2-4 --- */
+
+/* Inlining keeps the state in registers. */
+#define SIP_INLINE inline __attribute__((always_inline))
+
+struct sip {
+    uint64_t v[4];
+};
+
+static uint64_t sip_turn(uint64_t x, int n)
+{
+    return x << n | x >> (64 - n);
+}
+
+static SIP_INLINE void sip_rounds(struct sip *s, int n)
+{
+    uint64_t *v = s->v;
+
+#pragma GCC unroll 4
+    for (; n > 0; n--) {
+        v[0] += v[1];
+        v[2] += v[3];
+        v[1] = sip_turn(v[1], 13) ^ v[0];
+        v[3] = sip_turn(v[3], 16) ^ v[2];
+        v[0] = sip_turn(v[0], 32);
+        v[2] += v[1];
+        v[0] += v[3];
+        v[1] = sip_turn(v[1], 17) ^ v[2];
+        v[3] = sip_turn(v[3], 21) ^ v[0];
+        v[2] = sip_turn(v[2], 32);
+    }
+}
+
+static SIP_INLINE void sip_add(struct sip *s, uint64_t m)
+{
+    s->v[3] ^= m;
+    sip_rounds(s, 2);
+    s->v[0] ^= m;
+}
+
+static struct sip sip_begin(const uint8_t key[SIP_KEY_BYTES])
+{
+    uint64_t k[2];
+
+    memcpy(k, key, sizeof k);
+    return (struct sip){{k[0] ^ 0x736f6d6570736575, k[1] ^ 0x646f72616e646f6d,
+                         k[0] ^ 0x6c7967656e657261, k[1] ^ 0x7465646279746573}};
+}
+
+/* @n: of all that was added, with @s. */
+static SIP_INLINE void sip_text(struct sip *sip, struct slice s, size_t n)
+{
+    uint64_t m, rest = (uint64_t)n << 56;
+    size_t i;
+
+    for (i = 0; i + 8 <= s.n; i += 8) {
+        memcpy(&m, s.p + i, 8);
+        sip_add(sip, m);
+    }
+    for (size_t j = i; j < s.n; j++) {
+        rest |= (uint64_t)(unsigned char)s.p[j] << (8 * (j - i));
+    }
+    sip_add(sip, rest);
+}
+
+static SIP_INLINE uint64_t sip_end(struct sip *s)
+{
+    sip_rounds(s, 4);
+    return s->v[0] ^ s->v[1] ^ s->v[2] ^ s->v[3];
+}
+
+uint64_t crypto_sip(const uint8_t key[SIP_KEY_BYTES], struct slice s)
+{
+    struct sip sip = sip_begin(key);
+
+    sip_text(&sip, s, s.n);
+    sip.v[2] ^= 0xff;
+    return sip_end(&sip);
+}
+
+static struct sip sip_id_begin(const uint8_t key[SIP_KEY_BYTES])
+{
+    struct sip sip = sip_begin(key);
+
+    sip.v[1] ^= 0xee;
+    return sip;
+}
+
+static SIP_INLINE struct sip_id sip_id_end(struct sip *s)
+{
+    struct sip_id id;
+
+    s->v[2] ^= 0xee;
+    id.v[0] = sip_end(s);
+    s->v[1] ^= 0xdd;
+    id.v[1] = sip_end(s);
+    return id;
+}
+
+struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t first[2],
+                            struct slice s)
+{
+    struct sip sip = sip_id_begin(key);
+
+    sip_add(&sip, first[0]);
+    sip_add(&sip, first[1]);
+    sip_text(&sip, s, s.n + 2 * sizeof *first);
+    return sip_id_end(&sip);
+}
+
+/* --- long texts --- */
+
+struct bulk_hash {
+    struct nh_block block;
+    struct sip start, sip;
+    uint64_t n_bytes;
+};
+
+/* One key can serve both layers, because no text gives SipHash an input of 16 bytes. */
+struct bulk_hash *crypto_bulk_hash_new(struct sip_id key)
+{
+    struct bulk_hash *h = mem_zalloc(sizeof *h);
+
+    for (size_t at = 0; at < NH_KEY_BYTES; at += sizeof key) {
+        const struct sip_id part =
+            crypto_sip_id((const uint8_t *)&key, (const uint64_t[2]){at, 0}, SLICE(""));
+        memcpy(h->block.key + at, &part, sizeof part);
+    }
+    h->block.fn = nh_get(0);
+    h->start = h->sip = sip_id_begin((const uint8_t *)&key);
+    return h;
+}
+
+void crypto_bulk_hash_free(struct bulk_hash *h)
+{
+    mem_free_secret(h, sizeof *h);
+}
+
+static void bulk_hash_end_block(struct bulk_hash *h)
+{
+    uint64_t sums[NH_PASSES];
+    struct sip sip;
+
+    nh_block_end(&h->block, sums);
+    sip = h->sip;
+    for (size_t i = 0; i < NH_PASSES; i++) {
+        sip_add(&sip, sums[i]);
+    }
+    h->sip = sip;
+}
+
+void crypto_bulk_hash_add(struct bulk_hash *h, struct slice piece)
+{
+    while (piece.n > 0) {
+        const size_t n = nh_block_add(&h->block, piece.p, piece.n);
+        if (h->block.n == NH_BLOCK_BYTES) {
+            bulk_hash_end_block(h);
+        }
+        h->n_bytes += n;
+        piece = slice_of(piece.p + n, piece.n - n);
+    }
+}
+
+void crypto_bulk_hash_end(struct bulk_hash *h, uint8_t out[BULK_HASH_BYTES])
+{
+    const size_t n_blocks = h->n_bytes / NH_BLOCK_BYTES + (h->block.n > 0);
+    struct sip_id id;
+
+    if (h->block.n > 0) {
+        bulk_hash_end_block(h);
+    }
+    sip_add(&h->sip, h->n_bytes);
+    sip_text(&h->sip, SLICE(""), (n_blocks * NH_PASSES + 1) * sizeof(uint64_t));
+    id = sip_id_end(&h->sip);
+    memcpy(out, &id, sizeof id);
+    h->sip = h->start;
+    h->n_bytes = 0;
 }

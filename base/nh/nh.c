@@ -1,6 +1,6 @@
 /* A pass adds the key to the text in words of 32 bits, multiplies each pair of adjacent words, and
  * sums the products in 64 bits. */
-#include "base/hash/nh.h"
+#include "base/nh/nh.h"
 
 #include <endian.h>
 #include <string.h>
@@ -133,4 +133,48 @@ nh_fn nh_get(size_t i)
 
     i += all[0] == NULL;
     return i < sizeof all / sizeof *all ? all[i] : NULL;
+}
+
+/* --- a block in pieces --- */
+
+static void nh_block_sum(struct nh_block *b, const char *p, size_t n)
+{
+    uint64_t sums[NH_PASSES];
+
+    b->fn(b->key + b->n - b->n % NH_UNIT_BYTES, p, n, sums);
+    for (size_t i = 0; i < NH_PASSES; i++) {
+        b->sums[i] += sums[i];
+    }
+}
+
+size_t nh_block_add(struct nh_block *b, const char *p, size_t n)
+{
+    const size_t held = b->n % NH_UNIT_BYTES;
+
+    n = n < NH_BLOCK_BYTES - b->n ? n : NH_BLOCK_BYTES - b->n;
+    if (held == 0 && n >= NH_UNIT_BYTES) {
+        n -= n % NH_UNIT_BYTES;
+        nh_block_sum(b, p, n);
+    } else {
+        n = n < NH_UNIT_BYTES - held ? n : NH_UNIT_BYTES - held;
+        memcpy(b->pending + held, p, n);
+        if (held + n == NH_UNIT_BYTES) {
+            nh_block_sum(b, b->pending, NH_UNIT_BYTES);
+        }
+    }
+    b->n += n;
+    return n;
+}
+
+void nh_block_end(struct nh_block *b, uint64_t sums[NH_PASSES])
+{
+    const size_t held = b->n % NH_UNIT_BYTES;
+
+    if (held > 0) {
+        memset(b->pending + held, 0, NH_UNIT_BYTES - held);
+        nh_block_sum(b, b->pending, NH_UNIT_BYTES);
+    }
+    memcpy(sums, b->sums, sizeof b->sums);
+    memset(b->sums, 0, sizeof b->sums);
+    b->n = 0;
 }
