@@ -19,15 +19,18 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
                          const struct translate_target *to)
 {
     yyjson_doc *doc = NULL;
+    struct arena parts;
     struct buf outline;
     struct conv c;
     bool done;
     int rv;
 
-    conv_init(&c, a);
+    arena_init(&parts, NULL);
+    conv_init(&c, &parts);
+    c.kept = a;
     c.gaps = &s->gaps;
     jsongaps_outline(&s->gaps, &outline);
-    spliced_reserve(a, outline.n);
+    spliced_reserve(&parts, outline.n);
     rv = translate_read(&c, from, buf_slice(&outline), to, &doc);
     buf_clear(&s->out);
     if (outline.n < s->out.cap / 2) { /* Most translations are a little longer than the original. */
@@ -38,7 +41,9 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     done = rv == 0 ? splice_confirm(&c) : !splice_give_up(&s->gaps);
     s->translator = rv == 0 && done ? translate_write(&c, from, *to, &s->out) : NULL;
     translate_fault(&c, &s->error);
+    s->error.param = c.param != NULL ? arena_strdup(a, slice_str(c.param)) : NULL;
     yyjson_doc_free(doc);
+    arena_deinit(&parts);
     if (s->translator != NULL && !jsongaps_find(&s->gaps, buf_slice(&s->out))) {
         translate_free(s->translator);
         s->translator = NULL;

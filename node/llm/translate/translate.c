@@ -55,9 +55,9 @@ static void translate_keep_tool(struct translate *t, const struct conv_tool *too
 
 struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to)
 {
-    struct translate *t = arena_zalloc(c->arena, sizeof *t);
+    struct translate *t = arena_zalloc(c->kept, sizeof *t);
 
-    t->arena = c->arena;
+    t->arena = c->kept;
     t->from = translate_format(to);
     t->to = translate_format(from);
     t->client = from;

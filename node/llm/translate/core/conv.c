@@ -16,6 +16,7 @@ static const char *const conv_efforts[] = {[CONV_EFFORT_UNSET] = "",
 void conv_init(struct conv *c, struct arena *a)
 {
     *c = (struct conv){.arena = a, .max_output = -1, .thinking = -1, .n = 1, .top_logprobs = -1};
+    c->kept = a;
     c->last = &c->turns;
     c->last_tool = &c->tools;
     c->turns_name = "messages";

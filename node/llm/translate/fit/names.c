@@ -153,10 +153,10 @@ static int names_fit_tools(struct fit *f)
             continue;
         }
         if (r->aliases == NULL) {
-            r->aliases = arena_alloc(c->arena, n * sizeof *r->aliases);
+            r->aliases = arena_alloc(c->kept, n * sizeof *r->aliases);
         }
         r->aliases[r->n_aliases++] = (struct translate_alias){
-            arena_slice(c->arena, name), arena_slice(c->arena, t->name), wrapped};
+            arena_slice(c->kept, name), arena_slice(c->kept, t->name), wrapped};
         t->name = name;
     }
     if (c->choice == CONV_CHOICE_ONE && f->answer == NULL) {

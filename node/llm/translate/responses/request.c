@@ -139,7 +139,7 @@ static void responses_echo(struct conv *c, yyjson_val *request)
     } else {
         buf_add_str(&b, "null");
     }
-    c->echo = b.full ? SLICE("") : arena_slice(c->arena, buf_slice(&b));
+    c->echo = b.full ? SLICE("") : arena_slice(c->kept, buf_slice(&b));
     buf_deinit(&b);
 }
 
