@@ -260,6 +260,7 @@ static void trial_on_timer(struct timer *timer)
                                                     .upstream = cfg->poster->upstream,
                                                     .view = t->view,
                                                     .guard = &t->guard,
+                                                    .texts = t->guard.arena,
                                                     .kind = t->kind,
                                                     .doc = buf_slice(&t->doc),
                                                     .facts = {.id = SLICE("test"), .key = t->key},

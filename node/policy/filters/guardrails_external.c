@@ -1,5 +1,6 @@
 /* Connects the external checks (node/policy/review) to a request, and writes findings into its
  * record. */
+#include "base/http/jsondigest.h"
 #include "base/json.h"
 #include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/guardrails_i.h"
@@ -41,29 +42,52 @@ static bool round_work(struct guardrails_round *x, struct body_work w)
     return body_work_run(x->req, &w);
 }
 
+/* The request may wait long for its provider, so it keeps none of the round's copies. */
+static void round_release(struct guardrails_round *x)
+{
+    review_cancel(x->review);
+    x->review = NULL;
+    x->running = false;
+    inspect_unseen_deinit(&x->unseen);
+    buf_deinit(&x->edited);
+    arena_deinit(&x->texts);
+}
+
+static void round_conclude(struct guardrails_round *x)
+{
+    if (x->document.is_valid) {
+        inspect_unseen_remember(&x->unseen, x->guard->clean, x->document.n_open,
+                                x->document.n_messages);
+    }
+    if (x->verdict == REVIEW_REWRITTEN && x->checks != 0) {
+        jsongaps_restore(&x->unseen.gaps, buf_slice(&x->edited), &x->rewritten);
+    }
+    round_release(x);
+}
+
 static void round_finish(void *round)
 {
     struct guardrails_round *x = round;
 
-    review_cancel(x->review);
-    x->review = NULL;
-    x->running = false;
+    round_conclude(x);
     x->done(x->owner);
 }
 
 static void round_apply(void *round)
 {
     struct guardrails_round *x = round;
-    struct buf out;
 
-    buf_init(&out, x->bytes_max);
-    x->verdict = review_write_document(x->review, &out);
-    if (x->verdict == REVIEW_REWRITTEN && x->apply == NULL) {
-        chunkq_add_copy(&x->rewritten, out.p, out.n);
-    } else if (x->verdict == REVIEW_REWRITTEN && !x->apply(x->owner, buf_slice(&out))) {
+    buf_init(&x->edited, x->bytes_max);
+    x->verdict = review_write_document(x->review, &x->edited);
+    if (x->verdict != REVIEW_REWRITTEN || x->checks != 0) {
+        return; /* Only the worker can restore the gaps. */
+    }
+    if (x->apply == NULL) {
+        chunkq_add_copy(&x->rewritten, x->edited.p, x->edited.n);
+    } else if (!x->apply(x->owner, buf_slice(&x->edited))) {
         x->verdict = REVIEW_REFUSED;
     }
-    buf_deinit(&out);
+    buf_deinit(&x->edited);
 }
 
 static void round_rewrite(void *round, struct arena *a)
@@ -125,6 +149,7 @@ static bool round_send(struct guardrails_round *x)
                                    .upstream = r->worker->upstream,
                                    .view = r->view,
                                    .guard = x->guard,
+                                   .texts = &x->texts,
                                    .scope = x->scope,
                                    .kind = x->kind,
                                    .doc = x->document.content.doc,
@@ -147,7 +172,7 @@ static bool round_send(struct guardrails_round *x)
                                    .owner = x};
 
     x->review = review_start(&q);
-    x->running = x->sent = x->review != NULL;
+    x->sent = x->review != NULL;
     if (x->sent && round_work(x, (struct body_work){.bytes = review_send_bytes(x->review),
                                                     .run = round_write_calls,
                                                     .done = round_on_calls_written})) {
@@ -156,11 +181,27 @@ static bool round_send(struct guardrails_round *x)
     return x->sent;
 }
 
-static void round_read(void *round, struct arena *a)
+static struct slice round_write_unseen(struct guardrails_round *x)
+{
+    const struct chunkq *body = &x->req->body.data;
+    struct slice text;
+    struct buf outline;
+
+    jsondigest_items(x->index, body, x->guard->key);
+    inspect_unseen_init_external(&x->unseen, x->guard, body, x->index, x->checks);
+    jsongaps_outline(&x->unseen.gaps, &outline);
+    text = arena_slice(&x->texts, buf_slice(&outline));
+    buf_deinit(&outline);
+    return text;
+}
+
+static void round_read(void *round, struct arena *unused)
 {
     struct guardrails_round *x = round;
 
-    review_read(x->kind, x->write(x->owner, a), x->guard->clean, a, &x->document);
+    (void)unused;
+    review_read(x->kind, x->checks != 0 ? round_write_unseen(x) : x->write(x->owner, &x->texts),
+                x->guard->clean, &x->texts, &x->document);
 }
 
 static void round_on_read(void *round)
@@ -175,7 +216,16 @@ bool guardrails_round_start(struct guardrails_round *x)
     const struct body_work w = {.bytes = x->bytes, .run = round_read, .done = round_on_read};
 
     x->running = true;
-    return !round_work(x, w) || round_send(x);
+    arena_init(&x->texts, NULL);
+    if (x->index != NULL && x->index->n_bytes >= JSONDIGEST_BODY_BYTES_MIN &&
+        x->guard->clean != NULL) {
+        x->checks = review_checks_id(x->guard, x->scope);
+    }
+    if (!round_work(x, w) || round_send(x)) {
+        return true;
+    }
+    round_conclude(x);
+    return false;
 }
 
 void guardrails_round_end(struct guardrails_round *x)
@@ -185,9 +235,7 @@ void guardrails_round_end(struct guardrails_round *x)
     }
     if (x->running) {
         body_work_cancel(x->req);
-        review_cancel(x->review);
-        x->review = NULL;
-        x->running = false;
+        round_release(x);
     }
     chunkq_deinit(&x->rewritten);
 }

@@ -18,6 +18,8 @@ struct guardrails_round {
     enum doc_kind kind;
     size_t bytes;     /* About the size of the document. */
     size_t bytes_max; /* The most that it may have once it is rewritten. */
+    /* The index of a large request. With it, messages that have passed before are left out. */
+    struct jsonindex *index;
     struct slice (*write)(void *owner, struct arena *a);
     /* Takes the rewritten document, which otherwise goes to @rewritten. False refuses it. */
     bool (*apply)(void *owner, struct slice doc);
@@ -31,6 +33,10 @@ struct guardrails_round {
 
     /* The rest is internal. */
     bool running;
+    struct arena texts; /* The document and all copies of its texts. */
+    uint64_t checks;    /* review_checks_id(), or 0 if nothing is left out. */
+    struct inspect_unseen unseen;
+    struct buf edited; /* The rewritten outline. */
     struct review_document document;
     struct review *review;
 };

@@ -1,5 +1,6 @@
 /* The external checks of a request: a filter of their own, which shares the guardrails' state. */
 #include "base/metrics.h"
+#include "node/llm/dialect/outline.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/guardrails_i.h"
 
@@ -56,6 +57,7 @@ static enum step_result guard_external_start(struct guardrails_state *g, enum re
                                        .kind = DOC_REQUEST,
                                        .bytes = r->body.data.n_bytes,
                                        .bytes_max = GUARD_BODY_BYTES_MAX,
+                                       .index = chat_scan_index(g->call->scan, &r->body.data),
                                        .write = guard_write_request,
                                        .done = guard_on_verdict,
                                        .owner = g};

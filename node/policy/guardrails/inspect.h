@@ -34,6 +34,14 @@ size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c,
  * same rules as before. */
 int inspect_unseen_run(struct inspect_unseen *u, struct guard_context *c, struct buf *out,
                        char where[64]);
+/* The same for external checks, which @checks identifies. The caller makes the outline. It keeps
+ * the last turn and the settings, because a service may be shown the tools. */
+void inspect_unseen_init_external(struct inspect_unseen *u, const struct guard_context *c,
+                                  const struct chunkq *body, const struct jsonindex *index,
+                                  uint64_t checks);
+/* Remembers the outline's messages as clean, except those with a count among the @n in @n_open. */
+void inspect_unseen_remember(const struct inspect_unseen *u, struct clean_cache *clean,
+                             const uint32_t *n_open, size_t n);
 void inspect_unseen_deinit(struct inspect_unseen *u);
 
 struct guard_inspector;

@@ -11,6 +11,7 @@
 
 struct unseen_message {
     size_t at, end; /* In the outline. */
+    size_t no;      /* In its list. */
     struct sip_id id;
 };
 
@@ -21,7 +22,7 @@ struct unseen_walk {
     const struct jsonindex_item *items;
     struct chunk_cursor cursor;
     uint64_t rules, own;
-    bool needs_turns;
+    bool needs_turns, needs_settings;
     size_t bytes_left; /* How much may still be parsed. */
     bool exceeded;
     size_t saved; /* How much shorter than the body the outline is so far; it may wrap. */
@@ -60,18 +61,22 @@ static size_t unseen_count_earlier(struct unseen_walk *w, size_t list_end, size_
     return last > 0 ? w->items[from].no + last - 1 : 0;
 }
 
-static void unseen_list(struct unseen_walk *w, size_t list_end, size_t first, size_t end)
+/* The highest bit keeps the ids of messages apart from those of single texts. */
+static void unseen_list(struct unseen_walk *w, const struct jsonwalk *list)
 {
-    size_t n = w->needs_turns ? unseen_count_earlier(w, list_end, first, end) : SIZE_MAX;
+    const size_t first = list->first, end = list->end;
+    const uint64_t part = slice_hash(list->name, w->own) | 1ull << 63;
+    size_t n = w->needs_turns ? unseen_count_earlier(w, list->member->end, first, end) : SIZE_MAX;
     struct sip_id *ids = mem_alloc((end - first) * sizeof *ids);
 
     for (size_t i = first; i < end; i++) {
-        ids[i - first] = clean_cache_id(w->clean, w->rules, w->own, jsondigest_of(w->index, i));
+        ids[i - first] = clean_cache_id(w->clean, w->rules, part, jsondigest_of(w->index, i));
         clean_cache_prefetch(w->clean, ids[i - first]);
     }
     for (size_t i = first; i < end && w->items[i].no < n; i++) {
         const struct jsonindex_item *item = &w->items[i];
-        struct unseen_message m = {item->at - w->saved, item->end - w->saved, ids[i - first]};
+        struct unseen_message m = {item->at - w->saved, item->end - w->saved, item->no,
+                                   ids[i - first]};
         if (clean_cache_has(w->clean, m.id)) {
             unseen_leave_out(w, item->at, item->end);
         } else {
@@ -88,16 +93,15 @@ static void unseen_members(struct unseen_walk *w)
     while (jsonwalk_next(&it)) {
         const struct jsonindex_member *m = it.member;
         w->items = it.items;
-        if (doc_is_setting(it.name)) {
+        if (doc_is_setting(it.name) && !w->needs_settings) {
             unseen_leave_out(w, m->at, m->end);
         } else if (turns_is_list(it.name) && it.end > it.first && it.items[it.first].at > m->at) {
-            unseen_list(w, m->end, it.first, it.end);
+            unseen_list(w, &it);
         }
     }
 }
 
-/* What the route has added is exempt from some checks, so a verdict holds only for that route. The
- * highest bit keeps the result apart from the ids of single texts. */
+/* What the route has added is exempt from some checks, so a verdict holds only for that route. */
 static uint64_t unseen_hash_own(const struct spec_transform *t)
 {
     uint64_t hash = 0;
@@ -108,7 +112,20 @@ static uint64_t unseen_hash_own(const struct spec_transform *t)
     for (size_t i = 0; t != NULL && i < t->append.n; i++) {
         hash = slice_hash(t->append.of[i].content, hash + 1);
     }
-    return hash | 1ull << 63;
+    return hash;
+}
+
+static struct unseen_walk unseen_begin(struct inspect_unseen *u, const struct guard_context *c,
+                                       const struct chunkq *body, const struct jsonindex *index)
+{
+    jsongaps_init(&u->gaps, body, SLICE(""));
+    buf_init(&u->pending, SIZE_MAX / 2);
+    return (struct unseen_walk){.u = u,
+                                .clean = c->clean,
+                                .index = index,
+                                .cursor = chunk_cursor_of(body),
+                                .own = unseen_hash_own(c->own),
+                                .bytes_left = SIZE_MAX};
 }
 
 size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c,
@@ -116,24 +133,42 @@ size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c,
                            size_t bytes_max)
 {
     struct guard_text *text = guard_text_new(c, SPEC_ON_INPUT);
-    struct unseen_walk w = {.u = u,
-                            .clean = c->clean,
-                            .index = index,
-                            .cursor = chunk_cursor_of(body),
-                            .bytes_left = bytes_max};
+    struct unseen_walk w = unseen_begin(u, c, body, index);
     const bool needs_whole = inspect_needs_whole(c);
 
     u->has_checks = text != NULL || needs_whole;
-    jsongaps_init(&u->gaps, body, SLICE(""));
-    buf_init(&u->pending, SIZE_MAX / 2);
+    w.bytes_left = bytes_max;
     if (text != NULL && !needs_whole && c->clean != NULL) {
         w.rules = guard_text_rules_id(text);
-        w.own = unseen_hash_own(c->own);
         w.needs_turns = guard_text_needs_places(text);
         unseen_members(&w);
     }
     guard_text_free(text);
     return w.exceeded ? SIZE_MAX : u->has_checks ? jsongaps_outline_bytes(&u->gaps) : 0;
+}
+
+void inspect_unseen_init_external(struct inspect_unseen *u, const struct guard_context *c,
+                                  const struct chunkq *body, const struct jsonindex *index,
+                                  uint64_t checks)
+{
+    struct unseen_walk w = unseen_begin(u, c, body, index);
+
+    w.rules = checks;
+    w.needs_turns = w.needs_settings = true;
+    unseen_members(&w);
+}
+
+void inspect_unseen_remember(const struct inspect_unseen *u, struct clean_cache *clean,
+                             const uint32_t *n_open, size_t n)
+{
+    const struct unseen_message *pending =
+        (const struct unseen_message *)(const void *)u->pending.p;
+
+    for (size_t i = 0; i < u->pending.n / sizeof *pending; i++) {
+        if (pending[i].no >= n || n_open[pending[i].no] == 0) {
+            clean_cache_add(clean, pending[i].id);
+        }
+    }
 }
 
 void inspect_unseen_deinit(struct inspect_unseen *u)

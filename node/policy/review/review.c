@@ -32,7 +32,8 @@ struct review {
     struct review_query query;
     unsigned side;
     struct content content;
-    struct buf edits; /* Of struct edit, between review_end() and review_write_document(). */
+    uint32_t *n_open_items; /* See review_document.n_open. */
+    struct buf edits;       /* Of struct edit, between review_end() and review_write_document(). */
     struct review_check *checks, **end;
     size_t n_open;
     struct review_call *reading; /* The call whose response the owner is reading, or NULL. */
@@ -80,6 +81,13 @@ static bool check_has_passed(const struct review_check *c, const struct content_
     return clean != NULL && clean_cache_has(clean, check_item_id(c, item));
 }
 
+static void check_count_open(const struct review_check *c, const struct content_item *item, int n)
+{
+    if (item->place.message > 0) {
+        c->review->n_open_items[item->place.message - 1] += (uint32_t)n;
+    }
+}
+
 /* Remembers the items in which nothing was found. */
 static void check_remember(const struct review_check *c)
 {
@@ -98,6 +106,7 @@ static void check_remember(const struct review_check *c)
                                                    : c->unread == NULL;
         if (passed && guard->clean != NULL) {
             clean_cache_add(guard->clean, check_item_id(c, item));
+            check_count_open(c, item, -1);
         }
     }
 }
@@ -135,7 +144,7 @@ static void check_choose(struct review_check *c)
     const struct adapter *adapter = adapter_of(c->spec);
     size_t n_new = 0;
 
-    c->items = arena_alloc(c->review->query.guard->arena, (all->n + 1) * sizeof *c->items);
+    c->items = arena_alloc(c->review->query.texts, (all->n + 1) * sizeof *c->items);
     for (const struct content_item *item = all->items; item < all->items + all->n; item++) {
         bool is_new;
         if (!check_covers(c, item)) {
@@ -145,6 +154,7 @@ static void check_choose(struct review_check *c)
             if (item->kind == CONTENT_IMAGE &&
                 ((adapter->reads & CONTENT_IMAGE) != 0 || c->spec->images == SPEC_IMAGES_REQUIRE)) {
                 check_skip_image(c, "the service does not take its format or a URL");
+                check_count_open(c, item, 1);
             }
             continue;
         }
@@ -152,6 +162,7 @@ static void check_choose(struct review_check *c)
         n_new += is_new;
         if (is_new || (adapter->flags & ADAPTER_WHOLE) != 0) {
             c->items[c->n_items++] = *item;
+            check_count_open(c, item, 1);
         }
     }
     c->n_items = n_new > 0 && c->blocked == NULL ? c->n_items : 0;
@@ -311,7 +322,7 @@ static void check_plan(struct review_check *c)
                                        .items = c->items,
                                        .n = c->n_items,
                                        .joins_late = true};
-    const struct adapter_part *parts = adapter_split(&whole, q->guard->arena, &c->n_calls);
+    const struct adapter_part *parts = adapter_split(&whole, q->texts, &c->n_calls);
 
     c->failure = parts == NULL ? "the content needs too many calls" : NULL;
     c->calls = arena_zalloc(q->guard->arena, (c->n_calls + 1) * sizeof *c->calls);
@@ -358,7 +369,11 @@ static void review_add(struct review *r, const struct guard_rules *rules,
 void review_read(enum doc_kind kind, struct slice doc, const struct clean_cache *clean,
                  struct arena *a, struct review_document *ret)
 {
+    const struct content *all = &ret->content;
+
     ret->is_valid = content_read(kind, doc, a, &ret->content);
+    ret->n_messages = all->n > 0 ? all->items[all->n - 1].place.message : 0;
+    ret->n_open = arena_zalloc(a, (ret->n_messages + 1) * sizeof *ret->n_open);
     for (size_t i = 0; ret->is_valid && clean != NULL && i < ret->content.n; i++) {
         struct content_item *item = &ret->content.items[i];
         /* The same arguments may be harmless in a call with another name. */
@@ -380,9 +395,10 @@ struct review *review_start(const struct review_query *q)
     if (q->read != NULL) {
         read = *q->read;
     } else {
-        review_read(q->kind, q->doc, guard->clean, guard->arena, &read);
+        review_read(q->kind, q->doc, guard->clean, q->texts, &read);
     }
     r->content = read.content;
+    r->n_open_items = read.n_open;
     if (!read.is_valid) {
         guard->blocked_by = review_find(guard, r->side, false);
         guard->what = "cannot be read";

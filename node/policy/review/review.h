@@ -18,6 +18,10 @@ enum review_scope { REVIEW_ALL, REVIEW_SERVICES, REVIEW_MODELS };
 struct review_document {
     bool is_valid;
     struct content content;
+    /* For each message of a request, how often a check has not passed one of its items. The review
+     * counts from review_start() on. */
+    uint32_t *n_open;
+    size_t n_messages;
 };
 
 /* @clean may be NULL. Thread: any. */
@@ -30,6 +34,7 @@ struct review_query {
     struct upstream *upstream;
     const struct view *view;
     struct guard_context *guard; /* Its arena holds the review's strings. */
+    struct arena *texts;         /* For copies of texts, until the review has ended. */
     enum review_scope scope;
     enum doc_kind kind;
     struct slice doc;
@@ -78,6 +83,9 @@ enum review_verdict review_write_document(struct review *r, struct buf *out);
 /* --- review_rules.c --- */
 
 bool review_includes(enum review_scope scope, const struct spec_check *check);
+/* Identifies the checks of a request within @scope. Returns 0 if they need the messages that have
+ * passed them before. */
+uint64_t review_checks_id(const struct guard_context *c, enum review_scope scope);
 /* Returns the first guardrail with an external check for @side, or NULL. */
 const struct guard_rules *review_find(const struct guard_context *c, unsigned side, bool with_logs);
 /* Whether any guardrail of @c has an external check for @side. */

@@ -7,6 +7,27 @@ bool review_includes(enum review_scope scope, const struct spec_check *check)
            scope != (check->type == SPEC_CHECK_WEBHOOK ? REVIEW_MODELS : REVIEW_SERVICES);
 }
 
+uint64_t review_checks_id(const struct guard_context *c, enum review_scope scope)
+{
+    uint64_t id = slice_hash(SLICE("external"), scope);
+
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        for (size_t k = 0; (g->on & SPEC_ON_INPUT) != 0 && k < g->n_checks; k++) {
+            if (!review_includes(scope, &g->checks[k])) {
+                continue;
+            }
+            /* A guardrail that is not ready is skipped, so nothing has passed it. */
+            if ((adapter_of(&g->checks[k])->flags & ADAPTER_WHOLE) != 0 ||
+                guard_rules_ready(c->rules[i]) != GUARD_READY) {
+                return 0;
+            }
+            id = slice_hash(SLICE(""), id ^ guard_rules_id(c->rules[i]));
+        }
+    }
+    return id;
+}
+
 const struct guard_rules *review_find(const struct guard_context *c, unsigned side, bool with_logs)
 {
     for (size_t i = 0; i < c->n_rules; i++) {
