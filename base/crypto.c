@@ -532,16 +532,19 @@ struct bulk_hash {
 /* One key can serve both layers, because no text gives SipHash an input of 16 bytes. */
 struct bulk_hash *crypto_bulk_hash_new(struct sip_id key)
 {
-    struct bulk_hash *h = mem_zalloc(sizeof *h);
+    static _Thread_local struct bulk_hash last; /* Deriving NH's key takes as long as 40 KB. */
+    const struct sip start = sip_id_begin((const uint8_t *)&key);
 
-    for (size_t at = 0; at < NH_KEY_BYTES; at += sizeof key) {
-        const struct sip_id part =
-            crypto_sip_id((const uint8_t *)&key, (const uint64_t[2]){at, 0}, SLICE(""));
-        memcpy(h->block.key + at, &part, sizeof part);
+    if (last.block.fn == NULL || memcmp(&last.start, &start, sizeof start) != 0) {
+        for (size_t at = 0; at < NH_KEY_BYTES; at += sizeof key) {
+            const struct sip_id part =
+                crypto_sip_id((const uint8_t *)&key, (const uint64_t[2]){at, 0}, SLICE(""));
+            memcpy(last.block.key + at, &part, sizeof part);
+        }
+        last.block.fn = nh_get(0);
+        last.start = last.sip = start;
     }
-    h->block.fn = nh_get(0);
-    h->start = h->sip = sip_id_begin((const uint8_t *)&key);
-    return h;
+    return mem_dup(&last, sizeof last);
 }
 
 void crypto_bulk_hash_free(struct bulk_hash *h)

@@ -101,11 +101,29 @@ static void test_every_byte_and_the_length_count(void **state)
     crypto_bulk_hash_free(h);
 }
 
+/* A thread remembers what it has derived from the latest key. */
+static void test_keys_may_alternate(void **state)
+{
+    const struct sip_id keys[] = {key, {{key.v[0], 0}}, {{0, 0}}, key};
+    uint8_t digests[4][BULK_HASH_BYTES];
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct bulk_hash *h = crypto_bulk_hash_new(keys[i]);
+        digest(h, "text", 4, digests[i]);
+        crypto_bulk_hash_add(h, SLICE("unfinished"));
+        crypto_bulk_hash_free(h);
+        assert_true(i == 0 || memcmp(digests[i], digests[i - 1], BULK_HASH_BYTES) != 0);
+    }
+    assert_memory_equal(digests[3], digests[0], BULK_HASH_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_any_text_in_any_pieces_has_the_defined_digest),
         cmocka_unit_test(test_every_byte_and_the_length_count),
+        cmocka_unit_test(test_keys_may_alternate),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
