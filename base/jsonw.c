@@ -147,43 +147,52 @@ static void jsonw_text(struct buf *out, struct slice s)
     buf_add(out, p + from, i - from);
 }
 
-/* Appends the start of @s that is ASCII, has only the usual escapes and fits, and returns its
- * length. Each vector is stored before it is tested, so the text is read only once. */
-static size_t jsonw_usual(struct buf *out, struct slice s)
+/* Writes the start of the @n bytes at @p that is ASCII and has only the usual escapes, and returns
+ * its length. It reads a vector beyond them, and needs room for a vector and twice their size. */
+static inline size_t jsonw_usual_piece(char **end, const char *p, size_t n)
 {
-    char *to = out->p + out->n, *full = out->p + out->alloc;
+    char *to = *end;
     size_t i = 0;
 
-    while (i < s.n && full - to > SLICE_VECTOR_BYTES) {
-        const struct slice rest = slice_of(s.p + i, s.n - i);
-        unsigned char c;
-        if (rest.n >= SLICE_VECTOR_BYTES) {
-            const slice_vector v = slice_vector_at(rest.p);
-            const size_t n = slice_vector_first(jsonw_stops(v));
-            memcpy(to, &v, sizeof v);
-            if (__builtin_expect(n == sizeof v, 1)) {
-                i += sizeof v;
-                to += sizeof v;
-                continue;
+    while (i < n) {
+        const slice_vector v = slice_vector_at(p + i);
+        const size_t plain = slice_vector_first(jsonw_stops(v));
+        memcpy(to, &v, sizeof v);
+        if (plain >= n - i) {
+            to += n - i;
+            i = n;
+            break;
+        }
+        to += plain;
+        i += plain;
+        if (plain < sizeof v) {
+            to[0] = '\\';
+            to[1] = jsonw_letters[(unsigned char)p[i]];
+            if (to[1] == 0) {
+                break;
             }
-            i += n;
-            to += n;
-        } else if (!slice_vector_any(jsonw_stops(slice_vector_of(rest)))) {
-            to = slice_put(to, rest);
-            i = s.n;
-            break;
+            to += 2;
+            i++;
         }
-        c = (unsigned char)s.p[i];
-        if (jsonw_letters[c] != 0) {
-            *to++ = '\\';
-            *to++ = jsonw_letters[c];
-        } else if (c >= ' ' && c < 0x80) {
-            *to++ = (char)c;
-        } else {
-            break;
-        }
-        i++;
     }
+    *end = to;
+    return i;
+}
+
+/* Appends such a start of @s, as far as it surely fits. The last bytes are copied first, because a
+ * vector would reach beyond them. */
+static size_t jsonw_usual(struct buf *out, struct slice s)
+{
+    const size_t room = out->alloc - out->n;
+    const size_t fits = room > SLICE_VECTOR_BYTES ? (room - SLICE_VECTOR_BYTES) / 2 : 0;
+    const size_t n = s.n < fits ? s.n : fits;
+    const size_t head = n > SLICE_VECTOR_BYTES ? n - SLICE_VECTOR_BYTES : 0;
+    char *to = out->p + out->n, tail[2 * SLICE_VECTOR_BYTES] = {0};
+    size_t i;
+
+    (void)slice_put(tail, slice_of(s.p + head, n - head));
+    i = jsonw_usual_piece(&to, s.p, head);
+    i += i == head ? jsonw_usual_piece(&to, tail, n - head) : 0;
     out->n = (size_t)(to - out->p);
     return i;
 }

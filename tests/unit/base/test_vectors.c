@@ -126,6 +126,37 @@ static void json_strings_are_escaped_everywhere(void **state)
     each_byte_anywhere(check_json_member);
 }
 
+/* The writer's fast path stores whole vectors, so it must stop before the end of its buffer. */
+static void json_escapes_fit_any_room(void **state)
+{
+    static const char alphabet[] = "\"\\\n\t\"\"aaaaaaaa";
+    struct rng r;
+
+    (void)state;
+    rng_init_seed(&r, 1);
+    for (unsigned round = 0; round < 20000; round++) {
+        const size_t n = 1 + rng_below(&r, 80), kinds = 1 + rng_below(&r, sizeof alphabet - 1);
+        char *text = mem_alloc(n);
+        size_t needed = n + 2;
+        yyjson_doc *doc = NULL;
+        struct jsonw w;
+        struct buf b;
+        for (size_t i = 0; i < n; i++) {
+            text[i] = alphabet[rng_below(&r, kinds)];
+            needed += text[i] != 'a';
+        }
+        buf_init(&b, 1 + rng_below(&r, 200));
+        jsonw_init(&w, &b);
+        jsonw_slice(&w, slice_of(text, n));
+        assert_int_equal(b.full, needed > b.cap);
+        assert_true(b.full || (json_parse(buf_slice(&b), &doc, NULL) == 0 &&
+                               slice_eq(json_slice(yyjson_doc_get_root(doc)), slice_of(text, n))));
+        yyjson_doc_free(doc);
+        buf_deinit(&b);
+        mem_free(text);
+    }
+}
+
 /* The check skips small containers, so the deep one follows some of those. */
 static void json_depth_is_exact(void **state)
 {
@@ -158,6 +189,7 @@ int main(void)
         cmocka_unit_test(search_finds_the_first_match),
         cmocka_unit_test(header_values_are_checked_everywhere),
         cmocka_unit_test(json_strings_are_escaped_everywhere),
+        cmocka_unit_test(json_escapes_fit_any_room),
         cmocka_unit_test(json_depth_is_exact),
     };
 
