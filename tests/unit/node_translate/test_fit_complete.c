@@ -89,7 +89,8 @@ static yyjson_val *list, *object, *place;
 /* The members that have no row. */
 static const char *const others[] = {
     /* They hold the conversation together, or the state of a translation. */
-    " next last kind parts turns tools last_tool search at turn_at pair next_same_id called arena ",
+    " next last kind parts turns tools last_tool search at turn_at pair next_same_id called arena "
+    "kept ",
     " n_stops choice_set schema_as_tool lenient ignored error param unsupported turns_name ",
     " parts_name request marks n_marks snake_case gaps ",
     /* They are in the provider's URL, or concern only the client's response. */
