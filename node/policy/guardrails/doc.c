@@ -34,6 +34,7 @@ struct doc_walk {
     struct slice json;
     const char *copy;
     size_t done; /* Bytes of @json already handled in @out. */
+    size_t gap;  /* The next of edit->gaps. */
     struct buf *out, piece;
     bool changed, refused;
 };
@@ -402,6 +403,18 @@ static void doc_where(struct doc_walk *w, struct slice key, size_t index)
     }
 }
 
+/* Returns how many elements of its list the number @v stands for. */
+static size_t doc_count_elements(struct doc_walk *w, yyjson_val *v)
+{
+    const size_t at = (size_t)(yyjson_get_raw(v) - w->copy);
+    const struct doc_edit *e = w->edit;
+
+    while (w->gap < e->n_gaps && e->gaps[w->gap].at < at) {
+        w->gap++;
+    }
+    return w->gap < e->n_gaps && e->gaps[w->gap].at == at ? e->gaps[w->gap].n : 1;
+}
+
 static void doc_array(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
     bool is_list = p->depth == 2 && w->edit->places && turns_is_list(p->key);
@@ -412,10 +425,12 @@ static void doc_array(struct doc_walk *w, yyjson_val *v, const struct doc_contex
     char space[BLOCKS_AFTER_BYTES];
     yyjson_val *value;
 
-    for (size_t i = 0; (value = yyjson_arr_iter_next(&rest)) != NULL; i++) {
+    for (size_t i = 0, no = 0; (value = yyjson_arr_iter_next(&rest)) != NULL; i++) {
         struct doc_context child = *p;
-        if (p->depth == 2 && !yyjson_is_raw(value)) { /* A number there is never checked. */
-            doc_where(w, p->key, i);
+        if (p->depth == 2 && yyjson_is_raw(value)) { /* A number there is never checked. */
+            no += doc_count_elements(w, value);
+        } else if (p->depth == 2) {
+            doc_where(w, p->key, no++);
         }
         if (is_list) {
             child.text.place = turns_of_message(value, i, last);

@@ -35,6 +35,11 @@ struct doc_text {
     struct turns_place place; /* In a request, with doc_edit.places. */
     struct slice after;       /* With doc_edit.seams: how the next blocks continue the text. */
 };
+/* The number at the offset @at stands for @n messages that have been left out of their list. */
+struct doc_gap {
+    size_t at, n;
+};
+
 struct doc_edit {
     enum doc_kind kind;
     bool hide_logprobs; /* Blank the log probabilities, whose tokens would leak redacted text. */
@@ -50,6 +55,8 @@ struct doc_edit {
      * earlier events. May be NULL. */
     bool (*on_signature)(void *arg);
     struct empty_response *empty; /* Observes every object. May be NULL. */
+    const struct doc_gap *gaps;   /* They count in @where. They are in the document's order. */
+    size_t n_gaps;
     void *arg;
     /* Set to where the document was blocked, such as "messages.3". */
     char where[64];

@@ -23,6 +23,7 @@ int inspect_output_data(struct guard_context *c, struct slice json, struct buf *
 struct inspect_unseen {
     bool has_checks;
     struct jsongaps gaps; /* The clean messages, and the members that hold no text. */
+    struct buf runs;      /* Of struct doc_gap: adjacent clean messages share a gap. */
     struct buf pending;   /* The messages to remember if they turn out to be clean. */
 };
 /* @index must have digests. Returns how many bytes inspect_unseen_run() will parse. If finding that

@@ -117,6 +117,10 @@ static int request_inspect(struct guard_context *c, struct slice body, struct bu
     if (scan.text == NULL) {
         return 0;
     }
+    if (trace != NULL) {
+        e.gaps = (const struct doc_gap *)(const void *)trace->gaps.p;
+        e.n_gaps = trace->gaps.n / sizeof *e.gaps;
+    }
     e.places = guard_text_needs_places(scan.text);
     only_logs = guard_text_only_logs(scan.text);
     buf_init(&scan.edited, out->cap);

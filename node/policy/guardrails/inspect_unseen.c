@@ -1,8 +1,9 @@
 /* Leaves the messages that are known to be clean out of the inspection of a request. */
+#include <assert.h>
+
 #include "base/check.h"
 #include "base/http/jsondigest.h"
 #include "base/http/jsonwalk.h"
-#include "base/mem.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/inspect.h"
@@ -11,7 +12,7 @@
 
 struct unseen_message {
     size_t at, end; /* In the outline. */
-    size_t no;      /* In its list. */
+    size_t no;      /* In the outline's list. */
     struct sip_id id;
 };
 
@@ -61,29 +62,55 @@ static size_t unseen_count_earlier(struct unseen_walk *w, size_t list_end, size_
     return last > 0 ? w->items[from].no + last - 1 : 0;
 }
 
-/* The highest bit keeps the ids of messages apart from those of single texts. */
+/* A digest is a secret pseudorandom value already, so it need not be hashed again. */
+static struct sip_id unseen_id(const struct unseen_walk *w, struct sip_id mask, size_t item)
+{
+    struct sip_id id;
+
+    static_assert(sizeof id == JSONDIGEST_BYTES, "a digest fills an id");
+    memcpy(&id, jsondigest_of(w->index, item).p, sizeof id);
+    return (struct sip_id){{id.v[0] ^ mask.v[0], id.v[1] ^ mask.v[1]}};
+}
+
+/* Returns how many adjacent messages from the item @first on are clean. */
+static size_t unseen_count_clean(const struct unseen_walk *w, struct sip_id mask, size_t first,
+                                 size_t end)
+{
+    size_t n = 0;
+
+    while (first + n < end && w->items[first + n].no == w->items[first].no + n &&
+           clean_cache_has(w->clean, unseen_id(w, mask, first + n))) {
+        n++;
+    }
+    return n;
+}
+
 static void unseen_list(struct unseen_walk *w, const struct jsonwalk *list)
 {
-    const size_t first = list->first, end = list->end;
-    const uint64_t part = slice_hash(list->name, w->own) | 1ull << 63;
-    size_t n = w->needs_turns ? unseen_count_earlier(w, list->member->end, first, end) : SIZE_MAX;
-    struct sip_id *ids = mem_alloc((end - first) * sizeof *ids);
+    /* The highest bit keeps the mask apart from the ids of single texts. */
+    const struct sip_id mask = clean_cache_id(w->clean, w->rules, w->own | 1ull << 63, list->name);
+    const size_t n_earlier =
+        w->needs_turns ? unseen_count_earlier(w, list->member->end, list->first, list->end)
+                       : SIZE_MAX;
+    size_t end = list->first, fewer = 0;
 
-    for (size_t i = first; i < end; i++) {
-        ids[i - first] = clean_cache_id(w->clean, w->rules, part, jsondigest_of(w->index, i));
-        clean_cache_prefetch(w->clean, ids[i - first]);
+    for (; end < list->end && w->items[end].no < n_earlier; end++) {
+        clean_cache_prefetch(w->clean, unseen_id(w, mask, end));
     }
-    for (size_t i = first; i < end && w->items[i].no < n; i++) {
+    for (size_t i = list->first; i < end; i++) {
         const struct jsonindex_item *item = &w->items[i];
-        struct unseen_message m = {item->at - w->saved, item->end - w->saved, item->no,
-                                   ids[i - first]};
-        if (clean_cache_has(w->clean, m.id)) {
-            unseen_leave_out(w, item->at, item->end);
+        const struct doc_gap run = {item->at - w->saved, unseen_count_clean(w, mask, i, end)};
+        if (run.n > 0) {
+            buf_add(&w->u->runs, &run, sizeof run);
+            unseen_leave_out(w, item->at, item[run.n - 1].end);
+            fewer += run.n - 1;
+            i += run.n - 1;
         } else {
+            const struct unseen_message m = {run.at, item->end - w->saved, item->no - fewer,
+                                             unseen_id(w, mask, i)};
             buf_add(&w->u->pending, &m, sizeof m);
         }
     }
-    mem_free(ids);
 }
 
 static void unseen_members(struct unseen_walk *w)
@@ -119,6 +146,7 @@ static struct unseen_walk unseen_begin(struct inspect_unseen *u, const struct gu
                                        const struct chunkq *body, const struct jsonindex *index)
 {
     jsongaps_init(&u->gaps, body, SLICE(""));
+    buf_init(&u->runs, SIZE_MAX / 2);
     buf_init(&u->pending, SIZE_MAX / 2);
     return (struct unseen_walk){.u = u,
                                 .clean = c->clean,
@@ -174,6 +202,7 @@ void inspect_unseen_remember(const struct inspect_unseen *u, struct clean_cache 
 void inspect_unseen_deinit(struct inspect_unseen *u)
 {
     jsongaps_deinit(&u->gaps);
+    buf_deinit(&u->runs);
     buf_deinit(&u->pending);
 }
 
@@ -199,7 +228,7 @@ static void unseen_remember(const struct inspect_unseen *u, struct clean_cache *
 int inspect_unseen_run(struct inspect_unseen *u, struct guard_context *c, struct buf *out,
                        char where[64])
 {
-    struct inspect_trace trace = {.complete = false};
+    struct inspect_trace trace = {.gaps = buf_slice(&u->runs)};
     struct buf outline;
     int rv;
 
