@@ -314,9 +314,9 @@ void exchange_keep(struct exchange *e)
     ASSERT(e->closed);
     e->kept = true;
     /* These two belong to the connection. */
-    e->request.client_ip = arena_slice(&e->arena, e->request.client_ip);
+    e->request.client_ip = arena_slice(&e->kept_arena, e->request.client_ip);
     if (e->request.peer_addr != NULL) {
-        e->request.peer_addr = arena_strdup(&e->arena, slice_str(e->request.peer_addr));
+        e->request.peer_addr = arena_strdup(&e->kept_arena, slice_str(e->request.peer_addr));
     }
 }
 
@@ -324,6 +324,7 @@ void exchange_free(struct exchange *e)
 {
     struct arena arena = e->arena; /* e lies in it. */
 
+    arena_deinit(&e->kept_arena);
     arena_deinit(&arena);
 }
 

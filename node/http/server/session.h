@@ -83,6 +83,7 @@ struct exchange {
     bool responded, ended, aborted, closed;
     bool wants_writable;
     bool kept;                /* See exchange_keep(). */
+    struct arena kept_arena;  /* For its copies, because another thread may be using @arena. */
     bool cors;                /* A page asks, and `cors` is on. */
     struct slice cors_origin; /* Who may read the answer; "": nobody. */
     bool wanted;              /* The client has been told to send the body, if it asked. */
