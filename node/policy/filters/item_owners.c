@@ -12,13 +12,14 @@
 #define ITEMS_AT_ONCE 64
 
 struct items_found {
-    const struct req *req;
+    const struct items_reader *reader;
     struct slice ids[ITEMS_AT_ONCE];
     size_t n;
 };
 
 struct items_reader {
-    const struct req *req;
+    struct gov_worker *gov;
+    struct slice owner;       /* A copy, because an attempt can outlive its request. */
     struct abridged document; /* The response, if it is not a stream. */
     struct sse events;
     bool is_stream;
@@ -30,7 +31,7 @@ struct items_reader {
 static void items_flush(struct items_found *f)
 {
     if (f->n > 0) {
-        owners_record(f->req->worker->gov, req_owner(f->req), f->ids, f->n);
+        owners_record(f->reader->gov, f->reader->owner, f->ids, f->n);
     }
     f->n = 0;
 }
@@ -53,7 +54,7 @@ static void items_add(struct items_found *f, yyjson_val *item)
 /* @text is a response, a page of its input items, or an event of its stream. */
 static void items_read(struct items_reader *t, struct slice text)
 {
-    struct items_found f = {.req = t->req};
+    struct items_found f = {.reader = t};
     yyjson_val *root, *response, *list, *item;
     yyjson_doc *doc = NULL;
     size_t i, n;
@@ -86,9 +87,11 @@ static void items_on_event(void *arg, const struct sse_event *e)
     }
 }
 
-static void items_begin(struct items_reader *t, const struct req *r, bool is_stream)
+static void items_begin(struct items_reader *t, const struct req *r, struct arena *arena,
+                        bool is_stream)
 {
-    t->req = r;
+    t->gov = r->worker->gov;
+    t->owner = arena_slice(arena, req_owner(r));
     t->is_stream = is_stream;
     buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
     sse_init(&t->events, SSE_EVENT_BYTES_MAX);
@@ -147,7 +150,8 @@ static void items_on_send(struct attempt *a)
     /* The second kind retrieves a response or its input items. */
     if ((cached != NULL && a->dialect == DIALECT_RESPONSES) ||
         (operation != NULL && slice_starts(slice_str(operation), SLICE("responses/")))) {
-        items_begin(response_filter_add(a, &items_response_filter, sizeof *cached), r, a->stream);
+        items_begin(response_filter_add(a, &items_response_filter, sizeof *cached), r, &a->arena,
+                    a->stream);
     }
 }
 
@@ -156,7 +160,7 @@ static void items_on_send(struct attempt *a)
 static enum step_result items_attach(struct req *r)
 {
     if (r->dialect == DIALECT_RESPONSES) {
-        items_begin(filter_attach(r, &item_owners_filter, sizeof(struct items_reader)), r,
+        items_begin(filter_attach(r, &item_owners_filter, sizeof(struct items_reader)), r, r->arena,
                     call_of(r)->facts->stream);
     }
     return STEP_NEXT;
