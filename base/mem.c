@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/reclaim.h"
 
 void *mem_alloc(size_t n)
 {
@@ -57,7 +58,9 @@ char *mem_strndup(const char *p, size_t n)
 
 void mem_free(void *p)
 {
-    free(p);
+    if (!reclaim_take(p)) {
+        free(p);
+    }
 }
 
 void mem_wipe(void *p, size_t n)

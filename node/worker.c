@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/prompt.h"
+#include "base/reclaim.h"
 #include "base/version/version.h"
 #include "node/auth/oidc_config.h"
 #include "node/http/server/trim.h"
@@ -209,7 +210,9 @@ static void *worker_thread(void *arg)
     (void)pthread_setname_np(pthread_self(), name);
     prompt_thread(); /* Requests must not wait behind threads that store or compact a batch. */
     worker_checker = w->no == 0 ? checker_new(w->loop, w->gov, w->upstream) : NULL;
+    reclaim_init();
     loop_run(w->loop);
+    reclaim_deinit();
     oidc_free(w->oidc);
     req_worker_deinit(&w->req);
     loop_free(w->loop);

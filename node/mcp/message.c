@@ -173,8 +173,29 @@ static size_t message_count_values(struct slice text)
     return n;
 }
 
+static void *message_alloc(void *unused, size_t n)
+{
+    (void)unused;
+    return mem_alloc(n);
+}
+
+static void *message_realloc(void *unused, void *p, size_t was, size_t n)
+{
+    (void)unused;
+    (void)was;
+    return mem_realloc(p, n);
+}
+
+static void message_free(void *unused, void *p)
+{
+    (void)unused;
+    mem_free(p);
+}
+
 int mcp_message_parse(struct slice text, struct mcp_message *ret, struct errmsg *err)
 {
+    /* The worker frees a message. Unlike free(), mem_free() does not stall it on a large one. */
+    static const yyjson_alc heap = {message_alloc, message_realloc, message_free, NULL};
     yyjson_doc *doc = NULL;
     const char *why;
 
@@ -189,7 +210,7 @@ int mcp_message_parse(struct slice text, struct mcp_message *ret, struct errmsg 
         }
         ret->edited = true;
     }
-    ret->doc = yyjson_doc_mut_copy(doc, NULL);
+    ret->doc = yyjson_doc_mut_copy(doc, &heap);
     ASSERT(ret->doc != NULL);
     yyjson_doc_free(doc);
     why = message_classify(ret, yyjson_mut_doc_get_root(ret->doc));

@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/reclaim.h"
 #include "base/rng.h"
 #include "base/strmap.h"
 
@@ -319,6 +320,24 @@ static void chance_repeats_with_its_seed(void **state)
     assert_int_equal(rng_below(&a, 1), 0);
 }
 
+/* The leak sanitizer reports whatever the helper has not freed. */
+static void a_helper_frees_only_large_blocks(void **state)
+{
+    void *small = mem_alloc(64), *large = mem_alloc(RECLAIM_BLOCK_BYTES_MIN);
+
+    (void)state;
+    assert_false(reclaim_take(large));
+    reclaim_init();
+    assert_false(reclaim_take(NULL));
+    assert_false(reclaim_take(small));
+    assert_true(reclaim_take(large));
+    for (int i = 0; i < 100; i++) {
+        mem_free(mem_alloc(RECLAIM_WAITING_BYTES_MAX / 32));
+    }
+    reclaim_deinit();
+    mem_free(small);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +346,7 @@ int main(void)
         cmocka_unit_test(a_buffer_writes_bytes_in_order),
         cmocka_unit_test(an_arena_aligns_and_keeps),
         cmocka_unit_test(an_arena_joins_and_writes_numbers),
+        cmocka_unit_test(a_helper_frees_only_large_blocks),
         cmocka_unit_test(a_chunk_queue_is_a_string),
         cmocka_unit_test(shared_bytes_live_until_the_last_reader),
         cmocka_unit_test(a_map_follows_its_model),

@@ -1,0 +1,20 @@
+/* Frees large blocks on a helper thread. free() often returns their pages to the system, which
+ * takes about a millisecond for 10 MB and would stall an event loop.
+ * Thread: each thread has a helper of its own, which starts when it is first needed. */
+#ifndef BASE_RECLAIM_H_
+#define BASE_RECLAIM_H_
+
+#include <stdbool.h>
+
+#define RECLAIM_BLOCK_BYTES_MIN (256u << 10)
+/* If the helper is this far behind, the thread frees its blocks itself. */
+#define RECLAIM_WAITING_BYTES_MAX (128u << 20)
+
+/* Makes mem_free() on the calling thread use a helper. */
+void reclaim_init(void);
+/* Waits until the helper has freed everything, and ends it. */
+void reclaim_deinit(void);
+/* Returns true if the helper will free @p, which came from malloc() or is NULL. */
+bool reclaim_take(void *p);
+
+#endif /* BASE_RECLAIM_H_ */
