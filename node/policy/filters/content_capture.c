@@ -14,8 +14,9 @@
 struct capture {
     struct attempt *attempt;
     struct chat_observer observer;
-    struct buf text;  /* For a stream: its texts, joined as the inside of one JSON string. */
-    struct buf whole; /* Otherwise: the document. */
+    struct buf text;    /* For a stream: its texts, joined as the inside of one JSON string. */
+    struct slice whole; /* Otherwise: the document, in the request's arena. */
+    size_t whole_bytes_max;
 };
 
 static void capture_add(struct buf *to, const struct chunkq *from, size_t at, size_t end)
@@ -132,6 +133,15 @@ static void capture_add_text(struct buf *to, const struct chat_event *e)
     buf_add_str(to, names_tool ? ": " : "");
 }
 
+static void capture_document(struct capture *l, const struct chunkq *doc)
+{
+    const size_t n = doc->n_bytes < l->whole_bytes_max ? doc->n_bytes : l->whole_bytes_max;
+    char *text = arena_alloc(l->attempt->req->arena, n + 1);
+
+    l->whole = slice_of(text, chunkq_peek(doc, 0, text, n));
+    text[n] = 0;
+}
+
 static int capture_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct capture *l = CONTAINER_OF(o, struct capture, observer);
@@ -139,7 +149,7 @@ static int capture_on_event(struct chat_observer *o, struct chat_event *e)
     if (e->text_end > e->text_at && !capture_is_aside(e)) {
         capture_add_text(&l->text, e);
     } else if ((e->found & CHAT_WHOLE) != 0) {
-        capture_add(&l->whole, e->bytes, 0, e->bytes->n_bytes);
+        capture_document(l, e->bytes);
     } else if (l->text.n < l->text.cap) {
         capture_add_event(&l->text, e->bytes);
     }
@@ -173,11 +183,9 @@ static void capture_end(void *state)
     struct req *r = l->attempt->req;
 
     if (r != NULL) { /* Otherwise the log entry has already been written. */
-        r->log.output =
-            l->text.n > 0 ? capture_text(r, &l->text) : arena_slice(r->arena, buf_slice(&l->whole));
+        r->log.output = l->text.n > 0 ? capture_text(r, &l->text) : l->whole;
     }
     buf_deinit(&l->text);
-    buf_deinit(&l->whole);
 }
 
 static const struct response_filter capture_response_filter = {.end = capture_end};
@@ -201,7 +209,8 @@ static void capture_begin(struct attempt *a)
     limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
                                                                : ROW_TEXT_BYTES_MAX;
     buf_init(&l->text, CAPTURE_ESCAPE_BYTES * (limit + 2));
-    buf_init(&l->whole, limit + 1);
+    l->whole = SLICE("");
+    l->whole_bytes_max = limit + 1;
     l->observer =
         (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE, .on_event = capture_on_event};
     chat_answer_observe(a->relay.parser, &l->observer);
