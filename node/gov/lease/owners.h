@@ -12,7 +12,8 @@
 struct gov_worker;
 struct owners_ask;
 
-/* Records in the background that @team was given these ids. This node knows it at once. */
+/* Records in the background that @team was given these ids. This node knows it at once.
+ * Thread: any, while the worker has a request open. */
 void owners_record(struct gov_worker *w, struct slice team, const struct slice *ids, size_t n);
 
 /* Calls @cb once, never before returning, with the index of an id that only other teams were given,

@@ -180,8 +180,8 @@ struct gov_worker {
     struct gov_write *last_write; /* The newest that is not durable yet; they end in order. */
     struct loop_task flush;
     struct gov_settled settled;
-    size_t n_writes; /* Under way. */
-    size_t n_eaches; /* Questions of each.c without an answer. */
+    size_t n_writes;         /* Under way. */
+    _Atomic size_t n_eaches; /* Questions without an answer. owners_record() adds on any thread. */
     uint64_t rid_next;
     struct strmap cells;   /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies; /* inc|hour|team -> how many of them */

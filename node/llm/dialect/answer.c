@@ -294,6 +294,7 @@ static int answer_event_end(struct chat_answer *a, struct answer_piece *w, size_
     int rv = 0;
 
     a->shape.n = 0;
+    a->n_parsed++;
     if (a->done_sent) { /* Whatever comes after the end is not for the client. */
         answer_pass(w, begin);
         w->from = end;

@@ -25,6 +25,7 @@ struct chat_answer {
     struct buf error; /* Of an error event or object. */
     struct skim skim;
     struct shape shape; /* Of the last event, if that held only text. */
+    unsigned n_parsed;  /* Events that did not have it. It wraps around. */
     struct hosted hosted;
     struct chat_observer *observers, hide, cost;
     unsigned wanted; /* By any of them. */

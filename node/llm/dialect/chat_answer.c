@@ -51,6 +51,16 @@ bool chat_answer_is_between(const struct chat_answer *a)
     return !a->passing;
 }
 
+size_t chat_answer_unfinished_bytes(const struct chat_answer *a)
+{
+    return a->passing ? a->event_n : 0;
+}
+
+unsigned chat_answer_parsed_events(const struct chat_answer *a)
+{
+    return a->n_parsed;
+}
+
 struct slice chat_answer_error(const struct chat_answer *a)
 {
     return a->error.n > 0 ? buf_slice(&a->error) : SLICE("");

@@ -189,6 +189,10 @@ bool chat_answer_is_empty(const struct chat_answer *a);
 bool chat_answer_terminal_seen(const struct chat_answer *a);
 /* Streams: what has been appended ends with a whole event. */
 bool chat_answer_is_between(const struct chat_answer *a);
+/* Streams: how much has been appended of a long event that is not complete yet. */
+size_t chat_answer_unfinished_bytes(const struct chat_answer *a);
+/* Streams: a count of the events so far, without those that only continue a text. */
+unsigned chat_answer_parsed_events(const struct chat_answer *a);
 /* An error event or object in place of content: its JSON text (bounded), else "". */
 struct slice chat_answer_error(const struct chat_answer *a);
 /* The provider tells its cost itself, as this member of `usage`: usage_read_cost(). After

@@ -8,10 +8,10 @@
 #include "node/gov/view/view_names.h"
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/relay_work.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/body_pause.h"
 #include "node/pipeline/request/body_read.h"
-#include "node/pipeline/request/body_work.h"
 
 /* Peeking returns to sending to retry with another credential, or to fetch another page. */
 #define TO(s) SM_BIT(ATTEMPT_##s)
@@ -124,6 +124,7 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
         a->reservation.assumed_output = (uint64_t)(call->facts->max_output * call->facts->n);
     }
     a->relay.hold_document = call->buffers_document;
+    chunkq_init(&a->relay.piece);
     chunkq_init(&a->relay.hold);
     chunkq_init(&a->translation.own_body);
     chunkq_init(&a->relay.last);
@@ -313,6 +314,7 @@ static void attempt_drain(struct attempt *a)
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
     chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
     attempt_on_writable(a);
+    relay_work_drain(a); /* This may free @a. */
     if (w->n_drains > DRAIN_FETCHES_MAX) {
         attempt_give_up(LIST_FIRST(&w->drains, struct attempt, link));
     }
@@ -338,7 +340,7 @@ void attempt_detach(struct attempt *a)
     attempt_fees_late(a);
     req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter or another thread was still working on it. */
-    if (a->relay.reviewer != NULL || a->relay.offloaded) {
+    if (a->relay.reviewer != NULL || relay_work_is_for_client(a)) {
         (void)attempt_is_wanted(a);
         a->req = NULL;
         a->call = NULL;
@@ -358,7 +360,7 @@ void attempt_detach(struct attempt *a)
         attempt_free(a);
         return;
     }
-    if (attempt_is_wanted(a) || a->must_drain ||
+    if (attempt_is_wanted(a) || a->must_drain || relay_work_is_last(a) ||
         a->candidate.provider->spec.cancel == SPEC_CANCEL_NONE) {
         attempt_drain(a);
         return;

@@ -2,68 +2,9 @@
  *
  *   page -> settle -> translate, filter -> review (relay.c) -> edit for this client -> send
  *
- * The steps that read a large response run on another thread. The request is not a stream, so
- * nothing else happens to it meanwhile, and they may use all of its memory and the attempt's. */
+ * The steps work on a->relay.hold, and run on another thread if that is large. */
 #include "node/llm/translate/response.h"
-#include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/request/body_work.h"
-
-struct document_step {
-    int (*run)(struct attempt *a);               /* It works on a->relay.hold, on any thread. */
-    void (*next)(struct attempt *a, int status); /* It may free the attempt. */
-};
-
-struct document_job {
-    struct attempt *attempt;
-    const struct document_step *step;
-    int status;
-};
-
-/* Other queues may share the blocks of the response, so they wait in `last` while the thread edits
- * a copy. */
-static void document_on_thread(void *owner, struct arena *unused)
-{
-    struct document_job *j = owner;
-    struct attempt_relay *relay = &j->attempt->relay;
-    struct block *copy = block_new(relay->last.n_bytes);
-
-    (void)unused;
-    chunkq_add(&relay->hold, copy, copy->data,
-               chunkq_peek(&relay->last, 0, copy->data, relay->last.n_bytes));
-    block_unref(copy);
-    j->status = j->step->run(j->attempt);
-}
-
-static void document_on_done(void *owner)
-{
-    const struct document_job *j = owner;
-    struct attempt *a = j->attempt;
-
-    a->relay.offloaded = false;
-    chunkq_deinit(&a->relay.last);
-    j->step->next(a, j->status);
-}
-
-/* @bytes is how much the step has to process. */
-static void document_run(struct attempt *a, const struct document_step *step, size_t bytes)
-{
-    struct document_job *j;
-
-    if (!body_work_is_large(bytes)) {
-        step->next(a, step->run(a));
-        return;
-    }
-    j = arena_dup(&a->arena, &(struct document_job){.attempt = a, .step = step}, sizeof *j);
-    a->arena.pool = a->req->arena->pool = NULL; /* The pool is the worker's. */
-    a->relay.offloaded = true;
-    chunkq_move(&a->relay.last, &a->relay.hold);
-    if (body_work_run(a->req, &(struct body_work){.bytes = bytes,
-                                                  .run = document_on_thread,
-                                                  .done = document_on_done,
-                                                  .owner = j})) {
-        document_on_done(j);
-    }
-}
+#include "node/pipeline/attempt/relay_work.h"
 
 /* --- sending --- */
 
@@ -85,17 +26,15 @@ static void document_on_edited(struct attempt *a, int status)
 
 void attempt_send_document(struct attempt *a)
 {
-    static const struct document_step step = {document_edit_for_client, document_on_edited};
-    size_t bytes = 0;
+    static const struct relay_step step = {.run = document_edit_for_client,
+                                           .next = document_on_edited};
 
     if (a->api->finish_document != NULL) {
         a->api->finish_document(a, &a->relay.hold);
     }
     attempt_show_last_output(a, &a->relay.hold);
-    FILTER_EACH (it, a->req, output) {
-        bytes = a->relay.hold.n_bytes;
-    }
-    document_run(a, &step, bytes);
+    relay_work_run(a, &step, &a->relay.hold,
+                   call_filters_output(a->call) ? a->relay.hold.n_bytes : 0);
 }
 
 /* --- translating and filtering --- */
@@ -152,14 +91,14 @@ static void document_add_cost(struct attempt *a)
 /* A JSON response is settled before it is sent, so that its cost can go into a header. */
 static void document_settle(struct attempt *a)
 {
-    static const struct document_step step = {document_convert, document_on_converted};
+    static const struct relay_step step = {.run = document_convert, .next = document_on_converted};
 
     attempt_settle(a, attempt_end_charge(a), false);
     document_add_cost(a);
     if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
         attempt_on_stopped(a);
     } else {
-        document_run(a, &step, document_convert_bytes(a));
+        relay_work_run(a, &step, &a->relay.hold, document_convert_bytes(a));
     }
 }
 
@@ -190,7 +129,7 @@ static void document_on_page(struct attempt *a, int status)
 
 void attempt_end_document(struct attempt *a)
 {
-    static const struct document_step step = {document_read_page, document_on_page};
+    static const struct relay_step step = {.run = document_read_page, .next = document_on_page};
     size_t bytes = 0;
 
     if (a->api->next_page == NULL) {
@@ -200,5 +139,5 @@ void attempt_end_document(struct attempt *a)
     RESPONSE_FILTER_EACH (it, a, on_page) {
         bytes = a->relay.hold.n_bytes;
     }
-    document_run(a, &step, bytes);
+    relay_work_run(a, &step, &a->relay.hold, bytes);
 }

@@ -7,6 +7,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/attempt/relay_work.h"
 
 #define ERROR_BODY_BYTES_MAX (64u << 10)
 /* A JSON response up to this size is sent in one piece, with its cost in a header. */
@@ -114,21 +115,39 @@ void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
     }
 }
 
-static void attempt_relay(struct attempt *a, struct chunkq *out)
+static int attempt_edit_piece(struct attempt *a)
 {
-    struct call *call = a->call;
-
-    attempt_show_output(a, out);
-    call_filter_output(call, out, OUTPUT_PART);
-    if (out->n_bytes > 0) {
-        call->keepalive.output_ms = loop_now_ms(a->worker->loop);
+    if (a->call != NULL) {
+        call_filter_output(a->call, &a->relay.piece, OUTPUT_PART);
     }
-    if (out->n_bytes > 0 && !exchange_send(a->req->exchange, out) && !a->relay.paused) {
+    return 0;
+}
+
+static void attempt_send_piece(struct attempt *a, int status)
+{
+    (void)status;
+    a->relay.completed_bytes = 0;
+    if (a->call == NULL || a->relay.piece.n_bytes == 0) {
+        chunkq_deinit(&a->relay.piece);
+        return;
+    }
+    a->call->keepalive.output_ms = loop_now_ms(a->worker->loop);
+    if (!exchange_send(a->req->exchange, &a->relay.piece) && !a->relay.paused) {
         a->relay.paused = true;
         if (a->upstream.fetch != NULL) {
             fetch_pause(a->upstream.fetch);
         }
     }
+}
+
+static const struct relay_step attempt_piece_step = {attempt_edit_piece, attempt_send_piece,
+                                                     .drains = true};
+
+/* Passes a->relay.piece on to the client by way of @step. */
+static void attempt_relay(struct attempt *a, const struct relay_step *step)
+{
+    attempt_show_output(a, &a->relay.piece);
+    relay_work_run(a, step, &a->relay.piece, attempt_output_work(a, &a->relay.piece));
 }
 
 void attempt_on_writable(struct attempt *a)
@@ -137,9 +156,9 @@ void attempt_on_writable(struct attempt *a)
         return;
     }
     a->relay.paused = false;
-    if (a->upstream.fetch != NULL) {
+    if (a->upstream.fetch != NULL && !a->relay.offloaded) {
         fetch_resume(a->upstream.fetch);
-    } else {
+    } else if (a->upstream.sim != NULL) {
         timer_start(&a->upstream.timer, 1);
     }
 }
@@ -162,13 +181,14 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
     }
 }
 
-static void attempt_commit(struct attempt *a)
+static void attempt_commit(struct attempt *a, const struct relay_step *step)
 {
     sm_move(&a->sm, ATTEMPT_RELAYING);
     attempt_health_success(a);
     attempt_health_first_token(a);
     attempt_respond(a, -1, false);
-    attempt_relay(a, &a->relay.hold);
+    chunkq_move(&a->relay.piece, &a->relay.hold);
+    attempt_relay(a, step);
 }
 
 void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_end end)
@@ -269,7 +289,7 @@ static void attempt_peek(struct attempt *a)
         }
         attempt_release_scan(a, a->req->dialect, a->call->scan);
         attempt_release_scan(a, a->dialect, a->translation.own_scan);
-        attempt_commit(a);
+        attempt_commit(a, &attempt_piece_step);
     } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
         (void)attempt_stop_response(a, 502, "upstream_bad_response",
                                     "The provider's response is too large.");
@@ -328,44 +348,43 @@ void attempt_on_stopped(struct attempt *a)
 
 void attempt_on_body(struct attempt *a, struct block *block, const char *p, size_t n)
 {
-    struct chunkq out;
-    int rv;
-
-    if (a->upstream.verdict != PROVIDER_OK) {
-        a->relay.truncated = a->relay.truncated || a->relay.hold.n_bytes + n > ERROR_BODY_BYTES_MAX;
-        if (!a->relay.truncated && a->req != NULL) {
-            chunkq_add(&a->relay.hold, block, p, n);
-        }
+    if (a->upstream.verdict == PROVIDER_OK) {
+        attempt_parse(a, block, p, n);
         return;
     }
-    chunkq_init(&out);
-    rv = attempt_parse(a, block, p, n, &out);
-    if (rv != 0) {
-        chunkq_deinit(&out);
-        if (rv == Q_EPERM) {
-            attempt_on_stopped(a);
-        } else {
-            attempt_bad_body(a);
-        }
+    a->relay.truncated = a->relay.truncated || a->relay.hold.n_bytes + n > ERROR_BODY_BYTES_MAX;
+    if (!a->relay.truncated && a->req != NULL) {
+        chunkq_add(&a->relay.hold, block, p, n);
+    }
+}
+
+void attempt_on_parsed(struct attempt *a, int status)
+{
+    if (status == Q_EPERM) {
+        attempt_on_stopped(a);
+        return;
+    }
+    if (status != 0) {
+        attempt_bad_body(a);
         return;
     }
     switch ((enum attempt_state)a->sm.state) {
     case ATTEMPT_PEEKING:
-        chunkq_move(&a->relay.hold, &out);
+        chunkq_move(&a->relay.hold, &a->relay.piece);
         attempt_peek(a);
-        break;
+        return;
     case ATTEMPT_RELAYING:
-        attempt_relay(a, &out);
-        break;
+        attempt_relay(a, &attempt_piece_step);
+        return;
     case ATTEMPT_DRAINING:
-        attempt_show_output(a, &out);
+        attempt_show_output(a, &a->relay.piece);
         break;
     case ATTEMPT_RESERVING:
     case ATTEMPT_SENDING:
     case ATTEMPT_DONE:
         break;
     }
-    chunkq_deinit(&out);
+    chunkq_deinit(&a->relay.piece);
 }
 
 /* --- responses that end too early --- */
@@ -382,7 +401,7 @@ static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const 
     attempt_done(a, charge, ATTEMPT_FAILED);
 }
 
-/* The response has ended and is unusable; @rv is from attempt_parse_end(). */
+/* The response has ended and is unusable; @rv is as for attempt_on_parsed_end(). */
 static void attempt_on_unusable_end(struct attempt *a, int rv)
 {
     enum attempt_charge charge =
@@ -405,41 +424,70 @@ bool attempt_holds_document(const struct attempt *a)
     return a->sm.state == ATTEMPT_PEEKING && !a->stream && !a->relay.raw;
 }
 
-static void attempt_end_stream(struct attempt *a)
+static bool attempt_stream_has_failed(const struct attempt *a)
 {
-    bool failed = chat_answer_error(a->relay.parser).n > 0 ||
-                  translate_failure(a->translation.translator) != NULL;
+    return chat_answer_error(a->relay.parser).n > 0 ||
+           translate_failure(a->translation.translator) != NULL;
+}
+
+static int attempt_edit_last(struct attempt *a)
+{
+    call_filter_output(a->call, &a->relay.last, OUTPUT_LAST);
+    return 0;
+}
+
+static void attempt_end_stream(struct attempt *a, int status)
+{
     struct headers trailers;
 
+    (void)status;
+    (void)exchange_send(a->req->exchange, &a->relay.last);
+    /* The provider's error event has been relayed. Only in the Responses API is that a proper end
+     * of a stream. */
+    if (attempt_stream_has_failed(a) && a->req->dialect != DIALECT_RESPONSES) {
+        exchange_abort(a->req->exchange);
+    } else {
+        headers_init(&trailers, a->req->arena);
+        call_trailers(a->call, &trailers);
+        exchange_end(a->req->exchange, &trailers);
+    }
+    attempt_done(a, CHARGE_NOTHING, ATTEMPT_OK); /* It has already been settled. */
+}
+
+static void attempt_send_last(struct attempt *a)
+{
+    static const struct relay_step step = {attempt_edit_last, attempt_end_stream, .drains = false};
+    const bool failed = attempt_stream_has_failed(a);
+
+    attempt_show_last_output(a, &a->relay.last);
+    if (a->sm.state != ATTEMPT_RELAYING) {
+        attempt_done(a, attempt_end_charge(a), ATTEMPT_OK);
+        return;
+    }
     if (failed) {
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
     attempt_record_left_out(a);
     attempt_settle(a, attempt_end_charge(a), failed);
-    call_filter_output(a->call, &a->relay.last, OUTPUT_LAST);
-    (void)exchange_send(a->req->exchange, &a->relay.last);
-    /* The provider's error event has been relayed. Only in the Responses API is that a proper end
-     * of a stream. */
-    if (failed && a->req->dialect != DIALECT_RESPONSES) {
-        exchange_abort(a->req->exchange);
-        return;
-    }
-    headers_init(&trailers, a->req->arena);
-    call_trailers(a->call, &trailers);
-    exchange_end(a->req->exchange, &trailers);
+    relay_work_run(a, &step, &a->relay.last, attempt_output_work(a, &a->relay.last));
+}
+
+static void attempt_send_held(struct attempt *a, int status)
+{
+    attempt_send_piece(a, status);
+    attempt_send_last(a);
 }
 
 static void attempt_send_rest(struct attempt *a)
 {
+    static const struct relay_step step = {attempt_edit_piece, attempt_send_held, .drains = true};
+
     if (a->sm.state == ATTEMPT_PEEKING) {
-        attempt_commit(a);
+        attempt_commit(a, &step);
+    } else {
+        attempt_send_last(a);
     }
-    attempt_show_last_output(a, &a->relay.last);
-    if (a->sm.state == ATTEMPT_RELAYING) {
-        attempt_end_stream(a);
-    }
-    attempt_done(a, attempt_end_charge(a), ATTEMPT_OK);
 }
 
 void attempt_review(struct attempt *a, struct response_filter_link *link)
@@ -469,23 +517,21 @@ void attempt_review_done(struct attempt *a)
 
 void attempt_on_end(struct attempt *a)
 {
-    struct chunkq out;
-    int rv;
-
     if (a->upstream.verdict != PROVIDER_OK) {
         attempt_on_error_end(a);
-        return;
+    } else {
+        attempt_parse_end(a);
     }
-    chunkq_init(&out);
-    rv = attempt_parse_end(a, &out);
-    if (rv == Q_EPERM) {
-        chunkq_deinit(&out);
+}
+
+void attempt_on_parsed_end(struct attempt *a, int status)
+{
+    if (status == Q_EPERM) {
         attempt_on_stopped(a);
         return;
     }
-    if (rv != 0 || (a->sm.state == ATTEMPT_PEEKING && attempt_error_first(a))) {
-        chunkq_deinit(&out);
-        attempt_on_unusable_end(a, rv);
+    if (status != 0 || (a->sm.state == ATTEMPT_PEEKING && attempt_error_first(a))) {
+        attempt_on_unusable_end(a, status);
         return;
     }
     if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a)) {
@@ -495,18 +541,17 @@ void attempt_on_end(struct attempt *a)
         attempt_health_complete(a);
     }
     if (a->sm.state == ATTEMPT_PEEKING && failover_after_content_filter(a)) {
-        chunkq_deinit(&out);
         attempt_on_filtered(a);
         return;
     }
     if (attempt_holds_document(a)) {
-        chunkq_move(&a->relay.hold, &out);
+        chunkq_move(&a->relay.hold, &a->relay.piece);
         attempt_end_document(a);
         return;
     }
     chunkq_move(a->relay.hold_stream && a->sm.state == ATTEMPT_PEEKING ? &a->relay.hold
                                                                        : &a->relay.last,
-                &out);
+                &a->relay.piece);
     attempt_review(a, a->filters);
 }
 

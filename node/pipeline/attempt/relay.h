@@ -14,6 +14,7 @@
 #include "node/pipeline/attempt/reservation.h"
 #include "node/pipeline/request/req.h"
 
+struct relay_work;
 struct response_filter_link;
 
 struct attempt_relay {
@@ -21,11 +22,14 @@ struct attempt_relay {
     bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
     bool raw;                   /* A passthrough response that is relayed without parsing. */
     struct buf tail;            /* The last bytes of a raw response, where its usage may be. */
+    struct chunkq piece;        /* What has just been parsed, on its way to @hold or the client. */
+    size_t completed_bytes;     /* The size of the events that end in @piece. */
     struct chunkq hold;         /* The response before the commit point, or an error body. */
     bool truncated;             /* @hold lacks some of the body. */
     struct chunkq last;         /* The end of a relayed response, while filters review it. */
-    bool offloaded;             /* Another thread is working on the complete JSON response. */
+    bool offloaded;             /* Another thread is working on the response (relay_work.h). */
     bool paused;                /* The client is slow, so the provider is not being read. */
+    struct relay_work *work;    /* NULL until something is offloaded. */
 
     /* Response filters may set these two before the response arrives. */
     bool hold_document; /* A JSON response is held until it is complete, however large. */
@@ -91,11 +95,15 @@ void attempt_send_again(struct attempt *a);
 
 /* --- relay_parse.c --- */
 
-/* Takes a piece of a successful response, or its end, through the parser, the translator and the
- * response filters. What the client may see is added to @out. Returns Q_EPERM after
- * attempt_stop_response(), and another error if the response is malformed. */
-int attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n,
-                  struct chunkq *out);
-int attempt_parse_end(struct attempt *a, struct chunkq *out);
+/* These take a piece of a successful response, or its end, through the parser, the translator and
+ * the response filters. What the client may see is left in a->relay.piece for the two below. */
+void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n);
+void attempt_parse_end(struct attempt *a);
+/* @status is Q_EPERM after attempt_stop_response(), and another error if the response is
+ * malformed. All four may free the attempt. */
+void attempt_on_parsed(struct attempt *a, int status);
+void attempt_on_parsed_end(struct attempt *a, int status);
+/* Returns how much call_filter_output() has to process when it is given @q. */
+size_t attempt_output_work(const struct attempt *a, const struct chunkq *q);
 
 #endif /* NODE_PIPELINE_ATTEMPT_RELAY_H_ */

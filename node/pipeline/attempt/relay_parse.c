@@ -1,5 +1,6 @@
 /* The first half of the relay: from the provider's bytes to events in the client's dialect. */
-#include "node/pipeline/attempt/attempt.h"
+#include "node/llm/provider/cohere.h"
+#include "node/pipeline/attempt/relay_work.h"
 
 /* The usage of a raw response is looked for in this many last bytes. */
 #define RAW_TAIL_BYTES 8192
@@ -22,6 +23,8 @@ void attempt_relay_end(struct attempt *a)
 {
     struct req_worker *w = a->worker;
 
+    relay_work_end(a);
+    chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.hold);
     chunkq_deinit(&a->relay.last);
     if (attempt_is_passthrough(a)) {
@@ -76,21 +79,81 @@ static int attempt_raw_end(struct attempt *a)
     return 0;
 }
 
+/* --- how much work a piece of a stream is --- */
+
+/* Whether something puts the events together and parses them. */
+static bool attempt_reads_events(const struct attempt *a)
+{
+    RESPONSE_FILTER_EACH (it, a, on_events) {
+        return a->stream;
+    }
+    return a->stream && a->translation.translator != NULL;
+}
+
+/* @may_close is false if the piece can only continue a text. */
+static size_t attempt_events_work(const struct attempt *a, bool may_close)
+{
+    size_t bytes = a->relay.completed_bytes;
+
+    if (!attempt_reads_events(a)) {
+        return 0;
+    }
+    /* The events that close a text in the Responses API repeat all of it, several times. */
+    if (may_close && a->translation.translator != NULL && a->req != NULL &&
+        a->req->dialect == DIALECT_RESPONSES) {
+        bytes += 2 * chat_answer_output_bytes(a->relay.parser);
+    }
+    return bytes;
+}
+
+/* A burst of small events that are relayed as they came is not worth another thread. */
+size_t attempt_output_work(const struct attempt *a, const struct chunkq *q)
+{
+    const size_t completed = a->relay.completed_bytes;
+    const size_t bytes = completed > q->n_bytes ? completed : q->n_bytes;
+
+    return body_work_is_large(bytes) && a->stream && call_filters_output(a->call) &&
+                   (completed > q->n_bytes || attempt_reads_events(a))
+               ? bytes
+               : 0;
+}
+
 /* --- all responses --- */
 
-static int attempt_filter_events(struct attempt *a, struct chunkq *out, bool end)
+static int attempt_filter_events(struct attempt *a, bool end)
 {
-    int rv = a->translation.translator != NULL ? attempt_translate_stream(a, out, end) : 0;
+    struct chunkq *q = &a->relay.piece;
+    int rv = a->translation.translator != NULL ? attempt_translate_stream(a, q, end) : 0;
 
     RESPONSE_FILTER_EACH (it, a, on_events) {
-        rv = rv == 0 && a->stream ? it->filter->on_events(it->state, out, end) : rv;
+        rv = rv == 0 && a->stream ? it->filter->on_events(it->state, q, end) : rv;
     }
     return rv;
 }
 
-int attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n,
-                  struct chunkq *out)
+static int attempt_filter_piece(struct attempt *a)
 {
+    return attempt_filter_events(a, false);
+}
+
+static int attempt_filter_end(struct attempt *a)
+{
+    return attempt_filter_events(a, true);
+}
+
+/* A long event is forwarded in pieces, of which @unfinished bytes had gone before this one. */
+static void attempt_count_completed(struct attempt *a, size_t unfinished)
+{
+    a->relay.completed_bytes =
+        unfinished + a->relay.piece.n_bytes - chat_answer_unfinished_bytes(a->relay.parser);
+}
+
+void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n)
+{
+    static const struct relay_step step = {attempt_filter_piece, attempt_on_parsed, .drains = true};
+    const size_t unfinished = chat_answer_unfinished_bytes(a->relay.parser);
+    const unsigned parsed = chat_answer_parsed_events(a->relay.parser);
+    struct chunkq *out = &a->relay.piece;
     int rv;
 
     RESPONSE_FILTER_EACH (it, a, on_upstream) {
@@ -99,14 +162,47 @@ int attempt_parse(struct attempt *a, struct block *block, const char *p, size_t 
     rv = a->relay.raw            ? attempt_raw_feed(a, block, p, n, out)
          : a->translation.framed ? attempt_unpack(a, p, n, out)
                                  : chat_answer_feed(a->relay.parser, block, p, n, out);
-    return rv != 0 ? rv : attempt_filter_events(a, out, false);
+    if (rv != 0) {
+        attempt_on_parsed(a, rv);
+        return;
+    }
+    attempt_count_completed(a, unfinished);
+    relay_work_run(a, &step, out,
+                   attempt_events_work(a, chat_answer_parsed_events(a->relay.parser) != parsed));
 }
 
-int attempt_parse_end(struct attempt *a, struct chunkq *out)
+static int attempt_read_end(struct attempt *a)
 {
-    int rv = a->relay.raw            ? attempt_raw_end(a)
-             : a->translation.framed ? attempt_unpack_end(a, out)
-                                     : chat_answer_end(a->relay.parser, out);
+    const size_t unfinished = chat_answer_unfinished_bytes(a->relay.parser);
+    const int rv = a->relay.raw            ? attempt_raw_end(a)
+                   : a->translation.framed ? attempt_unpack_end(a, &a->relay.piece)
+                                           : chat_answer_end(a->relay.parser, &a->relay.piece);
 
-    return rv != 0 ? rv : attempt_filter_events(a, out, true);
+    attempt_count_completed(a, unfinished);
+    return rv;
+}
+
+/* Clients disconnect after the final event, so an end that follows it must not wait. Gemini and
+ * Bedrock have no such event. */
+static void attempt_on_end_read(struct attempt *a, int status)
+{
+    static const struct relay_step step = {attempt_filter_end, attempt_on_parsed_end,
+                                           .drains = true};
+    const bool closes =
+        a->relay.piece.n_bytes > 0 || a->dialect == DIALECT_GEMINI || a->dialect == DIALECT_BEDROCK;
+
+    if (status != 0) {
+        attempt_on_parsed_end(a, status);
+    } else {
+        relay_work_run(a, &step, &a->relay.piece, attempt_events_work(a, closes));
+    }
+}
+
+/* Cohere's JSON response can be converted only once it is complete. */
+void attempt_parse_end(struct attempt *a)
+{
+    static const struct relay_step step = {attempt_read_end, attempt_on_end_read, .drains = true};
+    const struct cohere *cohere = a->stream ? NULL : a->translation.cohere;
+
+    relay_work_run(a, &step, &a->relay.piece, cohere != NULL ? cohere->whole.n : 0);
 }

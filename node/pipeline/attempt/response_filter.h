@@ -4,8 +4,8 @@
  * A filter's send() hook or an API's operation adds one with response_filter_add(). Its state lives
  * in the attempt's arena and can outlive the request, so hooks must expect a->req to be NULL. Hooks
  * run in the reverse order of adding, and all are optional.
- * Thread: worker. For a large response, on_page() and on_document() run on another thread, where
- * they may use the attempt and the request, but not the worker. */
+ * Thread: worker. For a large response or event, on_page(), on_document() and on_events() run on
+ * another thread, where they may use the attempt and the request, but not the worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RESPONSE_FILTER_H_
 #define NODE_PIPELINE_ATTEMPT_RESPONSE_FILTER_H_
 

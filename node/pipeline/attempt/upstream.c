@@ -6,7 +6,7 @@
 #include "base/http/chunk_cursor.h"
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/relay_work.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -30,14 +30,22 @@ static void attempt_fetch_end(struct fetch *f)
     struct attempt *a = fetch_owner(f);
 
     a->upstream.fetch = NULL;
-    attempt_on_end(a);
+    if (a->relay.offloaded) {
+        relay_work_defer_end(a, NULL);
+    } else {
+        attempt_on_end(a);
+    }
 }
 static void attempt_fetch_fail(struct fetch *f, const struct fetch_failure *why)
 {
     struct attempt *a = fetch_owner(f);
 
     a->upstream.fetch = NULL;
-    attempt_on_fail(a, why);
+    if (a->relay.offloaded) {
+        relay_work_defer_end(a, why);
+    } else {
+        attempt_on_fail(a, why);
+    }
 }
 
 void attempt_on_sent(struct attempt *a)

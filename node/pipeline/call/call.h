@@ -16,6 +16,7 @@
 /* See keepalive.c. */
 struct call_keepalive {
     bool started;
+    bool held;          /* Another thread is working on the response, so none may be sent. */
     uint64_t output_ms; /* When the client last received something, or began to wait. */
     struct timer timer;
 };
@@ -167,6 +168,8 @@ void call_pin_target(struct call *call, struct candidate c);
 
 /* Runs the filters' output() hooks and the API's stream encoding on bytes for the client. */
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part);
+/* Whether call_filter_output() has anything to do. */
+bool call_filters_output(const struct call *call);
 /* Runs only the API's stream encoding. */
 void call_encode_stream(struct call *call, struct chunkq *piece, bool end);
 struct slice call_stream_type(const struct call *call);

@@ -7,6 +7,7 @@
 
 /* A provider's keep-alive is passed on after this much silence. */
 #define KEEPALIVE_FORWARD_MS 500
+#define KEEPALIVE_AGAIN_MS   5
 
 static struct slice keepalive_bytes(enum dialect d)
 {
@@ -59,6 +60,10 @@ static void keepalive_on_timer(struct timer *t)
     struct req *r = call->req;
 
     if (r->exchange == NULL || r->error.http != 0) {
+        return;
+    }
+    if (call->keepalive.held) {
+        timer_start(t, KEEPALIVE_AGAIN_MS);
         return;
     }
     if (keepalive_silence_ms(call) >= r->worker->quiet_ms) {

@@ -52,6 +52,14 @@ void call_filter_output(struct call *call, struct chunkq *q, enum filter_output 
     }
 }
 
+bool call_filters_output(const struct call *call)
+{
+    FILTER_EACH (it, call->req, output) {
+        return true;
+    }
+    return call->api->encode_stream != NULL;
+}
+
 void call_abort_stream(struct call *call, const struct dialect_error *e, struct slice event)
 {
     struct req *r = call->req;

@@ -6,7 +6,8 @@ struct work_job {
     struct body_job job;
     struct req *req;
     struct body_work work;
-    int64_t wall_ms;            /* The loop's clock is only for its own thread. */
+    uint64_t now_ms; /* The loop's clocks are only for its own thread. */
+    int64_t wall_ms;
     void (*end)(struct req *r); /* Set by body_work_delays(). */
 };
 
@@ -48,12 +49,18 @@ bool body_work_run(struct req *r, const struct body_work *w)
     j->req = r;
     j->work = *w;
     j->work.arena = arena;
+    j->now_ms = loop_now_ms(r->worker->loop);
     j->wall_ms = loop_wall_ms(r->worker->loop);
     if (body_job_start(&j->job, r)) {
         return false;
     }
     body_work_cancel(r);
     return true;
+}
+
+uint64_t body_work_now_ms(const struct req *r)
+{
+    return r->body.work != NULL ? r->body.work->now_ms : loop_now_ms(r->worker->loop);
 }
 
 int64_t body_work_wall_ms(const struct req *r)

@@ -34,7 +34,8 @@ static inline bool body_work_is_pending(const struct req *r)
 
 /* Returns true if run() has finished. Otherwise done() follows, unless the request ends. */
 bool body_work_run(struct req *r, const struct body_work *w);
-/* Like loop_wall_ms(), but run() may call it too. */
+/* Like loop_now_ms() and loop_wall_ms(), but run() may call them too. */
+uint64_t body_work_now_ms(const struct req *r);
 int64_t body_work_wall_ms(const struct req *r);
 /* Returns true if the work has begun, and then calls @end in place of done(). Otherwise it has been
  * cancelled, or there was none. */

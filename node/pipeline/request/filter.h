@@ -71,8 +71,8 @@ struct filter {
     /* Adds to the headers or trailers that report the cost; @usd is the amount. */
     void (*cost_headers)(void *state, const char *usd, struct headers *h);
     /* Edits a model's response on its way to this client. Cached responses come through here too.
-     * A large OUTPUT_DOCUMENT comes on another thread, which may use the request but not the
-     * worker. */
+     * A large response or event comes on another thread, which may use the request but not the
+     * worker. That thread must not release blocks that it was given on the worker. */
     void (*output)(void *state, struct chunkq *q, enum filter_output part);
     /* Writes the body for r->error and returns true, or returns false to get the default. */
     bool (*error_body)(void *state, struct buf *out);

@@ -5,6 +5,7 @@
  *   miss   similar questions and other nodes are tried, and then this attempt fills the entry */
 #include "base/check.h"
 #include "base/metrics.h"
+#include "node/pipeline/attempt/relay_work.h"
 #include "node/policy/filters/cache_i.h"
 #include "node/policy/filters/compat.h"
 #include "node/policy/filters/filters.h"
@@ -75,19 +76,55 @@ static void cache_respond(struct cache_state *c, int64_t length)
     }
 }
 
-static enum step_result cache_send_last(struct cache_state *c, struct chunkq *q)
+static int cache_edit_last(struct attempt *a)
+{
+    call_filter_output(a->call, &a->relay.piece, a->stream ? OUTPUT_LAST : OUTPUT_DOCUMENT);
+    return 0;
+}
+
+static enum step_result cache_send_last(struct cache_state *c)
 {
     struct attempt *a = c->attempt;
 
-    call_filter_output(a->call, q, a->stream ? OUTPUT_LAST : OUTPUT_DOCUMENT);
     if (!a->req->responded) {
-        cache_respond(c, (int64_t)q->n_bytes);
+        cache_respond(c, (int64_t)a->relay.piece.n_bytes);
     }
     a->req->log.saved_pusd = cache_source(c->reader)->cost_pusd;
-    (void)exchange_send(a->req->exchange, q);
+    (void)exchange_send(a->req->exchange, &a->relay.piece);
     exchange_end(a->req->exchange, NULL);
     cache_count_permits(a);
+    cache_stop_reading(c);
     return STEP_RESPONDED;
+}
+
+static void cache_on_last_edited(struct attempt *a, int status)
+{
+    (void)status;
+    attempt_resume(a, cache_send_last(cache_state_of(a)));
+}
+
+static int cache_edit_part(struct attempt *a)
+{
+    call_filter_output(a->call, &a->relay.piece, OUTPUT_PART);
+    return 0;
+}
+
+static void cache_on_news(void *owner);
+
+static void cache_on_part_edited(struct attempt *a, int status)
+{
+    (void)status;
+    (void)exchange_send(a->req->exchange, &a->relay.piece);
+    cache_on_news(cache_state_of(a)); /* News that came meanwhile was ignored. */
+}
+
+/* Edits what has been read for this client. Returns false if step->next() will follow. */
+static bool cache_edit(struct attempt *a, const struct relay_step *step)
+{
+    struct chunkq *q = &a->relay.piece;
+    int unused;
+
+    return relay_work_try(a, step, q, call_filters_output(a->call) ? q->n_bytes : 0, &unused);
 }
 
 /* Part of a shared stream has been sent, and the rest will never arrive. */
@@ -109,33 +146,35 @@ static bool cache_is_too_old(const struct cache_state *c)
 
 static enum step_result cache_read_on(struct cache_state *c)
 {
+    static const struct relay_step last = {.run = cache_edit_last, .next = cache_on_last_edited};
+    static const struct relay_step part = {.run = cache_edit_part, .next = cache_on_part_edited};
+    struct attempt *a = c->attempt;
     struct req *r = c->req;
     struct call *call = call_of(r);
+    struct chunkq *q = &a->relay.piece;
     enum step_result next = STEP_WAIT;
-    enum cache_status news;
-    struct chunkq q;
+    const enum cache_status news = cache_read(c->reader, !call->facts->stream, q);
 
-    chunkq_init(&q);
-    news = cache_read(c->reader, !call->facts->stream, &q);
     if (news == CACHE_COMPLETE && cache_is_too_old(c)) {
         c->refresh = true;
         c->semantic_hit = false;
         next = STEP_AGAIN;
     } else if (news == CACHE_COMPLETE) {
-        next = cache_send_last(c, &q);
+        return cache_edit(a, &last) ? cache_send_last(c) : STEP_WAIT;
     } else if (news != CACHE_PENDING) {
         c->off = c->off || news == CACHE_FAILED;
-        next = r->responded ? cache_broken(c->attempt) : STEP_AGAIN;
-    } else if (q.n_bytes > 0) {
+        next = r->responded ? cache_broken(a) : STEP_AGAIN;
+    } else if (q->n_bytes > 0) {
         if (!r->responded) {
             cache_respond(c, -1);
         }
         call->keepalive.output_ms = loop_now_ms(r->worker->loop);
-        call_filter_output(call, &q, OUTPUT_PART);
-        (void)exchange_send(r->exchange, &q);
+        if (cache_edit(a, &part)) {
+            (void)exchange_send(r->exchange, q);
+        }
     }
-    chunkq_deinit(&q);
     if (next != STEP_WAIT) {
+        chunkq_deinit(q);
         cache_stop_reading(c);
     }
     return next;
@@ -147,7 +186,7 @@ static void cache_on_news(void *owner)
     enum step_result next;
 
     timer_stop(&c->timer);
-    next = cache_read_on(c);
+    next = c->attempt->relay.offloaded ? STEP_WAIT : cache_read_on(c);
     if (next != STEP_WAIT) {
         attempt_resume(c->attempt, next);
     }

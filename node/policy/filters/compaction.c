@@ -481,7 +481,11 @@ static void compaction_on_output(void *state, struct chunkq *q, enum filter_outp
         doc = compaction_parse(q);
         compaction_convert(c, yyjson_doc_get_root(doc), q);
     } else if (call_of(c->req)->facts->stream) {
-        chunkq_move(&c->held, q);
+        /* The blocks are copied, because another thread may be the one to release them. */
+        for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+            chunkq_add_copy(&c->held, k->p, k->n);
+        }
+        chunkq_deinit(q);
     }
     if (part == OUTPUT_LAST && c->held.n_bytes > 0) {
         chunkq_move(q, &c->held);

@@ -14,7 +14,7 @@
 struct guard_response {
     struct attempt *attempt;
     struct guard_context c;       /* A copy, because the attempt can outlive the request. */
-    struct hs_scratch *scratch;   /* For a large JSON response, which another thread checks. */
+    struct hs_scratch *scratch;   /* Its own, once another thread has run the checks. */
     struct guard_inspector *flow; /* NULL if no local check applies to output. */
     bool only_logs;               /* @flow reads a copy, so that it changes nothing. */
     bool has_external;
@@ -60,6 +60,17 @@ static void guard_record(struct guard_response *g)
     }
 }
 
+/* The worker's scratch space is not for other threads. Creating an inspector sizes the new one. */
+static void guard_follow_thread(struct guard_response *g)
+{
+    const struct req *r = g->attempt->req;
+
+    if (r != NULL && body_work_is_pending(r) && g->c.scratch != &g->scratch) {
+        g->c.scratch = &g->scratch;
+        guard_inspector_free(guard_inspector_new(&g->c, r->dialect, false));
+    }
+}
+
 static int guard_inspect(struct guard_response *g, struct chunkq *q, bool is_stream, bool end)
 {
     struct chunkq copy, *read = g->only_logs ? &copy : q;
@@ -69,6 +80,7 @@ static int guard_inspect(struct guard_response *g, struct chunkq *q, bool is_str
         return 0;
     }
     guard_follow_request(g);
+    guard_follow_thread(g);
     chunkq_init(&copy);
     if (g->only_logs) {
         chunkq_share(&copy, q);
@@ -94,15 +106,7 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
 
 static int guard_on_document(void *state, struct chunkq *doc)
 {
-    struct guard_response *g = state;
-    const struct req *r = g->attempt->req;
-
-    if (g->flow != NULL && body_work_is_pending(r)) {
-        guard_inspector_free(g->flow);
-        g->c.scratch = &g->scratch;
-        g->flow = guard_inspector_new(&g->c, r->dialect, false);
-    }
-    return guard_inspect(g, doc, false, true);
+    return guard_inspect(state, doc, false, true);
 }
 
 /* --- external checks --- */

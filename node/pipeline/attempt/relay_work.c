@@ -1,0 +1,163 @@
+#include "node/pipeline/attempt/relay_work.h"
+
+#include "base/mem.h"
+
+struct relay_work {
+    struct attempt *attempt;
+    const struct relay_step *step;
+    struct chunkq *queue;
+    /* Other queues may share the blocks of the input, so they wait here while the thread edits a
+     * copy. */
+    struct chunkq input;
+    bool has_run;
+    int status;
+
+    bool has_end; /* The end of the fetch has been deferred. */
+    struct fetch_failure failure;
+    char *why; /* The text of @failure; NULL if the fetch has succeeded. */
+    struct loop_task end_task;
+};
+
+static void relay_work_on_thread(void *owner, struct arena *unused)
+{
+    struct relay_work *w = owner;
+    struct block *copy = block_new(w->input.n_bytes);
+
+    (void)unused;
+    chunkq_add(w->queue, copy, copy->data, chunkq_peek(&w->input, 0, copy->data, w->input.n_bytes));
+    block_unref(copy);
+    w->status = w->step->run(w->attempt);
+    w->has_run = true;
+}
+
+static void relay_work_set_pending(struct attempt *a, bool is_pending)
+{
+    a->relay.offloaded = is_pending;
+    if (a->call != NULL) {
+        a->call->keepalive.held = is_pending;
+    }
+    if (a->upstream.fetch != NULL && !a->relay.paused) {
+        (is_pending ? fetch_pause : fetch_resume)(a->upstream.fetch);
+    }
+}
+
+static void relay_work_finish(struct relay_work *w)
+{
+    chunkq_deinit(&w->input);
+    relay_work_set_pending(w->attempt, false);
+    if (w->has_end) {
+        loop_at_turn_end(w->attempt->worker->loop, &w->end_task);
+    }
+}
+
+static void relay_work_on_done(void *owner)
+{
+    struct relay_work *w = owner;
+
+    relay_work_finish(w);
+    w->step->next(w->attempt, w->status);
+}
+
+static void relay_work_on_end(struct loop_task *t)
+{
+    struct relay_work *w = CONTAINER_OF(t, struct relay_work, end_task);
+
+    if (w->attempt->relay.offloaded) {
+        return; /* Another step has begun, and will queue this task again. */
+    }
+    w->has_end = false;
+    if (w->why != NULL) {
+        attempt_on_fail(w->attempt, &w->failure);
+    } else {
+        attempt_on_end(w->attempt);
+    }
+}
+
+static struct relay_work *relay_work_of(struct attempt *a)
+{
+    if (a->relay.work == NULL) {
+        a->relay.work = arena_zalloc(&a->arena, sizeof *a->relay.work);
+        a->relay.work->attempt = a;
+        loop_task_init(&a->relay.work->end_task, relay_work_on_end);
+        a->arena.pool = a->req->arena->pool = NULL; /* The pool is the worker's. */
+    }
+    return a->relay.work;
+}
+
+/* Work belongs to a request, and of the sources of a stream only a fetch can be paused. */
+static bool relay_work_may_wait(const struct attempt *a)
+{
+    return a->req != NULL && (!a->stream || (a->upstream.sim == NULL && a->api->send == NULL));
+}
+
+bool relay_work_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
+                    size_t bytes, int *ret_status)
+{
+    struct relay_work *w;
+
+    if (!body_work_is_large(bytes) || !relay_work_may_wait(a)) {
+        *ret_status = step->run(a);
+        return true;
+    }
+    w = relay_work_of(a);
+    w->step = step;
+    w->queue = q;
+    w->has_run = false;
+    chunkq_move(&w->input, q);
+    relay_work_set_pending(a, true);
+    if (!body_work_run(a->req, &(struct body_work){.bytes = bytes,
+                                                   .run = relay_work_on_thread,
+                                                   .done = relay_work_on_done,
+                                                   .owner = w})) {
+        return false;
+    }
+    relay_work_finish(w);
+    *ret_status = w->status;
+    return true;
+}
+
+void relay_work_defer_end(struct attempt *a, const struct fetch_failure *why)
+{
+    struct relay_work *w = a->relay.work;
+
+    w->has_end = true;
+    if (why != NULL) {
+        w->failure = *why;
+        w->failure.why = w->why = mem_strdup(why->why); /* The step may be using the arena. */
+    }
+}
+
+bool relay_work_is_for_client(const struct attempt *a)
+{
+    return a->relay.offloaded && !a->relay.work->step->drains;
+}
+
+bool relay_work_is_last(const struct attempt *a)
+{
+    return a->relay.work != NULL && a->upstream.fetch == NULL &&
+           (a->relay.offloaded || a->relay.work->has_end);
+}
+
+void relay_work_drain(struct attempt *a)
+{
+    struct relay_work *w = a->relay.work;
+
+    if (!a->relay.offloaded) {
+        return;
+    }
+    if (!w->has_run) {
+        relay_work_on_thread(w, NULL);
+    }
+    relay_work_on_done(w);
+}
+
+void relay_work_end(struct attempt *a)
+{
+    struct relay_work *w = a->relay.work;
+
+    if (w != NULL) {
+        loop_task_cancel(&w->end_task);
+        chunkq_deinit(&w->input);
+        mem_free(w->why);
+    }
+}
