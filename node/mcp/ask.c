@@ -4,6 +4,7 @@
 #include "base/crypto.h"
 
 #define QUOTE_BYTES_MAX 120
+#define PARSE_WAIT_MS   5
 
 static void ask_stop(struct mcp_ask *a)
 {
@@ -23,6 +24,10 @@ static void ask_on_deadline(struct timer *t)
 {
     struct mcp_ask *a = CONTAINER_OF(t, struct mcp_ask, deadline);
 
+    if (a->waits) {
+        timer_start(t, PARSE_WAIT_MS);
+        return;
+    }
     mcp_failure_set(&a->failure, MCP_FAILURE_TIMEOUT, "it did not respond within its list_timeout");
     ask_finish(a);
 }
@@ -139,6 +144,15 @@ static void ask_on_response(struct mcp_ask *a, struct mcp_event *e)
     }
 }
 
+static bool ask_must_wait(struct mcp_ask *a)
+{
+    struct mcp_event *e = mcp_remote_peek(a->remote);
+
+    a->waits =
+        a->waits || (a->defer_parse != NULL && e != NULL && !e->parsed && a->defer_parse(a, e));
+    return a->waits;
+}
+
 static void ask_on_news(struct mcp_remote *m)
 {
     struct mcp_ask *a = m->owner;
@@ -149,14 +163,14 @@ static void ask_on_news(struct mcp_remote *m)
         a->opened.session = arena_slice(&a->arena, m->session);
         a->opened.address = arena_slice(&a->arena, m->address);
     }
-    while ((e = mcp_remote_next(m)) != NULL) {
+    while (!ask_must_wait(a) && (e = mcp_remote_next(m)) != NULL) {
         if (e->message.kind == MCP_RESPONSE) {
             ask_on_response(a, e);
             return;
         }
         mcp_event_free(e);
     }
-    if (!m->ended) {
+    if (a->waits || !m->ended) {
         return;
     }
     a->failure = m->failure;
@@ -180,6 +194,14 @@ void mcp_ask_start(struct mcp_ask *a)
     timer_init(&a->deadline, a->link.loop, ask_on_deadline);
     timer_start(&a->deadline, a->link.server->spec.list_timeout_ms);
     ask_send(a);
+}
+
+void mcp_ask_resume(struct mcp_ask *a)
+{
+    if (a->waits) {
+        a->waits = false;
+        ask_on_news(a->remote);
+    }
 }
 
 void mcp_ask_end(struct mcp_ask *a)

@@ -15,6 +15,9 @@ struct mcp_ask {
     struct slice message; /* What to send; empty to end the session with DELETE. */
     const char *member;   /* If @message asks for a list: the member that holds the items. */
     void (*done)(struct mcp_ask *a); /* Never called from within mcp_ask_start(). */
+    /* May be NULL. It can take over mcp_remote_parse() of the next event, and then returns true.
+     * The exchange and its deadline wait for mcp_ask_resume(). */
+    bool (*defer_parse)(struct mcp_ask *a, struct mcp_event *e);
     void *owner;
 
     struct mcp_failure failure; /* A JSON-RPC error or an HTTP error is a failure too. */
@@ -22,19 +25,21 @@ struct mcp_ask {
     int64_t error;              /* The JSON-RPC error code, or 0. */
     struct mcp_message *reply;  /* The response, with the items of all pages; NULL if none. */
     struct mcp_binding opened;  /* The session and address that the response names. */
+    size_t bytes;               /* The size of all pages. */
+    struct mcp_remote *remote;  /* The current request, or NULL. */
 
     /* The rest is private. */
-    bool started;
+    bool started, waits;
     struct arena arena;
     struct mcp_message request;
-    struct mcp_remote *remote;
     struct mcp_event *first;
     struct timer deadline;
     struct strmap cursors;
-    size_t bytes;
 };
 
 void mcp_ask_start(struct mcp_ask *a);
+/* Does nothing unless defer_parse() has made @a wait. It may call done(). */
+void mcp_ask_resume(struct mcp_ask *a);
 /* Cancels the exchange and frees the reply. @a may be unstarted, and can be started again. */
 void mcp_ask_end(struct mcp_ask *a);
 /* Whether the server turned the request down as one of a revision that it does not speak. */

@@ -15,8 +15,9 @@ struct mcp_batch {
 
 static void batch_on_response(void *owner, int status, struct slice response);
 
-static void batch_send(struct mcp_exchange *x)
+static void batch_send(void *owner)
 {
+    struct mcp_exchange *x = owner;
     struct mcp_batch *b = x->batch;
     struct exchange *e = x->req->exchange;
 
@@ -50,10 +51,8 @@ static void batch_on_response(void *owner, int status, struct slice response)
 }
 
 /* An array is not a message, but the parser still yields its values, within the limits of one. */
-static enum step_result batch_read(struct mcp_exchange *x, int code, const struct errmsg *err)
+static enum step_result batch_check(struct mcp_exchange *x, int code, const struct errmsg *err)
 {
-    struct arena *a = x->req->arena;
-    struct mcp_batch *b = x->batch;
     yyjson_mut_val *root = yyjson_mut_doc_get_root(x->in.doc);
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(root);
 
@@ -68,9 +67,19 @@ static enum step_result batch_read(struct mcp_exchange *x, int code, const struc
         if (yyjson_mut_equals_str(mcp_get(v, "method"), "initialize")) {
             return mcp_refuse(x, 400, MCP_INVALID_REQUEST, "initialize cannot be in a batch.");
         }
-        b->messages[b->n++] = mcp_json_text(v, a);
     }
     return STEP_NEXT;
+}
+
+static void batch_split(void *owner, struct arena *a)
+{
+    struct mcp_exchange *x = owner;
+    struct mcp_batch *b = x->batch;
+    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(yyjson_mut_doc_get_root(x->in.doc));
+
+    for (yyjson_mut_val *v; (v = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
+        b->messages[b->n++] = mcp_json_text(v, a);
+    }
 }
 
 enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct errmsg *err)
@@ -83,7 +92,7 @@ enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct 
     }
     x->batch = arena_zalloc(r->arena, sizeof *x->batch);
     buf_init(&x->batch->out, MCP_OUTPUT_BYTES_MAX);
-    if (batch_read(x, code, err) != STEP_NEXT) {
+    if (batch_check(x, code, err) != STEP_NEXT) {
         return STEP_REFUSED;
     }
     headers_init(&x->batch->headers, r->arena);
@@ -92,7 +101,11 @@ enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct 
     headers_remove(&x->batch->headers, "origin");
     headers_remove(&x->batch->headers, "expect");
     r->log.only_errors = true;
-    batch_send(x);
+    if (body_work_run(
+            r, &(struct body_work){
+                   .bytes = x->in.text.n, .run = batch_split, .done = batch_send, .owner = x})) {
+        batch_send(x);
+    }
     return STEP_WAIT;
 }
 

@@ -147,16 +147,25 @@ static bool param_rewrite(struct mcp_exchange *x, yyjson_mut_val *before, struct
     return now != NULL;
 }
 
-void mcp_guard_keep_original(struct mcp_exchange *x)
+static bool guard_has_params(const struct mcp_exchange *x)
 {
     const struct headers *from = &exchange_request(x->req->exchange)->headers;
-    struct errmsg err;
 
-    for (size_t i = 0; i < from->n && x->original.doc == NULL; i++) {
+    for (size_t i = 0; i < from->n && x->purpose == MCP_FOR_TOOL; i++) {
         if (slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
-            (void)mcp_message_parse(x->in.text, &x->original, &err);
+            return true;
         }
     }
+    return false;
+}
+
+static void guard_keep_original(void *owner, struct arena *unused)
+{
+    struct mcp_exchange *x = owner;
+    struct errmsg err;
+
+    (void)unused;
+    (void)mcp_message_parse(x->in.text, &x->original, &err);
 }
 
 static enum step_result guard_copy_params(struct mcp_exchange *x)
@@ -168,9 +177,6 @@ static enum step_result guard_copy_params(struct mcp_exchange *x)
         struct slice value = from->v[i].value;
         if (!slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
             continue;
-        }
-        if (x->guard != NULL) {
-            mcp_guard_keep_original(x);
         }
         ok = x->guard == NULL || param_rewrite(x, mcp_get(x->original.params, "arguments"), &value);
         headers_add(&x->params, from->v[i].name, value);
@@ -188,9 +194,32 @@ static void guard_on_request_checked(void *owner, enum step_result result)
     req_resume(x->req, result == STEP_NEXT ? guard_copy_params(x) : result);
 }
 
-enum step_result mcp_guard_request(struct mcp_exchange *x)
+static enum step_result guard_check_request(struct mcp_exchange *x)
 {
     enum step_result result = mcp_guard(x, &x->in, SPEC_ON_INPUT, guard_on_request_checked);
 
     return result == STEP_NEXT ? guard_copy_params(x) : result;
+}
+
+static void guard_on_original_kept(void *owner)
+{
+    struct mcp_exchange *x = owner;
+    const enum step_result result = guard_check_request(x);
+
+    if (result != STEP_WAIT) {
+        req_resume(x->req, result);
+    }
+}
+
+enum step_result mcp_guard_request(struct mcp_exchange *x)
+{
+    const struct body_work w = {.bytes = x->in.text.n,
+                                .run = guard_keep_original,
+                                .done = guard_on_original_kept,
+                                .owner = x};
+
+    if (x->guard != NULL && guard_has_params(x) && !body_work_run(x->req, &w)) {
+        return STEP_WAIT;
+    }
+    return guard_check_request(x);
 }

@@ -76,9 +76,6 @@ static void handler_read(void *owner, struct arena *a)
     const size_t n = chunkq_peek(body, 0, text, body->n_bytes);
 
     x->parsed->code = mcp_message_parse(slice_trim(slice_of(text, n)), &x->in, &x->parsed->err);
-    if (x->parsed->code == 0 && body_work_is_large(n)) {
-        mcp_guard_keep_original(x);
-    }
 }
 
 static void handler_on_work_done(void *owner)

@@ -193,7 +193,7 @@ static void joined_write_items(struct mcp_leg *leg, struct jsonw *w)
     if (strcmp(leg->x->member, "tools") == 0) {
         (void)mcp_filter_tools(leg, leg->ask.reply, list);
     }
-    arena_init(&arena, loop_arena_pool(leg->link.loop));
+    arena_init(&arena, leg->x->req->arena->pool);
     iter = yyjson_mut_arr_iter_with(list);
     for (yyjson_mut_val *v; (v = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
         yyjson_mut_val *uri =
@@ -253,27 +253,14 @@ static struct mcp_leg *joined_fatal_leg(struct mcp_exchange *x)
                : NULL;
 }
 
-static enum step_result joined_respond(struct mcp_exchange *x)
+/* All servers have finished, so nothing else uses the request meanwhile. */
+static void joined_write(void *owner, struct arena *unused)
 {
-    struct mcp_leg *fatal = x->http == METHOD_POST ? joined_fatal_leg(x) : NULL;
+    struct mcp_exchange *x = owner;
     struct jsonw w;
     struct buf out;
 
-    if (x->purpose == MCP_FOR_DISCOVER && joined_needs_sessions(x)) {
-        return mcp_respond(x, 400,
-                           SLICE("{\"jsonrpc\":\"2.0\",\"id\":null,\"error\":{\"code\":-32600,"
-                                 "\"message\":\"A joined server needs sessions. Start with "
-                                 "initialize.\"}}"));
-    }
-    if (fatal != NULL) {
-        return mcp_refuse_failure(fatal, &fatal->ask.failure);
-    }
-    if (x->id.n == 0) {
-        return mcp_respond(x, x->http == METHOD_POST ? 202 : 200, SLICE(""));
-    }
-    if (x->purpose == MCP_FOR_INITIALIZE && !joined_begin_session(x)) {
-        return STEP_REFUSED;
-    }
+    (void)unused;
     mcp_result_begin(x, &w, &out);
     if (x->purpose == MCP_FOR_INITIALIZE) {
         jsonw_kslice(&w, "protocolVersion", x->version);
@@ -290,16 +277,89 @@ static enum step_result joined_respond(struct mcp_exchange *x)
         joined_write_instructions(x, &w);
     }
     joined_write_meta(x, &w);
-    return mcp_result_send(x, &w);
+    mcp_result_end(x, &w);
+}
+
+static void joined_on_written(void *owner)
+{
+    struct mcp_exchange *x = owner;
+
+    req_resume(x->req, mcp_result_respond(x));
+}
+
+static enum step_result joined_respond(struct mcp_exchange *x)
+{
+    struct mcp_leg *fatal = x->http == METHOD_POST ? joined_fatal_leg(x) : NULL;
+    struct body_work w = {.run = joined_write, .done = joined_on_written, .owner = x};
+
+    if (x->purpose == MCP_FOR_DISCOVER && joined_needs_sessions(x)) {
+        return mcp_respond(x, 400,
+                           SLICE("{\"jsonrpc\":\"2.0\",\"id\":null,\"error\":{\"code\":-32600,"
+                                 "\"message\":\"A joined server needs sessions. Start with "
+                                 "initialize.\"}}"));
+    }
+    if (fatal != NULL) {
+        return mcp_refuse_failure(fatal, &fatal->ask.failure);
+    }
+    if (x->id.n == 0) {
+        return mcp_respond(x, x->http == METHOD_POST ? 202 : 200, SLICE(""));
+    }
+    if (x->purpose == MCP_FOR_INITIALIZE && !joined_begin_session(x)) {
+        return STEP_REFUSED;
+    }
+    EACH_LEG(leg, x)
+    {
+        w.bytes += leg->ask.bytes;
+    }
+    if (body_work_is_large(w.bytes)) {
+        x->req->arena->pool = NULL; /* The pool is the worker's. */
+    }
+    return body_work_run(x->req, &w) ? mcp_result_respond(x) : STEP_WAIT;
 }
 
 static void joined_on_done(struct mcp_ask *a)
 {
     struct mcp_exchange *x = a->owner;
+    const enum step_result result = --x->n_asking == 0 ? joined_respond(x) : STEP_WAIT;
 
-    if (--x->n_asking == 0) {
-        req_resume(x->req, joined_respond(x));
+    if (result != STEP_WAIT) {
+        req_resume(x->req, result);
     }
+}
+
+/* --- asking --- */
+
+static void joined_parse(void *owner, struct arena *unused)
+{
+    const struct mcp_exchange *x = owner;
+
+    (void)unused;
+    mcp_remote_parse(x->from->ask.remote, x->unparsed);
+}
+
+static void joined_on_parsed(void *owner)
+{
+    struct mcp_exchange *x = owner;
+
+    EACH_LEG(leg, x)
+    {
+        mcp_ask_resume(&leg->ask);
+    }
+}
+
+/* A request has one piece of work at a time, so the servers take turns. */
+static bool joined_defer_parse(struct mcp_ask *a, struct mcp_event *e)
+{
+    struct mcp_exchange *x = a->owner;
+    const struct body_work w = {
+        .bytes = e->data.n, .run = joined_parse, .done = joined_on_parsed, .owner = x};
+
+    if (!body_work_is_large(w.bytes) || body_work_is_pending(x->req)) {
+        return body_work_is_large(w.bytes);
+    }
+    x->from = CONTAINER_OF(a, struct mcp_leg, ask);
+    x->unparsed = e;
+    return !body_work_run(x->req, &w);
 }
 
 /* Returns what every server is sent. */
@@ -361,6 +421,7 @@ enum step_result mcp_joined_start(struct mcp_exchange *x)
                                     .message = message,
                                     .member = x->member,
                                     .done = joined_on_done,
+                                    .defer_parse = joined_defer_parse,
                                     .owner = x};
         x->n_asking++;
         mcp_ask_start(&leg->ask);

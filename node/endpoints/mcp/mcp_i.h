@@ -76,7 +76,7 @@ struct mcp_exchange {
     struct buf values; /* Of yyjson_mut_val *: what the guardrails are checking. */
     struct fixed_charge charge;
 
-    /* relay.c */
+    /* relay.c; joined.c uses @unparsed, @from and @out too. */
     struct mcp_event *event;    /* The event that the guardrails are checking, or NULL. */
     struct mcp_event *unparsed; /* The event that another thread is parsing. */
     struct mcp_leg *from;
@@ -126,7 +126,8 @@ static inline struct slice mcp_leg_name(const struct mcp_leg *leg)
 enum step_result mcp_route(struct mcp_exchange *x);
 /* Makes sure that the tool of a call exists and is approved. It may wait. */
 enum step_result mcp_lookup_tool(struct mcp_exchange *x);
-/* Removes the tools that the caller must not see, and remembers all. Returns whether any went. */
+/* Removes the tools that the caller must not see, and remembers all. Returns whether any went.
+ * body_work_run() may run it. */
 bool mcp_filter_tools(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *tools);
 /* Returns the request for a whole list, in the client's revision. */
 struct slice mcp_list_request(struct mcp_exchange *x, struct slice method);
@@ -151,8 +152,6 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 /* Runs the guardrails on what @m carries for people and models. */
 enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsigned side,
                            void (*done)(void *owner, enum step_result result));
-/* Parses x->original if it will be needed. Thread: any. */
-void mcp_guard_keep_original(struct mcp_exchange *x);
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
 
@@ -202,6 +201,9 @@ void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf 
 void mcp_result_begin_as(const struct mcp_exchange *x, const char *type, struct jsonw *w,
                          struct buf *out);
 enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w);
+/* The same in two steps, of which the first may run on any thread. It fills x->out. */
+void mcp_result_end(struct mcp_exchange *x, struct jsonw *w);
+enum step_result mcp_result_respond(struct mcp_exchange *x);
 void mcp_stream_open(struct mcp_exchange *x);
 void mcp_stream_send(struct mcp_exchange *x, struct slice bytes);
 void mcp_stream_take(struct mcp_exchange *x, struct chunkq *bytes);

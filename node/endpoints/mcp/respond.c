@@ -133,17 +133,26 @@ void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf 
     mcp_result_begin_as(x, "complete", w, out);
 }
 
+void mcp_result_end(struct mcp_exchange *x, struct jsonw *w)
+{
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+    chunkq_add_copy(&x->out, w->out->p, w->out->full ? 0 : w->out->n);
+    buf_deinit(w->out);
+}
+
+enum step_result mcp_result_respond(struct mcp_exchange *x)
+{
+    return chunkq_empty(&x->out)
+               ? req_fail(x->req, 502, "upstream_bad_response",
+                          "The joined list exceeds 64 MiB. Use /mcp/NAME instead.")
+               : mcp_respond_take(x, 200, &x->out);
+}
+
 enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w)
 {
-    enum step_result result;
-
-    jsonw_obj_end(w);
-    jsonw_obj_end(w);
-    result = w->out->full ? req_fail(x->req, 502, "upstream_bad_response",
-                                     "The joined list exceeds 64 MiB. Use /mcp/NAME instead.")
-                          : mcp_respond(x, 200, buf_slice(w->out));
-    buf_deinit(w->out);
-    return result;
+    mcp_result_end(x, w);
+    return mcp_result_respond(x);
 }
 
 bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n)

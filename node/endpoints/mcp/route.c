@@ -409,7 +409,7 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     const struct view_mcp_server *s = leg->link.server;
     const struct cluster_query_env *node = leg->x->req->worker->finder;
     struct mcp_pin_report report = {.server = s->link.name, .tool = name, .revision = s->revision};
-    struct view_mcp_tool seen = {.seen_ms = loop_now_ms(leg->link.loop)};
+    struct view_mcp_tool seen = {.seen_ms = body_work_now_ms(leg->x->req)};
     const struct slice alias = mcp_tool_alias(s->link.name, name, a);
     struct mcp_exchange *x = leg->x;
     bool news;
@@ -441,7 +441,7 @@ bool mcp_filter_tools(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val
     bool removed = false;
     struct arena arena;
 
-    arena_init(&arena, loop_arena_pool(leg->link.loop));
+    arena_init(&arena, leg->x->req->arena->pool);
     /* The list is rotated, because yyjson's iterator skips the item after one that it removes. */
     for (size_t n = yyjson_mut_arr_size(tools); n > 0; n--) {
         yyjson_mut_val *tool = yyjson_mut_arr_remove_first(tools);
