@@ -23,8 +23,8 @@ export async function provider(t, answers) {
   return { asked, url: `http://127.0.0.1:${server.address().port}` };
 }
 
-export async function world(t, providers = {}) {
-  const cluster = await Cluster.start({ nodes: 1 });
+export async function world(t, providers = {}, options = {}) {
+  const cluster = await Cluster.start({ nodes: 1, ...options });
   t.after(() => cluster.stop());
   const resources = [{ kind: 'team', name: 'a', spec: {} }, ...Object.entries(providers).map(([name, spec]) => ({ kind: 'provider', name, spec: { allow_private: true, ...spec } }))];
   await cluster.until('the cluster takes its newest dialects', async () => cluster.apply(...resources).then(() => true, (e) => {
