@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/reclaim.h"
+#include "base/reclaim/reclaim.h"
 
 void *mem_alloc(size_t n)
 {

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/prompt.h"
-#include "base/reclaim.h"
+#include "base/reclaim/reclaim.h"
 #include "base/version/version.h"
 #include "node/auth/oidc_config.h"
 #include "node/http/server/trim.h"

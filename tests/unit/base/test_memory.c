@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
-#include "base/reclaim.h"
+#include "base/reclaim/reclaim.h"
 #include "base/rng.h"
 #include "base/strmap.h"
 

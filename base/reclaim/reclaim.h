@@ -1,8 +1,8 @@
 /* Frees large blocks on a helper thread. free() often returns their pages to the system, which
  * takes about a millisecond for 10 MB and would stall an event loop.
  * Thread: each thread has a helper of its own, which starts when it is first needed. */
-#ifndef BASE_RECLAIM_H_
-#define BASE_RECLAIM_H_
+#ifndef BASE_RECLAIM_RECLAIM_H_
+#define BASE_RECLAIM_RECLAIM_H_
 
 #include <stdbool.h>
 
@@ -17,4 +17,4 @@ void reclaim_deinit(void);
 /* Returns true if the helper will free @p, which came from malloc() or is NULL. */
 bool reclaim_take(void *p);
 
-#endif /* BASE_RECLAIM_H_ */
+#endif /* BASE_RECLAIM_RECLAIM_H_ */

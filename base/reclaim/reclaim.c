@@ -1,4 +1,4 @@
-#include "base/reclaim.h"
+#include "base/reclaim/reclaim.h"
 
 #include <malloc.h>
 #include <pthread.h>
