@@ -8,7 +8,6 @@
 #include "node/gov/view/view_names.h"
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/attempt/failover.h"
-#include "node/pipeline/attempt/relay_work.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/body_pause.h"
 #include "node/pipeline/request/body_read.h"

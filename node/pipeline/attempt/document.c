@@ -4,7 +4,7 @@
  *
  * The steps work on a->relay.hold, and run on another thread if that is large. */
 #include "node/llm/translate/response.h"
-#include "node/pipeline/attempt/relay_work.h"
+#include "node/pipeline/attempt/attempt.h"
 
 /* --- sending --- */
 

@@ -7,7 +7,6 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rate_limit.h"
-#include "node/pipeline/attempt/relay_work.h"
 
 #define ERROR_BODY_BYTES_MAX (64u << 10)
 /* A JSON response up to this size is sent in one piece, with its cost in a header. */

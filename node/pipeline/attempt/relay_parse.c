@@ -1,6 +1,6 @@
 /* The first half of the relay: from the provider's bytes to events in the client's dialect. */
 #include "node/llm/provider/cohere.h"
-#include "node/pipeline/attempt/relay_work.h"
+#include "node/pipeline/attempt/attempt.h"
 
 /* The usage of a raw response is looked for in this many last bytes. */
 #define RAW_TAIL_BYTES 8192

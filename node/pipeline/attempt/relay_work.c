@@ -1,6 +1,7 @@
-#include "node/pipeline/attempt/relay_work.h"
-
+/* Moves steps of the relay to another thread. During one, the provider is not read, its end is
+ * deferred, and the client gets no keep-alives. */
 #include "base/mem.h"
+#include "node/pipeline/attempt/attempt.h"
 
 struct relay_work {
     struct attempt *attempt;

@@ -103,7 +103,7 @@ int64_t attempt_affordable(const struct attempt *a, enum unit unit, i128 amount)
 /* Lowers the output limit after a refusal, if the budget allows that and it would help. */
 bool attempt_clamp(struct attempt *a, const struct gov_refusal *why);
 
-/* --- advice.c --- */
+/* --- refusal.c: advice --- */
 
 /* Returns sentences, each after a space, that say which part of the request is too expensive and
  * what would help. */

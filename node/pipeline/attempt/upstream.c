@@ -6,7 +6,7 @@
 #include "base/http/chunk_cursor.h"
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
-#include "node/pipeline/attempt/relay_work.h"
+#include "node/pipeline/attempt/attempt.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 

@@ -5,7 +5,6 @@
  *   miss   similar questions and other nodes are tried, and then this attempt fills the entry */
 #include "base/check.h"
 #include "base/metrics.h"
-#include "node/pipeline/attempt/relay_work.h"
 #include "node/policy/filters/cache_i.h"
 #include "node/policy/filters/compat.h"
 #include "node/policy/filters/filters.h"
