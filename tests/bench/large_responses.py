@@ -12,6 +12,7 @@ from turns import USER_AGENTS, file_text
 
 BYTES_MAX = 15_000_000  # A much larger tool result would be refused.
 ARGUMENTS_BYTES_MAX = 3_500_000  # So would much larger arguments.
+STREAM_BYTES_MAX = 6_000_000  # A translation into the Responses API repeats it four times, within 32 MiB.
 BATCH = 100  # The most inputs that Gemini takes at once.
 CACHE_BYTES = 900_000  # A larger response would not be stored.
 DELTA_CHARS = 2000
@@ -100,7 +101,7 @@ class LargeProvider(Provider):
             return "application/json", response("values", size)
         kind = body.get("model") or self.path.split("/")[-1].split(":")[0]
         if body.get("stream") or ":stream" in self.path:
-            return "text/event-stream", stream(kind, size)
+            return "text/event-stream", stream(kind, min(size, STREAM_BYTES_MAX))
         return "application/json", response(kind, size)
 
 
@@ -195,5 +196,6 @@ def rows(size: int) -> dict[str, Row]:
         "MCP: result, guardrail service": tool("read", "rewritten"),
         "MCP: arguments in a batch": tool("write", batch=True),
         "MCP: result in a batch": tool("read", batch=True),
+        "MCP: tool list": row("/mcp/large", listing, accept=accept, mcp_protocol_version=STATELESS, mcp_method="tools/list"),
         "MCP: joined tool list": row("/mcp", listing, accept=accept, mcp_protocol_version=STATELESS, mcp_method="tools/list"),
     }
