@@ -165,7 +165,7 @@ void ws_start_request(struct ws_session *ws, struct slice body, void *turn)
     t->ws = ws;
     t->exchange = e;
     t->turn = turn;
-    sse_init(&t->events, SSE_EVENT_BYTES_MAX);
+    sse_init(&t->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&t->whole, UPSTREAM_JSON_BYTES_MAX);
     loop_task_init(&t->done, ws_turn_done);
     list_push_back(&ws->turns, &t->link);
@@ -308,7 +308,7 @@ static void ws_on_event(void *arg, const struct sse_event *ev)
         (void)wslay_event_queue_msg(ws->frames, &ping);
         return;
     }
-    buf_init(&out, SSE_EVENT_BYTES_MAX + 1024);
+    buf_init(&out, UPSTREAM_JSON_BYTES_MAX + 1024);
     ws->ops->on_event(ws->ctx, t->turn, ev->event, ev->data, &out);
     ws_queue(ws, buf_slice(&out));
     buf_deinit(&out);
