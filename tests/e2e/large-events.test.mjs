@@ -1,9 +1,10 @@
 // Tests that large stream events, cache hits, Cohere's responses and joined MCP lists give the same results on another
 // thread as on the worker.
 import assert from 'node:assert';
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import http from 'node:http';
 import test from 'node:test';
+import WebSocket from 'ws';
 import { listen, metric } from './lib/chat.mjs';
 import { provider, world } from './lib/provider.mjs';
 
@@ -174,6 +175,33 @@ test('large events, cache hits and lists', { timeout: 300000 }, async (t) => {
     r.writeHead(200, { 'content-type': 'text/event-stream' }).end(responseEvents('1 end', 'msg_late').join(''));
     await cluster.until('another team is refused', async () => (await mention('checked')).status === 404);
     assert.equal((await mention('open')).status, 200);
+  });
+
+  await t.test('a response and its items belong to their team after events of several megabytes', async () => {
+    const reply = ask(responses('manual/m', 'Draw.'));
+    const [, r] = await once(manual, 'request');
+    const response = { id: 'resp_drawn', object: 'response', instructions: filler(2000 * KB), output: [] };
+    r.writeHead(200, { 'content-type': 'text/event-stream' }).end([named('response.created', { response }), ': it\'s "drawing\n\n',
+      named('response.output_item.done', { output_index: 0, item: { id: 'ig_drawn', type: 'image_generation_call', result: image(2000 * KB) } }),
+      named('response.completed', { response: { ...response, status: 'completed', usage: USAGE } })].join(''));
+    assert.equal((await reply).length, 3);
+    const mention = (team) => send(responses('native/m', [{ type: 'item_reference', id: 'ig_drawn' }], { stream: false }), team);
+    await cluster.until('another team is refused', async () => (await mention('checked')).status === 404);
+    assert.equal((await mention('open')).status, 200);
+    manual.once('request', (_, again) => again.writeHead(200, { 'content-type': 'application/json' }).end('{"id":"resp_drawn"}'));
+    await cluster.until('the team can retrieve it', async () => (await fetch(`${url}/v1/responses/resp_drawn`, { headers: { 'x-api-key': keys.open } })).ok);
+  });
+
+  await t.test('a WebSocket relays events of several megabytes', async () => {
+    const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/responses`, { headers: { authorization: `Bearer ${keys.open}` } });
+    const events = [];
+    await once(socket, 'open');
+    socket.send(JSON.stringify({ type: 'response.create', model: 'native/m', input: `${3000 * KB} end` }));
+    for await (const [data] of on(socket, 'message', { close: ['close'] })) {
+      if (events.push(JSON.parse(data)) === 3) break;
+    }
+    socket.close();
+    same(completed(events), `${filler(3000 * KB)} end`);
   });
 
   await atEachSize('a cached response is edited for each client', async (bytes, text) => {

@@ -122,7 +122,7 @@ static void tracker_on_upstream(void *state, const char *p, size_t n)
     if (!j->attempt->stream) {
         abridged_add(&j->document, slice_of(p, n));
     } else if (!j->named) {
-        (void)sse_feed(&j->events, p, n, tracker_on_event, j);
+        abridged_add_events(&j->document, slice_of(p, n), &j->events, tracker_on_event, j);
     }
 }
 
@@ -132,7 +132,7 @@ static bool tracker_on_settle(void *state, enum attempt_charge *charge)
     struct attempt *a = j->attempt;
     yyjson_doc *doc = NULL;
 
-    if (!j->named && j->document.text.n > 0 &&
+    if (!j->named && !a->stream && j->document.text.n > 0 &&
         json_parse_loose(buf_slice(&j->document.text), &doc) == 0) {
         tracker_on_object(j, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
@@ -179,7 +179,7 @@ static struct spec_object *tracker_add(struct attempt *a, const struct spec_work
 
     j->attempt = a;
     buf_init(&j->document.text, UPSTREAM_JSON_BYTES_MAX);
-    sse_init(&j->events, SSE_EVENT_BYTES_MAX);
+    sse_init(&j->events, UPSTREAM_JSON_BYTES_MAX);
     j->object.team = arena_slice(&a->arena, req_owner(a->req));
     j->object.provider = a->candidate.provider->name;
     if (work != NULL) {

@@ -3,7 +3,7 @@
 #ifndef NODE_PIPELINE_CALL_ABRIDGED_H_
 #define NODE_PIPELINE_CALL_ABRIDGED_H_
 
-#include "base/buf.h"
+#include "base/http/sse.h"
 
 #define ABRIDGED_STRING_BYTES_MAX 4096
 
@@ -15,5 +15,8 @@ struct abridged {
 };
 
 void abridged_add(struct abridged *a, struct slice more);
+/* The same for a stream. The copy is not kept, but fed to @events. */
+void abridged_add_events(struct abridged *a, struct slice more, struct sse *events, sse_cb cb,
+                         void *arg);
 
 #endif /* NODE_PIPELINE_CALL_ABRIDGED_H_ */

@@ -20,7 +20,7 @@ struct items_found {
 struct items_reader {
     struct gov_worker *gov;
     struct slice owner;       /* A copy, because an attempt can outlive its request. */
-    struct abridged document; /* The response, if it is not a stream. */
+    struct abridged document; /* Of a stream, it keeps only an unfinished string. */
     struct sse events;
     bool is_stream;
     bool is_off; /* Nothing more is recorded. */
@@ -94,7 +94,7 @@ static void items_begin(struct items_reader *t, const struct req *r, struct aren
     t->owner = arena_slice(arena, req_owner(r));
     t->is_stream = is_stream;
     buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
-    sse_init(&t->events, SSE_EVENT_BYTES_MAX);
+    sse_init(&t->events, UPSTREAM_JSON_BYTES_MAX);
 }
 
 static void items_feed(void *state, const char *p, size_t n)
@@ -102,7 +102,7 @@ static void items_feed(void *state, const char *p, size_t n)
     struct items_reader *t = state;
 
     if (!t->is_off && t->is_stream) {
-        (void)sse_feed(&t->events, p, n, items_on_event, t);
+        abridged_add_events(&t->document, slice_of(p, n), &t->events, items_on_event, t);
     } else if (!t->is_off) {
         abridged_add(&t->document, slice_of(p, n));
     }
@@ -110,7 +110,7 @@ static void items_feed(void *state, const char *p, size_t n)
 
 static void items_finish(struct items_reader *t)
 {
-    if (t->document.text.n > 0) {
+    if (!t->is_stream && t->document.text.n > 0) {
         items_read(t, buf_slice(&t->document.text));
     }
 }

@@ -32,10 +32,48 @@ static void only_long_strings_become_empty(void **state)
     buf_deinit(&in);
 }
 
+static void keep_event(void *all, const struct sse_event *e)
+{
+    buf_add_slice(all, e->data);
+    buf_add_u8(all, '|');
+}
+
+static void a_stream_gives_the_same_events_in_any_pieces(void **state)
+{
+    struct buf in;
+
+    (void)state;
+    buf_init(&in, 1u << 20);
+    buf_add_str(&in, ": \"odd\\\r\ndata: {\"id\":\"a\",\"image\":\"");
+    while (in.n < 2 * ABRIDGED_STRING_BYTES_MAX) {
+        buf_add_str(&in, "x\\\"\\\\");
+    }
+    buf_add_str(&in, "\"}\n\n: \"\ndata: {\"id\":\"b\"}\n\n");
+    for (size_t step = 1; step < 2 * in.n; step += step / 4 + 1) {
+        struct abridged a = {.string_at = 0};
+        struct sse events;
+        struct buf all;
+        buf_init(&a.text, in.n);
+        buf_init(&all, in.n);
+        sse_init(&events, 64);
+        for (size_t at = 0; at < in.n; at += step) {
+            abridged_add_events(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at),
+                                &events, keep_event, &all);
+        }
+        buf_add_u8(&all, 0);
+        assert_string_equal(all.p, " \"odd\\|{\"id\":\"a\",\"image\":\"\"}| \"|{\"id\":\"b\"}|");
+        sse_deinit(&events);
+        buf_deinit(&all);
+        buf_deinit(&a.text);
+    }
+    buf_deinit(&in);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_long_strings_become_empty),
+        cmocka_unit_test(a_stream_gives_the_same_events_in_any_pieces),
     };
 
     return cmocka_run_group_tests_name("abridged", tests, NULL, NULL);
