@@ -216,7 +216,7 @@ test('large events, cache hits and lists', { timeout: 300000 }, async (t) => {
       assert.equal(p.asked.length, 1);
     }
     for (const _ of ['miss', 'hit']) {
-      same((await ask(responses('cached', `${bytes} end`, { stream: false }))).output[0].content[0].text, `${text} end`);
+      same((await ask(responses('cached', `${bytes} end`, { stream: false, instructions: filler(100 * KB) }))).output[0].content[0].text, `${text} end`);
     }
     assert.equal(p.asked.length, 2);
   });

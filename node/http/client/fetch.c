@@ -347,6 +347,11 @@ void fetch_pause(struct fetch *f)
     fetch_watch_idle(f);
 }
 
+bool fetch_has_ended(const struct fetch *f)
+{
+    return f->after != FETCH_AFTER_NOTHING;
+}
+
 void fetch_resume(struct fetch *f)
 {
     f->paused = false;

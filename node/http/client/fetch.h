@@ -110,6 +110,8 @@ void fetch_set_owner(struct fetch *f, const struct fetch_ops *ops, void *owner);
  * shut) and the idle timer rests. */
 void fetch_pause(struct fetch *f);
 void fetch_resume(struct fetch *f);
+/* Whether nothing more can arrive, and only callbacks are left. */
+bool fetch_has_ended(const struct fetch *f);
 /* No callback follows; the connection is closed (h1) or the stream reset (h2). May be called inside
  * on_head/on_body, then it takes effect when that returns. */
 void fetch_cancel(struct fetch *f);

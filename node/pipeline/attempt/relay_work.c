@@ -135,8 +135,11 @@ bool relay_work_is_for_client(const struct attempt *a)
 
 bool relay_work_is_last(const struct attempt *a)
 {
-    return a->relay.work != NULL && a->upstream.fetch == NULL &&
-           (a->relay.offloaded || a->relay.work->has_end);
+    if (a->relay.work == NULL) {
+        return false;
+    }
+    return a->upstream.fetch != NULL ? fetch_has_ended(a->upstream.fetch)
+                                     : a->relay.offloaded || a->relay.work->has_end;
 }
 
 void relay_work_drain(struct attempt *a)

@@ -22,7 +22,9 @@ static void wait_on_timer(struct timer *t)
                    ? "it sent no content within the timeout that the request sets"
                    : "it sent no content within the route's first_token timeout"};
 
-    if (a->relay.offloaded) { /* The provider has responded, but more may have to follow. */
+    /* The provider is not read during a step on another thread, so it gets time after that. */
+    if (a->relay.offloaded || a->upstream.was_paused) {
+        a->upstream.was_paused = a->relay.offloaded;
         timer_start(t, WAIT_AGAIN_MS);
     } else if (!wait_is_over(a)) {
         attempt_upstream_cancel(a);

@@ -99,7 +99,7 @@ void req_resume(struct req *r, enum step_result next)
     if (r->body.pause == NULL) {
         skeleton_release(r->body.scan);
     }
-    if (r->body.counted > 0) {
+    if (r->body.counted > 0 && !body_work_is_pending(r)) { /* Work may be using the arena. */
         body_memory_count(r, 0);
     }
     if (r->step != &req_close_step && r->ctx != NULL && r->endpoint->handler->on_wait != NULL) {

@@ -2,6 +2,7 @@
  * record. */
 #include "base/http/jsondigest.h"
 #include "base/json.h"
+#include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/body_work.h"
 #include "node/policy/filters/guardrails_i.h"
 #include "node/policy/guardrails/finding.h"
@@ -173,6 +174,9 @@ static bool round_send(struct guardrails_round *x)
 
     x->review = review_start(&q);
     x->sent = x->review != NULL;
+    if (x->sent && r->body.counted > 0) {
+        body_memory_count(r, x->texts.used_bytes);
+    }
     if (x->sent && round_work(x, (struct body_work){.bytes = review_send_bytes(x->review),
                                                     .run = round_write_calls,
                                                     .done = round_on_calls_written})) {
