@@ -92,6 +92,16 @@ test('large turns', { timeout: 120000 }, async (t) => {
     }
   });
 
+  await t.test('a refusal names the position of its message, whatever is left out before it', async () => {
+    const messages = history(40 * KB, 'position').flatMap((m, i) => (i % 5 === 3 ? [m, { role: 'user' }] : [m]));
+    messages[2].content[0].content += `Written by ${ADDRESS}.`;
+    assert.equal((await ask('redact', 'same/m', messages)).status, 200);
+    for (const at of messages.keys()) {
+      const { text } = await ask('redact', 'same/m', messages.with(at, { role: 'user', content: 'This is forbidden.' }));
+      assert.match(text, new RegExp(`messages\\.${at}\\b`));
+    }
+  });
+
   await t.test('a message that passed as an earlier one is checked when it is in the last turn', async () => {
     const messages = history(40 * KB);
     messages[12].content[0].content += ' forbidden';
