@@ -41,7 +41,6 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     done = rv == 0 ? splice_confirm(&c) : !splice_give_up(&s->gaps);
     s->translator = rv == 0 && done ? translate_write(&c, from, *to, &s->out) : NULL;
     translate_fault(&c, &s->error);
-    s->error.param = c.param != NULL ? arena_strdup(a, slice_str(c.param)) : NULL;
     yyjson_doc_free(doc);
     arena_deinit(&parts);
     if (s->translator != NULL && !jsongaps_find(&s->gaps, buf_slice(&s->out))) {

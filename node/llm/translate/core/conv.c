@@ -94,7 +94,7 @@ int conv_invalid(struct conv *c, const char *expected, const char *field, ...)
     va_start(ap, field);
     (void)vsnprintf(name, sizeof name, field, ap);
     va_end(ap);
-    c->param = arena_strdup(c->arena, slice_str(name));
+    c->param = arena_strdup(c->kept, slice_str(name));
     errmsg_set(&c->error, "`%s` must be %s.", name, expected);
     return Q_EINVAL;
 }

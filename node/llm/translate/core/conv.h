@@ -119,7 +119,7 @@ enum conv_effort {
 
 struct conv {
     struct arena *arena;
-    struct arena *kept; /* For what the response needs. conv_init() makes it the same arena. */
+    struct arena *kept; /* For what a response or an error needs. By default it is @arena. */
 
     struct slice model; /* The provider's name for the model. */
     bool stream, include_usage;

@@ -55,7 +55,7 @@ int conv_refuse_always(struct conv *c, const char *field, const char *why)
 {
     if (c->error.text[0] == 0) {
         c->unsupported = true;
-        c->param = arena_strdup(c->arena, slice_str(field));
+        c->param = arena_strdup(c->kept, slice_str(field));
         errmsg_set(&c->error, "`%s` cannot be used with this model: %s.", field, why);
     }
     return Q_EINVAL;
