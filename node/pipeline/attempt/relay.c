@@ -114,7 +114,7 @@ void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
     }
 }
 
-static int attempt_edit_piece(struct attempt *a)
+int attempt_edit_piece(struct attempt *a)
 {
     if (a->call != NULL) {
         call_filter_output(a->call, &a->relay.piece, OUTPUT_PART);

@@ -76,6 +76,9 @@ void attempt_unusable_error(struct attempt *a);
  * This may free the attempt. */
 void attempt_review(struct attempt *a, struct response_filter_link *link);
 
+/* A relay_step.run() that edits a->relay.piece for the client, unless that has left. */
+int attempt_edit_piece(struct attempt *a);
+
 /* --- relay_work.c --- */
 
 /* A step runs at once if it has little to do, and otherwise on another thread. Meanwhile nothing

@@ -102,12 +102,6 @@ static void cache_on_last_edited(struct attempt *a, int status)
     attempt_resume(a, cache_send_last(cache_state_of(a)));
 }
 
-static int cache_edit_part(struct attempt *a)
-{
-    call_filter_output(a->call, &a->relay.piece, OUTPUT_PART);
-    return 0;
-}
-
 static void cache_on_news(void *owner);
 
 static void cache_on_part_edited(struct attempt *a, int status)
@@ -146,7 +140,7 @@ static bool cache_is_too_old(const struct cache_state *c)
 static enum step_result cache_read_on(struct cache_state *c)
 {
     static const struct relay_step last = {.run = cache_edit_last, .next = cache_on_last_edited};
-    static const struct relay_step part = {.run = cache_edit_part, .next = cache_on_part_edited};
+    static const struct relay_step part = {.run = attempt_edit_piece, .next = cache_on_part_edited};
     struct attempt *a = c->attempt;
     struct req *r = c->req;
     struct call *call = call_of(r);
