@@ -532,7 +532,8 @@ struct bulk_hash {
 /* One key can serve both layers, because no text gives SipHash an input of 16 bytes. */
 struct bulk_hash *crypto_bulk_hash_new(struct sip_id key)
 {
-    static _Thread_local struct bulk_hash last; /* Deriving NH's key takes as long as 40 KB. */
+    /* Deriving NH's key takes as long as hashing 40 KB, so the latest one is kept. */
+    static _Thread_local struct bulk_hash last;
     const struct sip start = sip_id_begin((const uint8_t *)&key);
 
     if (last.block.fn == NULL || memcmp(&last.start, &start, sizeof start) != 0) {

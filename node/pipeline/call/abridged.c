@@ -3,7 +3,7 @@
 #include "base/http/jsonscan.h"
 
 /* Takes the bytes of the current string, and returns their number. A line break ends it too,
- * because a comment in a stream may have a single quote character. */
+ * because a comment in a stream may have an unpaired quote. */
 static size_t abridged_add_string(struct abridged *a, const char *p, size_t n)
 {
     size_t i = 0;
