@@ -14,7 +14,7 @@ qemu-aarch64 "$program" | grep '^NH: 2 of 2 '
 program=${TMPDIR:-/tmp}/test_jsonvec
 aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -o "$program" \
     -D_GNU_SOURCE -ffunction-sections -Wl,--gc-sections base/{buf,clock,err,log,mem,slice,sm}.c \
-    base/http/jsonscan*.c base/http/jsonvec*.c tests/unit/base_http/test_jsonvec.c
+    base/reclaim/reclaim.c base/http/jsonscan*.c base/http/jsonvec*.c tests/unit/base_http/test_jsonvec.c
 results=$(qemu-aarch64 "$program") || true
 echo "$results"
 grep -qx 'NEON: ok' <<<"$results"
