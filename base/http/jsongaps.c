@@ -199,7 +199,7 @@ void jsongaps_add_middle(struct jsongaps *g, struct jsonindex_text text, size_t 
     struct chunk_cursor ahead = g->cursor;
 
     tail = gaps_tail(chunk_cursor_view(&ahead, end - sizeof space, end, space));
-    if (head > 0 && tail > 0 && gaps_is_utf8(g->cursor, at + head, end - tail)) {
+    if (head > 0 && tail > 0 && (text.is_ascii || gaps_is_utf8(g->cursor, at + head, end - tail))) {
         jsongaps_add(g, at + head, end - tail);
     }
 }

@@ -31,7 +31,8 @@ struct jsonindex_item {
 /* A long string value at any depth, with its quotes. */
 struct jsonindex_text {
     uint32_t at, end;
-    uint32_t depth; /* How many containers it lies in. */
+    uint32_t depth : 31;   /* How many containers it lies in. */
+    uint32_t is_ascii : 1; /* It is not set if the scanner has skipped some of the bytes. */
 };
 
 struct jsonindex {

@@ -68,6 +68,7 @@ struct jsonscan {
     char text[JSONSCAN_KEY_BYTES]; /* The key, or the value of "type", unescaped. */
     size_t text_n;
     bool text_long, keep_text;
+    bool is_ascii; /* All bytes of the string so far are known to be ASCII. */
     size_t string_at;
     struct jsonscan_value *value; /* The top-level value being read and wanted; NULL. */
     const char *piece;            /* What is being fed. It begins at the offset piece_at. */

@@ -79,7 +79,8 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
         scan_count(&s->deep_types, text, s->types);
     }
     if (s->at - s->string_at >= JSONINDEX_TEXT_BYTES_MIN) {
-        struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at, s->depth};
+        struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at, s->depth & INT32_MAX,
+                                      s->is_ascii};
         buf_add(&s->index.texts, &span, sizeof span);
     }
     s->type_value = false;
@@ -99,6 +100,7 @@ static void scan_string_open(struct jsonscan *s)
         s->is_key ? s->depth == 1 || s->deep_keys.n > 0 || s->deep_types.n > 0 : s->type_value;
     s->text_n = 0;
     s->text_long = false;
+    s->is_ascii = true;
     s->surrogate = 0;
     s->expect = SCAN_STRING;
 }
@@ -122,6 +124,7 @@ bool jsonscan_skip_text(struct jsonscan *s, size_t n)
     const bool skips = s->expect == SCAN_STRING && s->surrogate == 0 && !s->keep_text && !captures;
 
     s->at += skips ? n : 0;
+    s->is_ascii = s->is_ascii && !skips;
     return skips;
 }
 
@@ -187,15 +190,26 @@ static struct slice scan_keep(struct jsonscan *s, const char *p, size_t n)
     return slice_of(s->text, s->text_n);
 }
 
+static slice_vector scan_wide_bytes(slice_vector v)
+{
+    return v < 0;
+}
+
 /* Consumes a run and what ends it. Unless the text is kept, the run includes escapes. */
 static int scan_run(struct jsonscan *s, const char *p, size_t n)
 {
     const bool keep = s->keep_text && !s->text_long;
-    size_t run = keep || s->surrogate != 0 ? 0 : s->vec->text(p, n);
+    const bool uses_blocks = !keep && s->surrogate == 0;
+    const struct jsonvec_run blocks =
+        uses_blocks ? s->vec->text(p, n) : (struct jsonvec_run){0, true};
+    size_t run = blocks.n;
     struct slice text = SLICE("");
 
+    s->is_ascii &= blocks.is_ascii;
     if (run < n && p[run] != '"') {
-        run += jsonscan_plain_run(p + run, n - run);
+        const struct slice plain = slice_of(p + run, jsonscan_plain_run(p + run, n - run));
+        s->is_ascii = s->is_ascii && slice_has_none(plain, scan_wide_bytes);
+        run += plain.n;
     }
     if (s->surrogate != 0 && (run > 0 || p[0] == '"')) {
         return jsonscan_fail(s, "a surrogate pair");

@@ -36,27 +36,29 @@ static bool jsonvec_is_short_escape(char c)
 }
 
 /* It stops at \u escapes, which the scanner then reads byte by byte. */
-static size_t jsonvec_portable_text(const char *p, size_t n)
+static struct jsonvec_run jsonvec_portable_text(const char *p, size_t n)
 {
+    uint64_t bits = 0;
     size_t i = 0;
 
     for (;; i += 2) {
         while (n - i >= 8 && jsonvec_is_plain(jsonvec_word(p + i))) {
+            bits |= jsonvec_word(p + i);
             i += 8;
         }
         while (i < n && p[i] != '"' && p[i] != '\\' && (unsigned char)p[i] >= 0x20) {
-            i++;
+            bits |= (unsigned char)p[i++];
         }
         if (n - i < 2 || p[i] != '\\' || !jsonvec_is_short_escape(p[i + 1])) {
-            return i;
+            return (struct jsonvec_run){i, (bits & JSONVEC_HIGH) == 0};
         }
     }
 }
 
-/* Only deep_scan() calls it, which needs no simple escapes. */
+/* Only deep_scan() calls it, which needs only stops and backslashes. */
 static JSONVEC_INLINE struct jsonvec_bytes jsonvec_portable_bytes(const char *block)
 {
-    struct jsonvec_bytes b = {0, 0, 0};
+    struct jsonvec_bytes b = {0, 0, 0, 0};
 
     for (unsigned i = 0; i < JSONVEC_BLOCK_BYTES; i++) {
         const char c = block[i];

@@ -11,11 +11,16 @@
 
 struct jsonscan;
 
+struct jsonvec_run {
+    size_t n;
+    bool is_ascii; /* It may be false because of bytes that follow the run in the same string. */
+};
+
 struct jsonvec {
     const char *name;
-    /* Returns how many bytes from @p are valid contents of a string. It never stops within an
+    /* Measures the bytes from @p that are valid contents of a string. It never stops within an
      * escape or a surrogate pair, but may stop before the string ends or an error occurs. */
-    size_t (*text)(const char *p, size_t n);
+    struct jsonvec_run (*text)(const char *p, size_t n);
     /* Consumes tokens inside a message from the @n bytes at @p, or none, and advances s->at. @s is
      * between values, at JSONSCAN_DEEP_DEPTH or deeper. */
     void (*deep)(struct jsonscan *s, const char *p, size_t n);

@@ -54,7 +54,8 @@ static AVX2_INLINE struct jsonvec_bytes avx2_bytes(const char *block)
 
     return (struct jsonvec_bytes){.backslash = avx2_mask(avx2_is(a, '\\'), avx2_is(b, '\\')),
                                   .stop = avx2_mask(avx2_is_stop(a), avx2_is_stop(b)),
-                                  .simple = avx2_mask(avx2_is_simple(a), avx2_is_simple(b))};
+                                  .simple = avx2_mask(avx2_is_simple(a), avx2_is_simple(b)),
+                                  .wide = avx2_mask(a, b)};
 }
 
 static AVX2_INLINE struct jsonvec_digits avx2_digits(const char *block)
@@ -86,12 +87,15 @@ static AVX2_INLINE __m256i avx2_is_rare(const char *p)
     return _mm256_andnot_si256(is_letter, avx2_is(avx2_load(p - 1), '\\')) ^ avx2_is(v, '"');
 }
 
-static AVX2_INLINE bool avx2_is_common(const char *block)
+static AVX2_INLINE bool avx2_is_common(const char *block, bool only_ascii)
 {
-    const __m256i least = _mm256_min_epu8(avx2_load(block), avx2_load(block + 32));
+    const __m256i a = avx2_load(block), b = avx2_load(block + 32);
+    /* As signed numbers, bytes that are not ASCII are less than control characters. */
+    const __m256i refused = only_ascii
+                                ? _mm256_cmpgt_epi8(_mm256_set1_epi8(' '), _mm256_min_epi8(a, b))
+                                : avx2_between(_mm256_min_epu8(a, b), 0, 0x1f);
 
-    return _mm256_movemask_epi8(avx2_is_rare(block) | avx2_is_rare(block + 32) |
-                                avx2_between(least, 0, 0x1f)) == 0;
+    return _mm256_movemask_epi8(avx2_is_rare(block) | avx2_is_rare(block + 32) | refused) == 0;
 }
 
 static AVX2 void avx2_deep(struct jsonscan *s, const char *p, size_t n)
@@ -99,7 +103,7 @@ static AVX2 void avx2_deep(struct jsonscan *s, const char *p, size_t n)
     deep_scan(s, p, n, avx2_bytes);
 }
 
-static AVX2 size_t avx2_text(const char *p, size_t n)
+static AVX2 struct jsonvec_run avx2_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, avx2_bytes, avx2_digits, avx2_is_common);
 }

@@ -30,7 +30,8 @@ static AVX512_INLINE struct jsonvec_bytes avx512_bytes(const char *block)
                                   .stop = quote | avx512_between(v, 0, 0x1f),
                                   .simple =
                                       quote | avx512_is(v, 'b') |
-                                      _mm512_cmpeq_epi8_mask(_mm512_shuffle_epi8(letters, v), v)};
+                                      _mm512_cmpeq_epi8_mask(_mm512_shuffle_epi8(letters, v), v),
+                                  .wide = _mm512_movepi8_mask(v)};
 }
 
 static AVX512_INLINE struct jsonvec_digits avx512_digits(const char *block)
@@ -47,16 +48,17 @@ static AVX512_INLINE struct jsonvec_digits avx512_digits(const char *block)
                                    .low = c_to_f};
 }
 
-static AVX512_INLINE bool avx512_is_common(const char *block)
+static AVX512_INLINE bool avx512_is_common(const char *block, bool only_ascii)
 {
     const __m512i letters = _mm512_broadcast_i32x4(_mm_setr_epi8(JSONVEC_COMMON_LETTERS));
     const __m512i v = _mm512_loadu_si512(block);
     const __mmask64 escaped = avx512_is(_mm512_loadu_si512(block - 1), '\\');
     const __mmask64 needs_quote =
         _mm512_mask_cmpneq_epi8_mask(escaped, _mm512_shuffle_epi8(letters, v), v);
+    const __mmask64 refused =
+        only_ascii ? _mm512_cmplt_epi8_mask(v, _mm512_set1_epi8(' ')) : avx512_between(v, 0, 0x1f);
 
-    return _kortestz_mask64_u8(_kxor_mask64(needs_quote, avx512_is(v, '"')),
-                               avx512_between(v, 0, 0x1f)) != 0;
+    return _kortestz_mask64_u8(_kxor_mask64(needs_quote, avx512_is(v, '"')), refused) != 0;
 }
 
 static AVX512 void avx512_deep(struct jsonscan *s, const char *p, size_t n)
@@ -64,7 +66,7 @@ static AVX512 void avx512_deep(struct jsonscan *s, const char *p, size_t n)
     deep_scan(s, p, n, avx512_bytes);
 }
 
-static AVX512 size_t avx512_text(const char *p, size_t n)
+static AVX512 struct jsonvec_run avx512_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, avx512_bytes, avx512_digits, avx512_is_common);
 }

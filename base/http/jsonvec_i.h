@@ -24,6 +24,7 @@ struct jsonvec_bytes {
     uint64_t backslash;
     uint64_t stop;   /* A quote or a control character. */
     uint64_t simple; /* What follows the backslash in an escape of two bytes. */
+    uint64_t wide;   /* A byte that is not ASCII. */
 };
 
 /* These are computed only for blocks with a \u escape. */
@@ -71,19 +72,29 @@ static JSONVEC_INLINE uint64_t jsonvec_check_unicode(struct jsonvec_digits b, ui
            (jsonvec_later(now->high, was.high, 6) ^ (second & b.low));
 }
 
-/* Implements jsonvec.text. The three functions are inlined into each caller.
- *
- * @is_common tells whether the string goes on and has only the escapes \" and those of the common
- * letters. It takes every backslash, from the byte before the block on, for the start of an escape,
- * so it needs no arithmetic on masks. */
-static JSONVEC_INLINE size_t jsonvec_text(const char *p, size_t n,
-                                          struct jsonvec_bytes (*bytes)(const char *block),
-                                          struct jsonvec_digits (*digits)(const char *block),
-                                          bool (*is_common)(const char *block))
+/* Tells whether the string goes on and has only the escapes \" and those of the common letters,
+ * and with @only_ascii, no other bytes than ASCII. It takes every backslash, from the byte before
+ * the block on, for the start of an escape, so it needs no arithmetic on masks. */
+typedef bool (*jsonvec_common_fn)(const char *block, bool only_ascii);
+
+/* Returns the first block from @next on that is not common, or that begins after @last. */
+static JSONVEC_INLINE const char *jsonvec_skip_common(const char *next, const char *last,
+                                                      jsonvec_common_fn is_common, bool only_ascii)
+{
+    while (next <= last && is_common(next, only_ascii)) {
+        next += JSONVEC_BLOCK_BYTES;
+    }
+    return next;
+}
+
+/* Implements jsonvec.text. The three functions are inlined into each caller. */
+static JSONVEC_INLINE struct jsonvec_run jsonvec_text(
+    const char *p, size_t n, struct jsonvec_bytes (*bytes)(const char *block),
+    struct jsonvec_digits (*digits)(const char *block), jsonvec_common_fn is_common)
 {
     const uint64_t odd = 0xaaaaaaaaaaaaaaaaull;
     struct jsonvec_unicode was = {0, 0, 0};
-    uint64_t starts_before = 0, unfinished = 0;
+    uint64_t starts_before = 0, unfinished = 0, wide = 0;
     size_t i = 0;
 
     for (; n - i >= JSONVEC_BLOCK_BYTES; i += JSONVEC_BLOCK_BYTES) {
@@ -104,26 +115,28 @@ static JSONVEC_INLINE size_t jsonvec_text(const char *p, size_t n,
                 break;
             }
             if (end != 0) {
-                return i + (size_t)__builtin_ctzll(end);
+                return (struct jsonvec_run){i + (size_t)__builtin_ctzll(end),
+                                            (wide | (b.wide & inside)) == 0};
             }
             was = now;
             unfinished = now.u >> 60 | now.high >> 58;
         } else if ((b.backslash ^ starts) >> 63 == 0) {
             const char *next = p + i + JSONVEC_BLOCK_BYTES, *last = p + n - JSONVEC_BLOCK_BYTES;
-            while (next <= last && is_common(next)) {
-                next += JSONVEC_BLOCK_BYTES;
-            }
+            wide |= b.wide;
+            next = wide == 0 ? jsonvec_skip_common(next, last, is_common, true)
+                             : jsonvec_skip_common(next, last, is_common, false);
             i = (size_t)(next - p) - JSONVEC_BLOCK_BYTES;
             starts_before = (uint64_t)(p[i + JSONVEC_BLOCK_BYTES - 1] == '\\') << 63;
             continue;
         }
         starts_before = starts;
+        wide |= b.wide;
     }
-    if (starts_before >> 63 == 0 && unfinished == 0) {
-        return i;
+    if (starts_before >> 63 != 0 || unfinished != 0) {
+        /* Go back to the start of the unfinished escape, or of its surrogate pair. */
+        i -= 1 + (size_t)__builtin_clzll(starts_before & ~(was.high << 3));
     }
-    /* Go back to the start of the unfinished escape, or of its surrogate pair. */
-    return i - 1 - (size_t)__builtin_clzll(starts_before & ~(was.high << 3));
+    return (struct jsonvec_run){i, wide == 0};
 }
 
 /* --- UTF-8 --- */

@@ -49,7 +49,8 @@ static JSONVEC_INLINE struct jsonvec_bytes neon_bytes(const char *block)
         .backslash = neon_between(v, '\\', '\\'),
         .stop = quote | neon_between(v, 0, 0x1f),
         .simple = quote | neon_mask(neon_is_letter(v.val[0]), neon_is_letter(v.val[1]),
-                                    neon_is_letter(v.val[2]), neon_is_letter(v.val[3]))};
+                                    neon_is_letter(v.val[2]), neon_is_letter(v.val[3])),
+        .wide = neon_between(v, 0x80, 0xff)};
 }
 
 static JSONVEC_INLINE struct jsonvec_digits neon_digits(const char *block)
@@ -67,7 +68,7 @@ static JSONVEC_INLINE struct jsonvec_digits neon_digits(const char *block)
                                    .low = c_to_f};
 }
 
-static JSONVEC_INLINE bool neon_is_common(const char *block)
+static JSONVEC_INLINE bool neon_is_common(const char *block, bool only_ascii)
 {
     const uint8x16_t letters = {JSONVEC_COMMON_LETTERS};
     const uint8x16x4_t v = vld1q_u8_x4((const uint8_t *)block);
@@ -79,7 +80,9 @@ static JSONVEC_INLINE bool neon_is_common(const char *block)
         const uint8x16_t is_letter =
             vceqq_u8(vqtbl1q_u8(letters, vandq_u8(v.val[i], vdupq_n_u8(15))), v.val[i]);
         const uint8x16_t needs_quote = vbicq_u8(neon_in(before.val[i], '\\', '\\'), is_letter);
-        rare |= (needs_quote ^ neon_in(v.val[i], '"', '"')) | neon_in(v.val[i], 0, 0x1f);
+        rare |= (needs_quote ^ neon_in(v.val[i], '"', '"')) |
+                (only_ascii ? vcltq_s8(vreinterpretq_s8_u8(v.val[i]), vdupq_n_s8(' '))
+                            : neon_in(v.val[i], 0, 0x1f));
     }
     return vmaxvq_u8(rare) == 0;
 }
@@ -89,7 +92,7 @@ static void neon_deep(struct jsonscan *s, const char *p, size_t n)
     deep_scan(s, p, n, neon_bytes);
 }
 
-static size_t neon_text(const char *p, size_t n)
+static struct jsonvec_run neon_text(const char *p, size_t n)
 {
     return jsonvec_text(p, n, neon_bytes, neon_digits, neon_is_common);
 }

@@ -71,16 +71,26 @@ static bool is_utf8(const unsigned char *p, size_t n)
     return true;
 }
 
+static bool is_ascii(const char *p, size_t n)
+{
+    while (n > 0 && (unsigned char)p[n - 1] < 0x80) {
+        n--;
+    }
+    return n == 0;
+}
+
 /* --- the checks --- */
 
 static bool check(const struct jsonvec *vec, const char *text, size_t n)
 {
     char *exact = malloc(n > 0 ? n : 1); /* A sanitizer then sees any read past the end. */
     size_t got, at = 0, valid;
+    struct jsonvec_run run;
     bool ok;
 
     memcpy(exact, text, n);
-    got = vec->text(exact, n);
+    run = vec->text(exact, n);
+    got = run.n;
     while (at < got && unit_at(exact, n, at) > 0) {
         at += unit_at(exact, n, at);
     }
@@ -89,6 +99,7 @@ static bool check(const struct jsonvec *vec, const char *text, size_t n)
     }
     /* Vector code leaves at most a block and a surrogate pair to the scanner. */
     ok = at == got && (valid - got < 64 + 12 || strcmp(vec->name, "portable") == 0) &&
+         (run.is_ascii ? is_ascii(exact, got) : !is_ascii(exact, valid)) &&
          vec->is_utf8(exact, n) == is_utf8((const unsigned char *)exact, n);
     if (!ok) {
         printf("%s: stopped at %zu of %zu in: %.*s\n", vec->name, got, valid, (int)n, text);
@@ -207,6 +218,37 @@ static char *add_value(char *to, unsigned depth)
     return to;
 }
 
+/* A string is marked as ASCII whatever surrounds it, unless any one of its bytes is not. */
+static bool check_ascii_flag(const struct jsonvec *vec)
+{
+    enum { AT = 12, BYTES = JSONINDEX_TEXT_BYTES_MIN + 99 };
+    struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
+    bool ok = true;
+
+    jsonscan_use(s, vec);
+    for (size_t wide = 0; wide <= BYTES && ok; wide++) {
+        char text[BYTES + 200];
+        const size_t n = (size_t)snprintf(
+            text, sizeof text, "{\"m\":[\"\xe9\", \"%0*d\",\"\xe9\"%99s]}", BYTES, 0, "");
+        const size_t cut = random_below(n), escape = random_below(BYTES - 1);
+        size_t n_texts;
+        if (escape != wide && escape + 1 != wide) {
+            (void)slice_put(text + AT + escape, SLICE("\\\\"));
+        }
+        text[AT + wide] = wide < BYTES ? (char)(0x80 + wide % 0x80) : '"';
+        jsonscan_reset(s);
+        ok = jsonscan_feed(s, text, cut) == 0 && jsonscan_feed(s, text + cut, n - cut) == 0 &&
+             jsonscan_end(s) == 0 && jsonscan_index(s)->texts.n > 0 &&
+             jsonindex_texts(jsonscan_index(s), &n_texts)->is_ascii == (wide == BYTES);
+        if (!ok) {
+            printf("%s: the ASCII flag is wrong for byte %zu and a cut at %zu\n", vec->name, wide,
+                   cut);
+        }
+    }
+    jsonscan_free(s);
+    return ok;
+}
+
 /* Describes all that a scan finds. Each piece has its own allocation, so that ASan sees a read
  * outside it. */
 static void describe_scan(const struct jsonvec *vec, const char *text, size_t n, size_t step,
@@ -266,7 +308,7 @@ int main(void)
 
     for (size_t i = 0; (vec = jsonvec_get(i)) != NULL; i++) {
         bool ok = check_random_texts(vec) && check_block_ends(vec) && check_later_blocks(vec) &&
-                  check_utf8_pairs(vec) && check_messages(vec);
+                  check_utf8_pairs(vec) && check_messages(vec) && check_ascii_flag(vec);
         printf("%s: %s\n", vec->name, ok ? "ok" : "FAILED");
         passed += ok;
         failed += !ok;

@@ -82,6 +82,20 @@ static void kit_check_edit(enum dialect d, bool of_settings, struct slice body,
     jsongaps_deinit(gaps);
 }
 
+/* The scan of @skipped does not know whether the texts that it has skipped are ASCII. */
+static void kit_check_texts(const struct jsonindex *skipped, const struct jsonindex *full)
+{
+    size_t n, n_full;
+    const struct jsonindex_text *a = jsonindex_texts(skipped, &n),
+                                *b = jsonindex_texts(full, &n_full);
+
+    ASSERT(n == n_full);
+    for (size_t i = 0; i < n; i++) {
+        ASSERT(a[i].at == b[i].at && a[i].end == b[i].end && a[i].depth == b[i].depth);
+        ASSERT(!a[i].is_ascii || b[i].is_ascii);
+    }
+}
+
 /* A scan that skips the texts of an edited body must find what a full scan finds. */
 static void kit_check_rescan(enum dialect d, const struct body_edit *e, const struct chunkq *body)
 {
@@ -98,7 +112,7 @@ static void kit_check_rescan(enum dialect d, const struct body_edit *e, const st
     y = chat_scan_index(b, body);
     ASSERT(x != NULL && y != NULL);
     ASSERT(slice_eq(buf_slice(&x->items), buf_slice(&y->items)));
-    ASSERT(slice_eq(buf_slice(&x->texts), buf_slice(&y->texts)));
+    kit_check_texts(x, y);
     chat_scan_free(a);
     chat_scan_free(b);
 }
