@@ -232,6 +232,23 @@ int json_parse_wrapped(struct slice text, yyjson_doc **ret, struct errmsg *err)
     return json_parse_flags(text, YYJSON_READ_NUMBER_AS_RAW, JSON_WRAPPED_DEPTH_MAX, ret, err);
 }
 
+bool json_parse_scanned(struct buf *text, yyjson_doc **ret)
+{
+    char *room = buf_reserve(text, JSON_ROOM);
+    yyjson_doc *doc;
+
+    ASSERT(room != NULL);
+    memset(room, 0, JSON_ROOM);
+    doc = yyjson_read_opts(text->p, text->n, YYJSON_READ_INSITU | YYJSON_READ_NUMBER_AS_RAW, NULL,
+                           NULL);
+    if (doc != NULL && json_duplicate(yyjson_doc_get_root(doc)) != NULL) {
+        yyjson_doc_free(doc);
+        doc = NULL;
+    }
+    *ret = doc;
+    return doc != NULL;
+}
+
 /* --- what others accept --- */
 
 static int json_parse_any(struct slice text, yyjson_read_flag flags, yyjson_doc **ret)

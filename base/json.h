@@ -38,7 +38,10 @@ struct slice json_slice(const yyjson_val *str); /* Of a string value; empty othe
  * so that
  * decimal amounts stay exact. Numbers are then yyjson_is_raw(). */
 int json_parse_raw_numbers(struct slice text, yyjson_doc **ret, struct errmsg *err);
-/* The same for a response of the admin API, which wraps recorded content of the greatest depth in a
+/* The same in place, for @text whose depth the scanner has checked. It needs JSON_ROOM bytes below
+ * its cap, and must outlive the document. It is changed even if this returns false. */
+bool json_parse_scanned(struct buf *text, yyjson_doc **ret);
+/* The same as json_parse_raw_numbers() for a response of the admin API, which wraps recorded content of the greatest depth in a
  * few more levels. */
 int json_parse_wrapped(struct slice text, yyjson_doc **ret, struct errmsg *err);
 
@@ -64,15 +67,44 @@ void jsonw_ki64(struct jsonw *w, const char *key, int64_t v);
 void jsonw_ku64(struct jsonw *w, const char *key, uint64_t v);
 void jsonw_kbool(struct jsonw *w, const char *key, bool v);
 
-/* These are inline, so that the compiler measures literals. */
+/* Internal: the first @n bytes of @word need no escapes. It is passed in two registers. */
+struct jsonw_word {
+    uint64_t halves[2];
+};
+void jsonw_word_key(struct jsonw *w, struct jsonw_word word, size_t n);
+void jsonw_word_value(struct jsonw *w, struct jsonw_word word, size_t n);
+
+/* These are inline, so that the compiler measures literals and checks them for escapes. */
 #define JSONW_INLINE inline __attribute__((always_inline))
+static JSONW_INLINE bool jsonw_is_word(const char *text)
+{
+    const size_t n =
+        strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
+
+    return __builtin_constant_p(n) && n == strlen(text) && n <= sizeof(struct jsonw_word);
+}
+static JSONW_INLINE struct jsonw_word jsonw_word_of(const char *text)
+{
+    struct jsonw_word word = {{0, 0}};
+
+    memcpy(&word, text, strlen(text));
+    return word;
+}
 static JSONW_INLINE void jsonw_key(struct jsonw *w, const char *key)
 {
-    jsonw_key_slice(w, slice_str(key));
+    if (jsonw_is_word(key)) {
+        jsonw_word_key(w, jsonw_word_of(key), strlen(key));
+    } else {
+        jsonw_key_slice(w, slice_str(key));
+    }
 }
 static JSONW_INLINE void jsonw_str(struct jsonw *w, const char *v)
 {
-    jsonw_slice(w, slice_str(v));
+    if (jsonw_is_word(v)) {
+        jsonw_word_value(w, jsonw_word_of(v), strlen(v));
+    } else {
+        jsonw_slice(w, slice_str(v));
+    }
 }
 static JSONW_INLINE void jsonw_kstr(struct jsonw *w, const char *key, const char *v)
 {

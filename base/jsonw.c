@@ -246,6 +246,46 @@ void jsonw_slice(struct jsonw *w, struct slice v)
     jsonw_string(w, v, false);
 }
 
+__attribute__((noinline)) static void jsonw_word_without_room(struct jsonw *w,
+                                                              struct jsonw_word word, size_t n,
+                                                              bool is_key)
+{
+    jsonw_any_string(w, slice_of((const char *)&word, n), is_key);
+}
+
+/* All of @word is copied, so that no branch depends on its length. */
+static JSONW_INLINE void jsonw_word(struct jsonw *w, struct jsonw_word word, size_t n, bool is_key)
+{
+    struct buf *out = w->out;
+    const uint64_t bit = 1ull << w->depth;
+    const size_t comma = (w->has_item & bit) != 0;
+    char *to;
+
+    if (out->alloc - out->n < sizeof word + 4) {
+        jsonw_word_without_room(w, word, n, is_key);
+        return;
+    }
+    to = out->p + out->n;
+    out->n += comma + n + 2 + is_key;
+    w->has_item = is_key ? w->has_item & ~bit : w->has_item | bit;
+    to[0] = ',';
+    to += comma;
+    *to++ = '"';
+    memcpy(to, &word.halves[0], sizeof word.halves[0]);
+    memcpy(to + sizeof word.halves[0], &word.halves[1], sizeof word.halves[1]);
+    (void)slice_put(to + n, SLICE("\":"));
+}
+
+void jsonw_word_key(struct jsonw *w, struct jsonw_word word, size_t n)
+{
+    jsonw_word(w, word, n, true);
+}
+
+void jsonw_word_value(struct jsonw *w, struct jsonw_word word, size_t n)
+{
+    jsonw_word(w, word, n, false);
+}
+
 static void jsonw_digits(struct jsonw *w, uint64_t v)
 {
     char text[SLICE_U64_BYTES];

@@ -234,7 +234,7 @@ void jsongaps_outline(const struct jsongaps *g, struct buf *ret)
     size_t n, at = 0;
     const struct jsongap *gaps = jsongaps_list(g, &n);
 
-    buf_init(ret, jsongaps_outline_bytes(g));
+    buf_init(ret, jsongaps_outline_bytes(g) + JSON_ROOM);
     (void)buf_reserve(ret, ret->cap);
     memcpy(marker, g->random, sizeof g->random);
     for (size_t i = 0; i < n; i++) {

@@ -117,17 +117,22 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     return t;
 }
 
-int translate_read(struct conv *c, enum dialect from, struct slice body,
-                   const struct translate_target *to, yyjson_doc **ret_doc)
+int translate_parse(struct conv *c, struct slice body, yyjson_doc **ret_doc)
 {
-    c->lenient = to->lenient;
-    c->stores = to->stores;
-    c->previous_response = to->previous_response;
     if (json_parse_raw_numbers(body, ret_doc, &c->error) != 0) {
         errmsg_wrap(&c->error, "The request body is not valid JSON");
         return Q_EPROTO;
     }
-    return translate_format(from)->read(c, yyjson_doc_get_root(*ret_doc));
+    return 0;
+}
+
+int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
+                   const struct translate_target *to)
+{
+    c->lenient = to->lenient;
+    c->stores = to->stores;
+    c->previous_response = to->previous_response;
+    return translate_format(from)->read(c, yyjson_doc_get_root(doc));
 }
 
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
@@ -139,7 +144,7 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
     struct conv c;
 
     conv_init(&c, a);
-    if (translate_read(&c, from, body, to, &doc) == 0) {
+    if (translate_parse(&c, body, &doc) == 0 && translate_read(&c, from, doc, to) == 0) {
         t = translate_write(&c, from, *to, out);
     }
     translate_fault(&c, err);

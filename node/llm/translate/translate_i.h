@@ -6,9 +6,10 @@
 #include "node/llm/translate/translate.h"
 
 struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to);
-/* Parses @body into *@ret_doc, which the caller frees, and reads it into @c. */
-int translate_read(struct conv *c, enum dialect from, struct slice body,
-                   const struct translate_target *to, yyjson_doc **ret_doc);
+/* Parses @body into *@ret_doc, which the caller frees, or sets c->error. */
+int translate_parse(struct conv *c, struct slice body, yyjson_doc **ret_doc);
+int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
+                   const struct translate_target *to);
 /* Fits and writes the request. Returns NULL if c->error has been set. */
 struct translate *translate_write(struct conv *c, enum dialect from, struct translate_target to,
                                   struct buf *out);

@@ -157,6 +157,40 @@ static void json_escapes_fit_any_room(void **state)
     }
 }
 
+/* An optimizing compiler sends literals this way, so the test calls it directly. */
+static void json_words_fit_any_room(void **state)
+{
+    static const char letters[] = "abcdefghijklmnop";
+
+    (void)state;
+    for (size_t n = 0; n < sizeof letters; n++) {
+        const char *text = letters + n;
+        const struct jsonw_word word = jsonw_word_of(text);
+        char expected[128];
+        const size_t needed =
+            (size_t)snprintf(expected, sizeof expected, "{\"%s\":\"%s\",\"%s\":[\"%s\",\"%s\"]}",
+                             text, text, text, text, text);
+        for (size_t cap = 1; cap < needed + 30; cap++) {
+            struct jsonw w;
+            struct buf b;
+            buf_init(&b, cap);
+            jsonw_init(&w, &b);
+            jsonw_obj(&w);
+            jsonw_word_key(&w, word, strlen(text));
+            jsonw_word_value(&w, word, strlen(text));
+            jsonw_word_key(&w, word, strlen(text));
+            jsonw_arr(&w);
+            jsonw_word_value(&w, word, strlen(text));
+            jsonw_word_value(&w, word, strlen(text));
+            jsonw_arr_end(&w);
+            jsonw_obj_end(&w);
+            assert_int_equal(b.full, needed > cap);
+            assert_true(b.full || slice_eq(buf_slice(&b), slice_str(expected)));
+            buf_deinit(&b);
+        }
+    }
+}
+
 /* The check skips small containers, so the deep one follows some of those. */
 static void json_depth_is_exact(void **state)
 {
@@ -190,6 +224,7 @@ int main(void)
         cmocka_unit_test(header_values_are_checked_everywhere),
         cmocka_unit_test(json_strings_are_escaped_everywhere),
         cmocka_unit_test(json_escapes_fit_any_room),
+        cmocka_unit_test(json_words_fit_any_room),
         cmocka_unit_test(json_depth_is_exact),
     };
 

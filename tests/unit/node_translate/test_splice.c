@@ -367,6 +367,8 @@ static void test_errors_are_the_same(void **state)
     assert_false(translate_one("{'messages':[{'role':'user','content':'@\xe4\xb8@'}]}").translated);
     assert_false(
         translate_one("{'messages':[{'role':'user','content':'@','x':'\xff'}]}").translated);
+    assert_false(
+        translate_one("{'messages':[{'role':'user','content':'@','role':'user'}]}").translated);
     assert_false(translate_one("{'messages':[{'role':'nobody','content':'@'}]}").translated);
 }
 

@@ -133,18 +133,27 @@ static const struct anthropic_block {
     {SLICE_INIT("tool_reference"), CONV_TEXT, anthropic_read_reference},
 };
 
+/* The loop is unrolled, so that the types are compared as constants. */
+static const struct anthropic_block *anthropic_block_of(struct slice type)
+{
+#pragma GCC unroll 16
+    for (size_t i = 0; i < ARRAY_LEN(anthropic_blocks); i++) {
+        if (slice_eq(anthropic_blocks[i].type, type)) {
+            return &anthropic_blocks[i];
+        }
+    }
+    return NULL;
+}
+
 static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv_part *within,
                                 yyjson_val *b, size_t at)
 {
     struct slice type = take_str(c, b, "type");
+    const struct anthropic_block *row = anthropic_block_of(type);
     struct conv_part *p;
 
-    for (size_t i = 0; i < sizeof anthropic_blocks / sizeof anthropic_blocks[0]; i++) {
-        const struct anthropic_block *row = &anthropic_blocks[i];
-        bool nests = row->kind == CONV_TEXT || row->kind == CONV_IMAGE || row->kind == CONV_FILE;
-        if (!slice_eq(type, row->type) || (within != NULL && !nests)) {
-            continue;
-        }
+    if (row != NULL && (within == NULL || row->kind == CONV_TEXT || row->kind == CONV_IMAGE ||
+                        row->kind == CONV_FILE)) {
         p = within != NULL ? conv_add_within(c, within, row->kind) : conv_add(c, t, row->kind);
         p->at = within != NULL ? within->at : (unsigned)at;
         settings_cache(c, b, &p->cache_breakpoint, &p->cache_long);
