@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/mem.h"
 
@@ -78,6 +79,26 @@ struct block *block_new(size_t cap)
     return b;
 }
 
+/* Moving bytes that are in the CPU's cache costs less than copying them to other memory. */
+struct block *block_take(struct buf *from)
+{
+    size_t n;
+    char *p = buf_take(from, &n);
+    struct block *b;
+
+    if (block_pool_of(n) != NULL) {
+        b = block_new(n);
+        (void)slice_put(b->data, slice_of(p, n));
+        mem_free(p);
+        return b;
+    }
+    ASSERT(n <= UINT32_MAX);
+    b = mem_realloc(p, sizeof *b + n);
+    memmove(b->data, b, n);
+    *b = (struct block){.refs = 1, .cap = (uint32_t)n};
+    return b;
+}
+
 struct block *block_ref(struct block *b)
 {
     b->refs++;
@@ -143,7 +164,7 @@ void block_pool_release(void)
     chunk_pool.n = 0;
 }
 
-static struct chunk *chunk_new(struct block *block, const char *p, size_t n)
+static inline struct chunk *chunk_new(struct block *block, const char *p, size_t n)
 {
     struct chunk *c;
 
@@ -280,8 +301,14 @@ void chunkq_move_n(struct chunkq *q, struct chunkq *from, size_t n)
 
 void chunkq_share(struct chunkq *q, const struct chunkq *from)
 {
-    for (const struct chunk *c = from->first; c != NULL; c = c->next) {
-        chunkq_add(q, c->block, c->p, c->n);
+    const struct chunk *c = from->first;
+
+    if (c == NULL) {
+        return;
+    }
+    chunkq_add(q, c->block, c->p, c->n); /* It may continue the last chunk. */
+    while ((c = c->next) != NULL) {
+        chunkq_push(q, chunk_new(c->block, c->p, c->n));
     }
 }
 

@@ -21,6 +21,9 @@ struct block {
 };
 
 struct block *block_new(size_t cap); /* One reference, the caller's. */
+/* Like block_new() with the bytes of @b, whose memory it takes over or frees. */
+struct buf;
+struct block *block_take(struct buf *b);
 struct block *block_ref(struct block *b);
 void block_unref(struct block *b); /* NULL is fine. */
 /* Frees the blocks that this thread keeps for reuse; before it ends. */

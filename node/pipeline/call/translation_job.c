@@ -63,8 +63,7 @@ static bool job_translate(struct translation_job *j, size_t bytes_max)
     if (s->translator != NULL) {
         jsongaps_each(&s->gaps, buf_slice(&s->out), job_scan_piece, j->scan);
         j->block_bytes = s->out.n;
-        j->block = block_new(s->out.n);
-        memcpy(j->block->data, s->out.p, s->out.n);
+        j->block = block_take(&s->out);
     }
     buf_deinit(&s->out);
     return true;

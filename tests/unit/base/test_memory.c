@@ -230,6 +230,32 @@ static void shared_bytes_live_until_the_last_reader(void **state)
     block_pool_release();
 }
 
+/* Some of these sizes have a pool, from which the next block of that size is then filled. */
+static void a_block_takes_over_a_buffer(void **state)
+{
+    static const size_t sizes[] = {0, 1, 100, 4096, 4097, 16384, 65535, 131072};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        struct block *block;
+        struct buf b;
+        buf_init(&b, sizes[i]);
+        while (b.n < b.cap) {
+            buf_add_u8(&b, (uint8_t)(b.n % 127));
+        }
+        block = block_take(&b);
+        assert_true(b.p == NULL && block->refs == 1 && block->cap >= sizes[i]);
+        for (size_t k = 0; k < sizes[i]; k++) {
+            assert_int_equal(block->data[k], k % 127);
+        }
+        block_unref(block);
+        block = block_new(sizes[i]);
+        memset(block->data, 0, block->cap);
+        block_unref(block);
+    }
+    block_pool_release();
+}
+
 static void a_map_follows_its_model(void **state)
 {
     uintptr_t model[500] = {0};
@@ -349,6 +375,7 @@ int main(void)
         cmocka_unit_test(a_helper_frees_only_large_blocks),
         cmocka_unit_test(a_chunk_queue_is_a_string),
         cmocka_unit_test(shared_bytes_live_until_the_last_reader),
+        cmocka_unit_test(a_block_takes_over_a_buffer),
         cmocka_unit_test(a_map_follows_its_model),
         cmocka_unit_test(a_map_keeps_the_order_and_the_empty_key),
         cmocka_unit_test(chance_repeats_with_its_seed),
