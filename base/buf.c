@@ -7,16 +7,23 @@
 #include "base/mem.h"
 
 #define BUF_FIRST_BYTES 256
+/* Copying this much into new pages takes about a third of a millisecond. */
+#define BUF_INCOMING_COPY_BYTES_MAX (512u << 10)
 
 void buf_init(struct buf *b, size_t cap)
 {
     *b = (struct buf){.cap = cap};
 }
 
+void buf_init_incoming(struct buf *b, size_t cap)
+{
+    *b = (struct buf){.cap = cap, .is_incoming = true};
+}
+
 void buf_deinit(struct buf *b)
 {
     mem_free(b->p);
-    *b = (struct buf){.cap = b->cap};
+    *b = (struct buf){.cap = b->cap, .is_incoming = b->is_incoming};
 }
 
 void buf_clear(struct buf *b)
@@ -36,7 +43,9 @@ char *buf_reserve(struct buf *b, size_t n)
         while (want < b->n + n) {
             want *= 2;
         }
-        want = want > b->cap ? b->cap : want;
+        if (want > b->cap || (want > BUF_INCOMING_COPY_BYTES_MAX && b->is_incoming)) {
+            want = b->cap;
+        }
         b->p = mem_realloc(b->p, want);
         b->alloc = want;
     }
@@ -135,6 +144,6 @@ char *buf_take(struct buf *b, size_t *ret_n)
     char *p = b->p;
 
     *ret_n = b->n;
-    *b = (struct buf){.cap = b->cap};
+    *b = (struct buf){.cap = b->cap, .is_incoming = b->is_incoming};
     return p;
 }

@@ -17,9 +17,14 @@ struct buf {
     size_t alloc;
     size_t cap; /* Most bytes ever held. */
     bool full;  /* Something did not fit. */
+    bool is_incoming;
 };
 
 void buf_init(struct buf *b, size_t cap);
+/* The same for a buffer that an event loop fills piece by piece. Growing copies the contents, and
+ * would stall the loop once they are large. So this buffer then reserves all of @cap, which must be
+ * moderate. Pages take no memory until they are written. */
+void buf_init_incoming(struct buf *b, size_t cap);
 void buf_deinit(struct buf *b);
 /* Empties and clears `full`; keeps the memory. */
 void buf_clear(struct buf *b);

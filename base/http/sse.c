@@ -5,8 +5,8 @@
 void sse_init(struct sse *s, size_t max_event_bytes)
 {
     *s = (struct sse){.max = max_event_bytes};
-    buf_init(&s->line, max_event_bytes);
-    buf_init(&s->data, max_event_bytes + 1); /* Each line has a LF in place of "data:". */
+    buf_init_incoming(&s->line, max_event_bytes);
+    buf_init_incoming(&s->data, max_event_bytes); /* Each line has a LF in place of "data:". */
     buf_init(&s->event, max_event_bytes);
     buf_init(&s->id, max_event_bytes);
     s->data_view = s->event_view = SLICE("");
@@ -31,27 +31,47 @@ static void sse_forget(struct sse *s)
     s->n_held = 0;
 }
 
+static bool sse_lies_in(const struct buf *b, struct slice view)
+{
+    return view.n > 0 && (uintptr_t)view.p - (uintptr_t)b->p < b->n;
+}
+
 /* The view's bytes into @b, where they outlive the piece. */
 static void sse_keep(struct buf *b, struct slice *view)
 {
-    if (view->n > 0 && view->p != b->p) {
+    if (view->n > 0 && !sse_lies_in(b, *view)) {
         buf_clear(b);
         buf_add_slice(b, *view);
         *view = buf_slice(b);
     }
 }
 
+/* Empties s->line. If the data lies in it, the buffers change places, as it may be large. */
+static void sse_release_line(struct sse *s)
+{
+    if (sse_lies_in(&s->line, s->data_view)) {
+        const struct buf line = s->line;
+        s->line = s->data;
+        s->data = line;
+    }
+    sse_keep(&s->event, &s->event_view);
+    buf_clear(&s->line);
+}
+
 static void sse_data(struct sse *s, struct slice value)
 {
+    size_t at;
+
     if (!s->has_data) {
         s->has_data = true;
         s->data_view = value;
         return;
     }
     sse_keep(&s->data, &s->data_view);
+    at = s->data.n - s->data_view.n; /* A buffer that was a line starts with the field's name. */
     buf_add_u8(&s->data, '\n');
     buf_add_slice(&s->data, value);
-    s->data_view = buf_slice(&s->data);
+    s->data_view = slice_of(s->data.p + at, s->data.n - at);
 }
 
 static void sse_line(struct sse *s, struct slice line, sse_cb cb, void *arg)
@@ -134,10 +154,8 @@ int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg)
             break;
         }
         sse_line(s, line, cb, arg);
-        if (s->line.n > 0) { /* The views may lie in it. */
-            sse_keep(&s->data, &s->data_view);
-            sse_keep(&s->event, &s->event_view);
-            buf_clear(&s->line);
+        if (s->line.n > 0) {
+            sse_release_line(s);
         }
         s->after_cr = p[end] == '\r';
         at = end + 1;
@@ -145,6 +163,13 @@ int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg)
     sse_keep(&s->data, &s->data_view);
     sse_keep(&s->event, &s->event_view);
     return s->failed ? Q_ETOOBIG : 0;
+}
+
+char *sse_take_data(struct sse *s)
+{
+    size_t n;
+
+    return sse_lies_in(&s->data, s->data_view) ? buf_take(&s->data, &n) : NULL;
 }
 
 bool sse_end(struct sse *s)

@@ -42,6 +42,9 @@ void sse_deinit(struct sse *s);
 /* Calls @cb for each event that is complete; slices are valid during the call. Q_ETOOBIG when an
  * event passes the maximum, and for ever after. */
 int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg);
+/* Lets a callback keep the data of its event without a copy. Returns the memory that holds it, for
+ * mem_free(), or NULL if it lies in the piece that is being fed. Not for comments. */
+char *sse_take_data(struct sse *s);
 /* The input has ended: an unfinished event is dropped, as the standard says; returns true when
  * there was one. */
 bool sse_end(struct sse *s);

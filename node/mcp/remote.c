@@ -66,28 +66,30 @@ static void remote_fail(struct mcp_remote *m, enum mcp_failure_kind kind, const 
 
 /* --- events --- */
 
-static struct mcp_event *remote_queue(struct mcp_remote *m, struct slice id, uint64_t retry_ms,
-                                      struct slice data)
+/* If @data lies in @document, the event takes that, because copying a large one would stall the
+ * worker. Otherwise @document is NULL. */
+static void remote_queue(struct mcp_remote *m, struct slice id, uint64_t retry_ms,
+                         struct slice data, char *document)
 {
-    struct mcp_event *e = mem_alloc(sizeof *e + id.n + data.n);
+    const size_t copied = document == NULL ? data.n : 0;
+    struct mcp_event *e = mem_alloc(sizeof *e + id.n + copied);
 
     *e = (struct mcp_event){.id = slice_of(e->bytes, id.n),
                             .retry_ms = retry_ms,
-                            .data = slice_of(e->bytes + id.n, data.n)};
+                            .data = document == NULL ? slice_of(e->bytes + id.n, data.n) : data,
+                            .document = document};
     memcpy(e->bytes, id.n > 0 ? id.p : "", id.n);
-    memcpy(e->bytes + id.n, data.n > 0 ? data.p : "", data.n);
+    memcpy(e->bytes + id.n, copied > 0 ? data.p : "", copied);
     list_push_back(&m->events, &e->link);
     m->waiting_bytes += sizeof *e + data.n;
-    return e;
 }
 
-/* The event takes the buffer, because copying a large one would stall the worker. */
 static void remote_queue_document(struct mcp_remote *m)
 {
-    struct mcp_event *e = remote_queue(m, SLICE(""), 0, SLICE(""));
+    size_t n;
+    char *document = buf_take(&m->document, &n);
 
-    e->data.p = e->document = buf_take(&m->document, &e->data.n);
-    m->waiting_bytes += e->data.n;
+    remote_queue(m, SLICE(""), 0, slice_of(document, n), document);
 }
 
 void mcp_event_free(struct mcp_event *e)
@@ -259,8 +261,8 @@ static void remote_on_sse(void *arg, const struct sse_event *e)
 
     if (!e->is_comment && is_message) {
         m->message_ms = now_ms;
-        (void)remote_queue(m, e->id.n <= EVENT_ID_BYTES_MAX ? e->id : SLICE(""), e->retry_ms,
-                           e->data);
+        remote_queue(m, e->id.n <= EVENT_ID_BYTES_MAX ? e->id : SLICE(""), e->retry_ms, e->data,
+                     sse_take_data(&m->sse));
     }
     m->stalled = now_ms - m->message_ms > m->request.silence_ms;
 }
@@ -508,7 +510,7 @@ struct mcp_remote *mcp_remote_start(const struct mcp_link *link, const struct mc
     timer_init(&m->token_timer, link->loop, remote_on_token_timer);
     sse_init(&m->sse, MCP_MESSAGE_BYTES_MAX);
     m->sse.resumable = true;
-    buf_init(&m->document, MCP_MESSAGE_BYTES_MAX);
+    buf_init_incoming(&m->document, MCP_MESSAGE_BYTES_MAX);
     list_init(&m->events);
     remote_add_headers(m, request->headers);
     if (p->trouble == NULL) {

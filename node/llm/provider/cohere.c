@@ -140,7 +140,7 @@ void cohere_init(struct cohere *c, bool stream, struct slice model, int64_t now_
 {
     *c = (struct cohere){.stream = stream, .model = model, .created_s = now_s};
     sse_init(&c->events, SSE_EVENT_BYTES_MAX);
-    buf_init(&c->whole, UPSTREAM_JSON_BYTES_MAX);
+    buf_init_incoming(&c->whole, UPSTREAM_JSON_BYTES_MAX);
 }
 
 void cohere_deinit(struct cohere *c)

@@ -64,7 +64,7 @@ struct guard_inspector *guard_inspector_new(struct guard_context *c, enum dialec
     f->empty.has_output = !guard_text_has_schema(f->whole);
     f->n_redacted = c->n_redacted;
     seam_stream_init(&f->seams, c, f->whole);
-    buf_init(&f->in, INSPECT_BYTES_MAX);
+    buf_init_incoming(&f->in, INSPECT_BYTES_MAX);
     buf_init(&f->out, INSPECT_BYTES_MAX);
     return f;
 }

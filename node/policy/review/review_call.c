@@ -164,7 +164,7 @@ bool review_call_start(struct review_call *call, struct slice guardrail)
     bool started = false;
     struct slice body;
 
-    buf_init(&call->response, RESPONSE_BYTES_MAX);
+    buf_init_incoming(&call->response, RESPONSE_BYTES_MAX);
     if (call->request == NULL) {
         review_call_write(call);
     }

@@ -47,6 +47,25 @@ static void a_buffer_stops_at_its_cap(void **state)
     buf_deinit(&b);
 }
 
+static void a_large_incoming_buffer_is_not_moved(void **state)
+{
+    static const char piece[64u << 10];
+    struct buf b;
+
+    (void)state;
+    buf_init_incoming(&b, 64 * sizeof piece);
+    for (int use = 0; use < 2; use++) {
+        for (size_t i = 0; i < 64; i++) {
+            buf_add(&b, piece, sizeof piece);
+            assert_true(i < 8 ? b.alloc <= 2 * b.n : b.alloc == b.cap);
+        }
+        assert_false(b.full);
+        buf_add_u8(&b, 1);
+        assert_true(b.full);
+        buf_deinit(&b);
+    }
+}
+
 static void printf_does_not_raise_the_cap(void **state)
 {
     struct buf b;
@@ -368,6 +387,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_buffer_stops_at_its_cap),
+        cmocka_unit_test(a_large_incoming_buffer_is_not_moved),
         cmocka_unit_test(printf_does_not_raise_the_cap),
         cmocka_unit_test(a_buffer_writes_bytes_in_order),
         cmocka_unit_test(an_arena_aligns_and_keeps),

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/http/sse.h"
+#include "base/mem.h"
 
 struct seen {
     struct buf text; /* "<event>|<data>;" or "#<comment>;" */
@@ -97,12 +98,47 @@ static void a_whole_event_is_not_copied(void **state)
     buf_deinit(&seen.text);
 }
 
+struct taker {
+    struct sse sse;
+    struct slice data[2];
+    char *taken[2];
+    size_t n;
+};
+
+static void take_event(void *arg, const struct sse_event *ev)
+{
+    struct taker *t = arg;
+
+    t->data[t->n] = ev->data;
+    t->taken[t->n++] = sse_take_data(&t->sse);
+}
+
+static void taken_data_outlives_the_stream(void **state)
+{
+    const struct slice in = SLICE("data: abc\n\ndata: d\nevent: e\ndata: f\n\n");
+
+    (void)state;
+    for (size_t at = 0; at <= in.n; at++) {
+        struct taker t = {.n = 0};
+        sse_init(&t.sse, 64);
+        assert_int_equal(sse_feed(&t.sse, in.p, at, take_event, &t), 0);
+        assert_int_equal(sse_feed(&t.sse, in.p + at, in.n - at, take_event, &t), 0);
+        sse_deinit(&t.sse);
+        assert_int_equal(t.n, 2);
+        assert_int_equal(t.taken[0] != NULL, at > 0 && at < strlen("data: abc\n\n"));
+        assert_true(slice_eq(t.data[0], SLICE("abc")) && slice_eq(t.data[1], SLICE("d\nf")));
+        mem_free(t.taken[0]);
+        mem_free(t.taken[1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_split_gives_the_same_events),
         cmocka_unit_test(an_event_has_a_maximum),
         cmocka_unit_test(a_whole_event_is_not_copied),
+        cmocka_unit_test(taken_data_outlives_the_stream),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
