@@ -10,10 +10,11 @@ struct mcp_batch {
     size_t n, at;
     struct headers headers;
     struct subrequest *inner;
-    struct buf out;
+    struct chunkq response; /* Of @inner. */
+    struct chunkq out;
 };
 
-static void batch_on_response(void *owner, int status, struct slice response);
+static void batch_on_response(void *owner, int status, struct slice unused);
 
 static void batch_send(void *owner)
 {
@@ -21,32 +22,35 @@ static void batch_send(void *owner)
     struct mcp_batch *b = x->batch;
     struct exchange *e = x->req->exchange;
 
-    b->inner = subrequest_start(e, exchange_request(e)->path, &b->headers, b->messages[b->at++],
-                                batch_on_response, x);
+    b->inner = subrequest_start_into(e, exchange_request(e)->path, &b->headers,
+                                     b->messages[b->at++], &b->response, batch_on_response, x);
 }
 
-static void batch_on_response(void *owner, int status, struct slice response)
+static void batch_on_response(void *owner, int status, struct slice unused)
 {
     struct mcp_exchange *x = owner;
     struct mcp_batch *b = x->batch;
 
+    (void)unused;
     b->inner = NULL;
     if (status == 401 || status == 404) { /* These concern the whole batch. */
-        req_resume(x->req, mcp_respond(x, status, response));
+        req_resume(x->req, mcp_respond_take(x, status, &b->response));
         return;
     }
-    if (response.n > 0) {
-        buf_add_str(&b->out, b->out.n > 0 ? "," : "[");
-        buf_add_slice(&b->out, response);
+    if (!chunkq_empty(&b->response)) {
+        chunkq_add_copy(&b->out, chunkq_empty(&b->out) ? "[" : ",", 1);
+        chunkq_move(&b->out, &b->response);
     }
-    if (status == 0 || b->out.full) {
+    if (status == 0 || b->out.n_bytes >= MCP_OUTPUT_BYTES_MAX) {
         req_resume(x->req, req_fail(x->req, 502, "upstream_bad_response",
                                     "The responses to the batch are too large."));
     } else if (b->at < b->n) {
         batch_send(x);
+    } else if (chunkq_empty(&b->out)) {
+        req_resume(x->req, mcp_respond(x, 202, SLICE("")));
     } else {
-        buf_add_str(&b->out, b->out.n > 0 ? "]" : "");
-        req_resume(x->req, mcp_respond(x, b->out.n > 0 ? 200 : 202, buf_slice(&b->out)));
+        chunkq_add_copy(&b->out, "]", 1);
+        req_resume(x->req, mcp_respond_take(x, 200, &b->out));
     }
 }
 
@@ -91,7 +95,6 @@ enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct 
                           "Only the protocol version " MCP_VERSION_BATCHES " has batches.");
     }
     x->batch = arena_zalloc(r->arena, sizeof *x->batch);
-    buf_init(&x->batch->out, MCP_OUTPUT_BYTES_MAX);
     if (batch_check(x, code, err) != STEP_NEXT) {
         return STEP_REFUSED;
     }
@@ -117,6 +120,7 @@ void mcp_batch_stop(struct mcp_exchange *x)
     if (x->batch->inner != NULL) {
         subrequest_cancel(x->batch->inner);
     }
-    buf_deinit(&x->batch->out);
+    chunkq_deinit(&x->batch->response);
+    chunkq_deinit(&x->batch->out);
     x->batch = NULL;
 }

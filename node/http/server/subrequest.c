@@ -10,6 +10,7 @@ struct subrequest {
     struct session session; /* A session for this exchange alone. It borrows the client's stream. */
     struct exchange *exchange;
     struct buf response;
+    struct chunkq *into; /* Takes the place of @response, or is NULL. */
     struct loop_task drain, done;
     subrequest_cb cb;
     void *owner;
@@ -69,7 +70,9 @@ static void subrequest_send(struct exchange *e)
 {
     struct subrequest *i = subrequest_of(e);
 
-    if (i->client == NULL) {
+    if (i->into != NULL) {
+        chunkq_move(i->into, &e->out);
+    } else if (i->client == NULL) {
         subrequest_collect(i, &e->out);
     } else if (!i->client_is_full) {
         i->client_is_full = !exchange_send(i->client, &e->out);
@@ -121,7 +124,8 @@ static void subrequest_on_done(struct loop_task *t)
 }
 
 /* If @as is NULL, there is no client and no stream. Without on_head, the response is collected. */
-static struct subrequest *subrequest_new(struct exchange *as, const struct subrequest_relay *r)
+static struct subrequest *subrequest_new(struct exchange *as, const struct subrequest_relay *r,
+                                         struct chunkq *into)
 {
     struct serve *const to = r->to;
     const struct headers *h = r->headers;
@@ -137,6 +141,7 @@ static struct subrequest *subrequest_new(struct exchange *as, const struct subre
     i->cb = r->on_end;
     i->owner = r->owner;
     i->on_head = r->on_head;
+    i->into = into;
     i->client = r->on_head != NULL ? as : NULL;
     buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
     loop_task_init(&i->drain, subrequest_on_drain);
@@ -172,8 +177,8 @@ struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, s
                                            const struct headers *h, struct slice body,
                                            subrequest_cb cb, void *owner)
 {
-    return subrequest_new(NULL,
-                          &(struct subrequest_relay){to, key, path, body, h, NULL, cb, owner});
+    return subrequest_new(NULL, &(struct subrequest_relay){to, key, path, body, h, NULL, cb, owner},
+                          NULL);
 }
 
 struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, struct slice path,
@@ -181,7 +186,8 @@ struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, str
                                       void *owner)
 {
     return subrequest_new(
-        as, &(struct subrequest_relay){to, subrequest_key(as), path, body, h, NULL, cb, owner});
+        as, &(struct subrequest_relay){to, subrequest_key(as), path, body, h, NULL, cb, owner},
+        NULL);
 }
 
 struct subrequest *subrequest_start(struct exchange *as, struct slice path, const struct headers *h,
@@ -190,9 +196,19 @@ struct subrequest *subrequest_start(struct exchange *as, struct slice path, cons
     return subrequest_forward(as->session->serve, as, path, h, body, cb, owner);
 }
 
+struct subrequest *subrequest_start_into(struct exchange *as, struct slice path,
+                                         const struct headers *h, struct slice body,
+                                         struct chunkq *into, subrequest_cb cb, void *owner)
+{
+    const struct subrequest_relay r = {
+        as->session->serve, subrequest_key(as), path, body, h, NULL, cb, owner};
+
+    return subrequest_new(as, &r, into);
+}
+
 struct subrequest *subrequest_relay(struct exchange *client, const struct subrequest_relay *r)
 {
-    return subrequest_new(client, r);
+    return subrequest_new(client, r, NULL);
 }
 
 void subrequest_resume(struct subrequest *i)

@@ -12,6 +12,11 @@ typedef void (*subrequest_cb)(void *owner, int status, struct slice response);
  * call, unless subrequest_cancel() comes first. The caller must cancel before @as ends. */
 struct subrequest *subrequest_start(struct exchange *as, struct slice path, const struct headers *h,
                                     struct slice body, subrequest_cb cb, void *owner);
+/* Like subrequest_start(), but the response is appended to @into without a copy or a limit, and @cb
+ * gets none. */
+struct subrequest *subrequest_start_into(struct exchange *as, struct slice path,
+                                         const struct headers *h, struct slice body,
+                                         struct chunkq *into, subrequest_cb cb, void *owner);
 /* Like subrequest_start(), but sends to @to, another listener on this loop, which treats the
  * request as external. */
 struct serve;
