@@ -68,10 +68,10 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     const { feature_level: level, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return level === known;
   });
-  const teams = ['open', 'checked', 'reviewed', 'screened'];
+  const teams = ['open', 'checked', 'recorded', 'reviewed', 'screened'];
   const service = (path) => ({ type: 'webhook', url: `${p.url}/${path}`, timeout: '60s' });
   await cluster.apply({ kind: 'mcp_server', name: 'tools', spec: { url: `${p.url}/mcp`, allow_private: true } },
-    ...teams.map((name) => ({ kind: 'team', name, spec: { tools: ['tools'], record_content: name === 'checked' } })),
+    ...teams.map((name) => ({ kind: 'team', name, spec: { tools: ['tools'], record_content: name === 'checked' || name === 'recorded' } })),
     { kind: 'guardrail', name: 'checked', spec: { match: { team: 'checked' }, on: ['input', 'output'],
       checks: [{ type: 'pii', action: 'redact', restore: true }, { type: 'secrets', action: 'block' }] } },
     { kind: 'guardrail', name: 'reviewed', spec: { match: { team: 'reviewed' }, on: ['input', 'output'], checks: [service('first'), service('second')] } },
@@ -97,6 +97,8 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
   const call = (name, args) => ['/mcp/tools', rpc(name, args)];
   const numbered = (n, bytes = 0) => Array.from({ length: n }, (_, i) => `${i} ${filler(bytes / n)}`);
   const same = (actual, expected) => assert.ok(actual === expected, `…${actual?.slice(-80)} is not …${expected.slice(-80)}`);
+  const recordOf = ({ headers }) => cluster.until('it is recorded', async () =>
+    (await cluster.admin('GET', `requests?id=${headers.get('x-request-id')}&content=1`)).items[0]);
   const atEachSize = (name, check) => t.test(name, async () => {
     for (const bytes of SIZES) await check(bytes, filler(bytes));
   });
@@ -187,6 +189,29 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     }
   });
 
+  await atEachSize('a response is recorded with its request', async (bytes, text) => {
+    const options = { team: 'recorded' }, request = chat(`${bytes} end`);
+    const row = await recordOf(await ask(request, options));
+    assert.deepEqual(row.input, request[1]);
+    same(row.output.content[0].text, `${text} end`);
+    same((await recordOf(await ask(chat(`${bytes} end`, 'openai/m', { stream: true }), options))).output, `${text} end`);
+    for (const name of ['echo', 'stream']) {
+      const { input, output } = await recordOf(await ask(call(name, { text }), options));
+      same(input.params.arguments.text, text);
+      same(output.content[0].text, text);
+    }
+  });
+
+  await t.test('a response that exceeds the limit of a record is cut there, but not for the client', async () => {
+    const question = `${6000 * KB} end`;
+    for (const request of [messages(question), call('read', { question })]) {
+      const reply = await ask(request, { team: 'recorded' }), row = await recordOf(reply);
+      same((reply.body.result ?? reply.body).content[0].text, answer(question));
+      const { text } = row.output.content[0];
+      assert.ok(row.cut && text.endsWith(' [cut]') && text.length > 1000 * KB && answer(question).startsWith(text.slice(0, -6)));
+    }
+  });
+
   // Nothing shows from outside which job is running, so the cancellations are spread over the time that the request takes.
   await t.test('a client may disconnect, or its deadline may pass, during any job', async () => {
     const bytes = 400 * KB, text = filler(bytes), STEPS = 6;
@@ -194,7 +219,8 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
       ['open', (i) => messages(`${bytes} ${i}`, 'cached')], ['checked', (i) => ['/v1/responses', { model: 'claude/m', input: `${bytes} ${i} ${EMAIL}` }]],
       ['screened', (i) => messages(`${bytes} private ${i}`)], ['screened', (i) => chat(`${bytes} private ${i}`, 'openai/m', { stream: true })],
       ['reviewed', (i) => messages(`1 ${text} private ${i}`)], ['checked', (i) => call('stream', { text: `${text} ${EMAIL} ${i}` })],
-      ['reviewed', (i) => call('echo', { text: `${text} private ${i}` })]];
+      ['reviewed', (i) => call('echo', { text: `${text} private ${i}` })], ['recorded', (i) => chat(`${bytes} ${i}`)],
+      ['recorded', (i) => ['/mcp/tools', ['read', 'stream'].map((name) => rpc(name, { question: `${2 * bytes} ${i}` }))]]];
     const send = (team, [path, request], more, signal) => new Promise((ok) => {
       http.request(`${url}${path}`, { method: 'POST', headers: head(team, more), agent: false, signal }, (r) => r.on('error', () => {}).resume())
         .on('error', () => {}).on('close', ok).end(JSON.stringify(request));

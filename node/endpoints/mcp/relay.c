@@ -119,15 +119,26 @@ static bool relay_streams(const struct mcp_exchange *x)
     return x->from != NULL && x->from->remote != NULL && x->from->remote->is_stream && !x->buffered;
 }
 
+static void relay_record(struct req *r, const struct mcp_message *m)
+{
+    struct buf text;
+
+    buf_init(&text, MCP_OUTPUT_BYTES_MAX);
+    mcp_json(m->result != NULL ? m->result : m->error, &text);
+    chunkq_add_copy(&r->log.output, text.p, text.n);
+    buf_deinit(&text);
+}
+
 /* Completes x->text, and moves it to x->out. */
-static void relay_write(void *owner, struct arena *a)
+static void relay_write(void *owner, struct arena *unused)
 {
     struct mcp_exchange *x = owner;
     const struct mcp_message *m = &x->event->message;
     const bool is_event = x->text.n > 0;
 
+    (void)unused;
     if (x->req->log.with_content && relay_is_final(x, x->event)) {
-        x->req->log.output = mcp_json_text(m->result != NULL ? m->result : m->error, a);
+        relay_record(x->req, m);
     }
     if (m->kind != MCP_NONE) {
         mcp_message_write(m, &x->text);

@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_job.h"
@@ -15,6 +14,20 @@
 
 #define META_BYTES (16u << 10)
 #define LATE_BYTES (64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
+/* A longer output is joined and encoded on another thread. */
+#define OUTPUT_HERE_BYTES_MAX (256u << 10)
+
+/* Returns the first @n bytes of @q in one piece. */
+static struct slice row_join(const struct chunkq *q, size_t n, struct arena *a)
+{
+    char *text;
+
+    if (q->first != NULL && q->first->n >= n) {
+        return slice_of(q->first->p, n);
+    }
+    text = arena_alloc(a, n + 1);
+    return slice_of(text, chunkq_peek(q, 0, text, n));
+}
 
 /* The body is stored as guardrails left it, so redacted values stay redacted. Returns true if it
  * is left for row_add_with_body(), which saves joining a long one. */
@@ -24,19 +37,13 @@ static bool row_content(const struct req *r, struct row *row)
     const struct chunkq *body = &r->body.data;
     const size_t n =
         is_long || body->n_bytes <= ROW_TEXT_BYTES_MAX ? body->n_bytes : ROW_TEXT_BYTES_MAX + 1;
-    char *text;
 
-    row->output = r->log.output;
+    row->output = row_join(&r->log.output, r->log.output.n_bytes, r->arena);
     row->flags |= is_long ? ROW_LONG : 0;
     if (is_long && n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
     }
-    if (body->first != NULL && body->first->n >= n) {
-        row->input = slice_of(body->first->p, n);
-    } else {
-        text = arena_alloc(r->arena, n + 1);
-        row->input = slice_of(text, chunkq_peek(body, 0, text, n));
-    }
+    row->input = row_join(body, n, r->arena);
     return false;
 }
 
@@ -54,9 +61,11 @@ static void row_hold(const struct req *r, struct row *row, struct buf *out)
     r->worker->late_bytes += out->n;
 }
 
-/* A row whose input exceeds the limit, and is shortened on another thread. */
+/* A row whose long content is shortened and encoded on another thread. */
 struct row_job {
     struct body_job job;
+    struct chunkq output;
+    struct buf bare; /* The row without its content. */
     struct buf row;
 };
 
@@ -70,29 +79,27 @@ static bool row_decode(const struct buf *encoded, struct row *ret)
 static void row_job_run(struct body_job *job)
 {
     struct row_job *j = (struct row_job *)job;
-    char *text = mem_alloc(job->body.n_bytes);
-    struct buf bare = j->row;
+    struct arena texts;
     struct row row;
 
-    buf_init(&j->row, ROW_LONG_BYTES_MAX);
-    if (row_decode(&bare, &row)) {
-        row.input = slice_of(text, chunkq_peek(&job->body, 0, text, job->body.n_bytes));
+    arena_init(&texts, NULL);
+    records_out_init_long(&j->row);
+    if (row_decode(&j->bare, &row)) {
+        row.input = row_join(&job->body, job->body.n_bytes, &texts);
+        row.output = row_join(&j->output, j->output.n_bytes, &texts);
         row_add(&j->row, &row);
     }
-    buf_deinit(&bare);
-    mem_free(text);
+    arena_deinit(&texts);
 }
 
 static void row_job_done(struct body_job *job)
 {
     struct row_job *j = (struct row_job *)job;
-    struct row row;
 
-    if (row_decode(&j->row, &row)) {
-        records_out_add(&job->worker->rows, &row);
-    }
-    job->worker->late_bytes -= job->body.n_bytes;
-    buf_deinit(&j->row);
+    records_out_take_long(&job->worker->rows, &j->row);
+    job->worker->late_bytes -= job->body.n_bytes + j->output.n_bytes;
+    chunkq_deinit(&j->output);
+    buf_deinit(&j->bare);
     body_job_release(job);
 }
 
@@ -101,11 +108,11 @@ static void row_job_start(struct req *r, struct row *row)
     static const struct body_job_ops ops = {.run = row_job_run, .done = row_job_done};
     struct row_job *j = body_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
 
-    row->output = r->log.output;
+    chunkq_move(&j->output, &r->log.output);
     row->flags |= ROW_LONG;
-    buf_init(&j->row, ROW_LONG_BYTES_MAX);
-    row_add(&j->row, row);
-    r->worker->late_bytes += r->body.data.n_bytes;
+    buf_init(&j->bare, ROW_LONG_BYTES_MAX);
+    row_add(&j->bare, row);
+    r->worker->late_bytes += r->body.data.n_bytes + j->output.n_bytes;
     if (!body_job_start(&j->job, r)) {
         row_job_done(&j->job);
     }
@@ -114,9 +121,11 @@ static void row_job_start(struct req *r, struct row *row)
 /* Such jobs leave half of the room to the rows that wait for a cost. */
 static bool row_needs_job(const struct req *r)
 {
-    return r->body.data.n_bytes > ROW_LONG_TEXT_BYTES_MAX &&
+    const size_t input = r->body.data.n_bytes, output = r->log.output.n_bytes;
+
+    return (input > ROW_LONG_TEXT_BYTES_MAX || output > OUTPUT_HERE_BYTES_MAX) &&
            view_feature_level(r->view) >= ROW_LEVEL_LONG &&
-           r->worker->late_bytes + r->body.data.n_bytes <= LATE_BYTES / 2;
+           r->worker->late_bytes + input + output <= LATE_BYTES / 2;
 }
 
 static void row_send(struct req *r, struct row *row)

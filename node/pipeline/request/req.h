@@ -90,7 +90,7 @@ struct req_log {
     /* Time spent waiting for providers, which does not count as overhead. */
     uint64_t upstream_us;
     bool with_content; /* The body and @output are stored too. */
-    struct slice output;
+    struct chunkq output;
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
     struct slice rpc_method; /* The method of a remote procedure call that is not a model call. */
     bool only_errors;        /* The request is routine, and is logged only if it fails. */

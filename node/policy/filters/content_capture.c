@@ -14,8 +14,8 @@
 struct capture {
     struct attempt *attempt;
     struct chat_observer observer;
-    struct buf text;    /* For a stream: its texts, joined as the inside of one JSON string. */
-    struct slice whole; /* Otherwise: the document, in the request's arena. */
+    struct buf text;     /* For a stream: its texts, joined as the inside of one JSON string. */
+    struct chunkq whole; /* Otherwise: the document, whose blocks it shares. */
     size_t whole_bytes_max;
 };
 
@@ -136,10 +136,9 @@ static void capture_add_text(struct buf *to, const struct chat_event *e)
 static void capture_document(struct capture *l, const struct chunkq *doc)
 {
     const size_t n = doc->n_bytes < l->whole_bytes_max ? doc->n_bytes : l->whole_bytes_max;
-    char *text = arena_alloc(l->attempt->req->arena, n + 1);
 
-    l->whole = slice_of(text, chunkq_peek(doc, 0, text, n));
-    text[n] = 0;
+    chunkq_deinit(&l->whole);
+    chunkq_share_range(&l->whole, doc, 0, n);
 }
 
 static int capture_on_event(struct chat_observer *o, struct chat_event *e)
@@ -157,24 +156,23 @@ static int capture_on_event(struct chat_observer *o, struct chat_event *e)
 }
 
 /* Decodes the captured string. If it was truncated within an escape, up to 11 bytes are dropped. */
-static struct slice capture_text(struct req *r, struct buf *text)
+static void capture_decode(const struct buf *text, struct chunkq *to)
 {
     yyjson_doc *doc;
-    struct slice decoded = SLICE("");
     struct buf json;
 
-    for (unsigned cut = 0; cut < 12 && cut < text->n && decoded.n == 0; cut++) {
+    for (unsigned cut = 0; cut < 12 && cut < text->n && chunkq_empty(to); cut++) {
         buf_init(&json, text->n + 2);
         buf_add_u8(&json, '"');
         buf_add(&json, text->p, text->n - cut);
         buf_add_u8(&json, '"');
         if (json_parse_loose(buf_slice(&json), &doc) == 0) {
-            decoded = arena_slice(r->arena, json_slice(yyjson_doc_get_root(doc)));
+            const struct slice decoded = json_slice(yyjson_doc_get_root(doc));
+            chunkq_add_copy(to, decoded.p, decoded.n);
             yyjson_doc_free(doc);
         }
         buf_deinit(&json);
     }
-    return decoded;
 }
 
 static void capture_end(void *state)
@@ -183,8 +181,14 @@ static void capture_end(void *state)
     struct req *r = l->attempt->req;
 
     if (r != NULL) { /* Otherwise the log entry has already been written. */
-        r->log.output = l->text.n > 0 ? capture_text(r, &l->text) : l->whole;
+        chunkq_deinit(&r->log.output);
+        if (l->text.n > 0) {
+            capture_decode(&l->text, &r->log.output);
+        } else {
+            chunkq_move(&r->log.output, &l->whole);
+        }
     }
+    chunkq_deinit(&l->whole);
     buf_deinit(&l->text);
 }
 
@@ -209,7 +213,6 @@ static void capture_begin(struct attempt *a)
     limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
                                                                : ROW_TEXT_BYTES_MAX;
     buf_init(&l->text, CAPTURE_ESCAPE_BYTES * (limit + 2));
-    l->whole = SLICE("");
     l->whole_bytes_max = limit + 1;
     l->observer =
         (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE, .on_event = capture_on_event};

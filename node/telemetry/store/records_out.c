@@ -3,7 +3,8 @@
 #include "node/telemetry/store/records.h"
 #include "node/telemetry/store/row_body.h"
 
-#define OUT_BYTES (120u << 10)
+#define OUT_BYTES     (120u << 10)
+#define OUT_CAP_BYTES (ROW_LONG_BYTES_MAX + OUT_BYTES)
 /* Waking the records thread for a long row costs about as much as storing it. */
 #define OUT_LONG_BYTES (2u << 20)
 #define OUT_MS         100
@@ -28,7 +29,7 @@ static void out_on_timer(struct timer *t)
 
 void records_out_init(struct records_out *o, struct loop *l)
 {
-    buf_init(&o->rows, ROW_LONG_BYTES_MAX + OUT_BYTES);
+    buf_init(&o->rows, OUT_CAP_BYTES);
     o->n_long = o->long_bytes = 0;
     timer_init(&o->timer, l, out_on_timer);
 }
@@ -61,21 +62,39 @@ void records_out_add(struct records_out *o, const struct row *r)
     out_on_added(o);
 }
 
+void records_out_init_long(struct buf *row)
+{
+    buf_init(row, OUT_CAP_BYTES);
+    (void)buf_reserve(row, RECORDS_HEADROOM_BYTES);
+    row->n = RECORDS_HEADROOM_BYTES;
+}
+
+void records_out_take_long(struct records_out *o, struct buf *row)
+{
+    if (o->to == NULL || row->n == RECORDS_HEADROOM_BYTES) {
+        buf_deinit(row);
+        return;
+    }
+    o->long_rows[o->n_long++] = *row;
+    o->long_bytes += row->n;
+    buf_init(row, 0);
+    out_on_added(o);
+}
+
 void records_out_add_with_body(struct records_out *o, const struct row *r,
                                const struct chunkq *body)
 {
+    struct buf row;
+
     if (o->to == NULL) {
         return;
     }
     if (body->n_bytes <= RECORDS_PART_BYTES) { /* It can be gathered with others. */
         row_add_with_body(&o->rows, r, body);
+        out_on_added(o);
     } else {
-        struct buf *row = &o->long_rows[o->n_long++];
-        buf_init(row, o->rows.cap);
-        (void)buf_reserve(row, RECORDS_HEADROOM_BYTES);
-        row->n = RECORDS_HEADROOM_BYTES;
-        row_add_with_body(row, r, body);
-        o->long_bytes += row->n;
+        records_out_init_long(&row);
+        row_add_with_body(&row, r, body);
+        records_out_take_long(o, &row);
     }
-    out_on_added(o);
 }
