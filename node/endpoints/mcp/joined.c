@@ -311,9 +311,6 @@ static enum step_result joined_respond(struct mcp_exchange *x)
     {
         w.bytes += leg->ask.bytes;
     }
-    if (body_work_is_large(w.bytes)) {
-        x->req->arena->pool = NULL; /* The pool is the worker's. */
-    }
     return body_work_run(x->req, &w) ? mcp_result_respond(x) : STEP_WAIT;
 }
 

@@ -80,7 +80,6 @@ static struct relay_work *relay_work_of(struct attempt *a)
         a->relay.work = arena_zalloc(&a->arena, sizeof *a->relay.work);
         a->relay.work->attempt = a;
         loop_task_init(&a->relay.work->end_task, relay_work_on_end);
-        a->arena.pool = a->req->arena->pool = NULL; /* The pool is the worker's. */
     }
     return a->relay.work;
 }
@@ -109,7 +108,8 @@ bool relay_work_try(struct attempt *a, const struct relay_step *step, struct chu
     if (!body_work_run(a->req, &(struct body_work){.bytes = bytes,
                                                    .run = relay_work_on_thread,
                                                    .done = relay_work_on_done,
-                                                   .owner = w})) {
+                                                   .owner = w,
+                                                   .arena = &a->arena})) {
         return false;
     }
     relay_work_finish(w);
