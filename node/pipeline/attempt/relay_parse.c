@@ -98,6 +98,9 @@ static size_t attempt_events_work(const struct attempt *a, bool may_close)
     if (!attempt_reads_events(a)) {
         return 0;
     }
+    RESPONSE_FILTER_EACH (it, a, on_events) {
+        bytes += a->relay.completed_bytes; /* Checking a text takes longer than parsing it. */
+    }
     /* The events that close a text in the Responses API repeat all of it, several times. */
     if (may_close && a->translation.translator != NULL && a->req != NULL &&
         a->req->dialect == DIALECT_RESPONSES) {
