@@ -212,6 +212,14 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     }
   });
 
+  await t.test('work on a response counts as overhead, and not as the time of its provider', async () => {
+    for (const request of [(bytes) => chat(`${bytes} end`), (bytes) => call('read', { question: `${bytes} end` })]) {
+      const overhead = async (bytes) => Number((await ask(request(bytes))).headers.get('x-quorate-overhead-us'));
+      const small = Math.min(await overhead(1), await overhead(1), await overhead(1)), large = await overhead(8000 * KB);
+      assert.ok(large > small + 5000, `${large} µs for a large response, and ${small} µs for a small one`);
+    }
+  });
+
   // Nothing shows from outside which job is running, so the cancellations are spread over the time that the request takes.
   await t.test('a client may disconnect, or its deadline may pass, during any job', async () => {
     const bytes = 400 * KB, text = filler(bytes), STEPS = 6;

@@ -69,7 +69,8 @@ static void relay_settle(struct mcp_exchange *x, const struct mcp_message *m)
     const bool continues =
         x->stateless && yyjson_mut_equals_str(mcp_get(m->result, "resultType"), "input_required");
 
-    r->log.upstream_us = x->sent_us != 0 ? loop_now_us(r->worker->loop) - x->sent_us : 0;
+    r->log.upstream_us =
+        x->sent_us != 0 ? loop_now_us(r->worker->loop) - x->sent_us - r->log.work_us : 0;
     if (failed && !r->log.only_errors) {
         (void)slice_copy_str(SLICE("tool_error"), r->record->code, sizeof r->record->code);
         record_why(r->record, "The server reported an error (JSON-RPC code %lld).",
@@ -534,6 +535,7 @@ enum step_result mcp_relay_start(struct mcp_exchange *x)
         return mcp_refuse(x, 406, MCP_INVALID_REQUEST, "The client must accept text/event-stream.");
     }
     x->sent_us = loop_now_us(r->worker->loop);
+    r->log.work_us = 0;
     timer_init(&x->tick, r->worker->loop, relay_on_tick);
     relay_start_tick(x);
     for (size_t i = 0; i < x->n_legs; i++) {

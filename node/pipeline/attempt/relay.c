@@ -79,9 +79,9 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
         headers_add_static(&h, SLICE("content-type"), SLICE("application/json"));
     }
     /* The provider's time lasts until now: its first event or its body may come long after its
-     * headers, and its fetch is gone if the response is complete. */
+     * headers, and its fetch is gone if the response is complete. Work on it is the gateway's. */
     if (a->upstream.sent_us > 0) {
-        r->log.upstream_us += now_us - a->upstream.sent_us;
+        r->log.upstream_us += now_us - a->upstream.sent_us - r->log.work_us;
     }
     req_response_headers(r, &h);
     if (a->translation.translator != NULL || a->translation.reasoning_removed ||
@@ -210,6 +210,9 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
 {
     const struct provider *p = a->provider != NULL ? a->provider : provider_by_dialect(a->dialect);
 
+    if (a->req != NULL) {
+        a->req->log.work_us = 0;
+    }
     a->upstream.status = status;
     headers_init(&a->upstream.headers, &a->arena);
     headers_copy(&a->upstream.headers, h);

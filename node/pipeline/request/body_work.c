@@ -8,6 +8,7 @@ struct work_job {
     struct body_work work;
     /* The pools of the two arenas are the worker's, so the arenas do without them meanwhile. */
     struct arena_pool *req_pool, *work_pool;
+    uint64_t began_us;
     uint64_t now_ms; /* The loop's clocks are only for its own thread. */
     int64_t wall_ms;
     void (*end)(struct req *r); /* Set by body_work_delays(). */
@@ -54,6 +55,7 @@ bool body_work_run(struct req *r, const struct body_work *w)
     j->req_pool = r->arena->pool;
     j->work_pool = arena->pool;
     r->arena->pool = arena->pool = NULL;
+    j->began_us = loop_now_us(r->worker->loop);
     j->now_ms = loop_now_ms(r->worker->loop);
     j->wall_ms = loop_wall_ms(r->worker->loop);
     if (body_job_start(&j->job, r)) {
@@ -96,6 +98,7 @@ void body_work_cancel(struct req *r)
     if (j != NULL) {
         body_job_wait(&j->job);
         r->body.work = NULL;
+        r->log.work_us += loop_now_us(r->worker->loop) - j->began_us;
         r->arena->pool = j->req_pool;
         j->work.arena->pool = j->work_pool;
         arena_adopt(j->work.arena, &j->job.arena);

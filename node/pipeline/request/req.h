@@ -89,6 +89,7 @@ struct req_log {
     bool cache_hit;      /* The response came from the response cache. */
     /* Time spent waiting for providers, which does not count as overhead. */
     uint64_t upstream_us;
+    uint64_t work_us;  /* Time spent in body_work_run(). Whoever sets @upstream_us resets it. */
     bool with_content; /* The body and @output are stored too. */
     struct chunkq output;
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
