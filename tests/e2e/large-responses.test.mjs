@@ -220,6 +220,23 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     }
   });
 
+  // A relayed response lacks only the end of its chunked encoding while it is judged.
+  await t.test('a response is cached even if its client leaves at its last byte', async () => {
+    for (let i = 0; i < 5; i++) {
+      const [path, request] = messages(`${700 * KB} ${i} last`, 'cached');
+      await new Promise((ok) => {
+        const q = http.request(`${url}${path}`, { method: 'POST', headers: head('open'), agent: false }, (r) => {
+          let tail = '';
+          r.on('error', () => {}).on('data', (d) => {
+            tail = (tail + d.subarray(-4)).slice(-4);
+            if (tail === ':2}}') q.destroy();
+          });
+        }).on('error', () => {}).on('close', ok).end(JSON.stringify(request));
+      });
+      assert.equal((await ask([path, request])).calls.length, 1);
+    }
+  });
+
   // Nothing shows from outside which job is running, so the cancellations are spread over the time that the request takes.
   await t.test('a client may disconnect, or its deadline may pass, during any job', async () => {
     const bytes = 400 * KB, text = filler(bytes), STEPS = 6;

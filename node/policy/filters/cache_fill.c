@@ -142,7 +142,13 @@ static bool fill_on_client_gone(void *state)
 {
     struct cache_filler *f = state;
     struct attempt *a = f->attempt;
+    const struct chunkq *rest = f->rest;
 
+    if (f->entry != NULL && rest != NULL) { /* It is complete, and only the verdict was awaited. */
+        f->rest = NULL;
+        fill_on_output(f, rest);
+        fill_on_complete(f);
+    }
     if (f->entry != NULL && !f->started) { /* A waiting request takes over. */
         cache_drop(a->worker->cache, f->entry, false);
         f->entry = NULL;
