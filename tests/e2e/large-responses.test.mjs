@@ -22,14 +22,21 @@ const answer = (question) => filler(Number.parseInt(question)) + question.slice(
 function message({ body }) {
   const { content } = body.messages.at(-1);
   const text = answer(content[0].text ?? content).replace('CONTACT', `${EMAIL} ${IBAN}`).replace('SECRET', SECRET);
+  const calls = text.endsWith('tool') ? [{ type: 'tool_use', id: 't', name: 'Write', input: {} }] : [];
   return { id: 'm', type: 'message', role: 'assistant', model: 'm', stop_reason: text.endsWith('refuse') ? 'refusal' : 'end_turn',
-    content: [{ type: 'text', text }], usage: { input_tokens: 3, output_tokens: 2 } };
+    content: [{ type: 'text', text }, ...calls], usage: { input_tokens: 3, output_tokens: 2 } };
 }
 
 function completionStream({ body }) {
   const event = (delta, reason) => `data: ${JSON.stringify({ id: 'c', model: 'm', choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
   const pieces = answer(body.messages[0].content).match(/[^]{1,4000}/gu);
   return `${pieces.map((content) => event({ content }, null)).join('')}${event({}, 'stop')}data: [DONE]\n\n`;
+}
+
+// One event holds the call and its long arguments.
+function callStream({ body }) {
+  const parts = [{ functionCall: { name: 'Write', args: { text: answer(body.contents[0].parts[0].text) } } }];
+  return `data: ${JSON.stringify({ candidates: [{ content: { role: 'model', parts }, finishReason: 'STOP' }] })}\n\n`;
 }
 
 function embedBatch({ body }) {
@@ -60,6 +67,7 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     '/responses': (q) => ({ body: drawing(q) }),
     '/embeddings': ({ body }) => ({ data: body.input.map((text, index) => ({ index, embedding: vector(text, body.dimensions) })), usage: { prompt_tokens: 1 } }),
     ':batchEmbedContents': embedBatch,
+    ':streamGenerateContent': callStream,
     '/mcp': tool,
   });
   const { cluster, url } = await world(t, { claude: { dialect: 'anthropic', base_url: p.url }, openai: { dialect: 'openai', base_url: p.url },
@@ -217,6 +225,13 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
       const overhead = async (bytes) => Number((await ask(request(bytes))).headers.get('x-quorate-overhead-us'));
       const small = Math.min(await overhead(1), await overhead(1), await overhead(1)), large = await overhead(8000 * KB);
       assert.ok(large > small + 5000, `${large} µs for a large response, and ${small} µs for a small one`);
+    }
+  });
+
+  await t.test('the record of a coding agent names the tools that a response of several megabytes calls', async () => {
+    const question = `${1500 * KB} tool`, headers = { 'user-agent': 'claude-cli/2.1.0 (external, cli)' };
+    for (const request of [messages(question), chat(question), ['/v1/responses', { model: 'google/m', input: question, stream: true }]]) {
+      assert.deepEqual((await recordOf(await ask(request, { headers }))).tools, ['Write']);
     }
   });
 

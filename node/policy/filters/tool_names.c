@@ -4,14 +4,19 @@
 #include <string.h>
 
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/call/abridged.h"
 #include "node/policy/filters/filters.h"
 
-#define TOOL_NAMES_MAX   32
-#define TOOL_NAMES_DEPTH 8
+#define TOOL_NAMES_MAX             32
+#define TOOL_NAMES_DEPTH           8
+#define TOOL_NAMES_PLAIN_BYTES_MAX (64u << 10)
 
 struct tool_names {
-    struct attempt *attempt;
-    struct buf pending; /* The unfinished line of a stream, or the whole of another response. */
+    struct req *req;
+    bool is_stream;
+    /* The unfinished line of a stream, or the whole of another response. */
+    struct abridged pending;
+    bool is_long; /* Only then is @pending abridged. */
     struct slice names[TOOL_NAMES_MAX];
     size_t n;
 };
@@ -27,9 +32,9 @@ static void tool_names_add(struct tool_names *t, struct slice name)
         is_new = !slice_eq(t->names[i], name);
     }
     if (is_new) {
-        struct req *r = t->attempt->req;
+        struct req *r = t->req;
         const struct slice before = t->n > 0 ? r->log.tools : SLICE("[]");
-        t->names[t->n] = arena_slice(&t->attempt->arena, name);
+        t->names[t->n] = arena_slice(r->arena, name);
         r->log.tools = slice_str(arena_printf(r->arena, "%.*s%s\"%.*s\"]", (int)before.n - 1,
                                               before.p, t->n > 0 ? "," : "", SLICE_FMT(name)));
         t->n++;
@@ -66,34 +71,56 @@ static void tool_names_find(struct tool_names *t, yyjson_val *v, unsigned depth)
     }
 }
 
-static void tool_names_flush(void *state)
+static void tool_names_flush(struct tool_names *t)
 {
-    struct tool_names *t = state;
-    const struct slice text = t->pending.n > 0 ? buf_slice(&t->pending) : SLICE("");
+    const struct slice text = t->pending.text.n > 0 ? buf_slice(&t->pending.text) : SLICE("");
     const size_t at = slice_find(text, '{');
     yyjson_doc *doc = NULL;
 
-    if (t->attempt->req != NULL && slice_search(text, SLICE("\"name\"")) < text.n &&
+    if (slice_search(text, SLICE("\"name\"")) < text.n &&
         json_parse_loose_raw(slice_of(text.p + at, text.n - at), &doc) == 0) {
         tool_names_find(t, yyjson_doc_get_root(doc), 0);
     }
     yyjson_doc_free(doc);
-    buf_clear(&t->pending);
+    buf_clear(&t->pending.text);
+    t->is_long = false;
 }
 
-static void tool_names_on_output(void *state, const struct chunkq *q)
+/* Most events are short, and a plain copy of them is cheaper than an abridged one. */
+static void tool_names_append(struct tool_names *t, struct slice more)
+{
+    if (!t->is_long && t->pending.text.n + more.n > TOOL_NAMES_PLAIN_BYTES_MAX) {
+        struct buf plain = t->pending.text;
+        t->is_long = true;
+        t->pending = (struct abridged){0};
+        buf_init(&t->pending.text, plain.cap);
+        abridged_add(&t->pending, buf_slice(&plain));
+        buf_deinit(&plain);
+    }
+    if (t->is_long) {
+        abridged_add(&t->pending, more);
+    } else {
+        buf_add_slice(&t->pending.text, more);
+    }
+}
+
+/* This hook edits nothing, but it runs on another thread if the response is large. */
+static void tool_names_output(void *state, struct chunkq *q, enum filter_output part)
 {
     struct tool_names *t = state;
 
     for (const struct chunk *c = q->first; c != NULL; c = c->next) {
         struct slice rest = slice_of(c->p, c->n);
         size_t end;
-        while (t->attempt->stream && (end = slice_find(rest, '\n')) < rest.n) {
-            buf_add(&t->pending, rest.p, end);
+        while (t->is_stream && (end = slice_find(rest, '\n')) < rest.n) {
+            tool_names_append(t, slice_of(rest.p, end));
             tool_names_flush(t);
             rest = slice_of(rest.p + end + 1, rest.n - end - 1);
         }
-        buf_add_slice(&t->pending, rest);
+        tool_names_append(t, rest);
+    }
+    if (part != OUTPUT_PART) {
+        tool_names_flush(t);
     }
 }
 
@@ -101,22 +128,22 @@ static void tool_names_end(void *state)
 {
     struct tool_names *t = state;
 
-    buf_deinit(&t->pending);
+    buf_deinit(&t->pending.text);
 }
-
-static const struct response_filter tool_names_response_filter = {
-    .on_output = tool_names_on_output, .on_complete = tool_names_flush, .end = tool_names_end};
 
 static void tool_names_begin(struct attempt *a)
 {
     struct tool_names *t;
 
-    if (a->req->caller.agent == NULL || a->worker->rows.to == NULL || !call_is_chat(a->call)) {
+    if (a->req->caller.agent == NULL || a->worker->rows.to == NULL || !call_is_chat(a->call) ||
+        filter_state(a->req, &tool_names_filter) != NULL) {
         return;
     }
-    t = response_filter_add(a, &tool_names_response_filter, sizeof *t);
-    t->attempt = a;
-    buf_init(&t->pending, SSE_EVENT_BYTES_MAX);
+    t = filter_attach(a->req, &tool_names_filter, sizeof *t);
+    t->req = a->req;
+    t->is_stream = a->stream;
+    buf_init(&t->pending.text, SSE_EVENT_BYTES_MAX);
 }
 
-const struct filter tool_names_filter = {"tool_names", .send = tool_names_begin};
+const struct filter tool_names_filter = {"tool_names", .send = tool_names_begin,
+                                         .output = tool_names_output, .end = tool_names_end};
