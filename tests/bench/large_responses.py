@@ -176,6 +176,7 @@ def rows(size: int) -> dict[str, Row]:
         "stream: relayed": ask("messages", claude, streams=True),
         "stream: translated": ask("chat/completions", claude, streams=True),
         "stream: translated and stored": ask("responses", claude, streams=True),
+        "stream: recorded": ask("messages", claude, "recorded", streams=True),
         "stream: guardrails": ask("messages", claude, "checked", f"Write to {PRIVATE}.", True),
         "stream: held for a guardrail service": ask("responses", claude, "rewritten", streams=True),
         "large event: relayed": ask("responses", drawing, streams=True),

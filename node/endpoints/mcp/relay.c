@@ -126,7 +126,7 @@ static void relay_record(struct req *r, const struct mcp_message *m)
 
     buf_init(&text, MCP_OUTPUT_BYTES_MAX);
     mcp_json(m->result != NULL ? m->result : m->error, &text);
-    chunkq_add_copy(&r->log.output, text.p, text.n);
+    chunkq_add_copy(&r->log.output.plain, text.p, text.n);
     buf_deinit(&text);
 }
 

@@ -29,6 +29,38 @@ static struct slice row_join(const struct chunkq *q, size_t n, struct arena *a)
     return slice_of(text, chunkq_peek(q, 0, text, n));
 }
 
+/* If the string was truncated within an escape, up to 11 bytes are dropped. */
+static struct slice row_unescape(struct slice text, struct arena *a)
+{
+    yyjson_doc *doc;
+    struct slice decoded = SLICE("");
+    struct buf json;
+
+    for (unsigned cut = 0; cut < 12 && cut < text.n && decoded.n == 0; cut++) {
+        buf_init(&json, text.n + 2);
+        buf_add_u8(&json, '"');
+        buf_add(&json, text.p, text.n - cut);
+        buf_add_u8(&json, '"');
+        if (json_parse_loose(buf_slice(&json), &doc) == 0) {
+            decoded = arena_slice(a, json_slice(yyjson_doc_get_root(doc)));
+            yyjson_doc_free(doc);
+        }
+        buf_deinit(&json);
+    }
+    return decoded;
+}
+
+static struct slice row_output(const struct req_output *o, struct arena *a)
+{
+    return o->escaped.n > 0 ? row_unescape(buf_slice(&o->escaped), a)
+                            : row_join(&o->plain, o->plain.n_bytes, a);
+}
+
+static size_t row_output_bytes(const struct req_output *o)
+{
+    return o->plain.n_bytes + o->escaped.n;
+}
+
 /* The body is stored as guardrails left it, so redacted values stay redacted. Returns true if it
  * is left for row_add_with_body(), which saves joining a long one. */
 static bool row_content(const struct req *r, struct row *row)
@@ -38,7 +70,7 @@ static bool row_content(const struct req *r, struct row *row)
     const size_t n =
         is_long || body->n_bytes <= ROW_TEXT_BYTES_MAX ? body->n_bytes : ROW_TEXT_BYTES_MAX + 1;
 
-    row->output = row_join(&r->log.output, r->log.output.n_bytes, r->arena);
+    row->output = row_output(&r->log.output, r->arena);
     row->flags |= is_long ? ROW_LONG : 0;
     if (is_long && n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
@@ -64,7 +96,7 @@ static void row_hold(const struct req *r, struct row *row, struct buf *out)
 /* A row whose long content is shortened and encoded on another thread. */
 struct row_job {
     struct body_job job;
-    struct chunkq output;
+    struct req_output output;
     struct buf bare; /* The row without its content. */
     struct buf row;
 };
@@ -86,7 +118,7 @@ static void row_job_run(struct body_job *job)
     records_out_init_long(&j->row);
     if (row_decode(&j->bare, &row)) {
         row.input = row_join(&job->body, job->body.n_bytes, &texts);
-        row.output = row_join(&j->output, j->output.n_bytes, &texts);
+        row.output = row_output(&j->output, &texts);
         row_add(&j->row, &row);
     }
     arena_deinit(&texts);
@@ -97,8 +129,8 @@ static void row_job_done(struct body_job *job)
     struct row_job *j = (struct row_job *)job;
 
     records_out_take_long(&job->worker->rows, &j->row);
-    job->worker->late_bytes -= job->body.n_bytes + j->output.n_bytes;
-    chunkq_deinit(&j->output);
+    job->worker->late_bytes -= job->body.n_bytes + row_output_bytes(&j->output);
+    req_output_deinit(&j->output);
     buf_deinit(&j->bare);
     body_job_release(job);
 }
@@ -108,11 +140,12 @@ static void row_job_start(struct req *r, struct row *row)
     static const struct body_job_ops ops = {.run = row_job_run, .done = row_job_done};
     struct row_job *j = body_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
 
-    chunkq_move(&j->output, &r->log.output);
+    j->output = r->log.output;
+    r->log.output = (struct req_output){0};
     row->flags |= ROW_LONG;
     buf_init(&j->bare, ROW_LONG_BYTES_MAX);
     row_add(&j->bare, row);
-    r->worker->late_bytes += r->body.data.n_bytes + j->output.n_bytes;
+    r->worker->late_bytes += r->body.data.n_bytes + row_output_bytes(&j->output);
     if (!body_job_start(&j->job, r)) {
         row_job_done(&j->job);
     }
@@ -121,7 +154,7 @@ static void row_job_start(struct req *r, struct row *row)
 /* Such jobs leave half of the room to the rows that wait for a cost. */
 static bool row_needs_job(const struct req *r)
 {
-    const size_t input = r->body.data.n_bytes, output = r->log.output.n_bytes;
+    const size_t input = r->body.data.n_bytes, output = row_output_bytes(&r->log.output);
 
     return (input > ROW_LONG_TEXT_BYTES_MAX || output > OUTPUT_HERE_BYTES_MAX) &&
            view_feature_level(r->view) >= ROW_LEVEL_LONG &&

@@ -66,7 +66,9 @@ static void req_finish(struct req *r)
         r->endpoint->handler->end(r);
     }
     timer_stop(&r->deadline);
-    chunkq_deinit(&r->log.output);
+    if (r->log.with_content) {
+        req_output_deinit(&r->log.output);
+    }
     req_body_release(r);
     view_unref(r->view);
     for (struct req_old_view *old = r->old_views; old != NULL; old = old->next) {

@@ -78,6 +78,19 @@ struct req_late_cost {
 };
 
 /* What the request log stores beyond the fixed-size record. Slices are empty when not known. */
+/* The content of a response for the record, in one of two forms. It is decoded only when the row is
+ * written, because that happens on another thread if it is long. */
+struct req_output {
+    struct chunkq plain;
+    struct buf escaped; /* The inside of a JSON string, which may end within an escape. */
+};
+
+static inline void req_output_deinit(struct req_output *o)
+{
+    chunkq_deinit(&o->plain);
+    buf_deinit(&o->escaped);
+}
+
 struct req_log {
     struct req_late_cost *late; /* Set if an attempt has outlived the client. */
     struct slice traceparent;   /* The W3C header as the client sent it. */
@@ -91,7 +104,7 @@ struct req_log {
     uint64_t upstream_us;
     uint64_t work_us;  /* Time spent in body_work_run(). Whoever sets @upstream_us resets it. */
     bool with_content; /* The body and @output are stored too. */
-    struct chunkq output;
+    struct req_output output;
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
     struct slice rpc_method; /* The method of a remote procedure call that is not a model call. */
     bool only_errors;        /* The request is routine, and is logged only if it fails. */

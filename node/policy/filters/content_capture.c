@@ -14,8 +14,7 @@
 struct capture {
     struct attempt *attempt;
     struct chat_observer observer;
-    struct buf text;     /* For a stream: its texts, joined as the inside of one JSON string. */
-    struct chunkq whole; /* Otherwise: the document, whose blocks it shares. */
+    struct req_output output; /* The joined texts of a stream, or else the document's blocks. */
     size_t whole_bytes_max;
 };
 
@@ -137,8 +136,8 @@ static void capture_document(struct capture *l, const struct chunkq *doc)
 {
     const size_t n = doc->n_bytes < l->whole_bytes_max ? doc->n_bytes : l->whole_bytes_max;
 
-    chunkq_deinit(&l->whole);
-    chunkq_share_range(&l->whole, doc, 0, n);
+    chunkq_deinit(&l->output.plain);
+    chunkq_share_range(&l->output.plain, doc, 0, n);
 }
 
 static int capture_on_event(struct chat_observer *o, struct chat_event *e)
@@ -146,33 +145,13 @@ static int capture_on_event(struct chat_observer *o, struct chat_event *e)
     struct capture *l = CONTAINER_OF(o, struct capture, observer);
 
     if (e->text_end > e->text_at && !capture_is_aside(e)) {
-        capture_add_text(&l->text, e);
+        capture_add_text(&l->output.escaped, e);
     } else if ((e->found & CHAT_WHOLE) != 0) {
         capture_document(l, e->bytes);
-    } else if (l->text.n < l->text.cap) {
-        capture_add_event(&l->text, e->bytes);
+    } else if (l->output.escaped.n < l->output.escaped.cap) {
+        capture_add_event(&l->output.escaped, e->bytes);
     }
     return 0;
-}
-
-/* Decodes the captured string. If it was truncated within an escape, up to 11 bytes are dropped. */
-static void capture_decode(const struct buf *text, struct chunkq *to)
-{
-    yyjson_doc *doc;
-    struct buf json;
-
-    for (unsigned cut = 0; cut < 12 && cut < text->n && chunkq_empty(to); cut++) {
-        buf_init(&json, text->n + 2);
-        buf_add_u8(&json, '"');
-        buf_add(&json, text->p, text->n - cut);
-        buf_add_u8(&json, '"');
-        if (json_parse_loose(buf_slice(&json), &doc) == 0) {
-            const struct slice decoded = json_slice(yyjson_doc_get_root(doc));
-            chunkq_add_copy(to, decoded.p, decoded.n);
-            yyjson_doc_free(doc);
-        }
-        buf_deinit(&json);
-    }
 }
 
 static void capture_end(void *state)
@@ -180,16 +159,12 @@ static void capture_end(void *state)
     struct capture *l = state;
     struct req *r = l->attempt->req;
 
-    if (r != NULL) { /* Otherwise the log entry has already been written. */
-        chunkq_deinit(&r->log.output);
-        if (l->text.n > 0) {
-            capture_decode(&l->text, &r->log.output);
-        } else {
-            chunkq_move(&r->log.output, &l->whole);
-        }
+    if (r == NULL) { /* The log entry has already been written. */
+        req_output_deinit(&l->output);
+    } else {
+        req_output_deinit(&r->log.output);
+        r->log.output = l->output;
     }
-    chunkq_deinit(&l->whole);
-    buf_deinit(&l->text);
 }
 
 static const struct response_filter capture_response_filter = {.end = capture_end};
@@ -212,7 +187,7 @@ static void capture_begin(struct attempt *a)
     l->attempt = a;
     limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
                                                                : ROW_TEXT_BYTES_MAX;
-    buf_init(&l->text, CAPTURE_ESCAPE_BYTES * (limit + 2));
+    buf_init_incoming(&l->output.escaped, CAPTURE_ESCAPE_BYTES * (limit + 2));
     l->whole_bytes_max = limit + 1;
     l->observer =
         (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE, .on_event = capture_on_event};
