@@ -77,7 +77,6 @@ struct req_late_cost {
     struct req_cost cost;
 };
 
-/* What the request log stores beyond the fixed-size record. Slices are empty when not known. */
 /* The content of a response for the record, in one of two forms. It is decoded only when the row is
  * written, because that happens on another thread if it is long. */
 struct req_output {
@@ -91,6 +90,7 @@ static inline void req_output_deinit(struct req_output *o)
     buf_deinit(&o->escaped);
 }
 
+/* What the request log stores beyond the fixed-size record. Slices are empty when not known. */
 struct req_log {
     struct req_late_cost *late; /* Set if an attempt has outlived the client. */
     struct slice traceparent;   /* The W3C header as the client sent it. */
