@@ -186,13 +186,13 @@ static size_t jsonw_usual(struct buf *out, struct slice s)
     const size_t room = out->alloc - out->n;
     const size_t fits = room > SLICE_VECTOR_BYTES ? (room - SLICE_VECTOR_BYTES) / 2 : 0;
     const size_t n = s.n < fits ? s.n : fits;
-    const size_t head = n > SLICE_VECTOR_BYTES ? n - SLICE_VECTOR_BYTES : 0;
+    const size_t last = n < SLICE_VECTOR_BYTES ? n : SLICE_VECTOR_BYTES, head = n - last;
     char *to = out->p + out->n, tail[2 * SLICE_VECTOR_BYTES] = {0};
     size_t i;
 
-    (void)slice_put(tail, slice_of(s.p + head, n - head));
+    (void)slice_put(tail, slice_of(s.p + head, last));
     i = jsonw_usual_piece(&to, s.p, head);
-    i += i == head ? jsonw_usual_piece(&to, tail, n - head) : 0;
+    i += i == head ? jsonw_usual_piece(&to, tail, last) : 0;
     out->n = (size_t)(to - out->p);
     return i;
 }
