@@ -37,6 +37,7 @@ static _Thread_local struct {
     struct chunk *first;
     size_t n;
 } chunk_pool;
+static _Thread_local unsigned block_n_loans;
 
 static unsigned block_small_index(size_t cap)
 {
@@ -99,9 +100,24 @@ struct block *block_take(struct buf *from)
     return b;
 }
 
+void block_lend_begin(void)
+{
+    block_n_loans++;
+}
+
+void block_lend_end(void)
+{
+    ASSERT(block_n_loans > 0);
+    block_n_loans--;
+}
+
 struct block *block_ref(struct block *b)
 {
-    b->refs++;
+    if (block_n_loans == 0) {
+        b->refs++;
+    } else {
+        (void)__atomic_add_fetch(&b->refs, 1, __ATOMIC_RELAXED);
+    }
     return b;
 }
 
@@ -109,7 +125,8 @@ void block_unref(struct block *b)
 {
     struct block_pool *pool;
 
-    if (b == NULL || --b->refs > 0) {
+    if (b == NULL ||
+        (block_n_loans == 0 ? --b->refs : __atomic_sub_fetch(&b->refs, 1, __ATOMIC_ACQ_REL)) > 0) {
         return;
     }
     pool = block_pool_of(b->cap);
@@ -255,7 +272,7 @@ void chunkq_add_copy(struct chunkq *q, const void *p, size_t n)
         return;
     }
     /* If only the last chunk refers to its block, the rest of that block is free. */
-    if (last != NULL && last->block->refs == 1) {
+    if (last != NULL && block_is_exclusive(last->block)) {
         size_t used = (size_t)(last->p - last->block->data) + last->n;
         if (n <= last->block->cap - used) {
             memcpy(last->block->data + used, p, n);

@@ -4,7 +4,7 @@
  *
  *   block (refs, cap, data...)          chunkq: [block 1: 17..900] [block 2: 0..16384] ...
  *
- * Not thread-safe: a block lives and dies on one loop. */
+ * Not thread-safe: a block lives and dies on one loop, unless it is lent; see block_lend_begin(). */
 #ifndef BASE_CHUNKQ_H_
 #define BASE_CHUNKQ_H_
 
@@ -26,6 +26,16 @@ struct buf;
 struct block *block_take(struct buf *b);
 struct block *block_ref(struct block *b);
 void block_unref(struct block *b); /* NULL is fine. */
+/* Whether the caller has the only reference, and so may write to the block. */
+static inline bool block_is_exclusive(const struct block *b)
+{
+    return __atomic_load_n(&b->refs, __ATOMIC_ACQUIRE) == 1;
+}
+/* Between these calls, which nest, the calling thread counts references atomically. A thread that
+ * lends queues to another calls them around the loan, and the other one around its work. Any block
+ * may be involved, because connections read the bodies of several requests into one block. */
+void block_lend_begin(void);
+void block_lend_end(void);
 /* Frees the blocks that this thread keeps for reuse; before it ends. */
 void block_pool_release(void);
 

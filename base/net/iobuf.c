@@ -36,7 +36,7 @@ void iobuf_free(struct iobuf *io)
 
 char *iobuf_space(struct iobuf_block *b, size_t *ret_n)
 {
-    if (b->block != NULL && b->block->refs == 1) {
+    if (b->block != NULL && block_is_exclusive(b->block)) {
         b->at = 0; /* Nobody kept anything of it. */
     } else if (b->block == NULL || b->cap - b->at < IOBUF_SPACE_BYTES_MIN) {
         block_unref(b->block);

@@ -62,11 +62,13 @@ static void pipeline_build_attempt(struct pipeline *p)
 
     STEP(p->attempt_steps, attempt_gate_step);
     PHASE(p->attempt_steps, target);
+    STEP(p->attempt_steps, attempt_prepare_step);
     STEP(p->attempt_steps, attempt_translate_step);
     STEP(p->attempt_steps, attempt_memory_step);
     STEP(p->attempt_steps, attempt_pause_step);
     STEP(p->attempt_steps, attempt_credential_step);
     STEP(p->attempt_steps, attempt_bound_step);
+    STEP(p->attempt_steps, attempt_write_step);
     STEP(p->attempt_steps, attempt_pause_step);
     STEP(p->attempt_steps, attempt_limits_step);
     PHASE(p->attempt_steps, permitted);

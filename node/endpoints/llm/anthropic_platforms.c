@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "node/endpoints/llm/llm.h"
 #include "node/llm/provider/provider_util.h"
+#include "node/pipeline/request/body_step.h"
 
 #define BETAS_BYTES_MAX 4096
 
@@ -71,13 +72,16 @@ static enum step_result platform_parse(struct call *call, struct slice model, bo
 
 /* --- Vertex AI --- */
 
+static enum step_result vertex_edit(struct req *r)
+{
+    return platform_parse(
+        call_of(r), r->params[2],
+        slice_ends(exchange_request(r->exchange)->path, SLICE(":streamRawPredict")));
+}
+
 static enum step_result vertex_parse(struct call *call)
 {
-    struct req *r = call->req;
-
-    return platform_parse(
-        call, r->params[2],
-        slice_ends(exchange_request(r->exchange)->path, SLICE(":streamRawPredict")));
+    return body_step_run(call->req, vertex_edit);
 }
 
 static const struct call_api vertex_api = {.parse = vertex_parse};
@@ -94,9 +98,14 @@ const struct handler vertex_count_handler = CALL_HANDLER(DIALECT_ANTHROPIC, &ver
 
 /* --- Bedrock --- */
 
+static enum step_result bedrock_edit(struct req *r)
+{
+    return platform_parse(call_of(r), r->params[0], call_of(r)->api->encode_stream != NULL);
+}
+
 static enum step_result bedrock_parse(struct call *call)
 {
-    return platform_parse(call, call->req->params[0], call->api->encode_stream != NULL);
+    return body_step_run(call->req, bedrock_edit);
 }
 
 static const struct call_api bedrock_api = {.parse = bedrock_parse};

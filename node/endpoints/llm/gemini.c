@@ -220,7 +220,8 @@ static bool gemini_write_body(struct attempt *a, struct chunkq *out)
 
 #define GEMINI_JSON_API(method)                                                  \
     .input = CALL_INPUT_JSON, .operation = (method), .begin = gemini_json_begin, \
-    .respond_locally = gemini_respond_locally, .write_body = gemini_write_body
+    .respond_locally = gemini_respond_locally, .write_body = gemini_write_body,  \
+    .writes_early = true
 
 static const struct call_api count_api = {
     GEMINI_JSON_API("countTokens"), .output = CALL_OUTPUT_TOKEN_COUNT, .reserves_nothing = true,

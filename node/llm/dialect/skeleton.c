@@ -59,8 +59,11 @@ static void skeleton_build(struct jsonindex *x, const struct chunkq *body)
 
 struct slice skeleton_of(const struct chat_scan *s, const struct chunkq *body)
 {
-    struct jsonindex *x = chat_scan_index(s, body);
+    return skeleton_of_index(chat_scan_index(s, body), body);
+}
 
+struct slice skeleton_of_index(struct jsonindex *x, const struct chunkq *body)
+{
     if (x == NULL) {
         return slice_of(NULL, 0);
     }

@@ -12,6 +12,8 @@
  * @s keeps the result for later callers, until it is reset or skeleton_release() is called.
  * The pointer is NULL if @s has not scanned @body. */
 struct slice skeleton_of(const struct chat_scan *s, const struct chunkq *body);
+/* The same for the index of @body, which may be NULL. */
+struct slice skeleton_of_index(struct jsonindex *x, const struct chunkq *body);
 void skeleton_release(const struct chat_scan *s); /* Accepts NULL. */
 
 /* Initializes @g so that one number stands for the messages in their list, if there are any. */

@@ -224,13 +224,32 @@ static enum step_result attempt_pause(struct attempt *a)
     return body_pause_start(a->req, attempt_after_pause);
 }
 
-static void attempt_cancel_pause(struct attempt *a)
+const struct attempt_step attempt_pause_step = {"pause", .run = attempt_pause};
+
+struct attempt_work {
+    attempt_fn run, then;
+};
+
+static enum step_result attempt_work_on_thread(struct req *r)
 {
-    body_pause_cancel(a->req);
+    struct attempt *a = call_of(r)->attempt;
+
+    return a->work->run(a);
 }
 
-const struct attempt_step attempt_pause_step = {"pause", .run = attempt_pause,
-                                                .cancel = attempt_cancel_pause};
+static void attempt_work_on_done(struct req *r, enum step_result next)
+{
+    struct attempt *a = call_of(r)->attempt;
+
+    attempt_resume(a, next == STEP_NEXT && a->work->then != NULL ? a->work->then(a) : next);
+}
+
+enum step_result attempt_work_start(struct attempt *a, attempt_fn run, attempt_fn then)
+{
+    a->arena.pool = NULL; /* The pool is the worker's. */
+    a->work = arena_dup(&a->arena, &(struct attempt_work){run, then}, sizeof *a->work);
+    return body_step_start(a->req, attempt_work_on_thread, attempt_work_on_done);
+}
 
 enum step_result attempt_start(struct call *call, struct candidate c)
 {
@@ -324,6 +343,7 @@ void attempt_detach(struct attempt *a)
     bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
                   (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
 
+    body_pause_cancel(a->req);
     body_read_cancel(a->req);
     body_work_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {

@@ -21,6 +21,7 @@
 #include "node/pipeline/attempt/translation.h"
 #include "node/pipeline/attempt/upstream.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/body_step.h"
 
 enum attempt_state {
     ATTEMPT_RESERVING, /* Its steps are running; nothing has been sent. */
@@ -38,9 +39,12 @@ enum attempt_end {
     ATTEMPT_REFUSED /* The gateway refused it, and call->last_error is final. */
 };
 
+typedef enum step_result (*attempt_fn)(struct attempt *a);
+
 struct attempt {
     struct sm sm;
     const struct attempt_step *step; /* The current step, until the request is sent. */
+    struct attempt_work *work;       /* See attempt_work_run(). */
     struct req_worker *worker;
     struct req *req;   /* NULL once the client is gone. */
     struct call *call; /* NULL once the client is gone. */
@@ -96,6 +100,23 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
 void attempt_detach(struct attempt *a);
 /* Yields to other connections if the request is large. */
 extern const struct attempt_step attempt_pause_step;
+
+/* Returns STEP_WAIT, and continues as attempt_work_run() does for a large body. */
+enum step_result attempt_work_start(struct attempt *a, attempt_fn run, attempt_fn then);
+
+/* Calls @run, on another thread if the body is very large; request/body_step.h has the rules. If it
+ * returns STEP_NEXT, @then follows on the worker, unless it is NULL. The step must return the
+ * result. */
+static inline enum step_result attempt_work_run(struct attempt *a, attempt_fn run, attempt_fn then)
+{
+    enum step_result next;
+
+    if (body_step_is_large(a->translation.body->n_bytes)) {
+        return attempt_work_start(a, run, then);
+    }
+    next = run(a);
+    return next == STEP_NEXT && then != NULL ? then(a) : next;
+}
 
 /* Sets call->last_error to a refusal by the gateway. The message is a complete sentence. */
 void attempt_error(struct attempt *a, int http, const char *code, const char *fmt, ...)

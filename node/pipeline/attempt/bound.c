@@ -6,7 +6,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/sizing.h"
-#include "node/pipeline/request/body_job.h"
+#include "node/pipeline/request/body_work.h"
 
 void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
 {
@@ -291,7 +291,7 @@ static bool bound_further_runs(struct attempt *a)
         const struct spec_model *other =
             chat_fallback(a->translation.scan, i, model, &max)
                 ? view_model_find(a->view, a->candidate.provider->name, slice_str(model),
-                                  loop_wall_ms(a->worker->loop))
+                                  body_work_wall_ms(a->req))
                 : NULL;
         if (other == NULL) {
             return bound_refuse_part(a, "A fallback without a price");

@@ -18,7 +18,7 @@ static void credential_pick(struct attempt *a)
     /* Stored objects stay in one account for as long as it works, so that lists are complete. */
     size_t from = attempt_is_free(a) || a->call->first_account ? 0 : a->worker->credential_turn++,
            best = p->n_passes;
-    int issuer = a->credential.tried == 0 ? attempt_reasoning_credential(a) : -1;
+    int issuer = a->credential.tried == 0 ? a->credential.issuer : -1;
 
     from = issuer >= 0 ? (size_t)issuer : from;
     a->credential.current = NULL;
@@ -76,21 +76,10 @@ static void credential_on_timer(struct timer *t)
     }
 }
 
-static enum step_result credential_choose(struct attempt *a)
+static enum step_result credential_await(struct attempt *a)
 {
     const struct view_provider *p = a->candidate.provider;
 
-    if (a->byok) {
-        return attempt_reasoning_begin(a);
-    }
-    if (p->n_passes == 1) {
-        a->credential.current = p->passes[0];
-    } else if (p->n_passes > 1) {
-        credential_pick(a);
-    }
-    if (attempt_reasoning_begin(a) != STEP_NEXT) {
-        return STEP_REFUSED;
-    }
     if (!p->waits || p->trouble != NULL || a->credential.current == NULL ||
         atomic_load(&a->credential.current->ready)) {
         return STEP_NEXT;
@@ -101,9 +90,34 @@ static enum step_result credential_choose(struct attempt *a)
     return STEP_WAIT;
 }
 
+static enum step_result credential_find_issuer(struct attempt *a)
+{
+    a->credential.issuer = attempt_reasoning_credential(a);
+    return STEP_NEXT;
+}
+
+static enum step_result credential_choose_among(struct attempt *a)
+{
+    credential_pick(a);
+    return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+}
+
+static enum step_result credential_choose(struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+
+    if (!a->byok && p->n_passes > 1) {
+        return attempt_work_run(a, credential_find_issuer, credential_choose_among);
+    }
+    a->credential.current = !a->byok && p->n_passes == 1 ? p->passes[0] : NULL;
+    return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+}
+
 static void credential_cancel(struct attempt *a)
 {
-    timer_stop(&a->credential.timer);
+    if (timer_is_running(&a->credential.timer)) { /* Otherwise it may not be initialized. */
+        timer_stop(&a->credential.timer);
+    }
 }
 
 const struct attempt_step attempt_credential_step = {"credential", .run = credential_choose,

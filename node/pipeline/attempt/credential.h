@@ -19,8 +19,9 @@ struct attempt_secret {
     struct slice secret;
     struct credential *suspect; /* It got a 403, which may have been about the request instead. */
     uint32_t tried;             /* One bit for each of the provider's credentials. */
-    bool signed_again;          /* The request was signed again using the provider's clock. */
-    uint64_t until_ms;          /* When to stop waiting for a token. */
+    int issuer;        /* The result of attempt_reasoning_credential(), for the first pick. */
+    bool signed_again; /* The request was signed again using the provider's clock. */
+    uint64_t until_ms; /* When to stop waiting for a token. */
     struct timer timer;
 };
 

@@ -65,6 +65,11 @@ static void attempt_scope_byok(struct req *r)
     r->limits.n = n;
 }
 
+static enum step_result attempt_bound_default(struct attempt *a)
+{
+    return attempt_bound(a) ? STEP_NEXT : STEP_REFUSED;
+}
+
 static enum step_result attempt_match(struct attempt *a)
 {
     struct call *call = a->call;
@@ -85,11 +90,19 @@ static enum step_result attempt_match(struct attempt *a)
         attempt_scope_byok(r);
     }
     a->reservation.hard = r->budgets.hard_bounds;
-    if (whole && !attempt_bound_prepare(a)) {
+    if (!whole) {
+        return STEP_REFUSED;
+    }
+    if (!attempt_bound_prepare(a)) {
         return STEP_WAIT;
     }
-    return whole && (a->api->bound != NULL ? a->api->bound(a) : attempt_bound(a)) ? STEP_NEXT
-                                                                                  : STEP_REFUSED;
+    if (a->api->bound != NULL) {
+        return a->api->bound(a) ? STEP_NEXT : STEP_REFUSED;
+    }
+    /* Only a hard budget makes it read the tools, and perhaps remove one. */
+    return a->reservation.hard && !attempt_is_passthrough(a)
+               ? attempt_work_run(a, attempt_bound_default, NULL)
+               : attempt_bound_default(a);
 }
 
 const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};

@@ -7,6 +7,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/body_work.h"
 
 /* No model that hides its output generates faster than this. */
 #define HIDDEN_TOKENS_PER_SECOND 1000
@@ -61,7 +62,8 @@ static i128 cost_tools(const struct attempt *a, struct usage_tools tools, uint64
     }
     tools.searches = searches;
     return fees_of_tools(a->view, a->candidate.provider->name, a->price, &tools, &options,
-                         loop_wall_ms(a->worker->loop));
+                         a->req != NULL ? body_work_wall_ms(a->req)
+                                        : loop_wall_ms(a->worker->loop));
 }
 
 i128 attempt_fees(const struct attempt *a, const struct usage_tools *tools)

@@ -176,14 +176,12 @@ static bool translate_may_have_developer(struct attempt *a)
     return slice_search(skeleton, SLICE("\"developer\"")) < skeleton.n;
 }
 
-/* Replaces the role `developer` with `system` for vendors that lack it. */
+/* Replaces the role `developer` with `system`. */
 static enum step_result translate_roles(struct attempt *a)
 {
-    const struct vendor *v = a->candidate.provider->vendor;
     struct body_edit e;
 
-    if (v == NULL || v->developer || a->dialect != DIALECT_OPENAI ||
-        !translate_may_have_developer(a)) {
+    if (!translate_may_have_developer(a)) {
         return STEP_NEXT;
     }
     buf_add_slice(&e.out,
@@ -220,14 +218,28 @@ bool attempt_can_count(const struct attempt *a)
     return profile.counts_tokens;
 }
 
+static enum step_result translate_respond_locally(struct attempt *a)
+{
+    return a->api->respond_locally != NULL ? a->api->respond_locally(a) : STEP_NEXT;
+}
+
 /* The body is in the provider's dialect now. */
 static enum step_result translate_finish(struct attempt *a)
 {
-    if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT &&
-        translate_roles(a) != STEP_NEXT) {
-        return STEP_REFUSED;
+    const struct vendor *v = a->candidate.provider->vendor;
+
+    if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT && v != NULL && !v->developer &&
+        a->dialect == DIALECT_OPENAI) {
+        return attempt_work_run(a, translate_roles, translate_respond_locally);
     }
-    return a->api->respond_locally != NULL ? a->api->respond_locally(a) : STEP_NEXT;
+    return translate_respond_locally(a);
+}
+
+static enum step_result translate_native(struct attempt *a)
+{
+    const enum step_result next = a->call->facts->thoughts ? translate_strip_body(a) : STEP_NEXT;
+
+    return next == STEP_NEXT ? attempt_fit_native(a) : next;
 }
 
 static enum step_result translate_on_result(struct attempt *a, const struct translate_error *err)
@@ -317,7 +329,6 @@ static enum step_result translate_body(struct attempt *a)
     struct translate_target to = {
         .dialect = a->dialect, .model = a->candidate.model, .stream = a->call->facts->stream};
     bool counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
-    enum step_result next;
 
     if (!call_has_prompt(call) &&
         (a->dialect == r->dialect || a->provider == NULL || call_is_passthrough(call))) {
@@ -332,9 +343,7 @@ static enum step_result translate_body(struct attempt *a)
         return STEP_REFUSED;
     }
     if (a->dialect == r->dialect) {
-        next = call->facts->thoughts ? translate_strip_body(a) : STEP_NEXT;
-        next = next == STEP_NEXT ? attempt_fit_native(a) : next;
-        return next == STEP_NEXT ? translate_finish(a) : next;
+        return attempt_work_run(a, translate_native, translate_finish);
     }
     if (counts && !attempt_can_count(a)) {
         return translate_finish(a); /* The count is estimated locally. */
@@ -351,20 +360,20 @@ static enum step_result translate_body(struct attempt *a)
     return translate_to(a, &to);
 }
 
-static enum step_result attempt_translate(struct attempt *a)
+const struct attempt_step attempt_translate_step = {"translate", .run = translate_body};
+
+static enum step_result attempt_prepare(struct attempt *a)
 {
     const struct spec_provider *spec = &a->candidate.provider->spec;
-    enum step_result next;
 
     if (spec->responses && spec->dialect == SPEC_DIALECT_OPENAI &&
         a->api->input == CALL_INPUT_CHAT) {
         attempt_choose_api(a);
     }
-    next = a->api->prepare != NULL ? a->api->prepare(a) : STEP_NEXT;
-    return next == STEP_NEXT ? translate_body(a) : next;
+    return a->api->prepare != NULL ? a->api->prepare(a) : STEP_NEXT;
 }
 
-const struct attempt_step attempt_translate_step = {"translate", .run = attempt_translate};
+const struct attempt_step attempt_prepare_step = {"prepare", .run = attempt_prepare};
 
 /* --- the response --- */
 

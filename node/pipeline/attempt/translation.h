@@ -30,7 +30,9 @@ struct attempt_translation {
     struct frames frames;  /* Unpacks Bedrock's binary event stream. */
 };
 
-/* Runs the API's prepare(), translates the request, and runs the API's respond_locally(). */
+/* Chooses among the provider's APIs, and runs the API's prepare(). */
+extern const struct attempt_step attempt_prepare_step;
+/* Translates the request, and runs the API's respond_locally(). */
 extern const struct attempt_step attempt_translate_step;
 
 /* Returns the provider's request body in one piece, in the attempt's arena. */

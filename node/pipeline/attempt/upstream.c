@@ -180,8 +180,66 @@ static void attempt_rewrite(struct attempt *a, struct chunkq *out)
     chat_rewrite(a->translation.scan, &c, a->translation.body, out);
 }
 
-/* Returns the path and query. Some platforms also need @body in another format. */
-static struct slice attempt_target(struct attempt *a, struct chunkq *body)
+static void attempt_write_body(struct attempt *a, struct chunkq *out)
+{
+    if (a->api->write_body == NULL || !a->api->write_body(a, out)) {
+        attempt_rewrite(a, out);
+    }
+    if (attempt_platform_converts(a)) {
+        attempt_platform_convert(a, out);
+    }
+}
+
+struct early_body {
+    struct chunkq body;
+    int64_t output_bound; /* If a budget lowers it afterwards, the body must be written again. */
+};
+
+static enum step_result attempt_write_early(struct attempt *a)
+{
+    struct early_body *e = a->upstream.early = arena_alloc(&a->arena, sizeof *e);
+
+    chunkq_init(&e->body);
+    e->output_bound = a->reservation.output_bound;
+    attempt_write_body(a, &e->body);
+    return STEP_NEXT;
+}
+
+static enum step_result attempt_write(struct attempt *a)
+{
+    return body_step_is_large(a->translation.body->n_bytes) && a->provider != NULL &&
+                   (a->api->writes_early || attempt_platform_converts(a))
+               ? attempt_work_start(a, attempt_write_early, NULL)
+               : STEP_NEXT;
+}
+
+const struct attempt_step attempt_write_step = {"write", .run = attempt_write};
+
+static void attempt_drop_early(struct attempt *a)
+{
+    if (a->upstream.early != NULL) {
+        chunkq_deinit(&a->upstream.early->body);
+        a->upstream.early = NULL;
+    }
+}
+
+/* Before its state is sending, the attempt sends only a token count, which has its own body. */
+static void attempt_take_body(struct attempt *a, struct chunkq *out)
+{
+    struct early_body *e = a->sm.state == ATTEMPT_SENDING ? a->upstream.early : NULL;
+
+    if (e != NULL && e->output_bound == a->reservation.output_bound) {
+        chunkq_move(out, &e->body);
+    } else {
+        attempt_write_body(a, out);
+    }
+    if (e != NULL) {
+        attempt_drop_early(a);
+    }
+}
+
+/* Returns the path and query. */
+static struct slice attempt_target(struct attempt *a)
 {
     struct slice base = slice_str(a->candidate.provider->url.path);
     const char *operation = a->call->operation, *path;
@@ -199,7 +257,7 @@ static struct slice attempt_target(struct attempt *a, struct chunkq *body)
                                  : a->provider->chat_path;
     }
     if (a->candidate.provider->form != VIEW_FORM_OWN) {
-        attempt_platform_body(a, body);
+        attempt_platform_begin(a);
         return attempt_platform_target(a, slice_str(path));
     }
     if (a->provider->target != NULL) {
@@ -345,10 +403,8 @@ void attempt_send_now(struct attempt *a)
         return;
     }
     chunkq_init(&body);
-    if (a->api->write_body == NULL || !a->api->write_body(a, &body)) {
-        attempt_rewrite(a, &body);
-    }
-    q.target = attempt_target(a, &body);
+    attempt_take_body(a, &body);
+    q.target = attempt_target(a);
     /* The client's deadline is enforced by the request, not here. */
     q.timeouts = route_timeouts(&a->call->plan, &a->candidate);
     q.origin = (struct origin){.https = p->url.https,
@@ -428,6 +484,7 @@ void attempt_upstream_cancel(struct attempt *a)
 void attempt_upstream_end(struct attempt *a)
 {
     attempt_drop_unsigned(a);
+    attempt_drop_early(a);
     attempt_health_end(a);
     if (timer_is_running(&a->upstream.first_timer)) {
         timer_stop(&a->upstream.first_timer);

@@ -17,6 +17,7 @@ struct attempt_upstream {
     struct fetch *fetch;
     struct sim *sim;
     struct unsigned_request *signing; /* Set until a large request has been signed. */
+    struct early_body *early;         /* The result of attempt_write_step, until it is sent. */
     struct timer timer;               /* Drives the simulator or a drill. */
     /* Set while the simulator delivers a piece; cleared if that ends the attempt. */
     bool *sim_alive;
@@ -43,6 +44,9 @@ struct attempt_upstream {
 
 /* --- upstream.c --- */
 
+/* Writes the provider's body in advance if that would stall the worker, because the attempt cannot
+ * wait for another thread once it holds permits and budget. */
+extern const struct attempt_step attempt_write_step;
 /* Sets up the response parser and the response filters, and sends the request. */
 extern const struct attempt_step attempt_send_step;
 /* Sends the request, for the first time or again. */
@@ -67,7 +71,11 @@ bool attempt_drill(struct attempt *a);
 
 /* --- upstream_platform.c: dialects that are hosted on another platform (enum view_form) --- */
 
-void attempt_platform_body(struct attempt *a, struct chunkq *body);
+/* Whether the platform needs the body in another format, and the conversion to it. */
+bool attempt_platform_converts(const struct attempt *a);
+void attempt_platform_convert(struct attempt *a, struct chunkq *body);
+/* Prepares for the platform's format of the response. */
+void attempt_platform_begin(struct attempt *a);
 /* @path is the dialect's usual path. */
 struct slice attempt_platform_target(struct attempt *a, struct slice path);
 void attempt_platform_rewrite(struct attempt *a, struct chat_change *c);

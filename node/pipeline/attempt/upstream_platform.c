@@ -50,8 +50,14 @@ static char *platform_cohere(struct attempt *a, struct slice base, struct slice 
                : arena_join(&a->arena, base, path);
 }
 
+bool attempt_platform_converts(const struct attempt *a)
+{
+    return a->candidate.provider->form == VIEW_FORM_COHERE && a->dialect == DIALECT_OPENAI &&
+           a->api->input == CALL_INPUT_CHAT && a->api->target == NULL;
+}
+
 /* The model and the limits have been rewritten, so @body needs an index of its own. */
-static void platform_cohere_body(struct attempt *a, struct chunkq *body)
+void attempt_platform_convert(struct attempt *a, struct chunkq *body)
 {
     struct chat_scan *scan = call_scan_take(a->worker, a->dialect);
     const struct chat_facts *unused;
@@ -68,20 +74,18 @@ static void platform_cohere_body(struct attempt *a, struct chunkq *body)
     chunkq_move(body, &theirs);
 }
 
-void attempt_platform_body(struct attempt *a, struct chunkq *body)
+void attempt_platform_begin(struct attempt *a)
 {
     enum view_form form = a->candidate.provider->form;
 
     a->translation.framed = a->translation.framed || (form == VIEW_FORM_INVOKE && a->stream);
-    if (form != VIEW_FORM_COHERE || a->dialect != DIALECT_OPENAI ||
-        a->api->input != CALL_INPUT_CHAT) {
+    if (!attempt_platform_converts(a)) {
         return;
     }
     a->translation.framed = true;
     a->translation.cohere = arena_alloc(&a->arena, sizeof *a->translation.cohere);
     cohere_init(a->translation.cohere, a->stream, a->candidate.model,
                 loop_wall_ms(a->worker->loop) / 1000);
-    platform_cohere_body(a, body);
 }
 
 struct slice attempt_platform_target(struct attempt *a, struct slice path)

@@ -51,13 +51,16 @@ struct call_api {
     bool reserves_nothing;     /* The default bound is one request, with no tokens and no cost. */
     bool forwards_method;      /* The provider gets the client's HTTP method instead of POST. */
     bool account_level;        /* At Azure, the path does not name a deployment. */
+    /* write_body() edits the whole body and changes nothing else, so it may run before the send
+     * step and on another thread. */
+    bool writes_early;
 
     /* --- the request --- */
 
     /* Runs before the body is scanned, and again when a filter replaces a scanned body. It passes
      * what the path says to call->scan. Returns false after req_fail(). */
     bool (*begin)(struct call *call);
-    /* Sets call->facts once the body is complete, in place of chat_scan_end(). It cannot wait. */
+    /* Sets call->facts once the body is complete, in place of chat_scan_end(). */
     enum step_result (*parse)(struct call *call);
     /* Refuses the request if the guardrail @g, which applies to it, cannot inspect this API. */
     enum step_result (*check_guardrail)(struct call *call, const struct spec_guardrail *g,

@@ -9,6 +9,7 @@
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/body_job.h"
+#include "node/pipeline/request/body_step.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000
@@ -16,14 +17,15 @@
 
 struct chat_scan *call_scan_take(struct req_worker *w, enum dialect d)
 {
-    struct chat_scan *scan = req_spares_take(&w->scans[d]);
+    struct chat_scan *scan = offload_is_this_thread() ? NULL : req_spares_take(&w->scans[d]);
 
     return scan != NULL ? scan : chat_scan_new(d);
 }
 
 void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *scan)
 {
-    if (scan != NULL && !chat_scan_is_split(scan) && req_spares_add(&w->scans[d], scan)) {
+    if (scan != NULL && !chat_scan_is_split(scan) && !offload_is_this_thread() &&
+        req_spares_add(&w->scans[d], scan)) {
         chat_scan_reset(scan);
     } else {
         chat_scan_free(scan);
@@ -179,16 +181,19 @@ bool call_refuse_model_name(struct call *call)
     return false;
 }
 
+static enum step_result call_scan_decompressed(struct req *r)
+{
+    call_scan_received(r);
+    return STEP_AGAIN;
+}
+
 static enum step_result call_parse(struct req *r)
 {
     struct call *call = call_of(r);
 
     if (call->compressed && r->body.done) {
         const enum step_result next = call_decompress(call);
-        if (next != STEP_NEXT) {
-            return next;
-        }
-        call_scan_received(r);
+        return next == STEP_NEXT ? body_step_run(r, call_scan_decompressed) : next;
     }
     if (r->body.discard) {
         return call_refuse_body(call);
@@ -257,6 +262,27 @@ bool call_take_body(struct call *call, struct chunkq *body)
     return call_scan_again(call, NULL);
 }
 
+static enum step_result call_scan_taken(struct req *r)
+{
+    return call_scan_again(call_of(r), NULL) ? STEP_NEXT : STEP_REFUSED;
+}
+
+enum step_result call_take_body_step(struct call *call, struct chunkq *body,
+                                     void (*resume)(struct req *r, enum step_result next))
+{
+    struct req *r = call->req;
+    struct jsonindex *old = chat_scan_index(call->scan, &r->body.data);
+
+    req_body_take(r, body);
+    if (call_is_passthrough(call) || !body_step_is_large(r->body.data.n_bytes)) {
+        return call_scan_taken(r);
+    }
+    if (old != NULL) {
+        old->n_bytes = 0; /* The request may end before the new body is scanned. */
+    }
+    return body_step_start(r, call_scan_taken, resume);
+}
+
 struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope)
 {
     return body_edit_init(e, call->scan, &call->req->body.data, scope);
@@ -279,18 +305,16 @@ bool call_edit_end(struct call *call, struct body_edit *e, bool changed)
 /* --- authorize and resolve --- */
 
 /* Applies the route's changes to the request, such as a system prompt. */
-static bool call_transform(struct call *call, const struct spec_transform *t)
+static enum step_result call_transform(struct req *r)
 {
-    struct req *r = call->req;
+    const struct spec_transform *t = view_transform_find(r->view, r->caller.attribution.asked);
+    struct call *call = call_of(r);
     struct body_edit e;
 
-    if (t == NULL || !call_has_prompt(call)) {
-        return true;
-    }
     skeleton_gap_messages(&e.gaps, call->scan, &r->body.data);
     transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT,
                    body_edit_init_gaps(&e, call->scan), &e.out);
-    return call_edit_end(call, &e, true);
+    return call_edit_end(call, &e, true) ? STEP_NEXT : STEP_REFUSED;
 }
 
 bool call_is_internal(const struct call *call)
@@ -323,7 +347,9 @@ static enum step_result call_authorize(struct req *r)
                         "allowed models.",
                         SLICE_FMT(model));
     }
-    return call_transform(call, view_transform_find(r->view, model)) ? STEP_NEXT : STEP_REFUSED;
+    return call_has_prompt(call) && view_transform_find(r->view, model) != NULL
+               ? body_step_run(r, call_transform)
+               : STEP_NEXT;
 }
 
 const struct req_step call_authorize_step = {"authorize", .run = call_authorize};

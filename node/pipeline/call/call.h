@@ -128,6 +128,10 @@ bool call_allows_model(const struct call *call, struct slice model);
 bool call_set_body(struct call *call, struct slice body);
 /* The same without a copy. It empties @body. */
 bool call_take_body(struct call *call, struct chunkq *body);
+/* The same for a step that can wait while a large body is scanned. After STEP_WAIT, @resume gets
+ * the result; see body_step_start(). */
+enum step_result call_take_body_step(struct call *call, struct chunkq *body,
+                                     void (*resume)(struct req *r, enum step_result next));
 /* Returns the outline for an edit of the body. */
 struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope);
 /* Frees @e. If @changed, its result replaces the body as with call_set_body(). */
@@ -144,7 +148,8 @@ enum step_result call_refuse_body(struct call *call);
 bool call_refuse_model_name(struct call *call);
 /* Sets call->object from what gov_kept() has returned for @id. */
 void call_set_object(struct call *call, struct slice id, struct slice spec);
-/* Takes the worker's spare request parser for @d, or makes one; and gives one back. */
+/* Takes the worker's spare request parser for @d, or makes one; and gives one back. Other threads
+ * may call these too, and then leave the spares alone. */
 struct chat_scan *call_scan_take(struct req_worker *w, enum dialect d);
 void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *scan);
 

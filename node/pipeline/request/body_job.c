@@ -31,6 +31,7 @@ void *body_job_new(const struct body_job_ops *ops, size_t size, struct req *r,
     body_job_copy_list(&j->index.items, &index->items);
     body_job_copy_list(&j->index.texts, &index->texts);
     body_job_copy_list(&j->index.digests, &index->digests);
+    buf_init(&j->index.skeleton, index->skeleton.cap);
     return j;
 }
 

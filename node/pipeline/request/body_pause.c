@@ -18,19 +18,20 @@ static void pause_on_turn(struct loop_task *t)
     p->resume(p->req);
 }
 
-enum step_result body_pause_start(struct req *r, void (*resume)(struct req *r))
+enum step_result body_pause_always(struct req *r, void (*resume)(struct req *r))
 {
-    struct body_pause *p;
+    struct body_pause *p = r->body.pause = arena_alloc(r->arena, sizeof *p);
 
-    if (r->body.data.n_bytes < PAUSE_BYTES_MIN) {
-        return STEP_NEXT;
-    }
-    p = r->body.pause = arena_alloc(r->arena, sizeof *p);
     p->req = r;
     p->resume = resume;
     loop_task_init(&p->task, pause_on_turn);
     loop_at_next_turn(r->worker->loop, &p->task);
     return STEP_WAIT;
+}
+
+enum step_result body_pause_start(struct req *r, void (*resume)(struct req *r))
+{
+    return r->body.data.n_bytes < PAUSE_BYTES_MIN ? STEP_NEXT : body_pause_always(r, resume);
 }
 
 void body_pause_cancel(struct req *r)
@@ -51,4 +52,4 @@ static enum step_result pause_run(struct req *r)
     return body_pause_start(r, pause_resume);
 }
 
-const struct req_step body_pause_step = {"pause", .run = pause_run, .cancel = body_pause_cancel};
+const struct req_step body_pause_step = {"pause", .run = pause_run};

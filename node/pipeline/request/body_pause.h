@@ -8,6 +8,9 @@
 /* Returns STEP_NEXT for a small request. After STEP_WAIT, @resume is called in the loop's next
  * turn, and the request's skeletons are kept until then. */
 enum step_result body_pause_start(struct req *r, void (*resume)(struct req *r));
+/* The same for a request of any size. */
+enum step_result body_pause_always(struct req *r, void (*resume)(struct req *r));
+/* The driver calls this when it cancels a step. */
 void body_pause_cancel(struct req *r);
 
 extern const struct req_step body_pause_step;

@@ -4,7 +4,9 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
+#include "node/pipeline/request/body_step.h"
 
 #define READ_SKELETON_BYTES_MAX (384u << 10) /* Parsing alone takes about half a millisecond. */
 
@@ -22,6 +24,9 @@ static void read_from(const struct body_read *q, void *state, struct body_source
 
     from.argument = q->argument;
     from.text = slice_of(text, text != NULL ? chunkq_peek(from.body, 0, text, n) : 0);
+    if (q->abridges) {
+        from.text = skeleton_of_index(from.index, from.body);
+    }
     q->run(state, &from);
     mem_free(text);
 }
@@ -78,23 +83,24 @@ bool body_read_run(struct req *r, const struct body_read *q)
 bool body_read_structure(struct req *r, void (*run)(void *state, const struct body_source *from),
                          void *state, size_t state_bytes, void (*done)(void *state))
 {
-    const struct slice skeleton = skeleton_of(r->body.scan, &r->body.data);
+    const struct chunkq *body = &r->body.data;
+    struct jsonindex *index = chat_scan_index(r->body.scan, body);
+    const bool is_light = index != NULL && !body_step_is_large(body->n_bytes) &&
+                          skeleton_of_index(index, body).n <= READ_SKELETON_BYTES_MAX;
     const struct body_read q = {.run = run,
                                 .state = state,
                                 .state_bytes = state_bytes,
-                                .body = &r->body.data,
+                                .body = body,
+                                .index = index,
                                 .argument = form_boundary(headers_get(
                                     &exchange_request(r->exchange)->headers, "content-type")),
-                                .flattens = true,
-                                .here_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
+                                .flattens = index == NULL,
+                                .abridges = index != NULL,
+                                .here_bytes_max = is_light ? SIZE_MAX : BODY_JOB_PARSE_BYTES_MAX,
                                 .done = done,
                                 .owner = state};
 
-    if (skeleton.p == NULL || skeleton.n > READ_SKELETON_BYTES_MAX) {
-        return body_read_run(r, &q);
-    }
-    run(state, &(struct body_source){.argument = q.argument, .text = skeleton, .arena = r->arena});
-    return true;
+    return body_read_run(r, &q);
 }
 
 void body_read_cancel(struct req *r)

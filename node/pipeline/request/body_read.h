@@ -25,6 +25,7 @@ struct body_read {
     struct jsonindex *index; /* May be NULL. */
     struct slice argument;
     bool flattens;
+    bool abridges; /* The text is the skeleton, without spare bytes. This needs the index. */
     size_t here_bytes_max; /* A larger body goes to another thread. */
     void (*done)(void *owner);
     void *owner;

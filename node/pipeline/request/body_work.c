@@ -18,7 +18,9 @@ static void work_on_thread(struct body_job *job)
 {
     const struct work_job *j = (struct work_job *)job;
 
+    block_lend_begin();
     j->work.run(j->work.owner, &job->arena);
+    block_lend_end();
 }
 
 static void work_on_done(struct body_job *job)
@@ -58,6 +60,7 @@ bool body_work_run(struct req *r, const struct body_work *w)
     j->began_us = loop_now_us(r->worker->loop);
     j->now_ms = loop_now_ms(r->worker->loop);
     j->wall_ms = loop_wall_ms(r->worker->loop);
+    block_lend_begin();
     if (body_job_start(&j->job, r)) {
         return false;
     }
@@ -97,6 +100,7 @@ void body_work_cancel(struct req *r)
 
     if (j != NULL) {
         body_job_wait(&j->job);
+        block_lend_end();
         r->body.work = NULL;
         r->log.work_us += loop_now_us(r->worker->loop) - j->began_us;
         r->arena->pool = j->req_pool;

@@ -12,8 +12,8 @@
 struct body_work {
     size_t bytes; /* How much JSON it processes. */
     /* It allocates from @arena. If nothing else uses the request meanwhile, it may also use the
-     * request's arena and the one below. It must not use the worker, or change the reference count
-     * of a block that it has not created. */
+     * request's arena and the one below. It may share and release blocks, but must not use the
+     * worker. */
     void (*run)(void *owner, struct arena *arena);
     /* The request is ending. This stops whatever else could resume it meanwhile. May be NULL. */
     void (*stop)(void *owner);

@@ -30,6 +30,13 @@ struct offload {
     pthread_t threads[];
 };
 
+static _Thread_local bool offload_owns_thread;
+
+bool offload_is_this_thread(void)
+{
+    return offload_owns_thread;
+}
+
 struct offload *offload_new(unsigned threads_per_team)
 {
     size_t n = (size_t)threads_per_team * OFFLOAD_TEAMS_AT_ONCE;
@@ -97,6 +104,7 @@ static void *offload_thread(void *arg)
     struct offload *o = arg;
     const id_t self = (id_t)gettid();
 
+    offload_owns_thread = true;
     (void)pthread_setname_np(pthread_self(), "parser");
     (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + OFFLOAD_NICE);
     (void)pthread_mutex_lock(&o->lock);

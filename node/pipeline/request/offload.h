@@ -28,5 +28,7 @@ void offload_free(struct offload *o); /* All jobs must be done. NULL is fine. */
 bool offload_submit(struct offload *o, struct slice team, struct offload_job *j);
 /* Takes back a job that is still waiting. Returns false if it has begun. Thread: any. */
 bool offload_withdraw(struct offload *o, struct offload_job *j);
+/* Whether the calling thread is one of these. */
+bool offload_is_this_thread(void);
 
 #endif /* NODE_PIPELINE_REQUEST_OFFLOAD_H_ */

@@ -14,6 +14,7 @@
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
+#include "node/pipeline/request/body_pause.h"
 #include "node/pipeline/request/body_read.h"
 #include "node/pipeline/request/body_work.h"
 
@@ -134,6 +135,7 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
 
 static void req_cancel_step(struct req *r)
 {
+    body_pause_cancel(r);
     body_read_cancel(r);
     body_work_cancel(r);
     if (r->step->cancel != NULL) {

@@ -60,6 +60,7 @@ struct req_body {
     const struct chat_scan *scan; /* Set for a model call. */
     struct body_job *reading;     /* Belongs to body_read.c. */
     struct work_job *work;        /* Belongs to body_work.c. */
+    struct body_step *step;       /* Belongs to body_step.c. */
     struct body_pause *pause;     /* Set while the request yields to other connections. */
 };
 

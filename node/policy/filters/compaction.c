@@ -190,7 +190,7 @@ static bool compaction_begin_edit(struct req *r, struct body_edit *e)
     return involved;
 }
 
-static enum step_result compaction_run(struct req *r)
+static enum step_result compaction_read_request(struct req *r)
 {
     const char *operation = call_of(r)->operation;
     bool is_endpoint, has_trigger = false, has_summary = false;
@@ -200,9 +200,6 @@ static enum step_result compaction_run(struct req *r)
     struct body_edit e;
     size_t i, n;
 
-    if (!responses_body_applies(r)) {
-        return STEP_NEXT;
-    }
     is_endpoint = operation != NULL && strcmp(operation, COMPACTION_OPERATION) == 0;
     if (is_endpoint) {
         (void)call_edit_begin(call_of(r), &e, BODY_EDIT_MESSAGES);
@@ -228,6 +225,11 @@ static enum step_result compaction_run(struct req *r)
     body_edit_deinit(&e);
     yyjson_doc_free(doc);
     return next;
+}
+
+static enum step_result compaction_run(struct req *r)
+{
+    return responses_body_applies(r) ? body_step_run(r, compaction_read_request) : STEP_NEXT;
 }
 
 /* --- the attempt --- */
@@ -325,37 +327,44 @@ static bool compaction_is_native(const struct attempt *a, const struct compactio
 }
 
 /* The request for a summary suits every target, so later attempts send it too. */
-static bool compaction_ask_for_summary(struct compaction *c)
+static enum step_result compaction_ask_for_summary(struct attempt *a)
 {
+    struct compaction *c = filter_state(a->req, &compaction_filter);
     yyjson_doc *doc = NULL;
     yyjson_val *request;
     struct body_edit e;
 
-    (void)json_parse_loose_raw(call_edit_begin(call_of(c->req), &e, BODY_EDIT_MESSAGES), &doc);
+    (void)json_parse_loose_raw(call_edit_begin(a->call, &e, BODY_EDIT_MESSAGES), &doc);
     request = yyjson_doc_get_root(doc);
     compaction_write_request(request, yyjson_obj_get(request, "max_output_tokens") == NULL, &e.out);
-    call_of(c->req)->operation = NULL;
-    c->summarizes = call_edit_end(call_of(c->req), &e, true);
+    a->call->operation = NULL;
+    c->summarizes = call_edit_end(a->call, &e, true);
     yyjson_doc_free(doc);
-    return c->summarizes;
-}
-
-enum step_result compaction_prepare(struct attempt *a)
-{
-    struct compaction *c = filter_state(a->req, &compaction_filter);
-
-    if (c == NULL || (!c->summarizes && compaction_is_native(a, c))) {
-        return STEP_NEXT;
-    }
-    if (!c->summarizes && !compaction_ask_for_summary(c)) {
+    if (!c->summarizes) {
         a->call->last_error = a->req->error;
         a->req->error.http = 0; /* The call fails with its last error. */
-        return STEP_REFUSED;
     }
+    return c->summarizes ? STEP_NEXT : STEP_REFUSED;
+}
+
+static enum step_result compaction_expect_summary(struct attempt *a)
+{
     *(struct attempt **)response_filter_add(a, &compaction_response_filter,
                                             sizeof(struct attempt *)) = a;
     a->relay.hold_document = true;
     return STEP_NEXT;
+}
+
+enum step_result compaction_prepare(struct attempt *a)
+{
+    const struct compaction *c = filter_state(a->req, &compaction_filter);
+
+    if (c == NULL || (!c->summarizes && compaction_is_native(a, c))) {
+        return STEP_NEXT;
+    }
+    return c->summarizes
+               ? compaction_expect_summary(a)
+               : attempt_work_run(a, compaction_ask_for_summary, compaction_expect_summary);
 }
 
 /* --- the response --- */

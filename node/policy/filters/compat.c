@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/pipeline/request/body_step.h"
 #include "node/policy/filters/filters.h"
 
 struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
@@ -125,17 +126,13 @@ static void compat_check_recording(struct req *r, struct compat_options *h)
     }
 }
 
-static enum step_result compat_rewrite(struct req *r)
+static enum step_result compat_edit(struct req *r)
 {
-    struct compat_state *s = filter_state(r, &compat_filter);
-    struct compat_options *h;
+    const struct compat_state *s = filter_state(r, &compat_filter);
+    struct compat_options *h = s->options;
     struct body_edit e;
     bool ok, changed;
 
-    if (s == NULL || call_is_passthrough(call_of(r))) {
-        return STEP_NEXT;
-    }
-    h = s->options;
     h->model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
     h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
     changed = compat_read_body(h, call_edit_begin(call_of(r), &e, BODY_EDIT_SETTINGS), &e.out);
@@ -156,6 +153,13 @@ static enum step_result compat_rewrite(struct req *r)
     }
     compat_apply(r, h);
     return ok ? STEP_NEXT : r->error.http != 0 ? STEP_REFUSED : call_refuse_body(call_of(r));
+}
+
+static enum step_result compat_rewrite(struct req *r)
+{
+    return filter_state(r, &compat_filter) == NULL || call_is_passthrough(call_of(r))
+               ? STEP_NEXT
+               : body_step_run(r, compat_edit);
 }
 
 /* --- the response --- */

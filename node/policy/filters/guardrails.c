@@ -259,6 +259,14 @@ static void guard_on_inspected(struct guardrails_state *g)
     guardrails_resume(g, STEP_AGAIN);
 }
 
+static void guard_on_scanned(struct req *r, enum step_result next)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+
+    g->passed_local = next == STEP_NEXT;
+    guardrails_resume(g, g->passed_local ? STEP_AGAIN : next);
+}
+
 static enum step_result guard_check_body(struct guardrails_state *g)
 {
     struct guardrails_result result = {.status = 0};
@@ -277,7 +285,7 @@ static enum step_result guard_check_body(struct guardrails_state *g)
     if (result.status != 0) {
         next = guardrails_refuse(g, result.where);
     } else if (!chunkq_empty(&result.body)) {
-        next = call_take_body(g->call, &result.body) ? STEP_NEXT : STEP_REFUSED;
+        next = call_take_body_step(g->call, &result.body, guard_on_scanned);
     }
     buf_deinit(&result.edited);
     guardrails_job_release(g);
@@ -301,6 +309,10 @@ enum step_result guardrails_check_local(struct guardrails_state *g)
 {
     struct req *r = g->call->req;
 
+    if (g->passed_local) {
+        g->passed_local = false;
+        return STEP_NEXT;
+    }
     for (size_t i = 0; i < g->c.n_rules && g->job == NULL; i++) {
         enum guard_ready ready = guard_rules_ready(g->c.rules[i]);
         if (guard_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {

@@ -52,6 +52,7 @@ struct guardrails_state {
     struct timer timer; /* Polls while patterns are being compiled. */
     uint64_t until_ms;
     struct guardrails_job *job; /* Local checks on another thread, or NULL. */
+    bool passed_local;          /* They have passed, and only waited for a scan of their result. */
     struct chunkq request;      /* The body before any guardrail changed it. */
     const char *by, *what;      /* The guardrail that refused, and what it found. */
     bool in_response;           /* It refused the response, not the request. */

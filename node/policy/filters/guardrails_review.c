@@ -6,6 +6,11 @@
 
 static void guard_external_resume(struct guardrails_state *g, enum step_result next);
 
+static void guard_on_scanned(struct req *r, enum step_result next)
+{
+    guard_external_resume(filter_state(r, &guardrails_filter), next);
+}
+
 static enum step_result guard_apply_verdict(struct guardrails_state *g)
 {
     struct guardrails_round *x = g->external;
@@ -30,8 +35,9 @@ static enum step_result guard_apply_verdict(struct guardrails_state *g)
     if (x->verdict == REVIEW_REFUSED) {
         return guardrails_refuse(g, "");
     }
-    return x->verdict != REVIEW_REWRITTEN || call_take_body(g->call, &x->rewritten) ? STEP_NEXT
-                                                                                    : STEP_REFUSED;
+    return x->verdict == REVIEW_REWRITTEN
+               ? call_take_body_step(g->call, &x->rewritten, guard_on_scanned)
+               : STEP_NEXT;
 }
 
 static void guard_on_verdict(void *g)

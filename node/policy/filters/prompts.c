@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "node/llm/translate/translate.h"
+#include "node/pipeline/request/body_step.h"
 #include "node/policy/filters/compat.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/prompts/include.h"
@@ -261,9 +262,9 @@ static bool prompt_may_be_in(const struct call *call, struct slice body)
     return found;
 }
 
-static enum step_result prompts_rewrite_body(struct call *call)
+static enum step_result prompts_rewrite_body(struct req *r)
 {
-    struct req *r = call->req;
+    struct call *call = call_of(r);
     struct body_edit e;
     const struct slice text = call_edit_begin(call, &e, BODY_EDIT_SETTINGS);
     const uint64_t room = r->worker->body_bytes_max + text.n;
@@ -308,7 +309,7 @@ static enum step_result prompts_rewrite(struct req *r)
         r->dialect == DIALECT_BEDROCK) {
         return STEP_NEXT;
     }
-    return prompts_rewrite_body(call);
+    return body_step_run(r, prompts_rewrite_body);
 }
 
 const struct filter prompts_filter = {"prompts", .rewrite.run = prompts_rewrite};

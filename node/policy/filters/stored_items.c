@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/llm/dialect/skeleton.h"
+#include "node/pipeline/request/body_step.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/filters/filters.h"
 #include "node/policy/filters/responses_body.h"
@@ -218,12 +219,12 @@ static void stored_append_turn(struct chunkq *items, const struct stored_turn *t
 }
 
 /* All values have been read. */
-static enum step_result stored_expand(struct stored_items *s)
+static enum step_result stored_expand(struct req *r)
 {
     static const char *const replaced[] = {PREVIOUS, "input", NULL};
+    struct stored_items *s = filter_state(r, &stored_items_filter);
     yyjson_val *request = yyjson_doc_get_root(s->request);
     struct body_edit *e = s->edit;
-    struct req *r = s->req;
     enum step_result next;
     struct chunkq items;
 
@@ -266,7 +267,9 @@ static enum step_result stored_continue(struct stored_items *s)
             return s->read != NULL ? STEP_WAIT : stored_not_found(s, s->item);
         }
     }
-    return stored_expand(s);
+    return body_step_is_large(s->req->body.data.n_bytes + s->bytes)
+               ? body_step_start(s->req, stored_expand, NULL)
+               : stored_expand(s->req);
 }
 
 /* The document of an input is only its previous id. The scan of the new body checks its items. */
@@ -333,16 +336,26 @@ static void stored_cancel(struct req *r)
     }
 }
 
-/* Ids that a provider made are left for it to resolve. */
-static enum step_result stored_begin(struct stored_items *s)
+/* Returns STEP_AGAIN if there is something to expand. Ids that a provider made are left for it to
+ * resolve. */
+static enum step_result stored_begin(struct req *r)
 {
-    yyjson_val *request = yyjson_doc_get_root(s->request), *item;
-    yyjson_val *input = yyjson_obj_get(request, "input");
-    struct slice previous = json_slice(yyjson_obj_get(request, PREVIOUS));
-    struct req *r = s->req;
+    struct stored_items *s = filter_state(r, &stored_items_filter);
+    const struct slice skeleton = req_body_skeleton(r);
+    yyjson_val *request, *input, *item;
+    struct slice previous;
     bool refers = false;
     size_t i, n;
 
+    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n) {
+        return STEP_NEXT;
+    }
+    s->edit = arena_alloc(r->arena, sizeof *s->edit);
+    (void)json_parse_loose_raw(call_edit_begin(call_of(r), s->edit, BODY_EDIT_MESSAGES),
+                               &s->request);
+    request = yyjson_doc_get_root(s->request);
+    input = yyjson_obj_get(request, "input");
+    previous = json_slice(yyjson_obj_get(request, PREVIOUS));
     s->previous = s->wanted = arena_slice(r->arena, stored_id_request(previous));
     yyjson_arr_foreach(input, i, n, item)
     {
@@ -357,7 +370,7 @@ static enum step_result stored_begin(struct stored_items *s)
     }
     s->item =
         yyjson_arr_iter_init(input, &s->unchecked) ? yyjson_arr_iter_next(&s->unchecked) : NULL;
-    return stored_continue(s);
+    return STEP_AGAIN;
 }
 
 static void stored_keep_input(struct stored_items *s)
@@ -387,11 +400,14 @@ static enum step_result stored_run(struct req *r)
 {
     const struct view_team *team;
     struct stored_items *s;
-    struct slice skeleton;
 
     if (!responses_body_applies(r) || r->worker->items == NULL ||
         view_feature_level(r->view) < ITEM_STORE_LEVEL) {
         return STEP_NEXT;
+    }
+    s = filter_state(r, &stored_items_filter);
+    if (s != NULL) {
+        return stored_continue(s); /* stored_begin() has found references. */
     }
     team = view_team_find(r->view, r->caller.key);
     if (team != NULL && team->responses_keep_ms == 0) {
@@ -406,14 +422,7 @@ static enum step_result stored_run(struct req *r)
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
     call_of(r)->stores_items = true;
-    skeleton = req_body_skeleton(r);
-    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n) {
-        return STEP_NEXT;
-    }
-    s->edit = arena_alloc(r->arena, sizeof *s->edit);
-    (void)json_parse_loose_raw(call_edit_begin(call_of(r), s->edit, BODY_EDIT_MESSAGES),
-                               &s->request);
-    return stored_begin(s);
+    return body_step_run(r, stored_begin);
 }
 
 /* --- storing --- */
