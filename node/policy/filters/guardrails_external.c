@@ -60,9 +60,6 @@ static void round_conclude(struct guardrails_round *x)
         inspect_unseen_remember(&x->unseen, x->guard->clean, x->document.n_open,
                                 x->document.n_messages);
     }
-    if (x->verdict == REVIEW_REWRITTEN && x->checks != 0) {
-        jsongaps_restore(&x->unseen.gaps, buf_slice(&x->edited), &x->rewritten);
-    }
     round_release(x);
 }
 
@@ -80,10 +77,12 @@ static void round_apply(void *round)
 
     buf_init(&x->edited, x->bytes_max);
     x->verdict = review_write_document(x->review, &x->edited);
-    if (x->verdict != REVIEW_REWRITTEN || x->checks != 0) {
-        return; /* Only the worker can restore the gaps. */
+    if (x->verdict != REVIEW_REWRITTEN) {
+        return;
     }
-    if (x->apply == NULL) {
+    if (x->checks != 0) {
+        jsongaps_restore(&x->unseen.gaps, buf_slice(&x->edited), &x->rewritten);
+    } else if (x->apply == NULL) {
         chunkq_add_copy(&x->rewritten, x->edited.p, x->edited.n);
     } else if (!x->apply(x->owner, buf_slice(&x->edited))) {
         x->verdict = REVIEW_REFUSED;
