@@ -47,8 +47,12 @@ static void stream_read_on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf
 
     (void)suggested;
     if (s->turn != s->loop->turn) {
+        /* A long upload soon empties the pool of blocks, and fresh memory takes twice as long to
+         * fill. After its first full share it therefore gets half of one. */
+        s->turn_bytes = s->turn_bytes >= STREAM_BULK_TURN_BYTES && share == STREAM_BULK_TURN_BYTES
+                            ? share / 2
+                            : 0;
         s->turn = s->loop->turn;
-        s->turn_bytes = 0;
     }
     left = s->turn_bytes < share ? share - s->turn_bytes : 0;
     if (s->tls == NULL && !stream_is(s, STREAM_LINGER)) {
