@@ -96,21 +96,27 @@ static enum step_result credential_find_issuer(struct attempt *a)
     return STEP_NEXT;
 }
 
-static enum step_result credential_choose_among(struct attempt *a)
+static enum step_result credential_take(struct attempt *a)
 {
-    credential_pick(a);
-    return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+    const struct view_provider *p = a->candidate.provider;
+
+    if (!a->byok && p->n_passes == 1) {
+        a->credential.current = p->passes[0];
+    } else if (!a->byok && p->n_passes > 1) {
+        credential_pick(a);
+    }
+    if (attempt_reasoning_is_present(a)) {
+        return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+    }
+    return attempt_reasoning_begin(a) == STEP_NEXT ? credential_await(a) : STEP_REFUSED;
 }
 
 static enum step_result credential_choose(struct attempt *a)
 {
-    const struct view_provider *p = a->candidate.provider;
-
-    if (!a->byok && p->n_passes > 1) {
-        return attempt_work_run(a, credential_find_issuer, credential_choose_among);
-    }
-    a->credential.current = !a->byok && p->n_passes == 1 ? p->passes[0] : NULL;
-    return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+    a->credential.issuer = -1;
+    return !a->byok && a->candidate.provider->n_passes > 1 && attempt_reasoning_is_present(a)
+               ? attempt_work_run(a, credential_find_issuer, credential_take)
+               : credential_take(a);
 }
 
 static void credential_cancel(struct attempt *a)

@@ -113,7 +113,7 @@ static bool reasoning_applies(const struct attempt *a)
     return a->provider != NULL && a->api->input == CALL_INPUT_CHAT;
 }
 
-static bool reasoning_is_present(const struct attempt *a)
+bool attempt_reasoning_is_present(const struct attempt *a)
 {
     return reasoning_applies(a) && (a->call->facts->thoughts || a->translation.facts->thoughts);
 }
@@ -136,7 +136,7 @@ int attempt_reasoning_credential(struct attempt *a)
 {
     struct reasoning_check c = {.attempt = a, .credential = -1};
 
-    if (reasoning_is_present(a)) {
+    if (attempt_reasoning_is_present(a)) {
         reasoning_scan_body(&c, reasoning_find_credential);
     }
     return c.credential;
@@ -166,7 +166,7 @@ enum step_result attempt_reasoning_fit(struct attempt *a)
 {
     struct reasoning_check c;
 
-    if (!reasoning_is_present(a)) {
+    if (!attempt_reasoning_is_present(a)) {
         return STEP_NEXT;
     }
     c = reasoning_check_of(a);
@@ -203,7 +203,7 @@ bool attempt_reasoning_retry(struct attempt *a, struct slice body)
     }
     c = reasoning_check_of(a);
     reasoning_scan_body(&c, reasoning_classify);
-    if (reasoning_is_present(a) && !c.has_own && a->reasoning.removals == 0 &&
+    if (attempt_reasoning_is_present(a) && !c.has_own && a->reasoning.removals == 0 &&
         a->reasoning.keys_tried++ < OTHER_KEYS_MAX && attempt_credential_switch(a)) {
         return true;
     }

@@ -21,6 +21,8 @@ struct attempt_reasoning {
     struct reasoning_list *removed;
 };
 
+/* Whether the request may have signatures. If so, the next three functions search its body. */
+bool attempt_reasoning_is_present(const struct attempt *a);
 /* Returns the index of the provider's credential that issued the request's latest known signature,
  * or -1. */
 int attempt_reasoning_credential(struct attempt *a);
