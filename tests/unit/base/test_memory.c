@@ -1,4 +1,5 @@
 /* Buffers, arenas, chunk queues and maps against simple models of them. */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -275,6 +276,36 @@ static void a_block_takes_over_a_buffer(void **state)
     block_pool_release();
 }
 
+static void *share_while_lent(void *queue)
+{
+    block_lend_begin();
+    for (int i = 0; i < 200000; i++) {
+        struct chunkq copy;
+        chunkq_init(&copy);
+        chunkq_share(&copy, queue);
+        chunkq_deinit(&copy);
+    }
+    block_lend_end();
+    block_pool_release();
+    return NULL;
+}
+
+static void two_threads_may_share_a_lent_block(void **state)
+{
+    pthread_t other;
+    struct chunkq q;
+
+    (void)state;
+    chunkq_init(&q);
+    chunkq_add_copy(&q, "lent", 4);
+    assert_int_equal(pthread_create(&other, NULL, share_while_lent, &q), 0);
+    (void)share_while_lent(&q);
+    assert_int_equal(pthread_join(other, NULL), 0);
+    assert_true(block_is_exclusive(q.first->block));
+    chunkq_deinit(&q);
+    block_pool_release();
+}
+
 static void a_map_follows_its_model(void **state)
 {
     uintptr_t model[500] = {0};
@@ -396,6 +427,7 @@ int main(void)
         cmocka_unit_test(a_chunk_queue_is_a_string),
         cmocka_unit_test(shared_bytes_live_until_the_last_reader),
         cmocka_unit_test(a_block_takes_over_a_buffer),
+        cmocka_unit_test(two_threads_may_share_a_lent_block),
         cmocka_unit_test(a_map_follows_its_model),
         cmocka_unit_test(a_map_keeps_the_order_and_the_empty_key),
         cmocka_unit_test(chance_repeats_with_its_seed),
