@@ -4,7 +4,7 @@
  *
  *   block (refs, cap, data...)          chunkq: [block 1: 17..900] [block 2: 0..16384] ...
  *
- * Not thread-safe: a block lives and dies on one loop, unless it is lent; see block_lend_begin(). */
+ * Not thread-safe: a block lives and dies on one loop, unless it is lent (block_lend_begin()). */
 #ifndef BASE_CHUNKQ_H_
 #define BASE_CHUNKQ_H_
 
