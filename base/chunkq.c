@@ -113,7 +113,7 @@ void block_lend_end(void)
 
 struct block *block_ref(struct block *b)
 {
-    if (block_n_loans == 0) {
+    if (__builtin_expect(block_n_loans == 0, 1)) {
         b->refs++;
     } else {
         (void)__atomic_add_fetch(&b->refs, 1, __ATOMIC_RELAXED);
@@ -121,21 +121,40 @@ struct block *block_ref(struct block *b)
     return b;
 }
 
-void block_unref(struct block *b)
+/* These two are not inlined, so that block_drop() can be. */
+__attribute__((noinline)) static void block_free(struct block *b)
 {
-    struct block_pool *pool;
+    struct block_pool *pool = block_pool_of(b->cap);
 
-    if (b == NULL ||
-        (block_n_loans == 0 ? --b->refs : __atomic_sub_fetch(&b->refs, 1, __ATOMIC_ACQ_REL)) > 0) {
-        return;
-    }
-    pool = block_pool_of(b->cap);
     if (pool != NULL && pool->n < BLOCK_POOL_MAX && pool->n * b->cap < BLOCK_POOL_BYTES_MAX) {
         memcpy(b->data, &pool->first, sizeof(struct block *));
         pool->first = b;
         pool->n++;
     } else {
         mem_free(b);
+    }
+}
+
+__attribute__((noinline, cold)) static void block_unref_lent(struct block *b)
+{
+    if (__atomic_sub_fetch(&b->refs, 1, __ATOMIC_ACQ_REL) == 0) {
+        block_free(b);
+    }
+}
+
+__attribute__((always_inline)) static inline void block_drop(struct block *b)
+{
+    if (block_n_loans > 0) {
+        block_unref_lent(b);
+    } else if (--b->refs == 0) {
+        block_free(b);
+    }
+}
+
+void block_unref(struct block *b)
+{
+    if (b != NULL) {
+        block_drop(b);
     }
 }
 
@@ -197,7 +216,7 @@ static inline struct chunk *chunk_new(struct block *block, const char *p, size_t
 
 static void chunk_free(struct chunk *c)
 {
-    block_unref(c->block);
+    block_drop(c->block);
     if (chunk_pool.n < CHUNK_POOL_MAX) {
         chunk_pool_add(c);
     } else {

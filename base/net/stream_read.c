@@ -49,9 +49,7 @@ static void stream_read_on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf
     if (s->turn != s->loop->turn) {
         /* A long upload soon empties the pool of blocks, and fresh memory takes twice as long to
          * fill. After its first full share it therefore gets half of one. */
-        s->turn_bytes = s->turn_bytes >= STREAM_BULK_TURN_BYTES && share == STREAM_BULK_TURN_BYTES
-                            ? share / 2
-                            : 0;
+        s->turn_bytes = s->turn_bytes == STREAM_BULK_TURN_BYTES ? STREAM_BULK_TURN_BYTES / 2 : 0;
         s->turn = s->loop->turn;
     }
     left = s->turn_bytes < share ? share - s->turn_bytes : 0;
