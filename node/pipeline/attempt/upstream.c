@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/request/body_job.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -205,12 +206,23 @@ static enum step_result attempt_write_early(struct attempt *a)
     return STEP_NEXT;
 }
 
+/* A conversion parses every message. Otherwise only a translated or edited body takes long, because
+ * it has thousands of chunks. */
+static bool attempt_writing_is_slow(const struct attempt *a)
+{
+    const size_t bytes = a->translation.body->n_bytes;
+
+    if (bytes <= BODY_JOB_READ_BYTES_MAX || a->provider == NULL) {
+        return false;
+    }
+    return a->api->writes_early || attempt_platform_converts(a) ||
+           (a->api->write_body == NULL && body_step_is_large(a->translation.own_body.n_bytes));
+}
+
 static enum step_result attempt_write(struct attempt *a)
 {
-    return body_step_is_large(a->translation.body->n_bytes) && a->provider != NULL &&
-                   (a->api->writes_early || attempt_platform_converts(a))
-               ? attempt_work_start(a, attempt_write_early, NULL)
-               : STEP_NEXT;
+    return attempt_writing_is_slow(a) ? attempt_work_start(a, attempt_write_early, NULL)
+                                      : STEP_NEXT;
 }
 
 const struct attempt_step attempt_write_step = {"write", .run = attempt_write};
