@@ -6,7 +6,7 @@ void sse_init(struct sse *s, size_t max_event_bytes)
 {
     *s = (struct sse){.max = max_event_bytes};
     buf_init_incoming(&s->line, max_event_bytes);
-    buf_init_incoming(&s->data, max_event_bytes); /* Each line has a LF in place of "data:". */
+    buf_init_incoming(&s->data, max_event_bytes);
     buf_init(&s->event, max_event_bytes);
     buf_init(&s->id, max_event_bytes);
     s->data_view = s->event_view = SLICE("");
@@ -165,11 +165,13 @@ int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg)
     return s->failed ? Q_ETOOBIG : 0;
 }
 
-char *sse_take_data(struct sse *s)
+char *sse_take_data(struct sse *s, size_t copy_bytes_max)
 {
     size_t n;
 
-    return sse_lies_in(&s->data, s->data_view) ? buf_take(&s->data, &n) : NULL;
+    return s->data_view.n > copy_bytes_max && sse_lies_in(&s->data, s->data_view)
+               ? buf_take(&s->data, &n)
+               : NULL;
 }
 
 bool sse_end(struct sse *s)

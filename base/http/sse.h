@@ -43,8 +43,9 @@ void sse_deinit(struct sse *s);
  * event passes the maximum, and for ever after. */
 int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg);
 /* Lets a callback keep the data of its event without a copy. Returns the memory that holds it, for
- * mem_free(), or NULL if it lies in the piece that is being fed. Not for comments. */
-char *sse_take_data(struct sse *s);
+ * mem_free(), or NULL if it lies in the piece that is being fed. That memory may be as large as any
+ * earlier line, so data of up to @copy_bytes_max gives NULL too. Not for comments. */
+char *sse_take_data(struct sse *s, size_t copy_bytes_max);
 /* The input has ended: an unfinished event is dropped, as the standard says; returns true when
  * there was one. */
 bool sse_end(struct sse *s);

@@ -261,8 +261,9 @@ static void remote_on_sse(void *arg, const struct sse_event *e)
 
     if (!e->is_comment && is_message) {
         m->message_ms = now_ms;
+        /* An event that takes the parser's buffer also pauses the server, which bounds memory. */
         remote_queue(m, e->id.n <= EVENT_ID_BYTES_MAX ? e->id : SLICE(""), e->retry_ms, e->data,
-                     sse_take_data(&m->sse));
+                     sse_take_data(&m->sse, WAITING_BYTES_MAX));
     }
     m->stalled = now_ms - m->message_ms > m->request.silence_ms;
 }

@@ -102,7 +102,7 @@ struct taker {
     struct sse sse;
     struct slice data[2];
     char *taken[2];
-    size_t n;
+    size_t n, copy_bytes_max;
 };
 
 static void take_event(void *arg, const struct sse_event *ev)
@@ -110,7 +110,7 @@ static void take_event(void *arg, const struct sse_event *ev)
     struct taker *t = arg;
 
     t->data[t->n] = ev->data;
-    t->taken[t->n++] = sse_take_data(&t->sse);
+    t->taken[t->n++] = sse_take_data(&t->sse, t->copy_bytes_max);
 }
 
 static void taken_data_outlives_the_stream(void **state)
@@ -132,6 +132,21 @@ static void taken_data_outlives_the_stream(void **state)
     }
 }
 
+static void short_data_does_not_take_the_buffer_of_a_long_line(void **state)
+{
+    const struct slice in = SLICE("other: this fills the buffer\ndata: abc\n\ndata: abcd\n\n");
+    struct taker t = {.copy_bytes_max = 3};
+
+    (void)state;
+    sse_init(&t.sse, 64);
+    for (size_t at = 0; at < in.n; at++) {
+        assert_int_equal(sse_feed(&t.sse, in.p + at, 1, take_event, &t), 0);
+    }
+    sse_deinit(&t.sse);
+    assert_true(t.n == 2 && t.taken[0] == NULL && t.taken[1] != NULL);
+    mem_free(t.taken[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +154,7 @@ int main(void)
         cmocka_unit_test(an_event_has_a_maximum),
         cmocka_unit_test(a_whole_event_is_not_copied),
         cmocka_unit_test(taken_data_outlives_the_stream),
+        cmocka_unit_test(short_data_does_not_take_the_buffer_of_a_long_line),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
