@@ -179,6 +179,7 @@ test('decompressing and parsing a batch counts against limits.bodies', async () 
 });
 
 test("copies of a body count against limits.bodies and the team's part of it", async () => {
+  await cluster.apply({ kind: 'route', name: 'either', spec: { targets: [{ provider: 'openai', model: 'm' }, { provider: 'claude', model: 'm' }] } });
   const [small, large] = [await team('small', { body_memory: '1MiB' }), await team('large', {})];
   const ask = (key, chars) => send(key, CHAT, chat('x'.repeat(chars), 'claude/m'));
   const waiting = [ask(small, 1 << 20)]; // It is above the quota, but alone.
@@ -186,6 +187,10 @@ test("copies of a body count against limits.bodies and the team's part of it", a
   assert.ok(await metric('bodies_bytes') > 2 << 20, 'the translation is counted');
   assertRefused(await ask(small, 100000), 429, 'body_memory');
   assert.equal((await ask(large, 3 << 20)).body.error.code, 'overloaded'); // The body alone would fit.
+  const spared = send(large, '/v1/messages', chat('x'.repeat(3 << 20), 'either'));
+  await cluster.until('it fails over to the target that needs no copy', async () => held.length === 2);
+  held.pop()();
+  assert.equal((await spared).status, 200);
   waiting.push(ask(large, 100000));
   await cluster.until('the second waits', async () => held.length === 2);
   for (const reply of held.splice(0)) reply();

@@ -30,7 +30,8 @@ static enum step_result attempt_memory(struct attempt *a)
         return STEP_NEXT;
     }
     bytes = a->arena.used_bytes + attempt_translation_bytes(a) + a->translation.own_body.n_bytes;
-    if (a->provider == NULL || a->candidate.provider->form != VIEW_FORM_OWN) {
+    if (a->provider == NULL || a->candidate.provider->form != VIEW_FORM_OWN ||
+        a->api->writes_early) {
         bytes += a->translation.body->n_bytes; /* Sending copies it once more. */
     }
     if (bytes <= BODY_SMALL_BYTES) {
@@ -42,6 +43,7 @@ static enum step_result attempt_memory(struct attempt *a)
     rv = body_hold_grow(&m->hold, bytes, &err);
     if (rv != 0) {
         a->call->last_error = body_hold_error(rv, arena_strdup(a->req->arena, slice_str(err.text)));
+        a->call->last_error.try_next = rv == Q_EBUSY; /* Another target may need no copy. */
     }
     return rv == 0 ? STEP_NEXT : STEP_REFUSED;
 }
