@@ -138,13 +138,24 @@ static void fill_on_complete(void *state)
     }
 }
 
+/* Whether the response is complete, and no other filter may still have to review it. */
+static bool fill_awaits_only_verdict(const struct cache_filler *f)
+{
+    bool only = f->entry != NULL && f->rest != NULL;
+
+    RESPONSE_FILTER_EACH (it, f->attempt, review) {
+        only = only && (const void *)it->state == f;
+    }
+    return only;
+}
+
 static bool fill_on_client_gone(void *state)
 {
     struct cache_filler *f = state;
     struct attempt *a = f->attempt;
     const struct chunkq *rest = f->rest;
 
-    if (f->entry != NULL && rest != NULL) { /* It is complete, and only the verdict was awaited. */
+    if (fill_awaits_only_verdict(f)) {
         f->rest = NULL;
         fill_on_output(f, rest);
         fill_on_complete(f);
