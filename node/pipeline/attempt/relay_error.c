@@ -100,6 +100,7 @@ void attempt_send_again(struct attempt *a)
     a->relay.truncated = false;
     a->upstream.status = 0;
     a->upstream.error = (struct error_report){0};
+    attempt_drop_early(a); /* A drill leaves it unsent, and the body may have changed since. */
     sm_move(&a->sm, ATTEMPT_SENDING);
     attempt_send_now(a);
 }

@@ -227,7 +227,7 @@ static enum step_result attempt_write(struct attempt *a)
 
 const struct attempt_step attempt_write_step = {"write", .run = attempt_write};
 
-static void attempt_drop_early(struct attempt *a)
+void attempt_drop_early(struct attempt *a)
 {
     if (a->upstream.early != NULL) {
         chunkq_deinit(&a->upstream.early->body);

@@ -44,9 +44,11 @@ struct attempt_upstream {
 
 /* --- upstream.c --- */
 
-/* Writes the provider's body in advance if that would stall the worker, because the attempt cannot
- * wait for another thread once it holds permits and budget. */
+/* Writes the provider's body in advance if that would stall the worker, because the send step
+ * cannot wait for another thread. */
 extern const struct attempt_step attempt_write_step;
+/* Discards that body, if it has not been sent. */
+void attempt_drop_early(struct attempt *a);
 /* Sets up the response parser and the response filters, and sends the request. */
 extern const struct attempt_step attempt_send_step;
 /* Sends the request, for the first time or again. */
