@@ -41,8 +41,8 @@ int json_parse_raw_numbers(struct slice text, yyjson_doc **ret, struct errmsg *e
 /* The same in place, for @text whose depth the scanner has checked. It needs JSON_ROOM bytes below
  * its cap, and must outlive the document. It is changed even if this returns false. */
 bool json_parse_scanned(struct buf *text, yyjson_doc **ret);
-/* The same as json_parse_raw_numbers() for a response of the admin API, which wraps recorded content of the greatest depth in a
- * few more levels. */
+/* Like json_parse_raw_numbers(), for a response of the admin API, which wraps recorded content of
+ * the greatest depth in a few more levels. */
 int json_parse_wrapped(struct slice text, yyjson_doc **ret, struct errmsg *err);
 
 /* Writer: appends compact JSON to a buffer. Commas are its business. */

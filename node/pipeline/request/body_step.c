@@ -49,7 +49,6 @@ enum step_result body_step_start(struct req *r, enum step_result (*run)(struct r
     const struct body_step s = {
         .req = r, .run = run, .resume = resume != NULL ? resume : req_resume};
 
-    r->arena->pool = NULL; /* The pool is the worker's. */
     r->body.step = arena_dup(r->arena, &s, sizeof s);
     return body_pause_always(r, step_after_pause);
 }

@@ -490,7 +490,7 @@ static void compaction_on_output(void *state, struct chunkq *q, enum filter_outp
         doc = compaction_parse(q);
         compaction_convert(c, yyjson_doc_get_root(doc), q);
     } else if (call_of(c->req)->facts->stream) {
-        /* The blocks are copied, because another thread may be the one to release them. */
+        /* A copy keeps small events from pinning the blocks that they were read into. */
         for (const struct chunk *k = q->first; k != NULL; k = k->next) {
             chunkq_add_copy(&c->held, k->p, k->n);
         }
