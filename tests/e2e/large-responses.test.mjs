@@ -71,7 +71,8 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     '/mcp': tool,
   });
   const { cluster, url } = await world(t, { claude: { dialect: 'anthropic', base_url: p.url }, openai: { dialect: 'openai', base_url: p.url },
-    native: { dialect: 'openai', responses: true, base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } });
+    native: { dialect: 'openai', responses: true, base_url: p.url }, google: { dialect: 'gemini', base_url: p.url } },
+  { limits: 'lame_duck: 0s, quiet: 0s' }); // On a slow machine, a keep-alive would turn a JSON response into a stream.
   await cluster.until('all features are on', async () => {
     const { feature_level: level, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return level === known;
