@@ -58,7 +58,7 @@ const cases = (stored) => ({
   'a cached search under a budget': codex({ model: 'gpt/m', max_output_tokens: 99, tools: [{ type: 'web_search', external_web_access: false }] },
     { team: 'budgeted', lacks: 'web_search' }),
   'a hosted tool under a budget': codex({ model: 'gpt/m', max_output_tokens: 99, tools: [{ type: 'web_search' }] }, { team: 'budgeted', status: 400 }),
-  'a summary': codex({ input: [summary(btoa('So far.'))] }, { has: 'So far.' }),
+  'a summary': codex({ input: [summary(Buffer.from('So far.').toString('base64'))] }, { has: 'So far.' }),
   'a damaged summary': codex({ input: [summary('?')] }, { status: 400 }),
   'a request for a summary': codex({}, { path: '/v1/responses/compact', has: 'Write that summary' }),
   'a stored response': codex({ previous_response_id: stored }, { has: 'Earlier.' }),
