@@ -211,6 +211,15 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     }
   });
 
+  await atEachSize('the record of a tool call has placeholders where its client gets the restored values', async (bytes, text) => {
+    for (const name of ['echo', 'stream']) {
+      const reply = await ask(call(name, { text: `${text} ${EMAIL}` }), { team: 'checked' }), { input, output } = await recordOf(reply);
+      same([reply.body].flat().at(-1).result.content[0].text, `${text} ${EMAIL}`);
+      same(output.content[0].text, input.params.arguments.text);
+      assert.ok(!output.content[0].text.includes(EMAIL));
+    }
+  });
+
   await t.test('a response that exceeds the limit of a record is cut there, but not for the client', async () => {
     const question = `${6000 * KB} end`;
     for (const request of [messages(question), call('read', { question })]) {

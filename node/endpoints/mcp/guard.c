@@ -102,6 +102,7 @@ enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsign
                                               .n = x->values.n / sizeof(yyjson_mut_val *),
                                               .bytes = m->text.n,
                                               .edited = &m->edited,
+                                              .before_restore = mcp_relay_record,
                                               .done = done,
                                               .owner = x});
 }

@@ -175,6 +175,9 @@ enum step_result mcp_relay_start(struct mcp_exchange *x);
 void mcp_relay_resume(struct mcp_exchange *x);
 /* Sends @e, which it takes, as if a server had sent it. */
 void mcp_relay_own(struct mcp_exchange *x, struct mcp_event *e);
+/* Keeps the final result in x->event for the request's record, unless it has been kept before its
+ * redacted values were restored. Thread: any. */
+void mcp_relay_record(void *exchange);
 void mcp_relay_stop(struct mcp_exchange *x);
 bool mcp_own_has_tool(const struct mcp_exchange *x, struct slice tool);
 void mcp_own_write_tools(const struct mcp_exchange *x, struct jsonw *w);

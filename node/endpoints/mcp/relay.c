@@ -120,10 +120,17 @@ static bool relay_streams(const struct mcp_exchange *x)
     return x->from != NULL && x->from->remote != NULL && x->from->remote->is_stream && !x->buffered;
 }
 
-static void relay_record(struct req *r, const struct mcp_message *m)
+void mcp_relay_record(void *exchange)
 {
+    const struct mcp_exchange *x = exchange;
+    const struct mcp_message *m = &x->event->message;
+    struct req *r = x->req;
     struct buf text;
 
+    if (!r->log.with_content || !relay_is_final(x, x->event) ||
+        !chunkq_empty(&r->log.output.plain)) {
+        return;
+    }
     buf_init(&text, MCP_OUTPUT_BYTES_MAX);
     mcp_json(m->result != NULL ? m->result : m->error, &text);
     chunkq_add_copy(&r->log.output.plain, text.p, text.n);
@@ -138,9 +145,7 @@ static void relay_write(void *owner, struct arena *unused)
     const bool is_event = x->text.n > 0;
 
     (void)unused;
-    if (x->req->log.with_content && relay_is_final(x, x->event)) {
-        relay_record(x->req, m);
-    }
+    mcp_relay_record(x);
     if (m->kind != MCP_NONE) {
         mcp_message_write(m, &x->text);
     }

@@ -159,7 +159,12 @@ static void data_restore(void *data)
 
 static void data_restore_in(void *data, struct arena *a)
 {
-    guardrails_job_with(&((struct guardrails_data *)data)->input, a, data_restore, data);
+    struct guardrails_data *g = data;
+
+    if (g->q.before_restore != NULL) {
+        g->q.before_restore(g->q.owner);
+    }
+    guardrails_job_with(&g->input, a, data_restore, g);
 }
 
 static bool data_start_restore(struct guardrails_data *g)

@@ -14,6 +14,9 @@ struct guardrails_values {
     size_t n;
     size_t bytes; /* About the size of @doc as JSON. */
     bool *edited; /* Set if a value changes. */
+    /* Shows the owner output that has passed, before values are restored in it. It is not called if
+     * there are none to restore, and may be NULL. Thread: any. */
+    void (*before_restore)(void *owner);
     void (*done)(void *owner, enum step_result result);
     void *owner;
 };
