@@ -83,12 +83,17 @@ static JSONW_INLINE bool jsonw_is_word(const char *text)
 
     return __builtin_constant_p(n) && n == strlen(text) && n <= sizeof(struct jsonw_word);
 }
+/* This becomes two constants. With memcpy(), GCC would build them on the stack at each call. */
 static JSONW_INLINE struct jsonw_word jsonw_word_of(const char *text)
 {
-    struct jsonw_word word = {{0, 0}};
+    const size_t n = strlen(text);
+    uint64_t halves[2] = {0, 0};
 
-    memcpy(&word, text, strlen(text));
-    return word;
+#pragma GCC unroll 16
+    for (size_t i = 0; i < n; i++) {
+        halves[i / 8] |= (uint64_t)(unsigned char)text[i] << i % 8 * 8;
+    }
+    return (struct jsonw_word){{htole64(halves[0]), htole64(halves[1])}};
 }
 static JSONW_INLINE void jsonw_key(struct jsonw *w, const char *key)
 {
